@@ -1,4 +1,4 @@
-//! The semaphore's forms beside the best crates of their field.
+//! Compares the semaphore's variants with tokio and async-lock.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -13,43 +13,47 @@ use tokio::task::{LocalSet, yield_now};
 
 const TASKS: u64 = 64;
 
-/// `semaphore/free` by tasks: one task takes a free permit, which it could give to another, and drops it.
+/// `semaphore/free` by tasks: one task acquires an available permit and releases it.
 fn free(criterion: &mut Criterion) {
-    let (lock, channel) = (lock::Semaphore::new(4), channel::Semaphore::new(4));
+    let lock = lock::Semaphore::new(4);
+    let channel = channel::Semaphore::new(4);
     let tokio = Arc::new(tokio::sync::Semaphore::new(4));
     let async_lock = Arc::new(async_lock::Semaphore::new(4));
     let contenders = vec![
-        one_task("lock", async || lock.acquire(1).await),
-        one_task("channel", async || channel.acquire(1).await),
+        one_task("lock", async || lock.acquire().await),
+        one_task("channel", async || channel.acquire().await),
         one_task("tokio", async || Arc::clone(&tokio).acquire_owned().await.unwrap()),
         one_task("async-lock", async || async_lock.acquire_arc().await),
     ];
     Scenario::new(criterion, "semaphore/free").compare(1, contenders);
 }
 
-/// `semaphore/tasks` by tasks: tasks on one thread share four permits, and each keeps its permit while the
-/// others have a turn; in async-lock a newcomer may overtake.
+/// `semaphore/tasks` by tasks: tasks on one thread share four permits and yield while they hold
+/// one; async-lock is not fair.
 fn tasks(criterion: &mut Criterion) {
-    let (lock, channel) = (lock::Semaphore::new(4), channel::Semaphore::new(4));
+    let lock = lock::Semaphore::new(4);
+    let channel = channel::Semaphore::new(4);
     let tokio = Arc::new(tokio::sync::Semaphore::new(4));
     let async_lock = Arc::new(async_lock::Semaphore::new(4));
     let contenders = vec![
-        many_tasks("lock", async move || lock.acquire(1).await),
-        many_tasks("channel", async move || channel.acquire(1).await),
+        many_tasks("lock", async move || lock.acquire().await),
+        many_tasks("channel", async move || channel.acquire().await),
         many_tasks("tokio", async move || Arc::clone(&tokio).acquire_owned().await.unwrap()),
         many_tasks("async-lock", async move || async_lock.acquire_arc().await),
     ];
     Scenario::new(criterion, "semaphore/tasks").compare(TASKS as usize, contenders);
 }
 
-/// `semaphore/threads` by threads: threads pass one permit around; in async-lock a newcomer may overtake.
+/// `semaphore/threads` by threads: threads compete for one permit; async-lock is not fair.
 fn threads(criterion: &mut Criterion) {
-    let (lock, channel) = (lock::Semaphore::new(1), channel::Semaphore::new(1));
-    let (tokio, async_lock) = (tokio::sync::Semaphore::new(1), async_lock::Semaphore::new(1));
+    let lock = lock::Semaphore::new(1);
+    let channel = channel::Semaphore::new(1);
+    let tokio = tokio::sync::Semaphore::new(1);
+    let async_lock = async_lock::Semaphore::new(1);
     let runtime = runtime();
     let contenders = vec![
-        many_threads("lock", || lock.acquire_blocking(1)),
-        many_threads("channel", || channel.acquire_blocking(1)),
+        many_threads("lock", || lock.acquire_blocking()),
+        many_threads("channel", || channel.acquire_blocking()),
         many_threads("tokio", || runtime.handle().block_on(tokio.acquire())),
         many_threads("async-lock", || async_lock.acquire_blocking()),
     ];
@@ -57,7 +61,7 @@ fn threads(criterion: &mut Criterion) {
 }
 
 fn runtime() -> Runtime {
-    Builder::new_current_thread().build().expect("it needs no driver")
+    Builder::new_current_thread().build().expect("no I/O driver is started")
 }
 
 fn one_task<'a, P>(name: &'static str, acquire: impl AsyncFn() -> P + 'a) -> Contender<'a> {
@@ -77,10 +81,11 @@ fn many_tasks<'a, P: 'static>(
     acquire: impl AsyncFn() -> P + Clone + 'static,
 ) -> Contender<'a> {
     let permits = [(); 4].map(|()| acquire().now_or_never().expect("four are free"));
-    assert!(acquire().now_or_never().is_none(), "{name} lets a fifth in");
+    assert!(acquire().now_or_never().is_none(), "{name} admits a fifth caller");
     drop(permits);
     Contender::new(name, move |operations| {
-        let (tasks, share) = (LocalSet::new(), operations.div_ceil(TASKS));
+        let tasks = LocalSet::new();
+        let share = operations.div_ceil(TASKS);
         for _ in 0..TASKS {
             let acquire = acquire.clone();
             tasks.spawn_local(async move {
@@ -99,9 +104,9 @@ fn many_tasks<'a, P: 'static>(
 
 fn many_threads<'a, P>(name: &'static str, acquire: impl Fn() -> P + Sync + 'a) -> Contender<'a> {
     Contender::new(name, move |operations| {
-        // Long enough for threads to meet, however few operations criterion asks for.
+        // Long enough for the threads to contend, however few operations criterion asks for.
         let limit = Duration::from_micros(100 * operations.min(250));
-        let heat = race(4, limit, |stop| {
+        let run = race(4, limit, |stop| {
             let mut done = 0;
             while !stop.load(Relaxed) {
                 drop(acquire());
@@ -109,7 +114,7 @@ fn many_threads<'a, P>(name: &'static str, acquire: impl Fn() -> P + Sync + 'a) 
             }
             done
         });
-        heat.time_of(operations)
+        run.time_of(operations)
     })
 }
 

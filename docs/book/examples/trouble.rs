@@ -70,7 +70,7 @@ async fn grows() {
     loop {
         let limit = limit.clone();
         tokio::spawn(async move {
-            let _permit = limit.acquire(1).await;
+            let _permit = limit.acquire().await;
             sleep(Duration::from_millis(100)).await;
         });
         sleep(Duration::from_millis(1)).await;

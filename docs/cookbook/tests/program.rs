@@ -68,7 +68,10 @@ fn a_page_its_source_and_the_list_for_programs_are_served() {
     let page = server.get("/patterns/semaphore/README.html");
     assert!(page.contains("href=\"src/lock.rs.html\""), "{page}");
     let source = server.get("/patterns/semaphore/src/lock.rs.html");
-    assert!(source.contains("id=\"acquire\"") && source.contains("pub fn acquire"), "{source}");
+    assert!(
+        source.contains("id=\"acquire\"") && source.contains("pub async fn acquire"),
+        "{source}"
+    );
     assert!(server.get("/llms.txt").contains("(patterns/semaphore/README.html)"));
     assert!(server.get("/docs/book/src/measured.html").contains("best other"));
     assert!(server.get("/../../etc/passwd").starts_with("HTTP/1.1 404"));

@@ -1,106 +1,122 @@
-//! The number of free permits is the value of a watch channel. Whoever wants more than there are waits
-//! for it to change.
+//! A semaphore built on a bounded channel, in which each slot is one permit.
 //!
-//! Callers wait in turns, so that nobody overtakes, and each takes all it wants in one step.
+//! A caller reserves a slot as if to send a token, and waits while the channel is full. Dropping
+//! the reservation frees the slot, so the token itself never has to be sent or received.
+//!
+//! Slots are reserved one at a time. Two callers that each collected half of what they need would
+//! deadlock, so a second channel, with a single slot, lets only one caller collect at a time.
 
 use std::sync::Arc;
 
-use scopeguard::defer;
 use tokio::runtime::Builder;
-use tokio::sync::{Mutex, watch};
-use tokio::task::coop::consume_budget;
+use tokio::sync::mpsc::{self, OwnedPermit, Receiver, Sender};
 
-/// At most `total` permits are out at once. Clones share them.
+/// Limits how many tasks or threads run at once. Clones share the same permits.
 #[derive(Clone, Debug)]
 pub struct Semaphore {
-    total: usize,
-    state: watch::Sender<State>,
-    /// Locked by the first who waits; the lock is first come, first served.
-    turn: Arc<Mutex<()>>,
+    slots: Sender<()>,
+    turn: Sender<()>,
+    /// Never read. A channel closes when its receiver is dropped.
+    _receivers: Arc<[Receiver<()>; 2]>,
 }
 
+/// One or more permits, which are released when this guard is dropped.
 #[derive(Debug)]
-struct State {
-    free: usize,
-    /// While there are any, only the first of them takes permits.
-    waiting: usize,
-}
-
-/// Some permits, which go back to their semaphore when this is dropped.
-#[derive(Debug)]
-#[must_use = "it limits nothing once it is dropped"]
+#[must_use = "the permits are released as soon as this guard is dropped"]
 pub struct Permit {
-    n: usize,
-    state: watch::Sender<State>,
+    _slots: Vec<OwnedPermit<()>>,
 }
 
 impl Semaphore {
+    /// Creates a semaphore with `total` permits.
+    ///
     /// # Panics
     ///
-    /// If `total` is 0: nobody could ever enter.
+    /// If `total` is 0, because every caller would wait forever, or more than `usize::MAX / 8`,
+    /// the largest capacity of a tokio channel.
     pub fn new(total: usize) -> Self {
-        assert!(total > 0, "a semaphore without permits lets nobody in");
-        let (state, _) = watch::channel(State { free: total, waiting: 0 });
-        Self { total, state, turn: Arc::default() }
+        assert!(total > 0, "a semaphore needs at least one permit");
+
+        let (slots, slots_receiver) = mpsc::channel(total);
+        let (turn, turn_receiver) = mpsc::channel(1);
+        Self { slots, turn, _receivers: Arc::new([slots_receiver, turn_receiver]) }
     }
 
-    /// Waits for `n` permits and takes them together; for all of them, if `n` is more than the total.
-    /// Cancel safe: to stop waiting, drop the future.
-    pub async fn acquire(&self, n: usize) -> Permit {
-        consume_budget().await; // or a task that always finds permits would never let another run
-        if let Some(permit) = self.try_acquire(n) {
-            return permit;
-        }
-        self.change(|state| state.waiting += 1);
-        defer! { self.change(|state| state.waiting -= 1) }
-        let turn = self.turn.lock().await;
-        let n = n.min(self.total);
-        let mut state = self.state.subscribe();
-        drop(state.wait_for(|state| state.free >= n).await);
-        self.change(|state| state.free -= n);
-        let permit = Permit { n, state: self.state.clone() };
-        drop(turn); // wakes the next; if that panics, the permit goes back
-        permit
+    /// Waits for one permit.
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future gives up its place in the queue. No permit is lost.
+    pub async fn acquire(&self) -> Permit {
+        self.acquire_many(1).await
     }
 
-    /// [`acquire`](Self::acquire) for a thread.
+    /// Waits for `count` permits. Callers that arrive later wait too, even if they want fewer.
     ///
     /// # Panics
     ///
-    /// In a task of tokio, also while permits are free: to wait there would stop other tasks.
-    pub fn acquire_blocking(&self, n: usize) -> Permit {
-        drop(Mutex::new(()).blocking_lock()); // panics in a task
-        self.try_acquire(n).unwrap_or_else(|| {
-            let runtime = Builder::new_current_thread().build().expect("it needs no driver");
-            runtime.block_on(self.acquire(n))
-        })
+    /// If `count` is more than the total, because the call would wait forever.
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future gives up its place in the queue and releases what it has collected.
+    pub async fn acquire_many(&self, count: usize) -> Permit {
+        let total = self.slots.max_capacity();
+        assert!(count <= total, "cannot acquire {count} permits out of {total}");
+
+        let _turn = self.turn.reserve().await.expect("the channel is never closed");
+        let mut slots = Vec::with_capacity(count);
+        for _ in 0..count {
+            let slot = self.slots.clone().reserve_owned().await;
+            slots.push(slot.expect("the channel is never closed"));
+        }
+        Permit { _slots: slots }
     }
 
-    /// Takes `n` permits if they are free and nobody waits.
-    pub fn try_acquire(&self, n: usize) -> Option<Permit> {
-        let n = n.min(self.total);
-        let mut taken = false;
-        self.change(|state| {
-            taken = state.waiting == 0 && state.free >= n;
-            state.free -= if taken { n } else { 0 };
-        });
-        taken.then(|| Permit { n, state: self.state.clone() })
+    /// Blocks the thread until it has one permit.
+    ///
+    /// # Panics
+    ///
+    /// If called from an async task, where blocking would stall the runtime.
+    pub fn acquire_blocking(&self) -> Permit {
+        self.acquire_many_blocking(1)
     }
 
-    /// Wakes nobody: only permits that come back are worth another look.
-    fn change(&self, change: impl FnOnce(&mut State)) {
-        self.state.send_if_modified(|state| {
-            change(state);
-            false
-        });
+    /// Blocks the thread until it has `count` permits.
+    ///
+    /// # Panics
+    ///
+    /// If `count` is more than the total, or if called from an async task.
+    pub fn acquire_many_blocking(&self, count: usize) -> Permit {
+        // tokio has no blocking version of `reserve`, so this needs a minimal runtime.
+        let runtime = Builder::new_current_thread().build().expect("no I/O driver is started");
+        runtime.block_on(self.acquire_many(count))
     }
-}
 
-impl Drop for Permit {
-    fn drop(&mut self) {
-        self.state.send_if_modified(|state| {
-            state.free += self.n;
-            state.waiting > 0
-        });
+    /// Takes one permit if it is available.
+    ///
+    /// This can overtake a waiter that has been woken but has not run yet.
+    pub fn try_acquire(&self) -> Option<Permit> {
+        self.try_acquire_many(1)
+    }
+
+    /// Takes `count` permits if they are available.
+    ///
+    /// They are taken one at a time, so two callers that race for the last permits can both fail.
+    pub fn try_acquire_many(&self, count: usize) -> Option<Permit> {
+        if count > self.available_permits() {
+            return None;
+        }
+        let mut slots = Vec::with_capacity(count);
+        for _ in 0..count {
+            let slot = self.slots.clone().try_reserve_owned().ok()?;
+            slots.push(slot);
+        }
+        Some(Permit { _slots: slots })
+    }
+
+    /// Returns the number of permits that are neither in use nor collected by a waiter.
+    pub fn available_permits(&self) -> usize {
+        self.slots.capacity()
     }
 }

@@ -1,185 +1,189 @@
-//! The number of free permits and a queue of waiters, behind one mutex.
+//! A semaphore built on a mutex, which protects a count of permits and a queue of waiters.
 //!
-//! Whoever gives permits back takes those whose turn it is out of the queue, and wakes them. So a waiter who
-//! is no longer in the queue has its permits.
+//! Released permits are handed to the waiters at the front of the queue before the mutex is
+//! unlocked, so a newcomer cannot take them first. A caller that is no longer in the queue
+//! therefore owns its permits, even if it has not woken up yet.
+//!
+//! An async task cannot wait on a `Condvar`, so each waiter is woken through its own `oneshot`.
 
-use std::collections::VecDeque;
-use std::future::poll_fn;
-use std::iter::from_fn;
-use std::mem;
-use std::panic::catch_unwind;
+use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::task::{Context, Poll, Wake, Waker};
-use std::thread::{self, Thread};
 
-use parking_lot::{Mutex, MutexGuard};
-use tokio::task::coop::consume_budget;
+use parking_lot::Mutex;
+use tokio::sync::oneshot;
 
-/// At most `total` permits are out at once. Clones share them.
+/// Limits how many tasks or threads run at once. Clones share the same permits.
 #[derive(Clone, Debug)]
 pub struct Semaphore {
     total: usize,
     state: Arc<Mutex<State>>,
 }
 
+/// One or more permits, which are released when this guard is dropped.
+#[derive(Debug)]
+#[must_use = "the permits are released as soon as this guard is dropped"]
+pub struct Permit {
+    count: usize,
+    /// Identifies the caller in the queue, if it had to wait.
+    ticket: Option<u64>,
+    state: Arc<Mutex<State>>,
+}
+
 #[derive(Debug)]
 struct State {
-    free: usize,
-    /// First come, first served. So the tickets in here rise.
-    queue: VecDeque<Waiter>,
+    available: usize,
+    /// Ordered by ticket, which is the order of arrival.
+    queue: BTreeMap<u64, Waiter>,
     next_ticket: u64,
 }
 
 #[derive(Debug)]
 struct Waiter {
-    ticket: u64,
-    wants: usize,
-    waker: Waker,
-}
-
-/// Some permits, which go back to their semaphore when this is dropped.
-#[derive(Debug)]
-#[must_use = "it limits nothing once it is dropped"]
-pub struct Permit {
-    n: usize,
-    semaphore: Semaphore,
+    count: usize,
+    wake: oneshot::Sender<()>,
 }
 
 impl Semaphore {
+    /// Creates a semaphore with `total` permits.
+    ///
     /// # Panics
     ///
-    /// If `total` is 0: nobody could ever enter.
+    /// If `total` is 0, because every caller would wait forever.
     pub fn new(total: usize) -> Self {
-        assert!(total > 0, "a semaphore without permits lets nobody in");
-        let state = State { free: total, queue: VecDeque::new(), next_ticket: 0 };
+        assert!(total > 0, "a semaphore needs at least one permit");
+
+        let state = State { available: total, queue: BTreeMap::new(), next_ticket: 0 };
         Self { total, state: Arc::new(Mutex::new(state)) }
     }
 
-    /// Waits for `n` permits and takes them together; for all of them, if `n` is more than the total.
-    /// Cancel safe: to stop waiting, drop the future.
-    pub fn acquire(&self, n: usize) -> impl Future<Output = Permit> {
-        let mut call = Call { semaphore: self, n: n.min(self.total), ticket: None };
-        async move {
-            consume_budget().await; // or a task that always finds permits would never let another run
-            poll_fn(|context| call.poll(context)).await
-        }
+    /// Waits for one permit.
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future gives up its place in the queue. No permit is lost.
+    pub async fn acquire(&self) -> Permit {
+        self.acquire_many(1).await
     }
 
-    /// [`acquire`](Self::acquire) for a thread.
+    /// Waits for `count` permits. Callers that arrive later wait too, even if they want fewer.
     ///
     /// # Panics
     ///
-    /// In a task of tokio, also while permits are free: to wait there would stop other tasks.
-    pub fn acquire_blocking(&self, n: usize) -> Permit {
-        drop(tokio::sync::Mutex::new(()).blocking_lock()); // panics in a task
-        let waker = Arc::new(Unpark(thread::current())).into();
-        let mut call = Call { semaphore: self, n: n.min(self.total), ticket: None };
-        loop {
-            if let Poll::Ready(permit) = call.poll(&Context::from_waker(&waker)) {
-                return permit;
-            }
-            thread::park(); // which may also end for nothing
+    /// If `count` is more than the total, because the call would wait forever.
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future gives up its place in the queue. No permit is lost.
+    pub async fn acquire_many(&self, count: usize) -> Permit {
+        let (permit, granted) = self.request(count);
+        granted.await.expect("a waiter is woken when it leaves the queue");
+        permit
+    }
+
+    /// Blocks the thread until it has one permit.
+    ///
+    /// # Panics
+    ///
+    /// If called from an async task, where blocking would stall the runtime.
+    pub fn acquire_blocking(&self) -> Permit {
+        self.acquire_many_blocking(1)
+    }
+
+    /// Blocks the thread until it has `count` permits.
+    ///
+    /// # Panics
+    ///
+    /// If `count` is more than the total, or if called from an async task.
+    pub fn acquire_many_blocking(&self, count: usize) -> Permit {
+        let (permit, granted) = self.request(count);
+        granted.blocking_recv().expect("a waiter is woken when it leaves the queue");
+        permit
+    }
+
+    /// Takes one permit if it is available and no other caller is waiting.
+    pub fn try_acquire(&self) -> Option<Permit> {
+        self.try_acquire_many(1)
+    }
+
+    /// Takes `count` permits if they are available and no other caller is waiting.
+    pub fn try_acquire_many(&self, count: usize) -> Option<Permit> {
+        let mut state = self.state.lock();
+        if state.must_wait(count) {
+            return None;
         }
+        state.available -= count;
+        Some(Permit { count, ticket: None, state: Arc::clone(&self.state) })
     }
 
-    /// Takes `n` permits if they are free and nobody waits.
-    pub fn try_acquire(&self, n: usize) -> Option<Permit> {
-        let n = n.min(self.total);
-        let taken = self.state.lock().take(n);
-        taken.then(|| Permit { n, semaphore: self.clone() })
-    }
-}
-
-impl State {
-    fn take(&mut self, n: usize) -> bool {
-        let may = self.queue.is_empty() && n <= self.free;
-        self.free -= if may { n } else { 0 };
-        may
+    /// Returns the number of permits that are not in use.
+    pub fn available_permits(&self) -> usize {
+        self.state.lock().available
     }
 
-    /// Where in the queue; `None` if it has its permits.
-    fn find(&self, ticket: u64) -> Option<usize> {
-        self.queue.front().filter(|first| first.ticket <= ticket)?; // or its turn has come
-        self.queue.binary_search_by_key(&ticket, |waiter| waiter.ticket).ok()
-    }
+    /// Takes the permits or joins the queue. The receiver completes once the caller owns them.
+    ///
+    /// The guard exists from the start, so that its `Drop` also cleans up after a cancelled call.
+    fn request(&self, count: usize) -> (Permit, oneshot::Receiver<()>) {
+        assert!(count <= self.total, "cannot acquire {count} permits out of {}", self.total);
 
-    fn take_first(&mut self) -> Option<Waker> {
-        let first = self.queue.pop_front_if(|first| first.wants <= self.free)?;
-        self.free -= first.wants;
-        Some(first.waker)
-    }
-}
-
-/// Serves from the front, as long as there are enough permits for whoever is first.
-fn serve(mut state: MutexGuard<'_, State>) {
-    if state.queue.is_empty() {
-        return;
-    }
-    let first = state.take_first();
-    let others: Vec<_> = from_fn(|| state.take_first()).collect(); // mostly none, which costs nothing
-    drop(state); // whoever wakes up will want the mutex
-    for waker in first.into_iter().chain(others) {
-        // One that panics must not keep the others asleep.
-        let _ = catch_unwind(|| waker.wake());
-    }
-}
-
-/// Wakes a thread that waits.
-struct Unpark(Thread);
-
-impl Wake for Unpark {
-    fn wake(self: Arc<Self>) {
-        self.0.unpark();
-    }
-}
-
-/// A call of `acquire`.
-#[derive(Debug)]
-struct Call<'a> {
-    semaphore: &'a Semaphore,
-    n: usize,
-    /// From when it joins the queue until it returns.
-    ticket: Option<u64>,
-}
-
-impl Call<'_> {
-    fn poll(&mut self, context: &Context<'_>) -> Poll<Permit> {
-        let mut state = self.semaphore.state.lock();
-        if let Some(place) = self.ticket.and_then(|ticket| state.find(ticket)) {
-            let waker = &mut state.queue[place].waker;
-            let _before = mem::replace(waker, context.waker().clone());
-            drop(state); // first, for a waker that is dropped may want the mutex
-            return Poll::Pending;
-        }
-        if self.ticket.is_none() && !state.take(self.n) {
-            let (ticket, waker) = (state.next_ticket, context.waker().clone());
-            state.next_ticket += 1;
-            state.queue.push_back(Waiter { ticket, wants: self.n, waker });
-            self.ticket = Some(ticket);
-            return Poll::Pending;
-        }
-        self.ticket = None;
-        Poll::Ready(Permit { n: self.n, semaphore: self.semaphore.clone() })
-    }
-}
-
-impl Drop for Call<'_> {
-    fn drop(&mut self) {
-        let Some(ticket) = self.ticket else { return };
-        let mut state = self.semaphore.state.lock();
-        let place = state.find(ticket);
-        let gone = place.and_then(|place| state.queue.remove(place));
-        if gone.is_none() {
-            state.free += self.n; // its permits have come, and nobody takes them
-        }
-        serve(state); // those behind may want less than this caller did
+        let (wake, granted) = oneshot::channel();
+        let mut state = self.state.lock();
+        let ticket = if state.must_wait(count) {
+            Some(state.enqueue(Waiter { count, wake }))
+        } else {
+            state.available -= count;
+            let _ = wake.send(());
+            None
+        };
+        (Permit { count, ticket, state: Arc::clone(&self.state) }, granted)
     }
 }
 
 impl Drop for Permit {
     fn drop(&mut self) {
-        let mut state = self.semaphore.state.lock();
-        state.free += self.n;
-        serve(state);
+        let mut state = self.state.lock();
+
+        // A caller that is still in the queue was cancelled and has no permits to release.
+        let cancelled = self.ticket.and_then(|ticket| state.queue.remove(&ticket));
+        if cancelled.is_none() {
+            state.available += self.count;
+        }
+
+        // Cancelling can unblock others too: the next waiter may want fewer permits.
+        let granted = state.grant_permits();
+
+        // Unlock first, because waking a task runs the executor's code.
+        drop(state);
+        for waiter in granted {
+            // Sending fails if the waiter is being cancelled. Its guard then releases the permits.
+            let _ = waiter.wake.send(());
+        }
+    }
+}
+
+impl State {
+    fn must_wait(&self, count: usize) -> bool {
+        count > self.available || !self.queue.is_empty()
+    }
+
+    /// Adds a waiter to the back of the queue and returns its ticket.
+    fn enqueue(&mut self, waiter: Waiter) -> u64 {
+        let ticket = self.next_ticket;
+        self.next_ticket += 1;
+        self.queue.insert(ticket, waiter);
+        ticket
+    }
+
+    /// Removes waiters from the front of the queue for as long as there are enough permits.
+    fn grant_permits(&mut self) -> Vec<Waiter> {
+        let mut granted = Vec::new();
+        while let Some(first) = self.queue.first_entry()
+            && first.get().count <= self.available
+        {
+            let waiter = first.remove();
+            self.available -= waiter.count;
+            granted.push(waiter);
+        }
+        granted
     }
 }

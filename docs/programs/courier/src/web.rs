@@ -55,7 +55,7 @@ pub(crate) fn site(courier: &Arc<Courier>, server: &Server, token: Option<String
 
 /// 202 once the message is on disk.
 async fn send(State(app): State<App>, Path(topic): Path<String>, request: Request) -> Answer {
-    let place = timeout(PATIENCE, app.places.acquire(1)).await;
+    let place = timeout(PATIENCE, app.places.acquire()).await;
     let _place = place.map_err(|_| later("too many messages come at once"))?;
     let (parts, body) = request.into_parts();
     let body = timeout(PATIENCE, to_bytes(body, LONGEST)).await;

@@ -78,7 +78,7 @@ impl Server {
     where
         Look: Fn() -> (Bytes, Subscriber<Bytes>) + Clone + Send + 'static,
     {
-        let place = self.places.try_acquire(1);
+        let place = self.places.try_acquire();
         let (changes, last) = match place {
             Some(_) => (usize::MAX, "event: stopped\ndata:\n\n"),
             None => (1, "event: full\ndata:\n\n"), // who reads this asks again later

@@ -58,7 +58,7 @@ impl App {
     }
 
     async fn search(&self, view: &View, most: usize) -> Answer<Found> {
-        let _place = self.searches.acquire(1).await;
+        let _place = self.searches.acquire().await;
         let found = block_in_place(|| self.logs.store.search(view, most));
         found.map_err(|it| (StatusCode::SERVICE_UNAVAILABLE, format!("{it}\n")))
     }

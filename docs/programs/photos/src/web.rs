@@ -73,7 +73,7 @@ async fn to_its_end(request: Request, next: Next) -> Answer {
 
 /// Waits for the tag, unless somebody prefers not to.
 async fn add(State(app): State<App>, Path(called): Path<String>, request: Request) -> Answer {
-    let place = app.places.acquire(1).await;
+    let place = app.places.acquire().await;
     let waits = text(request.headers(), "prefer").is_none_or(|it| it != "respond-async");
     let (mut body, mut bytes) = (request.into_body().into_data_stream(), 0);
     let mut picture = New::begin(&app.desk.store.originals).map_err(away)?;

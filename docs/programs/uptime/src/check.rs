@@ -92,7 +92,7 @@ impl Watch {
     }
 
     async fn is_up(&self) -> bool {
-        let permit = self.limit.acquire(1).await;
+        let permit = self.limit.acquire().await;
         let (at, start) = (now(), Instant::now());
         let (problem, certificate) = match self.shutdown.run(ask(&self.client, &self.site)).await {
             None => return true, // the program stops

@@ -1,0 +1,147 @@
+//! One test per guarantee. `tokio_test::task::spawn` lets a test poll a future by hand.
+
+use std::thread;
+
+use futures_util::FutureExt;
+use tokio_test::{assert_pending, assert_ready, task::spawn};
+
+use super::variant::Semaphore;
+
+#[test]
+fn a_caller_waits_until_a_permit_is_released() {
+    let semaphore = Semaphore::new(2);
+    let held = semaphore.try_acquire_many(2);
+    let mut waiter = spawn(semaphore.acquire());
+    assert_pending!(waiter.poll());
+
+    drop(held);
+    assert!(waiter.is_woken());
+    drop(assert_ready!(waiter.poll()));
+}
+
+#[test]
+fn available_permits_counts_the_permits_that_are_not_in_use() {
+    let semaphore = Semaphore::new(5);
+    let held = semaphore.try_acquire_many(3);
+    assert_eq!(semaphore.available_permits(), 2);
+
+    assert!(semaphore.try_acquire_many(3).is_none());
+    assert_eq!(semaphore.available_permits(), 2, "a failed attempt keeps nothing");
+
+    drop(held);
+    assert_eq!(semaphore.available_permits(), 5);
+}
+
+#[test]
+fn waiters_are_served_in_order_of_arrival() {
+    let semaphore = Semaphore::new(2);
+    let held = semaphore.try_acquire();
+    let mut wants_two = spawn(semaphore.acquire_many(2));
+    let mut wants_one = spawn(semaphore.acquire());
+    assert_pending!(wants_two.poll());
+    assert_pending!(wants_one.poll(), "one permit is unused, but this caller arrived second");
+    assert!(semaphore.try_acquire().is_none());
+
+    drop(held);
+    assert_pending!(wants_one.poll());
+    drop(assert_ready!(wants_two.poll()));
+    drop(assert_ready!(wants_one.poll()));
+}
+
+#[test]
+fn one_release_can_serve_several_waiters() {
+    let semaphore = Semaphore::new(3);
+    let held = semaphore.try_acquire_many(3);
+    let mut first = spawn(semaphore.acquire());
+    let mut second = spawn(semaphore.acquire_many(2));
+    assert_pending!(first.poll());
+    assert_pending!(second.poll());
+
+    drop(held);
+    assert!(first.is_woken());
+    let _first_permit = assert_ready!(first.poll());
+    assert!(second.is_woken());
+    let _second_permit = assert_ready!(second.poll());
+}
+
+#[test]
+fn a_cancelled_waiter_does_not_block_the_next_one() {
+    let semaphore = Semaphore::new(2);
+    let _held = semaphore.try_acquire();
+    let mut wants_two = spawn(semaphore.acquire_many(2));
+    let mut wants_one = spawn(semaphore.acquire());
+    assert_pending!(wants_two.poll());
+    assert_pending!(wants_one.poll());
+
+    drop(wants_two);
+    assert!(wants_one.is_woken());
+    let _permit = assert_ready!(wants_one.poll());
+    assert_eq!(semaphore.available_permits(), 0);
+}
+
+#[test]
+fn a_waiter_that_is_cancelled_after_being_woken_releases_its_permit() {
+    let semaphore = Semaphore::new(1);
+    let held = semaphore.try_acquire();
+    let mut waiter = spawn(semaphore.acquire());
+    assert_pending!(waiter.poll());
+
+    drop(held);
+    drop(waiter);
+    assert_eq!(semaphore.available_permits(), 1);
+}
+
+#[test]
+fn a_panic_releases_the_permit() {
+    let semaphore = Semaphore::new(1);
+    let shared = semaphore.clone();
+    let holder = thread::spawn(move || {
+        let _permit = shared.acquire_blocking();
+        panic!("while holding a permit");
+    });
+
+    holder.join().unwrap_err();
+    assert_eq!(semaphore.available_permits(), 1);
+}
+
+#[test]
+#[should_panic(expected = "at least one permit")]
+fn a_semaphore_without_permits_is_rejected() {
+    Semaphore::new(0);
+}
+
+#[test]
+#[should_panic(expected = "cannot acquire 3 permits out of 2")]
+fn waiting_for_more_than_the_total_panics() {
+    let _permit = Semaphore::new(2).acquire_many(3).now_or_never();
+}
+
+#[test]
+fn trying_for_more_than_the_total_fails() {
+    assert!(Semaphore::new(2).try_acquire_many(usize::MAX).is_none());
+}
+
+#[tokio::test]
+async fn a_task_that_never_has_to_wait_still_yields_to_other_tasks() {
+    let semaphore = Semaphore::new(1);
+    let greedy = tokio::spawn(async move {
+        for _ in 0..10_000 {
+            drop(semaphore.acquire().await);
+        }
+    });
+
+    tokio::task::yield_now().await;
+    assert!(!greedy.is_finished());
+}
+
+#[tokio::test]
+async fn blocking_panics_in_an_async_task_even_if_a_permit_is_available() {
+    let semaphore = Semaphore::new(1);
+    let shared = semaphore.clone();
+    let in_task = tokio::spawn(async move { shared.acquire_blocking() });
+    assert!(in_task.await.unwrap_err().is_panic());
+    assert_eq!(semaphore.available_permits(), 1);
+
+    let in_thread = tokio::task::spawn_blocking(move || semaphore.acquire_blocking());
+    assert!(in_thread.await.is_ok());
+}

@@ -1,0 +1,96 @@
+//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions. It
+//! returns the number of schedules, which each test checks to be sure that it explored something.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+use std::task::{Context, Waker};
+use std::thread::{self, JoinHandle};
+
+use interleave::holds;
+
+use super::variant::Semaphore;
+
+fn spawn(semaphore: &Semaphore, run: impl FnOnce(Semaphore) + Send + 'static) -> JoinHandle<()> {
+    let semaphore = semaphore.clone();
+    thread::spawn(move || run(semaphore))
+}
+
+/// Starts waiting for `count` permits and then drops the future.
+fn acquire_and_cancel(semaphore: &Semaphore, count: usize) {
+    let future = pin!(semaphore.acquire_many(count));
+    let _ = future.poll(&mut Context::from_waker(Waker::noop()));
+}
+
+#[test]
+fn no_more_permits_are_in_use_than_the_total() {
+    let schedules = holds(2, || {
+        let semaphore = Semaphore::new(3);
+        let in_use = Arc::new(AtomicUsize::new(0));
+        let use_two = move |semaphore: Semaphore| {
+            let _permit = semaphore.acquire_many_blocking(2);
+            let others = in_use.fetch_add(2, SeqCst);
+            assert_eq!(others, 0);
+            in_use.fetch_sub(2, SeqCst);
+        };
+
+        let other = spawn(&semaphore, use_two.clone());
+        use_two(semaphore.clone());
+        other.join().unwrap();
+        assert_eq!(semaphore.available_permits(), 3);
+    });
+    assert!(schedules > 10);
+}
+
+#[test]
+fn two_callers_that_both_want_all_permits_do_not_deadlock() {
+    let schedules = holds(2, || {
+        let semaphore = Semaphore::new(2);
+        let other = spawn(&semaphore, |semaphore| drop(semaphore.acquire_many_blocking(2)));
+        drop(semaphore.acquire_many_blocking(2));
+        other.join().unwrap();
+    });
+    assert!(schedules > 10);
+}
+
+#[test]
+fn a_cancelled_waiter_does_not_block_the_next_one() {
+    let schedules = holds(2, || {
+        let semaphore = Semaphore::new(2);
+        let _held = semaphore.try_acquire();
+        let cancelled = spawn(&semaphore, |semaphore| acquire_and_cancel(&semaphore, 2));
+        drop(semaphore.acquire_blocking());
+        cancelled.join().unwrap();
+    });
+    assert!(schedules > 10);
+}
+
+#[test]
+fn a_release_that_races_with_a_cancellation_reaches_the_other_waiter() {
+    let schedules = holds(2, || {
+        let semaphore = Semaphore::new(1);
+        let held = semaphore.try_acquire();
+        let cancelled = spawn(&semaphore, |semaphore| acquire_and_cancel(&semaphore, 1));
+        let waiter = spawn(&semaphore, |semaphore| drop(semaphore.acquire_blocking()));
+
+        drop(held);
+        cancelled.join().unwrap();
+        waiter.join().unwrap();
+        assert_eq!(semaphore.available_permits(), 1);
+    });
+    assert!(schedules > 50);
+}
+
+#[test]
+fn try_acquire_succeeds_while_there_are_enough_permits_for_all() {
+    let schedules = holds(2, || {
+        let semaphore = Semaphore::new(3);
+        let trying = spawn(&semaphore, |semaphore| assert!(semaphore.try_acquire().is_some()));
+        let waiting = spawn(&semaphore, |semaphore| drop(semaphore.acquire_blocking()));
+
+        assert!(semaphore.try_acquire().is_some());
+        trying.join().unwrap();
+        waiting.join().unwrap();
+    });
+    assert!(schedules > 50);
+}
