@@ -1,5 +1,5 @@
-//! Three services on loopback, each of which works for 100 ms and then asks the next. Within 2
-//! seconds there is an answer. Within 250 ms there cannot be one: the third sees that, and does not begin.
+//! Three local services, each of which works for 100 ms and then calls the next. A deadline of 2
+//! seconds is enough. With 250 ms, the third service sees that it cannot finish and does not start.
 //!
 //! `cargo run -p deadline --example three_services`
 
@@ -22,31 +22,33 @@ struct Service {
     next: Option<String>,
 }
 
-async fn answer(
+async fn handle(
     State(service): State<Arc<Service>>,
     headers: HeaderMap,
 ) -> Result<String, StatusCode> {
-    let mut deadline = Deadline::after(Duration::from_secs(5)); // nobody gets more
-    if let Some(callers) = headers.get("grpc-timeout") {
-        let callers = Deadline::from_header(callers).map_err(|_| StatusCode::BAD_REQUEST)?;
-        deadline = deadline.min(callers);
+    let mut deadline = Deadline::after(Duration::from_secs(5));
+    if let Some(header) = headers.get("grpc-timeout") {
+        let requested = Deadline::from_header(header).map_err(|_| StatusCode::BAD_REQUEST)?;
+        deadline = deadline.min(requested);
     }
-    println!("  {} has {} ms", service.name, deadline.left().as_millis());
-    if deadline.left() < WORK {
-        return Err(StatusCode::GATEWAY_TIMEOUT); // it could not finish
+
+    println!("  {} has {} ms", service.name, deadline.remaining().as_millis());
+    if deadline.remaining() < WORK {
+        return Err(StatusCode::GATEWAY_TIMEOUT);
     }
-    #[expect(clippy::disallowed_methods, reason = "stands for work")]
+
+    #[expect(clippy::disallowed_methods, reason = "simulates work")]
     tokio::time::sleep(WORK).await;
     match &service.next {
-        Some(url) => ask(&service.client, url, deadline).await,
+        Some(url) => fetch(&service.client, url, deadline).await,
         None => Ok("3 in stock".into()),
     }
 }
 
-async fn ask(client: &Client, url: &str, deadline: Deadline) -> Result<String, StatusCode> {
+async fn fetch(client: &Client, url: &str, deadline: Deadline) -> Result<String, StatusCode> {
     let request = client.get(url).header("grpc-timeout", deadline.to_header());
-    let answer = deadline.run(async { request.send().await?.error_for_status()?.text().await });
-    match answer.await {
+    let response = deadline.run(async { request.send().await?.error_for_status()?.text().await });
+    match response.await {
         Ok(Ok(text)) => Ok(text),
         Ok(Err(error)) => Err(error.status().unwrap_or(StatusCode::BAD_GATEWAY)),
         Err(_) => Err(StatusCode::GATEWAY_TIMEOUT),
@@ -55,22 +57,25 @@ async fn ask(client: &Client, url: &str, deadline: Deadline) -> Result<String, S
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
-    let client = Client::builder().no_proxy().build()?; // there is none on loopback
+    let client = Client::builder().no_proxy().build()?;
     let mut next = None;
     for name in ["stock", "shop", "front"] {
         let listener = TcpListener::bind("127.0.0.1:0").await?;
         let url = format!("http://{}", listener.local_addr()?);
-        let service = Service { name, client: client.clone(), next: next.replace(url) };
-        let pages = Router::new().route("/", get(answer)).with_state(Arc::new(service));
-        tokio::spawn(async { axum::serve(listener, pages).await });
+        let service = Service { name, client: client.clone(), next };
+        next = Some(url);
+        let app = Router::new().route("/", get(handle)).with_state(Arc::new(service));
+        tokio::spawn(async { axum::serve(listener, app).await });
     }
-    let front = next.expect("there are three");
-    for (limit, in_time) in [(2_000, true), (250, false)] {
-        println!("within {limit} ms:");
+
+    let front = next.expect("three services were started");
+    for (timeout, in_time) in [(2_000, true), (250, false)] {
+        println!("with a deadline of {timeout} ms:");
         let start = Instant::now();
-        let answer = ask(&client, &front, Deadline::after(Duration::from_millis(limit))).await;
-        println!("  {answer:?} after {} ms", start.elapsed().as_millis());
-        assert_eq!(answer.is_ok(), in_time);
+        let response =
+            fetch(&client, &front, Deadline::after(Duration::from_millis(timeout))).await;
+        println!("  {response:?} after {} ms", start.elapsed().as_millis());
+        assert_eq!(response.is_ok(), in_time);
     }
     Ok(())
 }

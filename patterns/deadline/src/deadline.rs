@@ -1,100 +1,109 @@
-//! A moment, not a length of time: whoever gets it has what its caller has left, and a copy adds nothing.
+//! A deadline is a point in time, so passing it to another function cannot extend it.
 //!
-//! Between machines, whose clocks differ, goes the time that is left, rounded down.
+//! The clocks of two machines differ, so between services it travels as the remaining time.
 
-use std::future::poll_fn;
-use std::pin::pin;
-use std::task::Poll;
 use std::time::Duration;
 
 use thiserror::Error;
-use tokio::task::coop::{consume_budget, unconstrained};
-use tokio::time::{Instant, sleep_until};
+use tokio::task::coop::consume_budget;
+use tokio::time::{Instant, timeout_at};
 
-/// When an answer is of no more use. Of two, `min` is the earlier.
+/// The time after which a result is no longer useful. `a.min(b)` is the earlier of two deadlines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Deadline(Instant);
 
-/// The time is up.
+/// Returned by [`Deadline::run`] when the deadline has passed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("the deadline has passed")]
 pub struct Exceeded;
 
-/// A header that says no time.
+/// Returned by [`Deadline::from_header`] when the value is not a valid `grpc-timeout`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("a timeout is up to 8 digits and a unit, one of H, M, S, m, u and n, such as 250m")]
+#[error("expected up to 8 digits and a unit (H, M, S, m, u or n), such as 250m")]
 pub struct InvalidHeader;
 
-/// How many nanoseconds they have.
-const UNITS: [(u8, u64); 6] = [
-    (b'n', 1),
-    (b'u', 1_000),
-    (b'm', 1_000_000),
-    (b'S', 1_000_000_000),
-    (b'M', 60_000_000_000),
-    (b'H', 3_600_000_000_000),
+/// The units of the `grpc-timeout` header, from shortest to longest.
+const UNITS: [(char, Duration); 6] = [
+    ('n', Duration::from_nanos(1)),
+    ('u', Duration::from_micros(1)),
+    ('m', Duration::from_millis(1)),
+    ('S', Duration::from_secs(1)),
+    ('M', Duration::from_mins(1)),
+    ('H', Duration::from_hours(1)),
 ];
 
+/// The number of digits that the `grpc-timeout` header allows.
+const MAX_DIGITS: usize = 8;
+
+/// About 30 years. Adding much more to an `Instant` can overflow.
+const FAR_FUTURE: Duration = Duration::from_hours(30 * 365 * 24);
+
 impl Deadline {
-    /// So long from now.
-    pub fn after(limit: Duration) -> Self {
-        let longest = Duration::from_secs(1 << 30); // 34 years; with more the sum could overflow
-        Self(Instant::now() + limit.min(longest))
+    /// Returns the deadline that is `timeout` from now.
+    ///
+    /// As in tokio, `Duration::MAX` can be used for "never", which is about 30 years.
+    pub fn after(timeout: Duration) -> Self {
+        Self(Instant::now() + timeout.min(FAR_FUTURE))
     }
 
-    /// The time until then; zero if it has passed.
-    pub fn left(self) -> Duration {
+    /// Returns the time until the deadline, or zero if it has passed.
+    pub fn remaining(self) -> Duration {
         self.0.saturating_duration_since(Instant::now())
     }
 
-    /// Runs this until it is done, or until the deadline: then it is dropped.
+    /// Runs `future` until it completes or the deadline passes, whichever comes first.
     ///
     /// # Errors
     ///
-    /// If the time is up. If it was up before, the work has not begun.
-    pub async fn run<T>(self, work: impl Future<Output = T>) -> Result<T, Exceeded> {
-        consume_budget().await; // or a task whose work never waits would let no other run
-        if Instant::now() >= self.0 {
+    /// If the deadline passes, in which case `future` is dropped. If it had already passed, `future`
+    /// is never polled, whereas tokio's `timeout_at` would poll it once.
+    ///
+    /// # Panics
+    ///
+    /// If called outside a tokio runtime with timers enabled.
+    ///
+    /// # Cancel safety
+    ///
+    /// This is as cancel safe as `future` is.
+    pub async fn run<F: Future>(self, future: F) -> Result<F::Output, Exceeded> {
+        // Without this, a loop of calls that return immediately would never yield to other tasks.
+        consume_budget().await;
+
+        if self.remaining().is_zero() {
             return Err(Exceeded);
         }
-        let (mut work, mut timer) = (pin!(work), pin!(None));
-        poll_fn(|context| {
-            if let Poll::Ready(result) = work.as_mut().poll(context) {
-                return Poll::Ready(Ok(result));
-            }
-            if timer.is_none() {
-                timer.set(Some(unconstrained(sleep_until(self.0)))); // only for work that has to wait
-            }
-            let timer = timer.as_mut().as_pin_mut().expect("it was set");
-            timer.poll(context).map(|()| Err(Exceeded))
-        })
-        .await
+        timeout_at(self.0, future).await.map_err(|_| Exceeded)
     }
 
-    /// What is left, for the header `grpc-timeout`.
+    /// Formats the remaining time, rounded down, as the value of a `grpc-timeout` header.
     pub fn to_header(self) -> String {
-        let left = self.left().as_nanos();
-        for (unit, nanos) in UNITS {
-            let number = left / u128::from(nanos);
-            if number < 100_000_000 {
-                return format!("{number}{}", char::from(unit)); // it has room for 8 digits
+        let remaining = self.remaining();
+        for (symbol, unit) in UNITS {
+            let digits = (remaining.as_nanos() / unit.as_nanos()).to_string();
+            if digits.len() <= MAX_DIGITS {
+                return format!("{digits}{symbol}");
             }
         }
-        unreachable!("34 years are not so many hours")
+        unreachable!("30 years in hours has fewer than 8 digits")
     }
 
-    /// From the value of such a header.
+    /// Parses the value of a `grpc-timeout` header, such as `250m` for 250 milliseconds from now.
     ///
     /// # Errors
     ///
-    /// If it is not one.
+    /// If the value is not one to eight digits followed by a unit.
     pub fn from_header(value: impl AsRef<[u8]>) -> Result<Self, InvalidHeader> {
-        let (unit, digits) = value.as_ref().split_last().ok_or(InvalidHeader)?;
-        let (_, nanos) = UNITS.iter().find(|(it, _)| it == unit).ok_or(InvalidHeader)?;
-        if !(1..=8).contains(&digits.len()) || !digits.iter().all(u8::is_ascii_digit) {
-            return Err(InvalidHeader);
+        let value = str::from_utf8(value.as_ref()).map_err(|_| InvalidHeader)?;
+        for (symbol, unit) in UNITS {
+            let Some(digits) = value.strip_suffix(symbol) else { continue };
+
+            // `parse` alone would accept a leading plus sign.
+            if digits.len() > MAX_DIGITS || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
+                return Err(InvalidHeader);
+            }
+            let count: u32 = digits.parse().map_err(|_| InvalidHeader)?;
+            return Ok(Self::after(unit * count));
         }
-        let number = digits.iter().fold(0, |number, digit| number * 10 + u32::from(digit - b'0'));
-        Ok(Self::after(Duration::from_nanos(*nanos).saturating_mul(number)))
+        Err(InvalidHeader)
     }
 }

@@ -1,6 +1,6 @@
-//! What one can rely on, and what the textbook gets wrong. Time is tokio's, paused: it moves on when
-//! nothing else can happen.
-#![allow(clippy::disallowed_methods, reason = "the clock stands still while a test works")]
+//! Tests of the deadline's guarantees, and of well-known wrong versions.
 
-mod promises;
-mod textbook;
+#![expect(clippy::disallowed_methods, reason = "these tests sleep on tokio's paused clock")]
+
+mod guarantees;
+mod mistakes;

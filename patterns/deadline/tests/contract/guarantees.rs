@@ -1,3 +1,5 @@
+//! One test per guarantee. The clock is paused and jumps ahead whenever all tasks are waiting.
+
 use std::future::{pending, ready};
 use std::time::Duration;
 
@@ -9,19 +11,20 @@ const SECOND: Duration = Duration::from_secs(1);
 
 #[tokio::test(start_paused = true)]
 async fn work_ends_at_the_deadline_at_the_latest() {
-    let (start, deadline) = (Instant::now(), Deadline::after(SECOND * 5));
+    let start = Instant::now();
+    let deadline = Deadline::after(SECOND * 5);
     assert_eq!(deadline.run(sleep(SECOND * 3)).await, Ok(()));
-    assert_eq!(deadline.left(), SECOND * 2);
+    assert_eq!(deadline.remaining(), SECOND * 2);
     assert_eq!(deadline.run(sleep(SECOND * 3)).await, Err(Exceeded));
     assert_eq!(start.elapsed(), SECOND * 5);
 }
 
 #[tokio::test(start_paused = true)]
-async fn nothing_begins_once_the_time_is_up() {
+async fn no_work_starts_after_the_deadline() {
     let deadline = Deadline::after(SECOND);
     advance(SECOND * 2).await;
-    assert_eq!(deadline.left(), Duration::ZERO);
-    assert_eq!(deadline.run(async { unreachable!("it is polled") }).await, Err::<(), _>(Exceeded));
+    assert_eq!(deadline.remaining(), Duration::ZERO);
+    assert_eq!(deadline.run(async { unreachable!("polled") }).await, Err::<(), _>(Exceeded));
 }
 
 #[tokio::test(start_paused = true)]
@@ -31,13 +34,12 @@ async fn a_callee_never_has_more_time_than_its_caller() {
         let header = caller.to_header();
         let callee = Deadline::from_header(&header).unwrap();
         assert!(callee <= caller, "{header}");
-        assert!(callee.left() >= caller.left().mul_f64(0.9999), "{header} is far less");
-        assert!(Deadline::after(Duration::MAX).min(callee) <= caller, "its own limit adds nothing");
+        assert!(callee.remaining() >= caller.remaining().mul_f64(0.9999), "{header} is too short");
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_header_is_the_one_of_grpc() {
+async fn the_header_follows_the_grpc_format() {
     for (header, millis) in [
         ("0n", 0),
         ("5000000n", 5),
@@ -47,7 +49,7 @@ async fn the_header_is_the_one_of_grpc() {
         ("1H", 3_600_000),
     ] {
         let deadline = Deadline::from_header(header).unwrap();
-        assert_eq!(deadline.left(), Duration::from_millis(millis), "{header}");
+        assert_eq!(deadline.remaining(), Duration::from_millis(millis), "{header}");
     }
     for (millis, header) in
         [(0, "0n"), (99, "99000000n"), (100, "100000u"), (3_600_000, "3600000m")]
@@ -57,7 +59,7 @@ async fn the_header_is_the_one_of_grpc() {
 }
 
 #[tokio::test]
-async fn any_other_header_is_refused() {
+async fn a_malformed_header_is_rejected() {
     for header in ["", "5", "S", "5s", "5 S", "-5S", "+5S", "1.5S", "123456789n", "\u{665}S", "5SS"]
     {
         assert_eq!(Deadline::from_header(header), Err(InvalidHeader), "{header}");
@@ -66,7 +68,7 @@ async fn any_other_header_is_refused() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_longest_and_the_shortest_time_mean_something() {
+async fn the_longest_timeout_does_not_overflow_and_zero_has_already_passed() {
     let never = Deadline::after(Duration::MAX);
     assert_eq!(never.run(sleep(SECOND * 3600 * 24 * 365)).await, Ok(()));
     assert!(Deadline::from_header(never.to_header()).unwrap() <= never);
@@ -74,7 +76,7 @@ async fn the_longest_and_the_shortest_time_mean_something() {
 }
 
 #[tokio::test]
-async fn a_task_whose_work_never_waits_lets_others_run() {
+async fn a_loop_of_ready_futures_yields_to_other_tasks() {
     let deadline = Deadline::after(SECOND * 3600);
     let mut busy = task::spawn(async {
         for _ in 0..1_000 {
@@ -85,7 +87,7 @@ async fn a_task_whose_work_never_waits_lets_others_run() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn its_future_can_be_spawned() {
+async fn the_future_can_be_spawned() {
     let run = tokio::spawn(Deadline::after(SECOND).run(pending::<()>()));
     assert_eq!(run.await.unwrap(), Err(Exceeded));
 }
