@@ -1,221 +1,212 @@
-//! Failures in a row open the circuit. From then on one call at a time, the probe, finds out whether it can be
-//! closed again. Nothing is locked during a call.
+//! A circuit breaker: a small state machine behind a mutex, which is never held during a call.
 //!
-//! An answer counts only if its call began after the last change: one that hung while the service was down says
-//! nothing about it once it is back. For the same reason calls that fail together count as one failure.
+//! Consecutive failures open the circuit, and calls are then rejected. After each cooldown one call
+//! is let through as a probe, and its result closes the circuit or opens it again.
+//!
+//! Calls overlap, so a result can be out of date when it arrives. Each call therefore carries a
+//! ticket that records what the breaker knew when the call started.
 
-use std::error::Error;
-use std::fmt::{self, Display, Formatter};
-use std::mem;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::SeqCst};
 use std::time::Duration;
 
-use tokio::sync::watch::{self, Receiver, Sender};
+use parking_lot::Mutex;
+use thiserror::Error;
+use tokio::sync::watch;
 use tokio::task::coop::consume_budget;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
-/// When to stop calling, and for how long.
+/// Stops calling a service that keeps failing. Clones share the same circuit.
+#[derive(Clone, Debug)]
+pub struct CircuitBreaker {
+    policy: Policy,
+    circuit: Arc<Mutex<Circuit>>,
+}
+
+/// When a [`CircuitBreaker`] opens, and for how long.
 #[derive(Clone, Copy, Debug)]
 pub struct Policy {
-    /// So many in a row open the circuit. Calls that fail together, as in a stall, count as one.
-    pub failures: u32,
-    /// A call that takes longer has failed, whatever the answer, and even if its caller has stopped waiting.
-    /// With `Duration::MAX` time does not count, and no call looks at the clock.
-    pub slow: Duration,
-    /// So long every call is refused. The first one after that is the probe.
-    pub pause: Duration,
+    /// The number of consecutive failures that opens the circuit.
+    ///
+    /// Calls that were running at the same time count as one failure, so that a single stall of a
+    /// busy service does not open it.
+    pub failure_threshold: u32,
+    /// How long a call may take before it is cancelled and counted as a failure.
+    pub call_timeout: Duration,
+    /// How long an open circuit rejects calls before it lets a probe through.
+    pub cooldown: Duration,
 }
 
-/// Stops calling a service that is down. Clones share what they know of it.
-#[derive(Clone, Debug)]
-pub struct CircuitBreaker(Arc<Shared>);
-
-#[derive(Debug)]
-struct Shared {
-    policy: Policy,
-    born: Instant,
-    /// In a row; it reaches the limit as the circuit opens, and is 0 again when it closes.
-    failures: AtomicU32,
-    /// Until so many nanoseconds after `born`, once the failures have reached the limit. These two are written
-    /// only while the circuit is locked; to read them is all that most calls do.
-    refuses_until: AtomicU64,
-    /// How many failures have counted and how often the circuit has changed: so a call knows what came after it
-    /// began. Written only while the circuit is locked.
-    events: AtomicU64,
-    circuit: Sender<Circuit>,
-}
-
-/// What is known of the service.
-#[derive(Clone, Copy, Debug)]
-pub struct Circuit {
-    pub state: State,
-    pub since: Instant,
-    /// Which event the last change was, and the last failure that counted, as not every one does.
-    last_change: u64,
-    last_failure: u64,
-}
-
+/// Whether a [`CircuitBreaker`] lets calls through.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State {
-    /// Calls pass.
+    /// All calls go through.
     Closed,
-    /// Calls are refused, up to the end of the pause.
+    /// Calls are rejected until the cooldown is over.
     Open,
-    /// The probe is under way, and all others are refused.
+    /// A probe has been let through, and other calls are rejected until it reports back.
     HalfOpen,
 }
 
-/// The service was not called, because it is down.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Open;
+/// The reason why [`CircuitBreaker::call`] has no result from the service.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+pub enum CallError {
+    /// The circuit is open, so the service was not called.
+    #[error("the circuit is open, so the service was not called")]
+    Open,
+    /// The call was cancelled after [`Policy::call_timeout`]. It may still have had an effect.
+    #[error("the call timed out")]
+    TimedOut,
+}
 
 impl CircuitBreaker {
-    /// One for each service.
+    /// Creates a breaker with a closed circuit. Use one for each service.
+    ///
+    /// # Panics
+    ///
+    /// If the failure threshold or the call timeout is zero.
     pub fn new(policy: Policy) -> Self {
-        let policy = Policy { failures: policy.failures.max(1), ..policy };
-        let born = Instant::now();
-        let circuit =
-            Circuit { state: State::Closed, since: born, last_change: 0, last_failure: 0 };
-        let (failures, refuses_until) = (AtomicU32::new(0), AtomicU64::new(0));
-        let (events, (circuit, _)) = (AtomicU64::new(0), watch::channel(circuit));
-        Self(Arc::new(Shared { policy, born, failures, refuses_until, events, circuit }))
+        assert!(policy.failure_threshold > 0, "the failure threshold must be at least 1");
+        assert!(!policy.call_timeout.is_zero(), "the call timeout must be longer than zero");
+
+        let (published, _) = watch::channel(State::Closed);
+        let circuit = Circuit {
+            phase: Phase::Closed { consecutive_failures: 0 },
+            generation: 0,
+            total_failures: 0,
+            published,
+        };
+        Self { policy, circuit: Arc::new(Mutex::new(circuit)) }
     }
 
-    /// Runs the future, unless the circuit is open. `failed` says whether its answer is a sign that the
-    /// service is down.
+    /// Runs `future` unless the circuit is open, and returns its output, good or bad.
+    ///
+    /// `is_failure` decides whether that output means that the service is unhealthy.
     ///
     /// # Errors
     ///
-    /// [`Open`], at once.
+    /// If the circuit is open, in which case `future` is never polled, or if the call times out.
+    ///
+    /// # Panics
+    ///
+    /// If called outside a tokio runtime with timers enabled.
+    ///
+    /// # Cancel safety
+    ///
+    /// This is as cancel safe as `future` is. A cancelled call counts as neither success nor
+    /// failure. If it was a probe, the next one is let through after another cooldown.
     pub async fn call<F: Future>(
         &self,
         future: F,
-        failed: impl FnOnce(&F::Output) -> bool,
-    ) -> Result<F::Output, Open> {
-        consume_budget().await; // or a task whose calls never wait would let no other run
-        if !self.0.lets_pass() {
-            return Err(Open);
+        is_failure: impl FnOnce(&F::Output) -> bool,
+    ) -> Result<F::Output, CallError> {
+        // Without this, a loop of rejected calls would never yield to other tasks.
+        consume_budget().await;
+
+        let ticket = self.circuit.lock().admit(self.policy.cooldown).ok_or(CallError::Open)?;
+        let result = timeout(self.policy.call_timeout, future).await;
+
+        let failed = result.as_ref().map_or(true, is_failure);
+        if failed {
+            self.circuit.lock().record_failure(ticket, self.policy.failure_threshold);
+        } else {
+            self.circuit.lock().record_success(ticket);
         }
-        let start = (self.0.policy.slow < Duration::MAX).then(Instant::now);
-        let call = Call { breaker: &self.0, after: self.0.events.load(SeqCst), start };
-        let answer = future.await;
-        call.ended(Some(failed(&answer)));
-        mem::forget(call);
-        Ok(answer)
+        result.map_err(|_| CallError::TimedOut)
     }
 
+    /// Returns the current state of the circuit.
     pub fn state(&self) -> State {
-        self.0.circuit.borrow().state
+        self.circuit.lock().phase.state()
     }
 
-    /// Tells of each change. Copy what `borrow` returns: calls may have to wait while you hold it.
-    pub fn watch(&self) -> Receiver<Circuit> {
-        self.0.circuit.subscribe()
+    /// Returns a receiver that is notified when the state changes.
+    ///
+    /// Copy the value out of `borrow` right away, because a change has to wait for the borrow.
+    pub fn subscribe(&self) -> watch::Receiver<State> {
+        self.circuit.lock().published.subscribe()
     }
 }
 
-impl Shared {
-    fn lets_pass(&self) -> bool {
-        self.failures.load(SeqCst) < self.policy.failures || !self.refuses() && self.lets_one_pass()
-    }
+#[derive(Debug)]
+struct Circuit {
+    phase: Phase,
+    /// The number of state changes so far.
+    generation: u64,
+    /// The number of failures that were counted so far. It is never reset.
+    total_failures: u64,
+    published: watch::Sender<State>,
+}
 
-    fn refuses(&self) -> bool {
-        self.born.elapsed() < Duration::from_nanos(self.refuses_until.load(SeqCst))
-    }
+/// A [`State`] with its data.
+#[derive(Clone, Copy, Debug)]
+enum Phase {
+    Closed { consecutive_failures: u32 },
+    Open { since: Instant },
+    HalfOpen { last_probe: Instant },
+}
 
-    #[cold]
-    fn lets_one_pass(&self) -> bool {
-        let mut passes = false;
-        self.circuit.send_if_modified(|circuit| {
-            // Meanwhile somebody else may have become the probe, or found the service well.
-            passes = !self.refuses();
-            let is_probe = passes && circuit.state != State::Closed;
-            if is_probe {
-                self.change(circuit, State::HalfOpen);
+/// The circuit's counters at the start of a call.
+#[derive(Clone, Copy)]
+struct Ticket {
+    generation: u64,
+    total_failures: u64,
+}
+
+impl Circuit {
+    /// Returns a ticket if a call may start.
+    fn admit(&mut self, cooldown: Duration) -> Option<Ticket> {
+        match self.phase {
+            Phase::Closed { .. } => {}
+            // A probe may be cancelled and never report back, so each cooldown allows a new one.
+            Phase::Open { since } | Phase::HalfOpen { last_probe: since } => {
+                if since.elapsed() < cooldown {
+                    return None;
+                }
+                self.enter(Phase::HalfOpen { last_probe: Instant::now() });
             }
-            is_probe
-        });
-        passes
-    }
-
-    fn change(&self, circuit: &mut Circuit, state: State) {
-        let Policy { slow, pause, .. } = self.policy;
-        let refuses_for = match state {
-            State::Closed => Duration::ZERO,
-            State::Open => pause,
-            State::HalfOpen => slow.saturating_add(pause), // a probe that still hangs has failed
-        };
-        (circuit.state, circuit.since) = (state, Instant::now());
-        circuit.last_change = self.events.fetch_add(1, SeqCst) + 1;
-        let until = (circuit.since - self.born).saturating_add(refuses_for).as_nanos();
-        self.refuses_until.store(until.try_into().unwrap_or(u64::MAX), SeqCst);
-        if state == State::Closed {
-            self.failures.store(0, SeqCst);
         }
+        Some(Ticket { generation: self.generation, total_failures: self.total_failures })
     }
-}
 
-/// A call under way. It is dropped if its caller stops waiting.
-struct Call<'a> {
-    breaker: &'a Shared,
-    /// The last event before it began.
-    after: u64,
-    /// `None` if time does not count.
-    start: Option<Instant>,
-}
-
-impl Drop for Call<'_> {
-    fn drop(&mut self) {
-        self.ended(None);
-    }
-}
-
-impl Call<'_> {
-    fn ended(&self, failed: Option<bool>) {
-        let is_slow = self.start.is_some_and(|start| start.elapsed() > self.breaker.policy.slow);
-        let failed = if is_slow { Some(true) } else { failed };
-        if failed != Some(false) || self.breaker.failures.load(SeqCst) > 0 {
-            self.count(failed); // apart, as most calls succeed
+    fn record_success(&mut self, ticket: Ticket) {
+        // A call from before the last state change says nothing about how the service is doing.
+        if ticket.generation == self.generation {
+            self.enter(Phase::Closed { consecutive_failures: 0 });
         }
     }
 
-    #[cold]
-    fn count(&self, failed: Option<bool>) {
-        let Shared { failures, events, circuit, .. } = self.breaker;
-        circuit.send_if_modified(|circuit| {
-            if self.after < circuit.last_change {
-                return false;
+    fn record_failure(&mut self, ticket: Ticket, threshold: u32) {
+        let is_outdated = ticket.generation != self.generation;
+        let overlaps_counted_failure = ticket.total_failures != self.total_failures;
+        if is_outdated || overlaps_counted_failure {
+            return;
+        }
+
+        self.total_failures += 1;
+        match self.phase {
+            Phase::Closed { consecutive_failures } if consecutive_failures + 1 < threshold => {
+                self.enter(Phase::Closed { consecutive_failures: consecutive_failures + 1 });
             }
-            let state = match (circuit.state, failed) {
-                (State::Open, _) | (State::Closed, None) => return false,
-                (State::Closed, Some(false)) => {
-                    failures.store(0, SeqCst);
-                    return false;
-                }
-                (State::Closed, Some(true)) => {
-                    if self.after < circuit.last_failure {
-                        return false; // it has met the same one
-                    }
-                    circuit.last_failure = events.fetch_add(1, SeqCst) + 1;
-                    if failures.fetch_add(1, SeqCst) + 1 < self.breaker.policy.failures {
-                        return false;
-                    }
-                    State::Open
-                }
-                (State::HalfOpen, Some(false)) => State::Closed,
-                (State::HalfOpen, _) => State::Open,
-            };
-            self.breaker.change(circuit, state);
-            true
-        });
+            _ => self.enter(Phase::Open { since: Instant::now() }),
+        }
+    }
+
+    fn enter(&mut self, phase: Phase) {
+        if phase.state() != self.phase.state() {
+            self.generation += 1;
+            // Published under the lock, so that subscribers never see changes out of order.
+            self.published.send_replace(phase.state());
+        }
+        self.phase = phase;
     }
 }
 
-impl Display for Open {
-    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        f.write_str("the service is down and was not called; try again later")
+impl Phase {
+    fn state(self) -> State {
+        match self {
+            Self::Closed { .. } => State::Closed,
+            Self::Open { .. } => State::Open,
+            Self::HalfOpen { .. } => State::HalfOpen,
+        }
     }
 }
-
-impl Error for Open {}

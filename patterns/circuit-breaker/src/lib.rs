@@ -2,4 +2,4 @@
 
 mod breaker;
 
-pub use breaker::{Circuit, CircuitBreaker, Open, Policy, State};
+pub use breaker::{CallError, CircuitBreaker, Policy, State};

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use chrono::Utc;
-use circuit_breaker::{CircuitBreaker, Open, Policy, State};
+use circuit_breaker::{CircuitBreaker, Policy, State};
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use parking_lot::Mutex;
 use rate_limiter::RateLimiter;
@@ -61,7 +61,12 @@ pub(crate) enum Verdict {
 
 impl Receiver {
     pub(crate) fn new(config: config::Receiver, client: Client) -> anyhow::Result<Self> {
-        let policy = Policy { failures: FAILURES, slow: Duration::MAX, pause: config.rest() };
+        // `send` has its own timeout, which turns a hang into an answer that the page can show.
+        let policy = Policy {
+            failure_threshold: FAILURES,
+            call_timeout: Duration::MAX,
+            cooldown: config.rest(),
+        };
         let limiter = config.limit.map(|it| RateLimiter::new(it, Duration::from_secs(1), it));
         let (places, free_from) = (Semaphore::new(AT_ONCE), Mutex::new(Instant::now()));
         let relay = match config.url.scheme() {
@@ -78,7 +83,7 @@ impl Receiver {
 
     /// An error says after how long to ask again: this was no try.
     pub(crate) async fn deliver(&self, delivery: &Delivery) -> Result<Answer, Duration> {
-        let _place = timeout(TURN, self.places.acquire(1)).await.map_err(|_| Duration::ZERO)?;
+        let _place = timeout(TURN, self.places.acquire()).await.map_err(|_| Duration::ZERO)?;
         let pause = self.free_from.lock().saturating_duration_since(Instant::now());
         if !pause.is_zero() {
             return Err(pause);
@@ -89,8 +94,7 @@ impl Receiver {
         let is_down = |answer: &Answer| matches!(answer.verdict, Verdict::Down(_));
         let answer = self.breaker.call(self.send(delivery), is_down).await;
         // Not all at the same time, as only one may try.
-        let answer =
-            answer.map_err(|Open| self.config.rest().mul_f64(0.5 + fastrand::f64() / 2.0))?;
+        let answer = answer.map_err(|_| self.config.rest().mul_f64(0.5 + fastrand::f64() / 2.0))?;
         if let Verdict::Down(pause) = answer.verdict {
             *self.free_from.lock() = Instant::now() + pause;
         }

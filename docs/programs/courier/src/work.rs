@@ -32,9 +32,9 @@ use crate::web::{Refused, later};
 /// After a crash a line goes on when the lease of its first message is over. How often to try is no matter of the queue.
 pub(crate) const QUEUE: Policy = Policy {
     lease: Duration::from_secs(5),
-    tries: u32::MAX,
-    pause: SECOND,
-    memory: Duration::from_hours(1),
+    max_attempts: u32::MAX,
+    retry_delay: SECOND,
+    key_retention: Duration::from_hours(1),
 };
 const SECOND: Duration = Duration::from_secs(1);
 /// So often it looks for what others have put into the outbox.
@@ -159,7 +159,12 @@ impl Courier {
         };
         let key = Some(format!("{id}/{receiver}/{tries}{}", if pauses { "/pause" } else { "" }));
         let line = (!pauses).then_some(line);
-        let options = Options { after: pause, key, line, ..Priority::Normal.into() };
+        let options = Options {
+            priority: Priority::Normal,
+            delay: pause,
+            idempotency_key: key,
+            ordering_key: line,
+        };
         Ok(self.queue.push(options, Step { id, receiver, tries, pauses }).await?)
     }
 
@@ -177,10 +182,10 @@ impl Courier {
             };
             match next {
                 Ok(None) => drop(job.done().await), // if that fails, it comes back, and all is done
-                Ok(Some(pause)) => job.retry(pause),
+                Ok(Some(pause)) => job.retry_after(pause),
                 Err(error) => {
                     eprintln!("{} for {} has to wait: {error:#}", job.id, job.receiver);
-                    job.retry(SECOND);
+                    job.retry_after(SECOND);
                 }
             }
         }
@@ -274,9 +279,9 @@ impl Courier {
 
     /// Tells those who want to know when a receiver seems dead, and when it is back.
     pub(crate) async fn watch(self: Arc<Self>, name: String) {
-        let (mut circuit, mut was_down) = (self.receivers[&name].breaker.watch(), false);
+        let (mut circuit, mut was_down) = (self.receivers[&name].breaker.subscribe(), false);
         while let Some(Ok(())) = self.shutdown.run(circuit.changed()).await {
-            let state = circuit.borrow_and_update().state;
+            let state = *circuit.borrow_and_update();
             let (topic, words) = match (state, was_down) {
                 (Open, false) => ("courier.down", "does not answer"),
                 (Closed, true) => ("courier.up", "is back"),

@@ -1,0 +1,228 @@
+//! One test per guarantee. The clock is paused and jumps ahead whenever all tasks are waiting.
+
+use std::future::{pending, ready};
+use std::time::Duration;
+
+use circuit_breaker::{CallError, CircuitBreaker, Policy, State};
+use futures_util::future::join_all;
+use tokio::time::{Instant, sleep, timeout};
+use tokio_test::{assert_pending, task::spawn};
+
+const SECOND: Duration = Duration::from_secs(1);
+const COOLDOWN: Duration = Duration::from_secs(10);
+const POLICY: Policy = Policy { failure_threshold: 3, call_timeout: SECOND, cooldown: COOLDOWN };
+
+/// For tests of calls that take longer than a cooldown.
+const NO_TIMEOUT: Policy = Policy { call_timeout: Duration::MAX, ..POLICY };
+
+/// Calls a service that reports after `latency` whether it is up.
+async fn call(breaker: &CircuitBreaker, is_up: bool, latency: Duration) -> Result<bool, CallError> {
+    let service = async {
+        sleep(latency).await;
+        is_up
+    };
+    breaker.call(service, |is_up| !is_up).await
+}
+
+async fn succeed(breaker: &CircuitBreaker) -> Result<bool, CallError> {
+    breaker.call(ready(true), |_| false).await
+}
+
+async fn fail(breaker: &CircuitBreaker) -> Result<bool, CallError> {
+    breaker.call(ready(false), |_| true).await
+}
+
+async fn open(breaker: &CircuitBreaker) {
+    for _ in 0..POLICY.failure_threshold {
+        assert_eq!(fail(breaker).await, Ok(false));
+    }
+    assert_eq!(breaker.state(), State::Open);
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_consecutive_failures_open_the_circuit() {
+    let breaker = CircuitBreaker::new(POLICY);
+    for is_up in [false, false, true, false, false, true, false, false] {
+        assert_eq!(call(&breaker, is_up, Duration::ZERO).await, Ok(is_up));
+    }
+    assert_eq!(breaker.state(), State::Closed);
+
+    assert_eq!(fail(&breaker).await, Ok(false));
+    assert_eq!(succeed(&breaker).await, Err(CallError::Open));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_service_that_hangs_opens_the_circuit_although_callers_set_no_timeout() {
+    let breaker = CircuitBreaker::new(POLICY);
+    let start = Instant::now();
+    while breaker.state() == State::Closed {
+        assert!(start.elapsed() < SECOND * 4, "three timeouts should have opened it");
+        let breaker = breaker.clone();
+        tokio::spawn(async move { breaker.call(pending::<()>(), |()| false).await });
+        sleep(SECOND / 10).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_call_is_cancelled_at_the_timeout() {
+    let breaker = CircuitBreaker::new(POLICY);
+    let start = Instant::now();
+    assert_eq!(call(&breaker, true, SECOND * 2).await, Err(CallError::TimedOut));
+    assert_eq!(start.elapsed(), SECOND);
+}
+
+#[tokio::test(start_paused = true)]
+async fn calls_that_overlap_count_as_one_failure() {
+    let breaker = CircuitBreaker::new(POLICY);
+    for _ in 0..3 {
+        assert_eq!(breaker.state(), State::Closed);
+        join_all((0..10).map(|_| call(&breaker, false, SECOND / 2))).await;
+    }
+    assert_eq!(breaker.state(), State::Open);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_success_that_overlaps_failures_still_resets_the_count() {
+    let breaker = CircuitBreaker::new(POLICY);
+    for _ in 0..3 {
+        let mut slow_success = spawn(call(&breaker, true, SECOND / 2));
+        assert_pending!(slow_success.poll());
+        assert_eq!(fail(&breaker).await, Ok(false));
+        assert_eq!(slow_success.await, Ok(true));
+    }
+    assert_eq!(breaker.state(), State::Closed);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_cancelled_call_is_not_a_failure() {
+    let breaker = CircuitBreaker::new(POLICY);
+    for _ in 0..10 {
+        timeout(SECOND / 2, breaker.call(pending::<()>(), |()| true)).await.unwrap_err();
+    }
+    assert_eq!(breaker.state(), State::Closed);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_open_circuit_does_not_call_the_service_until_the_cooldown_is_over() {
+    let breaker = CircuitBreaker::new(POLICY);
+    open(&breaker).await;
+
+    sleep(SECOND * 9).await;
+    let result = breaker.call(async { panic!("the service was called") }, |()| true).await;
+    assert_eq!(result, Err(CallError::Open));
+
+    sleep(SECOND).await;
+    assert_eq!(succeed(&breaker).await, Ok(true));
+
+    // The circuit is closed, and counts failures from zero.
+    open(&breaker).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_probe_keeps_other_calls_out_and_its_failure_starts_a_new_cooldown() {
+    let breaker = CircuitBreaker::new(POLICY);
+    open(&breaker).await;
+    sleep(COOLDOWN).await;
+
+    let mut probe = spawn(call(&breaker, false, SECOND / 2));
+    assert_pending!(probe.poll());
+    assert_eq!(breaker.state(), State::HalfOpen);
+    assert_eq!(succeed(&breaker).await, Err(CallError::Open));
+
+    assert_eq!(probe.await, Ok(false));
+    assert_eq!(breaker.state(), State::Open);
+    assert_eq!(succeed(&breaker).await, Err(CallError::Open));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_cancelled_probe_is_followed_by_another_after_one_cooldown() {
+    let breaker = CircuitBreaker::new(NO_TIMEOUT);
+    open(&breaker).await;
+    sleep(COOLDOWN).await;
+
+    let mut probe = spawn(call(&breaker, true, SECOND));
+    assert_pending!(probe.poll());
+    drop(probe);
+    assert_eq!(succeed(&breaker).await, Err(CallError::Open));
+
+    sleep(COOLDOWN).await;
+    assert_eq!(succeed(&breaker).await, Ok(true));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_probe_that_takes_longer_than_the_cooldown_still_closes_the_circuit() {
+    let breaker = CircuitBreaker::new(NO_TIMEOUT);
+    open(&breaker).await;
+    sleep(COOLDOWN).await;
+
+    let mut first_probe = spawn(call(&breaker, true, COOLDOWN * 2));
+    assert_pending!(first_probe.poll());
+    sleep(COOLDOWN).await;
+    let mut second_probe = spawn(call(&breaker, false, COOLDOWN * 2));
+    assert_pending!(second_probe.poll());
+
+    assert_eq!(first_probe.await, Ok(true));
+    assert_eq!(breaker.state(), State::Closed);
+
+    // The second probe's failure is outdated, so it still takes three failures to open it.
+    assert_eq!(second_probe.await, Ok(false));
+    open(&breaker).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_result_from_before_the_last_state_change_is_ignored() {
+    for is_up in [true, false] {
+        let breaker = CircuitBreaker::new(NO_TIMEOUT);
+        let mut outdated = spawn(call(&breaker, is_up, COOLDOWN + SECOND));
+        assert_pending!(outdated.poll());
+
+        open(&breaker).await;
+        sleep(COOLDOWN).await;
+        let mut probe = spawn(call(&breaker, true, COOLDOWN));
+        assert_pending!(probe.poll());
+
+        assert_eq!(outdated.await, Ok(is_up));
+        assert_eq!(breaker.state(), State::HalfOpen, "only the probe decides");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_subscriber_is_notified_of_state_changes() {
+    let breaker = CircuitBreaker::new(Policy { failure_threshold: 1, ..POLICY });
+    let mut changes = breaker.subscribe();
+    let subscriber = tokio::spawn(async move {
+        let mut seen = Vec::new();
+        while changes.changed().await.is_ok() {
+            seen.push(*changes.borrow_and_update());
+        }
+        seen
+    });
+
+    assert_eq!(fail(&breaker).await, Ok(false));
+    sleep(COOLDOWN).await;
+    for _ in 0..2 {
+        assert_eq!(call(&breaker, true, SECOND / 2).await, Ok(true));
+    }
+    drop(breaker);
+    assert_eq!(subscriber.await.unwrap(), [State::Open, State::HalfOpen, State::Closed]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_loop_of_rejected_calls_yields_to_other_tasks() {
+    let breaker = CircuitBreaker::new(Policy { cooldown: Duration::MAX, ..POLICY });
+    open(&breaker).await;
+    let greedy = tokio::spawn(async move {
+        for _ in 0..10_000 {
+            succeed(&breaker).await.unwrap_err();
+        }
+    });
+
+    tokio::task::yield_now().await;
+    assert!(!greedy.is_finished());
+}
+
+#[test]
+#[should_panic(expected = "at least 1")]
+fn a_failure_threshold_of_zero_is_rejected() {
+    CircuitBreaker::new(Policy { failure_threshold: 0, ..POLICY });
+}
