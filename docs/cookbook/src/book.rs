@@ -12,7 +12,7 @@ use mdbook_renderer::config::Config;
 use mdbook_renderer::{RenderContext, Renderer as _};
 
 use crate::story::{self, Page};
-use crate::{front, lab, links, mistake, record, source};
+use crate::{front, lab, line_links, links, mistake, record, source};
 
 /// Every file of the finished book, by its path.
 pub(crate) type Site = BTreeMap<String, Vec<u8>>;
@@ -101,8 +101,8 @@ pub(crate) fn recipes(root: &Path, groups: &[&str]) -> Vec<PathBuf> {
 fn mistakes(root: &Path) -> anyhow::Result<String> {
     let mut all = String::new();
     for page in recipes(root, &["patterns", "consensus", "election"]) {
-        let text = fs::read_to_string(root.join(&page))?;
-        let Some((_, section)) = text.split_once("## What goes wrong\n") else { continue };
+        let text = line_links::with_names(&fs::read_to_string(root.join(&page))?)?;
+        let Some((_, section)) = text.split_once("## Common mistakes\n") else { continue };
         let section = section.split("\n## ").next().unwrap_or_default();
         let folder = page.parent().unwrap_or(&page).display();
         let title = text.lines().next().unwrap_or_default().trim_start_matches("# ");
@@ -133,7 +133,7 @@ impl Contents<'_> {
 
     /// A page, and below it the files that it links and no page before it.
     fn chapter(&mut self, path: &Path) -> anyhow::Result<Chapter> {
-        let text = fs::read_to_string(self.root.join(path))?;
+        let text = line_links::with_names(&fs::read_to_string(self.root.join(path))?)?;
         // What stands above a skill's text is for agents.
         let text = text.split_once("\n---\n").map_or(&*text, |(_, text)| text);
         let title = text.lines().find_map(|line| line.strip_prefix("# ")).unwrap_or("Untitled");
@@ -177,7 +177,7 @@ impl Contents<'_> {
 fn llms(items: &[BookItem]) -> String {
     let mut text =
         "# Concurrency Cookbook\n\n> Concurrency patterns in Rust: each as one file to copy, with \
-        its promises, its mistakes and its peers.\n\n## Pages\n\n"
+        its guarantees, common mistakes and alternatives.\n\n## Pages\n\n"
             .to_owned();
     for item in items {
         if let BookItem::Chapter(Chapter { name, path: Some(path), .. }) = item {

@@ -4,6 +4,7 @@ mod book;
 mod chart;
 mod front;
 mod lab;
+mod line_links;
 mod links;
 mod mistake;
 mod record;
@@ -26,6 +27,7 @@ cargo run --release -- --port 8000        on another port
 cargo run --release -- build FOLDER       writes the book into a folder, for a web server
 cargo run --release -- report RECIPE..    measures recipes beside other crates, some minutes each,
                                           and draws their charts
+cargo run --release -- links              updates the line numbers in links to Rust items
 ";
 
 fn main() -> ExitCode {
@@ -48,6 +50,7 @@ fn run(arguments: &[&str]) -> anyhow::Result<()> {
             serve::run(port.parse().with_context(|| format!("`{port}` is no port"))?)?;
         }
         ["build", folder] => build(Path::new(folder))?,
+        ["links"] => update_links()?,
         ["report", recipes @ ..] if !recipes.is_empty() => report::run(&root()?, recipes)?,
         _ => bail!("`{}` is no command; --help shows all", arguments.join(" ")),
     }
@@ -60,6 +63,14 @@ fn root() -> anyhow::Result<PathBuf> {
     let mut folders = here.ancestors();
     let root = folders.find(|folder| folder.join("docs/cookbook/Cargo.toml").is_file());
     root.map(PathBuf::from).context("this folder is not in a clone of the cookbook")
+}
+
+fn update_links() -> anyhow::Result<()> {
+    for page in line_links::updates(&root()?)? {
+        fs::write(&page.path, page.text)?;
+        println!("updated {}", page.path.display());
+    }
+    Ok(())
 }
 
 fn build(folder: &Path) -> anyhow::Result<()> {

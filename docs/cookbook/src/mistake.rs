@@ -6,9 +6,9 @@ use std::ops::Range;
 use crate::source::declared;
 use crate::story::{Page, excerpt};
 
-/// The tests in a file of textbooks, but for those that have a page.
+/// Makes a page for each test in a `mistakes.rs` that does not have one yet.
 pub(crate) fn pages(path: &str, code: &str, known: &[Page]) -> Vec<Page> {
-    let Some(folder) = path.strip_suffix("/textbook.rs") else { return Vec::new() };
+    let Some(folder) = path.strip_suffix("/mistakes.rs") else { return Vec::new() };
     let lines: Vec<_> = code.lines().collect();
     let blocks = blocks(&lines);
     let tests = blocks.iter().filter_map(|test| {
@@ -35,7 +35,7 @@ pub(crate) fn pages(path: &str, code: &str, known: &[Page]) -> Vec<Page> {
         }
         let markdown = format!(
             "# {title}\n\n{about}\n\nThis test passes, so what the red line says is what happens.\n\n\
-             <div class=\"story-code is-alone\">\n\n{shown}</div>\n\n[The whole file](textbook.rs#L{})\n\n\
+             <div class=\"story-code is-alone\">\n\n{shown}</div>\n\n[The whole file](mistakes.rs#L{})\n\n\
              <link rel=\"stylesheet\" href=\"{}docs/book/lab/story.css\">\n",
             line + 1,
             "../".repeat(folder.split('/').count()),
@@ -101,7 +101,7 @@ mod tests {
     fn a_page_has_the_test_what_it_uses_and_its_proof() {
         let code = "use x::Y;\n\nstruct Other;\n\nfn deep() {}\n\nstruct Used;\n\nimpl Used {\n    fn new() {\n\n        \
                     deep()\n    }\n}\n\n/// Why.\n#[test]\nfn it_fails() {\n    assert!(a);\n    assert_eq!(\n        Used, 1\n    );\n}\n";
-        let pages = pages("a/tests/textbook.rs", code, &[]);
+        let pages = pages("a/tests/mistakes.rs", code, &[]);
         let [Page { path, title, markdown }] = &pages[..] else { panic!("one test") };
         assert_eq!((&**path, &**title), ("a/tests/it_fails.md", "It fails"));
         for part in ["# It fails\n\nWhy.\n", "fn deep", "struct Used", "fn it_fails"] {

@@ -6,4 +6,4 @@ mod files;
 mod killed;
 #[path = "../memory/mod.rs"]
 mod memory;
-mod textbook;
+mod mistakes;
