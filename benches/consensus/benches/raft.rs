@@ -1,4 +1,4 @@
-//! Three nodes in one process, which keep their log in memory: by both drivers, and by the crate `raft`, `TiKV`'s.
+//! Compares both variants with raft-rs. Each runs three nodes in one process, with logs in memory.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
@@ -12,56 +12,65 @@ mod raft_rs;
 
 type Command = [u8; 64];
 
-/// Three nodes, which end with the process. What it returns has a command done.
-macro_rules! start {
-    ($form:ident) => {{
-        let nodes = Arc::new([const { OnceLock::<raft::$form::Node<Command, ()>>::new() }; 3]);
-        for id in 1..=3 {
+/// Starts three nodes that run until the process exits, and returns a closure that commits one
+/// command. This is a macro because the variants share no trait.
+macro_rules! start_cluster {
+    ($variant:ident) => {{
+        use raft::$variant::Node;
+
+        let nodes = Arc::new([const { OnceLock::<Node<Command, ()>>::new() }; 3]);
+        for id in 0..3 {
             let peers = Arc::clone(&nodes);
             let send = move |message: raft::Message<Command>| {
-                peers[message.to as usize - 1].get().map(|peer| peer.receive(message));
+                if let Some(peer) = peers[message.to as usize].get() {
+                    peer.receive(message);
+                }
             };
-            let node = raft::$form::Node::start(id, &[1, 2, 3], vec![], drop, send, drop);
-            assert!(nodes[id as usize - 1].set(node).is_ok());
+            let node = Node::start(id, &[0, 1, 2], Vec::new(), drop, send, drop);
+            nodes[id as usize].set(node).unwrap();
         }
-        let leader = AtomicUsize::new(0);
-        move || {
-            let second = Duration::from_secs(1);
-            let ask = |id: usize| nodes[id].get().unwrap().propose([7; 64], second);
-            while ask(leader.load(Relaxed)).is_err() {
-                leader.store((leader.load(Relaxed) + 1) % 3, Relaxed);
+
+        let likely_leader = AtomicUsize::new(0);
+        move || loop {
+            let id = likely_leader.load(Relaxed);
+            let result = nodes[id].wait().propose([7; 64], Duration::from_secs(1));
+            if result.is_ok() {
+                return;
             }
+            likely_leader.store((id + 1) % 3, Relaxed);
         }
     }};
 }
 
-/// Clients, each on a thread of its own, have one command done after the other.
-fn clients(clients: usize, command: impl Fn() + Sync) -> impl Fn(u64) -> Duration {
+/// Measures `count` threads that each commit one command after another.
+fn clients(count: usize, commit: impl Fn() + Sync) -> impl Fn(u64) -> Duration {
     move |commands| {
-        let work = |stop: &AtomicBool| {
-            let mut done = 0;
+        let client = |stop: &AtomicBool| {
+            let mut committed = 0;
             while !stop.load(Relaxed) {
-                command();
-                done += 1;
+                commit();
+                committed += 1;
             }
-            done
+            committed
         };
-        race(clients, Duration::from_millis(100), work).time_of(commands)
+        race(count, Duration::from_millis(100), client).time_of(commands)
     }
 }
 
-/// `raft/agree` by clients: each has a command done, and then the next.
+/// `raft/agree` by clients: each client proposes a command and waits until it is applied.
 fn agree(criterion: &mut Criterion) {
+    let channel = start_cluster!(channel);
+    let lock = start_cluster!(lock);
+    let propose_to_raft_rs = raft_rs::start(|_| |_: &[u8]| ());
+
     let mut scenario = Scenario::new(criterion, "raft/agree");
-    let (channel, lock) = (start!(channel), start!(lock));
-    let propose = raft_rs::start(|_| |_: &[u8]| ());
     for count in [1, 64] {
-        let all = vec![
+        let contenders = vec![
             Contender::new("channel", clients(count, &channel)),
             Contender::new("lock", clients(count, &lock)),
-            Contender::new("raft_rs", clients(count, || propose().recv().unwrap())),
+            Contender::new("raft_rs", clients(count, || propose_to_raft_rs().recv().unwrap())),
         ];
-        scenario.compare(count, all);
+        scenario.compare(count, contenders);
     }
 }
 

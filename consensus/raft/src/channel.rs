@@ -1,121 +1,173 @@
-//! One thread has the node to itself. All that happens comes through its inbox, or is a tick of the clock.
+//! A Raft node that is owned by one thread and reached through a channel.
 //!
-//! The thread does one thing after the other, so that what must be saved is saved before a message leaves.
+//! The thread repeats four steps: it handles the events in its inbox, saves the persistent state,
+//! sends messages, and applies committed commands. Because one thread runs these steps in order,
+//! nothing leaves the node before the state that it depends on is saved.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded};
+use crossbeam_channel::{Receiver, Sender, bounded};
 
 use super::error::ProposeError;
-use super::figure2::{self, Message, NodeId, Save};
+use super::figure2::{self, EntryId, Index, Message, NodeId, StateChange, Term};
 
-/// A leader is heard this often; after 10 to 20 times as long without one, a node wants to lead.
-const TICK: Duration = Duration::from_millis(15);
-/// How much the inbox holds.
-const INBOX: usize = 1_000;
+/// The time between ticks. The election timeout is 10 to 20 times as long.
+const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(15);
+const INBOX_CAPACITY: usize = 1_000;
 
-/// One of the nodes that have the same log. Dropping it stops it.
-#[expect(missing_debug_implementations, reason = "commands and answers may have no `Debug`")]
+/// A running Raft node whose state machine takes commands `C` and returns results `R`.
+///
+/// Dropping the node stops it and waits for its thread to exit.
 pub struct Node<C, R> {
     inbox: Sender<Event<C, R>>,
+    /// `None` only while the node is being dropped.
     thread: Option<JoinHandle<()>>,
 }
 
 enum Event<C, R> {
     Message(Message<C>),
-    Propose(C, Caller<R>),
+    Propose { command: C, reply: Reply<R> },
     Stop,
 }
 
-type Caller<R> = Sender<Result<R, ProposeError>>;
+type Reply<R> = Sender<Result<R, ProposeError>>;
+
+/// A caller whose command was appended to the log in `term` and has not been applied yet.
+struct Proposal<R> {
+    term: Term,
+    reply: Reply<R>,
+}
 
 impl<C: Clone + Send + 'static, R: Send + 'static> Node<C, R> {
-    /// Starts one of `nodes`, with all that it ever saved.
+    /// Starts node `id` of `cluster` from all the changes that it has ever `saved`, oldest first.
     ///
-    /// `save` returns when it is safe, and panics if it cannot be: then the node stops. `send` may lose
-    /// messages, and does not wait. `apply` does the committed commands, the same in the same order on
-    /// every node.
+    /// - `save` must return only once the change is on stable storage, and panic if that fails.
+    /// - `send` passes a message to the network. It may lose the message but must not block.
+    /// - `apply` is the state machine. It must be deterministic and start empty, because a
+    ///   restarted node applies the whole log again.
+    ///
+    /// All three run on the node's thread. If one of them panics, the node stops.
+    ///
+    /// # Panics
+    ///
+    /// If `cluster` does not contain `id`.
     pub fn start(
         id: NodeId,
-        nodes: &[NodeId],
-        saved: Vec<Save<C>>,
-        save: impl FnMut(Save<C>) + Send + 'static,
-        send: impl Fn(Message<C>) + Clone + Send + 'static,
+        cluster: &[NodeId],
+        saved: Vec<StateChange<C>>,
+        save: impl FnMut(StateChange<C>) + Send + 'static,
+        send: impl Fn(Message<C>) + Send + 'static,
         apply: impl FnMut(C) -> R + Send + 'static,
     ) -> Self {
-        let node = figure2::Node::new(id, nodes, saved, fastrand::Rng::new());
-        let (inbox, events) = bounded(INBOX);
-        let thread = thread::spawn(move || run(node, &events, save, send, apply));
+        let raft = figure2::Node::new(id, cluster, saved, fastrand::Rng::new());
+        let (inbox, events) = bounded(INBOX_CAPACITY);
+        let thread = thread::spawn(move || run(raft, &events, save, send, apply));
         Self { inbox, thread: Some(thread) }
     }
 
-    /// A message came from another node. It is lost if the inbox is full, as it may be on its way.
+    /// Hands the node a message from a peer, without blocking.
+    ///
+    /// If the inbox is full, the message is dropped. Raft recovers as from any other lost message.
     pub fn receive(&self, message: Message<C>) {
         let _ = self.inbox.try_send(Event::Message(message));
     }
 
-    /// Has a command done by all nodes, and returns what it gave on this one, which must lead.
+    /// Replicates a command, blocks until this node has applied it, and returns its result.
     ///
     /// # Errors
     ///
-    /// When this node does not lead, and when there is no answer for so long.
-    pub fn propose(&self, command: C, patience: Duration) -> Result<R, ProposeError> {
-        let (caller, answer) = bounded(1);
-        let _ = self.inbox.try_send(Event::Propose(command, caller));
-        answer.recv_timeout(patience).unwrap_or(Err(ProposeError::Unknown))
-    }
-}
-
-fn run<C: Clone, R>(
-    mut node: figure2::Node<C>,
-    inbox: &Receiver<Event<C, R>>,
-    mut save: impl FnMut(Save<C>),
-    send: impl Fn(Message<C>),
-    mut apply: impl FnMut(C) -> R,
-) {
-    let mut applied = 0;
-    // Who waits for the entry at an index, and of which term that must be.
-    let mut callers = BTreeMap::<_, (_, Caller<R>)>::new();
-    let mut next_tick = Instant::now();
-    loop {
-        let first = inbox.recv_timeout(next_tick.saturating_duration_since(Instant::now()));
-        if next_tick <= Instant::now() {
-            node.tick(); // though there are messages: they do not put it off
-            next_tick = Instant::now() + TICK;
-        }
-        if first.as_ref().is_err_and(|why| *why == RecvTimeoutError::Disconnected) {
-            return;
-        }
-        // All that is here is saved together.
-        for event in first.into_iter().chain(inbox.try_iter().take(INBOX)) {
-            match event {
-                Event::Message(message) => node.receive(message),
-                Event::Propose(command, caller) => match node.propose(command) {
-                    Ok((term, index)) => _ = callers.insert(index, (term, caller)),
-                    Err(leader) => _ = caller.send(Err(ProposeError::NotLeader(leader))),
-                },
-                Event::Stop => return,
-            }
-        }
-        let (new, messages) = node.take();
-        new.into_iter().for_each(&mut save);
-        messages.into_iter().for_each(&send);
-        while let Some(entry) = node.committed().get(applied).cloned() {
-            applied += 1;
-            let answer = apply(entry.command);
-            if let Some((term, caller)) = callers.remove(&applied) {
-                let is_done = term == entry.term; // or else another has taken its place
-                let _ = caller.send(is_done.then_some(answer).ok_or(ProposeError::NotLeader(None)));
-            }
-        }
+    /// [`ProposeError::NotLeader`] if the command will never be applied, and
+    /// [`ProposeError::Unknown`] if the timeout expires, the inbox is full or the node has stopped.
+    pub fn propose(&self, command: C, timeout: Duration) -> Result<R, ProposeError> {
+        let (reply, result) = bounded(1);
+        let event = Event::Propose { command, reply };
+        self.inbox.try_send(event).map_err(|_| ProposeError::Unknown)?;
+        result.recv_timeout(timeout).unwrap_or(Err(ProposeError::Unknown))
     }
 }
 
 impl<C, R> Drop for Node<C, R> {
     fn drop(&mut self) {
+        // Both calls fail only if the thread has already panicked.
         let _ = self.inbox.send(Event::Stop);
-        let _ = self.thread.take().map(JoinHandle::join);
+        if let Some(thread) = self.thread.take() {
+            let _ = thread.join();
+        }
+    }
+}
+
+impl<C, R> fmt::Debug for Node<C, R> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Node").finish_non_exhaustive()
+    }
+}
+
+fn run<C: Clone, R>(
+    mut raft: figure2::Node<C>,
+    inbox: &Receiver<Event<C, R>>,
+    mut save: impl FnMut(StateChange<C>),
+    send: impl Fn(Message<C>),
+    mut apply: impl FnMut(C) -> R,
+) {
+    let mut proposals: BTreeMap<Index, Proposal<R>> = BTreeMap::new();
+    // This is a deadline, not a timeout per message, so that traffic cannot postpone a tick.
+    let mut next_tick = Instant::now();
+
+    loop {
+        let until_tick = next_tick.saturating_duration_since(Instant::now());
+        let first_event = inbox.recv_timeout(until_tick).ok();
+        if Instant::now() >= next_tick {
+            raft.tick();
+            next_tick = Instant::now() + HEARTBEAT_INTERVAL;
+        }
+
+        // Events that are already queued are handled as a batch, so that they share one `save`.
+        let queued_events = inbox.try_iter().take(INBOX_CAPACITY);
+        for event in first_event.into_iter().chain(queued_events) {
+            match event {
+                Event::Message(message) => raft.receive(message),
+                Event::Propose { command, reply } => match raft.propose(command) {
+                    Some(EntryId { term, index }) => {
+                        proposals.insert(index, Proposal { term, reply });
+                    }
+                    None => {
+                        let _ = reply.send(Err(ProposeError::NotLeader { leader: raft.leader() }));
+                    }
+                },
+                Event::Stop => return,
+            }
+        }
+
+        let output = raft.take_output();
+        if let Some(change) = output.change {
+            save(change);
+        }
+        for message in output.messages {
+            send(message);
+        }
+
+        while let Some((entry, command)) = raft.next_to_apply() {
+            let result = apply(command);
+            if let Some(proposal) = proposals.remove(&entry.index) {
+                proposal.finish(entry.term, result);
+            }
+        }
+    }
+}
+
+impl<R> Proposal<R> {
+    /// Answers the caller, given the term and result of the entry that was applied at its index.
+    fn finish(self, applied_term: Term, result: R) {
+        let outcome = if applied_term == self.term {
+            Ok(result)
+        } else {
+            // Another leader has overwritten the caller's entry.
+            Err(ProposeError::NotLeader { leader: None })
+        };
+        // Sending fails if the caller has timed out.
+        let _ = self.reply.send(outcome);
     }
 }

@@ -1,15 +1,37 @@
-//! Why a command has no answer.
+//! The error that both variants return from `propose`.
+
+use std::fmt;
 
 use super::figure2::NodeId;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+/// Explains why a proposed command has no result.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProposeError {
-    /// The command is done nowhere. Propose it to this node, if one is named.
-    #[error("this node does not lead; the command was not done, propose it to another")]
-    NotLeader(Option<NodeId>),
-    /// No majority agreed in time, or the node stopped.
-    #[error(
-        "the command may be done, now or later, or never; make sure that it may be done twice, and try again"
-    )]
+    /// The command was not applied and never will be, so it is safe to propose it again.
+    NotLeader {
+        /// The node to try next, if this node knows the leader.
+        leader: Option<NodeId>,
+    },
+    /// The command may or may not be applied, now or later. Retry it only if it is idempotent.
+    ///
+    /// No majority answered before the timeout, or the node is overloaded or has stopped.
     Unknown,
 }
+
+impl fmt::Display for ProposeError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::NotLeader { leader: Some(leader) } => {
+                write!(f, "the command was not applied: propose it to the leader, node {leader}")
+            }
+            Self::NotLeader { leader: None } => {
+                f.write_str("the command was not applied: propose it to another node")
+            }
+            Self::Unknown => {
+                f.write_str("the command may or may not be applied: retry only if it is idempotent")
+            }
+        }
+    }
+}
+
+impl std::error::Error for ProposeError {}

@@ -1,31 +1,42 @@
-//! Raft, as figure 2 of [its paper](https://raft.github.io/raft.pdf) has it, whose rules stand in brackets.
-//! No threads, clock, disk or network: tell a node what happens, and then do what [`Node::take`] says.
+//! The Raft algorithm, written to be read next to Figure 2 of [the paper].
+//!
+//! A [`Node`] has no threads, clock, disk or network. Its driver calls [`tick`](Node::tick),
+//! [`receive`](Node::receive) or [`propose`](Node::propose), and then carries out the resulting
+//! [`Output`]. Comments in brackets name the rules of Figure 2, counted from the top of each box.
+//!
+//! [the paper]: https://raft.github.io/raft.pdf
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
+/// Identifies a node (a "server" in the paper) within its cluster.
 pub type NodeId = u64;
+/// A term is a numbered period with at most one leader.
 pub type Term = u64;
-/// Where a log ends: the term of its last entry, and how many there are. The greater end is the newer log.
-pub type End = (Term, usize);
-/// Ticks without a leader until a node wants to lead: drawn, so that seldom two do at once.
-const PATIENCE: std::ops::Range<u32> = 10..20;
+/// Log entries are numbered from 1, as in the paper. Index 0 means "before the first entry".
+pub type Index = usize;
 
+/// The election timeout in ticks. It is random so that nodes rarely become candidates together.
+const ELECTION_TIMEOUT: Range<u32> = 10..20;
+
+/// A log entry holds a command for the state machine and the term in which a leader received it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry<C> {
     pub term: Term,
     pub command: C,
 }
 
-/// What must not be forgotten, as far as it is new. A disk is a list of these.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Save<C> {
+/// A term and an index identify one entry across the whole cluster.
+///
+/// Of two logs, the one whose last entry has the greater `EntryId` is more up-to-date (section
+/// 5.4.1): terms are compared first, then indexes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct EntryId {
     pub term: Term,
-    pub voted_for: Option<NodeId>,
-    /// So many entries of the log stay, and `entries` take the place of the others.
-    pub keep: usize,
-    pub entries: Vec<Entry<C>>,
+    pub index: Index,
 }
 
+/// A message is an RPC request or a reply. Both carry the sender's current term.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Message<C> {
     pub from: NodeId,
@@ -34,210 +45,391 @@ pub struct Message<C> {
     pub body: Body<C>,
 }
 
+/// The body of a message holds the remaining arguments or results of an RPC.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Body<C> {
-    RequestVote { last: End },
-    Vote,
-    // These follow the log that ends at `prev`. Without entries it says that the leader lives.
-    AppendEntries { prev: End, entries: Vec<Entry<C>>, leader_commit: usize },
-    // So many entries of my log are yours.
-    Matches(usize),
-    // My log is another there, or shorter. Try after so many entries.
-    Differs(usize),
+    /// A candidate asks for a vote. `last_log` is `lastLogTerm` and `lastLogIndex`.
+    RequestVote { last_log: EntryId },
+    /// The sender votes for the candidate. A refusal within the same term is not sent.
+    VoteGranted,
+    /// A leader sends the entries that follow `prev_log`. Without entries, this is a heartbeat.
+    AppendEntries { prev_log: EntryId, entries: Vec<Entry<C>>, leader_commit: Index },
+    /// The follower's log matches the leader's up to and including `match_index`.
+    AppendAccepted { match_index: Index },
+    /// This is the paper's "reply false". A leader should try again from `next_index`.
+    Rejected { next_index: Index },
 }
 
+/// A change to the persistent state. Replaying all changes in order restores that state.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StateChange<C> {
+    pub current_term: Term,
+    pub voted_for: Option<NodeId>,
+    /// The log is truncated to this length before `new_entries` are appended.
+    pub kept_entries: usize,
+    pub new_entries: Vec<Entry<C>>,
+}
+
+/// The output of a node tells its driver what to do, in the order of the fields.
 #[derive(Debug)]
-enum Role {
-    Follower { leader: Option<NodeId> },
-    Candidate { votes: BTreeSet<NodeId> },
-    // How many entries each peer was sent, and how many of them it is known to have.
-    Leader { next_index: BTreeMap<NodeId, usize>, match_index: BTreeMap<NodeId, usize> },
+pub struct Output<C> {
+    /// This must be on stable storage before any message is sent or any command is applied.
+    pub change: Option<StateChange<C>>,
+    /// The network may lose, duplicate, delay or reorder these.
+    pub messages: Vec<Message<C>>,
 }
 
+/// A node is in one of three roles, each with its own volatile state.
+#[derive(Debug)]
+pub enum Role {
+    /// It answers requests, and knows the `leader` once it has heard from one in this term.
+    Follower { leader: Option<NodeId> },
+    /// It has started an election and has received these `votes`, including its own.
+    Candidate { votes: BTreeSet<NodeId> },
+    /// It accepts commands and replicates its log to the `followers`.
+    Leader { followers: BTreeMap<NodeId, Progress> },
+}
+
+/// A leader tracks how far it has replicated its log to each follower.
+#[derive(Debug)]
+pub struct Progress {
+    /// The next entry to send.
+    next_index: Index,
+    /// The highest entry that the follower is known to have.
+    match_index: Index,
+}
+
+/// One Raft node, whose log holds commands of type `C`.
 #[derive(Debug)]
 pub struct Node<C> {
     id: NodeId,
     peers: BTreeSet<NodeId>,
+
+    // Persistent state.
     current_term: Term,
-    /// One vote a term, so that no two get a majority.
     voted_for: Option<NodeId>,
     log: Vec<Entry<C>>,
-    /// What the disk has of these three; of the log, so many entries.
-    saved: (Term, Option<NodeId>, usize),
-    /// So many entries are the same on every node, for ever.
-    commit_index: usize,
+
+    // Volatile state.
+    commit_index: Index,
+    last_applied: Index,
     role: Role,
-    patience: u32,
+    ticks_until_election: u32,
+
     rng: fastrand::Rng,
+    saved: Saved,
     outbox: Vec<Message<C>>,
 }
 
+/// The part of the persistent state that the driver has already been given to save.
+#[derive(Debug, PartialEq)]
+struct Saved {
+    current_term: Term,
+    voted_for: Option<NodeId>,
+    log_len: usize,
+}
+
 impl<C: Clone> Node<C> {
-    /// One of `nodes`, with all that it ever saved.
-    pub fn new(id: NodeId, nodes: &[NodeId], saved: Vec<Save<C>>, mut rng: fastrand::Rng) -> Self {
-        let (mut current_term, mut voted_for, mut log) = (0, None, Vec::new());
-        for save in saved {
-            (current_term, voted_for) = (save.term, save.voted_for);
-            log.truncate(save.keep);
-            log.extend(save.entries);
+    /// Creates a follower from all the changes that it has ever `saved`, oldest first.
+    ///
+    /// # Panics
+    ///
+    /// If `cluster`, which must be the same on every node, does not contain `id`.
+    pub fn new(
+        id: NodeId,
+        cluster: &[NodeId],
+        saved: Vec<StateChange<C>>,
+        mut rng: fastrand::Rng,
+    ) -> Self {
+        assert!(cluster.contains(&id), "list every node in the cluster, including node {id}");
+
+        let mut current_term = 0;
+        let mut voted_for = None;
+        let mut log = Vec::new();
+        for change in saved {
+            current_term = change.current_term;
+            voted_for = change.voted_for;
+            log.truncate(change.kept_entries);
+            log.extend(change.new_entries);
         }
+
         Self {
             id,
-            peers: nodes.iter().copied().filter(|node| *node != id).collect(),
+            peers: cluster.iter().copied().filter(|&node| node != id).collect(),
+            saved: Saved { current_term, voted_for, log_len: log.len() },
             current_term,
             voted_for,
-            saved: (current_term, voted_for, log.len()),
             log,
             commit_index: 0,
+            last_applied: 0,
             role: Role::Follower { leader: None },
-            patience: rng.u32(PATIENCE),
+            ticks_until_election: rng.u32(ELECTION_TIMEOUT),
             rng,
             outbox: Vec::new(),
         }
     }
 
-    /// First save this, if there is anything. When it is safe, send these, and use what is committed.
-    pub fn take(&mut self) -> (Option<Save<C>>, Vec<Message<C>>) {
-        let now = (self.current_term, self.voted_for, self.log.len());
-        let before = std::mem::replace(&mut self.saved, now);
-        let entries = self.log[before.2..].to_vec();
-        let save = Save { term: now.0, voted_for: now.1, keep: before.2, entries };
-        ((before != now).then_some(save), std::mem::take(&mut self.outbox))
+    /// Advances time by one heartbeat interval.
+    pub fn tick(&mut self) {
+        if matches!(self.role, Role::Leader { .. }) {
+            self.send_append_entries(); // [Leaders 1]
+            return;
+        }
+        self.ticks_until_election -= 1;
+        if self.ticks_until_election == 0 {
+            self.start_election(); // [Followers 2, Candidates 4]
+        }
     }
 
+    /// Appends a command to the log and starts to replicate it \[Leaders 2\].
+    ///
+    /// Returns `None` if this node is not the leader. Otherwise the command takes effect if, and
+    /// only if, the entry with the returned id is committed.
+    pub fn propose(&mut self, command: C) -> Option<EntryId> {
+        if !matches!(self.role, Role::Leader { .. }) {
+            return None;
+        }
+        self.log.push(Entry { term: self.current_term, command });
+        self.send_append_entries();
+        self.advance_commit_index(); // In a cluster of one, the leader is a majority.
+        Some(last_entry_id(&self.log))
+    }
+
+    /// Handles a message from another node. Messages from outside the cluster are ignored.
+    pub fn receive(&mut self, message: Message<C>) {
+        let Message { from, term, body, .. } = message;
+        if !self.peers.contains(&from) {
+            return;
+        }
+
+        // [All Servers 2] This does not reset the election timer. If it did, a candidate that
+        // cannot win would keep every other node from starting an election.
+        if term > self.current_term {
+            self.current_term = term;
+            self.voted_for = None;
+            self.role = Role::Follower { leader: None };
+        }
+        // [AppendEntries 1, RequestVote 1] The reply tells the sender about the newer term.
+        if term < self.current_term {
+            self.send(from, Body::Rejected { next_index: self.log.len() + 1 });
+            return;
+        }
+
+        match body {
+            Body::RequestVote { last_log } => self.on_request_vote(from, last_log),
+            Body::VoteGranted => self.on_vote_granted(from),
+            Body::AppendEntries { prev_log, entries, leader_commit } => {
+                self.on_append_entries(from, prev_log, entries, leader_commit);
+            }
+            Body::AppendAccepted { match_index } => self.on_append_accepted(from, match_index),
+            Body::Rejected { next_index } => self.on_rejected(from, next_index),
+        }
+    }
+
+    /// Returns what must be saved and sent since the previous call.
+    pub fn take_output(&mut self) -> Output<C> {
+        let Self { current_term, voted_for, .. } = *self;
+        let latest = Saved { current_term, voted_for, log_len: self.log.len() };
+
+        let mut change = None;
+        if latest != self.saved {
+            let kept_entries = self.saved.log_len;
+            let new_entries = self.log[kept_entries..].to_vec();
+            change = Some(StateChange { current_term, voted_for, kept_entries, new_entries });
+            self.saved = latest;
+        }
+        Output { change, messages: std::mem::take(&mut self.outbox) }
+    }
+
+    /// Returns each committed command once, in log order \[All Servers 1\].
+    ///
+    /// Call this only when all output is saved. After a restart it begins again at index 1.
+    pub fn next_to_apply(&mut self) -> Option<(EntryId, C)> {
+        let entry = self.committed().get(self.last_applied)?.clone();
+        self.last_applied += 1;
+        Some((EntryId { term: entry.term, index: self.last_applied }, entry.command))
+    }
+
+    /// Returns the entries that this node knows to be committed.
     pub fn committed(&self) -> &[Entry<C>] {
         &self.log[..self.commit_index]
     }
 
-    /// Puts a command behind the log, and says where that ends now: if an entry of this term is committed
-    /// there, it is this one.
-    ///
-    /// # Errors
-    ///
-    /// When this node does not lead: then it says who may.
-    pub fn propose(&mut self, command: C) -> Result<End, Option<NodeId>> {
+    /// Returns the index of the highest entry that this node knows to be committed.
+    pub fn commit_index(&self) -> Index {
+        self.commit_index
+    }
+
+    /// Returns the role of this node.
+    pub fn role(&self) -> &Role {
+        &self.role
+    }
+
+    /// Returns the leader of the current term, if this node knows it.
+    pub fn leader(&self) -> Option<NodeId> {
         match self.role {
-            Role::Follower { leader } => return Err(leader),
-            Role::Candidate { .. } => return Err(None),
-            Role::Leader { .. } => {}
-        }
-        self.log.push(Entry { term: self.current_term, command });
-        self.append_entries();
-        self.commit(); // alone, this node is the majority
-        Ok(end(&self.log))
-    }
-
-    /// Time passes: call it at a steady pace.
-    pub fn tick(&mut self) {
-        if let Role::Leader { .. } = self.role {
-            return self.append_entries();
-        }
-        self.patience -= 1;
-        if self.patience == 0 {
-            self.current_term += 1; // [Candidates 1]
-            self.voted_for = Some(self.id);
-            self.role = Role::Candidate { votes: BTreeSet::new() };
-            self.patience = self.rng.u32(PATIENCE);
-            let last = end(&self.log);
-            for peer in self.peers.clone() {
-                self.send(peer, Body::RequestVote { last });
-            }
-            self.count_vote(self.id);
+            Role::Follower { leader } => leader,
+            Role::Candidate { .. } => None,
+            Role::Leader { .. } => Some(self.id),
         }
     }
 
-    pub fn receive(&mut self, Message { from, term, body, .. }: Message<C>) {
-        if !self.peers.contains(&from) {
-            return; // a stranger has no vote
-        }
-        if term > self.current_term {
-            // [All Servers 2] Its patience stays, or a node that cannot win would keep all others from trying.
-            (self.current_term, self.voted_for) = (term, None);
-            self.role = Role::Follower { leader: None };
-        }
-        if term < self.current_term {
-            return self.send(from, Body::Differs(self.log.len())); // [AppendEntries 1, RequestVote 1]
-        }
-        match (body, &mut self.role) {
-            // [RequestVote 2] A majority has what is committed, and none of it votes for a log without.
-            (Body::RequestVote { last }, _)
-                if self.voted_for.is_none_or(|id| id == from) && last >= end(&self.log) =>
-            {
-                self.voted_for = Some(from);
-                self.patience = self.rng.u32(PATIENCE);
-                self.send(from, Body::Vote);
-            }
-            (Body::Vote, _) => self.count_vote(from),
-            (Body::AppendEntries { prev, entries, leader_commit }, _) => {
-                self.role = Role::Follower { leader: Some(from) }; // [Candidates 3]
-                self.patience = self.rng.u32(PATIENCE);
-                let answer = self.append(prev, entries, leader_commit);
-                self.send(from, answer);
-            }
-            (Body::Matches(index), Role::Leader { match_index, .. }) => {
-                match_index.entry(from).and_modify(|known| *known = index.max(*known));
-                self.commit();
-            }
-            (Body::Differs(index), Role::Leader { next_index, .. }) => {
-                next_index.entry(from).and_modify(|next| *next = index.min(*next));
-            }
-            _ => {} // no vote, or an answer that came too late
+    /// Returns how many ticks are left on the election timer, which does not run on a leader.
+    pub fn ticks_until_election(&self) -> Option<u32> {
+        match self.role {
+            Role::Leader { .. } => None,
+            Role::Follower { .. } | Role::Candidate { .. } => Some(self.ticks_until_election),
         }
     }
 
-    fn count_vote(&mut self, from: NodeId) {
+    /// Implements the receiver of the `RequestVote` RPC.
+    fn on_request_vote(&mut self, candidate: NodeId, last_log: EntryId) {
+        // [RequestVote 2] A committed entry is on at least one node of every majority, so a
+        // candidate that lacks it cannot win.
+        let can_vote = self.voted_for.is_none() || self.voted_for == Some(candidate);
+        let is_up_to_date = last_log >= last_entry_id(&self.log);
+        if can_vote && is_up_to_date {
+            self.voted_for = Some(candidate);
+            self.reset_election_timer();
+            self.send(candidate, Body::VoteGranted);
+        }
+    }
+
+    /// Implements the receiver of the `AppendEntries` RPC.
+    fn on_append_entries(
+        &mut self,
+        leader: NodeId,
+        prev_log: EntryId,
+        entries: Vec<Entry<C>>,
+        leader_commit: Index,
+    ) {
+        self.role = Role::Follower { leader: Some(leader) }; // [Candidates 3]
+        self.reset_election_timer();
+
+        // [AppendEntries 2] Our log must contain the entry that precedes the new ones.
+        let Some(prefix) = self.log.get(..prev_log.index) else {
+            self.send(leader, Body::Rejected { next_index: self.log.len() + 1 });
+            return;
+        };
+        let our_term = last_entry_id(prefix).term;
+        if our_term != prev_log.term {
+            // Skipping the whole conflicting term takes one round trip per term, not per entry.
+            let earlier_entries = prefix.partition_point(|entry| entry.term < our_term);
+            self.send(leader, Body::Rejected { next_index: earlier_entries + 1 });
+            return;
+        }
+
+        let mut index = prev_log.index;
+        for entry in entries {
+            index += 1;
+            // [AppendEntries 3] Only a conflict truncates the log. A delayed message must not
+            // remove entries that we have acknowledged since.
+            if self.log.get(index - 1).is_some_and(|existing| existing.term != entry.term) {
+                self.log.truncate(index - 1);
+                self.saved.log_len = self.saved.log_len.min(self.log.len());
+            }
+            // [AppendEntries 4]
+            if index > self.log.len() {
+                self.log.push(entry);
+            }
+        }
+
+        // [AppendEntries 5] Any entries after `index` may be left over from another leader.
+        self.commit_index = self.commit_index.max(leader_commit.min(index));
+        self.send(leader, Body::AppendAccepted { match_index: index });
+    }
+
+    /// Starts a new term and asks every peer for its vote \[Candidates 1\].
+    fn start_election(&mut self) {
+        self.current_term += 1;
+        self.voted_for = Some(self.id);
+        self.role = Role::Candidate { votes: BTreeSet::new() };
+        self.reset_election_timer();
+
+        let last_log = last_entry_id(&self.log);
+        for peer in self.peers.clone() {
+            self.send(peer, Body::RequestVote { last_log });
+        }
+        self.on_vote_granted(self.id);
+    }
+
+    /// Counts a vote, and becomes the leader once a majority has voted \[Candidates 2\].
+    fn on_vote_granted(&mut self, voter: NodeId) {
         let Role::Candidate { votes } = &mut self.role else { return };
-        votes.insert(from);
-        if 2 * votes.len() > self.peers.len() + 1 {
-            let each = |index| self.peers.iter().map(|peer| (*peer, index)).collect();
-            self.role = Role::Leader { next_index: each(self.log.len()), match_index: each(0) };
-            self.append_entries();
+        votes.insert(voter);
+        if votes.len() < self.majority() {
+            return;
+        }
+
+        let mut followers = BTreeMap::new();
+        for &peer in &self.peers {
+            followers.insert(peer, Progress { next_index: self.log.len() + 1, match_index: 0 });
+        }
+        self.role = Role::Leader { followers };
+        self.send_append_entries(); // [Leaders 1]
+    }
+
+    /// Sends each follower the entries from its `next_index` on, or a heartbeat \[Leaders 3\].
+    fn send_append_entries(&mut self) {
+        let Role::Leader { followers } = &mut self.role else { return };
+        for (&to, progress) in followers {
+            let (sent, unsent) = self.log.split_at(progress.next_index - 1);
+            let body = Body::AppendEntries {
+                prev_log: last_entry_id(sent),
+                entries: unsent.to_vec(),
+                leader_commit: self.commit_index,
+            };
+            self.outbox.push(Message { from: self.id, to, term: self.current_term, body });
+
+            // Unlike Figure 2, we advance without waiting for the reply, so that each entry is
+            // normally sent once. If this message is lost, the follower rejects the next one.
+            progress.next_index = self.log.len() + 1;
         }
     }
 
-    /// Sends each peer what it was not sent yet [Leaders 3], or else that the leader lives [Leaders 1].
-    fn append_entries(&mut self) {
-        let Role::Leader { next_index, .. } = &mut self.role else { return };
-        // If one of these is lost, the answer to the next says so.
-        let all_sent = next_index.keys().map(|peer| (*peer, self.log.len())).collect();
-        let leader_commit = self.commit_index;
-        for (peer, next) in std::mem::replace(next_index, all_sent) {
-            let (prev, entries) = (end(&self.log[..next]), self.log[next..].to_vec());
-            self.send(peer, Body::AppendEntries { prev, entries, leader_commit });
+    /// Records what a follower has stored \[Leaders 3, "if successful"\].
+    fn on_append_accepted(&mut self, follower: NodeId, match_index: Index) {
+        let Some(progress) = self.progress_of(follower) else { return };
+        // Replies can arrive out of order.
+        progress.match_index = progress.match_index.max(match_index);
+        self.advance_commit_index();
+    }
+
+    /// Moves `next_index` back, so that the next heartbeat retries \[Leaders 3, "if it fails"\].
+    fn on_rejected(&mut self, follower: NodeId, next_index: Index) {
+        let Some(progress) = self.progress_of(follower) else { return };
+        progress.next_index = progress.next_index.min(next_index);
+    }
+
+    /// Commits the highest entry that a majority has, if it is from this term \[Leaders 4\].
+    ///
+    /// An entry from an earlier term can be on a majority and still be overwritten (Figure 8). It
+    /// is committed only indirectly, together with a later entry from the current term.
+    fn advance_commit_index(&mut self) {
+        let Role::Leader { followers } = &self.role else { return };
+        let mut stored: Vec<_> = followers.values().map(|progress| progress.match_index).collect();
+        stored.push(self.log.len());
+        stored.sort_unstable();
+
+        let index = stored[stored.len() - self.majority()];
+        if index > self.commit_index && self.log[index - 1].term == self.current_term {
+            self.commit_index = index;
         }
     }
 
-    /// Makes the log the leader's, as far as the message goes.
-    fn append(&mut self, prev: End, entries: Vec<Entry<C>>, leader_commit: usize) -> Body<C> {
-        let Some(ours) = self.log.get(..prev.1) else { return Body::Differs(self.log.len()) };
-        if end(ours) != prev {
-            // [AppendEntries 2] All of our last term may be wrong: so the leader asks once a term.
-            return Body::Differs(ours.partition_point(|entry| entry.term < end(ours).0));
-        }
-        let both = self.log[prev.1..].iter().zip(&entries);
-        let known = both.take_while(|(ours, new)| ours.term == new.term).count();
-        let (same, last) = (prev.1 + known, prev.1 + entries.len());
-        if same < last {
-            self.log.truncate(same); // [AppendEntries 3] nothing committed: the leader has all that is
-            self.log.extend(entries.into_iter().skip(known)); // [AppendEntries 4]
-            self.saved.2 = self.saved.2.min(same);
-        }
-        // [AppendEntries 5] What stands behind `last` may be another leader's.
-        self.commit_index = self.commit_index.max(leader_commit.min(last));
-        Body::Matches(last)
+    /// Returns `None` if this node is not the leader.
+    fn progress_of(&mut self, follower: NodeId) -> Option<&mut Progress> {
+        let Role::Leader { followers } = &mut self.role else { return None };
+        followers.get_mut(&follower)
     }
 
-    /// Commits what a majority has, if the last of it is of this term [Leaders 4]. An entry of an older term
-    /// can be on a majority and still be replaced, by a leader whose log ends in a term between (figure 8).
-    /// Once one of this term is behind it, it cannot: no majority votes for such a log any more.
-    fn commit(&mut self) {
-        let Role::Leader { match_index, .. } = &self.role else { return };
-        let mut have: Vec<_> = match_index.values().copied().chain([self.log.len()]).collect();
-        have.sort_unstable();
-        let common = have[(have.len() - 1) / 2];
-        if common > self.commit_index && self.log[common - 1].term == self.current_term {
-            self.commit_index = common;
-        }
+    fn majority(&self) -> usize {
+        let cluster_size = self.peers.len() + 1;
+        cluster_size / 2 + 1
+    }
+
+    fn reset_election_timer(&mut self) {
+        self.ticks_until_election = self.rng.u32(ELECTION_TIMEOUT);
     }
 
     fn send(&mut self, to: NodeId, body: Body<C>) {
@@ -245,6 +437,7 @@ impl<C: Clone> Node<C> {
     }
 }
 
-fn end<C>(log: &[Entry<C>]) -> End {
-    (log.last().map_or(0, |entry| entry.term), log.len())
+/// An empty log ends at term 0 and index 0.
+fn last_entry_id<C>(log: &[Entry<C>]) -> EntryId {
+    EntryId { term: log.last().map_or(0, |entry| entry.term), index: log.len() }
 }

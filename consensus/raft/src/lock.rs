@@ -1,24 +1,31 @@
-//! The node is behind a mutex. Each activity has a thread: the clock, the commands, the way to each peer.
+//! A Raft node behind a mutex, with one thread for each long-running activity.
 //!
-//! What must be saved is saved before the lock is released, and no message leaves before that. If saving
-//! panics, the mutex is poisoned, and nobody can go on with what may not be safe.
+//! Callers of `receive` and `propose` lock the node and update it themselves. One thread ticks the
+//! timer, one applies committed commands, and one for each peer sends messages, so that neither a
+//! slow command nor a slow peer delays heartbeats.
+//!
+//! `save` deliberately runs while the mutex is held: no other thread can act on state that is not
+//! saved yet. If `save` panics, the poisoned mutex keeps that state out of reach for good.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::sync::{Arc, Condvar, Mutex};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use super::error::ProposeError;
-use super::figure2::{self, Message, NodeId, Save, Term};
+use super::figure2::{self, EntryId, Index, Message, NodeId, StateChange, Term};
 
-/// A leader is heard this often; after 10 to 20 times as long without one, a node wants to lead.
-const TICK: Duration = Duration::from_millis(15);
-/// How many messages wait for one peer.
-const OUTBOX: usize = 1_000;
+/// The time between ticks. The election timeout is 10 to 20 times as long.
+const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(15);
+/// The number of messages that can be queued for one peer.
+const OUTBOX_CAPACITY: usize = 1_000;
 
-/// One of the nodes that have the same log. Dropping it stops it.
-#[expect(missing_debug_implementations, reason = "commands and answers may have no `Debug`")]
+/// A running Raft node whose state machine takes commands `C` and returns results `R`.
+///
+/// Dropping the node stops it and waits for any running `save` or `apply`. Messages that are
+/// already queued may still be sent afterwards.
 pub struct Node<C, R> {
     shared: Arc<Shared<C, R>>,
     threads: Vec<JoinHandle<()>>,
@@ -26,123 +33,216 @@ pub struct Node<C, R> {
 
 struct Shared<C, R> {
     state: Mutex<State<C, R>>,
-    /// Something was committed, or the node has stopped.
-    changed: Condvar,
+    /// Wakes the applier thread when `commit_index` advances or the node stops.
+    wake_applier: Condvar,
 }
 
 struct State<C, R> {
-    node: figure2::Node<C>,
-    save: Box<dyn FnMut(Save<C>) + Send>,
+    raft: figure2::Node<C>,
+    save: Box<dyn FnMut(StateChange<C>) + Send>,
     outboxes: BTreeMap<NodeId, SyncSender<Message<C>>>,
-    /// Who waits for the entry at an index, and of which term that must be.
-    callers: BTreeMap<usize, (Term, SyncSender<Result<R, ProposeError>>)>,
+    proposals: BTreeMap<Index, Proposal<R>>,
     is_stopped: bool,
 }
 
+/// A caller whose command was appended to the log in `term` and has not been applied yet.
+struct Proposal<R> {
+    term: Term,
+    reply: SyncSender<Result<R, ProposeError>>,
+}
+
+/// A committed entry, and the caller that is waiting at its index, if any.
+struct Committed<C, R> {
+    term: Term,
+    command: C,
+    proposal: Option<Proposal<R>>,
+}
+
 impl<C: Clone + Send + 'static, R: Send + 'static> Node<C, R> {
-    /// Starts one of `nodes`, with all that it ever saved.
+    /// Starts node `id` of `cluster` from all the changes that it has ever `saved`, oldest first.
     ///
-    /// `save` returns when it is safe, and panics if it cannot be: then the node stops. `send` may lose
-    /// messages. `apply` does the committed commands, the same in the same order on every node.
+    /// - `save` must return only once the change is on stable storage, and panic if that fails. It
+    ///   runs while the node is locked, possibly inside `receive` or `propose`.
+    /// - `send` passes a message to the network. It may lose the message, and it may block.
+    /// - `apply` is the state machine. It must be deterministic and start empty, because a
+    ///   restarted node applies the whole log again.
+    ///
+    /// If `save` or `apply` panics, the node stops. If `send` panics, that peer gets no more
+    /// messages.
+    ///
+    /// # Panics
+    ///
+    /// If `cluster` does not contain `id`.
     pub fn start(
         id: NodeId,
-        nodes: &[NodeId],
-        saved: Vec<Save<C>>,
-        save: impl FnMut(Save<C>) + Send + 'static,
+        cluster: &[NodeId],
+        saved: Vec<StateChange<C>>,
+        save: impl FnMut(StateChange<C>) + Send + 'static,
         send: impl Fn(Message<C>) + Clone + Send + 'static,
         apply: impl FnMut(C) -> R + Send + 'static,
     ) -> Self {
-        let outbox = |peer: &NodeId| {
-            let (outbox, messages) = sync_channel(OUTBOX);
+        let raft = figure2::Node::new(id, cluster, saved, fastrand::Rng::new());
+
+        let mut outboxes = BTreeMap::new();
+        for &peer in cluster.iter().filter(|&&node| node != id) {
+            let (outbox, messages) = sync_channel(OUTBOX_CAPACITY);
             let send = send.clone();
+            // This thread is not joined, so that a blocked `send` cannot keep the node from
+            // stopping. It exits once its outbox is dropped.
             thread::spawn(move || messages.into_iter().for_each(send));
-            (*peer, outbox)
-        };
-        let state = State {
-            node: figure2::Node::new(id, nodes, saved, fastrand::Rng::new()),
-            save: Box::new(save),
-            outboxes: nodes.iter().filter(|peer| **peer != id).map(outbox).collect(),
-            callers: BTreeMap::new(),
-            is_stopped: false,
-        };
-        let shared = Arc::new(Shared { state: Mutex::new(state), changed: Condvar::new() });
-        let [clock, commands] = [(); 2].map(|()| Arc::clone(&shared));
-        let clock = thread::spawn(move || clock.keep_time());
-        let commands = thread::spawn(move || _ = commands.do_commands(apply));
-        Self { shared, threads: vec![clock, commands] }
+            outboxes.insert(peer, outbox);
+        }
+
+        let proposals = BTreeMap::new();
+        let state = State { raft, save: Box::new(save), outboxes, proposals, is_stopped: false };
+        let shared = Arc::new(Shared { state: Mutex::new(state), wake_applier: Condvar::new() });
+
+        let timer = thread::spawn({
+            let shared = Arc::clone(&shared);
+            move || shared.run_timer()
+        });
+        let applier = thread::spawn({
+            let shared = Arc::clone(&shared);
+            move || shared.run_applier(apply)
+        });
+        Self { shared, threads: vec![timer, applier] }
     }
 
-    /// A message came from another node.
+    /// Handles a message from a peer, and blocks until any resulting change is saved.
     pub fn receive(&self, message: Message<C>) {
-        self.shared.with(|state| state.node.receive(message));
+        self.shared.update(|state| state.raft.receive(message));
     }
 
-    /// Has a command done by all nodes, and returns what it gave on this one, which must lead.
+    /// Replicates a command, blocks until this node has applied it, and returns its result.
+    ///
+    /// The timeout starts once the command is saved on this node.
     ///
     /// # Errors
     ///
-    /// When this node does not lead, and when there is no answer for so long.
-    pub fn propose(&self, command: C, patience: Duration) -> Result<R, ProposeError> {
-        let (caller, answer) = sync_channel(1);
-        let proposed = self.shared.with(|state| {
-            let (term, index) = state.node.propose(command).map_err(ProposeError::NotLeader)?;
-            state.callers.insert(index, (term, caller));
-            Ok(())
-        });
-        proposed.unwrap_or(Err(ProposeError::Unknown))?;
-        answer.recv_timeout(patience).unwrap_or(Err(ProposeError::Unknown))
-    }
-}
-
-impl<C: Clone, R> Shared<C, R> {
-    /// Lets something happen to the node, and does what it wants done. `None` once it has stopped.
-    fn with<T>(&self, happen: impl FnOnce(&mut State<C, R>) -> T) -> Option<T> {
-        let mut state = self.state.lock().ok().filter(|state| !state.is_stopped)?;
-        let committed = state.node.committed().len();
-        let result = happen(&mut state);
-        let (new, messages) = state.node.take();
-        new.into_iter().for_each(&mut state.save);
-        for message in messages {
-            let _ = state.outboxes[&message.to].try_send(message); // lost if there is no room
-        }
-        if state.node.committed().len() > committed {
-            self.changed.notify_one();
-        }
-        Some(result)
-    }
-
-    fn keep_time(&self) {
-        while self.with(|state| state.node.tick()).is_some() {
-            thread::sleep(TICK);
-        }
-    }
-
-    fn do_commands(&self, mut apply: impl FnMut(C) -> R) -> Option<()> {
-        for index in 1.. {
-            let waits = |it: &mut State<C, R>| it.node.committed().len() < index && !it.is_stopped;
-            let state = self.changed.wait_while(self.state.lock().ok()?, waits).ok();
-            let mut state = state.filter(|state| !state.is_stopped)?;
-            let entry = state.node.committed()[index - 1].clone();
-            let caller = state.callers.remove(&index);
-            drop(state); // a command may take its time
-            let answer = apply(entry.command);
-            if let Some((term, caller)) = caller {
-                let is_done = term == entry.term; // or else another has taken its place
-                let _ = caller.send(is_done.then_some(answer).ok_or(ProposeError::NotLeader(None)));
+    /// [`ProposeError::NotLeader`] if the command will never be applied, and
+    /// [`ProposeError::Unknown`] if the timeout expires or the node has stopped.
+    pub fn propose(&self, command: C, timeout: Duration) -> Result<R, ProposeError> {
+        let (reply, result) = sync_channel(1);
+        // If the node has stopped, `reply` is dropped unused, which ends the wait below.
+        self.shared.update(|state| match state.raft.propose(command) {
+            Some(EntryId { term, index }) => {
+                state.proposals.insert(index, Proposal { term, reply });
             }
-        }
-        None
+            None => {
+                let _ = reply.send(Err(ProposeError::NotLeader { leader: state.raft.leader() }));
+            }
+        });
+        result.recv_timeout(timeout).unwrap_or(Err(ProposeError::Unknown))
     }
 }
 
 impl<C, R> Drop for Node<C, R> {
     fn drop(&mut self) {
-        if let Ok(mut state) = self.shared.state.lock() {
-            state.is_stopped = true;
-        }
-        self.shared.changed.notify_one();
+        self.shared.stop();
         for thread in self.threads.drain(..) {
             let _ = thread.join();
         }
+    }
+}
+
+impl<C, R> fmt::Debug for Node<C, R> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Node").finish_non_exhaustive()
+    }
+}
+
+impl<C: Clone, R> Shared<C, R> {
+    /// Locks the node, runs `step`, saves the persistent state and queues the outgoing messages.
+    ///
+    /// Returns `false`, without running `step`, if the node has stopped.
+    fn update(&self, step: impl FnOnce(&mut State<C, R>)) -> bool {
+        let Ok(mut state) = self.state.lock() else { return false };
+        if state.is_stopped {
+            return false;
+        }
+
+        let old_commit_index = state.raft.commit_index();
+        step(&mut state);
+
+        let output = state.raft.take_output();
+        if let Some(change) = output.change {
+            (state.save)(change);
+        }
+        for message in output.messages {
+            // A full outbox drops the message. Raft recovers as from any other lost message.
+            let _ = state.outboxes[&message.to].try_send(message);
+        }
+        if state.raft.commit_index() > old_commit_index {
+            self.wake_applier.notify_one();
+        }
+        true
+    }
+
+    fn run_timer(&self) {
+        loop {
+            let is_running = self.update(|state| state.raft.tick());
+            if !is_running {
+                return;
+            }
+            thread::sleep(HEARTBEAT_INTERVAL);
+        }
+    }
+
+    /// Applies committed commands one at a time, with the mutex released.
+    fn run_applier(&self, mut apply: impl FnMut(C) -> R) {
+        // Without this, a leader whose `apply` has panicked would keep leading but never answer.
+        let _stop = StopOnDrop(self);
+
+        while let Some(Committed { term, command, proposal }) = self.wait_for_committed() {
+            let result = apply(command);
+            if let Some(proposal) = proposal {
+                proposal.finish(term, result);
+            }
+        }
+    }
+
+    /// Blocks until there is a command to apply. Returns `None` once the node has stopped.
+    fn wait_for_committed(&self) -> Option<Committed<C, R>> {
+        let mut state = self.state.lock().ok()?;
+        while !state.is_stopped {
+            if let Some((entry, command)) = state.raft.next_to_apply() {
+                let proposal = state.proposals.remove(&entry.index);
+                return Some(Committed { term: entry.term, command, proposal });
+            }
+            state = self.wake_applier.wait(state).ok()?;
+        }
+        None
+    }
+}
+
+impl<C, R> Shared<C, R> {
+    fn stop(&self) {
+        // A poisoned mutex already counts as stopped.
+        if let Ok(mut state) = self.state.lock() {
+            state.is_stopped = true;
+        }
+        self.wake_applier.notify_one();
+    }
+}
+
+struct StopOnDrop<'a, C, R>(&'a Shared<C, R>);
+
+impl<C, R> Drop for StopOnDrop<'_, C, R> {
+    fn drop(&mut self) {
+        self.0.stop();
+    }
+}
+
+impl<R> Proposal<R> {
+    /// Answers the caller, given the term and result of the entry that was applied at its index.
+    fn finish(self, applied_term: Term, result: R) {
+        let outcome = if applied_term == self.term {
+            Ok(result)
+        } else {
+            // Another leader has overwritten the caller's entry.
+            Err(ProposeError::NotLeader { leader: None })
+        };
+        // Sending fails if the caller has timed out.
+        let _ = self.reply.send(outcome);
     }
 }

@@ -36,14 +36,14 @@ impl fmt::Display for Said {
 
 impl Machine {
     fn send(&mut self, out: &mut Outbox<Self>) {
-        for message in self.agreed.take().1 {
+        for message in self.agreed.take_output().messages {
             self.term = message.term;
             if let Body::AppendEntries { .. } = message.body {
                 self.won = Some(self.term);
             }
             out.send(message.to, Said::Agreed(message));
         }
-        for (to, message) in self.copied.out.drain(..) {
+        for (to, message) in self.copied.take_messages() {
             out.send(to.into(), Said::Copied(message));
         }
     }
@@ -71,7 +71,7 @@ impl Process for Machine {
             _ => {
                 self.next = now + 15 * MS;
                 self.agreed.tick();
-                self.copied.ask_all();
+                self.copied.heartbeat();
             }
         }
         self.send(out);
@@ -103,12 +103,13 @@ fn leader(world: &World<Machine>) -> Option<NodeId> {
 /// Gives a node something to write into its copied log, as the primary with this token.
 fn write(world: &mut World<Machine>, primary: NodeId, token: u64, command: &'static str) {
     let written = world.call(primary, |it, _, out| {
-        it.copied.promote(token, 1..=5);
+        // This fails harmlessly if the node already is the primary of that epoch.
+        let _ = it.copied.promote(token, 1..=5);
         let written = it.copied.write(command);
         it.send(out);
         written
     });
-    assert!(written.flatten().is_some(), "it is the primary");
+    assert!(matches!(written, Some(Ok(_))), "it is the primary");
 }
 
 fn copied(world: &World<Machine>, id: NodeId) -> Vec<&'static str> {

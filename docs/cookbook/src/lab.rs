@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::path::Path;
 
 use anyhow::Context as _;
-use raft::figure2::{Body, Message, Node, NodeId, Save};
+use raft::figure2::{Body, Message, Node, NodeId, Role, StateChange};
 use serde_json::{Value, json};
 
 use crate::book::Site;
@@ -20,7 +20,8 @@ const TRAVEL: Range<u32> = 15..35;
 const LONGEST: u32 = 10_000;
 const DEEDS: usize = 300;
 const COMMANDS: u32 = 26;
-const EMPTY: Save<u32> = Save { term: 0, voted_for: None, keep: 0, entries: Vec::new() };
+const EMPTY: StateChange<u32> =
+    StateChange { current_term: 0, voted_for: None, kept_entries: 0, new_entries: Vec::new() };
 
 /// The scenes of the page, by its headings, as links hold them.
 const SCENES: [(&str, &str); 5] = [
@@ -121,7 +122,7 @@ fn deed(text: &str) -> Option<(u32, NodeId, Deed)> {
 struct Place {
     /// `None`: it is stopped.
     node: Option<Node<u32>>,
-    disk: Save<u32>,
+    disk: StateChange<u32>,
     leads: bool,
     patience: u32,
     /// As it was recorded last.
@@ -203,8 +204,8 @@ impl Lab {
             let place = self.place(to);
             let fate = match place.disk.voted_for {
                 _ if place.node.is_none() => "off",
-                Some(voted) if asks && place.disk.term == term && voted != from => "voted",
-                None if asks && place.disk.term == term => "newer",
+                Some(voted) if asks && place.disk.current_term == term && voted != from => "voted",
+                None if asks && place.disk.current_term == term => "newer",
                 _ => continue,
             };
             self.messages[number][7] = json!(fate);
@@ -225,34 +226,27 @@ impl Lab {
     fn act(&mut self, id: NodeId, what: impl FnOnce(&mut Node<u32>)) {
         let (now, since_tick) = (self.now, self.since_tick(id));
         let place = self.place(id);
-        let (mut role, mut others, mut out, mut commit) = (String::new(), vec![], vec![], 0);
+        let (mut role, mut others, mut out, mut commit) = ("", vec![], vec![], 0);
         if let Some(node) = &mut place.node {
             what(node);
-            let (save, messages) = node.take();
-            if let Some(Save { term, voted_for, keep, entries }) = save {
-                (place.disk.term, place.disk.voted_for) = (term, voted_for);
-                place.disk.entries.truncate(keep);
-                place.disk.entries.extend(entries);
+            let output = node.take_output();
+            if let Some(change) = output.change {
+                place.disk.current_term = change.current_term;
+                place.disk.voted_for = change.voted_for;
+                place.disk.new_entries.truncate(change.kept_entries);
+                place.disk.new_entries.extend(change.new_entries);
             }
-            out = messages;
-            // What is private it says of itself.
-            let text = format!("{node:?}");
-            let field = |start, end| {
-                let rest = text.split_once(start).and_then(|(_, rest)| rest.split_once(end));
-                rest.map_or("", |(value, _)| value)
+            out = output.messages;
+            (role, others) = match node.role() {
+                Role::Follower { leader } => ("Follower", leader.iter().copied().collect()),
+                Role::Candidate { votes } => ("Candidate", votes.iter().copied().collect()),
+                Role::Leader { .. } => ("Leader", Vec::new()),
             };
-            let (name, more) =
-                field(", role: ", ", patience: ").split_once(' ').unwrap_or_default();
-            name.clone_into(&mut role);
-            place.leads = role == "Leader";
-            place.patience = field(", patience: ", ",").parse().unwrap_or(0);
-            commit = field(", commit_index: ", ",").parse().unwrap_or(0);
-            if !place.leads {
-                let numbers = more.split(|it: char| !it.is_ascii_digit());
-                others = numbers.filter_map(|it| it.parse::<NodeId>().ok()).collect();
-            }
+            place.leads = matches!(node.role(), Role::Leader { .. });
+            place.patience = node.ticks_until_election().unwrap_or(0);
+            commit = node.commit_index();
         }
-        let Save { term, voted_for, entries, .. } = &place.disk;
+        let StateChange { current_term: term, voted_for, new_entries: entries, .. } = &place.disk;
         let log: Vec<_> = entries.iter().map(|entry| (entry.term, entry.command)).collect();
         let seen = json!([role, term, voted_for, commit, others, log]);
         let is_patient = place.leads || place.node.is_none();
@@ -272,11 +266,11 @@ impl Lab {
         let arrival = now + self.rng.u32(TRAVEL);
         let (kind, commands) = match &message.body {
             Body::RequestVote { .. } => ("ask", Vec::new()),
-            Body::Vote => ("vote", Vec::new()),
+            Body::VoteGranted => ("vote", Vec::new()),
             Body::AppendEntries { entries, .. } => {
                 ("append", entries.iter().map(|entry| entry.command).collect())
             }
-            Body::Matches(_) | Body::Differs(_) => ("answer", Vec::new()),
+            Body::AppendAccepted { .. } | Body::Rejected { .. } => ("answer", Vec::new()),
         };
         let Message { from, to, term, .. } = message;
         let is_cut = self.cut.contains(&[from.min(to), from.max(to)]);

@@ -1,16 +1,31 @@
-//! What a node promises, whoever runs it: three of them on real threads, joined by function calls.
+//! Tests of the algorithm in `figure2.rs` and of the two variants that run it on threads.
+//!
+//! Every variant must pass the same tests, so their test files are compiled once per variant and
+//! import that variant as `super::variant`. (`#[path = "."]` finds the files in this folder.)
 
-mod advice;
+#![expect(clippy::duplicate_mod, reason = "the same tests run against every variant")]
 
+mod lock_only;
+mod mistakes;
+mod rules;
+mod server;
+mod simulation;
+
+#[path = "."]
 mod channel {
-    use raft::channel::Node;
-    include!("promises.rs");
+    use raft::channel as variant;
+    mod cluster;
+    mod guarantees;
+    mod stress;
 }
 
+#[path = "."]
 mod lock {
-    use raft::lock::Node;
-    include!("promises.rs");
+    use raft::lock as variant;
+    mod cluster;
+    mod guarantees;
+    mod stress;
 }
 
-#[cfg(rustfmt)]
-mod promises;
+/// No wait in these tests takes this long unless there is a bug.
+const TIMEOUT: std::time::Duration = std::time::Duration::from_mins(1);

@@ -1,0 +1,114 @@
+//! A helper that runs three nodes on real threads, connected by function calls.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, RwLock};
+use std::thread;
+use std::time::Instant;
+
+use raft::{Message, NodeId, ProposeError, StateChange};
+
+use super::variant::Node;
+use crate::TIMEOUT;
+
+pub(super) const ALL: [NodeId; 3] = [1, 2, 3];
+
+/// Each node's state machine records its commands and returns their sum.
+type Adder = Node<u32, u32>;
+
+#[derive(Default)]
+pub(super) struct Cluster {
+    running: Arc<RwLock<BTreeMap<NodeId, Arc<Adder>>>>,
+    disks: [Arc<Mutex<Vec<StateChange<u32>>>>; 3],
+    applied: [Arc<Mutex<Vec<u32>>>; 3],
+}
+
+/// The result of a command, and the leader that returned it.
+pub(super) struct Added {
+    pub(super) leader: NodeId,
+    pub(super) sum: u32,
+}
+
+impl Cluster {
+    pub(super) fn new() -> Self {
+        let cluster = Self::default();
+        for id in ALL {
+            cluster.start(id);
+        }
+        cluster
+    }
+
+    pub(super) fn start(&self, id: NodeId) {
+        let disk = Arc::clone(&self.disks[id as usize - 1]);
+        let saved = disk.lock().unwrap().clone();
+        let save = move |change| disk.lock().unwrap().push(change);
+
+        let running = Arc::clone(&self.running);
+        let send = move |message: Message<u32>| {
+            if let Some(node) = running.read().unwrap().get(&message.to) {
+                node.receive(message);
+            }
+        };
+
+        let applied = Arc::clone(&self.applied[id as usize - 1]);
+        applied.lock().unwrap().clear();
+        let mut sum = 0_u32;
+        let apply = move |number| {
+            applied.lock().unwrap().push(number);
+            sum = sum.wrapping_add(number);
+            sum
+        };
+
+        let node = Node::start(id, &ALL, saved, save, send, apply);
+        self.running.write().unwrap().insert(id, Arc::new(node));
+    }
+
+    pub(super) fn stop(&self, id: NodeId) {
+        // The node may send until it has stopped, so it must be dropped outside the lock.
+        let Some(node) = self.running.write().unwrap().remove(&id) else { return };
+        wait_until(|| Arc::strong_count(&node) == 1);
+    }
+
+    /// Returns `None` if the node is stopped.
+    pub(super) fn node(&self, id: NodeId) -> Option<Arc<Adder>> {
+        self.running.read().unwrap().get(&id).cloned()
+    }
+
+    /// Proposes a number to one node after another until the leader accepts it.
+    pub(super) fn add(&self, number: u32) -> Added {
+        let start = Instant::now();
+        loop {
+            for id in ALL {
+                let Some(node) = self.node(id) else { continue };
+                match node.propose(number, TIMEOUT) {
+                    Ok(sum) => return Added { leader: id, sum },
+                    Err(ProposeError::NotLeader { .. }) => thread::yield_now(),
+                    Err(ProposeError::Unknown) => panic!("node {id} did not answer"),
+                }
+            }
+            assert!(start.elapsed() < TIMEOUT, "no leader was elected");
+        }
+    }
+
+    /// Waits until a node has applied `last`, and returns all the commands that it has applied.
+    pub(super) fn applied_through(&self, id: NodeId, last: u32) -> Vec<u32> {
+        let applied = &self.applied[id as usize - 1];
+        wait_until(|| applied.lock().unwrap().last() == Some(&last));
+        applied.lock().unwrap().clone()
+    }
+}
+
+impl Drop for Cluster {
+    fn drop(&mut self) {
+        for id in ALL {
+            self.stop(id);
+        }
+    }
+}
+
+pub(super) fn wait_until(mut condition: impl FnMut() -> bool) {
+    let start = Instant::now();
+    while !condition() {
+        assert!(start.elapsed() < TIMEOUT, "timed out");
+        thread::yield_now();
+    }
+}

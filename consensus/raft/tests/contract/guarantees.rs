@@ -1,0 +1,231 @@
+//! One test per guarantee of a running node. A callback that a test does not need is `drop`.
+
+use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
+use std::sync::{Arc, OnceLock};
+use std::thread;
+use std::time::Duration;
+
+use crossbeam_channel::{RecvTimeoutError, bounded};
+use raft::figure2::Body;
+use raft::{Message, ProposeError, StateChange};
+
+use super::cluster::{ALL, Cluster, wait_until};
+use super::variant::Node;
+use crate::TIMEOUT;
+use crate::server::{START, append, request_vote};
+
+#[test]
+fn every_node_applies_the_same_commands_in_the_same_order() {
+    let cluster = &Cluster::new();
+    thread::scope(|scope| {
+        for client in 0..4 {
+            scope.spawn(move || {
+                for number in 0..25 {
+                    cluster.add(client * 100 + number);
+                }
+            });
+        }
+    });
+    cluster.add(999);
+
+    let applied = cluster.applied_through(1, 999);
+    assert_eq!(applied.len(), 101);
+    assert_eq!(cluster.applied_through(2, 999), applied);
+    assert_eq!(cluster.applied_through(3, 999), applied);
+}
+
+#[test]
+fn a_follower_names_the_leader() {
+    let cluster = Cluster::new();
+    // This retries because the follower may not have heard from the leader yet.
+    wait_until(|| {
+        let leader = cluster.add(1).leader;
+        let follower = cluster.node(leader % 3 + 1).unwrap();
+        follower.propose(1, TIMEOUT) == Err(ProposeError::NotLeader { leader: Some(leader) })
+    });
+}
+
+#[test]
+fn a_committed_command_survives_the_loss_of_the_leader() {
+    let cluster = Cluster::new();
+    let old_leader = cluster.add(1).leader;
+
+    cluster.stop(old_leader);
+    assert_eq!(cluster.add(10).sum, 11);
+
+    cluster.start(old_leader);
+    assert_eq!(cluster.applied_through(old_leader, 10), [1, 10], "it catches up");
+}
+
+#[test]
+fn a_committed_command_survives_a_restart_of_all_nodes() {
+    let cluster = Cluster::new();
+    cluster.add(1);
+
+    for id in ALL {
+        cluster.stop(id);
+    }
+    for id in ALL {
+        cluster.start(id);
+    }
+    assert_eq!(cluster.add(10).sum, 11);
+}
+
+#[test]
+fn without_a_majority_the_outcome_is_unknown() {
+    let cluster = Cluster::new();
+    let leader = cluster.add(1).leader;
+    let followers: Vec<_> = ALL.into_iter().filter(|&id| id != leader).collect();
+    for &id in &followers {
+        cluster.stop(id);
+    }
+
+    let result = cluster.node(leader).unwrap().propose(10, Duration::from_millis(1));
+    assert_eq!(result, Err(ProposeError::Unknown));
+
+    for &id in &followers {
+        cluster.start(id);
+    }
+    let sum = cluster.add(100).sum;
+    assert!(sum == 101 || sum == 111, "the command is applied at most once");
+}
+
+#[test]
+fn a_command_that_another_leader_overwrites_is_reported_as_not_applied() {
+    let (network, sent) = bounded(1_000);
+    let send = move |message| _ = network.try_send(message);
+    let node = Node::start(1, &[1, 2], Vec::new(), drop, send, drop);
+    let receive = |term, body| node.receive(Message { from: 2, to: 1, term, body });
+
+    // The test plays node 2, which votes for node 1.
+    let term = loop {
+        let message: Message<u32> = sent.recv_timeout(TIMEOUT).unwrap();
+        match message.body {
+            Body::RequestVote { .. } => receive(message.term, Body::VoteGranted),
+            Body::AppendEntries { .. } => break message.term,
+            _ => {}
+        }
+    };
+
+    thread::scope(|scope| {
+        let caller = scope.spawn(|| node.propose(1, TIMEOUT));
+        wait_until(|| {
+            let body = sent.recv_timeout(TIMEOUT).unwrap().body;
+            matches!(body, Body::AppendEntries { entries, .. } if !entries.is_empty())
+        });
+
+        // Node 2 has become the leader and has committed its own entry at index 1.
+        receive(term + 1, append(START, &[term + 1], 1));
+        assert_eq!(caller.join().unwrap(), Err(ProposeError::NotLeader { leader: None }));
+    });
+}
+
+#[test]
+fn a_stream_of_messages_does_not_stop_the_election_timer() {
+    static NODE: OnceLock<Node<u32, ()>> = OnceLock::new();
+    let stale_message = || Message { from: 2, to: 1, term: 0, body: Body::VoteGranted };
+
+    // Each rejection triggers another stale message, so the node is never idle.
+    let (report_election, election) = bounded(1);
+    let started = Arc::new(OnceLock::new());
+    let send = move |message: Message<u32>| {
+        if matches!(message.body, Body::RequestVote { .. }) {
+            started.get_or_init(|| report_election.send(()));
+        } else if started.get().is_none() {
+            NODE.wait().receive(stale_message());
+        }
+    };
+    let saved =
+        StateChange { current_term: 1, voted_for: None, kept_entries: 0, new_entries: vec![] };
+    let node = NODE.get_or_init(|| Node::start(1, &[1, 2], vec![saved], drop, send, drop));
+
+    node.receive(stale_message());
+    assert_eq!(election.recv_timeout(TIMEOUT), Ok(()));
+}
+
+#[test]
+fn overloaded_nodes_do_not_deadlock() {
+    let (done, finished) = bounded(1);
+    thread::spawn(move || {
+        let cluster = Cluster::new();
+        thread::scope(|scope| {
+            for (from, to) in [(1, 2), (2, 1)] {
+                let node = cluster.node(to).unwrap();
+                scope.spawn(move || {
+                    for _ in 0..10_000 {
+                        node.receive(Message { from, to, term: 0, body: request_vote(START) });
+                    }
+                });
+            }
+        });
+        drop(cluster);
+        done.send(()).unwrap();
+    });
+    assert_eq!(finished.recv_timeout(TIMEOUT), Ok(()));
+}
+
+#[test]
+fn a_single_node_is_its_own_majority() {
+    let node = Node::start(1, &[1], Vec::new(), drop, drop, |number: u32| number + 1);
+    wait_until(|| node.propose(1, TIMEOUT) == Ok(2));
+}
+
+#[test]
+fn no_message_is_sent_before_its_term_is_saved() {
+    let saved_term = Arc::new(AtomicU64::new(0));
+    let save = {
+        let saved_term = Arc::clone(&saved_term);
+        move |change: StateChange<u32>| saved_term.store(change.current_term, SeqCst)
+    };
+    let (report, was_saved) = bounded(100);
+    let send = move |message: Message<u32>| {
+        let _ = report.try_send(message.term <= saved_term.load(SeqCst));
+    };
+    let node = Node::start(1, &ALL, Vec::new(), save, send, drop);
+
+    for round in 1..=100 {
+        node.receive(Message { from: 2, to: 1, term: round * 10, body: request_vote(START) });
+        assert_eq!(was_saved.recv_timeout(TIMEOUT), Ok(true));
+    }
+}
+
+#[test]
+fn a_node_stops_if_save_panics() {
+    let (report_save, save_started) = bounded(1);
+    let save = move |_| {
+        report_save.send(()).unwrap();
+        panic!("the disk is full");
+    };
+    let (network, sent) = bounded(1);
+    let send = move |message: Message<u32>| _ = network.try_send(message);
+    let node = Node::start(1, &ALL, Vec::new(), save, send, drop);
+
+    // The node tries to save when it starts its first election.
+    save_started.recv_timeout(TIMEOUT).unwrap();
+    node.receive(Message { from: 2, to: 1, term: 9, body: request_vote(START) });
+    assert_eq!(node.propose(1, Duration::from_millis(10)), Err(ProposeError::Unknown));
+
+    drop(node);
+    assert_eq!(sent.recv_timeout(TIMEOUT), Err(RecvTimeoutError::Disconnected));
+}
+
+#[test]
+fn a_node_stops_if_apply_panics() {
+    let node = Node::start(1, &[1, 2], Vec::new(), drop, drop, |_: u32| panic!("a bug"));
+    node.receive(Message { from: 2, to: 1, term: 100, body: append(START, &[100], 1) });
+
+    // A running node would answer `NotLeader`.
+    wait_until(|| node.propose(1, Duration::from_secs(1)) == Err(ProposeError::Unknown));
+}
+
+#[test]
+fn a_dropped_node_has_released_its_disk() {
+    let disk = Arc::new(AtomicU64::new(0));
+    let save = {
+        let disk = Arc::clone(&disk);
+        move |change: StateChange<u32>| disk.store(change.current_term, SeqCst)
+    };
+
+    drop(Node::start(1, &ALL, Vec::new(), save, drop, drop));
+    assert_eq!(Arc::strong_count(&disk), 1);
+}

@@ -1,0 +1,63 @@
+//! Guarantees that only the lock variant gives, because it has a thread for each activity.
+
+use std::thread;
+use std::time::Duration;
+
+use crossbeam_channel::bounded;
+use raft::lock::Node;
+use raft::{Message, ProposeError};
+
+use crate::TIMEOUT;
+use crate::server::{START, append, request_vote};
+
+#[test]
+fn a_message_is_handled_on_the_thread_that_delivers_it() {
+    let (report, saving_thread) = bounded(1);
+    let save = move |_| _ = report.try_send(thread::current().id());
+    let node = Node::start(1, &[1, 2, 3], Vec::new(), save, drop, drop);
+
+    node.receive(Message { from: 2, to: 1, term: 1, body: request_vote(START) });
+    assert_eq!(saving_thread.try_recv(), Ok(thread::current().id()));
+}
+
+#[test]
+fn a_blocked_peer_does_not_delay_the_others() {
+    // Sending to node 3 blocks until `_unblock` is dropped at the end of the test.
+    let (_unblock, blocked) = bounded::<()>(0);
+    let (report, sent_to_node_2) = bounded(1);
+    let send = move |message: Message<u32>| {
+        if message.to == 2 {
+            let _ = report.try_send(());
+        } else {
+            let _ = blocked.recv();
+        }
+    };
+    let node = Node::start(1, &[1, 2, 3], Vec::new(), drop, send, drop);
+
+    thread::spawn(move || {
+        // These produce more replies than the outbox of node 3 can hold.
+        for _ in 0..2_000 {
+            node.receive(Message { from: 3, to: 1, term: 0, body: append(START, &[], 0) });
+        }
+        node.receive(Message { from: 2, to: 1, term: 0, body: append(START, &[], 0) });
+    });
+    assert_eq!(sent_to_node_2.recv_timeout(TIMEOUT), Ok(()));
+}
+
+#[test]
+fn a_slow_command_does_not_block_the_node() {
+    // `apply` blocks until `_unblock` is dropped at the end of the test.
+    let (_unblock, blocked) = bounded::<()>(0);
+    let (report_start, apply_started) = bounded(1);
+    let apply = move |_| {
+        report_start.send(()).unwrap();
+        let _ = blocked.recv();
+    };
+    let node = Node::start(1, &[1, 2], Vec::new(), drop, drop, apply);
+    node.receive(Message { from: 2, to: 1, term: 100, body: append(START, &[100], 1) });
+    apply_started.recv_timeout(TIMEOUT).unwrap();
+
+    let (report_result, result) = bounded(1);
+    thread::spawn(move || report_result.send(node.propose(1, Duration::ZERO)));
+    assert!(matches!(result.recv_timeout(TIMEOUT), Ok(Err(ProposeError::NotLeader { .. }))));
+}
