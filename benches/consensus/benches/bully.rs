@@ -1,4 +1,5 @@
-//! How long nobody leads after a crash, for Bully and the ring, and what a message costs each driver.
+//! Measures how long Bully and the ring take to replace a leader, and what a message costs in each
+//! variant. The contenders are built by macros because they share no trait.
 
 use std::collections::BTreeMap;
 use std::future::ready;
@@ -12,75 +13,82 @@ use parking_lot::Mutex;
 use tokio::runtime::Runtime;
 use tokio::sync::mpsc;
 
-/// The longest that a message may take, as the nodes are told.
-const DELAY: Duration = Duration::from_millis(2);
+const MAX_DELAY: Duration = Duration::from_millis(2);
 
-/// Crashes the leader and lets it return, so often; the time that the others take to follow the next.
-macro_rules! crashes {
-    ($algorithm:ident, $nodes:expr) => {
+/// Crashes and restarts the leader repeatedly, and adds up the time until all follow its successor.
+macro_rules! failovers {
+    ($algorithm:ident, $size:expr) => {
         |crashes| {
-            let all = Arc::new(Mutex::new(BTreeMap::new()));
+            use $algorithm::{Core, Node, NodeId};
+
+            let nodes = Arc::new(Mutex::new(BTreeMap::<NodeId, Node>::new()));
             let start = |id| {
-                let others = Arc::clone(&all);
+                let peers = Arc::clone(&nodes);
                 let send = move |to, message| {
-                    if let Some(node) = others.lock().get(&to) {
-                        $algorithm::Node::deliver(node, id, message);
+                    if let Some(peer) = peers.lock().get(&to) {
+                        peer.receive(id, message);
                     }
                 };
-                let rules = $algorithm::Core::new(id, 1..=$nodes, DELAY, 0);
-                let node = $algorithm::Node::start(rules, send, |_| ready(()));
-                all.lock().insert(id, node);
+                let node = Node::start(Core::new(id, 1..=$size, MAX_DELAY, 0), send, |_| ready(()));
+                nodes.lock().insert(id, node);
             };
             let all_follow = async |id| {
-                let leaders: Vec<_> = all.lock().values().map(|node| node.leader()).collect();
+                let leaders: Vec<_> = nodes.lock().values().map(Node::leader).collect();
                 for mut leader in leaders {
-                    let follows = leader.wait_for(|it| it.is_some_and(|token| token.id == id));
-                    follows.await.expect("it runs");
+                    let follows =
+                        leader.wait_for(|token| token.is_some_and(|token| token.id == id));
+                    follows.await.expect("the node is running");
                 }
             };
+
             Runtime::new().expect("a runtime").block_on(async {
-                (1..=$nodes).for_each(start);
-                let mut time = Duration::ZERO;
-                for _ in 0..crashes {
-                    all_follow($nodes).await;
-                    let crash = Instant::now();
-                    all.lock().remove(&$nodes);
-                    all_follow($nodes - 1).await;
-                    time += crash.elapsed();
-                    start($nodes);
+                for id in 1..=$size {
+                    start(id);
                 }
-                time
+                let mut total = Duration::ZERO;
+                for _ in 0..crashes {
+                    all_follow($size).await;
+
+                    let crashed_at = Instant::now();
+                    nodes.lock().remove(&$size);
+                    all_follow($size - 1).await;
+                    total += crashed_at.elapsed();
+
+                    start($size);
+                }
+                total
             })
         }
     };
 }
 
-/// `bully/crash` by nodes: the leader crashes; how long until all others follow the next, if a message may
-/// take 2 ms.
+/// `bully/crash` by nodes: the time from the leader's crash until all nodes follow its successor,
+/// with a `max_delay` of 2 ms.
 fn crash(criterion: &mut Criterion) {
     let mut scenario = Scenario::new(criterion, "bully/crash");
-    for nodes in [3, 9] {
-        let bully = Contender::new("bully", crashes!(bully, nodes));
-        let ring = Contender::new("ring", crashes!(ring, nodes));
-        scenario.compare(nodes as usize, vec![bully, ring]);
+    for size in [3, 9] {
+        let bully = Contender::new("bully", failovers!(bully, size));
+        let ring = Contender::new("ring", failovers!(ring, size));
+        scenario.compare(size as usize, vec![bully, ring]);
     }
 }
 
-/// Asks a node, and waits for its answer.
-macro_rules! questions {
-    ($driver:ident) => {
-        |questions| {
+/// Sends a node one `Election` after another, and waits for each `Ok`.
+macro_rules! round_trips {
+    ($variant:ident) => {
+        |requests| {
             Runtime::new().expect("a runtime").block_on(async {
-                let (answer, mut answers) = mpsc::channel(8);
-                let send = move |_, message| _ = answer.try_send(message);
-                // It asks 3 whether it lives, and has an hour for that.
-                let rules = bully::Core::new(2, 1..=3, Duration::from_hours(1), 0);
-                let node = bully::$driver::Node::start(rules, send, |_| ready(()));
-                assert_eq!(answers.recv().await, Some(Message::Election));
+                let (network, mut sent) = mpsc::channel(8);
+                let send = move |_, message| _ = network.try_send(message);
+                // The node waits hours for node 3, so no timeout fires during the measurement.
+                let core = bully::Core::new(2, 1..=3, Duration::from_hours(1), 0);
+                let node = bully::$variant::Node::start(core, send, |_| ready(()));
+                assert_eq!(sent.recv().await, Some(Message::Election));
+
                 let start = Instant::now();
-                for _ in 0..questions {
-                    node.deliver(1, Message::Election);
-                    assert_eq!(answers.recv().await, Some(Message::Ok));
+                for _ in 0..requests {
+                    node.receive(1, Message::Election);
+                    assert_eq!(sent.recv().await, Some(Message::Ok));
                 }
                 start.elapsed()
             })
@@ -88,10 +96,10 @@ macro_rules! questions {
     };
 }
 
-/// `bully/answer` by nodes that ask: a node is asked whether it lives, and answers.
+/// `bully/answer` by senders: a node receives `Election` and answers `Ok`.
 fn answer(criterion: &mut Criterion) {
-    let channel = Contender::new("channel", questions!(channel));
-    let lock = Contender::new("lock", questions!(lock));
+    let channel = Contender::new("channel", round_trips!(channel));
+    let lock = Contender::new("lock", round_trips!(lock));
     Scenario::new(criterion, "bully/answer").compare(1, vec![channel, lock]);
 }
 

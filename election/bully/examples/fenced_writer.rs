@@ -1,74 +1,84 @@
-//! Five nodes of one process, a leader that is cut off, and a store that stays right with two leaders.
+//! A partition gives five nodes two leaders. Fencing tokens keep the old one from writing.
 //!
 //! `cargo run -p bully --example fenced_writer`
 
 use std::collections::BTreeMap;
 use std::future::ready;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bully::{Core, Node, NodeId, Token};
 
-type Nodes = Arc<Mutex<BTreeMap<NodeId, Node>>>;
+/// This map takes the place of a network.
+static NODES: Mutex<BTreeMap<NodeId, Node>> = Mutex::new(BTreeMap::new());
+static NODE_5_IS_PARTITIONED: AtomicBool = AtomicBool::new(false);
 
-/// Refuses whoever shows a smaller token than the greatest it has seen. That is all it takes.
+/// Storage that rejects any token smaller than the greatest it has seen.
 #[derive(Default)]
-struct Store {
+struct Storage {
     greatest: Option<Token>,
 }
 
-impl Store {
-    fn write(&mut self, token: Token, text: &str) -> Result<(), Token> {
-        if let Some(greatest) = self.greatest.filter(|greatest| token < *greatest) {
-            println!("  refused: {text}, for it comes from epoch {}", token.epoch);
+impl Storage {
+    /// Returns the greatest token as the error if the write is rejected.
+    fn write(&mut self, token: Token) -> Result<(), Token> {
+        if let Some(greatest) = self.greatest
+            && token < greatest
+        {
+            println!("  Rejected a write from node {} in epoch {}.", token.id, token.epoch);
             return Err(greatest);
         }
         self.greatest = Some(token);
-        println!("  stored: {text}");
+        println!("  Stored a write from node {} in epoch {}.", token.id, token.epoch);
         Ok(())
     }
 }
 
-/// Whether node 5 can reach the others, and they it.
-static IS_CUT_OFF: AtomicBool = AtomicBool::new(false);
-
 #[tokio::main]
 async fn main() {
-    let nodes = Nodes::default();
     for id in 1..=5 {
-        let all = Arc::clone(&nodes);
-        let send = move |to, message| {
-            let is_cut = IS_CUT_OFF.load(SeqCst) && (id == 5 || to == 5);
-            if let Some(node) = all.lock().unwrap().get(&to).filter(|_| !is_cut) {
-                node.deliver(id, message);
-            }
-        };
-        let save = |_epoch| ready(()); // nobody here starts again; else it must be on a disk
-        let node = Node::start(Core::new(id, 1..=5, Duration::from_millis(10), 0), send, save);
-        nodes.lock().unwrap().insert(id, node);
+        start(id);
     }
-    let mut store = Store::default();
+    let mut storage = Storage::default();
 
-    let old = follows(&nodes, 1, |token| token.id == 5).await;
-    println!("All follow node 5.");
-    store.write(old, "a line of node 5").unwrap();
+    let old = wait_for_leader(|token| token.id == 5).await;
+    println!("Node 5 is the leader.");
+    storage.write(old).unwrap();
 
-    IS_CUT_OFF.store(true, SeqCst);
-    let new = follows(&nodes, 1, |token| token.id == 4).await;
-    println!("Node 5 is cut off from the others, who follow 4 now. 5 does not know, and leads on.");
-    store.write(new, "a line of node 4").unwrap();
-    let seen = store.write(old, "a late line of node 5").unwrap_err();
+    NODE_5_IS_PARTITIONED.store(true, SeqCst);
+    let new = wait_for_leader(|token| token.id == 4).await;
+    println!("Node 5 is partitioned. The others elect node 4, but node 5 thinks it still leads.");
+    storage.write(new).unwrap();
+    let seen = storage.write(old).unwrap_err();
+    NODES.lock().unwrap()[&5].token_rejected(seen);
 
-    nodes.lock().unwrap()[&5].outbid(seen);
-    IS_CUT_OFF.store(false, SeqCst);
-    let newest = follows(&nodes, 1, |token| token.id == 5 && token > new).await;
-    println!("Node 5 is back, and all follow it in epoch {}.", newest.epoch);
-    store.write(newest, "a new line of node 5").unwrap();
+    NODE_5_IS_PARTITIONED.store(false, SeqCst);
+    let newest = wait_for_leader(|token| token.id == 5 && token > new).await;
+    println!("The partition has healed, and node 5 leads in a new epoch.");
+    storage.write(newest).unwrap();
 }
 
-/// Waits until a node follows such a leader.
-async fn follows(nodes: &Nodes, id: NodeId, fits: impl Fn(Token) -> bool) -> Token {
-    let mut leader = nodes.lock().unwrap()[&id].leader();
-    leader.wait_for(|token| token.is_some_and(&fits)).await.unwrap().unwrap()
+fn start(id: NodeId) {
+    let send = move |to, message| {
+        if NODE_5_IS_PARTITIONED.load(SeqCst) && (id == 5 || to == 5) {
+            return;
+        }
+        if let Some(node) = NODES.lock().unwrap().get(&to) {
+            node.receive(id, message);
+        }
+    };
+    // No node restarts in this example. A real node writes the epoch to its disk.
+    let save = |_epoch| ready(());
+
+    let core = Core::new(id, 1..=5, Duration::from_millis(10), 0);
+    let node = Node::start(core, send, save);
+    NODES.lock().unwrap().insert(id, node);
+}
+
+/// Waits until node 1 follows a leader whose token meets the condition.
+async fn wait_for_leader(condition: impl Fn(Token) -> bool) -> Token {
+    let mut leader = NODES.lock().unwrap()[&1].leader();
+    let token = leader.wait_for(|token| token.is_some_and(&condition)).await;
+    token.expect("node 1 is running").expect("there is a leader")
 }

@@ -1,58 +1,75 @@
-//! One task owns the rules. It waits for a message or for its deadline, whichever comes first.
+//! An election node whose state is owned by one task and reached through a channel.
 //!
-//! Nothing here knows which algorithm it is: `election/ring` has this file too, with other rules.
+//! The task waits for an event or for its deadline, whichever comes first. The algorithm is in the
+//! neighboring `core` module: the `bully` and `ring` crates both compile this file, each with its
+//! own `core`.
 
 use scopeguard::defer;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 
-use super::core::{Core, Message, NodeId, Token};
+use super::core::{Core, Message, NodeId, Outgoing, Token};
 
-/// One node, which runs until this is dropped.
+const INBOX_CAPACITY: usize = 64;
+
+/// A node that takes part in elections until it is dropped.
 #[derive(Debug)]
 pub struct Node {
     inbox: mpsc::Sender<Event>,
     leader: watch::Receiver<Option<Token>>,
-    /// Dropping it aborts the task.
+    /// Dropping a `JoinSet` aborts its task.
     _task: JoinSet<()>,
 }
 
 #[derive(Debug)]
 enum Event {
-    Message(NodeId, Message),
-    Outbid(Token),
+    Message { from: NodeId, message: Message },
+    TokenRejected { seen: Token },
 }
 
 impl Node {
-    /// Starts a node as a task of tokio's.
+    /// Spawns a task that drives `core`.
     ///
-    /// `send` hands a message to the network. It may lose it, and must not wait. `save` is done when
-    /// its epoch will survive a crash; give the last one to [`Core::new`] when the node starts again.
+    /// - `send` passes a message to the network. It may lose the message but must not block.
+    /// - `save` must complete only once the epoch is on stable storage, and panic if that fails.
+    ///   After a restart, pass the last saved epoch to [`Core::new`].
+    ///
+    /// If either of them panics, the node stops.
+    ///
+    /// # Panics
+    ///
+    /// If called outside a tokio runtime.
     pub fn start<S: Future<Output = ()> + Send + 'static>(
         core: Core,
         send: impl FnMut(NodeId, Message) + Send + 'static,
         save: impl FnMut(u64) -> S + Send + 'static,
     ) -> Self {
-        let (inbox, events) = mpsc::channel(64);
-        let (leader, leaders) = watch::channel(None);
+        let (inbox, events) = mpsc::channel(INBOX_CAPACITY);
+        let (publisher, leader) = watch::channel(None);
         let mut task = JoinSet::new();
-        task.spawn(run(core, events, leader, send, save));
-        Self { inbox, leader: leaders, _task: task }
+        task.spawn(run(core, events, publisher, send, save));
+        Self { inbox, leader, _task: task }
     }
 
-    /// Hands over a message that came for this node. Never waits: what does not fit is lost.
-    pub fn deliver(&self, from: NodeId, message: Message) {
-        let _ = self.inbox.try_send(Event::Message(from, message));
+    /// Hands the node a message from a peer, without waiting.
+    ///
+    /// If the inbox is full, the message is dropped, as it could have been by the network.
+    pub fn receive(&self, from: NodeId, message: Message) {
+        let _ = self.inbox.try_send(Event::Message { from, message });
     }
 
-    /// To be told whenever a store refuses this node's token, because it has seen a greater one. A node
-    /// that still leads then takes one that is greater still.
-    pub fn outbid(&self, seen: Token) {
-        let _ = self.inbox.try_send(Event::Outbid(seen));
+    /// Reports that storage has rejected this node's token because it has `seen` a greater one.
+    ///
+    /// If this node is still the leader, it runs for a greater token. Call this after every
+    /// rejection, because an overloaded node may drop the report.
+    pub fn token_rejected(&self, seen: Token) {
+        let _ = self.inbox.try_send(Event::TokenRejected { seen });
     }
 
-    /// Who leads, as far as this node knows; `None` while it does not, and once it has stopped.
+    /// Subscribes to the token of the leader, as far as this node knows it.
+    ///
+    /// The value is `None` during an election and after the node has stopped.
     pub fn leader(&self) -> watch::Receiver<Option<Token>> {
         self.leader.clone()
     }
@@ -65,26 +82,31 @@ async fn run<S: Future<Output = ()>>(
     mut send: impl FnMut(NodeId, Message),
     mut save: impl FnMut(u64) -> S,
 ) {
+    // This also runs if the task panics or is aborted, so a stopped node never appears to lead.
     defer! { leader.send_replace(None); }
     let start = Instant::now();
+
     loop {
-        core.tick(start.elapsed()); // however many messages wait
+        // Ticking on every iteration keeps a stream of messages from postponing the deadline.
+        core.tick(start.elapsed());
+
         if *leader.borrow() != core.leader() {
             leader.send_replace(core.leader());
         }
-        for (to, message) in core.take_messages() {
+        for Outgoing { to, message } in core.take_messages() {
             send(to, message);
         }
-        if let Some(epoch) = core.take_save() {
+        if let Some(epoch) = core.take_epoch_to_save() {
             save(epoch).await;
-            core.saved(start.elapsed(), epoch);
+            core.epoch_saved(start.elapsed(), epoch);
             continue;
         }
-        match timeout_at(start + core.deadline(), inbox.recv()).await {
-            Ok(Some(Event::Message(from, message))) => core.receive(start.elapsed(), from, message),
-            Ok(Some(Event::Outbid(seen))) => core.outbid(start.elapsed(), seen),
-            Ok(None) => return,
-            Err(_) => {} // time for a tick
+
+        let Ok(event) = timeout_at(start + core.deadline(), inbox.recv()).await else { continue };
+        match event {
+            Some(Event::Message { from, message }) => core.receive(start.elapsed(), from, message),
+            Some(Event::TokenRejected { seen }) => core.token_rejected(start.elapsed(), seen),
+            None => return,
         }
     }
 }

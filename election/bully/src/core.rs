@@ -1,202 +1,261 @@
-//! The rules of Bully, without clock, disk or network: a struct that is told what happened.
+//! The Bully algorithm as a state machine, without a clock, disk or network.
 //!
-//! A node that misses its leader asks all above it. If none of them answers in time, it leads itself,
-//! in an epoch of its own that is on its disk before anybody hears of it. So no token is used twice.
+//! A node that misses its leader sends `Election` to all higher nodes. If none answers in time, it
+//! becomes the leader in a new epoch. It saves that epoch before it tells any other node, so it
+//! never uses a token twice, even after a restart.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// The name of a node: a number, compared as a number. As text, "10" would be less than "9".
+// All timeouts are multiples of `max_delay`, the longest time that a message may take.
+
+/// How often the leader repeats `Coordinator`.
+const HEARTBEAT_INTERVAL: u32 = 2;
+/// How long a node waits for `Ok`. This is one round trip plus a margin.
+const ANSWER_TIMEOUT: u32 = 3;
+/// How long a follower waits for the next heartbeat.
+const LEADER_TIMEOUT: u32 = 5;
+/// How long a node that has received `Ok` waits for the higher node to become the leader.
+const COORDINATOR_TIMEOUT: u32 = 9;
+
+/// While this many messages are waiting to be sent, incoming messages are dropped.
+const OUTBOX_CAPACITY: usize = 1_000;
+
+/// Identifies a node. The running node with the highest id becomes the leader.
 pub type NodeId = u64;
 
-/// What a leader shows to a store, which refuses all that are smaller than the greatest it has seen.
+/// A fencing token identifies one period of leadership.
+///
+/// The leader sends it with every write, and storage rejects any token that is smaller than the
+/// greatest it has seen. Tokens are ordered by epoch and then by id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Token {
-    /// Each leader takes a later one than all it has heard of. Two may take the same at once.
+    /// This is greater than every epoch that the leader had seen when it was elected.
     pub epoch: u64,
-    /// Who leads.
+    /// This is the leader's id. It breaks the tie if two leaders choose the same epoch.
     pub id: NodeId,
 }
 
-/// What nodes send each other.
+/// Nodes send each other these messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Message {
-    /// To all above: do you live?
+    /// Asks a higher node whether it is running.
     Election,
-    /// To one below: I live, leave it to me.
+    /// Answers `Election`: the sender is running and takes over the election.
     Ok,
-    /// To all below, again and again: I lead in this epoch.
-    Coordinator(u64),
-    /// To one that says it leads: there is a later leader.
-    Stale(Token),
+    /// Tells a lower node that the sender is the leader. It is repeated as a heartbeat.
+    Coordinator { epoch: u64 },
+    /// Answers a `Coordinator` whose token is smaller than one that the sender has `seen`.
+    Stale { seen: Token },
 }
 
-/// One node. After each call, do what [`take_messages`](Self::take_messages) and
-/// [`take_save`](Self::take_save) ask for.
+/// A message that the driver should send.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Outgoing {
+    pub to: NodeId,
+    pub message: Message,
+}
+
+/// The election state of one node.
+///
+/// After each call that changes it, the driver must check [`take_messages`](Self::take_messages)
+/// and [`take_epoch_to_save`](Self::take_epoch_to_save). `now` is the time since the node started.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Core {
-    me: NodeId,
-    below: BTreeSet<NodeId>,
-    above: BTreeSet<NodeId>,
-    delay: Duration,
+    id: NodeId,
+    lower: BTreeSet<NodeId>,
+    higher: BTreeSet<NodeId>,
+    max_delay: Duration,
     role: Role,
+    /// When the current role times out.
     deadline: Duration,
-    /// The greatest token it has heard of: its own while it claims or leads, its leader's while it
-    /// follows.
-    latest: Token,
-    save: Option<u64>,
-    messages: Vec<(NodeId, Message)>,
+    /// The greatest token seen so far. It is our own while saving or leading, and the leader's
+    /// while following.
+    greatest: Token,
+    epoch_to_save: Option<u64>,
+    outbox: Vec<Outgoing>,
 }
 
-/// What a node does until its deadline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Role {
-    /// One above lives, and should lead soon.
-    Waiting,
-    /// It has heard the leader lately.
-    Following,
-    /// It has asked those above whether they live.
-    Asking,
-    /// It leads as soon as its epoch is on the disk.
-    Claiming,
-    Leading,
+    /// We have sent `Election` to the higher nodes.
+    AwaitingOk,
+    /// A higher node has answered and should become the leader soon.
+    AwaitingCoordinator,
+    /// No higher node has answered. We become the leader once our new epoch is saved.
+    SavingEpoch,
+    Leader,
+    Follower,
 }
 
-/// While a node has more messages to send than this, it takes none: they are lost, as on a network.
-const ROOM: usize = 1000;
-
 impl Core {
-    /// The node `me` of `nodes`, which must be the same for all. `delay` is the longest that a message
-    /// takes, with the receiver's work. `epoch` is the last that was saved, or 0.
+    /// Creates node `id` of `cluster`, which starts an election on its first tick.
+    ///
+    /// `max_delay` is the longest time that a message may take, including the time to handle it.
+    /// `saved_epoch` is the last epoch that this node saved, or 0 on its first start.
+    ///
+    /// # Panics
+    ///
+    /// If `cluster`, which must be the same on every node, does not contain `id`, or if
+    /// `max_delay` is less than a millisecond, which tokio's timers cannot measure.
     pub fn new(
-        me: NodeId,
-        nodes: impl IntoIterator<Item = NodeId>,
-        delay: Duration,
-        epoch: u64,
+        id: NodeId,
+        cluster: impl IntoIterator<Item = NodeId>,
+        max_delay: Duration,
+        saved_epoch: u64,
     ) -> Self {
-        let others = nodes.into_iter().filter(|id| *id != me);
-        let (below, above) = others.partition(|id| *id < me);
+        let cluster: BTreeSet<_> = cluster.into_iter().collect();
+        assert!(cluster.contains(&id), "list every node in the cluster, including node {id}");
+        assert!(max_delay >= Duration::from_millis(1), "use a `max_delay` of at least 1 ms");
+
         Self {
-            me,
-            below,
-            above,
-            delay: delay.max(Duration::from_millis(1)), // what a timer can measure
-            role: Role::Waiting,
+            id,
+            lower: cluster.iter().copied().filter(|&node| node < id).collect(),
+            higher: cluster.iter().copied().filter(|&node| node > id).collect(),
+            max_delay,
+            role: Role::AwaitingCoordinator,
             deadline: Duration::ZERO,
-            latest: Token { epoch, id: me },
-            save: None,
-            messages: Vec::new(),
+            greatest: Token { epoch: saved_epoch, id },
+            epoch_to_save: None,
+            outbox: Vec::new(),
         }
     }
 
-    /// Time has passed. Does nothing before the [`deadline`](Self::deadline).
+    /// Handles the [`deadline`](Self::deadline) if it has passed.
     pub fn tick(&mut self, now: Duration) {
         if now < self.deadline {
             return;
         }
         match self.role {
-            Role::Waiting | Role::Following => self.elect(now),
-            Role::Asking => self.claim(now),
-            Role::Claiming => self.wait(now, 9), // to save again makes no disk faster
-            Role::Leading => self.lead(now),
+            Role::Follower | Role::AwaitingCoordinator => self.start_election(now),
+            Role::AwaitingOk => self.start_new_epoch(now),
+            // Starting over would only give a slow disk more to write.
+            Role::SavingEpoch => self.set_timeout(now, COORDINATOR_TIMEOUT),
+            Role::Leader => self.lead(now),
         }
     }
 
-    /// A message came. Those of strangers are ignored: they are neither above nor below.
+    /// Handles a message from another node. Messages from outside the cluster are ignored.
     pub fn receive(&mut self, now: Duration, from: NodeId, message: Message) {
-        let (below, above) = (self.below.contains(&from), self.above.contains(&from));
+        if self.outbox.len() >= OUTBOX_CAPACITY {
+            return;
+        }
+        let is_lower = self.lower.contains(&from);
+        let is_higher = self.higher.contains(&from);
         match message {
-            _ if self.messages.len() > ROOM => {}
-            Message::Election if below => {
-                self.messages.push((from, Message::Ok));
-                match self.role {
-                    Role::Following => self.elect(now),
-                    Role::Leading => {
-                        self.messages.push((from, Message::Coordinator(self.latest.epoch)));
-                    }
-                    Role::Waiting | Role::Asking | Role::Claiming => {} // it is about to be decided
-                }
+            Message::Election if is_lower => self.on_election(now, from),
+            Message::Ok if is_higher => self.on_ok(now),
+            Message::Coordinator { epoch } if is_higher => {
+                self.on_coordinator(now, Token { epoch, id: from });
             }
-            Message::Ok if above && self.role == Role::Asking => {
-                self.role = Role::Waiting;
-                self.wait(now, 9); // and then ask again: whoever answered may have died
-            }
-            Message::Coordinator(epoch) if above => {
-                let leader = Token { epoch, id: from };
-                if leader < self.latest {
-                    return self.messages.push((from, Message::Stale(self.latest)));
-                }
-                self.latest = leader;
-                self.role = Role::Following;
-                self.wait(now, 5); // only the leader moves this deadline
-            }
-            Message::Stale(later) if below => self.outbid(now, later),
+            Message::Stale { seen } if is_lower => self.token_rejected(now, seen),
             _ => {}
         }
     }
 
-    /// Somebody has seen this token. If ours is smaller, nobody obeys us: we need a greater one.
-    pub fn outbid(&mut self, now: Duration, seen: Token) {
-        if seen > self.latest && self.role != Role::Following {
-            self.latest = seen;
-            if matches!(self.role, Role::Claiming | Role::Leading) {
-                self.elect(now);
-            }
+    /// Reports that our token was rejected in favor of `seen`.
+    ///
+    /// A leader steps down and starts an election, in which it can win a greater token.
+    pub fn token_rejected(&mut self, now: Duration, seen: Token) {
+        if self.role == Role::Follower || seen <= self.greatest {
+            return;
+        }
+        self.greatest = seen;
+        if matches!(self.role, Role::SavingEpoch | Role::Leader) {
+            self.start_election(now);
         }
     }
 
-    /// This epoch, which [`take_save`](Self::take_save) gave, is on the disk.
-    pub fn saved(&mut self, now: Duration, epoch: u64) {
-        if self.role == Role::Claiming && self.latest.epoch == epoch {
+    /// Reports that an epoch from [`take_epoch_to_save`](Self::take_epoch_to_save) is on disk.
+    pub fn epoch_saved(&mut self, now: Duration, epoch: u64) {
+        if self.role == Role::SavingEpoch && self.greatest.epoch == epoch {
             self.lead(now);
         }
     }
 
-    /// When it wants [`tick`](Self::tick).
+    /// Returns the time at which [`tick`](Self::tick) should be called next.
     pub fn deadline(&self) -> Duration {
         self.deadline
     }
 
-    /// The epoch to write to the disk, if there is one.
-    pub fn take_save(&mut self) -> Option<u64> {
-        self.save.take()
+    /// Returns an epoch that must be written to disk, if there is a new one.
+    pub fn take_epoch_to_save(&mut self) -> Option<u64> {
+        self.epoch_to_save.take()
     }
 
-    /// What to send, and to whom.
-    pub fn take_messages(&mut self) -> Vec<(NodeId, Message)> {
-        std::mem::take(&mut self.messages)
+    /// Returns the messages that are waiting to be sent.
+    pub fn take_messages(&mut self) -> Vec<Outgoing> {
+        std::mem::take(&mut self.outbox)
     }
 
-    /// Who leads, as far as this node knows.
+    /// Returns the token of the leader, if this node knows one.
     pub fn leader(&self) -> Option<Token> {
-        matches!(self.role, Role::Following | Role::Leading).then_some(self.latest)
+        matches!(self.role, Role::Follower | Role::Leader).then_some(self.greatest)
     }
 
-    fn elect(&mut self, now: Duration) {
-        if self.above.is_empty() {
-            return self.claim(now);
+    fn on_election(&mut self, now: Duration, from: NodeId) {
+        self.send(from, Message::Ok);
+        match self.role {
+            Role::Follower => self.start_election(now),
+            Role::Leader => self.send(from, Message::Coordinator { epoch: self.greatest.epoch }),
+            // An election is already in progress.
+            Role::AwaitingOk | Role::AwaitingCoordinator | Role::SavingEpoch => {}
         }
-        self.messages.extend(self.above.iter().map(|id| (*id, Message::Election)));
-        self.role = Role::Asking;
-        self.wait(now, 3); // there and back
     }
 
-    fn claim(&mut self, now: Duration) {
-        self.latest = Token { epoch: self.latest.epoch + 1, id: self.me };
-        self.save = Some(self.latest.epoch);
-        self.role = Role::Claiming;
-        self.wait(now, 9);
+    fn on_ok(&mut self, now: Duration) {
+        if self.role == Role::AwaitingOk {
+            // This needs a timeout too, because the node that answered may crash.
+            self.role = Role::AwaitingCoordinator;
+            self.set_timeout(now, COORDINATOR_TIMEOUT);
+        }
     }
 
+    fn on_coordinator(&mut self, now: Duration, leader: Token) {
+        if leader < self.greatest {
+            self.send(leader.id, Message::Stale { seen: self.greatest });
+            return;
+        }
+        self.greatest = leader;
+        self.role = Role::Follower;
+        // No other message extends a follower's deadline, so traffic cannot hide a dead leader.
+        self.set_timeout(now, LEADER_TIMEOUT);
+    }
+
+    fn start_election(&mut self, now: Duration) {
+        if self.higher.is_empty() {
+            self.start_new_epoch(now);
+            return;
+        }
+        for &to in &self.higher {
+            self.outbox.push(Outgoing { to, message: Message::Election });
+        }
+        self.role = Role::AwaitingOk;
+        self.set_timeout(now, ANSWER_TIMEOUT);
+    }
+
+    fn start_new_epoch(&mut self, now: Duration) {
+        self.greatest = Token { epoch: self.greatest.epoch + 1, id: self.id };
+        self.epoch_to_save = Some(self.greatest.epoch);
+        self.role = Role::SavingEpoch;
+        self.set_timeout(now, COORDINATOR_TIMEOUT);
+    }
+
+    /// Becomes or remains the leader, and sends a heartbeat.
     fn lead(&mut self, now: Duration) {
-        let word = Message::Coordinator(self.latest.epoch);
-        self.messages.extend(self.below.iter().map(|id| (*id, word)));
-        self.role = Role::Leading;
-        self.wait(now, 2);
+        let message = Message::Coordinator { epoch: self.greatest.epoch };
+        for &to in &self.lower {
+            self.outbox.push(Outgoing { to, message });
+        }
+        self.role = Role::Leader;
+        self.set_timeout(now, HEARTBEAT_INTERVAL);
     }
 
-    /// All waits are multiples of the longest delay.
-    fn wait(&mut self, now: Duration, delays: u32) {
-        self.deadline = now.saturating_add(self.delay * delays);
+    fn send(&mut self, to: NodeId, message: Message) {
+        self.outbox.push(Outgoing { to, message });
+    }
+
+    fn set_timeout(&mut self, now: Duration, delays: u32) {
+        self.deadline = now.saturating_add(self.max_delay * delays);
     }
 }

@@ -5,4 +5,4 @@ pub mod core;
 pub mod lock;
 
 pub use self::channel::Node;
-pub use self::core::{Core, Message, NodeId, Token};
+pub use self::core::{Core, Message, NodeId, Outgoing, Token};

@@ -1,7 +1,9 @@
-//! The rules behind a mutex. Whoever brings a message applies them to it; one task looks after the
-//! deadline, and saves and sends with the lock released.
+//! An election node whose state is shared behind a mutex.
 //!
-//! Nothing here knows which algorithm it is: `election/ring` has this file too, with other rules.
+//! The caller of `receive` locks the state and handles the message itself. A background task
+//! watches the deadline, and sends and saves with the mutex released. The algorithm is in the
+//! neighboring `core` module: the `bully` and `ring` crates both compile this file, each with its
+//! own `core`.
 
 use std::sync::Arc;
 
@@ -11,59 +13,91 @@ use tokio::sync::{Notify, watch};
 use tokio::task::{JoinSet, coop::consume_budget};
 use tokio::time::{Instant, timeout_at};
 
-use super::core::{Core, Message, NodeId, Token};
+use super::core::{Core, Message, NodeId, Outgoing, Token};
 
-/// One node, which runs until this is dropped.
+/// A node that takes part in elections until it is dropped.
 #[derive(Debug)]
 pub struct Node {
     shared: Arc<Shared>,
     leader: watch::Receiver<Option<Token>>,
-    /// Dropping it aborts the task.
+    /// Dropping a `JoinSet` aborts its task.
     _task: JoinSet<()>,
 }
 
 #[derive(Debug)]
 struct Shared {
     core: Mutex<Core>,
-    /// The rules may want to save or to send, or have another deadline.
-    work: Notify,
+    /// Wakes the task after a caller has changed `core`. If the task is busy, `Notify` remembers
+    /// the wakeup.
+    changed: Notify,
     start: Instant,
 }
 
+/// What the task takes from `core` in one critical section.
+struct Work {
+    leader: Option<Token>,
+    messages: Vec<Outgoing>,
+    epoch_to_save: Option<u64>,
+    deadline: Instant,
+}
+
 impl Node {
-    /// Starts a node as a task of tokio's.
+    /// Spawns a task that drives `core`.
     ///
-    /// `send` hands a message to the network. It may lose it, and must not wait. `save` is done when
-    /// its epoch will survive a crash; give the last one to [`Core::new`] when the node starts again.
+    /// - `send` passes a message to the network. It may lose the message but must not block.
+    /// - `save` must complete only once the epoch is on stable storage, and panic if that fails.
+    ///   After a restart, pass the last saved epoch to [`Core::new`].
+    ///
+    /// If either of them panics, the node stops.
+    ///
+    /// # Panics
+    ///
+    /// If called outside a tokio runtime.
     pub fn start<S: Future<Output = ()> + Send + 'static>(
         core: Core,
         send: impl FnMut(NodeId, Message) + Send + 'static,
         save: impl FnMut(u64) -> S + Send + 'static,
     ) -> Self {
         let core = Mutex::new(core);
-        let shared = Arc::new(Shared { core, work: Notify::new(), start: Instant::now() });
-        let (leader, leaders) = watch::channel(None);
+        let shared = Arc::new(Shared { core, changed: Notify::new(), start: Instant::now() });
+        let (publisher, leader) = watch::channel(None);
         let mut task = JoinSet::new();
-        task.spawn(run(Arc::clone(&shared), leader, send, save));
-        Self { shared, leader: leaders, _task: task }
+        task.spawn(run(Arc::clone(&shared), publisher, send, save));
+        Self { shared, leader, _task: task }
     }
 
-    /// Hands over a message that came for this node. Never waits for disk or network.
-    pub fn deliver(&self, from: NodeId, message: Message) {
+    /// Handles a message from a peer, without waiting for the disk or the network.
+    pub fn receive(&self, from: NodeId, message: Message) {
         self.shared.core.lock().receive(self.shared.start.elapsed(), from, message);
-        self.shared.work.notify_one();
+        self.shared.changed.notify_one();
     }
 
-    /// To be told whenever a store refuses this node's token, because it has seen a greater one. A node
-    /// that still leads then takes one that is greater still.
-    pub fn outbid(&self, seen: Token) {
-        self.shared.core.lock().outbid(self.shared.start.elapsed(), seen);
-        self.shared.work.notify_one();
+    /// Reports that storage has rejected this node's token because it has `seen` a greater one.
+    ///
+    /// If this node is still the leader, it runs for a greater token.
+    pub fn token_rejected(&self, seen: Token) {
+        self.shared.core.lock().token_rejected(self.shared.start.elapsed(), seen);
+        self.shared.changed.notify_one();
     }
 
-    /// Who leads, as far as this node knows; `None` while it does not, and once it has stopped.
+    /// Subscribes to the token of the leader, as far as this node knows it.
+    ///
+    /// The value is `None` during an election and after the node has stopped.
     pub fn leader(&self) -> watch::Receiver<Option<Token>> {
         self.leader.clone()
+    }
+}
+
+impl Shared {
+    fn tick(&self) -> Work {
+        let mut core = self.core.lock();
+        core.tick(self.start.elapsed());
+        Work {
+            leader: core.leader(),
+            messages: core.take_messages(),
+            epoch_to_save: core.take_epoch_to_save(),
+            deadline: self.start + core.deadline(),
+        }
     }
 }
 
@@ -73,26 +107,26 @@ async fn run<S: Future<Output = ()>>(
     mut send: impl FnMut(NodeId, Message),
     mut save: impl FnMut(u64) -> S,
 ) {
+    // This also runs if the task panics or is aborted, so a stopped node never appears to lead.
     defer! { leader.send_replace(None); }
-    let Shared { core, work, start } = &*shared;
+
     loop {
-        consume_budget().await; // or a flood of messages would never let another task run
-        let (known, messages, epoch, deadline) = {
-            let mut core = core.lock();
-            core.tick(start.elapsed());
-            (core.leader(), core.take_messages(), core.take_save(), core.deadline())
-        };
-        if *leader.borrow() != known {
-            leader.send_replace(known);
+        // Under a flood of messages `notified` is always ready, and this task would never yield.
+        consume_budget().await;
+        let work = shared.tick();
+
+        if *leader.borrow() != work.leader {
+            leader.send_replace(work.leader);
         }
-        for (to, message) in messages {
+        for Outgoing { to, message } in work.messages {
             send(to, message);
         }
-        if let Some(epoch) = epoch {
+        if let Some(epoch) = work.epoch_to_save {
             save(epoch).await;
-            core.lock().saved(start.elapsed(), epoch);
-        } else {
-            let _ = timeout_at(*start + deadline, work.notified()).await;
+            shared.core.lock().epoch_saved(shared.start.elapsed(), epoch);
+            continue;
         }
+
+        let _ = timeout_at(work.deadline, shared.changed.notified()).await;
     }
 }

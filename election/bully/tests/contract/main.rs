@@ -1,30 +1,38 @@
-//! The rules in simulated worlds and in every order of events; both drivers by tokio's clock.
+//! Tests of the Bully algorithm and of the two variants that drive it.
+//!
+//! The `ring` crate runs `guarantees.rs`, `model_check.rs` and `simulation.rs` too, so those files
+//! refer to the crate under test as `crate::algorithm` and take their settings from this file.
+//!
+//! Every variant must pass the same tests, so `guarantees.rs` is compiled once per variant and
+//! imports that variant as `super::variant`. (`#[path = "."]` finds the file in this folder.)
+
+#![expect(clippy::duplicate_mod, reason = "the same tests run against every variant")]
 
 use bully as algorithm;
+use model_check::Bounds;
 
-mod costs;
-mod every_order;
-mod simulated;
-mod textbook;
+mod message_counts;
+mod mistakes;
+mod model_check;
+mod simulation;
 
-/// So many delays after the last fault the highest that lives leads, and all follow it.
-const DELAYS: u32 = 22;
-
-/// How many nodes, time-outs and crashes there are when every order of events is tried.
-const BOUNDS: [(u64, u32, u32); 2] = [(2, 4, 1), (3, 4, 0)];
-
-/// What may come at any time, and says nothing of a leader.
-const CHATTER: bully::Message = bully::Message::Ok;
-
+#[path = "."]
 mod channel {
-    use bully::channel::Node;
-    include!("drivers.rs");
+    use bully::channel as variant;
+    mod guarantees;
 }
 
+#[path = "."]
 mod lock {
-    use bully::lock::Node;
-    include!("drivers.rs");
+    use bully::lock as variant;
+    mod guarantees;
 }
 
-#[cfg(rustfmt)]
-mod drivers;
+/// The page guarantees a leader within this many message delays after the last fault.
+const RECOVERY_DELAYS: u32 = 22;
+
+const MODEL_BOUNDS: [Bounds; 2] =
+    [Bounds { nodes: 2, timeouts: 4, crashes: 1 }, Bounds { nodes: 3, timeouts: 4, crashes: 0 }];
+
+/// A message that can arrive at any time and says nothing about the leader.
+const UNRELATED_MESSAGE: bully::Message = bully::Message::Ok;

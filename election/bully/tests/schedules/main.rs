@@ -1,17 +1,20 @@
-//! Both drivers under every schedule with up to two preemptions.
+//! Runs a node under every thread schedule with up to two preemptions.
 //!
-//! The lines below put the checker's primitives in place of the real ones, in the very files that ship.
-//! Time stands still, so that no deadline helps whoever was not woken.
-#![allow(unreachable_pub, reason = "what a form exports is private here")]
-#![allow(dead_code, reason = "no schedule needs all of it")]
+//! The `extern crate` lines replace the real tasks, locks and channels with the checker's, and
+//! the variants are compiled from their source files so that the replacement applies to them.
+//! Every variant must pass the same tests, so `guarantees.rs` is compiled once per variant.
+
+#![expect(clippy::duplicate_mod, reason = "the same tests run against every variant")]
+#![allow(dead_code, unreachable_pub, reason = "the variants' public items are private here")]
 
 extern crate interleave as parking_lot;
 extern crate interleave as std;
+// This makes `tokio::sync`, `tokio::task` and `tokio::time` refer to the three modules below.
 extern crate self as tokio;
 
-use bully::core;
 use shuttle_tokio::{sync, task};
 
+/// Timeouts never fire here, so that a deadline cannot hide a lost wakeup.
 mod time {
     pub use interleave::models::time::Instant;
 
@@ -22,20 +25,18 @@ mod time {
     }
 }
 
-#[path = "../../src/channel.rs"]
-mod channel;
-#[path = "../../src/lock.rs"]
-mod lock;
-
-mod channel_holds {
-    use super::channel::Node;
-    include!("holds.rs");
+#[path = "."]
+mod channel {
+    use bully::core;
+    mod guarantees;
+    #[path = "../../src/channel.rs"]
+    pub mod variant;
 }
 
-mod lock_holds {
-    use super::lock::Node;
-    include!("holds.rs");
+#[path = "."]
+mod lock {
+    use bully::core;
+    mod guarantees;
+    #[path = "../../src/lock.rs"]
+    pub mod variant;
 }
-
-#[cfg(rustfmt)]
-mod holds;

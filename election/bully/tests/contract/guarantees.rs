@@ -1,0 +1,215 @@
+//! One test per guarantee of a running node, on tokio's paused clock. `ring` runs this file too.
+
+use std::collections::BTreeMap;
+use std::future::ready;
+use std::sync::{Arc, Mutex, Weak};
+use std::time::Duration;
+
+use tokio::sync::{mpsc, watch};
+use tokio::time::{Instant, advance, interval, timeout};
+
+use super::variant::Node;
+use crate::RECOVERY_DELAYS;
+use crate::algorithm::{Core, Message, NodeId, Token};
+
+const MAX_DELAY: Duration = Duration::from_millis(10);
+/// No wait in these tests takes this long unless it would never end.
+const TIMEOUT: Duration = Duration::from_secs(10);
+const ALL: [NodeId; 5] = [2, 5, 1, 4, 3];
+
+/// Nodes that are connected by function calls, and their saved epochs.
+#[derive(Default)]
+struct Cluster {
+    nodes: Arc<Mutex<BTreeMap<NodeId, Node>>>,
+    disks: Arc<Mutex<BTreeMap<NodeId, u64>>>,
+}
+
+impl Cluster {
+    fn start(&self, id: NodeId) {
+        let nodes = Arc::clone(&self.nodes);
+        let send = move |to, message| {
+            if let Some(node) = nodes.lock().unwrap().get(&to) {
+                node.receive(id, message);
+            }
+        };
+
+        let disks = Arc::clone(&self.disks);
+        let saved_epoch = disks.lock().unwrap().get(&id).copied().unwrap_or(0);
+        let save = move |epoch| {
+            disks.lock().unwrap().insert(id, epoch);
+            ready(())
+        };
+
+        let node = Node::start(Core::new(id, ALL, MAX_DELAY, saved_epoch), send, save);
+        self.nodes.lock().unwrap().insert(id, node);
+    }
+
+    /// Waits until all nodes follow `leader` under the same token, and returns that token.
+    async fn agree_on(&self, leader: NodeId) -> Token {
+        let mut checks = interval(MAX_DELAY);
+        for _ in 0..=RECOVERY_DELAYS {
+            checks.tick().await;
+            let nodes = self.nodes.lock().unwrap();
+            let known_to = |node: &Node| *node.leader().borrow();
+            if let Some(token) = known_to(&nodes[&leader])
+                && token.id == leader
+                && nodes.values().all(|node| known_to(node) == Some(token))
+            {
+                return token;
+            }
+        }
+        panic!("node {leader} was not elected within the guaranteed time");
+    }
+}
+
+/// Node 2 of two, which last saved epoch 6.
+fn highest_node() -> Core {
+    Core::new(2, [1, 2], MAX_DELAY, 6)
+}
+
+/// Node 2 of three. The first message that it sends is a request that needs an answer.
+fn middle_node() -> Core {
+    Core::new(2, [1, 2, 3], MAX_DELAY, 0)
+}
+
+/// Returns `None` if the node still knows no leader after `TIMEOUT`.
+async fn wait_for_leader(node: &Node) -> Option<Token> {
+    let mut leader = node.leader();
+    let token = timeout(TIMEOUT, leader.wait_for(Option::is_some)).await.ok()?;
+    *token.unwrap()
+}
+
+async fn next<T>(receiver: &mut mpsc::Receiver<T>) -> Option<T> {
+    timeout(TIMEOUT, receiver.recv()).await.expect("nothing was received")
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_next_highest_node_takes_over_when_the_leader_stops() {
+    let cluster = Cluster::default();
+    for id in ALL {
+        cluster.start(id);
+    }
+    let mut previous = cluster.agree_on(5).await;
+
+    for _ in 0..100 {
+        cluster.nodes.lock().unwrap().remove(&5);
+        cluster.agree_on(4).await;
+
+        cluster.start(5);
+        let token = cluster.agree_on(5).await;
+        assert!(token > previous, "{token:?} came after {previous:?}");
+        previous = token;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_leads_only_once_its_epoch_is_saved() {
+    let (report_save, mut started_saves) = mpsc::channel(1);
+    let (finish_save, finished) = watch::channel(0);
+    let save = move |epoch| {
+        report_save.try_send(epoch).unwrap();
+        let mut finished = finished.clone();
+        async move { drop(finished.wait_for(|&saved| saved >= epoch).await) }
+    };
+    let node = Node::start(highest_node(), |_, _| (), save);
+    assert_eq!(next(&mut started_saves).await, Some(7));
+    assert_eq!(wait_for_leader(&node).await, None);
+
+    node.token_rejected(Token { epoch: 41, id: 1 });
+    finish_save.send_replace(7);
+    assert_eq!(next(&mut started_saves).await, Some(42));
+    assert_eq!(wait_for_leader(&node).await, None);
+
+    finish_save.send_replace(42);
+    assert_eq!(wait_for_leader(&node).await, Some(Token { epoch: 42, id: 2 }));
+}
+
+/// The paused clock only advances when every task is idle, so a missed wakeup shows as a delay.
+#[tokio::test(start_paused = true)]
+async fn a_node_reacts_without_waiting_for_its_next_deadline() {
+    async fn time_until_next_send(sent: &mut mpsc::Receiver<Message>) -> Duration {
+        // The node has not run since the event, so these messages are older.
+        for _ in 0..sent.len() {
+            sent.try_recv().unwrap();
+        }
+        let start = Instant::now();
+        next(sent).await;
+        start.elapsed()
+    }
+
+    let (network, mut sent) = mpsc::channel(1_000);
+    let send = move |_, message| _ = network.try_send(message);
+    let node = Node::start(middle_node(), send, |_| ready(()));
+    let request = next(&mut sent).await.unwrap();
+    wait_for_leader(&node).await.unwrap();
+
+    node.receive(1, request);
+    assert_eq!(time_until_next_send(&mut sent).await, Duration::ZERO);
+
+    node.token_rejected(Token { epoch: 41, id: 1 });
+    assert_eq!(time_until_next_send(&mut sent).await, Duration::ZERO);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_flooded_node_keeps_its_deadlines_and_yields_to_other_tasks() {
+    // Every message that the node sends brings it another request, so it is never idle.
+    let node = Arc::new_cyclic(|node: &Weak<Node>| {
+        let node = node.clone();
+        let mut first_message = None;
+        let send = move |_, message| {
+            let request = *first_message.get_or_insert(message);
+            node.upgrade().unwrap().receive(1, request);
+        };
+        Node::start(middle_node(), send, |_| ready(()))
+    });
+
+    for _ in 0..RECOVERY_DELAYS {
+        advance(MAX_DELAY).await;
+    }
+    assert!(node.leader().borrow().is_some());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_dropped_node_reports_no_leader_and_drops_its_callbacks() {
+    let (held_by_send, mut closed) = mpsc::channel::<()>(1);
+    let node = Node::start(highest_node(), move |_, _| _ = &held_by_send, |_| ready(()));
+    let leader = node.leader();
+    wait_for_leader(&node).await.unwrap();
+
+    drop(node);
+    assert_eq!(next(&mut closed).await, None);
+    assert_eq!(*leader.borrow(), None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_stops_leading_if_save_panics() {
+    let (held_by_send, mut closed) = mpsc::channel::<()>(1);
+    let save = |epoch| async move { assert!(epoch < 8, "the disk is full") };
+    let node = Node::start(highest_node(), move |_, _| _ = &held_by_send, save);
+    let token = wait_for_leader(&node).await.unwrap();
+
+    node.token_rejected(Token { id: 9, ..token });
+    assert_eq!(next(&mut closed).await, None);
+    assert_eq!(*node.leader().borrow(), None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stalled_node_drops_messages_instead_of_queueing_them_all() {
+    let (network, mut sent) = mpsc::channel(5_000);
+    let send = move |_, message| _ = network.try_send(message);
+    let (finish_save, finished) = watch::channel(false);
+    let save = move |_| {
+        let mut finished = finished.clone();
+        async move { drop(finished.wait_for(|&is_saved| is_saved).await) }
+    };
+    let node = Node::start(middle_node(), send, save);
+    let request = next(&mut sent).await.unwrap();
+    assert_eq!(wait_for_leader(&node).await, None, "it is stuck in `save`");
+
+    for _ in 0..100_000 {
+        node.receive(1, request);
+    }
+    finish_save.send_replace(true);
+    wait_for_leader(&node).await.unwrap();
+    assert!(sent.len() < 2_000, "{} answers were queued", sent.len());
+}
