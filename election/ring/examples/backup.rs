@@ -1,11 +1,11 @@
-//! Three machines on loopback, one of which makes the backup. Whoever does so dies, and the next one
-//! takes over.
+//! Three machines elect one of them to make the backup, over UDP on loopback. Each leader crashes
+//! after its backup, and the next one takes over.
 //!
 //! `cargo run -p ring --example backup`
 
 use std::collections::BTreeMap;
 use std::future::ready;
-use std::io::Result;
+use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,68 +15,77 @@ use tokio::net::UdpSocket;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+/// Dropping a machine stops it, like killing a process.
+struct Machine {
+    leader: watch::Receiver<Option<Token>>,
+    _task: JoinSet<()>,
+}
+
 #[tokio::main]
-async fn main() -> Result<()> {
-    let (mut sockets, mut addresses) = (BTreeMap::new(), BTreeMap::new());
+async fn main() -> io::Result<()> {
+    let mut sockets = BTreeMap::new();
+    let mut addresses = BTreeMap::new();
     for id in 1..=3 {
         let socket = UdpSocket::bind("127.0.0.1:0").await?;
         addresses.insert(id, socket.local_addr()?);
         sockets.insert(id, socket);
     }
-    let start = |(id, socket)| (id, start(id, socket, addresses.clone()));
-    let mut machines: BTreeMap<_, _> = sockets.into_iter().map(start).collect();
 
-    let mut leader = machines[&1].1.clone();
+    let mut machines = BTreeMap::new();
+    for (id, socket) in sockets {
+        machines.insert(id, start(id, socket, addresses.clone()));
+    }
+
+    let mut leader = machines[&1].leader.clone();
     for id in [3, 2, 1] {
-        let token = leader.wait_for(|token| token.is_some_and(|it| it.id == id)).await;
-        let epoch = token.expect("machine 1 runs").map_or(0, |token| token.epoch);
-        println!("Machine {id} makes the backup, in epoch {epoch}, and dies.");
+        let elected = leader.wait_for(|token| token.is_some_and(|token| token.id == id)).await;
+        let token = elected.expect("machine 1 is running").expect("there is a leader");
+        println!("Machine {id} makes the backup in epoch {}, and then crashes.", token.epoch);
         machines.remove(&id);
     }
     Ok(())
 }
 
-/// Runs until the set is dropped, as a process runs until it is killed.
-fn start(
-    id: NodeId,
-    socket: UdpSocket,
-    addresses: BTreeMap<NodeId, SocketAddr>,
-) -> (JoinSet<()>, watch::Receiver<Option<Token>>) {
+fn start(id: NodeId, socket: UdpSocket, addresses: BTreeMap<NodeId, SocketAddr>) -> Machine {
     let socket = Arc::new(socket);
-    let out = Arc::clone(&socket);
+    let sending_socket = Arc::clone(&socket);
     let send = move |to, message| {
-        let _ = out.try_send_to(write(id, message).as_bytes(), addresses[&to]);
+        let _ = sending_socket.try_send_to(encode(id, message).as_bytes(), addresses[&to]);
     };
-    let save = |_epoch| ready(()); // nobody here starts again; else it must be on a disk
+    // No machine restarts in this example. A real one writes the epoch to its disk.
+    let save = |_epoch| ready(());
     let node = Node::start(Core::new(id, 1..=3, Duration::from_millis(10), 0), send, save);
     let leader = node.leader();
-    let mut process = JoinSet::new();
-    process.spawn(async move {
+
+    let mut task = JoinSet::new();
+    task.spawn(async move {
         let mut packet = [0; 100];
         while let Ok((length, _)) = socket.recv_from(&mut packet).await {
-            if let Some((from, message)) = read(&packet[..length]) {
-                node.deliver(from, message);
+            if let Some((from, message)) = decode(&packet[..length]) {
+                node.receive(from, message);
             }
         }
     });
-    (process, leader)
+    Machine { leader, _task: task }
 }
 
-fn write(from: NodeId, message: Message) -> String {
+/// A packet is a list of numbers: the sender, followed by the fields of the claim, if any.
+fn encode(from: NodeId, message: Message) -> String {
     match message {
         Message::Ack => from.to_string(),
-        Message::Claim(Claim { token: Token { epoch, id }, elected, number }) => {
-            format!("{from} {epoch} {id} {} {number}", u8::from(elected))
+        Message::Claim(Claim { token: Token { epoch, id }, elected, sequence }) => {
+            format!("{from} {epoch} {id} {} {sequence}", u8::from(elected))
         }
     }
 }
 
-fn read(packet: &[u8]) -> Option<(NodeId, Message)> {
-    let words = str::from_utf8(packet).ok()?.split(' ');
-    match words.map(|word| word.parse().ok()).collect::<Option<Vec<u64>>>()?[..] {
+fn decode(packet: &[u8]) -> Option<(NodeId, Message)> {
+    let text = str::from_utf8(packet).ok()?;
+    let numbers: Option<Vec<u64>> = text.split(' ').map(|word| word.parse().ok()).collect();
+    match numbers?[..] {
         [from] => Some((from, Message::Ack)),
-        [from, epoch, id, elected, number] => {
-            let claim = Claim { token: Token { epoch, id }, elected: elected == 1, number };
+        [from, epoch, id, elected, sequence] => {
+            let claim = Claim { token: Token { epoch, id }, elected: elected == 1, sequence };
             Some((from, Message::Claim(claim)))
         }
         _ => None,

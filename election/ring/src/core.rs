@@ -1,206 +1,279 @@
-//! The rules of the ring, without clock, disk or network: a struct that is told what happened.
+//! Ring election (Chang and Roberts) as a state machine, without a clock, disk or network.
 //!
-//! Each node hands on only what is greater than all it has seen. So one claim is left, the highest
-//! node's; when it comes home it has won, and leads once its epoch is on the disk. No token is used
-//! twice, and nothing goes round twice.
+//! A node forwards a claim only if it is greater than every claim that the node has seen. So no
+//! claim circles the ring twice, and only the highest node gets its own claim back. That node saves
+//! its epoch before it leads, so it never uses a token twice, even after a restart.
 
 use std::time::Duration;
 
-/// The name of a node: a number, compared as a number.
+/// How long a node waits for `Ack`, in multiples of `max_delay`: one round trip plus a margin.
+const ACK_TIMEOUT_DELAYS: u32 = 3;
+/// How long a node waits for the next claim before it starts an election, in laps of the ring.
+const LEADER_TIMEOUT_LAPS: u32 = 3;
+/// While this many messages are waiting to be sent, incoming messages are dropped.
+const OUTBOX_CAPACITY: usize = 1_000;
+
+/// Identifies a node. The running node with the highest id becomes the leader.
 pub type NodeId = u64;
 
-/// What a leader shows to a store, which refuses all that are smaller than the greatest it has seen.
+/// A fencing token identifies one period of leadership.
+///
+/// The leader sends it with every write, and storage rejects any token that is smaller than the
+/// greatest it has seen. Tokens are ordered by epoch and then by id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Token {
-    /// Each election takes a later one than all that its starter has heard of.
+    /// This is greater than every epoch that the node that started the election had seen.
     pub epoch: u64,
-    /// Who leads, or would like to.
+    /// This is the id of the leader or candidate.
     pub id: NodeId,
 }
 
-/// What goes round. The greater one wins.
+/// A claim to leadership travels around the ring. Claims are ordered by their fields, top down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Claim {
-    /// Under which its sender leads, or would like to.
+    /// The owner of the claim leads, or wants to lead, under this token.
     pub token: Token,
-    /// Whether it leads.
+    /// This is `false` during the election and `true` once the owner has won.
     pub elected: bool,
-    /// It is sent again and again, as a sign of life, each time with a greater number.
-    pub number: u64,
+    /// The owner repeats its claim as a heartbeat, each time with a greater sequence number.
+    pub sequence: u64,
 }
 
-/// What nodes send each other.
+/// Nodes send each other these messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Message {
-    /// To the next one.
+    /// Passes a claim to the next running node.
     Claim(Claim),
-    /// Back: I live, and have it.
+    /// Tells the previous node that its claim has arrived.
     Ack,
 }
 
-/// One node. After each call, do what [`take_messages`](Self::take_messages) and
-/// [`take_save`](Self::take_save) ask for.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Core {
-    me: NodeId,
-    /// All others, in the order of the ring, from the next one on.
-    others: Vec<NodeId>,
-    delay: Duration,
-    /// The greatest claim it has seen, which it has handed on. Its own while it stands or leads.
-    greatest: Claim,
-    /// When it wants to hear of a greater one, or sends its own again.
-    until: Duration,
-    /// Who has to say that it has the claim, as a place in `others`, and until when.
-    asked: Option<(usize, Duration)>,
-    /// The last epoch that it won.
-    won: u64,
-    save: Option<u64>,
-    messages: Vec<(NodeId, Message)>,
+/// A message that the driver should send.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Outgoing {
+    pub to: NodeId,
+    pub message: Message,
 }
 
-/// While a node has more messages to send than this, it takes none: they are lost, as on a network.
-const ROOM: usize = 1000;
+/// The election state of one node.
+///
+/// After each call that changes it, the driver must check [`take_messages`](Self::take_messages)
+/// and [`take_epoch_to_save`](Self::take_epoch_to_save). `now` is the time since the node started.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Core {
+    id: NodeId,
+    /// All other nodes in ring order, starting with the next one.
+    successors: Vec<NodeId>,
+    max_delay: Duration,
+    /// The greatest claim seen so far. It is our own while we are a candidate or the leader.
+    greatest: Claim,
+    /// When to repeat our own claim, or to give up on another node's and start an election.
+    claim_deadline: Duration,
+    pending_ack: Option<PendingAck>,
+    last_won_epoch: u64,
+    epoch_to_save: Option<u64>,
+    outbox: Vec<Outgoing>,
+}
+
+/// A claim has been sent to `successors[successor]`, which has not acknowledged it yet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+struct PendingAck {
+    successor: usize,
+    deadline: Duration,
+}
 
 impl Core {
-    /// The node `me` of `ring`, which must have the same order for all; the first comes after the last.
-    /// `delay` is the longest that a message takes, with the receiver's work. `epoch` is the last that
-    /// was saved, or 0.
+    /// Creates node `id` of `ring`, which starts an election on its first tick.
+    ///
+    /// `max_delay` is the longest time that a message may take, including the time to handle it.
+    /// `saved_epoch` is the last epoch that this node saved, or 0 on its first start.
+    ///
+    /// # Panics
+    ///
+    /// If `ring`, which must have the same order on every node, does not contain `id`, or if
+    /// `max_delay` is less than a millisecond, which tokio's timers cannot measure.
     pub fn new(
-        me: NodeId,
+        id: NodeId,
         ring: impl IntoIterator<Item = NodeId>,
-        delay: Duration,
-        epoch: u64,
+        max_delay: Duration,
+        saved_epoch: u64,
     ) -> Self {
-        let mut others: Vec<_> = ring.into_iter().collect();
-        let place = others.iter().position(|id| *id == me).unwrap_or(0);
-        others.rotate_left(place);
-        others.retain(|id| *id != me);
-        Self {
-            me,
-            others,
-            delay: delay.max(Duration::from_millis(1)), // what a timer can measure
-            greatest: first_claim(epoch + 1, me),
-            until: Duration::ZERO,
-            asked: None,
-            won: epoch,
-            save: None,
-            messages: Vec::new(),
-        }
-    }
-
-    /// Time has passed. Does nothing before the [`deadline`](Self::deadline).
-    pub fn tick(&mut self, now: Duration) {
-        if let Some((place, until)) = self.asked
-            && until <= now
-        {
-            self.asked = Some((place + 1, now.saturating_add(self.patience()))); // it is dead
-            self.hand_on(now);
-        }
-        if self.until <= now {
-            if self.greatest.token.id != self.me {
-                self.greatest = first_claim(self.greatest.token.epoch + 1, self.me);
-            }
-            self.claim(now);
-        }
-    }
-
-    /// A message came.
-    pub fn receive(&mut self, now: Duration, from: NodeId, message: Message) {
-        if !self.others.contains(&from) || self.messages.len() > ROOM {
-            return;
-        }
-        let Message::Claim(claim) = message else {
-            self.asked.take_if(|(place, _)| self.others.get(*place) == Some(&from));
-            return;
+        assert!(max_delay >= Duration::from_millis(1), "use a `max_delay` of at least 1 ms");
+        let mut successors: Vec<_> = ring.into_iter().collect();
+        let Some(position) = successors.iter().position(|&node| node == id) else {
+            panic!("list every node in the ring, including node {id}");
         };
-        self.messages.push((from, Message::Ack));
-        if claim.token == self.greatest.token && claim.token.id == self.me {
-            self.came_home();
-        } else if claim > self.greatest && claim.token.id < self.me {
-            self.greatest = first_claim(claim.token.epoch, self.me); // instead of the lower one's
-            self.claim(now);
-        } else if claim > self.greatest {
-            self.greatest = claim;
-            self.until = now.saturating_add(3 * self.round());
-            self.hand_on(now);
+        successors.rotate_left(position);
+        successors.retain(|&node| node != id);
+
+        Self {
+            id,
+            successors,
+            max_delay,
+            greatest: Claim::candidate(saved_epoch + 1, id),
+            claim_deadline: Duration::ZERO,
+            pending_ack: None,
+            last_won_epoch: saved_epoch,
+            epoch_to_save: None,
+            outbox: Vec::new(),
         }
     }
 
-    /// Somebody has seen this token. If ours is smaller, nobody obeys us: we need a greater one.
-    pub fn outbid(&mut self, now: Duration, seen: Token) {
-        if self.greatest.token.id == self.me && seen > self.greatest.token {
-            self.greatest = first_claim(seen.epoch + 1, self.me);
-            self.claim(now);
+    /// Handles the [`deadline`](Self::deadline) if it has passed.
+    pub fn tick(&mut self, now: Duration) {
+        if let Some(pending) = self.pending_ack
+            && pending.deadline <= now
+        {
+            // That successor seems to be down, so skip it.
+            self.pending_ack = Some(self.expect_ack(now, pending.successor + 1));
+            self.forward(now);
+        }
+
+        if self.claim_deadline <= now {
+            if self.owns_greatest_claim() {
+                self.send_own_claim(now);
+            } else {
+                self.become_candidate(now, self.greatest.token.epoch + 1);
+            }
         }
     }
 
-    /// This epoch, which [`take_save`](Self::take_save) gave, is on the disk.
-    pub fn saved(&mut self, now: Duration, epoch: u64) {
-        if self.greatest.token == (Token { epoch, id: self.me }) {
+    /// Handles a message from another node. Messages from outside the ring are ignored.
+    pub fn receive(&mut self, now: Duration, from: NodeId, message: Message) {
+        if !self.successors.contains(&from) || self.outbox.len() >= OUTBOX_CAPACITY {
+            return;
+        }
+        match message {
+            Message::Claim(claim) => self.on_claim(now, from, claim),
+            Message::Ack => self.on_ack(from),
+        }
+    }
+
+    /// Reports that our token was rejected in favor of `seen`.
+    ///
+    /// A leader steps down and starts an election, in which it can win a greater token.
+    pub fn token_rejected(&mut self, now: Duration, seen: Token) {
+        if self.owns_greatest_claim() && seen > self.greatest.token {
+            self.become_candidate(now, seen.epoch + 1);
+        }
+    }
+
+    /// Reports that an epoch from [`take_epoch_to_save`](Self::take_epoch_to_save) is on disk.
+    pub fn epoch_saved(&mut self, now: Duration, epoch: u64) {
+        if self.owns_greatest_claim() && self.greatest.token.epoch == epoch {
             self.greatest.elected = true;
-            self.claim(now);
+            self.send_own_claim(now);
         }
     }
 
-    /// When it wants [`tick`](Self::tick).
+    /// Returns the time at which [`tick`](Self::tick) should be called next.
     pub fn deadline(&self) -> Duration {
-        self.asked.map_or(self.until, |(_, until)| until.min(self.until))
+        match self.pending_ack {
+            Some(pending) => pending.deadline.min(self.claim_deadline),
+            None => self.claim_deadline,
+        }
     }
 
-    /// The epoch to write to the disk, if there is one.
-    pub fn take_save(&mut self) -> Option<u64> {
-        self.save.take()
+    /// Returns an epoch that must be written to disk, if there is a new one.
+    pub fn take_epoch_to_save(&mut self) -> Option<u64> {
+        self.epoch_to_save.take()
     }
 
-    /// What to send, and to whom.
-    pub fn take_messages(&mut self) -> Vec<(NodeId, Message)> {
-        std::mem::take(&mut self.messages)
+    /// Returns the messages that are waiting to be sent.
+    pub fn take_messages(&mut self) -> Vec<Outgoing> {
+        std::mem::take(&mut self.outbox)
     }
 
-    /// Who leads, as far as this node knows.
+    /// Returns the token of the leader, if this node knows one.
     pub fn leader(&self) -> Option<Token> {
         self.greatest.elected.then_some(self.greatest.token)
     }
 
-    /// Sends its own claim round, for the first time or again.
-    fn claim(&mut self, now: Duration) {
-        self.greatest.number += 1;
-        self.until = now.saturating_add(self.round());
-        self.hand_on(now);
-    }
+    fn on_claim(&mut self, now: Duration, from: NodeId, claim: Claim) {
+        self.outbox.push(Outgoing { to: from, message: Message::Ack });
 
-    /// To the next one that lives; whoever is silent is passed over. A newer claim takes the place of
-    /// one that still waits for its answer, and buys nobody time.
-    fn hand_on(&mut self, now: Duration) {
-        let (place, _) = *self.asked.get_or_insert((0, now.saturating_add(self.patience())));
-        if let Some(next) = self.others.get(place) {
-            self.messages.push((*next, Message::Claim(self.greatest)));
+        if self.owns_greatest_claim() && claim.token == self.greatest.token {
+            self.complete_lap();
+            return;
+        }
+        if claim <= self.greatest {
+            return;
+        }
+
+        if claim.token.id < self.id {
+            // Our own claim replaces that of a lower node.
+            self.become_candidate(now, claim.token.epoch);
         } else {
-            self.asked = None;
-            self.came_home(); // nobody else lives
+            self.greatest = claim;
+            self.claim_deadline = now.saturating_add(self.lap_time() * LEADER_TIMEOUT_LAPS);
+            self.forward(now);
         }
     }
 
-    /// If it is our own, nobody above us lives. The disk is told once, however often it comes.
-    fn came_home(&mut self) {
-        let Token { epoch, id } = self.greatest.token;
-        if id == self.me && self.won < epoch {
-            self.won = epoch;
-            self.save = Some(epoch);
+    fn on_ack(&mut self, from: NodeId) {
+        if self.pending_ack.is_some_and(|pending| self.successors[pending.successor] == from) {
+            self.pending_ack = None;
         }
     }
 
-    /// For an answer: there and back.
-    fn patience(&self) -> Duration {
-        self.delay * 3
+    fn become_candidate(&mut self, now: Duration, epoch: u64) {
+        self.greatest = Claim::candidate(epoch, self.id);
+        self.send_own_claim(now);
     }
 
-    /// Once round, if each is asked in vain.
-    fn round(&self) -> Duration {
-        self.patience() * (self.others.len() as u32 + 1)
+    fn send_own_claim(&mut self, now: Duration) {
+        self.greatest.sequence += 1;
+        self.claim_deadline = now.saturating_add(self.lap_time());
+        self.forward(now);
+    }
+
+    /// Sends the greatest claim to the first successor that has not been skipped.
+    fn forward(&mut self, now: Duration) {
+        // A pending acknowledgment keeps its deadline. If each new claim extended it, frequent
+        // claims would keep us from ever skipping a dead successor.
+        let pending = self.pending_ack.unwrap_or(self.expect_ack(now, 0));
+
+        if let Some(&to) = self.successors.get(pending.successor) {
+            self.pending_ack = Some(pending);
+            self.outbox.push(Outgoing { to, message: Message::Claim(self.greatest) });
+        } else {
+            // Every other node has been skipped, so the claim is back where it started.
+            self.pending_ack = None;
+            self.complete_lap();
+        }
+    }
+
+    /// If the claim that has circled the ring is ours, no higher node is running and we have won.
+    fn complete_lap(&mut self) {
+        let epoch = self.greatest.token.epoch;
+        // Heartbeats complete laps too, but each epoch is saved only once.
+        if self.owns_greatest_claim() && epoch > self.last_won_epoch {
+            self.last_won_epoch = epoch;
+            self.epoch_to_save = Some(epoch);
+        }
+    }
+
+    fn owns_greatest_claim(&self) -> bool {
+        self.greatest.token.id == self.id
+    }
+
+    fn expect_ack(&self, now: Duration, successor: usize) -> PendingAck {
+        PendingAck { successor, deadline: now.saturating_add(self.ack_timeout()) }
+    }
+
+    fn ack_timeout(&self) -> Duration {
+        self.max_delay * ACK_TIMEOUT_DELAYS
+    }
+
+    /// The longest that a lap can take, which is when every hop times out.
+    fn lap_time(&self) -> Duration {
+        let ring_size = self.successors.len() as u32 + 1;
+        self.ack_timeout() * ring_size
     }
 }
 
-fn first_claim(epoch: u64, id: NodeId) -> Claim {
-    Claim { token: Token { epoch, id }, elected: false, number: 0 }
+impl Claim {
+    fn candidate(epoch: u64, id: NodeId) -> Self {
+        Self { token: Token { epoch, id }, elected: false, sequence: 0 }
+    }
 }

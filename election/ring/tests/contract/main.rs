@@ -1,30 +1,43 @@
-//! The rules in simulated worlds and in every order of events; both drivers by tokio's clock.
+//! Tests of the ring algorithm and of the two variants that drive it.
+//!
+//! The ring has the same methods as Bully and must pass the same tests, so three of the files are
+//! loaded from `election/bully/tests/contract`. They refer to the crate under test as
+//! `crate::algorithm` and take their settings from the constants below. `guarantees.rs` is compiled
+//! once per variant and imports that variant as `super::variant`.
 
+#![expect(clippy::duplicate_mod, reason = "the same tests run against every variant")]
+
+use model_check::Bounds;
 use ring as algorithm;
 
-mod costs;
-#[path = "../../../bully/tests/contract/every_order.rs"]
-mod every_order;
-#[path = "../../../bully/tests/contract/simulated.rs"]
-mod simulated;
-mod textbook;
+// These tests are specific to the ring.
+mod forwarding;
+mod message_counts;
+mod mistakes;
 
-/// So many delays after the last fault the highest that lives leads, and all follow it: 8 times once
-/// round a ring of five.
-const DELAYS: u32 = 8 * 3 * 5;
+// These tests are shared with Bully.
+#[path = "../../../bully/tests/contract/model_check.rs"]
+mod model_check;
+#[path = "../../../bully/tests/contract/simulation.rs"]
+mod simulation;
 
-/// How many nodes, time-outs and crashes there are when every order of events is tried.
-const BOUNDS: [(u64, u32, u32); 2] = [(2, 4, 1), (3, 2, 1)];
-
-/// What may come at any time, and says nothing of a leader.
-const CHATTER: ring::Message = ring::Message::Ack;
-
+#[path = "../../../bully/tests/contract"]
 mod channel {
-    use ring::channel::Node;
-    include!("../../../bully/tests/contract/drivers.rs");
+    use ring::channel as variant;
+    mod guarantees;
 }
 
+#[path = "../../../bully/tests/contract"]
 mod lock {
-    use ring::lock::Node;
-    include!("../../../bully/tests/contract/drivers.rs");
+    use ring::lock as variant;
+    mod guarantees;
 }
+
+/// The page guarantees a leader within 24 message delays per node, and the tests use five nodes.
+const RECOVERY_DELAYS: u32 = 24 * 5;
+
+const MODEL_BOUNDS: [Bounds; 2] =
+    [Bounds { nodes: 2, timeouts: 4, crashes: 1 }, Bounds { nodes: 3, timeouts: 2, crashes: 1 }];
+
+/// A message that can arrive at any time and says nothing about the leader.
+const UNRELATED_MESSAGE: ring::Message = ring::Message::Ack;

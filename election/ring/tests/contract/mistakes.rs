@@ -1,0 +1,38 @@
+//! Well-known bugs in ring elections. Each test passes by showing the wrong outcome.
+
+#[derive(Debug, PartialEq)]
+enum Outcome {
+    Elected,
+    Discarded,
+    Lost,
+    StillCircling,
+}
+
+/// Passes a candidate's id around a ring as it is usually written: each node knows only the next
+/// one, and forwards any id that is greater than its own. `None` is a crashed node.
+fn circulate(candidate: u64, ring: &[Option<u64>]) -> Outcome {
+    for node in ring.iter().cycle().take(1_000) {
+        match *node {
+            None => return Outcome::Lost,
+            Some(id) if id == candidate => return Outcome::Elected,
+            Some(id) if id > candidate => return Outcome::Discarded,
+            Some(_) => {}
+        }
+    }
+    Outcome::StillCircling
+}
+
+/// No id gets past the crashed node, so no node is elected. Let every node know the whole ring, and
+/// skip a successor that does not acknowledge a message.
+#[test]
+fn one_crashed_node_breaks_the_ring() {
+    assert_eq!(circulate(3, &[Some(1), Some(2), Some(3)]), Outcome::Elected);
+    assert_eq!(circulate(3, &[Some(1), None, Some(3)]), Outcome::Lost);
+}
+
+/// Node 9 sends its id and crashes, and the ring is closed without it. Only node 9 would have
+/// removed that id. Forward only what is greater than everything that you have seen.
+#[test]
+fn the_id_of_a_crashed_node_circles_forever() {
+    assert_eq!(circulate(9, &[Some(1), Some(2), Some(3)]), Outcome::StillCircling);
+}
