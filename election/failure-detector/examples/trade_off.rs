@@ -1,162 +1,197 @@
-//! The sooner a dead node is noticed, the more often a living one is suspected. How much, for several settings of both
-//! detectors: ten minutes of heartbeats through a network that delays and loses some, then a crash; for 20 seeds.
+//! The sooner a detector notices a crash, the more false alarms it raises. This measures both for
+//! several settings, on a simulated network that delays and loses heartbeats.
 //!
-//! `cargo run --release -p failure-detector --example trade_off`; with a file name it draws the curves.
+//! `cargo run --release -p failure-detector --example trade_off`
+//!
+//! Given a file name as its argument, it also draws the results as an SVG chart.
 
 use std::convert::Infallible;
-use std::fmt::Write as _;
 use std::time::Duration;
-use std::{env, fs};
+use std::{env, fs, io};
 
 use failure_detector::{fixed, phi};
 use simnet::{Input, Link, NodeId, Outbox, Process, World};
 
-const BEAT: Duration = Duration::from_millis(100);
-const RUN: Duration = Duration::from_mins(10);
-const SEEDS: u64 = 20;
-const LIMITS: [u32; 6] = [150, 200, 300, 400, 600, 800];
-const PHIS: [f64; 6] = [1.0, 2.0, 3.0, 5.0, 8.0, 12.0];
+const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(100);
+const CHECK_INTERVAL: Duration = Duration::from_millis(20);
+/// Each run lasts this long before the sender crashes.
+const UPTIME: Duration = Duration::from_mins(10);
+const RUNS: u32 = 20;
 
-/// Node 2 beats. Node 1 listens with all detectors at once, and counts what each suspects.
-struct Node {
-    id: NodeId,
-    next: Duration,
-    fixed: Vec<(fixed::Detector<NodeId>, u32)>,
-    phi: Vec<(phi::Detector<NodeId>, u32)>,
+const OBSERVER: NodeId = 1;
+const SENDER: NodeId = 2;
+
+#[derive(Clone)]
+enum Detector {
+    Fixed(fixed::Detector<NodeId>),
+    Phi(phi::Detector<NodeId>),
 }
 
-impl Process for Node {
+/// The sender or the observer.
+struct Machine {
+    id: NodeId,
+    next_tick: Duration,
+    detector: Detector,
+    suspicions: usize,
+}
+
+impl Process for Machine {
     type Message = &'static str;
     type Write = Infallible;
     type Disk = ();
 
-    fn keep((): &mut (), never: Infallible) {
-        match never {}
+    fn keep((): &mut (), write: Infallible) {
+        match write {}
     }
+
     fn deadline(&self) -> Option<Duration> {
-        Some(self.next)
+        Some(self.next_tick)
     }
+
     fn handle(&mut self, now: Duration, input: Input<&'static str>, out: &mut Outbox<Self>) {
         match input {
-            Input::Message { from, .. } => {
-                self.fixed.iter_mut().for_each(|(it, _)| _ = it.heard(from, now));
-                self.phi.iter_mut().for_each(|(it, _)| _ = it.heard(from, now));
-            }
-            Input::Time if self.id == 2 => {
-                out.send(1, "beat");
-                self.next = now + BEAT;
+            Input::Time if self.id == SENDER => {
+                out.send(OBSERVER, "heartbeat");
+                self.next_tick = now + HEARTBEAT_INTERVAL;
             }
             Input::Time => {
-                self.fixed.iter_mut().for_each(|(it, count)| *count += it.look(now).len() as u32);
-                self.phi.iter_mut().for_each(|(it, count)| *count += it.look(now).len() as u32);
-                self.next = now + BEAT / 5;
+                let suspects = match &mut self.detector {
+                    Detector::Fixed(detector) => detector.check(now),
+                    Detector::Phi(detector) => detector.check(now),
+                };
+                self.suspicions += suspects.len();
+                self.next_tick = now + CHECK_INTERVAL;
             }
-            _ => {}
+            Input::Message { from, .. } => {
+                match &mut self.detector {
+                    Detector::Fixed(detector) => detector.heartbeat(from, now),
+                    Detector::Phi(detector) => detector.heartbeat(from, now),
+                };
+            }
+            Input::Start | Input::Saved(_) => {}
         }
     }
 }
 
-impl Node {
-    fn suspicions(&self) -> Vec<u32> {
-        let counts = self.fixed.iter().map(|(_, count)| count);
-        counts.chain(self.phi.iter().map(|(_, count)| count)).copied().collect()
-    }
+struct Measurement {
+    detection_ms: f64,
+    false_alarms_per_hour: f64,
 }
 
-fn main() -> std::io::Result<()> {
-    let settings = LIMITS.len() + PHIS.len();
-    // For each setting: false alarms an hour, and milliseconds until a crash is noticed.
-    let mut found = vec![(0.0, 0.0); settings];
-    for seed in 0..SEEDS {
-        let mut world = World::new(seed, [1, 2], |id, (): &()| Node {
-            id,
-            next: BEAT,
-            fixed: LIMITS
-                .map(|ms| (fixed::Detector::new(Duration::from_millis(ms.into())), 0))
-                .into(),
-            phi: PHIS.map(|phi| (phi::Detector::new(phi, BEAT), 0)).into(),
-        });
-        world.set_links(
-            Link::after(Duration::from_millis(1)..=Duration::from_millis(80)).losing(30),
-        );
-        world.start_all();
-        world.run_for(RUN);
-        let before = world.node(1).expect("it runs").suspicions();
-        world.crash(2);
-        let crashed = world.now();
-        for (setting, found) in found.iter_mut().enumerate() {
-            found.0 += f64::from(before[setting]) * 6.0 / SEEDS as f64;
-        }
-        let mut open: Vec<_> = (0..settings).collect();
-        // A setting that suspects the node just now will not do so again.
-        while !open.is_empty() && world.now() < crashed + 50 * BEAT {
-            world.run_for(BEAT / 5);
-            let now = world.node(1).expect("it runs").suspicions();
-            open.retain(|setting| {
-                let is_noticed = now[*setting] > before[*setting];
-                if is_noticed {
-                    found[*setting].1 +=
-                        world.now().saturating_sub(crashed).as_secs_f64() * 1e3 / SEEDS as f64;
-                }
-                !is_noticed
-            });
-        }
+fn main() -> io::Result<()> {
+    let mut fixed = Vec::new();
+    for millis in [150, 200, 300, 400, 600, 800] {
+        let detector = fixed::Detector::new(Duration::from_millis(millis));
+        fixed.push(measure(&format!("{millis} ms"), &Detector::Fixed(detector)));
     }
-    let names =
-        LIMITS.map(|ms| format!("{ms} ms")).into_iter().chain(PHIS.map(|phi| format!("phi {phi}")));
-    for (name, (alarms, ms)) in names.zip(&found) {
-        println!("{name:>7}: noticed after {ms:4.0} ms, {alarms:7.1} false alarms an hour");
+    let mut phi = Vec::new();
+    for threshold in [1.0, 2.0, 3.0, 5.0, 8.0, 12.0] {
+        let detector = phi::Detector::new(threshold, HEARTBEAT_INTERVAL);
+        phi.push(measure(&format!("phi {threshold}"), &Detector::Phi(detector)));
     }
-    let (fixed, phi) = found.split_at(LIMITS.len());
-    assert!(fixed[0].0 > 100.0 && fixed[5].0 < 1.0 && fixed[0].1 < fixed[5].1);
+
+    assert!(fixed[0].detection_ms < fixed[5].detection_ms);
+    assert!(fixed[0].false_alarms_per_hour > 100.0 && fixed[5].false_alarms_per_hour < 1.0);
     if let Some(file) = env::args().nth(1) {
-        fs::write(file, draw(fixed, phi))?;
+        fs::write(file, chart(&fixed, &phi))?;
     }
     Ok(())
 }
 
-/// Two curves: to the right the time until a crash is noticed, upwards the false alarms, each step ten times as many.
-fn draw(fixed: &[(f64, f64)], phi: &[(f64, f64)]) -> String {
-    let place = |(alarms, ms): &(f64, f64)| {
-        let up = alarms.max(0.1).log10() + 1.0;
-        format!("{:.0},{:.0}", 44.0 + ms * 0.3, 200.0 - up * 34.0)
-    };
-    let mut svg = String::from(
-        "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 360 240\" role=\"img\">\n\
-         <title>The sooner a crash is noticed, the more false alarms</title>\n<style>\n\
-         svg { --cb-ink: #1f2328; --cb-grid: #d1d9e0; --cb-c1: #0969da; --cb-c2: #bc4c00 }\n\
-         @media (prefers-color-scheme: dark) { svg { --cb-ink: #e6edf3; --cb-grid: #4a525c; --cb-c1: #58a6ff;\n\
-         --cb-c2: #f0883e } }\n\
-         .cb-ink { fill: var(--cb-ink) } .cb-c1 { fill: var(--cb-c1) } .cb-c2 { fill: var(--cb-c2) }\n\
-         .cb-s-grid { stroke: var(--cb-grid) } .cb-s-c1 { stroke: var(--cb-c1) } .cb-s-c2 { stroke: var(--cb-c2) }\n\
-         </style>\n<g font-family=\"sans-serif\" font-size=\"12\">\n\
-         <text x=\"4\" y=\"16\" class=\"cb-ink\">false alarms an hour</text>\n\
-         <text x=\"356\" y=\"234\" text-anchor=\"end\" class=\"cb-ink\">ms until a crash is noticed</text>\n",
-    );
-    for (step, alarms) in ["none", "1", "10", "100", "1000"].iter().enumerate() {
-        let y = 200 - step * 34;
-        let _ = writeln!(
-            svg,
-            "<path d=\"M44 {y}H350\" class=\"cb-s-grid\"/><text x=\"38\" y=\"{}\" text-anchor=\"end\" \
-             class=\"cb-ink\">{alarms}</text>",
-            y + 4
-        );
+/// Averages over all runs, and prints the result.
+fn measure(name: &str, detector: &Detector) -> Measurement {
+    let suspicions = |world: &World<Machine>| world.node(OBSERVER).unwrap().suspicions;
+    let mut false_alarms = 0;
+    let mut detection_times = Vec::new();
+
+    for seed in 0..RUNS {
+        let detector = detector.clone();
+        let mut world = World::new(seed.into(), [OBSERVER, SENDER], move |id, (): &()| Machine {
+            id,
+            next_tick: HEARTBEAT_INTERVAL,
+            detector: detector.clone(),
+            suspicions: 0,
+        });
+        let delay = Duration::from_millis(1)..=Duration::from_millis(80);
+        world.set_links(Link::after(delay).losing(30)); // It loses 30 messages in 1,000.
+        world.start_all();
+
+        world.run_for(UPTIME);
+        let before_crash = suspicions(&world);
+        false_alarms += before_crash;
+
+        // If the sender is already suspected when it crashes, this run has no detection time.
+        world.crash(SENDER);
+        let is_detected = |world: &World<Machine>| suspicions(world) > before_crash;
+        let detection_time = world.run_until_it_holds(50 * HEARTBEAT_INTERVAL, is_detected);
+        detection_times.extend(detection_time);
     }
-    for ms in [200, 400, 600, 800, 1000] {
-        let x = 44 + ms * 3 / 10;
-        let _ = writeln!(
-            svg,
-            "<text x=\"{x}\" y=\"216\" text-anchor=\"middle\" class=\"cb-ink\">{ms}</text>"
-        );
+
+    let total_detection_time: Duration = detection_times.iter().sum();
+    let detection_ms = total_detection_time.as_secs_f64() * 1e3 / detection_times.len() as f64;
+    let hours = (UPTIME * RUNS).as_secs_f64() / 3_600.0;
+    let false_alarms_per_hour = false_alarms as f64 / hours;
+    println!("{name:>7}: {detection_ms:4.0} ms, {false_alarms_per_hour:7.1} false alarms per hour");
+    Measurement { detection_ms, false_alarms_per_hour }
+}
+
+const CHART_HEADER: &str = r#"<svg xmlns="http://www.w3.org/2000/svg"
+viewBox="0 0 360 240" role="img">
+<title>The sooner a crash is detected, the more false alarms there are</title>
+<style>
+svg { --cb-ink: #1f2328; --cb-grid: #d1d9e0; --cb-c1: #0969da; --cb-c2: #bc4c00 }
+@media (prefers-color-scheme: dark) {
+svg { --cb-ink: #e6edf3; --cb-grid: #4a525c; --cb-c1: #58a6ff; --cb-c2: #f0883e } }
+.cb-ink { fill: var(--cb-ink) } .cb-c1 { fill: var(--cb-c1) } .cb-c2 { fill: var(--cb-c2) }
+.cb-s-grid { stroke: var(--cb-grid) }
+.cb-s-c1 { stroke: var(--cb-c1) } .cb-s-c2 { stroke: var(--cb-c2) }
+</style>
+<g font-family="sans-serif" font-size="12">
+"#;
+
+/// Draws the detection time on the x axis and the false alarms on a logarithmic y axis.
+fn chart(fixed: &[Measurement], phi: &[Measurement]) -> String {
+    let mut svg = String::from(CHART_HEADER);
+    svg += &label(4.0, 16.0, "start", "ink", "false alarms per hour");
+    svg += &label(356.0, 234.0, "end", "ink", "ms until a crash is detected");
+
+    for alarms in [0, 1, 10, 100, 1_000] {
+        let y = y_position(alarms.into());
+        svg += &format!("<path d=\"M44 {y:.0}H350\" class=\"cb-s-grid\"/>\n");
+        svg += &label(38.0, y + 4.0, "end", "ink", &alarms.to_string());
     }
-    for (name, colour, y, curve) in [("fixed limit", "c1", 40, fixed), ("phi", "c2", 58, phi)] {
-        let points: Vec<_> = curve.iter().map(place).collect();
-        let points = points.join(" ");
-        let _ = writeln!(
-            svg,
-            "<polyline points=\"{points}\" fill=\"none\" stroke-width=\"2\" class=\"cb-s-{colour}\"/>\
-             <text x=\"350\" y=\"{y}\" text-anchor=\"end\" class=\"cb-{colour}\">{name}</text>"
-        );
+    for millis in [200, 400, 600, 800, 1_000] {
+        svg += &label(x_position(millis.into()), 216.0, "middle", "ink", &millis.to_string());
     }
+
+    svg += &curve(fixed, "c1");
+    svg += &label(350.0, 40.0, "end", "c1", "fixed timeout");
+    svg += &curve(phi, "c2");
+    svg += &label(350.0, 58.0, "end", "c2", "phi");
     svg + "</g>\n</svg>\n"
+}
+
+fn curve(measurements: &[Measurement], color: &str) -> String {
+    let mut points = String::new();
+    for measurement in measurements {
+        let x = x_position(measurement.detection_ms);
+        let y = y_position(measurement.false_alarms_per_hour);
+        points += &format!("{x:.0},{y:.0} ");
+    }
+    let style = format!("fill=\"none\" stroke-width=\"2\" class=\"cb-s-{color}\"");
+    format!("<polyline points=\"{}\" {style}/>\n", points.trim_end())
+}
+
+fn label(x: f64, y: f64, anchor: &str, color: &str, text: &str) -> String {
+    let style = format!("text-anchor=\"{anchor}\" class=\"cb-{color}\"");
+    format!("<text x=\"{x:.0}\" y=\"{y:.0}\" {style}>{text}</text>\n")
+}
+
+fn x_position(millis: f64) -> f64 {
+    44.0 + millis * 0.3
+}
+
+/// A logarithmic axis has no zero, so zero is drawn where 0.1 would be.
+fn y_position(alarms: f64) -> f64 {
+    166.0 - alarms.max(0.1).log10() * 34.0
 }

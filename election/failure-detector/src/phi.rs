@@ -1,86 +1,135 @@
-//! Suspects a node when its silence is too unlikely, judged by how it was heard so far (phi accrual; Hayashibara and
-//! others, 2004).
+//! The phi accrual failure detector (Hayashibara et al., 2004), which adapts to each node.
 //!
-//! Phi 1 means: one in ten such silences ends by itself. Phi 8: one in a hundred million.
+//! It estimates the mean and variance of the intervals between a node's heartbeats. Phi says how
+//! unusual the current silence is: if the intervals are normally distributed, one in ten is long
+//! enough to reach phi 1, one in a hundred reaches phi 2, and so on.
+//!
+//! The observer may be the one that was paused. It notices this from a long gap between checks, and
+//! does not count that time.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// How much of what is known of the pauses each new one replaces.
-const NEW: f64 = 0.05;
+/// The weight of the newest interval in the moving mean and variance.
+const SMOOTHING: f64 = 0.05;
 
-/// Time is whatever clock the caller has, if that never runs back.
+/// Tracks the heartbeats of nodes and reports the ones that have gone silent.
+///
+/// It has no clock. Pass the time of any monotonic clock as `now`, such as `start.elapsed()`.
 #[derive(Clone, Debug)]
 pub struct Detector<Id> {
-    phi: f64,
-    beat: Duration,
-    looked: Duration,
+    threshold: f64,
+    heartbeat_interval: Duration,
+    last_check: Duration,
     nodes: BTreeMap<Id, Node>,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Node {
-    heard: Duration,
-    is_gone: bool,
-    /// Of the pauses between two words, in seconds.
+    last_heartbeat: Duration,
+    is_suspected: bool,
+    intervals: Intervals,
+}
+
+/// Moving statistics of the time between heartbeats, in seconds.
+#[derive(Clone, Copy, Debug)]
+struct Intervals {
     mean: f64,
     variance: f64,
 }
 
 impl<Id: Ord + Clone> Detector<Id> {
-    /// Suspects a node from this `phi` on; 8 is usual. Nodes mean to say something every `beat`. [`look`](Self::look)
-    /// at least twice as often: whoever does not, stood still.
-    pub fn new(phi: f64, beat: Duration) -> Self {
-        Self { phi, beat, looked: Duration::ZERO, nodes: BTreeMap::new() }
+    /// Creates a detector that suspects a node once its phi exceeds `threshold`, commonly 8.
+    ///
+    /// `heartbeat_interval` is how often nodes are meant to send a heartbeat.
+    ///
+    /// # Panics
+    ///
+    /// If `threshold` is not a positive, finite number, or if `heartbeat_interval` is zero.
+    pub fn new(threshold: f64, heartbeat_interval: Duration) -> Self {
+        assert!(threshold.is_finite() && threshold > 0.0, "use a positive threshold, such as 8");
+        assert!(!heartbeat_interval.is_zero(), "use a heartbeat interval greater than zero");
+        Self { threshold, heartbeat_interval, last_check: Duration::ZERO, nodes: BTreeMap::new() }
     }
 
-    /// A node was heard. Returns true if it was believed to be gone: it is back.
-    pub fn heard(&mut self, node: Id, now: Duration) -> bool {
-        let mean = self.beat.as_secs_f64(); // until more is known
-        let new = Node { heard: now, is_gone: false, mean, variance: (mean / 2.0).powi(2) };
-        let node = self.nodes.entry(node).or_insert(new);
-        // What comes at once after a delay is no news, and one long silence says little of the usual pauses.
-        if node.heard < self.looked {
-            let off = now.saturating_sub(node.heard).as_secs_f64() - node.mean;
-            let off = off.min(4.0 * node.deviation());
-            node.mean += NEW * off;
-            node.variance = (1.0 - NEW) * (node.variance + NEW * off * off);
+    /// Records a heartbeat, and returns `true` if the node was suspected until now.
+    ///
+    /// The first heartbeat of a node starts monitoring it.
+    pub fn heartbeat(&mut self, id: Id, now: Duration) -> bool {
+        let node = self.nodes.entry(id).or_insert(Node {
+            last_heartbeat: now,
+            is_suspected: false,
+            intervals: Intervals::initial_guess(self.heartbeat_interval),
+        });
+
+        // Several heartbeats between two checks were queued somewhere and have arrived in a burst.
+        // The gaps between them say nothing about the node.
+        let is_first_since_check = node.last_heartbeat < self.last_check;
+        if is_first_since_check {
+            node.intervals.record(now.saturating_sub(node.last_heartbeat));
         }
-        node.heard = now;
-        std::mem::take(&mut node.is_gone)
+
+        let was_suspected = node.is_suspected;
+        node.is_suspected = false;
+        node.last_heartbeat = now;
+        was_suspected
     }
 
-    /// Who is believed to be gone, and was not at the last look.
-    pub fn look(&mut self, now: Duration) -> Vec<Id> {
-        let stood_still = now.saturating_sub(self.looked).saturating_sub(self.beat / 2);
-        self.looked = now;
-        let mut gone = Vec::new();
-        for (id, node) in self.nodes.iter_mut().filter(|(_, node)| !node.is_gone) {
-            node.heard = node.heard.saturating_add(stood_still).min(now);
-            if node.phi(now.saturating_sub(node.heard)) > self.phi {
-                node.is_gone = true;
-                gone.push(id.clone());
+    /// Returns the nodes that have become suspected since the previous check.
+    ///
+    /// Call this at least twice per heartbeat interval. Any longer gap counts as a pause of the
+    /// observer, so checking less often delays detection.
+    pub fn check(&mut self, now: Duration) -> Vec<Id> {
+        let since_last_check = now.saturating_sub(self.last_check);
+        let pause = since_last_check.saturating_sub(self.heartbeat_interval / 2);
+        self.last_check = now;
+
+        let mut suspects = Vec::new();
+        for (id, node) in &mut self.nodes {
+            if node.is_suspected {
+                continue;
+            }
+            // Moving the heartbeat forward takes the pause out of the node's silence.
+            node.last_heartbeat = node.last_heartbeat.saturating_add(pause).min(now);
+
+            let silence = now.saturating_sub(node.last_heartbeat);
+            if node.intervals.phi(silence) > self.threshold {
+                node.is_suspected = true;
+                suspects.push(id.clone());
             }
         }
-        gone
+        suspects
     }
 
-    /// The node has left for good: it is neither gone nor back.
-    pub fn forget(&mut self, node: &Id) {
-        self.nodes.remove(node);
+    /// Stops monitoring a node, for example because it has left the cluster.
+    pub fn remove(&mut self, id: &Id) {
+        self.nodes.remove(id);
     }
 }
 
-impl Node {
-    /// How unlikely it is that this silence ends by itself, if pauses are normally distributed.
+impl Intervals {
+    fn initial_guess(heartbeat_interval: Duration) -> Self {
+        let mean = heartbeat_interval.as_secs_f64();
+        Self { mean, variance: (mean / 2.0).powi(2) }
+    }
+
+    fn record(&mut self, interval: Duration) {
+        // The cap keeps one long outage from making the detector slow afterwards.
+        let difference = (interval.as_secs_f64() - self.mean).min(4.0 * self.standard_deviation());
+        self.mean += SMOOTHING * difference;
+        self.variance = (1.0 - SMOOTHING) * (self.variance + SMOOTHING * difference * difference);
+    }
+
+    /// Returns `-log10(p)`, where `p` is the probability that an interval is longer than `silence`.
     fn phi(&self, silence: Duration) -> f64 {
-        let off = (silence.as_secs_f64() - self.mean) / self.deviation();
-        // A curve that is close to the distribution.
-        let odds = (off * (1.5976 + 0.070_566 * off * off)).exp();
+        let z_score = (silence.as_secs_f64() - self.mean) / self.standard_deviation();
+        // This is the logistic approximation of the normal distribution: p = 1 / (1 + odds).
+        let odds = (z_score * (1.5976 + 0.070_566 * z_score * z_score)).exp();
         (1.0 + odds).log10()
     }
 
-    fn deviation(&self) -> f64 {
-        self.variance.sqrt().max(self.mean / 4.0) // a perfect past proves nothing
+    fn standard_deviation(&self) -> f64 {
+        // Without a floor, a perfectly regular node would be suspected at its first small delay.
+        self.variance.sqrt().max(self.mean / 4.0)
     }
 }

@@ -1,28 +1,51 @@
-//! Both detectors keep the same promises, and the textbook's does not.
+//! Tests of the detectors' guarantees.
+//!
+//! Every variant must pass the same tests, so `guarantees.rs` is compiled once per variant and
+//! imports that variant from `super`. (`#[path = "."]` finds the file in this folder.)
 
-mod textbook;
+#![expect(clippy::duplicate_mod, reason = "the same tests run against every variant")]
 
 use std::time::Duration;
 
-const BEAT: Duration = Duration::from_millis(100);
+mod mistakes;
 
+/// The tests check once per step, which is often enough for both detectors below.
+const STEP: Duration = Duration::from_millis(100);
+
+#[path = "."]
 mod fixed {
-    use failure_detector::fixed::Detector;
+    use failure_detector::fixed as variant;
+    mod guarantees;
 
-    fn detector() -> Detector<u32> {
-        Detector::new(super::BEAT * 10)
+    fn new_detector() -> variant::Detector<u32> {
+        variant::Detector::new(10 * super::STEP)
     }
-    include!("promises.rs");
 }
 
+#[path = "."]
 mod phi {
-    use failure_detector::phi::Detector;
+    use failure_detector::phi as variant;
+    mod guarantees;
 
-    fn detector() -> Detector<u32> {
-        Detector::new(8.0, 2 * super::BEAT) // so we look twice as often
+    fn new_detector() -> variant::Detector<u32> {
+        variant::Detector::new(8.0, 2 * super::STEP)
     }
-    include!("promises.rs");
 }
 
-#[cfg(rustfmt)]
-mod promises;
+#[test]
+#[should_panic(expected = "not zero")]
+fn a_timeout_of_zero_is_rejected() {
+    failure_detector::fixed::Detector::<u32>::new(Duration::ZERO);
+}
+
+#[test]
+#[should_panic(expected = "positive threshold")]
+fn a_threshold_that_is_not_a_number_is_rejected() {
+    failure_detector::phi::Detector::<u32>::new(f64::NAN, STEP);
+}
+
+#[test]
+#[should_panic(expected = "greater than zero")]
+fn a_heartbeat_interval_of_zero_is_rejected() {
+    failure_detector::phi::Detector::<u32>::new(8.0, Duration::ZERO);
+}
