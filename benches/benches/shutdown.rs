@@ -1,4 +1,4 @@
-//! The shutdown's forms beside tokio-util's `CancellationToken` and `TaskTracker`.
+//! Compares the shutdown's variants with tokio-util's `CancellationToken` and `TaskTracker`.
 
 use std::hint::black_box;
 use std::sync::atomic::Ordering::Relaxed;
@@ -9,77 +9,91 @@ use criterion::{Criterion, criterion_group, criterion_main};
 use shutdown::{channel, lock};
 use tokio::runtime::Builder;
 use tokio::task::yield_now;
-use tokio_util::{sync::CancellationToken, task::TaskTracker};
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
 
-/// `shutdown/look` by threads: threads look whether it is time to stop, and it is not.
-fn look(criterion: &mut Criterion) {
-    let (lock, channel) = (lock::Shutdown::new(), channel::Shutdown::new());
+/// `shutdown/check` by threads: threads check whether it is time to stop, and it is not.
+fn check(criterion: &mut Criterion) {
+    let lock = lock::Shutdown::new();
+    let channel = channel::Shutdown::new();
     let token = CancellationToken::new();
-    let mut scenario = Scenario::new(criterion, "shutdown/look");
+
+    let mut scenario = Scenario::new(criterion, "shutdown/check");
     for threads in [1, 2] {
         let contenders = vec![
-            looks("lock", threads, || lock.is_stopping()),
-            looks("channel", threads, || channel.is_stopping()),
-            looks("tokio-util", threads, || token.is_cancelled()),
+            on_threads("lock", threads, || lock.is_stopping()),
+            on_threads("channel", threads, || channel.is_stopping()),
+            on_threads("tokio-util", threads, || token.is_cancelled()),
         ];
         scenario.compare(threads, contenders);
     }
 }
 
-fn looks<'a>(
+/// Times `is_stopping` while several threads call it in a loop.
+fn on_threads<'a>(
     name: &'static str,
     threads: usize,
-    look: impl Fn() -> bool + Sync + 'a,
+    is_stopping: impl Fn() -> bool + Sync + 'a,
 ) -> Contender<'a> {
     Contender::new(name, move |operations| {
         let race = race(threads, Duration::from_millis(20), |stop| {
-            let mut done = 0;
+            let mut checks = 0;
             while !stop.load(Relaxed) {
-                (0..1_000).for_each(|_| assert!(!black_box(look())));
-                done += 1_000;
+                for _ in 0..1_000 {
+                    assert!(!black_box(is_stopping()));
+                }
+                checks += 1_000;
             }
-            done
+            checks
         });
         race.time_of(operations)
     })
 }
 
-/// `shutdown/run` by tasks: a task waits for its turn and, at the same time, for the signal to stop.
+/// `shutdown/run` by tasks: a task yields once while it also waits for the stop signal.
 fn run(criterion: &mut Criterion) {
-    let (lock, channel) = (lock::Shutdown::new(), channel::Shutdown::new());
+    let lock = lock::Shutdown::new();
+    let channel = channel::Shutdown::new();
     let token = CancellationToken::new();
+
     let contenders = vec![
-        one_by_one("lock", async || lock.run(yield_now()).await),
-        one_by_one("channel", async || channel.run(yield_now()).await),
-        one_by_one("tokio-util", async || token.run_until_cancelled(yield_now()).await),
+        in_one_task("lock", async || lock.run(yield_now()).await),
+        in_one_task("channel", async || channel.run(yield_now()).await),
+        in_one_task("tokio-util", async || token.run_until_cancelled(yield_now()).await),
     ];
     Scenario::new(criterion, "shutdown/run").compare(1, contenders);
 }
 
-/// `shutdown/spawn` by tasks: a task that will be waited for in the end is started, and ends.
+/// `shutdown/spawn` by tasks: an empty tracked task is spawned and awaited.
 fn spawn(criterion: &mut Criterion) {
-    let (lock, channel) = (lock::Shutdown::new(), channel::Shutdown::new());
+    let lock = lock::Shutdown::new();
+    let channel = channel::Shutdown::new();
     let tracker = TaskTracker::new();
+
     let contenders = vec![
-        one_by_one("lock", async || lock.spawn("task", async {}).await.ok()),
-        one_by_one("channel", async || channel.spawn("task", async {}).await.ok()),
-        one_by_one("tokio-util", async || tracker.spawn(async {}).await.ok()),
+        in_one_task("lock", async || lock.spawn("task", async {}).await.ok()),
+        in_one_task("channel", async || channel.spawn("task", async {}).await.ok()),
+        in_one_task("tokio-util", async || tracker.spawn(async {}).await.ok()),
     ];
     Scenario::new(criterion, "shutdown/spawn").compare(1, contenders);
 }
 
-fn one_by_one<'a>(name: &'static str, run: impl AsyncFn() -> Option<()> + 'a) -> Contender<'a> {
-    let runtime = Builder::new_current_thread().build().expect("it needs no driver");
+/// Times `operation` while one task awaits it in a loop.
+fn in_one_task<'a>(
+    name: &'static str,
+    operation: impl AsyncFn() -> Option<()> + 'a,
+) -> Contender<'a> {
+    let runtime = Builder::new_current_thread().build().expect("failed to build a runtime");
     Contender::new(name, move |operations| {
         runtime.block_on(async {
             let start = Instant::now();
             for _ in 0..operations {
-                run().await.expect("nobody stops it");
+                operation().await.expect("nothing is cancelled");
             }
             start.elapsed()
         })
     })
 }
 
-criterion_group! { name = group; config = settings(); targets = look, run, spawn }
+criterion_group! { name = group; config = settings(); targets = check, run, spawn }
 criterion_main!(group);

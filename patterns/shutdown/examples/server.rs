@@ -1,16 +1,18 @@
-//! A server is told to stop while one client waits for a slow answer and another listens to events that
-//! do not come. The answer arrives, the stream ends, and the process is gone, well within its limit.
+//! A server receives SIGTERM while one client waits for a slow response and another listens to an
+//! idle event stream. The response is delivered, the stream ends, and the process exits long before
+//! its timeout.
 //!
 //! `cargo run -p shutdown --example server`
 
 use std::convert::Infallible;
 use std::error::Error;
-use std::process::{Command, exit, id};
+use std::process::{self, Command};
 use std::time::{Duration, Instant};
 
+use axum::Router;
 use axum::extract::State;
 use axum::response::sse::{Event, Sse};
-use axum::{Router, routing::get};
+use axum::routing::get;
 use futures_util::{Stream, StreamExt, stream};
 use shutdown::{Shutdown, signal};
 use tokio::net::TcpListener;
@@ -18,43 +20,52 @@ use tokio::net::TcpListener;
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
     let shutdown = Shutdown::new();
-    let pages = Router::new().route("/slow", get(slow)).route("/events", get(events));
-    let pages = pages.with_state(shutdown.clone());
+    let app = Router::new()
+        .route("/slow", get(slow))
+        .route("/events", get(events))
+        .with_state(shutdown.clone());
+
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let url = format!("http://{}", listener.local_addr()?);
-    let server = axum::serve(listener, pages).with_graceful_shutdown(shutdown.stopped());
+    let server = axum::serve(listener, app).with_graceful_shutdown(shutdown.stopped());
     shutdown.spawn("server", server.into_future());
-    let clients = tokio::spawn(clients(url));
+    let clients = tokio::spawn(run_clients(url));
 
-    shutdown.run(signal()).await;
+    signal().await;
     let start = Instant::now();
-    let left = shutdown.finish(Duration::from_secs(10)).await;
-    println!("gone after {:.1} s, and still running: {left:?}", start.elapsed().as_secs_f64());
+    let unfinished = shutdown.finish(Duration::from_secs(10)).await;
+    println!("shut down in {:.1?}, unfinished tasks: {unfinished:?}", start.elapsed());
+
     clients.await??;
-    exit(i32::from(!left.is_empty()))
+    // Returning from `main` would wait for any thread that an unfinished task is blocking.
+    process::exit(i32::from(!unfinished.is_empty()))
 }
 
+/// Takes a second to respond. The process receives SIGTERM in the meantime.
 async fn slow() -> &'static str {
-    let told = Command::new("kill").args(["-TERM", &id().to_string()]).status();
-    assert!(told.is_ok_and(|it| it.success()), "this example needs Unix");
-    #[expect(clippy::disallowed_methods, reason = "stands for slow work")]
+    let kill = Command::new("kill").args(["-TERM", &process::id().to_string()]).status();
+    assert!(kill.is_ok_and(|status| status.success()), "this example needs Unix");
+
+    #[expect(clippy::disallowed_methods, reason = "the sleep simulates slow work")]
     tokio::time::sleep(Duration::from_secs(1)).await;
-    "the slow answer"
+    "the slow response"
 }
 
+/// Streams events, of which there are none. Without `take_until` the server would wait forever.
 async fn events(
     State(shutdown): State<Shutdown>,
 ) -> Sse<impl Stream<Item = Result<Event, Infallible>>> {
-    let nothing_happens = stream::pending();
-    Sse::new(nothing_happens.take_until(shutdown.stopped())) // else the server would wait for it
+    Sse::new(stream::pending().take_until(shutdown.stopped()))
 }
 
-async fn clients(url: String) -> reqwest::Result<()> {
-    let client = reqwest::Client::builder().no_proxy().build()?; // there is none on loopback
+async fn run_clients(url: String) -> reqwest::Result<()> {
+    let client = reqwest::Client::builder().no_proxy().build()?;
     let events = client.get(format!("{url}/events")).send().await?;
-    let answer = client.get(format!("{url}/slow")).send().await?.text().await?;
-    println!("a client got {answer}");
+
+    let response = client.get(format!("{url}/slow")).send().await?;
+    println!("one client received {}", response.text().await?);
+
     events.text().await?;
-    println!("another saw its events end");
+    println!("the other client saw its event stream end");
     Ok(())
 }

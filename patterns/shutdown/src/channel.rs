@@ -1,125 +1,157 @@
-//! The value of a watch channel says whether it is time to stop, and which tasks run. Whoever waits for
-//! either waits for the value to change.
+//! Graceful shutdown built on channels.
 //!
-//! Take along: `channel.rs`, `limit.rs`, `signal.rs`.
+//! One channel broadcasts the stop signal. A second one carries no messages at all: every task
+//! holds one of its receivers, so the channel closes when the last task ends. A third one
+//! broadcasts the first panic.
+//!
+//! A channel can count its receivers but cannot tell who holds them. So this variant reports how
+//! many tasks missed the timeout, but not their names.
 
-use std::borrow::Cow;
-use std::collections::{BTreeMap, VecDeque};
-use std::mem::replace;
 use std::thread;
 use std::time::Duration;
 
-use scopeguard::guard;
 use tokio::select;
 use tokio::sync::watch;
-use tokio::task::{JoinHandle, coop::consume_budget, spawn};
+use tokio::task::coop::consume_budget;
+use tokio::task::{self, JoinHandle};
 
-use super::limit::within;
+use super::timeout::wait_at_most;
 
-/// Tells everybody to stop, and waits for the tasks that it has started. Clones share both.
+/// Tells tasks to stop and waits for them to end.
+///
+/// Clones share the same stop signal and the same set of tasks.
 #[derive(Clone, Debug)]
-pub struct Shutdown(watch::Sender<State>);
-
-#[derive(Debug, Default)]
-struct State {
-    stopping: bool,
-    /// The names of those that run, in the order in which they started.
-    tasks: BTreeMap<u64, Cow<'static, str>>,
-    /// The names of those that have panicked, until somebody has heard of them.
-    panicked: VecDeque<Cow<'static, str>>,
-}
-
-impl Default for Shutdown {
-    fn default() -> Self {
-        Self(watch::channel(State::default()).0)
-    }
+pub struct Shutdown {
+    stopping: watch::Sender<bool>,
+    /// Has one receiver for each running task.
+    running: watch::Sender<()>,
+    /// Announces the name of the first task that panicked.
+    first_panic: watch::Sender<Option<String>>,
 }
 
 impl Shutdown {
+    /// Creates a `Shutdown` that has no tasks and is not stopping.
     pub fn new() -> Self {
-        Self::default()
+        let (stopping, _) = watch::channel(false);
+        let (running, _) = watch::channel(());
+        let (first_panic, _) = watch::channel(None);
+        Self { stopping, running, first_panic }
     }
 
-    /// As tokio's, for a task that [`finish`](Self::finish) shall wait for. What the work returns is dropped
-    /// before the task has ended.
+    /// Spawns a task that [`finish`](Self::finish) will wait for.
+    ///
+    /// The task counts as running until `work` and its output have been dropped.
+    ///
+    /// # Panics
+    ///
+    /// If called outside a tokio runtime.
     pub fn spawn(
         &self,
-        name: impl Into<Cow<'static, str>>,
+        name: impl Into<String>,
         work: impl Future + Send + 'static,
     ) -> JoinHandle<()> {
-        let (name, mut number) = (name.into(), 0);
-        self.0.send_if_modified(|State { tasks, .. }| {
-            number = tasks.last_key_value().map_or(0, |(last, _)| last + 1);
-            tasks.insert(number, name);
-            false // nobody waits for that
-        });
-        let runs = guard(self.clone(), move |shutdown| shutdown.ended(number));
-        spawn(async move {
-            drop(work.await);
-            drop(runs); // so it is when the work panics, or the task is aborted
+        let guard = TaskGuard {
+            name: name.into(),
+            first_panic: self.first_panic.clone(),
+            _running: self.running.subscribe(),
+        };
+        // An aborted task drops its captures in the order of their first use: `work`, then `guard`.
+        task::spawn(async move {
+            work.await;
+            drop(guard);
         })
     }
 
-    fn ended(&self, number: u64) {
-        self.0.send_if_modified(|State { stopping, tasks, panicked }| {
-            let name = tasks.remove(&number);
-            if thread::panicking() {
-                panicked.extend(name);
-                panicked.truncate(100); // it may be that nobody asks
-            }
-            thread::panicking() || *stopping && tasks.is_empty()
-        });
-    }
-
-    /// Tells everybody to stop.
+    /// Tells all tasks to stop, without waiting for them.
     pub fn stop(&self) {
-        self.0.send_if_modified(|state| !replace(&mut state.stopping, true));
+        self.stopping.send_replace(true);
     }
 
-    /// For a thread, to look now and then.
+    /// Returns whether [`stop`](Self::stop) has been called. Threads can check this in a loop.
     pub fn is_stopping(&self) -> bool {
-        self.0.borrow().stopping
+        *self.stopping.borrow()
     }
 
-    /// Waits until it is time to stop.
+    /// Waits until [`stop`](Self::stop) has been called. The future does not borrow `self`.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe.
     pub fn stopped(&self) -> impl Future<Output = ()> + Send + use<> {
-        let shutdown = self.clone();
-        async move { drop(shutdown.0.subscribe().wait_for(|state| state.stopping).await) }
+        // The future holds a sender, so that dropping every `Shutdown` is not taken for a signal.
+        let sender = self.stopping.clone();
+        async move {
+            let mut receiver = sender.subscribe();
+            receiver.wait_for(|&stopping| stopping).await.expect("a sender is alive");
+        }
     }
 
-    /// Runs this until it is done, or until it is time to stop: then it is dropped.
+    /// Runs `work` to completion, or drops it and returns `None` when it is time to stop.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe if `work` is.
     pub async fn run<T>(&self, work: impl Future<Output = T>) -> Option<T> {
-        consume_budget().await; // or a task whose work never waits would let no other run
+        // Yield now and then, or a caller whose work never has to wait would starve other tasks.
+        consume_budget().await;
+
         select! {
-            biased; // nothing begins once it is time to stop
+            // The signal is checked first, so that no work starts after `stop`.
+            biased;
             () = self.stopped() => None,
             output = work => Some(output),
         }
     }
 
-    /// Waits until a task has panicked, and returns its name. Each is named once.
+    /// Waits until a task has panicked. Every call returns the name of the first task that did.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe.
     pub async fn panicked(&self) -> String {
-        let mut state = self.0.subscribe();
-        loop {
-            drop(state.wait_for(|state| !state.panicked.is_empty()).await);
-            let mut name = None;
-            self.0.send_if_modified(|state| {
-                name = state.panicked.pop_front(); // None, if somebody else was told
-                false
-            });
-            if let Some(name) = name {
-                return name.into_owned();
-            }
-        }
+        let mut receiver = self.first_panic.subscribe();
+        let name = receiver.wait_for(Option::is_some).await.expect("a sender is alive").clone();
+        name.expect("`wait_for` has checked it")
     }
 
-    /// Tells everybody to stop, and waits for the tasks, but no longer than this.
+    /// Tells all tasks to stop, and waits up to `timeout` for them to end.
     ///
-    /// Returns the names of those that still run. They go on until the process ends.
-    pub async fn finish(&self, limit: Duration) -> Vec<String> {
+    /// Returns the number of tasks that are still running. They are not aborted.
+    ///
+    /// # Cancel safety
+    ///
+    /// Cancelling this method only ends the wait. The tasks have been told to stop regardless.
+    pub async fn finish(&self, timeout: Duration) -> usize {
         self.stop();
-        let mut state = self.0.subscribe();
-        within(limit, state.wait_for(|state| state.tasks.is_empty())).await;
-        self.0.borrow().tasks.values().map(ToString::to_string).collect()
+        wait_at_most(timeout, self.running.closed()).await;
+        self.running.receiver_count()
+    }
+}
+
+impl Default for Shutdown {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
+/// Counts a task as running until it is dropped, whether the task returns, panics or is aborted.
+struct TaskGuard {
+    name: String,
+    first_panic: watch::Sender<Option<String>>,
+    _running: watch::Receiver<()>,
+}
+
+impl Drop for TaskGuard {
+    fn drop(&mut self) {
+        if !thread::panicking() {
+            return;
+        }
+        self.first_panic.send_if_modified(|first_panic| {
+            let is_first = first_panic.is_none();
+            if is_first {
+                *first_panic = Some(self.name.clone());
+            }
+            is_first
+        });
     }
 }

@@ -1,9 +1,9 @@
 #![doc = include_str!("../README.md")]
 
 pub mod channel;
-mod limit;
 pub mod lock;
 mod signal;
+mod timeout;
 
 pub use lock::Shutdown;
 pub use signal::signal;

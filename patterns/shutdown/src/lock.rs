@@ -1,143 +1,183 @@
-//! A flag and those who wait for it, and the names of the tasks that run, behind a mutex.
+//! Graceful shutdown built on a mutex.
 //!
-//! Whoever waits joins the waiters before it looks, so that nothing changes unheard in between.
-//!
-//! Take along: `lock.rs`, `limit.rs`, `signal.rs`.
+//! The mutex guards a stop flag and the names of the running tasks. A [`Notify`] plays the part of
+//! a condition variable: a waiter registers with it *before* checking the state, so a change that
+//! happens right after the check still wakes it.
 
-use std::borrow::Cow;
-use std::collections::VecDeque;
+use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::thread;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use scopeguard::guard;
-use slab::Slab;
 use tokio::select;
 use tokio::sync::Notify;
-use tokio::task::{JoinHandle, coop::consume_budget, spawn};
+use tokio::task::coop::consume_budget;
+use tokio::task::{self, JoinHandle};
 
-use super::limit::within;
+use super::timeout::wait_at_most;
 
-/// Tells everybody to stop, and waits for the tasks that it has started. Clones share both.
+/// Tells tasks to stop and waits for them to end.
+///
+/// Clones share the same stop signal and the same set of tasks.
 #[derive(Clone, Debug, Default)]
-pub struct Shutdown(Arc<Shared>);
-
-#[derive(Debug, Default)]
-struct Shared {
-    stopping: AtomicBool,
-    tasks: Mutex<Tasks>,
-    /// Wakes all when it is time to stop, when a task has panicked, and when the last one has ended.
-    waiters: Notify,
-}
-
-#[derive(Debug, Default)]
-struct Tasks {
-    started: u64,
-    /// Which of all that have started, and its name.
-    running: Slab<(u64, Cow<'static, str>)>,
-    /// The names of those that have panicked, until somebody has heard of them.
-    panicked: VecDeque<Cow<'static, str>>,
+pub struct Shutdown {
+    shared: Arc<Shared>,
 }
 
 impl Shutdown {
+    /// Creates a `Shutdown` that has no tasks and is not stopping.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// As tokio's, for a task that [`finish`](Self::finish) shall wait for. What the work returns is dropped
-    /// before the task has ended.
+    /// Spawns a task that [`finish`](Self::finish) will wait for.
+    ///
+    /// The task counts as running until `work` and its output have been dropped.
+    ///
+    /// # Panics
+    ///
+    /// If called outside a tokio runtime.
     pub fn spawn(
         &self,
-        name: impl Into<Cow<'static, str>>,
+        name: impl Into<String>,
         work: impl Future + Send + 'static,
     ) -> JoinHandle<()> {
-        let name = name.into();
-        let mut tasks = self.0.tasks.lock();
-        tasks.started += 1;
-        let task = (tasks.started, name);
-        let place = tasks.running.insert(task);
-        drop(tasks);
-        let runs = guard(self.clone(), move |shutdown| shutdown.0.ended(place));
-        spawn(async move {
-            drop(work.await);
-            drop(runs); // so it is when the work panics, or the task is aborted
+        let guard = TaskGuard::new(&self.shared, name.into());
+        // An aborted task drops its captures in the order of their first use: `work`, then `guard`.
+        task::spawn(async move {
+            work.await;
+            drop(guard);
         })
     }
 
-    /// Tells everybody to stop.
+    /// Tells all tasks to stop, without waiting for them.
     pub fn stop(&self) {
-        self.0.stopping.store(true, SeqCst);
-        self.0.waiters.notify_waiters();
+        self.shared.state.lock().is_stopping = true;
+        self.shared.changed.notify_waiters();
     }
 
-    /// For a thread, to look now and then.
+    /// Returns whether [`stop`](Self::stop) has been called. Threads can check this in a loop.
     pub fn is_stopping(&self) -> bool {
-        self.0.stopping.load(SeqCst)
+        self.shared.state.lock().is_stopping
     }
 
-    /// Waits until it is time to stop.
+    /// Waits until [`stop`](Self::stop) has been called. The future does not borrow `self`.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe.
     pub fn stopped(&self) -> impl Future<Output = ()> + Send + use<> {
-        let shared = Arc::clone(&self.0);
-        async move { shared.wait_until(|it| it.stopping.load(SeqCst)).await }
+        let shared = Arc::clone(&self.shared);
+        async move { shared.wait_until(|state| state.is_stopping).await }
     }
 
-    /// Runs this until it is done, or until it is time to stop: then it is dropped.
+    /// Runs `work` to completion, or drops it and returns `None` when it is time to stop.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe if `work` is.
     pub async fn run<T>(&self, work: impl Future<Output = T>) -> Option<T> {
         select! {
-            biased; // nothing begins once it is time to stop
-            () = self.0.wait_until(|it| it.stopping.load(SeqCst)) => None,
+            // The signal is checked first, so that no work starts after `stop`.
+            biased;
+            () = self.stopped() => None,
             output = work => Some(output),
         }
     }
 
-    /// Waits until a task has panicked, and returns its name. Each is named once.
+    /// Waits until a task has panicked. Every call returns the name of the first task that did.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe.
     pub async fn panicked(&self) -> String {
-        loop {
-            self.0.wait_until(|it| !it.tasks.lock().panicked.is_empty()).await;
-            if let Some(name) = self.0.tasks.lock().panicked.pop_front() {
-                return name.into_owned();
-            }
-        }
+        self.shared.wait_until(|state| state.first_panic.is_some()).await;
+
+        let name = self.shared.state.lock().first_panic.clone();
+        name.expect("the first panic is never cleared")
     }
 
-    /// Tells everybody to stop, and waits for the tasks, but no longer than this.
+    /// Tells all tasks to stop, and waits up to `timeout` for them to end.
     ///
-    /// Returns the names of those that still run. They go on until the process ends.
-    pub async fn finish(&self, limit: Duration) -> Vec<String> {
+    /// Returns the names of the tasks that are still running, oldest first. They are not aborted.
+    ///
+    /// # Cancel safety
+    ///
+    /// Cancelling this method only ends the wait. The tasks have been told to stop regardless.
+    pub async fn finish(&self, timeout: Duration) -> Vec<String> {
         self.stop();
-        within(limit, self.0.wait_until(|it| it.tasks.lock().running.is_empty())).await;
-        let tasks = self.0.tasks.lock();
-        let mut running: Vec<_> = tasks.running.iter().map(|(_, task)| task).collect();
-        running.sort();
-        running.into_iter().map(|(_, name)| name.to_string()).collect()
+
+        let all_ended = self.shared.wait_until(|state| state.running.is_empty());
+        wait_at_most(timeout, all_ended).await;
+
+        self.shared.state.lock().running.values().cloned().collect()
     }
 }
 
+#[derive(Debug, Default)]
+struct Shared {
+    state: Mutex<State>,
+    /// Notified by `stop`, by a panic, and by the last task that ends after `stop`.
+    changed: Notify,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    is_stopping: bool,
+    /// The names of the running tasks, by ID.
+    running: BTreeMap<u64, String>,
+    next_id: u64,
+    /// The name of the first task that panicked.
+    first_panic: Option<String>,
+}
+
 impl Shared {
-    async fn wait_until(&self, is_so: impl Fn(&Self) -> bool) {
-        consume_budget().await; // or a task that never has to wait would let no other run
+    async fn wait_until(&self, condition: fn(&State) -> bool) {
+        // Yield now and then, or a caller that never has to wait would starve other tasks.
+        consume_budget().await;
+
         loop {
-            let woken = self.waiters.notified();
-            if is_so(self) {
+            let changed = self.changed.notified();
+            if condition(&self.state.lock()) {
                 return;
             }
-            woken.await;
+            changed.await;
         }
     }
+}
 
-    fn ended(&self, place: usize) {
-        let mut tasks = self.tasks.lock();
-        let (_, name) = tasks.running.remove(place);
-        if thread::panicking() {
-            tasks.panicked.push_back(name);
-            tasks.panicked.truncate(100); // it may be that nobody asks
+/// Lists a task as running until it is dropped, whether the task returns, panics or is aborted.
+struct TaskGuard {
+    shared: Arc<Shared>,
+    id: u64,
+}
+
+impl TaskGuard {
+    fn new(shared: &Arc<Shared>, name: String) -> Self {
+        let mut state = shared.state.lock();
+        let id = state.next_id;
+        state.next_id += 1;
+        state.running.insert(id, name);
+
+        Self { shared: Arc::clone(shared), id }
+    }
+}
+
+impl Drop for TaskGuard {
+    fn drop(&mut self) {
+        let mut state = self.shared.state.lock();
+        let name = state.running.remove(&self.id);
+
+        let is_first_panic = thread::panicking() && state.first_panic.is_none();
+        if is_first_panic {
+            state.first_panic = name;
         }
-        let was_last = tasks.running.is_empty();
-        drop(tasks);
-        if thread::panicking() || was_last && self.stopping.load(SeqCst) {
-            self.waiters.notify_waiters();
+        let is_finished = state.is_stopping && state.running.is_empty();
+        drop(state);
+
+        if is_first_panic || is_finished {
+            self.shared.changed.notify_waiters();
         }
     }
 }

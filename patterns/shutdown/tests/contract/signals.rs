@@ -1,4 +1,6 @@
-//! Whole processes, which get real signals: each test runs this program again, with itself alone.
+//! Tests with real signals. Each test starts this test binary again as a child process, in which
+//! only that test runs and plays the part of the program.
+
 #![cfg(unix)]
 
 use std::io::{BufRead, BufReader, Lines};
@@ -12,123 +14,142 @@ use tokio::task::spawn_blocking;
 use tokio_test::{assert_pending, task};
 
 #[test]
-fn work_is_finished_after_sigterm() {
-    let mut process = Process::run("work_is_finished_after_sigterm", |shutdown| {
+fn work_finishes_after_sigterm() {
+    let mut program = Program::start(Duration::MAX, |shutdown| {
         let stopped = shutdown.stopped();
         shutdown.spawn("order", async {
             stopped.await;
             println!("saved");
         });
-        Duration::MAX
     });
-    process.signal("-TERM");
-    process.says("saved");
-    assert_eq!(process.status(), Some(0));
+
+    program.send("-TERM");
+    program.wait_for_line("saved");
+    assert_eq!(program.exit_code(), Some(0));
 }
 
 #[test]
-fn a_blocked_thread_does_not_keep_the_process() {
-    let mut process = Process::run("a_blocked_thread_does_not_keep_the_process", |shutdown| {
-        shutdown.spawn("blocked", spawn_blocking(block));
-        Duration::ZERO
+fn a_blocked_thread_does_not_keep_the_process_alive() {
+    let mut program = Program::start(Duration::ZERO, |shutdown| {
+        shutdown.spawn("blocked", spawn_blocking(block_forever));
     });
-    process.signal("-INT");
-    assert_eq!(process.status(), Some(1), "one task is left");
+
+    program.send("-INT");
+    assert_eq!(program.exit_code(), Some(1), "one task is unfinished");
 }
 
 #[test]
-fn the_second_ctrl_c_ends_a_process_that_hangs() {
-    let mut process = Process::run("the_second_ctrl_c_ends_a_process_that_hangs", |shutdown| {
-        let stopped = shutdown.stopped();
-        shutdown.spawn("blocks the only thread", async {
-            stopped.await;
-            println!("blocked");
-            block();
-        });
-        Duration::ZERO
-    });
-    process.signal("-INT");
-    process.says("blocked");
-    process.signal("-INT");
-    assert_eq!(process.status(), Some(130));
+fn a_second_ctrl_c_ends_a_blocked_process() {
+    let mut program = Program::start(Duration::MAX, block_the_runtime_on_stop);
+
+    program.send("-INT");
+    program.wait_for_line("blocked");
+    program.send("-INT");
+    assert_eq!(program.exit_code(), Some(130));
 }
 
 #[test]
-fn a_thread_of_its_own_ends_a_process_that_hangs() {
-    let mut process = Process::run("a_thread_of_its_own_ends_a_process_that_hangs", |shutdown| {
+fn a_watchdog_thread_ends_a_blocked_process() {
+    let mut program = Program::start(Duration::MAX, |shutdown| {
+        block_the_runtime_on_stop(shutdown);
         thread::spawn(|| {
             Builder::new_current_thread().build().unwrap().block_on(signal());
-            thread::sleep(Duration::from_millis(10)); // the grace that the others have
+            // This is the grace period. A real program would allow some seconds.
+            thread::sleep(Duration::from_millis(10));
             exit(2)
         });
-        let stopped = shutdown.stopped();
-        shutdown.spawn("blocks the only thread", async {
-            stopped.await;
-            block();
-        });
-        Duration::ZERO
     });
-    process.signal("-TERM");
-    assert_eq!(process.status(), Some(2));
+
+    program.send("-TERM");
+    assert_eq!(program.exit_code(), Some(2));
 }
 
-fn block() {
+fn block_the_runtime_on_stop(shutdown: &Shutdown) {
+    let stopped = shutdown.stopped();
+    shutdown.spawn("blocked", async {
+        stopped.await;
+        println!("blocked");
+        block_forever();
+    });
+}
+
+fn block_forever() {
     loop {
         thread::park();
     }
 }
 
-struct Process {
+struct Program {
     child: Child,
-    lines: Lines<BufReader<ChildStdout>>,
+    stdout: Lines<BufReader<ChildStdout>>,
 }
 
-impl Process {
-    /// Starts a process with this work, which says how long it may take in the end.
-    fn run(test: &str, work: fn(&Shutdown) -> Duration) -> Self {
-        if env::var_os("IS_PROCESS").is_some() {
-            main(work);
+impl Program {
+    /// Starts the child process. In the child itself, this runs the program and never returns.
+    fn start(timeout: Duration, spawn_tasks: fn(&Shutdown)) -> Self {
+        if env::var_os("IS_CHILD").is_some() {
+            run_program(timeout, spawn_tasks);
         }
-        let mut command = Command::new(env::current_exe().unwrap());
-        command.args([&format!("signals::{test}"), "--exact", "--nocapture"]);
-        command.env("IS_PROCESS", "").stdout(Stdio::piped());
-        let mut child = command.spawn().unwrap();
-        let lines = BufReader::new(child.stdout.take().unwrap()).lines();
-        let mut process = Self { child, lines };
-        process.says("ready");
-        process
+
+        // The test harness names each thread after its test.
+        let test = thread::current();
+        let mut child = Command::new(env::current_exe().unwrap())
+            .args([test.name().unwrap(), "--exact", "--nocapture"])
+            .env("IS_CHILD", "1")
+            .stdout(Stdio::piped())
+            .spawn()
+            .unwrap();
+        let stdout = BufReader::new(child.stdout.take().unwrap()).lines();
+
+        let mut program = Self { child, stdout };
+        program.wait_for_line("ready");
+        program
     }
 
-    fn says(&mut self, text: &str) {
-        assert!(self.lines.any(|line| line.unwrap().ends_with(text)), "it does not say {text}");
+    fn wait_for_line(&mut self, text: &str) {
+        for line in &mut self.stdout {
+            if line.unwrap().ends_with(text) {
+                return;
+            }
+        }
+        panic!("the program exited without printing {text:?}");
     }
 
-    fn signal(&self, signal: &str) {
-        let kill = Command::new("kill").args([signal, &self.child.id().to_string()]).status();
-        assert!(kill.unwrap().success());
+    fn send(&self, signal: &str) {
+        let status = Command::new("kill").args([signal, &self.child.id().to_string()]).status();
+        assert!(status.unwrap().success());
     }
 
-    fn status(&mut self) -> Option<i32> {
+    fn exit_code(&mut self) -> Option<i32> {
         self.child.wait().unwrap().code()
     }
 }
 
-impl Drop for Process {
+impl Drop for Program {
     fn drop(&mut self) {
-        let _ = self.child.kill(); // unless it has ended, as it should
+        let _ = self.child.kill();
     }
 }
 
-fn main(work: fn(&Shutdown) -> Duration) -> ! {
+fn run_program(timeout: Duration, spawn_tasks: fn(&Shutdown)) -> ! {
+    // If the program hangs, this makes the test fail instead.
+    thread::spawn(|| {
+        thread::sleep(Duration::from_mins(1));
+        exit(99)
+    });
+
     let runtime = Builder::new_current_thread().enable_time().build().unwrap();
-    let left = runtime.block_on(async {
+    let unfinished = runtime.block_on(async {
         let shutdown = Shutdown::new();
-        let limit = work(&shutdown);
+        spawn_tasks(&shutdown);
+
+        // The first poll installs the signal handlers.
         let mut signal = task::spawn(signal());
         assert_pending!(signal.poll());
         println!("ready");
+
         signal.await;
-        shutdown.finish(limit).await
+        shutdown.finish(timeout).await
     });
-    exit(i32::from(!left.is_empty()))
+    exit(i32::from(!unfinished.is_empty()))
 }

@@ -1,74 +1,39 @@
-//! The shutdown under every schedule with up to two preemptions: the textbook's wait breaks, ours hold.
+//! Runs the shutdown under every thread schedule with up to two preemptions.
 //!
-//! The lines below put the checker's primitives in place of the real ones, in the very files that ship.
-#![allow(unreachable_pub, reason = "what a form exports is private here")]
-#![allow(dead_code, reason = "no schedule hears of a panic, which would end it")]
+//! The `extern crate` lines replace the real threads, locks and channels with the checker's, and
+//! the variants are compiled from their source files so that the replacement applies to them.
+//! Every variant must pass the same tests, so `guarantees.rs` is compiled once per variant.
+
+#![expect(clippy::duplicate_mod, reason = "the same tests run against every variant")]
+#![allow(dead_code, unreachable_pub, reason = "the variants' public items are private here")]
 
 extern crate interleave as parking_lot;
 extern crate interleave as std;
-extern crate self as tokio;
+extern crate shuttle_tokio as tokio;
 
-use shuttle_tokio::{select, sync, task};
+#[path = "."]
+mod channel {
+    use crate::timeout;
+    mod guarantees;
+    #[path = "../../src/channel.rs"]
+    pub mod variant;
+}
 
-#[path = "../../src/channel.rs"]
-mod channel;
-#[path = "../../src/lock.rs"]
-mod lock;
+#[path = "."]
+mod lock {
+    use crate::timeout;
+    mod guarantees;
+    #[path = "../../src/lock.rs"]
+    pub mod variant;
+}
 
-/// None is ever reached, so that the checker sees who waits in vain.
-mod limit {
+mod mistakes;
+
+/// Replaces `src/timeout.rs`. No timeout ever expires, so a lost wakeup shows up as a deadlock.
+mod timeout {
     use std::time::Duration;
 
-    pub async fn within(_: Duration, work: impl Future) {
-        work.await;
+    pub async fn wait_at_most(_duration: Duration, future: impl Future) {
+        future.await;
     }
-}
-
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
-
-use interleave::{block_on, fails, note};
-use sync::Notify;
-
-mod channel_holds {
-    use super::channel::Shutdown;
-    include!("holds.rs");
-}
-
-mod lock_holds {
-    use super::lock::Shutdown;
-    include!("holds.rs");
-}
-
-#[cfg(rustfmt)]
-mod holds;
-
-/// Looks whether it is time to stop, and if not, waits to be woken.
-///
-/// It is woken in between, and sleeps for ever. So first join those who wait, then look.
-#[test]
-fn look_then_wait() {
-    let schedule = fails(|| {
-        let shared = Arc::new((AtomicBool::new(false), Notify::new()));
-        let theirs = Arc::clone(&shared);
-        let task = task::spawn(async move {
-            let (stopping, waiters) = &*theirs;
-            if !stopping.load(SeqCst) {
-                note!("sees that it may go on");
-                waiters.notified().await;
-            }
-        });
-        let (stopping, waiters) = &*shared;
-        stopping.store(true, SeqCst);
-        waiters.notify_waiters();
-        note!("wakes all who wait");
-        block_on(task).unwrap();
-    });
-    assert_eq!(
-        schedule.notes(),
-        "    T1 sees that it may go on
-main wakes all who wait
-<- deadlock: main, T1 blocked for ever"
-    );
-    schedule.matches("tests/schedules/look_then_wait.txt");
 }

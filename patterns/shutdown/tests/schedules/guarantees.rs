@@ -1,0 +1,72 @@
+//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions. It
+//! returns the number of schedules, which each test checks to be sure that it explored something.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+use std::time::Duration;
+
+use interleave::{block_on, calls, holds, in_turn};
+use tokio::task;
+
+use super::variant::Shutdown;
+
+#[test]
+fn every_waiter_sees_the_signal() {
+    // It takes a third preemption to call `stop` between a waiter's check and its wait.
+    let schedules = holds(3, || {
+        let shutdown = Shutdown::new();
+        let first = task::spawn(shutdown.stopped());
+        let second = task::spawn(shutdown.stopped());
+
+        shutdown.stop();
+        block_on(first).unwrap();
+        block_on(second).unwrap();
+    });
+    assert!((50..50_000).contains(&schedules), "{schedules}");
+}
+
+#[test]
+fn finish_waits_for_every_task() {
+    let schedules = holds(2, || {
+        let shutdown = Shutdown::new();
+        let ended = Arc::new(AtomicUsize::new(0));
+        for _ in 0..2 {
+            let clone = shutdown.clone();
+            let ended = Arc::clone(&ended);
+            shutdown.spawn("task", async move {
+                clone.run(task::yield_now()).await;
+                ended.fetch_add(1, SeqCst);
+            });
+        }
+
+        block_on(shutdown.finish(Duration::MAX));
+        assert_eq!(ended.load(SeqCst), 2);
+    });
+    assert!((50..50_000).contains(&schedules), "{schedules}");
+}
+
+#[test]
+fn finish_waits_for_a_task_that_another_task_spawned() {
+    let schedules = holds(2, || {
+        let shutdown = Shutdown::new();
+        let ended = Arc::new(AtomicUsize::new(0));
+        let clone = shutdown.clone();
+        let child_ended = Arc::clone(&ended);
+        shutdown.spawn("parent", async move {
+            clone.spawn("child", async move { child_ended.fetch_add(1, SeqCst) });
+        });
+
+        block_on(shutdown.finish(Duration::MAX));
+        assert_eq!(ended.load(SeqCst), 1);
+    });
+    assert!((10..50_000).contains(&schedules), "{schedules}");
+}
+
+#[test]
+fn stop_and_is_stopping_are_linearizable() {
+    let schedules = in_turn(
+        Shutdown::new,
+        calls![|shutdown| shutdown.stop(), |shutdown| shutdown.is_stopping()],
+    );
+    assert!((20..50_000).contains(&schedules), "{schedules}");
+}
