@@ -1,4 +1,4 @@
-//! The RW lock's forms beside crossbeam's and `parking_lot`'s, and beside a plain mutex.
+//! Compares the RW lock's variants with crossbeam's and `parking_lot`'s locks and with a mutex.
 
 use std::hint::black_box;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
@@ -9,132 +9,143 @@ use criterion::{Criterion, criterion_group, criterion_main};
 use crossbeam_utils::sync::ShardedLock;
 use rw_lock::{channel, fast, lock};
 
-/// `rw-lock/readers` by threads: each call looks at two numbers, and nobody writes.
+/// `rw-lock/readers` by threads: every call reads two numbers, and there are no writes.
 fn readers(criterion: &mut Criterion) {
     let mut scenario = Scenario::new(criterion, "rw-lock/readers");
     for threads in [1, 2, 4] {
-        scenario.compare(threads, contenders(Load { threads, writes_in_100: 0, steps: 0 }));
+        let workload = Workload { threads, writes_in_100: 0, steps: 0 };
+        scenario.compare(threads, contenders(workload));
     }
 }
 
-/// `rw-lock/short` by writes in 100 calls: the same on two threads, and some calls write.
+/// `rw-lock/short` by writes in 100 calls: two threads read or update two numbers.
 fn short(criterion: &mut Criterion) {
     let mut scenario = Scenario::new(criterion, "rw-lock/short");
-    for writes in [1, 10, 50] {
-        scenario.compare(writes, contenders(Load { threads: 2, writes_in_100: writes, steps: 0 }));
+    for writes_in_100 in [1, 10, 50] {
+        let workload = Workload { threads: 2, writes_in_100, steps: 0 };
+        scenario.compare(writes_in_100, contenders(workload));
     }
 }
 
-/// `rw-lock/long` by writes in 100 calls: the same, and each call takes some microseconds.
+/// `rw-lock/long` by writes in 100 calls: two threads hold the lock for microseconds per call.
 fn long(criterion: &mut Criterion) {
     let mut scenario = Scenario::new(criterion, "rw-lock/long");
-    for writes in [1, 10] {
-        scenario
-            .compare(writes, contenders(Load { threads: 2, writes_in_100: writes, steps: 20_000 }));
+    for writes_in_100 in [1, 10] {
+        let workload = Workload { threads: 2, writes_in_100, steps: 20_000 };
+        scenario.compare(writes_in_100, contenders(workload));
     }
 }
 
-fn contenders(load: Load) -> Vec<Contender<'static>> {
-    let (read, write) =
-        (move |pair: &Pair| load.read(pair), move |pair: &mut Pair| load.write(pair));
-    let new = Pair::default;
+fn contenders(workload: Workload) -> Vec<Contender<'static>> {
+    let read = move |pair: &Pair| workload.read(pair);
+    let write = move |pair: &mut Pair| workload.write(pair);
     vec![
-        load.race(
-            "fast",
-            fast::RwLock::new(new()),
-            move |it| it.read(read),
-            move |it| it.write(write),
-        ),
-        load.race(
+        workload.contender(
             "lock",
-            lock::RwLock::new(new()),
-            move |it| it.read(read),
-            move |it| it.write(write),
+            lock::RwLock::new(Pair::default()),
+            move |lock| lock.read(read),
+            move |lock| lock.write(write),
         ),
-        load.race(
+        workload.contender(
             "channel",
-            channel::RwLock::new(new()),
-            move |it| it.read(read),
-            move |it| it.write(write),
+            channel::RwLock::new(Pair::default()),
+            move |lock| lock.read(read),
+            move |lock| lock.write(write),
         ),
-        load.race(
+        workload.contender(
+            "fast",
+            fast::RwLock::new(Pair::default()),
+            move |lock| lock.read(read),
+            move |lock| lock.write(write),
+        ),
+        workload.contender(
             "crossbeam",
-            ShardedLock::new(new()),
-            move |it| read(&it.read().unwrap()),
-            move |it| write(&mut it.write().unwrap()),
+            ShardedLock::new(Pair::default()),
+            move |lock| read(&lock.read().unwrap()),
+            move |lock| write(&mut lock.write().unwrap()),
         ),
-        load.race(
+        workload.contender(
             "parking_lot",
-            parking_lot::RwLock::new(new()),
-            move |it| read(&it.read()),
-            move |it| write(&mut it.write()),
+            parking_lot::RwLock::new(Pair::default()),
+            move |lock| read(&lock.read()),
+            move |lock| write(&mut lock.write()),
         ),
-        load.race(
+        workload.contender(
             "mutex",
-            parking_lot::Mutex::new(new()),
-            move |it| read(&it.lock()),
-            move |it| write(&mut it.lock()),
+            parking_lot::Mutex::new(Pair::default()),
+            move |mutex| read(&mutex.lock()),
+            move |mutex| write(&mut mutex.lock()),
         ),
     ]
 }
 
-/// Two numbers that are equal whenever nobody is writing.
-type Pair = (u64, u64);
+/// Two numbers that are equal except during a write.
+#[derive(Default)]
+struct Pair {
+    first: u64,
+    second: u64,
+}
 
-/// Who calls, and how.
 #[derive(Clone, Copy)]
-struct Load {
+struct Workload {
     threads: usize,
     writes_in_100: usize,
-    /// How long a call takes.
+    /// The number of loop iterations that each call spends holding the lock.
     steps: u64,
 }
 
-impl Load {
+impl Workload {
     fn read(self, pair: &Pair) -> Pair {
-        let before = pair.0;
-        (0..self.steps).for_each(|step| _ = black_box(step));
-        (before, black_box(pair).1)
+        let first = pair.first;
+        self.work();
+        Pair { first, second: black_box(pair).second }
     }
 
     fn write(self, pair: &mut Pair) {
-        pair.0 += 1;
-        (0..self.steps).for_each(|step| _ = black_box(step));
-        black_box(pair).1 += 1;
+        pair.first += 1;
+        self.work();
+        black_box(pair).second += 1;
     }
 
-    /// Threads share `lock` and call it for a while. No read may see half of a write, and no write be lost.
-    fn race<L: Sync + 'static>(
+    fn work(self) {
+        for step in 0..self.steps {
+            black_box(step);
+        }
+    }
+
+    /// Measures one lock, and checks that no read sees a partial write and no write is lost.
+    fn contender<L: Sync + 'static>(
         self,
         name: &'static str,
         lock: L,
         read: impl Fn(&L) -> Pair + Sync + 'static,
         write: impl Fn(&L) + Sync + 'static,
     ) -> Contender<'static> {
-        let written = AtomicU64::new(0);
+        let total_writes = AtomicU64::new(0);
         Contender::new(name, move |operations| {
-            let work = |stop: &AtomicBool| {
-                let (mut calls, mut writes, mut torn) = (0, 0, false);
+            let run_thread = |stop: &AtomicBool| {
+                let mut calls = 0;
+                let mut writes = 0;
                 while !stop.load(Relaxed) {
                     for call in 0..100 {
-                        // Spread over the hundred: 37 and 100 have no divisor in common.
+                        // 37 and 100 are coprime, so this spreads the writes over the 100 calls.
                         if call * 37 % 100 < self.writes_in_100 {
                             write(&lock);
                             writes += 1;
                         } else {
-                            let (one, other) = read(&lock);
-                            torn |= one != other;
+                            let pair = read(&lock);
+                            assert!(pair.first == pair.second, "a read saw a partial write");
                         }
                     }
                     calls += 100;
                 }
-                assert!(!torn, "a read saw half of a write");
-                written.fetch_add(writes, Relaxed);
+                total_writes.fetch_add(writes, Relaxed);
                 calls
             };
-            let race = race(self.threads, Duration::from_millis(25), work);
-            assert_eq!(read(&lock).0, written.load(Relaxed), "a write is lost");
-            race.time_of(operations)
+
+            let result = race(self.threads, Duration::from_millis(25), run_thread);
+            assert_eq!(read(&lock).first, total_writes.load(Relaxed), "a write was lost");
+            result.time_of(operations)
         })
     }
 }

@@ -1,115 +1,121 @@
-//! A thread owns the value, and lends it: to readers side by side, to a writer alone.
+//! A readers-writer lock built on channels.
 //!
-//! It hears of everything by message, one after the other, so it always knows who has the value. While a
-//! writer waits it lends to no new reader, and after a writer first to the readers who wait.
+//! One thread owns the value and lends it out, serving requests in the order in which they arrive,
+//! so no caller starves. It gives a reader a clone of an `Arc<T>` and moves on to the next request
+//! at once. For a writer it waits until all readers are done, sends the only remaining `Arc`, and
+//! waits to get it back.
+//!
+//! Each reader also holds a sender of a channel on which nothing is ever sent. That channel
+//! disconnects when the last sender is dropped, which tells the owner that the readers are done.
 
-use std::collections::VecDeque;
-use std::ops::DerefMut;
+use std::convert::Infallible;
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
-use std::thread::{self, JoinHandle, ThreadId};
+use std::sync::mpsc::{self, Receiver, Sender, SyncSender, sync_channel};
+use std::thread::{self, JoinHandle};
 
-use scopeguard::{ScopeGuard, guard};
+use scopeguard::guard;
 
-/// Many readers or one writer. To share a lock, put it in an `Arc`.
+/// A lock that allows any number of readers or one writer at a time.
+///
+/// The lock is not reentrant: calling it from inside one of its own closures can deadlock.
 #[derive(Debug)]
 pub struct RwLock<T> {
-    owner: SyncSender<Message<T>>,
-    /// Waits for the owner to end, who does so once `owner` is dropped. So it stands below it.
-    _thread: ScopeGuard<JoinHandle<()>, fn(JoinHandle<()>)>,
+    /// This and `owner` are `None` only while the lock is being dropped.
+    requests: Option<Sender<Request<T>>>,
+    owner: Option<JoinHandle<()>>,
 }
 
 #[derive(Debug)]
-enum Message<T> {
-    Read(Caller<T>),
-    Write(Caller<T>),
-    GiveBack(ThreadId, Arc<T>),
+enum Request<T> {
+    Read { reply: SyncSender<ReadAccess<T>> },
+    Write { reply: SyncSender<Arc<T>>, returned: Receiver<Arc<T>> },
 }
 
+/// Fields are dropped in order, so the clone is gone before the owner learns that the read is over.
 #[derive(Debug)]
-struct Caller<T> {
-    thread: ThreadId,
-    /// Dropped unused, it tells the caller that it would wait for itself.
-    lend: SyncSender<Arc<T>>,
+struct ReadAccess<T> {
+    value: Arc<T>,
+    _reading: SyncSender<Infallible>,
 }
 
 impl<T: Send + Sync + 'static> RwLock<T> {
-    /// Starts the thread that owns the value. It ends with the lock.
+    /// Starts the thread that owns `value`. Dropping the lock stops it.
+    ///
+    /// # Panics
+    ///
+    /// If the operating system refuses to start a thread.
     pub fn new(value: T) -> Self {
-        let (owner, inbox) = sync_channel(64);
-        let value = Arc::new(value); // here, for it may be larger than the stack of a thread
-        let thread = thread::spawn(|| own(value, inbox));
-        Self { owner, _thread: guard(thread, |thread| drop(thread.join())) }
+        #[allow(clippy::disallowed_methods, reason = "each thread queues at most one request")]
+        let (sender, receiver) = mpsc::channel();
+
+        // The value moves to the heap first, because it may not fit on the new thread's stack.
+        let value = Arc::new(value);
+        let owner = thread::spawn(|| run_owner(value, receiver));
+        Self { requests: Some(sender), owner: Some(owner) }
     }
 
-    /// Runs `work` on the value, beside other readers.
+    /// Calls `f` with shared access to the value, blocking while a writer is active or waiting.
     ///
-    /// # Panics
-    ///
-    /// If `work` does, or inside a `write` of the same thread.
-    pub fn read<R>(&self, work: impl FnOnce(&T) -> R) -> R {
-        let value = self.borrow(Message::Read);
-        work(&value)
+    /// If `f` panics, the lock is released.
+    pub fn read<R>(&self, f: impl FnOnce(&T) -> R) -> R {
+        let (reply, response) = sync_channel(1);
+        self.send(Request::Read { reply });
+
+        let access = response.recv().expect("the owner answers every request");
+        f(&access.value)
     }
 
-    /// Runs `work` on the value, alone.
+    /// Calls `f` with exclusive access to the value, blocking until that is possible.
     ///
-    /// # Panics
-    ///
-    /// If `work` does, or inside a `read` or `write` of the same thread.
-    pub fn write<R>(&self, work: impl FnOnce(&mut T) -> R) -> R {
-        let mut value = self.borrow(Message::Write);
-        work(Arc::get_mut(&mut value).expect("a writer has it alone"))
+    /// If `f` panics, the lock is released and the value stays as `f` left it.
+    pub fn write<R>(&self, f: impl FnOnce(&mut T) -> R) -> R {
+        let (reply, response) = sync_channel(1);
+        let (give_back, returned) = sync_channel(1);
+        self.send(Request::Write { reply, returned });
+
+        let value = response.recv().expect("the owner answers every request");
+        let mut value = guard(value, |value| {
+            give_back.send(value).expect("the owner is waiting for the value");
+        });
+        f(Arc::get_mut(&mut value).expect("all readers have dropped their clones"))
     }
 
-    /// The value, which goes back when this is dropped.
-    fn borrow(&self, ask: fn(Caller<T>) -> Message<T>) -> impl DerefMut<Target = Arc<T>> {
-        let (lend, lent) = sync_channel(1);
-        let thread = thread::current().id();
-        self.owner.send(ask(Caller { thread, lend })).expect("the owner lives as long as the lock");
-        let value = lent
-            .recv()
-            .expect("this thread would wait for itself: use the value that its closure was given");
-        guard(value, move |value| drop(self.owner.send(Message::GiveBack(thread, value))))
+    fn send(&self, request: Request<T>) {
+        let requests = self.requests.as_ref().expect("the sender is only taken in `drop`");
+        requests.send(request).expect("the owner runs until the lock is dropped");
     }
 }
 
-fn own<T>(value: Arc<T>, inbox: Receiver<Message<T>>) {
-    let mut home = Some(value); // not while a writer has it
-    let mut inside = Vec::new();
-    let (mut readers, mut writers) = (Vec::new(), VecDeque::new()); // who wait
-    for message in inbox {
-        let mut wrote = false;
-        match message {
-            // A reader may read again past a writer who waits: that one waits for it.
-            Message::Read(caller) if inside.contains(&caller.thread) => {
-                inside.extend(home.clone().map(|value| caller.lend(value)));
-            }
-            Message::Write(caller) if inside.contains(&caller.thread) => drop(caller),
-            Message::Read(caller) => readers.push(caller),
-            Message::Write(caller) => writers.push_back(caller),
-            Message::GiveBack(thread, value) => {
-                let place = inside.iter().position(|it| *it == thread);
-                inside.swap_remove(place.expect("it was lent"));
-                wrote = home.replace(value).is_none();
-            }
-        }
-        if let Some(value) = &home
-            && (wrote || writers.is_empty())
-        {
-            inside.extend(readers.drain(..).map(|reader| reader.lend(Arc::clone(value))));
-        }
-        if inside.is_empty()
-            && let Some(writer) = writers.pop_front()
-        {
-            inside.extend(home.take().map(|value| writer.lend(value)));
+impl<T> Drop for RwLock<T> {
+    fn drop(&mut self) {
+        // Closing the channel makes the owner drop the value and exit.
+        self.requests = None;
+
+        if let Some(owner) = self.owner.take() {
+            let _ = owner.join();
         }
     }
 }
 
-impl<T> Caller<T> {
-    fn lend(self, value: Arc<T>) -> ThreadId {
-        self.lend.send(value).expect("the caller waits for it");
-        self.thread
+fn run_owner<T>(mut value: Arc<T>, requests: Receiver<Request<T>>) {
+    let (mut reading, mut readers_done) = sync_channel(1);
+
+    for request in requests {
+        match request {
+            Request::Read { reply } => {
+                let access = ReadAccess { value: Arc::clone(&value), _reading: reading.clone() };
+                reply.send(access).expect("the reader is waiting for the reply");
+            }
+            Request::Write { reply, returned } => {
+                // `recv` returns once every sender is gone: this one and those of the readers.
+                drop(reading);
+                let _ = readers_done.recv();
+
+                reply.send(value).expect("the writer is waiting for the reply");
+                value = returned.recv().expect("a writer returns the value even if it panics");
+
+                (reading, readers_done) = sync_channel(1);
+            }
+        }
     }
 }

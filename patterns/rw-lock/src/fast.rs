@@ -1,110 +1,120 @@
-//! Each thread has a mark in a cache line of its own, so that readers write to nothing that others use.
+//! A sharded readers-writer lock, for values that are read constantly and rarely written.
 //!
-//! A reader sets its mark and then looks for a writer. A writer says that it is there and then looks for
-//! marks. So one of the two sees the other, and waits.
-#![expect(unsafe_code, reason = "a reader gets at the value without the lock around it")]
+//! In an ordinary lock every reader updates the same counter, so its cache line moves from core to
+//! core on each read. Here the counter is split into shards, each on its own cache line, and a
+//! thread only updates its own shard. Writers pay for this by checking every shard.
+//!
+//! A reader increments its shard and then checks the `writing` flag. A writer sets the flag and
+//! then checks the shards. Both put a `SeqCst` fence between the two steps, so at least one of them
+//! sees the other and waits. With `Release` and `Acquire` alone, each load could take effect before
+//! the preceding store, and both threads would enter.
+//!
+//! In production, use `crossbeam_utils::sync::ShardedLock`.
+#![expect(unsafe_code, reason = "readers access the value without taking the inner lock")]
 
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release, SeqCst};
-use std::sync::atomic::{AtomicBool, AtomicU8, fence};
+use std::sync::atomic::{AtomicBool, AtomicUsize, fence};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use crossbeam_utils::{Backoff, CachePadded};
+use crossbeam_utils::CachePadded;
 use parking_lot::RwLockWriteGuard;
 use scopeguard::{defer, guard};
-use thread_local::ThreadLocal;
 
-/// Many readers or one writer. To share a lock, put it in an `Arc`.
+/// With more threads than this, some share a shard, which is slower but still correct.
+const SHARDS: usize = 16;
+
+/// A writer that waits for a reader yields this many times before it starts to sleep.
+const YIELDS: usize = 200;
+const POLL_INTERVAL: Duration = Duration::from_micros(100);
+
+thread_local! {
+    /// The shard that this thread uses in every lock. Shards are assigned round-robin.
+    static SHARD: usize = {
+        static THREADS: AtomicUsize = AtomicUsize::new(0);
+        THREADS.fetch_add(1, Relaxed) % SHARDS
+    };
+}
+
+/// A lock that allows any number of readers or one writer at a time.
 ///
-/// A write looks at the marks of all threads, so this is for values that are seldom written. The marks take
-/// up to 512 bytes a thread, in each lock: 50 KB with 100 threads. Not to be
-/// called while a thread-local is dropped: `thread_local` panics there, which aborts the program.
+/// The lock is not reentrant: calling it from inside one of its own closures can deadlock.
 #[derive(Debug)]
 pub struct RwLock<T> {
-    /// Locked by writers, and for a moment by readers who have seen one.
-    value: parking_lot::RwLock<T>,
-    /// A writer is inside, or waits for readers to go out.
+    /// Writers take this lock. Readers take it only to wait for a writer.
+    inner: parking_lot::RwLock<T>,
+    /// Whether a writer is active or is waiting for readers to finish.
     writing: CachePadded<AtomicBool>,
-    /// What each thread does: `OUT`, `READS` or `WRITES`.
-    marks: ThreadLocal<CachePadded<AtomicU8>>,
+    /// The number of active readers in each shard.
+    readers: [CachePadded<AtomicUsize>; SHARDS],
 }
-
-const OUT: u8 = 0;
-const READS: u8 = 1;
-const WRITES: u8 = 2;
-
-/// A reader who stays longer than this may keep a writer waiting for so long after it went out.
-const NAP: Duration = Duration::from_micros(100);
-
-const ITSELF: &str = "this thread would wait for itself: use the value that its closure was given";
 
 impl<T> RwLock<T> {
+    /// Creates an unlocked lock that protects `value`.
     pub fn new(value: T) -> Self {
-        let value = parking_lot::RwLock::new(value);
-        Self { value, writing: CachePadded::default(), marks: ThreadLocal::new() }
-    }
-
-    /// Runs `work` on the value, beside other readers.
-    ///
-    /// # Panics
-    ///
-    /// If `work` does, or inside a `write` of the same thread.
-    pub fn read<R>(&self, work: impl FnOnce(&T) -> R) -> R {
-        let mark = self.marks.get_or_default();
-        let before = mark.load(Relaxed);
-        if before == OUT {
-            self.enter(mark);
-        } else {
-            assert!(before == READS, "{ITSELF}");
+        Self {
+            inner: parking_lot::RwLock::new(value),
+            writing: CachePadded::default(),
+            readers: Default::default(),
         }
-        defer! { mark.store(before, Release) } // a read inside a read leaves it as it is
-        // SAFETY: our mark is set, and each writer waits until it is gone before it touches the value.
-        work(unsafe { &*self.value.data_ptr() })
     }
 
-    fn enter(&self, mark: &AtomicU8) {
-        mark.store(READS, Relaxed);
-        fence(SeqCst); // pairs with that of `write`
+    /// Calls `f` with shared access to the value, blocking while a writer is active or waiting.
+    ///
+    /// If `f` panics, the lock is released.
+    pub fn read<R>(&self, f: impl FnOnce(&T) -> R) -> R {
+        // Thread-locals may be unavailable while a thread exits. Any shard will do then.
+        let shard = SHARD.try_with(|shard| *shard).unwrap_or(0);
+        let readers = &self.readers[shard];
+
+        readers.fetch_add(1, Relaxed);
+        fence(SeqCst);
         if self.writing.load(Acquire) {
-            mark.store(OUT, Relaxed);
-            let _no_writer = self.value.read();
-            mark.store(READS, Relaxed); // the next writer locks first, and so will see it
+            // Step back and wait for the writer. The next writer has to take the inner lock after
+            // this thread releases it, so it will see the second increment.
+            readers.fetch_sub(1, Relaxed);
+            let _no_writer = self.inner.read();
+            readers.fetch_add(1, Relaxed);
         }
+
+        // `Release` orders this read before the write of a writer that sees the decrement.
+        defer! { readers.fetch_sub(1, Release); }
+
+        // SAFETY: No writer is using the value, and this reader is counted in its shard. A writer
+        // does not touch the value until it has seen that shard at zero.
+        f(unsafe { &*self.inner.data_ptr() })
     }
 
-    /// Runs `work` on the value, alone.
+    /// Calls `f` with exclusive access to the value, blocking until that is possible.
     ///
-    /// # Panics
-    ///
-    /// If `work` does, or inside a `read` or `write` of the same thread.
-    pub fn write<R>(&self, work: impl FnOnce(&mut T) -> R) -> R {
-        let mine = self.marks.get_or_default();
-        assert!(mine.load(Relaxed) == OUT, "{ITSELF}");
-        // Fair, or a writer that keeps coming would starve the others.
-        let mut value = guard(self.value.write(), RwLockWriteGuard::unlock_fair);
+    /// If `f` panics, the lock is released and the value stays as `f` left it.
+    pub fn write<R>(&self, f: impl FnOnce(&mut T) -> R) -> R {
+        // A fair unlock hands the lock to a waiter, so that a busy writer cannot keep it.
+        let mut value = guard(self.inner.write(), RwLockWriteGuard::unlock_fair);
+
         self.writing.store(true, Relaxed);
-        fence(SeqCst); // pairs with that of `enter`
-        for mark in self.marks.iter().filter(|mark| mark.load(Acquire) != OUT) {
-            wait_until_out(mark);
+        fence(SeqCst);
+        for readers in &self.readers {
+            wait_until_zero(readers);
         }
-        mine.store(WRITES, Relaxed);
-        defer! {
-            mine.store(OUT, Relaxed);
-            self.writing.store(false, Release);
-        }
-        work(&mut value)
+
+        // `Release` publishes the new value to readers that see the cleared flag.
+        defer! { self.writing.store(false, Release); }
+
+        f(&mut value)
     }
 }
 
-/// A reader tells nobody that it goes out, or it would be slower. So the writer looks again and again.
-#[allow(clippy::disallowed_methods, reason = "there is no event to wait for")]
-fn wait_until_out(mark: &AtomicU8) {
-    let (backoff, start) = (Backoff::new(), Instant::now());
-    while mark.load(Acquire) != OUT {
-        if start.elapsed() < NAP {
-            backoff.snooze();
+/// Polls a shard until it has no readers. Notifying the writer instead would slow down every read.
+fn wait_until_zero(readers: &AtomicUsize) {
+    let mut yields = 0;
+    while readers.load(Acquire) > 0 {
+        if yields < YIELDS {
+            yields += 1;
+            thread::yield_now();
         } else {
-            thread::sleep(NAP);
+            #[allow(clippy::disallowed_methods, reason = "there is no event to wait for")]
+            thread::sleep(POLL_INTERVAL);
         }
     }
 }

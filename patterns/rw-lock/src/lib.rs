@@ -4,4 +4,4 @@ pub mod channel;
 pub mod fast;
 pub mod lock;
 
-pub use fast::RwLock;
+pub use lock::RwLock;

@@ -1,118 +1,125 @@
-//! Who is inside and who waits, behind one mutex.
+//! A readers-writer lock built on a mutex and two condition variables.
 //!
-//! A writer who waits keeps new readers out. When it goes out, it lets in the readers who wait, before
-//! any other writer. They are inside before they wake up, so nobody comes in between.
+//! The mutex protects a few counters and is never held while a caller uses the value. Each reader
+//! gets a clone of an `Arc<T>`. A writer gets the only one, which allows mutable access without
+//! `unsafe`.
+//!
+//! The lock is *phase-fair*: readers and writers take turns. A waiting writer blocks new readers,
+//! and a writer that finishes admits all waiting readers before the next writer. Writers take
+//! numbered tickets and run in that order. As a result, no caller starves.
 
+use std::mem;
 use std::sync::Arc;
-use std::thread::{self, ThreadId};
 
 use parking_lot::{Condvar, Mutex};
 use scopeguard::guard;
 
-/// Many readers or one writer. To share a lock, put it in an `Arc`.
+/// A lock that allows any number of readers or one writer at a time.
+///
+/// The lock is not reentrant: calling it from inside one of its own closures can deadlock.
 #[derive(Debug)]
 pub struct RwLock<T> {
     state: Mutex<State<T>>,
-    /// Readers sleep here until a writer lets them in.
-    readers: Condvar,
-    /// Writers sleep here until nobody is inside.
-    writers: Condvar,
+    readers_turn: Condvar,
+    writers_turn: Condvar,
 }
 
 #[derive(Debug)]
 struct State<T> {
-    /// Readers inside have a clone. A writer inside has it alone, and then there is none here.
+    /// This is `None` while a writer has the value.
     value: Option<Arc<T>>,
-    /// Readers, or one writer. Known by name, because a reader may read again past a writer who waits:
-    /// that one waits for it.
-    inside: Vec<ThreadId>,
-    readers_waiting: Vec<ThreadId>,
-    writers_waiting: usize,
+    /// The readers that hold the lock, including those that were admitted but have yet to wake up.
+    active_readers: usize,
+    waiting_readers: usize,
+    /// The number of writes requested so far, which is also the next writer's ticket.
+    writes_requested: u64,
+    /// The number of writes finished so far, which is also the ticket that may write next.
+    writes_finished: u64,
 }
 
-const ITSELF: &str = "this thread would wait for itself: use the value that its closure was given";
-
 impl<T> RwLock<T> {
+    /// Creates an unlocked lock that protects `value`.
     pub fn new(value: T) -> Self {
         let state = State {
             value: Some(Arc::new(value)),
-            inside: Vec::new(),
-            readers_waiting: Vec::new(),
-            writers_waiting: 0,
+            active_readers: 0,
+            waiting_readers: 0,
+            writes_requested: 0,
+            writes_finished: 0,
         };
-        Self { state: Mutex::new(state), readers: Condvar::new(), writers: Condvar::new() }
-    }
-
-    /// Runs `work` on the value, beside other readers.
-    ///
-    /// # Panics
-    ///
-    /// If `work` does, or inside a `write` of the same thread.
-    pub fn read<R>(&self, work: impl FnOnce(&T) -> R) -> R {
-        let caller = thread::current().id();
-        let value = self.enter_to_read(caller).expect(ITSELF);
-        let value = guard(value, |value| self.leave(caller, value));
-        work(&value)
-    }
-
-    /// Runs `work` on the value, alone.
-    ///
-    /// # Panics
-    ///
-    /// If `work` does, or inside a `read` or `write` of the same thread.
-    pub fn write<R>(&self, work: impl FnOnce(&mut T) -> R) -> R {
-        let caller = thread::current().id();
-        let value = self.enter_to_write(caller).expect(ITSELF);
-        let mut value = guard(value, |value| self.leave(caller, value));
-        work(Arc::get_mut(&mut value).expect("nobody else is inside"))
-    }
-
-    /// `None` if `caller` would wait for itself. It panics after it has let go of the mutex: a panic hook
-    /// takes long, and may read.
-    fn enter_to_read(&self, caller: ThreadId) -> Option<Arc<T>> {
-        let mut state = self.state.lock();
-        let again = state.inside.contains(&caller);
-        if again && state.value.is_none() {
-            return None;
+        Self {
+            state: Mutex::new(state),
+            readers_turn: Condvar::new(),
+            writers_turn: Condvar::new(),
         }
-        if again || state.value.is_some() && state.writers_waiting == 0 {
-            state.inside.push(caller);
+    }
+
+    /// Calls `f` with shared access to the value, blocking while a writer is active or waiting.
+    ///
+    /// If `f` panics, the lock is released.
+    pub fn read<R>(&self, f: impl FnOnce(&T) -> R) -> R {
+        let value = guard(self.begin_read(), |value| self.end_read(value));
+        f(&value)
+    }
+
+    /// Calls `f` with exclusive access to the value, blocking until that is possible.
+    ///
+    /// If `f` panics, the lock is released and the value stays as `f` left it.
+    pub fn write<R>(&self, f: impl FnOnce(&mut T) -> R) -> R {
+        let mut value = guard(self.begin_write(), |value| self.end_write(value));
+        f(Arc::get_mut(&mut value).expect("all readers have dropped their clones"))
+    }
+
+    fn begin_read(&self) -> Arc<T> {
+        let mut state = self.state.lock();
+
+        let writes_finished = state.writes_finished;
+        if state.writes_requested == writes_finished {
+            state.active_readers += 1;
         } else {
-            state.readers_waiting.push(caller);
-            while !state.inside.contains(&caller) {
-                self.readers.wait(&mut state);
+            // The next writer to finish counts this reader as active.
+            state.waiting_readers += 1;
+            while state.writes_finished == writes_finished {
+                self.readers_turn.wait(&mut state);
             }
         }
-        state.value.clone()
+        state.value.clone().expect("no writer starts while a reader is active")
     }
 
-    fn enter_to_write(&self, caller: ThreadId) -> Option<Arc<T>> {
+    fn end_read(&self, value: Arc<T>) {
+        // The clone must be gone before a writer can start.
+        drop(value);
+
         let mut state = self.state.lock();
-        if state.inside.contains(&caller) {
-            return None;
+        state.active_readers -= 1;
+        if state.active_readers == 0 {
+            // Only one writer has the right ticket, and `notify_one` might wake another.
+            self.writers_turn.notify_all();
         }
-        state.writers_waiting += 1;
-        if state.writers_waiting > 1 {
-            self.writers.wait(&mut state); // or a writer that keeps coming would starve the others
-        }
-        while !state.inside.is_empty() {
-            self.writers.wait(&mut state);
-        }
-        state.writers_waiting -= 1;
-        state.inside.push(caller);
-        state.value.take()
     }
 
-    fn leave(&self, caller: ThreadId, value: Arc<T>) {
-        let state = &mut *self.state.lock();
-        let place = state.inside.iter().position(|it| *it == caller);
-        state.inside.swap_remove(place.expect("it came in"));
-        let wrote = state.value.replace(value).is_none();
-        if wrote && !state.readers_waiting.is_empty() {
-            state.inside.append(&mut state.readers_waiting);
-            self.readers.notify_all();
-        } else if state.inside.is_empty() {
-            self.writers.notify_one();
+    fn begin_write(&self) -> Arc<T> {
+        let mut state = self.state.lock();
+
+        let ticket = state.writes_requested;
+        state.writes_requested += 1;
+        while state.writes_finished != ticket || state.active_readers > 0 {
+            self.writers_turn.wait(&mut state);
+        }
+        state.value.take().expect("the previous writer has returned the value")
+    }
+
+    fn end_write(&self, value: Arc<T>) {
+        let mut state = self.state.lock();
+        state.value = Some(value);
+        state.writes_finished += 1;
+
+        // Admitting the readers here, before they wake up, keeps the next writer from overtaking.
+        state.active_readers = mem::take(&mut state.waiting_readers);
+        if state.active_readers > 0 {
+            self.readers_turn.notify_all();
+        } else {
+            self.writers_turn.notify_all();
         }
     }
 }

@@ -1,46 +1,37 @@
-//! What `fast.rs` is made of, as loom knows it. The test gives this crate the names `std`, `parking_lot`,
-//! `thread_local` and `crossbeam_utils`, and so explores the file as it ships.
-#![allow(unsafe_code, reason = "its lock hands out a pointer to its value, as the real one does")]
+//! Loom's versions of what `fast.rs` imports.
+//!
+//! The test uses this crate under the names `std` and `parking_lot`, so that it can check the file
+//! without changing it.
+#![expect(unsafe_code, reason = "the lock hands out a pointer to its value, like the real one")]
 
-use std::cell::{RefCell, UnsafeCell};
+use std::cell::UnsafeCell;
 use std::ops::{Deref, DerefMut};
 
-pub use crossbeam_utils::CachePadded;
 pub use std::*;
 
+/// Loom's atomics.
 pub mod sync {
     pub use loom::sync::*;
 }
 
+/// Loom's threads.
 pub mod thread {
     pub use loom::thread::*;
 
+    /// Lets other threads run, because loom has no clock.
     pub fn sleep(_: std::time::Duration) {
         yield_now();
     }
 }
 
-/// `crossbeam_utils::Backoff`, in a world in which whoever waits must let others run.
-#[derive(Debug, Default)]
-pub struct Backoff;
-
-impl Backoff {
-    pub fn new() -> Self {
-        Self
-    }
-    #[allow(clippy::unused_self, reason = "the real one has it")]
-    pub fn snooze(&self) {
-        loom::thread::yield_now();
-    }
-}
-
-/// `parking_lot::RwLock`.
+/// A model of `parking_lot::RwLock`.
 #[derive(Debug)]
 pub struct RwLock<T> {
     lock: loom::sync::RwLock<()>,
     value: UnsafeCell<T>,
 }
 
+/// A model of `parking_lot::RwLockWriteGuard`.
 #[derive(Debug)]
 pub struct RwLockWriteGuard<'a, T> {
     value: &'a UnsafeCell<T>,
@@ -48,21 +39,29 @@ pub struct RwLockWriteGuard<'a, T> {
 }
 
 impl<T> RwLock<T> {
+    /// Creates an unlocked lock.
     pub fn new(value: T) -> Self {
         Self { lock: loom::sync::RwLock::new(()), value: UnsafeCell::new(value) }
     }
+
+    /// Takes the lock for reading.
     pub fn read(&self) -> loom::sync::RwLockReadGuard<'_, ()> {
         self.lock.read().unwrap()
     }
+
+    /// Takes the lock for writing.
     pub fn write(&self) -> RwLockWriteGuard<'_, T> {
-        RwLockWriteGuard { _locked: self.lock.write().unwrap(), value: &self.value }
+        RwLockWriteGuard { value: &self.value, _locked: self.lock.write().unwrap() }
     }
+
+    /// Returns a pointer to the value without taking the lock.
     pub fn data_ptr(&self) -> *mut T {
         self.value.get()
     }
 }
 
 impl<T> RwLockWriteGuard<'_, T> {
+    /// Releases the lock. Loom tries every order of waiters anyway.
     pub fn unlock_fair(guard: Self) {
         drop(guard);
     }
@@ -70,41 +69,17 @@ impl<T> RwLockWriteGuard<'_, T> {
 
 impl<T> Deref for RwLockWriteGuard<'_, T> {
     type Target = T;
+
     fn deref(&self) -> &T {
-        // SAFETY: it is locked.
+        // SAFETY: The guard holds the lock.
         unsafe { &*self.value.get() }
     }
 }
 
 impl<T> DerefMut for RwLockWriteGuard<'_, T> {
     fn deref_mut(&mut self) -> &mut T {
-        // SAFETY: it is locked, and whoever goes by the pointer alone is what the test looks for.
+        // SAFETY: The guard holds the lock. A concurrent access through `data_ptr` would be the bug
+        // that the test looks for.
         unsafe { &mut *self.value.get() }
-    }
-}
-
-/// `thread_local::ThreadLocal` for up to four threads. What it holds is there from the start: that it is
-/// found as soon as it is made, the real one sees to.
-#[derive(Debug)]
-pub struct ThreadLocal<T> {
-    threads: RefCell<Vec<loom::thread::ThreadId>>,
-    values: [T; 4],
-}
-
-impl<T: Default> ThreadLocal<T> {
-    #[expect(clippy::new_without_default, reason = "the form needs none")]
-    pub fn new() -> Self {
-        Self { threads: RefCell::default(), values: Default::default() }
-    }
-    pub fn get_or_default(&self) -> &T {
-        let (me, mut threads) = (loom::thread::current().id(), self.threads.borrow_mut());
-        let place = threads.iter().position(|it| *it == me).unwrap_or_else(|| {
-            threads.push(me);
-            threads.len() - 1
-        });
-        &self.values[place]
-    }
-    pub fn iter(&self) -> impl Iterator<Item = &T> {
-        self.values.iter()
     }
 }

@@ -1,16 +1,27 @@
-//! `fast.rs` under weak orderings: loom tries what processor and compiler may do, and sees each access to the
-//! value that nothing orders.
+//! Checks the memory orderings of `fast.rs` with loom.
+//!
+//! The protected value is a loom `Cell`, which panics if two threads access it without a
+//! happens-before relationship and at least one of them writes.
 
-extern crate rw_lock_long_tests as crossbeam_utils;
 extern crate rw_lock_long_tests as parking_lot;
 extern crate rw_lock_long_tests as std;
-extern crate rw_lock_long_tests as thread_local;
 
-#[allow(unreachable_pub, reason = "private here, public where it ships")]
+/// Replaces the thread-local in `fast.rs`, whose static counter loom cannot reset between runs.
+/// All threads then use the same shard, which is the case with the most interference.
+macro_rules! thread_local {
+    ($($replaced:tt)*) => {
+        std::thread_local! {
+            static SHARD: usize = const { 0 };
+        }
+    };
+}
+
+#[expect(unreachable_pub, reason = "the variant's public items are private here")]
 #[path = "../../src/fast.rs"]
 mod fast;
 
-use core::sync::atomic::{AtomicUsize, Ordering::Relaxed}; // core's, as it is no part of what is explored
+// This is the real atomic, because the number of runs is not part of the model.
+use core::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use fast::RwLock;
 use loom::cell::Cell;
@@ -19,17 +30,19 @@ use loom::thread::{self, JoinHandle};
 
 type Lock = Arc<RwLock<Cell<usize>>>;
 
-/// Runs `scenario` in every order with so many preemptions.
-fn explore(preemptions: usize, scenario: impl Fn(Lock) + Sync + Send + 'static) {
+/// Runs `scenario` under every schedule with at most the given number of preemptions.
+fn explore(preemptions: usize, scenario: fn(Lock)) {
     let runs: &AtomicUsize = Box::leak(Box::default());
+
     let mut model = loom::model::Builder::new();
     model.preemption_bound = Some(preemptions);
     model.check(move || {
         runs.fetch_add(1, Relaxed);
         scenario(Arc::new(RwLock::new(Cell::new(0))));
     });
+
     let runs = runs.load(Relaxed);
-    assert!(runs > 100, "{runs} runs are too few to have met each other");
+    assert!(runs > 100, "only {runs} schedules were explored");
 }
 
 fn spawn<R: 'static>(lock: &Lock, call: fn(&Lock) -> R) -> JoinHandle<R> {
@@ -41,26 +54,32 @@ fn read(lock: &Lock) -> usize {
     lock.read(Cell::get)
 }
 
-fn write(lock: &Lock) {
-    lock.write(|n| n.set(n.get() + 1));
+fn increment(lock: &Lock) {
+    lock.write(|value| value.set(value.get() + 1));
 }
 
 #[test]
-fn a_reader_and_a_writer_see_each_other() {
+fn a_reader_and_a_writer_exclude_each_other() {
     explore(4, |lock| {
-        let reader = spawn(&lock, |lock| (read(lock), read(lock)));
-        write(&lock);
-        let (first, second) = reader.join().unwrap();
-        assert!(first <= second && second <= 1, "{first}, then {second}");
+        let reader = spawn(&lock, |lock| {
+            let first = read(lock);
+            let second = read(lock);
+            assert!(first <= second);
+        });
+        increment(&lock);
+
+        reader.join().unwrap();
         assert_eq!(read(&lock), 1);
     });
 }
 
 #[test]
-fn two_writers_and_a_reader_see_each_other() {
+fn two_writers_and_a_reader_exclude_each_other() {
     explore(2, |lock| {
-        let (reader, writer) = (spawn(&lock, read), spawn(&lock, write));
-        write(&lock);
+        let reader = spawn(&lock, read);
+        let writer = spawn(&lock, increment);
+        increment(&lock);
+
         writer.join().unwrap();
         assert!(reader.join().unwrap() <= 2);
         assert_eq!(read(&lock), 2);
@@ -68,22 +87,13 @@ fn two_writers_and_a_reader_see_each_other() {
 }
 
 #[test]
-fn two_readers_and_a_writer_see_each_other() {
+fn a_writer_excludes_two_readers_that_share_a_shard() {
     explore(2, |lock| {
         let readers = [spawn(&lock, read), spawn(&lock, read)];
-        write(&lock);
+        increment(&lock);
+
         for reader in readers {
             assert!(reader.join().unwrap() <= 1);
         }
-    });
-}
-
-#[test]
-fn a_read_inside_a_read_comes_in() {
-    explore(3, |lock| {
-        let writer = spawn(&lock, write);
-        let inside = lock.read(|_| (read(&lock), read(&lock)));
-        assert_eq!(inside.0, inside.1, "a writer came in");
-        writer.join().unwrap();
     });
 }

@@ -1,39 +1,41 @@
-//! All forms keep the same promises.
+//! Tests of the lock's guarantees.
+//!
+//! Every variant must pass the same tests, so each test file is compiled once per variant and
+//! imports that variant as `super::variant`. (`#[path = "."]` finds the files in this folder.)
 
-use std::sync::Mutex;
-use std::sync::mpsc::{RecvTimeoutError, sync_channel};
+#![expect(clippy::duplicate_mod, reason = "the same tests run against every variant")]
+
+use std::sync::mpsc::sync_channel;
 use std::thread;
 use std::time::Duration;
 
+#[path = "."]
 mod channel {
-    use rw_lock::channel::RwLock;
-    include!("promises.rs");
+    use rw_lock::channel as variant;
+    mod guarantees;
+    mod stress;
 }
 
+#[path = "."]
 mod fast {
-    use rw_lock::fast::RwLock;
-    include!("promises.rs");
+    use rw_lock::fast as variant;
+    mod guarantees;
+    mod stress;
 }
 
+#[path = "."]
 mod lock {
-    use rw_lock::lock::RwLock;
-    include!("promises.rs");
+    use rw_lock::lock as variant;
+    mod guarantees;
+    mod stress;
 }
 
-#[cfg(rustfmt)]
-mod promises;
-
-/// Locked by the test whose panic hook is set: there is one for all threads.
-static HOOK: Mutex<()> = Mutex::new(());
-
-/// Fails where `test` would hang.
-fn ends(test: impl FnOnce() + Send + 'static) {
-    let (done, ended) = sync_channel::<()>(0);
-    let thread = thread::spawn(|| {
-        let _done = done;
+/// Runs `test` on another thread, so that a deadlock fails the test instead of hanging it.
+fn with_timeout(test: impl FnOnce() + Send + 'static) {
+    let (done, finished) = sync_channel(1);
+    thread::spawn(move || {
         test();
+        done.send(()).unwrap();
     });
-    let waited = ended.recv_timeout(Duration::from_secs(30));
-    assert_eq!(waited, Err(RecvTimeoutError::Disconnected), "it hangs");
-    thread.join().unwrap();
+    finished.recv_timeout(Duration::from_mins(1)).expect("the test panicked or hangs");
 }

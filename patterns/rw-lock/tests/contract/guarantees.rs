@@ -1,0 +1,169 @@
+//! One test per guarantee. The exact order of waiters is tested in `tests/schedules`.
+
+use std::cell::OnceCell;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
+use std::sync::{Arc, Barrier};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use super::variant::RwLock;
+use crate::with_timeout;
+
+#[test]
+fn many_readers_hold_the_lock_at_once() {
+    with_timeout(|| {
+        let lock = RwLock::new(());
+        let all_reading = Barrier::new(100);
+        thread::scope(|scope| {
+            for _ in 0..100 {
+                scope.spawn(|| lock.read(|()| all_reading.wait()));
+            }
+        });
+    });
+}
+
+#[test]
+fn overlapping_readers_do_not_starve_a_writer() {
+    with_timeout(|| {
+        let lock = RwLock::new(());
+        let reads = AtomicUsize::new(0);
+        let written = AtomicBool::new(false);
+
+        // Each reader holds the lock until the next one has it too, or is evidently being blocked.
+        let wait_for_next_reader = || {
+            let own_number = reads.fetch_add(1, SeqCst) + 1;
+            let deadline = Instant::now() + Duration::from_millis(100);
+            while reads.load(SeqCst) == own_number && Instant::now() < deadline {
+                thread::yield_now();
+            }
+        };
+
+        thread::scope(|scope| {
+            for _ in 0..2 {
+                scope.spawn(|| {
+                    while !written.load(SeqCst) {
+                        lock.read(|()| wait_for_next_reader());
+                    }
+                });
+            }
+            while reads.load(SeqCst) < 10 {
+                thread::yield_now();
+            }
+            lock.write(|()| written.store(true, SeqCst));
+        });
+    });
+}
+
+#[test]
+fn busy_writers_do_not_starve_other_callers() {
+    with_timeout(|| {
+        let lock = RwLock::new(());
+        let writes = AtomicUsize::new(0);
+        let done = AtomicBool::new(false);
+
+        let slow_write = || {
+            writes.fetch_add(1, SeqCst);
+            let deadline = Instant::now() + Duration::from_micros(200);
+            while Instant::now() < deadline {}
+        };
+
+        let wait_for_next_write = || {
+            let previous = writes.load(SeqCst);
+            while writes.load(SeqCst) == previous {
+                thread::yield_now();
+            }
+        };
+
+        thread::scope(|scope| {
+            for _ in 0..3 {
+                scope.spawn(|| {
+                    while !done.load(SeqCst) {
+                        lock.write(|()| slow_write());
+                    }
+                });
+            }
+            for _ in 0..10 {
+                wait_for_next_write();
+                lock.read(|()| ());
+                wait_for_next_write();
+                lock.write(|()| ());
+            }
+            done.store(true, SeqCst);
+        });
+    });
+}
+
+#[test]
+fn a_panic_releases_the_lock_and_leaves_the_value_as_it_is() {
+    with_timeout(|| {
+        let lock = RwLock::new(0);
+
+        let write = catch_unwind(AssertUnwindSafe(|| {
+            lock.write(|value| {
+                *value = 1;
+                panic!("in a write");
+            });
+        }));
+        assert!(write.is_err());
+
+        let read = catch_unwind(AssertUnwindSafe(|| lock.read(|_| panic!("in a read"))));
+        assert!(read.is_err());
+
+        lock.write(|value| *value += 1);
+        assert_eq!(lock.read(|value| *value), 2);
+    });
+}
+
+#[test]
+fn the_lock_works_in_the_destructor_of_a_thread_local() {
+    struct IncrementOnDrop(Arc<RwLock<u32>>);
+
+    impl Drop for IncrementOnDrop {
+        fn drop(&mut self) {
+            let before = self.0.read(|value| *value);
+            self.0.write(|value| *value = before + 1);
+        }
+    }
+
+    thread_local! {
+        static LOCAL: OnceCell<IncrementOnDrop> = const { OnceCell::new() };
+    }
+
+    with_timeout(|| {
+        let lock = Arc::new(RwLock::new(0));
+        let shared = Arc::clone(&lock);
+        let exiting = thread::spawn(move || {
+            // `LOCAL` is created before any thread-local of the lock, and so is destroyed after it.
+            LOCAL.with(|local| {
+                local.get_or_init(|| IncrementOnDrop(Arc::clone(&shared)));
+            });
+            shared.read(|_| ());
+        });
+
+        exiting.join().unwrap();
+        assert_eq!(lock.read(|value| *value), 1);
+    });
+}
+
+#[test]
+fn dropping_the_lock_drops_the_value() {
+    with_timeout(|| {
+        let value = Arc::new(());
+        drop(RwLock::new(Arc::clone(&value)));
+        assert_eq!(Arc::strong_count(&value), 1);
+    });
+}
+
+#[test]
+#[expect(clippy::large_stack_arrays, reason = "the test needs a large value")]
+fn the_value_may_be_larger_than_the_default_stack() {
+    with_timeout(|| {
+        let with_large_stack = thread::Builder::new().stack_size(64 << 20);
+        let creator = with_large_stack.spawn(|| Arc::new(RwLock::new([1_u8; 4 << 20]))).unwrap();
+        let lock = creator.join().unwrap();
+
+        lock.write(|bytes| bytes[0] = 2);
+        lock.read(|bytes| assert_eq!(bytes[..2], [2, 1]));
+    });
+}

@@ -1,0 +1,103 @@
+//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions. It
+//! returns the number of schedules, which each test checks to be sure that it explored something.
+
+use std::sync::Arc;
+use std::thread::{self, JoinHandle};
+
+use interleave::{calm, holds, until_others_wait};
+
+use super::variant::RwLock;
+
+/// Each writer appends one letter, so the value records the order of the writes.
+type Lock = Arc<RwLock<String>>;
+
+fn spawn_writer(lock: &Lock, letter: char) -> JoinHandle<()> {
+    let lock = Arc::clone(lock);
+    thread::spawn(move || lock.write(|letters| letters.push(letter)))
+}
+
+fn spawn_reader(lock: &Lock) -> JoinHandle<String> {
+    let lock = Arc::clone(lock);
+    thread::spawn(move || lock.read(String::clone))
+}
+
+/// Starts a thread and lets it run until it is waiting for the lock.
+fn enqueue<T>(spawn: impl FnOnce() -> JoinHandle<T>) -> JoinHandle<T> {
+    calm(|| {
+        let thread = spawn();
+        until_others_wait();
+        thread
+    })
+}
+
+#[test]
+fn a_write_overlaps_neither_a_read_nor_another_write() {
+    let schedules = holds(2, || {
+        let lock = Arc::new(RwLock::new(String::new()));
+        let writer = spawn_writer(&lock, 'a');
+
+        lock.read(|letters| {
+            let before = letters.clone();
+            thread::yield_now();
+            assert_eq!(*letters, before);
+        });
+        lock.write(|letters| {
+            let before = letters.clone();
+            thread::yield_now();
+            *letters = before + "b";
+        });
+
+        writer.join().unwrap();
+        assert_eq!(lock.read(String::len), 2);
+    });
+    assert!(schedules > 20);
+}
+
+#[test]
+fn a_writer_starts_once_the_last_reader_is_done() {
+    let schedules = holds(2, || {
+        let lock = Arc::new(RwLock::new(String::new()));
+        let reader = spawn_reader(&lock);
+        let writer = lock.read(|_| spawn_writer(&lock, 'a'));
+
+        writer.join().unwrap();
+        reader.join().unwrap();
+    });
+    assert!(schedules > 20);
+}
+
+#[test]
+fn a_waiting_reader_runs_after_an_earlier_writer_and_before_a_later_one() {
+    let schedules = holds(2, || {
+        let lock = Arc::new(RwLock::new(String::new()));
+        let (earlier, reader, later) = lock.read(|_| {
+            let earlier = enqueue(|| spawn_writer(&lock, 'a'));
+            let reader = enqueue(|| spawn_reader(&lock));
+            let later = enqueue(|| spawn_writer(&lock, 'b'));
+            (earlier, reader, later)
+        });
+
+        assert_eq!(reader.join().unwrap(), "a");
+        earlier.join().unwrap();
+        later.join().unwrap();
+    });
+    assert!(schedules > 20);
+}
+
+#[test]
+fn writers_run_in_order_of_arrival() {
+    let schedules = holds(2, || {
+        let lock = Arc::new(RwLock::new(String::new()));
+        let waiting = lock.read(|_| {
+            let first = enqueue(|| spawn_writer(&lock, 'a'));
+            let second = enqueue(|| spawn_writer(&lock, 'b'));
+            [first, second]
+        });
+
+        lock.write(|letters| assert_eq!(letters, "ab"));
+        for writer in waiting {
+            writer.join().unwrap();
+        }
+    });
+    assert!(schedules > 20);
+}
