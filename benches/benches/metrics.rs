@@ -1,4 +1,4 @@
-//! The forms of metrics beside the best crates of their field, and what a shared cache line costs.
+//! Compares the metrics variants with other crates, and measures the cost of false sharing.
 
 use std::hint::black_box;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering::Relaxed};
@@ -14,22 +14,21 @@ use prometheus_client::metrics::histogram::Histogram;
 
 const PATHS: [&str; 4] = ["/", "/users", "/orders", "/orders/items"];
 
-/// `metrics/count` by threads: threads count in the same counter, which they keep.
+/// `metrics/count` by threads: all threads add to one counter through a handle.
 fn count(criterion: &mut Criterion) {
-    let (lock, fast, channel) =
-        (lock::Metrics::default(), fast::Metrics::default(), channel::Metrics::default());
-    let lock = lock.counter("hits_total", &[]);
-    let fast = fast.counter("hits_total", &[]);
-    let channel = channel.counter("hits_total", &[]);
-    let registry = metrics_rs::counter!("hits_total");
+    let lock = lock::Metrics::default().counter("hits_total", &[]);
+    let fast = fast::Metrics::default().counter("hits_total", &[]);
+    let channel = channel::Metrics::default().counter("hits_total", &[]);
+    let metrics_rs = metrics_rs::counter!("hits_total");
     let client = Counter::<u64>::default();
+
     let mut scenario = Scenario::new(criterion, "metrics/count");
     for threads in [1, 2] {
         let contenders = vec![
             contender("lock", threads, |_| lock.add(1)),
             contender("fast", threads, |_| fast.add(1)),
             contender("channel", threads, |_| channel.add(1)),
-            contender("metrics-rs", threads, |_| registry.increment(1)),
+            contender("metrics-rs", threads, |_| metrics_rs.increment(1)),
             contender("prometheus-client", threads, |_| {
                 client.inc();
             }),
@@ -38,11 +37,13 @@ fn count(criterion: &mut Criterion) {
     }
 }
 
-/// `metrics/labels` by threads: threads look up one of four counters by its name and two labels, and count.
+/// `metrics/labels` by threads: each call looks up one of four counters by name and two labels.
 fn labels(criterion: &mut Criterion) {
-    let (lock, fast, channel) =
-        (lock::Metrics::default(), fast::Metrics::default(), channel::Metrics::default());
+    let lock = lock::Metrics::default();
+    let fast = fast::Metrics::default();
+    let channel = channel::Metrics::default();
     let family = Family::<[(&str, String); 2], Counter>::default();
+
     let mut scenario = Scenario::new(criterion, "metrics/labels");
     for threads in [1, 2] {
         let contenders = vec![
@@ -69,24 +70,21 @@ fn labels(criterion: &mut Criterion) {
     }
 }
 
-/// Known when the program runs, and not before.
+/// Returns a path that the compiler cannot predict.
 fn path(n: u64) -> &'static str {
     black_box(PATHS[n as usize % 4])
 }
 
-/// `metrics/observe` by threads: threads put seconds into the same histogram with 11 bounds, which they keep.
+/// `metrics/observe` by threads: all threads record values in one histogram with 11 buckets.
 fn observe(criterion: &mut Criterion) {
-    let (lock, fast, channel) =
-        (lock::Metrics::default(), fast::Metrics::default(), channel::Metrics::default());
-    let lock = lock.histogram("request_seconds", &[], &SECONDS);
-    let fast = fast.histogram("request_seconds", &[], &SECONDS);
-    let channel = channel.histogram("request_seconds", &[], &SECONDS);
+    let lock = lock::Metrics::default().histogram("request_seconds", &[], &SECONDS);
+    let channel = channel::Metrics::default().histogram("request_seconds", &[], &SECONDS);
     let client = Histogram::new(SECONDS);
+
     let mut scenario = Scenario::new(criterion, "metrics/observe");
     for threads in [1, 2] {
         let contenders = vec![
             contender("lock", threads, |n| lock.observe(n as f64 / 100.0)),
-            contender("fast", threads, |n| fast.observe(n as f64 / 100.0)),
             contender("channel", threads, |n| channel.observe(n as f64 / 100.0)),
             contender("prometheus-client", threads, |n| client.observe(n as f64 / 100.0)),
         ];
@@ -94,22 +92,24 @@ fn observe(criterion: &mut Criterion) {
     }
 }
 
-/// `metrics/lines` by bytes: two threads count, each in a number of its own, so many bytes from the other's.
+/// `metrics/lines` by bytes: two threads update separate counters that are this far apart.
 fn lines(criterion: &mut Criterion) {
     #[repr(align(128))]
-    struct Numbers([AtomicU64; 32]);
-    let numbers = Numbers([const { AtomicU64::new(0) }; 32]);
+    struct Counters([AtomicU64; 32]);
+    let counters = Counters([const { AtomicU64::new(0) }; 32]);
+
     let mut scenario = Scenario::new(criterion, "metrics/lines");
     for bytes in [8, 64, 128] {
-        let next = AtomicUsize::new(0);
+        let threads_started = AtomicUsize::new(0);
         let time = |operations| {
-            let race = race(2, Duration::from_millis(20), |stop| {
-                let number = &numbers.0[next.fetch_add(1, Relaxed) % 2 * bytes / 8];
+            let result = race(2, Duration::from_millis(20), |stop| {
+                let thread = threads_started.fetch_add(1, Relaxed) % 2;
+                let counter = &counters.0[thread * bytes / size_of::<AtomicU64>()];
                 count_until(stop, |_| {
-                    number.fetch_add(1, Relaxed);
+                    counter.fetch_add(1, Relaxed);
                 })
             });
-            race.time_of(operations)
+            result.time_of(operations)
         };
         scenario.compare(bytes, vec![Contender::new("apart", time)]);
     }
@@ -129,16 +129,23 @@ fn contender<'a>(
 fn count_until(stop: &AtomicBool, count: impl Fn(u64)) -> u64 {
     let mut done = 0;
     while !stop.load(Relaxed) {
-        (0..100).for_each(&count);
+        for n in 0..100 {
+            count(n);
+        }
         done += 100;
     }
     done
 }
 
+/// Installs the global recorder that the `metrics` crate from crates.io reports to.
 fn install(_: &mut Criterion) {
     let recorder = PrometheusBuilder::new().build_recorder();
-    metrics_rs::set_global_recorder(recorder).expect("it is the first");
+    metrics_rs::set_global_recorder(recorder).expect("no recorder is installed yet");
 }
 
-criterion_group! { name = all; config = settings(); targets = install, count, labels, observe, lines }
+criterion_group! {
+    name = all;
+    config = settings();
+    targets = install, count, labels, observe, lines
+}
 criterion_main!(all);

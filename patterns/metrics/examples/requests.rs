@@ -1,4 +1,6 @@
-//! A server on loopback that counts and times its answers, 300 requests, and what Prometheus reads of them.
+//! An HTTP server that counts and times its requests.
+//!
+//! The program sends it 300 requests and prints what Prometheus would scrape from `/metrics`.
 //!
 //! `cargo run -p metrics --example requests`
 
@@ -10,48 +12,47 @@ use axum::middleware::{Next, from_fn_with_state};
 use axum::response::Response;
 use axum::{Router, http::StatusCode, routing::get};
 use metrics::{Metrics, SECONDS};
-use openmetrics_parser::prometheus::parse_prometheus;
 use reqwest::Client;
 use tokio::net::TcpListener;
 
-/// Stands before all pages of the server.
-async fn count(State(metrics): State<Metrics>, request: Request, next: Next) -> Response {
-    // The route, as `/users/{id}`: with the path itself, every user would be a series.
+/// Middleware that records the status and the latency of each request.
+async fn record(State(metrics): State<Metrics>, request: Request, next: Next) -> Response {
+    // The label is the route, such as `/users/{id}`. The path would create one series per user.
     let route = request.extensions().get::<MatchedPath>().cloned();
-    let start = Instant::now();
-    let answer = next.run(request).await;
     let route = route.as_ref().map_or("none", MatchedPath::as_str);
-    let status = answer.status();
-    let labels = [("route", route), ("status", status.as_str())];
-    metrics.counter("requests_total", &labels).add(1);
-    let seconds = metrics.histogram("request_seconds", &[("route", route)], &SECONDS);
-    seconds.observe(start.elapsed().as_secs_f64());
-    answer
+
+    let start = Instant::now();
+    let response = next.run(request).await;
+    let seconds = start.elapsed().as_secs_f64();
+
+    let status = response.status();
+    metrics.counter("requests_total", &[("route", route), ("status", status.as_str())]).add(1);
+    metrics.histogram("request_seconds", &[("route", route)], &SECONDS).observe(seconds);
+    response
 }
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
     let metrics = Metrics::default();
-    let pages = Router::new()
+    let app = Router::new()
         .route("/", get(|| async { "hello" }))
         .route("/users/{id}", get(|| async { StatusCode::NOT_FOUND }))
-        .layer(from_fn_with_state(metrics.clone(), count))
+        .layer(from_fn_with_state(metrics.clone(), record))
         .route("/metrics", get(async move || metrics.text()));
-    let server = TcpListener::bind("127.0.0.1:0").await?;
-    let url = format!("http://{}", server.local_addr()?);
-    tokio::spawn(async { axum::serve(server, pages).await });
 
-    let client = Client::builder().no_proxy().build()?; // there is none on loopback
+    let listener = TcpListener::bind("127.0.0.1:0").await?;
+    let url = format!("http://{}", listener.local_addr()?);
+    tokio::spawn(async { axum::serve(listener, app).await });
+
+    let client = Client::builder().no_proxy().build()?;
     for id in 0..100 {
-        for page in ["/", "/", &format!("/users/{id}")] {
-            client.get(format!("{url}{page}")).send().await?;
+        for path in ["/", "/", &format!("/users/{id}")] {
+            client.get(format!("{url}{path}")).send().await?;
         }
     }
 
     let text = client.get(format!("{url}/metrics")).send().await?.text().await?;
     println!("{text}");
-    let families = parse_prometheus(&text).expect("it is what Prometheus reads").families;
-    assert_eq!(families["requests_total"].iter_samples().count(), 2);
     assert!(text.contains(r#"requests_total{route="/users/{id}",status="404"} 100"#));
     Ok(())
 }

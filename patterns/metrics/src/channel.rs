@@ -1,148 +1,212 @@
-//! A thread owns all series. To count is to send it a message, so there is nothing to share.
+//! A metrics registry that is owned by one thread and updated by messages.
 //!
-//! Take along: `series.rs`.
+//! Only the owner touches the series, so they are plain numbers. An export is a message as well.
+//! It queues behind all earlier updates and therefore includes them.
+//!
+//! The channel is bounded, so every method blocks while the owner is too far behind. In async code,
+//! use `lock.rs`.
+//!
+//! To copy this file, also copy `series.rs`.
 
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread;
 use std::time::Duration;
 
-use super::series::{Buckets, Key, Kinds, Series, Value, text};
+use super::series::{Buckets, Key, Metric, Registry, Snapshot, Value, assert_valid_bounds};
 
-/// So many messages may be on their way. Whoever sends more waits until the owner has caught up.
-const ROOM: usize = 1024;
+const QUEUE_CAPACITY: usize = 1024;
 
-/// Counts, and tells Prometheus. Clones share what they count.
+/// A registry of counters, gauges and histograms. Clones share the same series.
+///
+/// `Metrics::default()` starts the owner thread, which exits when all clones and handles are gone.
 #[derive(Clone, Debug)]
-pub struct Metrics(SyncSender<Message>);
+pub struct Metrics {
+    messages: SyncSender<Message>,
+}
+
+/// A handle to a count that only goes up, such as the number of requests served.
+#[derive(Clone, Debug)]
+pub struct Counter {
+    metrics: Metrics,
+    key: Arc<Key>,
+}
+
+/// A handle to a value that goes up and down, such as the length of a queue.
+#[derive(Clone, Debug)]
+pub struct Gauge {
+    metrics: Metrics,
+    key: Arc<Key>,
+}
+
+/// A handle to a distribution of values, such as request latencies.
+#[derive(Clone, Debug)]
+pub struct Histogram {
+    metrics: Metrics,
+    key: Arc<Key>,
+    bounds: &'static [f64],
+}
 
 #[derive(Debug)]
 enum Message {
-    Count(Key, u64),
-    Set(Key, f64),
-    Add(Key, f64),
-    Observe(Key, &'static [f64], f64),
-    ForgetUnused(&'static str, Duration),
-    Read(SyncSender<Kinds>),
+    AddToCounter { key: Arc<Key>, n: u64 },
+    SetGauge { key: Arc<Key>, value: f64 },
+    AddToGauge { key: Arc<Key>, delta: f64 },
+    CreateHistogram { key: Arc<Key>, bounds: &'static [f64] },
+    Observe { key: Arc<Key>, bounds: &'static [f64], value: f64 },
+    ForgetUnused { name: &'static str, after: Duration },
+    Export { reply: SyncSender<Snapshot> },
 }
-
-/// How often something has happened.
-#[derive(Clone, Debug)]
-pub struct Counter(Key, Metrics);
-
-/// A number that goes up and down.
-#[derive(Clone, Debug)]
-pub struct Gauge(Key, Metrics);
-
-/// How many numbers were how large.
-#[derive(Clone, Debug)]
-pub struct Histogram(Key, &'static [f64], Metrics);
 
 impl Default for Metrics {
     fn default() -> Self {
-        let (owner, messages) = sync_channel(ROOM);
-        thread::spawn(move || own(&messages)); // ends with the last sender
-        Self(owner)
+        let (sender, receiver) = sync_channel(QUEUE_CAPACITY);
+        thread::spawn(|| run_owner(receiver));
+        Self { messages: sender }
     }
 }
 
 impl Metrics {
-    /// The counter with this name and these labels, which is the same for all who ask.
+    /// Returns the counter with this name and these labels, creating it at zero if it is new.
     ///
     /// # Panics
     ///
-    /// If the name, or that of a label, has other characters than letters, digits and `_`.
+    /// If a metric or label name does not match `[a-zA-Z_][a-zA-Z0-9_]*`, if a label is given
+    /// twice, or if a label is called `le`, which Prometheus reserves for histogram buckets.
     pub fn counter(&self, name: &'static str, labels: &[(&str, &str)]) -> Counter {
-        let counter = Counter(Key::new(name, labels), self.clone());
-        counter.add(0); // so that it is listed before anything happens
-        counter
+        let key = Arc::new(Key::new(name, labels));
+
+        self.send(Message::AddToCounter { key: Arc::clone(&key), n: 0 });
+        Counter { metrics: self.clone(), key }
     }
 
-    /// As [`counter`](Self::counter).
+    /// Returns the gauge with this name and these labels, creating it at zero if it is new.
+    ///
+    /// # Panics
+    ///
+    /// In the same cases as [`counter`](Self::counter).
     pub fn gauge(&self, name: &'static str, labels: &[(&str, &str)]) -> Gauge {
-        let gauge = Gauge(Key::new(name, labels), self.clone());
-        gauge.add(0.0);
-        gauge
+        let key = Arc::new(Key::new(name, labels));
+
+        self.send(Message::AddToGauge { key: Arc::clone(&key), delta: 0.0 });
+        Gauge { metrics: self.clone(), key }
     }
 
-    /// As [`counter`](Self::counter). For each bound it tells how many numbers were not above it.
+    /// Returns the histogram with this name and these labels, creating it if it is new.
+    ///
+    /// `bounds` are the inclusive upper bounds of the buckets. An existing histogram keeps its own.
+    ///
+    /// # Panics
+    ///
+    /// In the same cases as [`counter`](Self::counter), and if `bounds` is not strictly increasing
+    /// or contains NaN.
     pub fn histogram(
         &self,
         name: &'static str,
         labels: &[(&str, &str)],
         bounds: &'static [f64],
     ) -> Histogram {
-        let histogram = Histogram(Key::new(name, labels), bounds, self.clone());
-        histogram.observe(f64::NAN); // which is not counted
-        histogram
+        let key = Arc::new(Key::new(name, labels));
+        assert_valid_bounds(bounds);
+
+        self.send(Message::CreateHistogram { key: Arc::clone(&key), bounds });
+        Histogram { metrics: self.clone(), key, bounds }
     }
 
-    /// From now on, forgets a series of this name once nobody has used it for so long, or up to twice that. If a counter
-    /// that somebody keeps is used again, it begins at 0. All others stay.
+    /// Lets series with this name expire once they have not been looked up or updated for `after`.
+    ///
+    /// [`text`](Self::text) removes expired series, at most once per `after`, so a series may stay
+    /// for about twice as long. Updating an expired series through a handle restarts it from zero.
     pub fn forget_unused(&self, name: &'static str, after: Duration) {
-        self.send(Message::ForgetUnused(name, after));
+        self.send(Message::ForgetUnused { name, after });
     }
 
-    /// All series, as Prometheus reads them.
+    /// Returns all series in the Prometheus text format, as the response to `GET /metrics`.
     pub fn text(&self) -> String {
-        let (reply, kinds) = sync_channel(1);
-        self.send(Message::Read(reply));
-        text(kinds.recv().expect("the owner lives as long as its senders"))
+        let (reply, response) = sync_channel(1);
+        self.send(Message::Export { reply });
+
+        // Formatting is slow, so it happens here rather than on the owner's thread.
+        let snapshot = response.recv().expect("the owner answers every request");
+        snapshot.to_text()
     }
 
     fn send(&self, message: Message) {
-        self.0.send(message).expect("the owner lives as long as its senders");
+        self.messages.send(message).expect("the owner runs until all senders are dropped");
     }
 }
 
-fn own(messages: &Receiver<Message>) {
-    let mut counters = Series::<u64>::default();
-    let mut gauges = Series::<f64>::default();
-    let mut histograms = Series::<Buckets>::default();
+impl Counter {
+    /// Adds `n` to the counter, wrapping around on overflow.
+    pub fn add(&self, n: u64) {
+        self.metrics.send(Message::AddToCounter { key: Arc::clone(&self.key), n });
+    }
+}
+
+impl Gauge {
+    /// Sets the gauge to `value`.
+    pub fn set(&self, value: f64) {
+        self.metrics.send(Message::SetGauge { key: Arc::clone(&self.key), value });
+    }
+
+    /// Adds `delta`, which may be negative, to the gauge.
+    pub fn add(&self, delta: f64) {
+        self.metrics.send(Message::AddToGauge { key: Arc::clone(&self.key), delta });
+    }
+}
+
+impl Histogram {
+    /// Records one value. NaN is ignored.
+    pub fn observe(&self, value: f64) {
+        let key = Arc::clone(&self.key);
+        self.metrics.send(Message::Observe { key, bounds: self.bounds, value });
+    }
+}
+
+fn run_owner(messages: Receiver<Message>) {
+    let mut registry = Registry::<u64, f64, Buckets>::default();
+
     for message in messages {
         match message {
-            Message::Count(key, n) => {
-                counters.with(&key, || 0, |it| *it = it.wrapping_add(n)); // as an atomic does
+            Message::AddToCounter { key, n } => {
+                let count = registry.counters.get_or_insert_with(&key, || 0);
+                *count = count.wrapping_add(n);
             }
-            Message::Set(key, number) => gauges.with(&key, || 0.0, |it| *it = number),
-            Message::Add(key, number) => gauges.with(&key, || 0.0, |it| *it += number),
-            Message::Observe(key, bounds, number) => {
-                histograms.with(&key, || Buckets::new(bounds), |it| it.observe(number));
+            Message::SetGauge { key, value } => {
+                *registry.gauges.get_or_insert_with(&key, || 0.0) = value;
             }
-            Message::ForgetUnused(name, after) => {
-                counters.forget_unused(name, after);
-                gauges.forget_unused(name, after);
-                histograms.forget_unused(name, after);
+            Message::AddToGauge { key, delta } => {
+                *registry.gauges.get_or_insert_with(&key, || 0.0) += delta;
             }
-            Message::Read(reply) => {
-                let counters = counters.read(|_| false, |count| Value::Count(*count));
-                let gauges = gauges.read(|_| false, |number| Value::Number(*number));
-                let histograms = histograms.read(|_| false, |it| Value::Numbers(it.clone()));
-                let kinds = [("counter", counters), ("gauge", gauges), ("histogram", histograms)];
-                let _ = reply.send(kinds);
+            Message::CreateHistogram { key, bounds } => {
+                registry.histograms.get_or_insert_with(&key, || Buckets::new(bounds));
+            }
+            Message::Observe { key, bounds, value } => {
+                let buckets = registry.histograms.get_or_insert_with(&key, || Buckets::new(bounds));
+                buckets.observe(value);
+            }
+            Message::ForgetUnused { name, after } => registry.forget_unused(name, after),
+            Message::Export { reply } => {
+                reply.send(registry.snapshot()).expect("the caller is waiting for the reply");
             }
         }
     }
 }
 
-impl Counter {
-    pub fn add(&self, n: u64) {
-        self.1.send(Message::Count(self.0.clone(), n));
+impl Metric for u64 {
+    fn value(&self) -> Value {
+        Value::Counter(*self)
     }
 }
 
-impl Gauge {
-    pub fn set(&self, number: f64) {
-        self.1.send(Message::Set(self.0.clone(), number));
-    }
-
-    /// Less than 0 takes off.
-    pub fn add(&self, number: f64) {
-        self.1.send(Message::Add(self.0.clone(), number));
+impl Metric for f64 {
+    fn value(&self) -> Value {
+        Value::Gauge(*self)
     }
 }
 
-impl Histogram {
-    pub fn observe(&self, number: f64) {
-        self.2.send(Message::Observe(self.0.clone(), self.1, number));
+impl Metric for Buckets {
+    fn value(&self) -> Value {
+        Value::Histogram(self.clone())
     }
 }

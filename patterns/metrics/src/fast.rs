@@ -1,154 +1,133 @@
-//! As `lock.rs`, but each thread counts in a cell of its own, and only whoever reads adds them up.
+//! The registry of `lock.rs` with sharded counters, for counters that many cores update constantly.
 //!
-//! Two cores that write to one cache line take it from each other each time. So a cell has its line to
-//! itself, and the next one too, as processors fetch two at once.
+//! When two cores write to the same cache line, the line moves between them on every write. So a
+//! counter here consists of several shards, each on its own cache line. A thread only adds to its
+//! own shard, and an export sums them up. The price is memory: about 2 KB per counter, regardless
+//! of the number of threads.
 //!
-//! Not to be used while a thread-local is dropped: `thread_local` panics there, which aborts the program.
+//! This only pays off if you keep the handle, because a lookup costs far more than an update.
+//! Gauges and histograms are those of `lock.rs`.
 //!
-//! Take along: `series.rs`.
+//! To copy this file, also copy `lock.rs` and `series.rs`.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use crossbeam_utils::CachePadded;
-use parking_lot::{Mutex, RwLock};
-use thread_local::ThreadLocal;
+use parking_lot::RwLock;
 
-use super::series::{Buckets, Key, Series, Value, text};
+pub use super::lock::{Gauge, Histogram};
+use super::series::{Key, Metric, Registry, Value, assert_valid_bounds};
 
-/// Counts, and tells Prometheus. Clones share what they count.
-#[derive(Clone, Debug, Default)]
-pub struct Metrics(Arc<RwLock<All>>);
+/// With more threads than this, some share a shard, which is slower but still correct.
+const SHARDS: usize = 16;
 
-#[derive(Debug, Default)]
-struct All {
-    counters: Series<Counter>,
-    gauges: Series<Gauge>,
-    histograms: Series<Histogram>,
+thread_local! {
+    /// The shard that this thread uses in every counter. Shards are assigned round-robin.
+    static SHARD: usize = {
+        static THREADS: AtomicUsize = AtomicUsize::new(0);
+        THREADS.fetch_add(1, Ordering::Relaxed) % SHARDS
+    };
 }
 
-/// How often something has happened.
+/// A registry of counters, gauges and histograms. Clones share the same series.
 #[derive(Clone, Debug, Default)]
-pub struct Counter(Arc<ThreadLocal<CachePadded<AtomicU64>>>);
+pub struct Metrics {
+    registry: Arc<RwLock<Registry<Counter, Gauge, Histogram>>>,
+}
 
-/// A number that goes up and down.
+/// A handle to a count that only goes up, such as the number of requests served.
 #[derive(Clone, Debug, Default)]
-pub struct Gauge(
-    /// The bits of an `f64`.
-    Arc<AtomicU64>,
-);
-
-/// How many numbers were how large.
-#[derive(Clone, Debug)]
-pub struct Histogram(Arc<ThreadLocal<CachePadded<Mutex<Buckets>>>>, &'static [f64]);
+pub struct Counter {
+    shards: Arc<[CachePadded<AtomicU64>; SHARDS]>,
+}
 
 impl Metrics {
-    /// The counter with this name and these labels, which is the same for all who ask.
+    /// Returns the counter with this name and these labels, creating it at zero if it is new.
     ///
     /// # Panics
     ///
-    /// If the name, or that of a label, has other characters than letters, digits and `_`.
+    /// If a metric or label name does not match `[a-zA-Z_][a-zA-Z0-9_]*`, if a label is given
+    /// twice, or if a label is called `le`, which Prometheus reserves for histogram buckets.
     pub fn counter(&self, name: &'static str, labels: &[(&str, &str)]) -> Counter {
-        if let Some(known) = self.0.read().counters.get(name, labels) {
-            return known.clone();
+        let key = Key::new(name, labels);
+
+        if let Some(counter) = self.registry.read().counters.get(&key) {
+            return counter.clone();
         }
-        self.0.write().counters.with(&Key::new(name, labels), Counter::default, |it| it.clone())
+        self.registry.write().counters.get_or_insert_with(&key, Counter::default).clone()
     }
 
-    /// As [`counter`](Self::counter).
+    /// Returns the gauge with this name and these labels, creating it at zero if it is new.
+    ///
+    /// # Panics
+    ///
+    /// In the same cases as [`counter`](Self::counter).
     pub fn gauge(&self, name: &'static str, labels: &[(&str, &str)]) -> Gauge {
-        if let Some(known) = self.0.read().gauges.get(name, labels) {
-            return known.clone();
+        let key = Key::new(name, labels);
+
+        if let Some(gauge) = self.registry.read().gauges.get(&key) {
+            return gauge.clone();
         }
-        self.0.write().gauges.with(&Key::new(name, labels), Gauge::default, |it| it.clone())
+        self.registry.write().gauges.get_or_insert_with(&key, Gauge::default).clone()
     }
 
-    /// As [`counter`](Self::counter). For each bound it tells how many numbers were not above it.
+    /// Returns the histogram with this name and these labels, creating it if it is new.
+    ///
+    /// `bounds` are the inclusive upper bounds of the buckets. An existing histogram keeps its own.
+    ///
+    /// # Panics
+    ///
+    /// In the same cases as [`counter`](Self::counter), and if `bounds` is not strictly increasing
+    /// or contains NaN.
     pub fn histogram(
         &self,
         name: &'static str,
         labels: &[(&str, &str)],
         bounds: &'static [f64],
     ) -> Histogram {
-        let new = || Histogram(Arc::default(), bounds);
-        if let Some(known) = self.0.read().histograms.get(name, labels) {
-            return known.clone();
+        let key = Key::new(name, labels);
+        assert_valid_bounds(bounds);
+
+        if let Some(histogram) = self.registry.read().histograms.get(&key) {
+            return histogram.clone();
         }
-        self.0.write().histograms.with(&Key::new(name, labels), new, |it| it.clone())
+        self.registry.write().histograms.get_or_insert_with(&key, || Histogram::new(bounds)).clone()
     }
 
-    /// From now on, forgets a series of this name once nobody has asked for it for so long, or up to twice that, and
-    /// nobody keeps it. All others stay.
+    /// Lets series with this name expire once they have not been looked up for `after`.
+    ///
+    /// [`text`](Self::text) removes expired series, at most once per `after`, so a series may stay
+    /// for about twice as long. A series never expires while a handle to it exists.
     pub fn forget_unused(&self, name: &'static str, after: Duration) {
-        let mut all = self.0.write();
-        all.counters.forget_unused(name, after);
-        all.gauges.forget_unused(name, after);
-        all.histograms.forget_unused(name, after);
+        self.registry.write().forget_unused(name, after);
     }
 
-    /// All series, as Prometheus reads them.
+    /// Returns all series in the Prometheus text format, as the response to `GET /metrics`.
     pub fn text(&self) -> String {
-        let mut all = self.0.write();
-        let counters = all.counters.read(
-            |it| is_kept(&it.0),
-            |it| {
-                let cells = it.0.iter().map(|cell| cell.load(Relaxed));
-                Value::Count(cells.fold(0, u64::wrapping_add))
-            },
-        );
-        let gauges = all
-            .gauges
-            .read(|it| is_kept(&it.0), |it| Value::Number(f64::from_bits(it.0.load(Relaxed))));
-        let histograms = all.histograms.read(
-            |it| is_kept(&it.0),
-            |it| {
-                let mut sum = Buckets::new(it.1);
-                it.0.iter().for_each(|cell| sum.merge(&cell.lock()));
-                Value::Numbers(sum)
-            },
-        );
-        drop(all); // others may count while this one writes
-        text([("counter", counters), ("gauge", gauges), ("histogram", histograms)])
+        // The lock is released at the end of this statement, before the slower formatting.
+        let snapshot = self.registry.write().snapshot();
+        snapshot.to_text()
     }
-}
-
-impl Buckets {
-    /// Adds what the other has counted, which has the same bounds.
-    fn merge(&mut self, other: &Self) {
-        self.up_to.iter_mut().zip(&other.up_to).for_each(|(count, more)| *count += more);
-        self.count += other.count;
-        self.sum += other.sum;
-    }
-}
-
-/// By somebody else than the map.
-fn is_kept<T>(value: &Arc<T>) -> bool {
-    Arc::strong_count(value) > 1
 }
 
 impl Counter {
+    /// Adds `n` to the counter, wrapping around on overflow.
     pub fn add(&self, n: u64) {
-        let cell = self.0.get_or_default();
-        cell.store(cell.load(Relaxed).wrapping_add(n), Relaxed); // nobody else writes to it
+        // Thread-locals may be unavailable while a thread exits. Any shard will do then.
+        let shard = SHARD.try_with(|shard| *shard).unwrap_or(0);
+        self.shards[shard].fetch_add(n, Ordering::Relaxed);
     }
 }
 
-impl Gauge {
-    pub fn set(&self, number: f64) {
-        self.0.store(number.to_bits(), Relaxed);
+impl Metric for Counter {
+    fn value(&self) -> Value {
+        let counts = self.shards.iter().map(|shard| shard.load(Ordering::Relaxed));
+        Value::Counter(counts.fold(0, u64::wrapping_add))
     }
 
-    /// Less than 0 takes off.
-    pub fn add(&self, number: f64) {
-        let add = |bits| Some((f64::from_bits(bits) + number).to_bits());
-        let _ = self.0.fetch_update(Relaxed, Relaxed, add);
-    }
-}
-
-impl Histogram {
-    pub fn observe(&self, number: f64) {
-        let cell = self.0.get_or(|| CachePadded::new(Mutex::new(Buckets::new(self.1))));
-        cell.lock().observe(number); // only a reader may hold it
+    fn has_handles(&self) -> bool {
+        Arc::strong_count(&self.shards) > 1
     }
 }

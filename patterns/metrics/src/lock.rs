@@ -1,126 +1,171 @@
-//! A map of all series, behind a lock that many may read at once. It hands out counters, and whoever keeps one counts
-//! without the lock.
+//! A metrics registry behind a readers-writer lock.
 //!
-//! Take along: `series.rs`.
+//! A lookup returns a handle that shares the value with the registry, so updates do not need the
+//! registry's lock. Looking up an existing series takes the read lock. Only a new series and an
+//! export take the write lock.
+//!
+//! Arguments are validated before the lock is taken. A panic hook runs before any guard is dropped,
+//! so a hook that counts panics would otherwise deadlock.
+//!
+//! To copy this file, also copy `series.rs`.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
 
-use super::series::{Buckets, Key, Series, Value, text};
+use super::series::{Buckets, Key, Metric, Registry, Value, assert_valid_bounds};
 
-/// Counts, and tells Prometheus. Clones share what they count.
+/// A registry of counters, gauges and histograms. Clones share the same series.
 #[derive(Clone, Debug, Default)]
-pub struct Metrics(Arc<RwLock<All>>);
-
-#[derive(Debug, Default)]
-struct All {
-    counters: Series<Counter>,
-    gauges: Series<Gauge>,
-    histograms: Series<Histogram>,
+pub struct Metrics {
+    registry: Arc<RwLock<Registry<Counter, Gauge, Histogram>>>,
 }
 
-/// How often something has happened.
+/// A handle to a count that only goes up, such as the number of requests served.
 #[derive(Clone, Debug, Default)]
-pub struct Counter(Arc<AtomicU64>);
+pub struct Counter {
+    count: Arc<AtomicU64>,
+}
 
-/// A number that goes up and down.
+/// A handle to a value that goes up and down, such as the length of a queue.
 #[derive(Clone, Debug, Default)]
-pub struct Gauge(
-    /// The bits of an `f64`.
-    Arc<AtomicU64>,
-);
+pub struct Gauge {
+    value: Arc<Mutex<f64>>,
+}
 
-/// How many numbers were how large.
+/// A handle to a distribution of values, such as request latencies.
 #[derive(Clone, Debug)]
-pub struct Histogram(Arc<Mutex<Buckets>>);
+pub struct Histogram {
+    buckets: Arc<Mutex<Buckets>>,
+}
 
 impl Metrics {
-    /// The counter with this name and these labels, which is the same for all who ask.
+    /// Returns the counter with this name and these labels, creating it at zero if it is new.
     ///
     /// # Panics
     ///
-    /// If the name, or that of a label, has other characters than letters, digits and `_`.
+    /// If a metric or label name does not match `[a-zA-Z_][a-zA-Z0-9_]*`, if a label is given
+    /// twice, or if a label is called `le`, which Prometheus reserves for histogram buckets.
     pub fn counter(&self, name: &'static str, labels: &[(&str, &str)]) -> Counter {
-        if let Some(known) = self.0.read().counters.get(name, labels) {
-            return known.clone();
+        let key = Key::new(name, labels);
+
+        if let Some(counter) = self.registry.read().counters.get(&key) {
+            return counter.clone();
         }
-        self.0.write().counters.with(&Key::new(name, labels), Counter::default, |it| it.clone())
+        self.registry.write().counters.get_or_insert_with(&key, Counter::default).clone()
     }
 
-    /// As [`counter`](Self::counter).
+    /// Returns the gauge with this name and these labels, creating it at zero if it is new.
+    ///
+    /// # Panics
+    ///
+    /// In the same cases as [`counter`](Self::counter).
     pub fn gauge(&self, name: &'static str, labels: &[(&str, &str)]) -> Gauge {
-        if let Some(known) = self.0.read().gauges.get(name, labels) {
-            return known.clone();
+        let key = Key::new(name, labels);
+
+        if let Some(gauge) = self.registry.read().gauges.get(&key) {
+            return gauge.clone();
         }
-        self.0.write().gauges.with(&Key::new(name, labels), Gauge::default, |it| it.clone())
+        self.registry.write().gauges.get_or_insert_with(&key, Gauge::default).clone()
     }
 
-    /// As [`counter`](Self::counter). For each bound it tells how many numbers were not above it.
+    /// Returns the histogram with this name and these labels, creating it if it is new.
+    ///
+    /// `bounds` are the inclusive upper bounds of the buckets. An existing histogram keeps its own.
+    ///
+    /// # Panics
+    ///
+    /// In the same cases as [`counter`](Self::counter), and if `bounds` is not strictly increasing
+    /// or contains NaN.
     pub fn histogram(
         &self,
         name: &'static str,
         labels: &[(&str, &str)],
         bounds: &'static [f64],
     ) -> Histogram {
-        let new = || Histogram(Arc::new(Mutex::new(Buckets::new(bounds))));
-        if let Some(known) = self.0.read().histograms.get(name, labels) {
-            return known.clone();
+        let key = Key::new(name, labels);
+        assert_valid_bounds(bounds);
+
+        if let Some(histogram) = self.registry.read().histograms.get(&key) {
+            return histogram.clone();
         }
-        self.0.write().histograms.with(&Key::new(name, labels), new, |it| it.clone())
+        self.registry.write().histograms.get_or_insert_with(&key, || Histogram::new(bounds)).clone()
     }
 
-    /// From now on, forgets a series of this name once nobody has asked for it for so long, or up to twice that, and
-    /// nobody keeps it. All others stay.
+    /// Lets series with this name expire once they have not been looked up for `after`.
+    ///
+    /// [`text`](Self::text) removes expired series, at most once per `after`, so a series may stay
+    /// for about twice as long. A series never expires while a handle to it exists.
     pub fn forget_unused(&self, name: &'static str, after: Duration) {
-        let mut all = self.0.write();
-        all.counters.forget_unused(name, after);
-        all.gauges.forget_unused(name, after);
-        all.histograms.forget_unused(name, after);
+        self.registry.write().forget_unused(name, after);
     }
 
-    /// All series, as Prometheus reads them.
+    /// Returns all series in the Prometheus text format, as the response to `GET /metrics`.
     pub fn text(&self) -> String {
-        let mut all = self.0.write();
-        let counters =
-            all.counters.read(|it| is_kept(&it.0), |it| Value::Count(it.0.load(Relaxed)));
-        let gauges = all
-            .gauges
-            .read(|it| is_kept(&it.0), |it| Value::Number(f64::from_bits(it.0.load(Relaxed))));
-        let histograms =
-            all.histograms.read(|it| is_kept(&it.0), |it| Value::Numbers(it.0.lock().clone()));
-        drop(all); // others may count while this one writes
-        text([("counter", counters), ("gauge", gauges), ("histogram", histograms)])
+        // The lock is released at the end of this statement, before the slower formatting.
+        let snapshot = self.registry.write().snapshot();
+        snapshot.to_text()
     }
-}
-
-/// By somebody else than the map.
-fn is_kept<T>(value: &Arc<T>) -> bool {
-    Arc::strong_count(value) > 1
 }
 
 impl Counter {
+    /// Adds `n` to the counter, wrapping around on overflow.
     pub fn add(&self, n: u64) {
-        self.0.fetch_add(n, Relaxed);
+        self.count.fetch_add(n, Ordering::Relaxed);
     }
 }
 
 impl Gauge {
-    pub fn set(&self, number: f64) {
-        self.0.store(number.to_bits(), Relaxed);
+    /// Sets the gauge to `value`.
+    pub fn set(&self, value: f64) {
+        *self.value.lock() = value;
     }
 
-    /// Less than 0 takes off.
-    pub fn add(&self, number: f64) {
-        let add = |bits| Some((f64::from_bits(bits) + number).to_bits());
-        let _ = self.0.fetch_update(Relaxed, Relaxed, add);
+    /// Adds `delta`, which may be negative, to the gauge.
+    pub fn add(&self, delta: f64) {
+        *self.value.lock() += delta;
     }
 }
 
 impl Histogram {
-    pub fn observe(&self, number: f64) {
-        self.0.lock().observe(number);
+    pub(crate) fn new(bounds: &'static [f64]) -> Self {
+        Self { buckets: Arc::new(Mutex::new(Buckets::new(bounds))) }
+    }
+
+    /// Records one value. NaN is ignored.
+    pub fn observe(&self, value: f64) {
+        self.buckets.lock().observe(value);
+    }
+}
+
+impl Metric for Counter {
+    fn value(&self) -> Value {
+        Value::Counter(self.count.load(Ordering::Relaxed))
+    }
+
+    fn has_handles(&self) -> bool {
+        Arc::strong_count(&self.count) > 1
+    }
+}
+
+impl Metric for Gauge {
+    fn value(&self) -> Value {
+        Value::Gauge(*self.value.lock())
+    }
+
+    fn has_handles(&self) -> bool {
+        Arc::strong_count(&self.value) > 1
+    }
+}
+
+impl Metric for Histogram {
+    fn value(&self) -> Value {
+        Value::Histogram(self.buckets.lock().clone())
+    }
+
+    fn has_handles(&self) -> bool {
+        Arc::strong_count(&self.buckets) > 1
     }
 }

@@ -1,234 +1,351 @@
-//! What all forms need: the series by name and labels, and the text that Prometheus reads.
+//! What all variants share: the tables of series and the Prometheus text format.
 //!
-//! A series is found by the hash of its labels as the caller has them: nothing is copied.
-#![allow(dead_code, reason = "a form that is copied alone does not need all of it")]
+//! A series is one counter, gauge or histogram, identified by its name and labels. Nothing in this
+//! file synchronizes access to the tables: each variant does that in its own way.
 
-use std::collections::HashSet;
-use std::fmt::{Display, Write};
-use std::mem;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::collections::{BTreeMap, HashSet};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use hashbrown::{Equivalent, HashMap};
-
-/// For a histogram of seconds: from a quick answer to one that nobody waits for.
+/// Histogram bounds for latencies in seconds, the same as the default of Prometheus' own clients.
 pub const SECONDS: [f64; 11] = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0];
 
-/// So many series of a name. What would need one more is counted together, under the label `overflow`.
-const MOST: usize = 10_000;
+/// Once a name has this many series, all further label sets share the series [`OVERFLOW`].
+const MAX_SERIES_PER_NAME: usize = 10_000;
+const OVERFLOW: &str = r#"overflow="true""#;
 
-/// All series of one kind.
+/// The validated name and labels of a series.
 #[derive(Debug)]
-pub(super) struct Series<V> {
-    all: HashMap<&'static str, HashMap<Labels, Entry<V>>>,
-    /// By name: after what time unused ones go, and when they last did. Others stay.
-    forget: HashMap<&'static str, (Duration, Instant)>,
-}
-
-#[derive(Debug)]
-struct Entry<V> {
-    value: V,
-    /// Since the last time that unused ones were forgotten.
-    used: AtomicBool,
-}
-
-/// Other labels make another series.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Key {
     name: &'static str,
-    labels: Labels,
-}
-
-/// Sorted, so that their order makes no difference.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-struct Labels(Arc<[(String, String)]>);
-
-/// What a series says when it is read.
-#[derive(Debug)]
-pub(super) enum Value {
-    Count(u64),
-    Number(f64),
-    Numbers(Buckets),
-}
-
-/// The series of each kind, when they were read.
-pub(super) type Kinds = [(&'static str, Vec<(Key, Value)>); 3];
-
-/// How many numbers were not above each bound.
-#[derive(Clone, Debug)]
-pub(super) struct Buckets {
-    bounds: &'static [f64],
-    pub(super) up_to: Vec<u64>,
-    pub(super) count: u64,
-    pub(super) sum: f64,
-}
-
-impl<V> Default for Series<V> {
-    fn default() -> Self {
-        Self { all: HashMap::new(), forget: HashMap::new() }
-    }
-}
-
-impl<V> Series<V> {
-    /// The value of this series, if there is one and its labels are in order.
-    pub(super) fn get(&self, name: &str, labels: &[(&str, &str)]) -> Option<&V> {
-        let entry = self.all.get(name)?.get(labels)?;
-        if !entry.used.load(Relaxed) {
-            entry.used.store(true, Relaxed);
-        }
-        Some(&entry.value)
-    }
-
-    /// Runs `work` on the value of this series, which is a new one if need be.
-    pub(super) fn with<R>(
-        &mut self,
-        key: &Key,
-        new: impl FnOnce() -> V,
-        work: impl FnOnce(&mut V) -> R,
-    ) -> R {
-        let series = self.all.entry(key.name).or_default();
-        let mut labels = key.labels.clone();
-        if series.len() >= MOST && !series.contains_key(&labels) {
-            labels = Key::new(key.name, &[("overflow", "true")]).labels;
-        }
-        let entry = series
-            .entry(labels)
-            .or_insert_with(|| Entry { value: new(), used: AtomicBool::default() });
-        *entry.used.get_mut() = true;
-        work(&mut entry.value)
-    }
-
-    /// From now on, forgets series of this name once nobody has used them for so long.
-    pub(super) fn forget_unused(&mut self, name: &'static str, after: Duration) {
-        self.forget.insert(name, (after, Instant::now()));
-    }
-
-    /// Reads all, but first forgets what is to be forgotten and nobody keeps.
-    pub(super) fn read(
-        &mut self,
-        is_kept: impl Fn(&V) -> bool,
-        read: impl Fn(&V) -> Value,
-    ) -> Vec<(Key, Value)> {
-        let mut all = Vec::new();
-        for (&name, series) in &mut self.all {
-            if let Some((after, last)) = self.forget.get_mut(name)
-                && last.elapsed() >= *after
-            {
-                *last = Instant::now();
-                series.retain(|_, entry| {
-                    // Whoever keeps it may yet count, and leave before the next time.
-                    let is_kept = is_kept(&entry.value);
-                    mem::replace(entry.used.get_mut(), is_kept) || is_kept
-                });
-            }
-            for (labels, entry) in series.iter() {
-                all.push((Key { name, labels: labels.clone() }, read(&entry.value)));
-            }
-        }
-        all
-    }
+    /// The labels as they are exported, sorted by name: `path="/",status="200"`.
+    labels: String,
 }
 
 impl Key {
+    /// Builds a key. This panics on invalid input, so it must not be called with a lock held.
     pub(super) fn new(name: &'static str, labels: &[(&str, &str)]) -> Self {
-        assert!(is_name(name), "`{name}` is no name: use letters, digits and `_`");
-        for (label, _) in labels {
-            assert!(is_name(label) && *label != "le", "`{label}` cannot be a label of `{name}`");
+        assert!(is_valid_name(name), "invalid metric name `{name}`: {NAME_RULE}");
+
+        let mut sorted = labels.to_vec();
+        sorted.sort_unstable();
+
+        let mut text = String::with_capacity(64);
+        let mut previous = None;
+        for (label, value) in sorted {
+            assert!(is_valid_name(label), "invalid label `{label}` on `{name}`: {NAME_RULE}");
+            assert!(label != "le", "the label `le` is reserved for buckets: rename it on `{name}`");
+            assert!(previous != Some(label), "duplicate label `{label}` on `{name}`: pass it once");
+            previous = Some(label);
+
+            push_label(&mut text, label, value);
         }
-        let mut labels: Vec<_> =
-            labels.iter().map(|&(label, value)| (label.to_owned(), value.to_owned())).collect();
-        labels.sort_unstable();
-        let is_twice = labels.windows(2).any(|pair| pair[0].0 == pair[1].0);
-        assert!(!is_twice, "`{name}` has a label twice");
-        Self { name, labels: Labels(labels.into()) }
+        Self { name, labels: text }
     }
 }
 
-/// So that a series is found by the labels as the caller has them. In another order they are sorted first.
-impl Equivalent<Labels> for [(&str, &str)] {
-    fn equivalent(&self, labels: &Labels) -> bool {
-        self.iter().copied().eq(labels.0.iter().map(|(label, value)| (&**label, &**value)))
+const NAME_RULE: &str = "use ASCII letters, digits and `_`, and do not start with a digit";
+
+fn is_valid_name(name: &str) -> bool {
+    let starts_well = name.starts_with(|first: char| !first.is_ascii_digit());
+    starts_well && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
+}
+
+/// Checks the bounds of a histogram. Like [`Key::new`], it must not be called with a lock held.
+pub(super) fn assert_valid_bounds(bounds: &[f64]) {
+    assert!(!bounds.iter().any(|bound| bound.is_nan()), "histogram bounds must not be NaN");
+    assert!(bounds.is_sorted_by(|a, b| a < b), "histogram bounds must be strictly increasing");
+}
+
+/// What a variant stores for one series.
+pub(super) trait Metric {
+    /// Returns the current value.
+    fn value(&self) -> Value;
+
+    /// Returns whether a caller has a handle that can update the value without a lookup.
+    fn has_handles(&self) -> bool {
+        false
     }
 }
 
-fn is_name(name: &str) -> bool {
-    let is_fine = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
-    name.bytes().all(is_fine) && name.starts_with(|first: char| !first.is_ascii_digit())
+/// The value of a series at the time of a snapshot.
+#[derive(Debug)]
+pub(super) enum Value {
+    Counter(u64),
+    Gauge(f64),
+    Histogram(Buckets),
+}
+
+/// The state of a histogram.
+#[derive(Clone, Debug)]
+pub(super) struct Buckets {
+    bounds: &'static [f64],
+    /// For each bound, the number of observations that were less than or equal to it.
+    counts: Vec<u64>,
+    count: u64,
+    sum: f64,
 }
 
 impl Buckets {
     pub(super) fn new(bounds: &'static [f64]) -> Self {
-        Self { bounds, up_to: vec![0; bounds.len()], count: 0, sum: 0.0 }
+        Self { bounds, counts: vec![0; bounds.len()], count: 0, sum: 0.0 }
     }
 
-    pub(super) fn observe(&mut self, number: f64) {
-        if number.is_nan() {
-            return; // or the sum would be none for ever
+    pub(super) fn observe(&mut self, value: f64) {
+        // A single NaN would make the sum NaN forever.
+        if value.is_nan() {
+            return;
         }
-        for (bound, count) in self.bounds.iter().zip(&mut self.up_to) {
-            *count += u64::from(number <= *bound);
+        for (bound, count) in self.bounds.iter().zip(&mut self.counts) {
+            if value <= *bound {
+                *count += 1;
+            }
         }
         self.count += 1;
-        self.sum += number;
+        self.sum += value;
     }
 }
 
-/// Writes the series of each kind, with those of one name together, as Prometheus asks for.
-pub(super) fn text(kinds: Kinds) -> String {
-    let (mut text, mut taken) = (String::new(), HashSet::new());
-    for (kind, mut series) in kinds {
-        // Each line has a name that no other kind has, nor another histogram.
-        let ends = if kind == "histogram" { &["", "_bucket", "_sum", "_count"][..] } else { &[""] };
-        let lines = |name: &str| ends.iter().map(|end| format!("{name}{end}")).collect::<Vec<_>>();
-        series.sort_unstable_by(|one, next| one.0.cmp(&next.0));
-        for family in series.chunk_by(|one, next| one.0.name == next.0.name) {
-            let mut name = family[0].0.name.to_owned();
-            while lines(&name).iter().any(|line| taken.contains(line)) {
-                name = format!("{name}_{kind}");
+/// All series. The type parameters are a variant's counter, gauge and histogram.
+#[derive(Debug)]
+pub(super) struct Registry<C, G, H> {
+    pub(super) counters: Table<C>,
+    pub(super) gauges: Table<G>,
+    pub(super) histograms: Table<H>,
+}
+
+impl<C, G, H> Default for Registry<C, G, H> {
+    fn default() -> Self {
+        Self { counters: Table::new(), gauges: Table::new(), histograms: Table::new() }
+    }
+}
+
+impl<C: Metric, G: Metric, H: Metric> Registry<C, G, H> {
+    pub(super) fn forget_unused(&mut self, name: &'static str, after: Duration) {
+        let expiry = Expiry { after, last_sweep: Instant::now() };
+        self.counters.family(name).expiry = Some(expiry);
+        self.gauges.family(name).expiry = Some(expiry);
+        self.histograms.family(name).expiry = Some(expiry);
+    }
+
+    /// Removes expired series and copies the values of all others.
+    pub(super) fn snapshot(&mut self) -> Snapshot {
+        let mut families = self.counters.snapshot("counter");
+        families.extend(self.gauges.snapshot("gauge"));
+        families.extend(self.histograms.snapshot("histogram"));
+        Snapshot { families }
+    }
+}
+
+/// All series of one kind.
+#[derive(Debug)]
+pub(super) struct Table<M> {
+    families: BTreeMap<&'static str, Family<M>>,
+}
+
+/// The series that share a name, by their labels.
+#[derive(Debug)]
+struct Family<M> {
+    series: BTreeMap<String, Series<M>>,
+    expiry: Option<Expiry>,
+}
+
+#[derive(Debug)]
+struct Series<M> {
+    metric: M,
+    /// Whether it was used since the last sweep. It is atomic so that `get` can take `&self`.
+    used: AtomicBool,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Expiry {
+    after: Duration,
+    last_sweep: Instant,
+}
+
+impl<M> Table<M> {
+    fn new() -> Self {
+        Self { families: BTreeMap::new() }
+    }
+
+    /// Looks up a series and marks it as used.
+    #[allow(dead_code, reason = "the channel variant always has mutable access")]
+    pub(super) fn get(&self, key: &Key) -> Option<&M> {
+        let family = self.families.get(key.name)?;
+        let series = family.series.get(family.labels_for(key))?;
+
+        // Storing on every lookup would make the cores compete for this cache line.
+        if !series.used.load(Ordering::Relaxed) {
+            series.used.store(true, Ordering::Relaxed);
+        }
+        Some(&series.metric)
+    }
+
+    /// Looks up a series, creating it if necessary, and marks it as used.
+    pub(super) fn get_or_insert_with(&mut self, key: &Key, new: impl FnOnce() -> M) -> &mut M {
+        let family = self.family(key.name);
+        let labels = family.labels_for(key).to_owned();
+
+        let new_series = || Series { metric: new(), used: AtomicBool::new(true) };
+        let series = family.series.entry(labels).or_insert_with(new_series);
+        *series.used.get_mut() = true;
+        &mut series.metric
+    }
+
+    fn family(&mut self, name: &'static str) -> &mut Family<M> {
+        self.families.entry(name).or_insert(Family { series: BTreeMap::new(), expiry: None })
+    }
+}
+
+impl<M: Metric> Table<M> {
+    fn snapshot(&mut self, kind: &'static str) -> Vec<FamilySnapshot> {
+        let mut snapshots = Vec::new();
+        for (name, family) in &mut self.families {
+            family.sweep();
+
+            let mut samples = Vec::new();
+            for (labels, series) in &family.series {
+                samples.push(Sample { labels: labels.clone(), value: series.metric.value() });
             }
-            taken.extend(lines(&name));
-            let _ = writeln!(text, "# TYPE {name} {kind}");
-            for (key, value) in family {
-                write(&mut text, &name, &as_pairs(&key.labels), value);
+            if !samples.is_empty() {
+                snapshots.push(FamilySnapshot { name, kind, samples });
+            }
+        }
+        snapshots
+    }
+}
+
+impl<M> Family<M> {
+    /// Returns the labels under which `key` is stored: its own, unless the family is full.
+    fn labels_for<'a>(&self, key: &'a Key) -> &'a str {
+        let is_full = self.series.len() >= MAX_SERIES_PER_NAME;
+        if is_full && !self.series.contains_key(&key.labels) { OVERFLOW } else { &key.labels }
+    }
+}
+
+impl<M: Metric> Family<M> {
+    /// If a sweep is due, removes the series that were not used since the previous one.
+    fn sweep(&mut self) {
+        let Some(expiry) = &mut self.expiry else { return };
+        if expiry.last_sweep.elapsed() < expiry.after {
+            return;
+        }
+        expiry.last_sweep = Instant::now();
+
+        self.series.retain(|_, series| {
+            let was_used = *series.used.get_mut();
+            let has_handles = series.metric.has_handles();
+            // A handle may be updated and dropped before the next sweep. Counting it as a use keeps
+            // the series until that last update has been exported.
+            *series.used.get_mut() = has_handles;
+            was_used || has_handles
+        });
+    }
+}
+
+/// A copy of all values, which can be formatted without holding up the threads that update them.
+#[derive(Debug)]
+pub(super) struct Snapshot {
+    families: Vec<FamilySnapshot>,
+}
+
+#[derive(Debug)]
+struct FamilySnapshot {
+    name: &'static str,
+    kind: &'static str,
+    samples: Vec<Sample>,
+}
+
+#[derive(Debug)]
+struct Sample {
+    labels: String,
+    value: Value,
+}
+
+impl Snapshot {
+    /// Formats the snapshot in the Prometheus text format.
+    pub(super) fn to_text(&self) -> String {
+        let mut text = String::new();
+        let mut taken = HashSet::new();
+
+        for family in &self.families {
+            let name = family.claim_name(&mut taken);
+            text += &format!("# TYPE {name} {}\n", family.kind);
+            for sample in &family.samples {
+                sample.push_lines(&mut text, &name);
+            }
+        }
+        text
+    }
+}
+
+impl FamilySnapshot {
+    /// Returns the name to export, with the kind appended if it clashes with an earlier family.
+    ///
+    /// A clash, such as a counter and a gauge with the same name, would make the output invalid.
+    fn claim_name(&self, taken: &mut HashSet<String>) -> String {
+        let suffixes: &[&str] = match self.kind {
+            "histogram" => &["", "_bucket", "_sum", "_count"],
+            _ => &[""],
+        };
+
+        let mut name = self.name.to_owned();
+        while suffixes.iter().any(|suffix| taken.contains(&format!("{name}{suffix}"))) {
+            name = format!("{name}_{}", self.kind);
+        }
+        taken.extend(suffixes.iter().map(|suffix| format!("{name}{suffix}")));
+        name
+    }
+}
+
+impl Sample {
+    fn push_lines(&self, text: &mut String, name: &str) {
+        let labels = in_braces(&self.labels);
+        match &self.value {
+            Value::Counter(count) => *text += &format!("{name}{labels} {count}\n"),
+            Value::Gauge(value) => *text += &format!("{name}{labels} {}\n", format_float(*value)),
+            Value::Histogram(buckets) => {
+                for (&bound, &count) in buckets.bounds.iter().zip(&buckets.counts) {
+                    if bound.is_finite() {
+                        self.push_bucket(text, name, bound, count);
+                    }
+                }
+                self.push_bucket(text, name, f64::INFINITY, buckets.count);
+                *text += &format!("{name}_sum{labels} {}\n", format_float(buckets.sum));
+                *text += &format!("{name}_count{labels} {}\n", buckets.count);
             }
         }
     }
-    text
-}
 
-fn write(text: &mut String, name: &str, labels: &str, value: &Value) {
-    match value {
-        Value::Count(count) => write_line(text, name, labels, count),
-        Value::Number(number) => write_line(text, name, labels, as_text(*number)),
-        Value::Numbers(Buckets { bounds, up_to, count, sum }) => {
-            let finite = bounds.iter().zip(up_to).filter(|(bound, _)| bound.is_finite());
-            for (bound, count) in finite.chain([(&f64::INFINITY, count)]) {
-                let comma = if labels.is_empty() { "" } else { "," };
-                let labels = format!("{labels}{comma}le=\"{}\"", as_text(*bound));
-                write_line(text, &format!("{name}_bucket"), &labels, count);
-            }
-            write_line(text, &format!("{name}_sum"), labels, as_text(*sum));
-            write_line(text, &format!("{name}_count"), labels, count);
-        }
+    fn push_bucket(&self, text: &mut String, name: &str, bound: f64, count: u64) {
+        let mut labels = self.labels.clone();
+        push_label(&mut labels, "le", &format_float(bound));
+        *text += &format!("{name}_bucket{} {count}\n", in_braces(&labels));
     }
 }
 
-fn write_line(text: &mut String, name: &str, labels: &str, value: impl Display) {
-    let _ = match labels {
-        "" => writeln!(text, "{name} {value}"),
-        _ => writeln!(text, "{name}{{{labels}}} {value}"),
-    };
+/// Appends `label="value"` to a comma-separated list, escaping the value.
+fn push_label(labels: &mut String, label: &str, value: &str) {
+    if !labels.is_empty() {
+        labels.push(',');
+    }
+    labels.push_str(label);
+    labels.push_str("=\"");
+    for character in value.chars() {
+        match character {
+            '\\' => labels.push_str(r"\\"),
+            '"' => labels.push_str(r#"\""#),
+            '\n' => labels.push_str(r"\n"),
+            _ => labels.push(character),
+        }
+    }
+    labels.push('"');
 }
 
-fn as_pairs(labels: &Labels) -> String {
-    let pair = |(label, value): &(String, String)| {
-        let value = value.replace('\\', r"\\").replace('"', r#"\""#).replace('\n', r"\n");
-        format!("{label}=\"{value}\"")
-    };
-    labels.0.iter().map(pair).collect::<Vec<_>>().join(",")
+fn in_braces(labels: &str) -> String {
+    if labels.is_empty() { String::new() } else { format!("{{{labels}}}") }
 }
 
-fn as_text(number: f64) -> String {
-    if number == f64::INFINITY { "+Inf".to_owned() } else { format!("{number:?}") }
+fn format_float(value: f64) -> String {
+    if value == f64::INFINITY { "+Inf".to_owned() } else { format!("{value:?}") }
 }

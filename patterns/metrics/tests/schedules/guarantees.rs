@@ -1,0 +1,79 @@
+//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions. It
+//! returns the number of schedules, which each test checks to be sure that it explored something.
+
+use std::thread::{self, JoinHandle};
+use std::time::Duration;
+
+use interleave::holds;
+
+use super::variant::Metrics;
+use crate::write_locks;
+
+fn spawn(metrics: &Metrics, run: fn(&Metrics)) -> JoinHandle<()> {
+    let metrics = metrics.clone();
+    thread::spawn(move || run(&metrics))
+}
+
+#[test]
+fn two_threads_that_create_the_same_counter_share_it() {
+    let schedules = holds(2, || {
+        let metrics = Metrics::default();
+        let other = spawn(&metrics, |metrics| metrics.counter("hits_total", &[]).add(1));
+        metrics.counter("hits_total", &[]).add(2);
+        metrics.text();
+
+        other.join().unwrap();
+        assert!(metrics.text().contains("hits_total 3"));
+    });
+    assert!(schedules > 10);
+}
+
+#[test]
+fn concurrent_additions_to_a_gauge_are_not_lost() {
+    let schedules = holds(2, || {
+        let metrics = Metrics::default();
+        let other = spawn(&metrics, |metrics| metrics.gauge("level", &[]).add(1.0));
+        metrics.gauge("level", &[]).add(2.0);
+
+        other.join().unwrap();
+        assert!(metrics.text().contains("level 3.0"));
+    });
+    assert!(schedules > 10);
+}
+
+#[test]
+fn a_series_does_not_expire_between_a_lookup_and_its_update() {
+    let schedules = holds(2, || {
+        let metrics = Metrics::default();
+        metrics.forget_unused("hits_total", Duration::ZERO);
+        metrics.counter("hits_total", &[]);
+
+        let other = spawn(&metrics, |metrics| metrics.counter("hits_total", &[]).add(1));
+        let mut exports = metrics.text();
+        exports += &metrics.text();
+        other.join().unwrap();
+        exports += &metrics.text();
+
+        assert!(exports.contains("hits_total 1"), "the update was never exported");
+    });
+    assert!(schedules > 10);
+}
+
+#[test]
+fn looking_up_an_existing_series_takes_no_write_lock_in_any_label_order() {
+    // This scenario has one caller, so it needs no preemptions.
+    holds(0, || {
+        let metrics = Metrics::default();
+        let look_up = |labels: &[(&str, &str)]| {
+            metrics.counter("requests_total", labels);
+            metrics.gauge("connections", labels);
+            metrics.histogram("request_seconds", labels, &[]);
+        };
+        look_up(&[("path", "/"), ("status", "200")]);
+
+        let before = write_locks::count();
+        look_up(&[("path", "/"), ("status", "200")]);
+        look_up(&[("status", "200"), ("path", "/")]);
+        assert_eq!(write_locks::count(), before);
+    });
+}
