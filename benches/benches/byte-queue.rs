@@ -1,4 +1,4 @@
-//! The byte queue's forms beside rtrb, with a length in front of each frame, and a channel of vectors.
+//! Compares the byte queue's variants with `rtrb` and with a channel of vectors.
 
 use std::sync::mpsc::sync_channel;
 use std::thread;
@@ -9,87 +9,104 @@ use byte_queue::{channel, fast, lock};
 use criterion::{Criterion, criterion_group, criterion_main};
 use rtrb::RingBuffer;
 
-/// So much memory each has.
-const CAPACITY: usize = 1 << 20;
+/// The number of bytes that each contender may use for queued frames.
+const MEMORY: usize = 1 << 20;
 
-/// What rtrb needs before a frame. All sizes are multiples of it, so it is always in one piece.
-const HEAD: usize = size_of::<usize>();
+/// The value of every byte in every frame.
+const BYTE: u8 = 7;
 
-fn size(len: usize) -> usize {
-    (HEAD + len).next_multiple_of(HEAD)
+/// Builds the contender for one variant. This is a macro because the variants share no trait.
+macro_rules! variant {
+    ($module:ident, $len:expr) => {
+        Contender::new(stringify!($module), move |frames| {
+            let (mut writer, mut reader) = $module::byte_queue(MEMORY / 2);
+            let write = move || {
+                let mut grant = writer.grant($len).unwrap();
+                grant.as_mut().fill(BYTE);
+                grant.commit($len).unwrap();
+            };
+            run(frames, write, || reader.read().unwrap()[$len - 1])
+        })
+    };
 }
 
-/// A thread writes so many frames, and the caller reads them.
-fn run(frames: u64, write: impl FnMut() + Send, mut read: impl FnMut() -> u8) -> Duration {
+/// `byte-queue/frames` by bytes: one thread writes frames, and another reads the last byte of each.
+fn frames(criterion: &mut Criterion) {
+    let mut scenario = Scenario::new(criterion, "byte-queue/frames");
+    for len in [64, 1_500] {
+        let contenders = vec![
+            variant!(lock, len),
+            variant!(channel, len),
+            variant!(fast, len),
+            Contender::new("rtrb", move |frames| run_rtrb(frames, len)),
+            Contender::new("vectors", move |frames| run_vectors(frames, len)),
+        ];
+        scenario.compare(len, contenders);
+    }
+}
+
+/// Measures how long it takes to write `frames` frames on a new thread and read them on this one.
+fn run(frames: u64, mut write: impl FnMut() + Send, mut read: impl FnMut() -> u8) -> Duration {
     let start = Instant::now();
     thread::scope(|scope| {
-        let mut write = write;
-        scope.spawn(move || (0..frames).for_each(|_| write()));
-        (0..frames).for_each(|_| assert_eq!(read(), 7));
+        scope.spawn(move || {
+            for _ in 0..frames {
+                write();
+            }
+        });
+        for _ in 0..frames {
+            assert_eq!(read(), BYTE);
+        }
     });
     start.elapsed()
 }
 
-/// `byte-queue/frames` by bytes: one thread writes frames, another reads them and learns how long each is.
-fn frames(criterion: &mut Criterion) {
-    let mut scenario = Scenario::new(criterion, "byte-queue/frames");
-    for len in [64, 1_500] {
-        macro_rules! ours {
-            ($form:ident) => {
-                move |frames| {
-                    let (mut writer, mut reader) = $form::byte_queue(CAPACITY / 2);
-                    let write = move || {
-                        let mut frame = writer.grant(len).expect("there is room");
-                        frame.as_mut().fill(7);
-                        frame.commit(len).expect("it is read");
-                    };
-                    run(frames, write, || reader.read().expect("it is written")[len - 1])
-                }
-            };
-        }
-        let rtrb = move |frames| {
-            let (mut writer, mut reader) = RingBuffer::new(CAPACITY);
-            let write = move || {
-                let mut chunk = loop {
-                    match writer.write_chunk(size(len)) {
-                        Ok(chunk) => break chunk,
-                        Err(_) => thread::yield_now(),
-                    }
-                };
-                let (one, two) = chunk.as_mut_slices();
-                one[..HEAD].copy_from_slice(&len.to_ne_bytes());
-                one[HEAD..].fill(7);
-                two.fill(7);
-                chunk.commit_all();
-            };
-            let read = || loop {
-                if let Ok(head) = reader.read_chunk(HEAD) {
-                    let len =
-                        usize::from_ne_bytes(*head.as_slices().0.first_chunk().expect("HEAD"));
-                    let chunk = reader.read_chunk(size(len)).expect("it comes with its length");
-                    let (one, two) = chunk.as_slices();
-                    let byte = *two.last().unwrap_or(&one[one.len() - 1]);
-                    chunk.commit_all();
-                    return byte;
-                }
-                thread::yield_now();
-            };
-            run(frames, write, read)
-        };
-        let vectors = move |frames| {
-            let (sender, received) = sync_channel(CAPACITY / len);
-            let write = move || sender.send(vec![7_u8; len]).expect("it is read");
-            run(frames, write, || received.recv().expect("it is written")[len - 1])
-        };
-        let all = vec![
-            Contender::new("fast", ours!(fast)),
-            Contender::new("lock", ours!(lock)),
-            Contender::new("channel", ours!(channel)),
-            Contender::new("rtrb", rtrb),
-            Contender::new("vectors", vectors),
-        ];
-        scenario.compare(len, all);
+/// `rtrb` has no frames, so each one gets a header with its length.
+fn run_rtrb(frames: u64, len: usize) -> Duration {
+    const HEADER: usize = size_of::<usize>();
+
+    // Rounding up ensures that no header is split at the end of the ring.
+    fn slot_size(len: usize) -> usize {
+        (HEADER + len).next_multiple_of(HEADER)
     }
+
+    let (mut writer, mut reader) = RingBuffer::new(MEMORY);
+
+    let write = move || {
+        let mut chunk = loop {
+            match writer.write_chunk(slot_size(len)) {
+                Ok(chunk) => break chunk,
+                Err(_) => thread::yield_now(),
+            }
+        };
+        let (first, second) = chunk.as_mut_slices();
+        first[..HEADER].copy_from_slice(&len.to_ne_bytes());
+        first[HEADER..].fill(BYTE);
+        second.fill(BYTE);
+        chunk.commit_all();
+    };
+
+    let read = || {
+        let len = loop {
+            match reader.read_chunk(HEADER) {
+                Ok(header) => break usize::from_ne_bytes(header.as_slices().0.try_into().unwrap()),
+                Err(_) => thread::yield_now(),
+            }
+        };
+        let chunk = reader.read_chunk(slot_size(len)).unwrap();
+        let (first, second) = chunk.as_slices();
+        let last_byte = *second.last().or(first.last()).unwrap();
+        chunk.commit_all();
+        last_byte
+    };
+
+    run(frames, write, read)
+}
+
+fn run_vectors(frames: u64, len: usize) -> Duration {
+    let (sender, receiver) = sync_channel(MEMORY / len);
+    let write = move || sender.send(vec![BYTE; len]).unwrap();
+    run(frames, write, || receiver.recv().unwrap()[len - 1])
 }
 
 criterion_group! { name = all; config = settings(); targets = frames }

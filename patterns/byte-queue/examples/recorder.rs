@@ -1,69 +1,72 @@
-//! Records 20,000 packets from a UDP socket in a file. The socket writes right into the queue's buffer, and the file
-//! is written from there. Whatever the disk does, packets are taken in.
+//! Records 20,000 packets from a UDP socket in a file.
+//!
+//! One thread receives packets directly into the queue, and another writes them to the file. While
+//! the disk is busy, packets wait in the queue instead of overflowing the socket's small buffer.
 //!
 //! `cargo run --release -p byte-queue --example recorder`
 
-use std::error::Error;
-use std::io::{BufWriter, ErrorKind, Write};
-use std::net::UdpSocket;
+use std::io::{self, BufWriter, ErrorKind, Write};
+use std::net::{SocketAddr, UdpSocket};
 use std::thread;
 use std::time::Duration;
 
 use byte_queue::{Reader, Writer, byte_queue};
 
-const PACKETS: u64 = 20_000;
-const LONGEST: usize = 1_500;
+const PACKETS: usize = 20_000;
+const MAX_PACKET_LEN: usize = 1_500;
 
-fn main() -> Result<(), Box<dyn Error>> {
+fn main() -> io::Result<()> {
     let (writer, reader) = byte_queue(8 << 20);
     let socket = UdpSocket::bind("127.0.0.1:0")?;
     let address = socket.local_addr()?;
-    let sends = thread::spawn(move || -> std::io::Result<()> {
-        let socket = UdpSocket::bind("127.0.0.1:0")?;
-        for number in 0..PACKETS {
-            let mut packet = vec![7; 8 + fastrand::usize(..LONGEST - 8)];
-            packet[..8].copy_from_slice(&number.to_le_bytes());
-            socket.send_to(&packet, address)?;
-            thread::yield_now();
-        }
-        Ok(())
-    });
-    let takes_in = thread::spawn(move || take_in(&socket, writer));
 
-    let (packets, bytes) = record(reader)?;
-    takes_in.join().expect("it does not panic")?;
-    sends.join().expect("it does not panic")?;
-    println!("{packets} packets recorded, {} lost on their way, {bytes} bytes", PACKETS - packets);
-    assert!(packets > 0);
+    let receiver = thread::spawn(move || receive(&socket, writer));
+    let sender = thread::spawn(move || send(address));
+    let recorded = record(reader)?;
+
+    receiver.join().expect("the receiver panicked")?;
+    sender.join().expect("the sender panicked")?;
+    println!("recorded {recorded} of {PACKETS} packets");
     Ok(())
 }
 
-/// Until no packet has come for a while.
-fn take_in(socket: &UdpSocket, mut queue: Writer) -> Result<(), String> {
-    let text = |error: std::io::Error| error.to_string();
-    socket.set_read_timeout(Some(Duration::from_millis(300))).map_err(text)?;
+/// Receives packets into the queue until none has arrived for a while.
+fn receive(socket: &UdpSocket, mut queue: Writer) -> io::Result<()> {
+    socket.set_read_timeout(Some(Duration::from_millis(300)))?;
     loop {
-        let mut packet = queue.grant(LONGEST).map_err(|error| error.to_string())?;
-        match socket.recv(packet.as_mut()) {
-            Ok(len) => packet.commit(len).map_err(|error| error.to_string())?,
+        let mut grant = queue.grant(MAX_PACKET_LEN).map_err(io::Error::other)?;
+        match socket.recv(grant.as_mut()) {
+            Ok(len) => grant.commit(len).map_err(io::Error::other)?,
             Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) => {
                 return Ok(());
             }
-            Err(error) => return Err(text(error)),
+            Err(error) => return Err(error),
         }
     }
 }
 
-/// Each packet with its length before it. Returns how many there were, and all their bytes.
-fn record(mut queue: Reader) -> std::io::Result<(u64, usize)> {
+/// Writes each packet to a file, prefixed with its length, and returns the number of packets.
+fn record(mut queue: Reader) -> io::Result<usize> {
     let mut file = BufWriter::new(tempfile::tempfile()?);
-    let (mut packets, mut bytes) = (0, 0);
+    let mut packets = 0;
     while let Some(packet) = queue.read() {
         file.write_all(&(packet.len() as u32).to_le_bytes())?;
-        file.write_all(&packet)?;
+        file.write_all(packet)?;
         packets += 1;
-        bytes += packet.len();
     }
+
     file.into_inner()?.sync_all()?;
-    Ok((packets, bytes))
+    Ok(packets)
+}
+
+/// Sends packets of random lengths.
+fn send(address: SocketAddr) -> io::Result<()> {
+    let socket = UdpSocket::bind("127.0.0.1:0")?;
+    let payload = [7; MAX_PACKET_LEN];
+    for _ in 0..PACKETS {
+        let len = fastrand::usize(1..=MAX_PACKET_LEN);
+        socket.send_to(&payload[..len], address)?;
+        thread::yield_now();
+    }
+    Ok(())
 }

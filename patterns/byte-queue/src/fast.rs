@@ -1,250 +1,359 @@
-//! All frames in one ring of bytes, each behind its length. It is fast because the two sides share no lock and no list,
-//! but only two numbers: how far each has come. Each remembers the other's, and seldom has to look again.
+//! A byte queue built on a ring buffer, with no lock on the fast path.
 //!
-//! Whoever has to wait sleeps, and says so before its last look. The other may miss that in the very moment, as to be
-//! sure it would have to wait for the memory after each frame. So the first sleep is short.
-#![expect(unsafe_code, reason = "each side has its own part of the same memory")]
+//! Frames are stored in the ring one after another, each behind a header with its length. The two
+//! sides share two counters: the total bytes written and the total bytes freed. The bytes between
+//! the two belong to the reader, and all others to the writer. A side hands bytes over by storing
+//! its counter with `Release`, and takes them over by loading the other counter with `Acquire`.
+//!
+//! Two tricks make this fast:
+//!
+//! - Each side caches the other's counter and reloads it only when it runs out of frames or space,
+//!   so the counters' cache lines rarely move between cores.
+//! - After storing its counter, a side checks whether the other is parked, but without the `SeqCst`
+//!   fence that would make the check reliable. It can miss a thread that is just about to park. To
+//!   recover from that lost wakeup, threads park with a timeout, which starts at a millisecond.
+//!
+//! In production, use `rtrb` or `bbqueue`.
+#![expect(unsafe_code, reason = "two threads access different parts of the same buffer")]
 
 use std::cell::UnsafeCell;
-use std::ops::Deref;
-use std::sync::Arc;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release, SeqCst};
-use std::sync::atomic::{AtomicBool, AtomicUsize};
+use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::{Arc, Mutex};
 use std::thread::{self, Thread};
-use std::{mem, slice, time::Duration};
+use std::time::Duration;
+use std::{fmt, mem, slice};
 
-use parking_lot::Mutex;
+/// The size of the header in front of each frame.
+const HEADER: usize = size_of::<usize>();
 
-use super::error::GrantError;
+/// A header with this length tells the reader that the next frame is at the start of the ring.
+const WRAP: usize = 0;
 
-/// Before each frame stands its length. Where that is 0, the next frame is at the ring's beginning.
-const HEAD: usize = size_of::<usize>();
+/// How often a waiting thread yields before it parks. Waking it costs more than many frames do.
+const YIELDS: usize = 10;
+const MIN_PARK: Duration = Duration::from_millis(1);
+const MAX_PARK: Duration = Duration::from_secs(1);
 
-/// So much of the ring a frame takes: always a multiple of `HEAD`, so there is never room for half of one.
-fn size(len: usize) -> usize {
-    (HEAD + len).next_multiple_of(HEAD)
-}
-
+/// The writing end of a byte queue.
 #[derive(Debug)]
 pub struct Writer {
     ring: Arc<Ring>,
     capacity: usize,
-    /// Where the next frame goes.
-    place: usize,
-    written: usize,
-    /// So far the reader was at the last look.
-    read: usize,
+    written: Cursor,
+    /// The reader's counter when it was last loaded.
+    cached_freed: u64,
 }
 
+/// The reading end of a byte queue.
 #[derive(Debug)]
 pub struct Reader {
     ring: Arc<Ring>,
-    place: usize,
-    read: usize,
-    /// So far the writer was at the last look.
-    written: usize,
-    /// So much the last frame takes. It is given back at the next look.
-    lent: usize,
+    freed: Cursor,
+    /// The writer's counter when it was last loaded.
+    cached_written: u64,
+    /// The space taken by the frame that the last call to `read` returned.
+    borrowed: usize,
 }
 
-/// Room for a frame: fill it, then commit it. Dropping it commits nothing.
+/// Space for one frame. Fill it through `as_mut` and then [`commit`](Self::commit) it.
+///
+/// Dropping the grant sends nothing.
 #[derive(Debug)]
 pub struct Grant<'a> {
     writer: &'a mut Writer,
     len: usize,
 }
 
-/// A queue for frames of up to `capacity` bytes. It has room for two of them.
+/// The error returned to a [`Writer`] whose [`Reader`] has been dropped.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Disconnected;
+
+/// Creates a queue for frames of up to `capacity` bytes. Its ring can hold two such frames.
+///
+/// # Panics
+///
+/// If `capacity` is 0, or too large to allocate.
 pub fn byte_queue(capacity: usize) -> (Writer, Reader) {
-    let memory = (0..2 * size(capacity)).map(|_| UnsafeCell::new(0)).collect();
-    let ring = Arc::new(Ring { memory, writer: Side::default(), reader: Side::default() });
-    let writer = Writer { ring: Arc::clone(&ring), capacity, place: 0, written: 0, read: 0 };
-    (writer, Reader { ring, place: 0, read: 0, written: 0, lent: 0 })
+    assert!(capacity > 0, "a byte queue needs a capacity of at least one byte");
+    assert!(capacity <= usize::MAX / 4, "the capacity is too large for the address space");
+
+    let ring = Arc::new(Ring {
+        bytes: (0..2 * slot_size(capacity)).map(|_| UnsafeCell::new(0)).collect(),
+        writer: Side::default(),
+        reader: Side::default(),
+    });
+    let writer =
+        Writer { ring: Arc::clone(&ring), capacity, written: Cursor::default(), cached_freed: 0 };
+    let reader = Reader { ring, freed: Cursor::default(), cached_written: 0, borrowed: 0 };
+    (writer, reader)
 }
 
 impl Writer {
-    /// Room for a frame of up to `len` bytes. Waits until there is.
+    /// Reserves space for a frame of up to `len` bytes, blocking until enough is free.
+    ///
+    /// The initial contents of the space are unspecified.
     ///
     /// # Errors
     ///
-    /// If the frame is longer than `capacity`, or the [`Reader`] is gone.
-    pub fn grant(&mut self, len: usize) -> Result<Grant<'_>, GrantError> {
-        if len > self.capacity {
-            return Err(GrantError::TooLong { len, room: self.capacity });
+    /// If there is not enough space and the reader has been dropped.
+    ///
+    /// # Panics
+    ///
+    /// If `len` exceeds the queue's capacity, because the wait would never end.
+    pub fn grant(&mut self, len: usize) -> Result<Grant<'_>, Disconnected> {
+        assert!(len <= self.capacity, "a frame of {len} bytes needs a queue with more capacity");
+
+        // A frame must be contiguous. If it does not fit before the end of the ring, skip the rest.
+        let until_end = self.ring.len() - self.written.offset;
+        if until_end < slot_size(len) {
+            self.wait_for_space(until_end)?;
+            self.publish(WRAP, until_end);
         }
-        let to_end = self.ring.memory.len() - self.place;
-        if to_end < size(len) {
-            self.wait_for(to_end)?;
-            self.commit(0, to_end);
-        }
-        self.wait_for(size(len))?;
+
+        self.wait_for_space(slot_size(len))?;
         Ok(Grant { writer: self, len })
     }
 
-    fn wait_for(&mut self, size: usize) -> Result<(), GrantError> {
-        let Ring { memory, writer, reader } = &*self.ring;
-        let has_room = |read| self.written.wrapping_sub(read) + size <= memory.len();
-        if !has_room(self.read) {
-            let look = || Some(reader.done.0.load(Acquire)).filter(|read| has_room(*read));
-            self.read = writer.wait_for(reader, look).unwrap_or(self.read);
+    fn wait_for_space(&mut self, size: usize) -> Result<(), Disconnected> {
+        let ring = &self.ring;
+        let needed = (self.written.total + size as u64).saturating_sub(ring.len() as u64);
+        if self.cached_freed < needed {
+            self.cached_freed = ring.writer.wait_for(&ring.reader, needed)?;
         }
-        if reader.is_gone.load(Relaxed) { Err(GrantError::NoReader) } else { Ok(()) }
+        Ok(())
     }
 
-    /// The next bytes, for which there must be room.
-    fn bytes(&mut self, len: usize) -> &mut [u8] {
-        // SAFETY: there is room, so the reader has given them back, and it takes none before they are committed.
-        unsafe { self.ring.bytes(self.place, len) }
-    }
+    /// Writes a header and hands `size` bytes to the reader. The caller has waited for that space.
+    fn publish(&mut self, len: usize, size: usize) {
+        // SAFETY: The space is free, so it belongs to the writer until the store below.
+        let header = unsafe { self.ring.slice_mut(self.written.offset, HEADER) };
+        header.copy_from_slice(&len.to_ne_bytes());
 
-    fn commit(&mut self, len: usize, size: usize) {
-        self.bytes(HEAD).copy_from_slice(&len.to_ne_bytes());
-        self.place = self.ring.after(self.place, size);
-        self.written = self.written.wrapping_add(size);
-        self.ring.writer.done.0.store(self.written, Release);
+        self.written.advance(size, self.ring.len());
+        self.ring.writer.counter.0.store(self.written.total, Release);
         self.ring.reader.wake();
     }
 }
 
 impl Grant<'_> {
-    /// Gives the first `len` bytes to the reader. Nothing is no frame.
+    /// Sends the first `len` bytes to the reader as one frame. If `len` is 0, nothing is sent.
     ///
     /// # Errors
     ///
-    /// If there are not so many. Then nothing is committed.
-    pub fn commit(self, len: usize) -> Result<(), GrantError> {
-        if len > self.len {
-            return Err(GrantError::TooLong { len, room: self.len });
+    /// If the frame cannot be sent because the reader has been dropped.
+    ///
+    /// # Panics
+    ///
+    /// If `len` exceeds the length of the grant.
+    pub fn commit(self, len: usize) -> Result<(), Disconnected> {
+        assert!(len <= self.len, "cannot commit {len} bytes: ask for a larger grant");
+        if len == 0 {
+            return Ok(());
         }
-        if len > 0 {
-            self.writer.commit(len, size(len));
-        }
-        Ok(())
-    }
-}
 
-impl Reader {
-    /// Lends the next frame, and has its room back when you call it again. `None` when the [`Writer`] is gone and all
-    /// is read.
-    pub fn read(&mut self) -> Option<impl Deref<Target = [u8]>> {
-        let Self { ring, place, read, written, lent } = self;
-        let Ring { writer, reader, .. } = &**ring;
-        loop {
-            if *lent > 0 {
-                *place = ring.after(*place, *lent);
-                *read = read.wrapping_add(mem::take(lent));
-                reader.done.0.store(*read, Release);
-                writer.wake();
-            }
-            if written == read {
-                let look = || Some(writer.done.0.load(Acquire)).filter(|written| written != read);
-                *written = reader.wait_for(writer, look)?;
-            }
-            // SAFETY: the writer has committed them, and gets them back only at the next look.
-            let bytes = |len| unsafe { &*ring.bytes(*place, len) };
-            let len = usize::from_ne_bytes(*bytes(HEAD).first_chunk()?);
-            if len > 0 {
-                *lent = size(len);
-                return Some(&bytes(HEAD + len)[HEAD..]);
-            }
-            *lent = ring.memory.len() - *place;
+        if self.writer.ring.reader.dropped.load(Relaxed) {
+            return Err(Disconnected);
         }
+        self.writer.publish(len, slot_size(len));
+        Ok(())
     }
 }
 
 impl AsMut<[u8]> for Grant<'_> {
     fn as_mut(&mut self) -> &mut [u8] {
-        &mut self.writer.bytes(HEAD + self.len)[HEAD..]
+        // SAFETY: `grant` waited for this space, and it belongs to the writer until `commit`.
+        unsafe { self.writer.ring.slice_mut(self.writer.written.offset + HEADER, self.len) }
     }
 }
 
-#[derive(Debug)]
-struct Ring {
-    memory: Box<[UnsafeCell<u8>]>,
-    writer: Side,
-    reader: Side,
-}
-
-// SAFETY: `done` says of each byte whose it is, and only that side touches it.
-unsafe impl Sync for Ring {}
-
-impl Ring {
-    /// # Safety
+impl Reader {
+    /// Frees the space of the previous frame and returns the next, blocking until there is one.
     ///
-    /// These bytes must be the caller's, and it must not have them twice.
-    #[expect(clippy::mut_from_ref, reason = "each side has another part of it")]
-    unsafe fn bytes(&self, place: usize, len: usize) -> &mut [u8] {
-        let bytes = &self.memory[place..][..len];
-        // SAFETY: they are there, and nobody else has them.
-        unsafe { slice::from_raw_parts_mut(UnsafeCell::raw_get(bytes.as_ptr()), len) }
+    /// Returns `None` once the writer has been dropped and all frames have been read.
+    pub fn read(&mut self) -> Option<&[u8]> {
+        let previous = mem::take(&mut self.borrowed);
+        self.free(previous);
+
+        let mut len = self.next_header()?;
+        if len == WRAP {
+            self.free(self.ring.len() - self.freed.offset);
+            len = self.next_header()?;
+        }
+
+        self.borrowed = slot_size(len);
+        // SAFETY: The writer published the frame together with its header. It belongs to the reader
+        // until the next call to `read`, which cannot happen while the slice is borrowed.
+        Some(unsafe { self.ring.slice(self.freed.offset + HEADER, len) })
     }
 
-    fn after(&self, place: usize, size: usize) -> usize {
-        if place + size == self.memory.len() { 0 } else { place + size }
-    }
-}
-
-/// What one side tells the other.
-#[derive(Debug, Default)]
-struct Side {
-    done: Done,
-    is_gone: AtomicBool,
-    sleeps: AtomicBool,
-    thread: Mutex<Option<Thread>>,
-}
-
-/// So many bytes it has written, or read, since the beginning. It has a cache line of its own.
-#[derive(Debug, Default)]
-#[repr(align(128))]
-struct Done(AtomicUsize);
-
-impl Side {
-    /// Waits until `look` finds something. `None` if the other side is gone and there is nothing.
-    #[cold]
-    fn wait_for<T>(&self, other: &Self, look: impl Fn() -> Option<T>) -> Option<T> {
-        let look = || {
-            let is_gone = other.is_gone.load(Acquire); // first, or what it did last could be missed
-            look().map(Some).or(is_gone.then_some(None))
-        };
-        // The other is seldom far away, and waking a thread takes longer than writing many a frame.
-        for _ in 0..10 {
-            if let Some(found) = look() {
-                return found;
-            }
-            thread::yield_now();
+    /// Blocks until the next header has been published, and returns the length in it.
+    fn next_header(&mut self) -> Option<usize> {
+        let ring = &self.ring;
+        let needed = self.freed.total + HEADER as u64;
+        if self.cached_written < needed {
+            self.cached_written = ring.reader.wait_for(&ring.writer, needed).ok()?;
         }
-        let mut nap = Duration::from_millis(1);
-        loop {
-            *self.thread.lock() = Some(thread::current());
-            let was_up = self.sleeps.swap(true, SeqCst); // and so the other has seen it
-            nap = if was_up { 2 * nap } else { Duration::from_millis(1) };
-            if let Some(found) = look() {
-                return found;
-            }
-            thread::park_timeout(nap);
-        }
+
+        // SAFETY: The header has been published and not yet freed, so it belongs to the reader.
+        let header = unsafe { ring.slice(self.freed.offset, HEADER) };
+        Some(usize::from_ne_bytes(header.try_into().expect("the slice has the size of a header")))
     }
 
-    fn wake(&self) {
-        if self.sleeps.load(Relaxed)
-            && self.sleeps.swap(false, SeqCst)
-            && let Some(thread) = self.thread.lock().take()
-        {
-            thread.unpark();
-        }
+    /// Hands the next `size` bytes back to the writer.
+    fn free(&mut self, size: usize) {
+        self.freed.advance(size, self.ring.len());
+        self.ring.reader.counter.0.store(self.freed.total, Release);
+        self.ring.writer.wake();
     }
 }
 
 impl Drop for Writer {
     fn drop(&mut self) {
-        self.ring.writer.is_gone.store(true, Release);
+        self.ring.writer.dropped.store(true, Release);
         self.ring.reader.wake();
     }
 }
 
 impl Drop for Reader {
     fn drop(&mut self) {
-        self.ring.reader.is_gone.store(true, Release);
+        self.ring.reader.dropped.store(true, Release);
         self.ring.writer.wake();
+    }
+}
+
+impl fmt::Display for Disconnected {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("the reader of the byte queue has been dropped")
+    }
+}
+
+impl std::error::Error for Disconnected {}
+
+/// Returns the space that a frame takes. Rounding up ensures that a header fits before the end.
+fn slot_size(len: usize) -> usize {
+    (HEADER + len).next_multiple_of(HEADER)
+}
+
+/// The position of one side in the ring.
+#[derive(Debug, Default)]
+struct Cursor {
+    /// The number of bytes passed since the queue was created.
+    total: u64,
+    /// This equals `total` modulo the ring's length, and saves a division on every access.
+    offset: usize,
+}
+
+impl Cursor {
+    fn advance(&mut self, size: usize, ring_len: usize) {
+        self.total += size as u64;
+        self.offset += size;
+        if self.offset == ring_len {
+            self.offset = 0;
+        }
+    }
+}
+
+#[derive(Debug)]
+struct Ring {
+    bytes: Box<[UnsafeCell<u8>]>,
+    writer: Side,
+    reader: Side,
+}
+
+// SAFETY: The counters assign each byte to one side at a time, and only that side accesses it.
+unsafe impl Sync for Ring {}
+
+impl Ring {
+    fn len(&self) -> usize {
+        self.bytes.len()
+    }
+
+    /// # Safety
+    ///
+    /// The bytes must belong to the calling side for as long as the slice is used.
+    unsafe fn slice(&self, offset: usize, len: usize) -> &[u8] {
+        let cells = &self.bytes[offset..offset + len];
+        // SAFETY: The range is in bounds, and the caller guarantees that nothing writes to it.
+        unsafe { slice::from_raw_parts(UnsafeCell::raw_get(cells.as_ptr()), len) }
+    }
+
+    /// # Safety
+    ///
+    /// As for [`slice`](Self::slice), and no other slice of these bytes may be in use.
+    #[expect(clippy::mut_from_ref, reason = "the two sides borrow different parts of the ring")]
+    unsafe fn slice_mut(&self, offset: usize, len: usize) -> &mut [u8] {
+        let cells = &self.bytes[offset..offset + len];
+        // SAFETY: The range is in bounds, and the caller guarantees exclusive access to it.
+        unsafe { slice::from_raw_parts_mut(UnsafeCell::raw_get(cells.as_ptr()), len) }
+    }
+}
+
+/// The state of the writer or the reader that the other side can see.
+#[derive(Debug, Default)]
+struct Side {
+    /// The total of this side's [`Cursor`].
+    counter: CacheAligned<AtomicU64>,
+    dropped: AtomicBool,
+    wants_wakeup: AtomicBool,
+    /// The thread that last parked on this side.
+    thread: Mutex<Option<Thread>>,
+}
+
+/// Gives a value its own cache line, or rather two, because CPUs may fetch lines in pairs.
+#[derive(Debug, Default)]
+#[repr(align(128))]
+struct CacheAligned<T>(T);
+
+impl Side {
+    /// Blocks until the counter of `other` is at least `needed`, and returns its value.
+    #[cold]
+    fn wait_for(&self, other: &Self, needed: u64) -> Result<u64, Disconnected> {
+        for _ in 0..YIELDS {
+            if let Some(counter) = other.poll(needed)? {
+                return Ok(counter);
+            }
+            thread::yield_now();
+        }
+
+        *self.thread.lock().unwrap() = Some(thread::current());
+        let mut timeout = MIN_PARK;
+        loop {
+            // The other side can only miss a flag that was set a moment ago. The longer the flag
+            // stays set, the longer it is safe to park.
+            let was_set = self.wants_wakeup.swap(true, SeqCst);
+            timeout = if was_set { MAX_PARK.min(2 * timeout) } else { MIN_PARK };
+
+            if let Some(counter) = other.poll(needed)? {
+                return Ok(counter);
+            }
+            thread::park_timeout(timeout);
+        }
+    }
+
+    /// Returns this side's counter if it is at least `needed`, or an error if it never will be.
+    fn poll(&self, needed: u64) -> Result<Option<u64>, Disconnected> {
+        // In the opposite order, a last frame that is sent between the two loads would be lost.
+        let dropped = self.dropped.load(Acquire);
+        let counter = self.counter.0.load(Acquire);
+
+        if counter >= needed {
+            Ok(Some(counter))
+        } else if dropped {
+            Err(Disconnected)
+        } else {
+            Ok(None)
+        }
+    }
+
+    /// Unparks this side's thread if it has asked for that.
+    fn wake(&self) {
+        if !self.wants_wakeup.load(Relaxed) {
+            return;
+        }
+        self.wants_wakeup.swap(false, SeqCst);
+        if let Some(thread) = &*self.thread.lock().unwrap() {
+            thread.unpark();
+        }
     }
 }

@@ -44,7 +44,7 @@ pub(crate) async fn listen(address: &str, intake: &Intake) -> anyhow::Result<Soc
     });
     thread::spawn(move || {
         while let Some(packet) = waiting.read() {
-            reader.put([message(&packet)]);
+            reader.put([message(packet)]);
         }
     });
     intake.logs.shutdown.spawn("syslog", async move {

@@ -1,14 +1,21 @@
-//! All forms under every schedule with up to two preemptions, in the very files that ship.
-#![allow(unreachable_pub, reason = "what a form exports is private here")]
+//! Runs the queue under every thread schedule with up to two preemptions.
+//!
+//! The `extern crate` lines replace the real threads, locks and channels with the checker's, and
+//! the variants are compiled from their source files so that the replacement applies to them.
+//! Every variant must pass the same tests, so `guarantees.rs` is compiled once per variant.
+
+#![expect(clippy::duplicate_mod, reason = "the same tests run against every variant")]
+#![allow(unreachable_pub, reason = "the variants' public items are private here")]
 
 extern crate interleave as parking_lot;
 extern crate self as std;
 
-pub use interleave::{cell, collections, mem, ops, slice, sync, time};
+// This crate serves as `std`, so that it can replace two functions in `std::thread`.
+use interleave::{cell, collections, error, fmt, mem, slice, sync, time};
 
-/// Whoever waits first lets the other go on, and so would hardly ever sleep. Here it does not, and no sleep ends by
-/// itself: then a wake-up that is lost is seen.
-pub mod thread {
+/// `fast.rs` yields before it parks and parks with a timeout, and both would hide a lost wakeup.
+/// The checker is sequentially consistent, so here the variant must work without either.
+mod thread {
     pub use interleave::thread::*;
 
     pub fn yield_now() {}
@@ -18,29 +25,23 @@ pub mod thread {
     }
 }
 
-#[path = "../../src/channel.rs"]
-mod channel;
-#[path = "../../src/error.rs"]
-mod error;
-#[path = "../../src/fast.rs"]
-mod fast;
-#[path = "../../src/lock.rs"]
-mod lock;
-
-mod channel_holds {
-    use super::channel::byte_queue;
-    include!("holds.rs");
+#[path = "."]
+mod channel {
+    mod guarantees;
+    #[path = "../../src/channel.rs"]
+    pub mod variant;
 }
 
-mod fast_holds {
-    use super::fast::byte_queue;
-    include!("holds.rs");
+#[path = "."]
+mod fast {
+    mod guarantees;
+    #[path = "../../src/fast.rs"]
+    pub mod variant;
 }
 
-mod lock_holds {
-    use super::lock::byte_queue;
-    include!("holds.rs");
+#[path = "."]
+mod lock {
+    mod guarantees;
+    #[path = "../../src/lock.rs"]
+    pub mod variant;
 }
-
-#[cfg(rustfmt)]
-mod holds;

@@ -1,0 +1,123 @@
+//! One test per guarantee. Wakeups are tested in `tests/schedules`.
+
+use std::sync::mpsc::sync_channel;
+use std::thread;
+
+use super::variant::{Disconnected, Reader, Writer, byte_queue};
+use crate::with_timeout;
+
+fn write(writer: &mut Writer, frame: &[u8]) -> Result<(), Disconnected> {
+    let mut grant = writer.grant(frame.len())?;
+    grant.as_mut().copy_from_slice(frame);
+    grant.commit(frame.len())
+}
+
+#[track_caller]
+fn assert_reads(reader: &mut Reader, expected: &[u8]) {
+    assert_eq!(reader.read(), Some(expected));
+}
+
+#[test]
+fn the_reader_gets_all_frames_in_order_and_then_none() {
+    with_timeout(|| {
+        let (mut writer, mut reader) = byte_queue(100);
+        write(&mut writer, b"one").unwrap();
+        write(&mut writer, b"two").unwrap();
+        drop(writer);
+
+        assert_reads(&mut reader, b"one");
+        assert_reads(&mut reader, b"two");
+        assert_eq!(reader.read(), None);
+        assert_eq!(reader.read(), None);
+    });
+}
+
+#[test]
+fn a_frame_may_be_shorter_than_its_grant() {
+    with_timeout(|| {
+        let (mut writer, mut reader) = byte_queue(100);
+        let mut grant = writer.grant(100).unwrap();
+        grant.as_mut()[..3].copy_from_slice(b"one");
+        grant.commit(3).unwrap();
+
+        assert_reads(&mut reader, b"one");
+    });
+}
+
+#[test]
+fn an_unused_grant_or_an_empty_frame_sends_nothing() {
+    with_timeout(|| {
+        let (mut writer, mut reader) = byte_queue(100);
+        let _ = writer.grant(50).unwrap();
+        writer.grant(50).unwrap().commit(0).unwrap();
+        write(&mut writer, b"one").unwrap();
+
+        assert_reads(&mut reader, b"one");
+    });
+}
+
+#[test]
+fn a_frame_keeps_its_space_until_the_next_read() {
+    with_timeout(|| {
+        let (mut writer, mut reader) = byte_queue(4);
+        write(&mut writer, b"aaaa").unwrap();
+        write(&mut writer, b"bbbb").unwrap();
+        let first = reader.read().unwrap();
+
+        let (started, has_started) = sync_channel(1);
+        let blocked = thread::spawn(move || {
+            started.send(()).unwrap();
+            write(&mut writer, b"cccc")
+        });
+        has_started.recv().unwrap();
+        thread::yield_now();
+        assert_eq!(first, b"aaaa");
+        assert!(!blocked.is_finished());
+
+        assert_reads(&mut reader, b"bbbb");
+        blocked.join().unwrap().unwrap();
+        assert_reads(&mut reader, b"cccc");
+    });
+}
+
+#[test]
+fn small_frames_queue_up_without_blocking_the_writer() {
+    with_timeout(|| {
+        let (mut writer, mut reader) = byte_queue(32_000);
+        for _ in 0..2_000 {
+            write(&mut writer, &[1]).unwrap();
+        }
+        for _ in 0..2_000 {
+            assert_reads(&mut reader, &[1]);
+        }
+    });
+}
+
+#[test]
+fn writing_fails_once_the_reader_is_dropped() {
+    with_timeout(|| {
+        let (mut writer, reader) = byte_queue(10);
+        drop(reader);
+        assert_eq!(write(&mut writer, b"one"), Err(Disconnected));
+    });
+}
+
+#[test]
+#[should_panic = "at least one byte"]
+fn a_capacity_of_zero_panics() {
+    byte_queue(0);
+}
+
+#[test]
+#[should_panic = "more capacity"]
+fn a_grant_larger_than_the_capacity_panics() {
+    let (mut writer, _) = byte_queue(10);
+    let _ = writer.grant(11);
+}
+
+#[test]
+#[should_panic = "larger grant"]
+fn committing_more_than_was_granted_panics() {
+    let (mut writer, _reader) = byte_queue(10);
+    let _ = writer.grant(5).unwrap().commit(6);
+}
