@@ -1,4 +1,4 @@
-//! The batcher's forms beside tokio-stream's `chunks_timeout` and a bare channel.
+//! Compares the batcher's variants with tokio-stream's `chunks_timeout` and a bare channel.
 
 use std::time::{Duration, Instant};
 
@@ -11,88 +11,119 @@ use tokio_stream::StreamExt;
 use tokio_stream::wrappers::ReceiverStream;
 
 const ITEMS: usize = 1_000;
+const BYTES: usize = 1 << 20;
 const AGE: Duration = Duration::from_secs(1);
 
-/// Tasks add `each` numbers, and the caller takes them in batches. The last batch has no items.
-async fn run<Task: Future<Output = ()> + Send + 'static>(
-    (tasks, each): (u64, u64),
-    add: impl Fn() -> Task,
-    mut next: impl AsyncFnMut() -> usize,
-) -> Duration {
-    let start = Instant::now();
-    for _ in 0..tasks {
-        tokio::spawn(add());
-    }
-    drop(add);
-    let mut taken = 0;
-    while let len @ 1.. = next().await {
-        taken += len as u64;
-    }
-    assert_eq!(taken, tasks * each);
-    start.elapsed()
-}
-
-/// A task that adds `each` numbers to what it has cloned.
-macro_rules! add {
-    ($to:ident.$add:ident, $each:expr) => {
-        move || {
-            let to = $to.clone();
-            async move {
-                for item in 0..$each {
-                    to.$add(item).await.expect("somebody takes it");
-                }
-            }
-        }
-    };
-}
-
-/// `batcher/items` by tasks: tasks add numbers as fast as they can, and another takes them in batches of
-/// up to 1,000.
+/// `batcher/items` by tasks: tasks add numbers as fast as they can, and another takes them in
+/// batches of up to 1,000.
 fn items(criterion: &mut Criterion) {
-    let runtime = Runtime::new().expect("a runtime");
+    let runtime = Runtime::new().expect("failed to build a runtime");
     let mut scenario = Scenario::new(criterion, "batcher/items");
     for tasks in [1, 4] {
-        let shares = |operations: u64| (tasks, operations.div_ceil(tasks));
-        let lock = |operations| {
-            let (load, limits) =
-                (shares(operations), lock::Limits { items: ITEMS, bytes: 1 << 20, age: AGE });
-            let (batcher, mut batches) = lock::batcher(limits, |_| 8);
-            let next = async || batches.next().await.map_or(0, |it| it.len());
-            runtime.block_on(run(load, add!(batcher.add, load.1), next))
-        };
-        let channel = |operations| {
-            let (load, limits) =
-                (shares(operations), channel::Limits { items: ITEMS, bytes: 1 << 20, age: AGE });
-            let (batcher, mut batches) = channel::batcher(limits, |_| 8);
-            let next = async || batches.next().await.map_or(0, |it| it.len());
-            runtime.block_on(run(load, add!(batcher.add, load.1), next))
-        };
-        let chunks_timeout = |operations| {
-            let load = shares(operations);
-            let (sender, items) = mpsc::channel(ITEMS);
-            let mut chunks = Box::pin(ReceiverStream::new(items).chunks_timeout(ITEMS, AGE));
-            let next = async || chunks.next().await.map_or(0, |it| it.len());
-            runtime.block_on(run(load, add!(sender.send, load.1), next))
-        };
-        let recv_many = |operations| {
-            let load = shares(operations);
-            let (sender, mut items) = mpsc::channel(ITEMS);
-            let mut batch = Vec::with_capacity(ITEMS);
-            let next = async || {
-                batch.clear();
-                items.recv_many(&mut batch, ITEMS).await
-            };
-            runtime.block_on(run(load, add!(sender.send, load.1), next))
-        };
-        let all = vec![
-            Contender::new("lock", lock),
-            Contender::new("channel", channel),
-            Contender::new("chunks_timeout", chunks_timeout),
-            Contender::new("recv_many", recv_many),
+        let contenders = vec![
+            contender("lock", &runtime, tasks, with_lock),
+            contender("channel", &runtime, tasks, with_channel),
+            contender("chunks_timeout", &runtime, tasks, with_chunks_timeout),
+            contender("recv_many", &runtime, tasks, with_recv_many),
         ];
-        scenario.compare(tasks as usize, all);
+        scenario.compare(tasks, contenders);
     }
 }
 
-criterion_group! { name = all; config = settings(); targets = items }
-criterion_main!(all);
+#[derive(Clone, Copy)]
+struct Load {
+    tasks: usize,
+    items_per_task: usize,
+}
+
+/// Times `run`, which returns the number of items that it received.
+fn contender<'a>(
+    name: &'static str,
+    runtime: &'a Runtime,
+    tasks: usize,
+    run: impl AsyncFn(Load) -> usize + 'a,
+) -> Contender<'a> {
+    Contender::new(name, move |operations| {
+        let load = Load { tasks, items_per_task: (operations as usize).div_ceil(tasks) };
+        let start = Instant::now();
+        let received = runtime.block_on(run(load));
+        assert_eq!(received, load.tasks * load.items_per_task);
+        start.elapsed()
+    })
+}
+
+async fn with_lock(load: Load) -> usize {
+    let limits = lock::Limits { items: ITEMS, bytes: BYTES, age: AGE };
+    let (batcher, mut batches) = lock::batcher(limits, |_| 8);
+    for batcher in vec![batcher; load.tasks] {
+        tokio::spawn(async move {
+            for item in 0..load.items_per_task {
+                batcher.add(item).await.expect("the consumer is running");
+            }
+        });
+    }
+
+    let mut received = 0;
+    while let Some(batch) = batches.next().await {
+        received += batch.len();
+    }
+    received
+}
+
+async fn with_channel(load: Load) -> usize {
+    let limits = channel::Limits { items: ITEMS, bytes: BYTES, age: AGE };
+    let (batcher, mut batches) = channel::batcher(limits, |_| 8);
+    for batcher in vec![batcher; load.tasks] {
+        tokio::spawn(async move {
+            for item in 0..load.items_per_task {
+                batcher.add(item).await.expect("the consumer is running");
+            }
+        });
+    }
+
+    let mut received = 0;
+    while let Some(batch) = batches.next().await {
+        received += batch.len();
+    }
+    received
+}
+
+async fn with_chunks_timeout(load: Load) -> usize {
+    let items = ReceiverStream::new(spawn_senders(load));
+    let mut batches = Box::pin(items.chunks_timeout(ITEMS, AGE));
+
+    let mut received = 0;
+    while let Some(batch) = batches.next().await {
+        received += batch.len();
+    }
+    received
+}
+
+async fn with_recv_many(load: Load) -> usize {
+    let mut items = spawn_senders(load);
+    let mut batch = Vec::with_capacity(ITEMS);
+
+    let mut received = 0;
+    loop {
+        batch.clear();
+        match items.recv_many(&mut batch, ITEMS).await {
+            0 => return received,
+            count => received += count,
+        }
+    }
+}
+
+fn spawn_senders(load: Load) -> mpsc::Receiver<usize> {
+    let (sender, receiver) = mpsc::channel(ITEMS);
+    for sender in vec![sender; load.tasks] {
+        tokio::spawn(async move {
+            for item in 0..load.items_per_task {
+                sender.send(item).await.expect("the consumer is running");
+            }
+        });
+    }
+    receiver
+}
+
+criterion_group! { name = group; config = settings(); targets = items }
+criterion_main!(group);

@@ -1,224 +1,245 @@
-//! Items gather in a vector behind a mutex. When it is due, the writer takes the vector away and leaves an
-//! empty one: so the next items gather while it writes, and nobody copies any.
+//! A batcher built on a mutex.
 //!
-//! Whoever waits for room has handed its item over. So it keeps its turn, and holds up nobody, even if it is
-//! not polled.
+//! Producers push items into a vector behind the mutex. When the batch is due, the consumer takes
+//! the whole vector and leaves an empty one, so the next batch fills while it writes this one.
+//!
+//! Each side waits on a [`Notify`]. A waiter registers with it *before* checking the state, so a
+//! change that happens right after the check still wakes it.
 
-use std::collections::BTreeMap;
 use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::{Mutex, MutexGuard};
-use scopeguard::defer;
-use tokio::sync::mpsc::error::TrySendError::{self, Closed, Full};
-use tokio::sync::{Notify, oneshot};
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::sync::mpsc::error::{SendError, TrySendError};
 use tokio::task::coop::consume_budget;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, timeout};
 
-/// 34 years. With more, the sums could overflow.
-const LONGEST: Duration = Duration::from_secs(1 << 30);
-
-/// When a batch is due: whichever comes first.
+/// The limits of one batch. A batch is due as soon as it reaches any of them.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// It has so many items.
+    /// The maximum number of items.
     pub items: usize,
-    /// Another item would make it longer than that.
+    /// The maximum total size of the items. A larger item gets a batch to itself.
     pub bytes: usize,
-    /// Its first item has waited so long.
+    /// How long the first item may wait for more items to arrive.
     pub age: Duration,
 }
 
-/// Takes items. Clones add to the same batches, and the last that is dropped ends them.
+/// The producers' half of a batcher. Clones add to the same batches.
 #[derive(Debug)]
-pub struct Batcher<T>(Arc<Open<T>>);
+pub struct Batcher<T> {
+    shared: Arc<Shared<T>>,
+}
 
+/// The consumer's half of a batcher. Dropping it discards the queued items.
 #[derive(Debug)]
-struct Open<T>(Arc<Shared<T>>);
+pub struct Batches<T> {
+    shared: Arc<Shared<T>>,
+}
 
-/// Gives batches to whoever writes them.
-#[derive(Debug)]
-pub struct Batches<T>(Arc<Shared<T>>);
+/// Creates a batcher and returns its two halves. `size` returns the size of an item in bytes.
+///
+/// # Panics
+///
+/// If `limits.items` or `limits.bytes` is 0.
+pub fn batcher<T>(limits: Limits, size: fn(&T) -> usize) -> (Batcher<T>, Batches<T>) {
+    assert!(limits.items > 0, "`items` must be at least 1: use `usize::MAX` for no limit");
+    assert!(limits.bytes > 0, "`bytes` must be at least 1: use `usize::MAX` for no limit");
+
+    let state = State { batch: Batch::new(), producers: 1, has_consumer: true };
+    let shared = Arc::new(Shared {
+        limits,
+        size,
+        state: Mutex::new(state),
+        wake_consumer: Notify::new(),
+        wake_producers: Notify::new(),
+    });
+    (Batcher { shared: Arc::clone(&shared) }, Batches { shared })
+}
+
+impl<T> Batcher<T> {
+    /// Adds an item, waiting while the batch is full.
+    ///
+    /// Producers that wait are not served in any particular order.
+    ///
+    /// # Errors
+    ///
+    /// Returns the item if [`Batches`] has been dropped.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped before it completes, the item is dropped without being added.
+    pub async fn add(&self, mut item: T) -> Result<(), SendError<T>> {
+        // Yield now and then, or a producer that never has to wait would starve other tasks.
+        consume_budget().await;
+
+        loop {
+            let batch_taken = self.shared.wake_producers.notified();
+            match self.try_add(item) {
+                Ok(()) => return Ok(()),
+                Err(TrySendError::Closed(rejected)) => return Err(SendError(rejected)),
+                Err(TrySendError::Full(rejected)) => item = rejected,
+            }
+            batch_taken.await;
+        }
+    }
+
+    /// Adds an item without waiting.
+    ///
+    /// # Errors
+    ///
+    /// Returns the item if the batch is full or [`Batches`] has been dropped.
+    pub fn try_add(&self, item: T) -> Result<(), TrySendError<T>> {
+        let size = (self.shared.size)(&item);
+
+        let mut state = self.shared.state.lock();
+        if !state.has_consumer {
+            return Err(TrySendError::Closed(item));
+        }
+        if state.batch.is_full {
+            return Err(TrySendError::Full(item));
+        }
+
+        let is_first = state.batch.items.is_empty();
+        let result = state.batch.push(item, size, self.shared.limits);
+        let is_full = state.batch.is_full;
+        drop(state);
+
+        // The first item starts the consumer's timer, and a full batch is due at once.
+        if is_first || is_full {
+            self.shared.wake_consumer.notify_one();
+        }
+        result
+    }
+
+    /// Returns the number of items that have been added but not yet handed to the consumer.
+    pub fn queued(&self) -> usize {
+        self.shared.state.lock().batch.items.len()
+    }
+}
+
+impl<T> Clone for Batcher<T> {
+    fn clone(&self) -> Self {
+        self.shared.state.lock().producers += 1;
+        Self { shared: Arc::clone(&self.shared) }
+    }
+}
+
+impl<T> Drop for Batcher<T> {
+    fn drop(&mut self) {
+        let mut state = self.shared.state.lock();
+        state.producers -= 1;
+        let was_last = state.producers == 0;
+        drop(state);
+
+        if was_last {
+            self.shared.wake_consumer.notify_one();
+        }
+    }
+}
+
+impl<T> Batches<T> {
+    /// Waits until a batch is due and returns it. A batch is never empty.
+    ///
+    /// Once every [`Batcher`] has been dropped, this returns the remaining items and then `None`.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe. The items stay queued until it returns them.
+    pub async fn next(&mut self) -> Option<Vec<T>> {
+        // Yield now and then, or a consumer that never has to wait would starve other tasks.
+        consume_budget().await;
+
+        loop {
+            let changed = self.shared.wake_consumer.notified();
+            let time_left = self.shared.state.lock().time_until_due(self.shared.limits.age);
+            if time_left.is_zero() {
+                break;
+            }
+            let _ = timeout(time_left, changed).await;
+        }
+
+        // Only the consumer takes batches, so this one is still due.
+        let batch = mem::replace(&mut self.shared.state.lock().batch, Batch::new());
+        self.shared.wake_producers.notify_waiters();
+
+        if batch.items.is_empty() { None } else { Some(batch.items) }
+    }
+}
+
+impl<T> Drop for Batches<T> {
+    fn drop(&mut self) {
+        let mut state = self.shared.state.lock();
+        state.has_consumer = false;
+        let discarded = mem::take(&mut state.batch.items);
+        drop(state);
+
+        self.shared.wake_producers.notify_waiters();
+        // Dropping an item runs the user's code, which must not happen under the lock.
+        drop(discarded);
+    }
+}
 
 #[derive(Debug)]
 struct Shared<T> {
     limits: Limits,
     size: fn(&T) -> usize,
     state: Mutex<State<T>>,
-    /// The batch is due at another time than before.
-    changed: Notify,
+    /// Notified when the batch becomes due earlier than the consumer expects.
+    wake_consumer: Notify,
+    /// Notified when the batch is taken or the consumer is dropped.
+    wake_producers: Notify,
 }
 
 #[derive(Debug)]
 struct State<T> {
-    /// None when nobody will take it any more.
-    batch: Option<Vec<T>>,
-    bytes: usize,
-    /// None while the batch is empty.
-    due: Option<Instant>,
-    /// No more items will come.
-    is_closed: bool,
-    /// Those for which there was no room, by the order in which they came.
-    outside: BTreeMap<u64, Outside<T>>,
-    /// How many ever came there.
-    count: u64,
-}
-
-#[derive(Debug)]
-struct Outside<T> {
-    item: T,
-    size: usize,
-    caller: oneshot::Sender<Result<(), T>>,
-}
-
-/// A way in for items, and a way out for batches. `size` says how many bytes an item has.
-pub fn batcher<T>(limits: Limits, size: fn(&T) -> usize) -> (Batcher<T>, Batches<T>) {
-    let (batch, outside) = (Some(Vec::new()), BTreeMap::new());
-    let state = State { batch, bytes: 0, due: None, is_closed: false, outside, count: 0 };
-    let shared =
-        Arc::new(Shared { limits, size, state: Mutex::new(state), changed: Notify::new() });
-    (Batcher(Arc::new(Open(Arc::clone(&shared)))), Batches(shared))
-}
-
-impl<T> Batcher<T> {
-    /// Adds an item; while the batch is full, waits until it is taken. To stop waiting, drop the future: then
-    /// the item is lost, unless it had just got room.
-    ///
-    /// # Errors
-    ///
-    /// Gives the item back if the [`Batches`] are gone.
-    pub async fn add(&self, item: T) -> Result<(), T> {
-        consume_budget().await; // or a task that always finds room would never let another run
-        let item = match self.try_add(item) {
-            Err(Full(item)) => item,
-            result => return result.map_err(TrySendError::into_inner),
-        };
-        let shared = &*self.0.0;
-        let (size, (caller, told)) = ((shared.size)(&item), oneshot::channel());
-        let number = shared.state.lock().queue(Outside { item, size, caller });
-        shared.let_in(shared.state.lock()); // the batch may have been taken since the first look
-        defer! { let _given_up = shared.state.lock().outside.remove(&number); }
-        told.await.expect("whoever takes an item from outside tells its caller")
-    }
-
-    /// Adds an item if there is room, and nobody waits for it.
-    ///
-    /// # Errors
-    ///
-    /// Gives the item back if there is none, or if the [`Batches`] are gone.
-    pub fn try_add(&self, item: T) -> Result<(), TrySendError<T>> {
-        let Shared { limits, size, state, changed } = &*self.0.0;
-        let size = size(&item);
-        let mut state = state.lock();
-        let due = state.due;
-        let result =
-            if state.outside.is_empty() { state.add(limits, item, size) } else { Err(Full(item)) };
-        let is_changed = state.due != due;
-        drop(state);
-        if is_changed {
-            changed.notify_one();
-        }
-        result
-    }
+    batch: Batch<T>,
+    producers: usize,
+    has_consumer: bool,
 }
 
 impl<T> State<T> {
-    fn queue(&mut self, waits: Outside<T>) -> u64 {
-        self.count += 1;
-        self.outside.insert(self.count, waits);
-        self.count
+    /// Returns how long the consumer has to wait if nothing else happens.
+    fn time_until_due(&self, max_age: Duration) -> Duration {
+        if self.batch.is_full || self.producers == 0 {
+            return Duration::ZERO;
+        }
+        match self.batch.first_added {
+            Some(first_added) => max_age.saturating_sub(first_added.elapsed()),
+            None => Duration::MAX,
+        }
+    }
+}
+
+#[derive(Debug)]
+struct Batch<T> {
+    items: Vec<T>,
+    bytes: usize,
+    first_added: Option<Instant>,
+    /// Set when the batch reaches a size limit or has to reject an item.
+    is_full: bool,
+}
+
+impl<T> Batch<T> {
+    fn new() -> Self {
+        Self { items: Vec::new(), bytes: 0, first_added: None, is_full: false }
     }
 
-    fn add(&mut self, limits: &Limits, item: T, size: usize) -> Result<(), TrySendError<T>> {
-        let Some(batch) = &mut self.batch else { return Err(Closed(item)) };
-        let all = self.bytes.saturating_add(size);
-        // An item that no batch has room for gets one of its own.
-        if !batch.is_empty() && (batch.len() >= limits.items || all > limits.bytes) {
-            self.due = Some(Instant::now());
-            return Err(Full(item));
+    fn push(&mut self, item: T, size: usize, limits: Limits) -> Result<(), TrySendError<T>> {
+        let bytes = self.bytes.saturating_add(size);
+        if self.items.is_empty() {
+            // An empty batch accepts an item of any size, or an oversized one would wait forever.
+            self.first_added = Some(Instant::now());
+        } else if bytes > limits.bytes {
+            self.is_full = true;
+            return Err(TrySendError::Full(item));
         }
-        batch.push(item);
-        self.bytes = all;
-        if batch.len() >= limits.items || all >= limits.bytes {
-            self.due = Some(Instant::now());
-        } else if batch.len() == 1 {
-            self.due = Some(Instant::now() + limits.age.min(LONGEST));
-        }
+
+        self.items.push(item);
+        self.bytes = bytes;
+        self.is_full = self.items.len() >= limits.items || bytes >= limits.bytes;
         Ok(())
-    }
-}
-
-impl<T> Shared<T> {
-    /// Adds those outside, one after the other, as long as there is room.
-    fn let_in(&self, mut state: MutexGuard<'_, State<T>>) {
-        while let Some((number, Outside { item, size, caller })) = state.outside.pop_first() {
-            let result = match state.add(&self.limits, item, size) {
-                Err(Full(item)) => {
-                    state.outside.insert(number, Outside { item, size, caller });
-                    break;
-                }
-                result => result.map_err(TrySendError::into_inner),
-            };
-            // Whoever wakes up will want the mutex.
-            MutexGuard::unlocked(&mut state, || drop(caller.send(result)));
-        }
-        drop(state);
-        self.changed.notify_one();
-    }
-}
-
-impl<T> Batches<T> {
-    /// Waits for the next batch. `None` when there is nothing left, and nobody who could add.
-    ///
-    /// To stop waiting, drop the future: the items stay where they are.
-    pub async fn next(&mut self) -> Option<Vec<T>> {
-        consume_budget().await;
-        loop {
-            match self.take_due() {
-                Ok(batch) => return batch,
-                Err(due) => _ = timeout_at(due, self.0.changed.notified()).await,
-            }
-        }
-    }
-
-    /// The batch if it is due, else when to look again.
-    fn take_due(&self) -> Result<Option<Vec<T>>, Instant> {
-        let mut state = self.0.state.lock();
-        let now = Instant::now();
-        match state.due {
-            None if state.is_closed => return Ok(None),
-            None => return Err(now + LONGEST),
-            Some(due) if due > now && !state.is_closed => return Err(due),
-            Some(_) => {}
-        }
-        (state.bytes, state.due) = (0, None);
-        let next = state.batch.as_ref().map(|batch| Vec::with_capacity(batch.len()));
-        let batch = mem::replace(&mut state.batch, next);
-        if !state.outside.is_empty() {
-            self.0.let_in(state);
-        }
-        Ok(batch)
-    }
-}
-
-impl<T> Drop for Open<T> {
-    fn drop(&mut self) {
-        self.0.state.lock().is_closed = true;
-        self.0.changed.notify_one();
-    }
-}
-
-impl<T> Drop for Batches<T> {
-    fn drop(&mut self) {
-        let mut state = self.0.state.lock();
-        let _lost = state.batch.take(); // dropped when the mutex is free, as items may do what they like
-        self.0.let_in(state);
-    }
-}
-
-impl<T> Clone for Batcher<T> {
-    fn clone(&self) -> Self {
-        Self(Arc::clone(&self.0))
     }
 }

@@ -1,0 +1,118 @@
+//! Well-known wrong batchers. The last assertion of each test shows the damage.
+
+use std::mem;
+use std::time::Duration;
+
+use tokio::sync::mpsc::{self, Receiver, Sender};
+use tokio::time::{Instant, interval_at, sleep};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// Writes a batch when it has 3 items, and also every 10 seconds. A write takes 5 seconds.
+async fn naive_batcher(mut items: Receiver<u32>, written: Sender<Vec<u32>>) {
+    let mut batch = Vec::new();
+    let mut ticker = interval_at(Instant::now() + SECOND * 10, SECOND * 10);
+    loop {
+        let is_due = tokio::select! {
+            item = items.recv() => {
+                let Some(item) = item else { return };
+                batch.push(item);
+                batch.len() == 3
+            }
+            _ = ticker.tick() => !batch.is_empty(),
+        };
+        if is_due {
+            sleep(SECOND * 5).await;
+            written.send(mem::take(&mut batch)).await.unwrap();
+        }
+    }
+}
+
+/// The input ends in the middle of a batch, and the batcher returns at once.
+///
+/// The items of that batch are never written. Write them before returning.
+#[tokio::test(start_paused = true)]
+async fn the_last_batch_is_lost() {
+    let (producer, items) = mpsc::channel(10);
+    let (written, mut batches) = mpsc::channel(10);
+    tokio::spawn(naive_batcher(items, written));
+
+    for item in 1..=5 {
+        producer.send(item).await.unwrap();
+    }
+    drop(producer);
+
+    assert_eq!(batches.recv().await, Some(vec![1, 2, 3]));
+    assert_eq!(batches.recv().await, None, "4 and 5 were never written");
+}
+
+/// The ticker runs regardless of when the first item of a batch arrived.
+///
+/// An item that arrives just before a tick is written alone, although the next one is only a
+/// second behind it. Start the timer when the first item arrives.
+#[tokio::test(start_paused = true)]
+async fn a_stale_tick_writes_a_batch_of_one() {
+    let (producer, items) = mpsc::channel(10);
+    let (written, mut batches) = mpsc::channel(10);
+    tokio::spawn(naive_batcher(items, written));
+
+    sleep(Duration::from_millis(9_990)).await;
+    producer.send(1).await.unwrap();
+    sleep(SECOND).await;
+    producer.send(2).await.unwrap();
+
+    assert_eq!(batches.recv().await, Some(vec![1]));
+}
+
+/// The batcher receives nothing while it writes, and its channel holds only one item.
+///
+/// The producer has to wait for the disk. Leave enough capacity for the next batch.
+#[tokio::test(start_paused = true)]
+async fn producers_wait_for_the_write() {
+    let (producer, items) = mpsc::channel(1);
+    let (written, _batches) = mpsc::channel(10);
+    tokio::spawn(naive_batcher(items, written));
+
+    let start = Instant::now();
+    for item in 1..=5 {
+        producer.send(item).await.unwrap();
+    }
+    assert_eq!(start.elapsed(), SECOND * 5);
+}
+
+/// The loop treats every error from the channel as "no item yet".
+///
+/// A closed channel returns its error at once, so the loop spins forever. Leave the loop when the
+/// error is `Disconnected`.
+#[test]
+fn a_closed_channel_makes_the_loop_spin() {
+    let (producer, mut items) = mpsc::channel::<u32>(1);
+    drop(producer);
+
+    let mut attempts = 0;
+    while attempts < 100_000 {
+        match items.try_recv() {
+            Ok(_item) => break,
+            Err(_) => attempts += 1,
+        }
+    }
+    assert_eq!(attempts, 100_000, "only the test's limit ended the loop");
+}
+
+/// The buffer is full, and the producer ignores the error from `try_send`.
+///
+/// Nothing in the output shows that lines are missing. Count them, and write the count.
+#[test]
+fn dropped_items_leave_no_trace() {
+    let (producer, mut lines) = mpsc::channel(2);
+    for line in ["started", "connected", "payment failed", "retrying"] {
+        let _ = producer.try_send(line);
+    }
+
+    let mut written = Vec::new();
+    lines.blocking_recv_many(&mut written, 10);
+    let _ = producer.try_send("done");
+    lines.blocking_recv_many(&mut written, 10);
+
+    assert_eq!(written, ["started", "connected", "done"]);
+}

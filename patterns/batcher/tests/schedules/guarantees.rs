@@ -1,0 +1,98 @@
+//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions. It
+//! returns the number of schedules, which each test checks to be sure that it explored something.
+
+use std::pin::pin;
+use std::task::{Context, Waker};
+use std::thread;
+use std::time::Duration;
+
+use interleave::{block_on, holds};
+use tokio::sync::mpsc::error::SendError;
+
+use super::variant::{Batcher, Batches, Limits, batcher};
+
+/// Creates a batcher whose batches hold one item, so that producers have to wait.
+fn one_item_per_batch() -> (Batcher<u32>, Batches<u32>) {
+    batcher(Limits { items: 1, bytes: 100, age: Duration::MAX }, |_| 1)
+}
+
+/// Receives batches until the producers are gone, and returns all their items.
+fn consume(mut batches: Batches<u32>) -> Vec<u32> {
+    let mut items = Vec::new();
+    while let Some(batch) = block_on(batches.next()) {
+        items.extend(batch);
+    }
+    items
+}
+
+#[test]
+fn every_item_is_delivered_once() {
+    let schedules = holds(2, || {
+        let (batcher, batches) = one_item_per_batch();
+        let clone = batcher.clone();
+        thread::spawn(move || block_on(batcher.add(1)).unwrap());
+        thread::spawn(move || block_on(clone.add(2)).unwrap());
+
+        let mut items = consume(batches);
+        items.sort_unstable();
+        assert_eq!(items, [1, 2]);
+    });
+    assert!((100..50_000).contains(&schedules), "{schedules}");
+}
+
+#[test]
+fn the_first_item_starts_the_timer() {
+    let schedules = holds(2, || {
+        let limits = Limits { items: 2, bytes: 100, age: Duration::from_secs(1) };
+        let (batcher, mut batches) = batcher(limits, |_| 1);
+        let consumer = thread::spawn(move || block_on(batches.next()));
+
+        batcher.try_add(1).unwrap();
+        assert_eq!(consumer.join().unwrap(), Some(vec![1]));
+    });
+    assert!((5..50_000).contains(&schedules), "{schedules}");
+}
+
+#[test]
+fn a_producer_does_not_wait_for_a_dropped_consumer() {
+    let schedules = holds(2, || {
+        let (batcher, batches) = one_item_per_batch();
+        batcher.try_add(1).unwrap();
+        let consumer = thread::spawn(move || drop(batches));
+
+        assert_eq!(block_on(batcher.add(2)), Err(SendError(2)));
+        consumer.join().unwrap();
+    });
+    assert!((2..50_000).contains(&schedules), "{schedules}");
+}
+
+#[test]
+fn a_cancelled_add_does_not_swallow_the_wakeup_of_another() {
+    let schedules = holds(2, || {
+        let (batcher, batches) = one_item_per_batch();
+        batcher.try_add(1).unwrap();
+        let clone = batcher.clone();
+        thread::spawn(move || {
+            let cancelled = pin!(clone.add(2));
+            let _ = cancelled.poll(&mut Context::from_waker(Waker::noop()));
+        });
+        thread::spawn(move || block_on(batcher.add(3)).unwrap());
+
+        assert!(consume(batches).contains(&3));
+    });
+    assert!((100..50_000).contains(&schedules), "{schedules}");
+}
+
+#[test]
+fn the_last_free_slot_goes_to_exactly_one_producer() {
+    let schedules = holds(2, || {
+        let (batcher, _batches) = one_item_per_batch();
+        let clone = batcher.clone();
+        let other = thread::spawn(move || clone.try_add(1).is_ok());
+
+        let is_added = batcher.try_add(2).is_ok();
+        assert_ne!(other.join().unwrap(), is_added);
+        assert_eq!(batcher.queued(), 1);
+    });
+    assert!((5..50_000).contains(&schedules), "{schedules}");
+}
