@@ -1,5 +1,5 @@
-//! The scheduler's forms beside tokio-cron-scheduler and tokio's own interval: how late a run begins, and
-//! what it costs.
+//! Compares the scheduler's variants with tokio's `interval` and with tokio-cron-scheduler: what a
+//! run costs, and how late it starts.
 
 use std::future::{Ready, ready};
 use std::sync::Arc;
@@ -18,27 +18,28 @@ use tokio_cron_scheduler::{Job, JobScheduler};
 
 const MILLISECOND: Duration = Duration::from_millis(1);
 const JOBS: usize = 10_000;
+const EVERY_SECOND: &str = "* * * * * *";
 
-/// `scheduler/runs` by jobs: more jobs are due each millisecond than one thread can run; the time per run.
+/// `scheduler/runs` by jobs: the time per run when more jobs are due than one thread can run.
 fn runs(criterion: &mut Criterion) {
     let contenders = vec![
-        busy("channel", |counter| {
-            let mut jobs = channel::Scheduler::default();
+        time_per_run("channel", |counter| {
+            let mut jobs = channel::Scheduler::new();
             for _ in 0..JOBS {
                 let counter = Arc::clone(counter);
-                jobs.every(MILLISECOND, move || Arc::clone(&counter).count());
+                jobs.every(MILLISECOND, move || counter.count_run());
             }
             jobs
         }),
-        busy("lock", |counter| {
-            let mut jobs = lock::Scheduler::default();
+        time_per_run("lock", |counter| {
+            let mut jobs = lock::Scheduler::new();
             for _ in 0..JOBS {
                 let counter = Arc::clone(counter);
-                jobs.every(MILLISECOND, move || Arc::clone(&counter).count());
+                jobs.every(MILLISECOND, move || counter.count_run());
             }
             jobs
         }),
-        busy("tokio interval", |counter| {
+        time_per_run("tokio interval", |counter| {
             let mut jobs = JoinSet::new();
             for _ in 0..JOBS {
                 let counter = Arc::clone(counter);
@@ -47,7 +48,7 @@ fn runs(criterion: &mut Criterion) {
                     ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
                     loop {
                         ticks.tick().await;
-                        Arc::clone(&counter).count().await;
+                        counter.count_run().await;
                     }
                 });
             }
@@ -59,32 +60,39 @@ fn runs(criterion: &mut Criterion) {
 
 #[derive(Default)]
 struct Counter {
-    left: AtomicU64,
+    runs_left: AtomicU64,
     done: Notify,
 }
 
 impl Counter {
-    fn count(self: Arc<Self>) -> Ready<()> {
-        if self.left.fetch_sub(1, Relaxed) == 1 {
+    fn count_run(&self) -> Ready<()> {
+        let runs_left = self.runs_left.fetch_sub(1, Relaxed);
+        if runs_left == 1 {
             self.done.notify_one();
         }
         ready(())
     }
 
     async fn wait_for(&self, runs: u64) {
-        self.left.store(runs, Relaxed);
+        self.runs_left.store(runs, Relaxed);
         self.done.notified().await;
     }
 }
 
-fn busy<'a, Jobs>(name: &'static str, start: impl Fn(&Arc<Counter>) -> Jobs + 'a) -> Contender<'a> {
+fn time_per_run<'a, Jobs>(
+    name: &'static str,
+    start_jobs: impl Fn(&Arc<Counter>) -> Jobs + 'a,
+) -> Contender<'a> {
     Contender::new(name, move |operations| {
-        let runs = operations.max(10 * JOBS as u64); // with fewer, some samples would catch them asleep
-        let runtime = Builder::new_current_thread().enable_time().build().expect("a runtime");
-        runtime.block_on(async {
+        // A shorter sample could fall into a moment in which all the jobs are asleep.
+        let runs = operations.max(10 * JOBS as u64);
+        let runtime = Builder::new_current_thread().enable_time().build();
+        runtime.expect("failed to build a runtime").block_on(async {
             let counter = Arc::default();
-            let _jobs = start(&counter);
-            counter.wait_for(2 * JOBS as u64).await;
+            let _jobs = start_jobs(&counter);
+            let warm_up = 2 * JOBS as u64;
+            counter.wait_for(warm_up).await;
+
             let start = Instant::now();
             counter.wait_for(runs).await;
             start.elapsed().mul_f64(operations as f64 / runs as f64)
@@ -92,49 +100,53 @@ fn busy<'a, Jobs>(name: &'static str, start: impl Fn(&Arc<Counter>) -> Jobs + 'a
     })
 }
 
-/// `scheduler/late` by jobs: a job is due each second; how long after that it runs.
+/// `scheduler/late` by jobs: how late a job starts that is due every second.
 fn late(criterion: &mut Criterion) {
     let contenders = vec![
-        each_second("channel", async |tell| {
-            let mut jobs = channel::Scheduler::default();
-            jobs.cron("* * * * * *", Utc::now, move || note(tell.clone())).expect("a time");
+        lateness("channel", async |sender| {
+            let mut jobs = channel::Scheduler::new();
+            let work = move || send_lateness(sender.clone());
+            jobs.cron(EVERY_SECOND, Utc::now, work).expect("the expression is valid");
             jobs
         }),
-        each_second("lock", async |tell| {
-            let mut jobs = lock::Scheduler::default();
-            jobs.cron("* * * * * *", Utc::now, move || note(tell.clone())).expect("a time");
+        lateness("lock", async |sender| {
+            let mut jobs = lock::Scheduler::new();
+            let work = move || send_lateness(sender.clone());
+            jobs.cron(EVERY_SECOND, Utc::now, work).expect("the expression is valid");
             jobs
         }),
-        each_second("tokio-cron-scheduler", async |tell| {
-            let jobs = JobScheduler::new().await.expect("a scheduler");
-            let job = Job::new_async("* * * * * *", move |_, _| Box::pin(note(tell.clone())));
-            jobs.add(job.expect("a time")).await.expect("it is open");
-            jobs.start().await.expect("it is new");
+        lateness("tokio-cron-scheduler", async |sender| {
+            let jobs = JobScheduler::new().await.expect("failed to create the scheduler");
+            let job =
+                Job::new_async(EVERY_SECOND, move |_, _| Box::pin(send_lateness(sender.clone())));
+            jobs.add(job.expect("the expression is valid")).await.expect("failed to add the job");
+            jobs.start().await.expect("failed to start the scheduler");
             jobs
         }),
     ];
     Scenario::new(criterion, "scheduler/late").compare(1, contenders);
 }
 
-/// Says how long ago the second began.
-async fn note(tell: mpsc::Sender<Duration>) {
-    let late = Duration::from_nanos(Utc::now().timestamp_subsec_nanos().into());
-    let _ = tell.send(late).await;
+/// Sends the time since the current second began.
+async fn send_lateness(sender: mpsc::Sender<Duration>) {
+    let lateness = Duration::from_nanos(Utc::now().timestamp_subsec_nanos().into());
+    let _ = sender.send(lateness).await;
 }
 
-fn each_second<'a, Jobs>(
+fn lateness<'a, Jobs>(
     name: &'static str,
-    start: impl AsyncFn(mpsc::Sender<Duration>) -> Jobs + 'a,
+    start_job: impl AsyncFn(mpsc::Sender<Duration>) -> Jobs + 'a,
 ) -> Contender<'a> {
     Contender::new(name, move |operations| {
-        Runtime::new().expect("a runtime").block_on(async {
-            let (tell, mut told) = mpsc::channel(1);
-            let _jobs = start(tell).await;
-            let mut late = Duration::ZERO;
+        Runtime::new().expect("failed to build a runtime").block_on(async {
+            let (sender, mut receiver) = mpsc::channel(1);
+            let _jobs = start_job(sender).await;
+
+            let mut total = Duration::ZERO;
             for _ in 0..operations {
-                late += told.recv().await.expect("the job goes on");
+                total += receiver.recv().await.expect("the job keeps running");
             }
-            late
+            total
         })
     })
 }

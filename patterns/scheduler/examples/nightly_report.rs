@@ -1,10 +1,12 @@
-//! A shop in Berlin counts the day's orders each night at 2:30, also when the clock skips that time.
+//! A shop in Berlin reports the day's orders every night at 2:30, including the night on which
+//! daylight saving time skips 2:30.
 //!
-//! Tokio's clock is paused: it stands still while anything works, and jumps when all wait. So a week
-//! takes a moment.
+//! Tokio's clock is paused, so it jumps ahead whenever all tasks are waiting. That is why the
+//! simulated week takes only a moment.
 //!
 //! `cargo run -p scheduler --example nightly_report`
-#![expect(clippy::disallowed_methods, reason = "the clock is paused")]
+
+#![expect(clippy::disallowed_methods, reason = "the example sleeps on a paused clock")]
 
 use std::error::Error;
 use std::sync::Arc;
@@ -12,46 +14,52 @@ use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
 use std::time::Duration;
 
 use chrono::{DateTime, TimeZone};
-use chrono_tz::{Europe::Berlin, Tz};
+use chrono_tz::Europe::Berlin;
+use chrono_tz::Tz;
 use scheduler::Scheduler;
 use tokio::time::{Instant, sleep};
 
-const MINUTE: Duration = Duration::from_mins(1);
-
 #[derive(Default)]
 struct Shop {
-    /// Since the last report.
-    orders: AtomicU32,
-    reported: AtomicU32,
+    new_orders: AtomicU32,
+    reported_orders: AtomicU32,
 }
 
-async fn report(now: DateTime<Tz>, shop: Arc<Shop>) {
-    let orders = shop.orders.swap(0, SeqCst);
-    sleep(MINUTE * 20).await; // it takes a while, and orders go on
+async fn take_order(shop: Arc<Shop>) {
+    sleep(Duration::from_secs(30)).await;
+    shop.new_orders.fetch_add(1, SeqCst);
+}
+
+async fn report(shop: Arc<Shop>, now: DateTime<Tz>) {
+    let orders = shop.new_orders.swap(0, SeqCst);
+    // The report takes a while, and orders keep coming in.
+    sleep(Duration::from_mins(20)).await;
+
     println!("{}: {orders} orders", now.format("%a %d %b %H:%M %Z"));
-    shop.reported.fetch_add(orders, SeqCst);
+    shop.reported_orders.fetch_add(orders, SeqCst);
 }
 
 #[tokio::main(flavor = "current_thread", start_paused = true)]
 async fn main() -> Result<(), Box<dyn Error>> {
-    let friday = Berlin.with_ymd_and_hms(2026, 3, 27, 12, 0, 0).earliest().ok_or("no such time")?;
+    let friday = Berlin.with_ymd_and_hms(2026, 3, 27, 12, 0, 0).single().ok_or("invalid time")?;
     let start = Instant::now();
-    let clock = move || friday + start.elapsed(); // in a service: Local::now
+    // A real service would use `chrono::Local::now`.
+    let clock = move || friday + start.elapsed();
 
     let shop = Arc::new(Shop::default());
-    let mut jobs = Scheduler::default();
-    let theirs = Arc::clone(&shop);
-    jobs.every(MINUTE * 10, move || {
-        let shop = Arc::clone(&theirs);
-        async move { _ = shop.orders.fetch_add(1, SeqCst) }
-    });
-    let theirs = Arc::clone(&shop);
-    jobs.cron("30 2 * * *", clock, move || report(clock(), Arc::clone(&theirs)))?;
+    let mut jobs = Scheduler::new();
 
-    sleep(MINUTE * (60 * 24 * 7 - 1)).await;
+    let for_orders = Arc::clone(&shop);
+    jobs.every(Duration::from_mins(10), move || take_order(Arc::clone(&for_orders)));
+
+    let for_reports = Arc::clone(&shop);
+    jobs.cron("30 2 * * *", clock, move || report(Arc::clone(&for_reports), clock()))?;
+
+    // Stop one minute before the week is over, and report the orders since last night.
+    sleep(Duration::from_mins(7 * 24 * 60 - 1)).await;
     jobs.stop().await;
-    report(clock(), Arc::clone(&shop)).await; // what came since the last night
+    report(Arc::clone(&shop), clock()).await;
 
-    assert_eq!(shop.reported.load(SeqCst), 6 * 24 * 7, "an order every ten minutes");
+    assert_eq!(shop.reported_orders.load(SeqCst), 7 * 24 * 6, "one order every ten minutes");
     Ok(())
 }

@@ -1,9 +1,8 @@
-//! A task for each job. It sleeps until a run is due, or until a channel closes: that reaches every job,
-//! where a message would reach one.
+//! A scheduler with one task per job, which is stopped by closing a channel.
 //!
-//! A run is part of its job's task. So the next one cannot start before it has ended.
-//!
-//! Take along: `channel.rs`, `times.rs`.
+//! Each task sleeps until its job is due or the channel closes. Closing a channel reaches every
+//! receiver, however many there are. A run is part of its job's task, so the next run cannot start
+//! before it has ended.
 
 use std::panic::AssertUnwindSafe;
 use std::time::Duration;
@@ -15,39 +14,49 @@ use tokio::sync::watch;
 use tokio::task::{JoinSet, yield_now};
 use tokio::time::timeout;
 
-use super::times;
+use super::trigger::{CronTrigger, IntervalTrigger, Next, Trigger};
 
-/// Runs jobs every so often, or at set times. To drop it ends them, whatever they are at.
+/// Runs jobs at intervals or on a cron schedule.
+///
+/// Dropping the scheduler aborts its jobs. To let their runs finish, call [`stop`](Self::stop).
 #[derive(Debug)]
 pub struct Scheduler {
-    /// Nothing is ever sent. It closes when the scheduler stops.
-    open: watch::Sender<()>,
+    /// Never sends a message. Dropping it tells the jobs to stop.
+    running: watch::Sender<()>,
     jobs: JoinSet<()>,
 }
 
 impl Scheduler {
-    /// Runs `work` now, and then every `interval`.
+    /// Creates a scheduler that has no jobs.
+    pub fn new() -> Self {
+        let (running, _) = watch::channel(());
+        Self { running, jobs: JoinSet::new() }
+    }
+
+    /// Adds a job that runs `work` at once, and then every `interval`.
     ///
     /// # Panics
     ///
-    /// Outside of a tokio runtime.
+    /// If `interval` is zero, or if called outside a tokio runtime.
     pub fn every<Run>(&mut self, interval: Duration, work: impl FnMut() -> Run + Send + 'static)
     where
         Run: Future<Output = ()> + Send + 'static,
     {
-        self.add(work, times::every(interval));
+        self.add(IntervalTrigger::new(interval), work);
     }
 
-    /// Runs `work` at the times that a cron expression names: `"30 2 * * *"` is each night at 2:30. `clock`
-    /// says what time it is, and where: `chrono::Local::now`.
+    /// Adds a job that runs `work` at the times that match a cron expression.
+    ///
+    /// For example, `"30 2 * * *"` is every night at 2:30. `clock` returns the current time in the
+    /// job's time zone, as `chrono::Local::now` does. If `clock` panics, the job ends.
     ///
     /// # Errors
     ///
-    /// If it is no cron expression, or the time will never come.
+    /// If the expression is invalid, or if no future time matches it.
     ///
     /// # Panics
     ///
-    /// Outside of a tokio runtime.
+    /// If called outside a tokio runtime.
     pub fn cron<Zone, Run>(
         &mut self,
         expression: &str,
@@ -58,44 +67,54 @@ impl Scheduler {
         Zone: TimeZone<Offset: Send> + 'static,
         Run: Future<Output = ()> + Send + 'static,
     {
-        self.add(work, times::cron(expression, clock)?);
+        self.add(CronTrigger::new(expression, clock)?, work);
         Ok(())
     }
 
-    /// `due` says how long to wait, or that a run starts now.
-    fn add<Run>(
-        &mut self,
-        mut work: impl FnMut() -> Run + Send + 'static,
-        mut due: impl FnMut() -> Result<(), Duration> + Send + 'static,
-    ) where
-        Run: Future<Output = ()> + Send + 'static,
-    {
-        let mut open = self.open.subscribe();
-        self.jobs.spawn(async move {
-            while open.has_changed().is_ok() {
-                if let Err(wait) = due() {
-                    let _ = timeout(wait, open.changed()).await;
-                    continue;
-                }
-                let run = AssertUnwindSafe(async { work().await });
-                let _ = run.catch_unwind().await; // the next run may do better
-                yield_now().await; // or a job that is always due would let no other run
-            }
-        });
+    /// Starts no more runs, and waits for the runs in progress to finish.
+    ///
+    /// # Cancel safety
+    ///
+    /// Cancelling this method drops the scheduler, which aborts the runs in progress. So
+    /// `timeout(grace_period, scheduler.stop())` limits how long they may take.
+    pub async fn stop(mut self) {
+        drop(self.running);
+        while let Some(_ended) = self.jobs.join_next().await {}
     }
 
-    /// Starts no more runs, and waits for those that have started.
-    ///
-    /// To wait no longer than `limit`, say `timeout(limit, scheduler.stop()).await`. What still runs then
-    /// ends at its next `.await`.
-    pub async fn stop(mut self) {
-        drop(self.open);
-        while self.jobs.join_next().await.is_some() {}
+    fn add<Run>(&mut self, trigger: impl Trigger, work: impl FnMut() -> Run + Send + 'static)
+    where
+        Run: Future<Output = ()> + Send + 'static,
+    {
+        self.jobs.spawn(run_job(trigger, work, self.running.subscribe()));
     }
 }
 
 impl Default for Scheduler {
     fn default() -> Self {
-        Self { open: watch::channel(()).0, jobs: JoinSet::new() }
+        Self::new()
+    }
+}
+
+async fn run_job<Run: Future>(
+    mut trigger: impl Trigger,
+    mut work: impl FnMut() -> Run,
+    mut running: watch::Receiver<()>,
+) {
+    // Both `has_changed` and `changed` return an error once the channel is closed.
+    while running.has_changed().is_ok() {
+        match trigger.check() {
+            Next::Wait(duration) => {
+                let _ = timeout(duration, running.changed()).await;
+            }
+            Next::Run => {
+                // A panic ends only this run. The panic hook has already reported it.
+                let run = AssertUnwindSafe(async { work().await });
+                let _ = run.catch_unwind().await;
+
+                // Without this, a job that is always due would starve other tasks.
+                yield_now().await;
+            }
+        }
     }
 }

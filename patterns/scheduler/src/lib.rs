@@ -2,6 +2,6 @@
 
 pub mod channel;
 pub mod lock;
-mod times;
+mod trigger;
 
 pub use channel::Scheduler;

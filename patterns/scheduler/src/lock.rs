@@ -1,73 +1,70 @@
-//! Jobs wait in a map behind a mutex, by the time at which they are due. One task, the timer, sleeps until
-//! the first is, and takes it out.
+//! A scheduler with one timer task and a queue of jobs behind a mutex.
 //!
-//! Each run is a task, which puts its job back at the end. So the next one cannot start before.
-//!
-//! Take along: `lock.rs`, `times.rs`.
+//! The queue is ordered by the time at which each job is due. The timer task sleeps until the
+//! first one is, takes it out and spawns a task to run it. That task puts the job back when it is
+//! done, so the next run cannot start before this one has ended.
 
 use std::collections::BTreeMap;
-use std::fmt;
-use std::future::ready;
-use std::mem;
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
+use std::{fmt, mem};
 
 use chrono::{DateTime, TimeZone};
 use croner::errors::CronError;
-use futures_util::{FutureExt, future::BoxFuture};
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
-use tokio::task::{JoinSet, coop, yield_now};
+use tokio::task::coop::consume_budget;
+use tokio::task::{JoinSet, yield_now};
 use tokio::time::{Instant, timeout};
 
-use super::times::{self, LONGEST};
+use super::trigger::{CronTrigger, IntervalTrigger, Next, Trigger};
 
-/// Runs jobs every so often, or at set times. To drop it ends them, whatever they are at.
+/// A job that has longer to wait is checked again after this long, so that no `Instant` overflows.
+const LONGEST_WAIT: Duration = Duration::from_hours(24);
+
+/// Runs jobs at intervals or on a cron schedule.
+///
+/// Dropping the scheduler aborts its jobs. To let their runs finish, call [`stop`](Self::stop).
 #[derive(Debug, Default)]
 pub struct Scheduler {
     queue: Arc<Queue>,
-    /// One task, as soon as there is a job. It owns the runs.
+    /// Holds the timer task once there is a job. A `JoinSet` aborts its tasks when dropped.
     timer: JoinSet<()>,
 }
 
-#[derive(Debug)]
-struct Queue {
-    /// The jobs that wait. None once the scheduler stops.
-    jobs: Mutex<Option<BTreeMap<Instant, Vec<Job>>>>,
-    /// Wakes the timer, which sleeps until the first job was due when it looked.
-    changed: Notify,
-}
-
-struct Job {
-    /// Says how long to wait, or that a run starts now.
-    due: Box<dyn FnMut() -> Result<(), Duration> + Send>,
-    work: Box<dyn FnMut() -> BoxFuture<'static, ()> + Send>,
-}
-
 impl Scheduler {
-    /// Runs `work` now, and then every `interval`.
+    /// Creates a scheduler that has no jobs.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Adds a job that runs `work` at once, and then every `interval`.
     ///
     /// # Panics
     ///
-    /// Outside of a tokio runtime.
+    /// If `interval` is zero, or if called outside a tokio runtime.
     pub fn every<Run>(&mut self, interval: Duration, work: impl FnMut() -> Run + Send + 'static)
     where
         Run: Future<Output = ()> + Send + 'static,
     {
-        self.add(work, times::every(interval));
+        self.add(IntervalTrigger::new(interval), work);
     }
 
-    /// Runs `work` at the times that a cron expression names: `"30 2 * * *"` is each night at 2:30. `clock`
-    /// says what time it is, and where: `chrono::Local::now`.
+    /// Adds a job that runs `work` at the times that match a cron expression.
+    ///
+    /// For example, `"30 2 * * *"` is every night at 2:30. `clock` returns the current time in the
+    /// job's time zone, as `chrono::Local::now` does. If `clock` panics, the job ends.
     ///
     /// # Errors
     ///
-    /// If it is no cron expression, or the time will never come.
+    /// If the expression is invalid, or if no future time matches it.
     ///
     /// # Panics
     ///
-    /// Outside of a tokio runtime.
+    /// If called outside a tokio runtime.
     pub fn cron<Zone, Run>(
         &mut self,
         expression: &str,
@@ -78,102 +75,142 @@ impl Scheduler {
         Zone: TimeZone<Offset: Send> + 'static,
         Run: Future<Output = ()> + Send + 'static,
     {
-        self.add(work, times::cron(expression, clock)?);
+        self.add(CronTrigger::new(expression, clock)?, work);
         Ok(())
     }
 
-    fn add<Run>(
-        &mut self,
-        mut work: impl FnMut() -> Run + Send + 'static,
-        due: impl FnMut() -> Result<(), Duration> + Send + 'static,
-    ) where
+    /// Starts no more runs, and waits for the runs in progress to finish.
+    ///
+    /// # Cancel safety
+    ///
+    /// Cancelling this method drops the scheduler, which aborts the runs in progress. So
+    /// `timeout(grace_period, scheduler.stop())` limits how long they may take.
+    pub async fn stop(mut self) {
+        self.queue.close();
+        self.timer.join_next().await;
+    }
+
+    fn add<Run>(&mut self, trigger: impl Trigger, mut work: impl FnMut() -> Run + Send + 'static)
+    where
         Run: Future<Output = ()> + Send + 'static,
     {
-        let job = Job { due: Box::new(due), work: Box::new(move || work().boxed()) };
-        self.queue.put(Duration::ZERO, job);
+        let job = Job { trigger: Box::new(trigger), work: Box::new(move || work().boxed()) };
+        self.queue.push(job, Duration::ZERO);
+
         if self.timer.is_empty() {
-            self.timer.spawn(Arc::clone(&self.queue).wake_jobs());
+            self.timer.spawn(run_timer(Arc::clone(&self.queue)));
         }
-    }
-
-    /// Starts no more runs, and waits for those that have started.
-    ///
-    /// To wait no longer than `limit`, say `timeout(limit, scheduler.stop()).await`. What still runs then
-    /// ends at its next `.await`.
-    pub async fn stop(mut self) {
-        let waiting = self.queue.jobs.lock().take();
-        drop(waiting); // when the mutex is free, as what a job owns may do what it likes
-        self.queue.changed.notify_one();
-        while self.timer.join_next().await.is_some() {}
     }
 }
 
-impl Queue {
-    fn put(&self, wait: Duration, job: Job) {
-        let due = Instant::now() + wait;
-        let mut jobs = self.jobs.lock();
-        let Some(jobs) = jobs.as_mut() else { return };
-        let is_first = jobs.first_key_value().is_none_or(|(first, _)| due < *first);
-        jobs.entry(due).or_default().push(job);
-        if is_first {
-            self.changed.notify_one();
+/// Starts the jobs that are due until the queue is closed, and then waits for their runs.
+async fn run_timer(queue: Arc<Queue>) {
+    let mut runs = JoinSet::new();
+    while !queue.is_closed() {
+        for job in queue.take_due() {
+            runs.spawn(run_job(job, Arc::clone(&queue)));
         }
-    }
+        // Finished tasks stay in a `JoinSet` until they are joined.
+        while let Some(_ended) = runs.try_join_next() {}
 
-    /// Starts what is due until the scheduler stops, then waits for what runs.
-    async fn wake_jobs(self: Arc<Self>) {
-        let mut runs = JoinSet::new();
-        while let Some((due, wait)) = self.take_due() {
-            for job in due {
-                runs.spawn(Arc::clone(&self).run(job));
+        // `notify_one` is remembered if it comes before this wait, so no change is missed.
+        let _ = timeout(queue.time_until_due(), queue.changed.notified()).await;
+
+        // Yield now and then, in case the wait above keeps ending at once.
+        consume_budget().await;
+    }
+    while let Some(_ended) = runs.join_next().await {}
+}
+
+/// Runs a job for as long as it is due, and then puts it back into the queue.
+async fn run_job(mut job: Job, queue: Arc<Queue>) {
+    while !queue.is_closed() {
+        match job.trigger.check() {
+            Next::Wait(duration) => {
+                queue.push(job, duration);
+                return;
             }
-            // Forgets all that ended. With a budget it would be some, and the rest would pile up.
-            while coop::unconstrained(runs.join_next()).now_or_never().flatten().is_some() {}
-            let _ = timeout(wait, self.changed.notified()).await;
-            coop::consume_budget().await; // there may be something to do all the time
-        }
-        while runs.join_next().await.is_some() {}
-    }
+            Next::Run => {
+                // A panic ends only this run. The panic hook has already reported it.
+                let run = AssertUnwindSafe(async { (job.work)().await });
+                let _ = run.catch_unwind().await;
 
-    /// The jobs that are due, and how long until the next is.
-    fn take_due(&self) -> Option<(Vec<Job>, Duration)> {
-        let mut jobs = self.jobs.lock();
-        let jobs = jobs.as_mut()?;
-        let now = Instant::now();
-        let due = jobs.extract_if(..=now, |_, _| true).flat_map(|(_, jobs)| jobs).collect();
-        let wait = jobs.first_key_value().map_or(LONGEST, |(first, _)| *first - now);
-        Some((due, wait))
-    }
-
-    /// Runs the job as long as it is due, then puts it back.
-    async fn run(self: Arc<Self>, mut job: Job) {
-        while self.jobs.lock().is_some() {
-            if let Err(wait) = (job.due)() {
-                return self.put(wait, job);
+                // Without this, a job that is always due would starve other tasks.
+                yield_now().await;
             }
-            let run = AssertUnwindSafe(async { (job.work)().await });
-            let _ = run.catch_unwind().await; // the next run may do better
-            yield_now().await; // or a job that is always due would let no other run
         }
     }
 }
 
-impl Default for Queue {
-    fn default() -> Self {
-        Self { jobs: Mutex::new(Some(BTreeMap::new())), changed: Notify::new() }
-    }
-}
-
-/// What one job owns may panic as it is dropped, and so may the next: two panics at once end the process.
-impl Drop for Job {
-    fn drop(&mut self) {
-        let work = mem::replace(&mut self.work, Box::new(|| ready(()).boxed()));
-        let _ = catch_unwind(AssertUnwindSafe(|| drop(work)));
-    }
+struct Job {
+    trigger: Box<dyn Trigger>,
+    work: Box<dyn FnMut() -> BoxFuture<'static, ()> + Send>,
 }
 
 impl fmt::Debug for Job {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Job").finish_non_exhaustive()
+    }
+}
+
+#[derive(Debug, Default)]
+struct Queue {
+    state: Mutex<State>,
+    /// Wakes the timer task when the queue is closed or has a new first job.
+    changed: Notify,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    /// The jobs that are not running, by the time at which they are due.
+    waiting: BTreeMap<Instant, Vec<Job>>,
+    is_closed: bool,
+}
+
+impl Queue {
+    /// Queues a job that is due after `wait`, or drops it if the queue is closed.
+    fn push(&self, job: Job, wait: Duration) {
+        let due = Instant::now() + wait.min(LONGEST_WAIT);
+
+        let mut state = self.state.lock();
+        if state.is_closed {
+            // The job is dropped after the lock is released, because parameters are dropped last.
+            return;
+        }
+        let is_first = state.waiting.keys().next().is_none_or(|&first| due < first);
+        state.waiting.entry(due).or_default().push(job);
+        drop(state);
+
+        if is_first {
+            self.changed.notify_one();
+        }
+    }
+
+    fn take_due(&self) -> Vec<Job> {
+        let now = Instant::now();
+        let mut state = self.state.lock();
+        state.waiting.extract_if(..=now, |_, _| true).flat_map(|(_, jobs)| jobs).collect()
+    }
+
+    fn time_until_due(&self) -> Duration {
+        match self.state.lock().waiting.keys().next() {
+            Some(first) => first.saturating_duration_since(Instant::now()),
+            None => Duration::MAX,
+        }
+    }
+
+    fn is_closed(&self) -> bool {
+        self.state.lock().is_closed
+    }
+
+    fn close(&self) {
+        let mut state = self.state.lock();
+        state.is_closed = true;
+        let waiting = mem::take(&mut state.waiting);
+        drop(state);
+
+        self.changed.notify_one();
+        // Dropping a job runs the user's code, which must not happen under the lock.
+        drop(waiting);
     }
 }

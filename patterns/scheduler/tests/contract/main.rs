@@ -1,17 +1,25 @@
-//! Both forms keep the same promises. Time is tokio's, paused: it moves on when nothing else can happen.
-#![allow(clippy::disallowed_methods, reason = "the clock stands still while a test works")]
+//! Tests of the scheduler's guarantees.
+//!
+//! Every variant must pass the same tests, so each test file is compiled once per variant and
+//! imports that variant as `super::variant`. (`#[path = "."]` finds the files in this folder.)
 
-mod textbook;
+#![expect(clippy::duplicate_mod, reason = "the same tests run against every variant")]
+#![allow(clippy::disallowed_methods, reason = "the tests sleep on a paused clock")]
 
+#[path = "."]
 mod channel {
-    use scheduler::channel::Scheduler;
-    include!("promises.rs");
+    use scheduler::channel as variant;
+    mod cron;
+    mod guarantees;
+    mod stress;
 }
 
+#[path = "."]
 mod lock {
-    use scheduler::lock::Scheduler;
-    include!("promises.rs");
+    use scheduler::lock as variant;
+    mod cron;
+    mod guarantees;
+    mod stress;
 }
 
-#[cfg(rustfmt)]
-mod promises;
+mod mistakes;

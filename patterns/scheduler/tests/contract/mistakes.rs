@@ -1,0 +1,99 @@
+//! Well-known wrong schedulers. The last assertion of each test shows the damage.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use chrono::{TimeZone, Utc};
+use croner::Cron;
+use tokio::sync::{Mutex, mpsc};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, interval, sleep, timeout};
+
+const SECOND: Duration = Duration::from_secs(1);
+const MINUTE: Duration = Duration::from_mins(1);
+const HOUR: Duration = Duration::from_hours(1);
+
+/// Starts a run every second until it receives a message on a channel that all jobs share.
+async fn naive_job(run_time: Duration, stop: Arc<Mutex<mpsc::Receiver<()>>>) {
+    let mut ticks = interval(SECOND);
+    loop {
+        tokio::select! {
+            _ = ticks.tick() => sleep(run_time).await,
+            _ = async { stop.lock().await.recv().await } => return,
+        }
+    }
+}
+
+/// All jobs listen on one channel, and stopping them sends one message.
+///
+/// One job receives it, and the others keep running. Close the channel instead.
+#[tokio::test(start_paused = true)]
+async fn one_message_stops_only_one_job() {
+    let (stop, receiver) = mpsc::channel(1);
+    let receiver = Arc::new(Mutex::new(receiver));
+    let mut jobs = Vec::new();
+    for _ in 0..3 {
+        jobs.push(tokio::spawn(naive_job(Duration::ZERO, Arc::clone(&receiver))));
+    }
+
+    stop.send(()).await.unwrap();
+    sleep(MINUTE).await;
+
+    let still_running = jobs.iter().filter(|job| !job.is_finished()).count();
+    assert_eq!(still_running, 2);
+}
+
+/// A run takes an hour, and the job checks for the stop signal only between runs.
+///
+/// The job is still running long after it was told to stop. Abort the run after a grace period.
+#[tokio::test(start_paused = true)]
+async fn a_long_run_ignores_the_stop_signal() {
+    let (stop, receiver) = mpsc::channel(1);
+    let job = tokio::spawn(naive_job(HOUR, Arc::new(Mutex::new(receiver))));
+    sleep(SECOND).await;
+
+    stop.send(()).await.unwrap();
+    sleep(MINUTE * 30).await;
+    assert!(!job.is_finished());
+}
+
+/// A job is due at 2:00 and at 2:30, and looks up its next time whenever a run has ended.
+///
+/// The run of 2:00 ends at 2:40, so the run of 2:30 never starts. Look for the first time after the
+/// start of the previous run.
+#[tokio::test(start_paused = true)]
+async fn a_long_run_skips_the_next_one() {
+    let midnight = Utc.with_ymd_and_hms(2026, 6, 1, 0, 0, 0).unwrap();
+    let start = Instant::now();
+    let clock = || midnight + start.elapsed();
+    let cron: Cron = "0,30 2 * * *".parse().unwrap();
+
+    let mut runs = Vec::new();
+    let job = async {
+        loop {
+            let next = cron.find_next_occurrence(&clock(), false).unwrap();
+            sleep((next - clock()).to_std().unwrap()).await;
+            runs.push(clock().format("%H:%M").to_string());
+            sleep(MINUTE * 40).await;
+        }
+    };
+    let _ = timeout(HOUR * 24, job).await;
+
+    assert_eq!(runs, ["02:00"]);
+}
+
+/// Every tick spawns a run, whether or not the previous one has ended.
+///
+/// Runs that take longer than the interval pile up. Wait for each run before starting the next.
+#[tokio::test(start_paused = true)]
+async fn slow_runs_pile_up() {
+    let mut runs = JoinSet::new();
+    let mut ticks = interval(SECOND);
+    for _ in 0..60 {
+        ticks.tick().await;
+        runs.spawn(sleep(MINUTE));
+    }
+
+    while let Some(_ended) = runs.try_join_next() {}
+    assert_eq!(runs.len(), 60, "all of them are running at the same time");
+}
