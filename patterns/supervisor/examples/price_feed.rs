@@ -1,12 +1,12 @@
-//! A program follows the prices that a server sends over a connection of its own. The server drops it now and then,
-//! is away for a while, and once sends nonsense. The program has all prices in the end.
+//! A client follows a feed of prices over TCP. The server keeps closing the connection, and once it
+//! sends a line that makes the client panic. The supervisor restarts the client each time, so every
+//! price arrives.
 //!
 //! `cargo run -p supervisor --example price_feed`
 
 use std::error::Error;
 use std::io;
 use std::net::SocketAddr;
-use std::process::exit;
 use std::time::Duration;
 
 use shutdown::Shutdown;
@@ -17,44 +17,47 @@ use tokio::sync::watch;
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
-    let listener = TcpListener::bind("127.0.0.1:0").await?;
-    let address = listener.local_addr()?;
     let shutdown = Shutdown::new();
+    let listener = TcpListener::bind("127.0.0.1:0").await?;
+    let server = listener.local_addr()?;
+    shutdown.spawn("server", serve(listener));
+
     let supervisor = Supervisor::new(&shutdown, |failure| println!("{failure}"));
     let policy = Policy {
-        pause: Duration::from_millis(100),
-        restarts: usize::MAX, // a server may be away for days
-        within: Duration::from_secs(10),
+        backoff: Duration::from_millis(100),
+        // The server may be down for days, so never give up.
+        max_restarts: usize::MAX,
+        window: Duration::from_secs(10),
     };
-
-    let (set, mut price) = watch::channel(0);
-    supervisor.keep("prices", policy, move |shutdown| {
-        let set = set.clone();
-        async move { shutdown.run(follow(address, set)).await }
+    let (prices, mut latest_price) = watch::channel(0);
+    supervisor.spawn("client", policy, move |shutdown| {
+        let prices = prices.clone();
+        async move { shutdown.run(follow_prices(server, prices)).await }
     });
-    shutdown.spawn("the server", serve(listener));
 
-    price.wait_for(|price| *price == 106).await?;
-    let left = shutdown.finish(Duration::from_secs(1)).await;
-    println!("the last price is {}, and {} tasks are left", *price.borrow(), left.len());
-    exit(i32::from(!left.is_empty()))
+    latest_price.wait_for(|&price| price == 106).await?;
+    let unfinished = shutdown.finish(Duration::from_secs(1)).await;
+    assert!(unfinished.is_empty(), "still running: {unfinished:?}");
+    Ok(())
 }
 
-/// Returns when the server ends the connection, which is a failure as any other.
-async fn follow(server: SocketAddr, price: watch::Sender<u32>) -> io::Result<()> {
-    let mut lines = BufReader::new(TcpStream::connect(server).await?).lines();
+/// Returns when the server closes the connection. To the supervisor, that is a failure too.
+async fn follow_prices(server: SocketAddr, prices: watch::Sender<u32>) -> io::Result<()> {
+    let connection = TcpStream::connect(server).await?;
+    let mut lines = BufReader::new(connection).lines();
     while let Some(line) = lines.next_line().await? {
-        price.send_replace(line.parse().expect("a price is a number"));
-        println!("{line}");
+        let price = line.parse().expect("invalid price");
+        println!("price: {price}");
+        prices.send_replace(price);
     }
     Ok(())
 }
 
-/// Each client gets a price or two, or nonsense, and has to come back.
+/// Sends each client a line or two, and then closes the connection.
 async fn serve(listener: TcpListener) -> io::Result<()> {
-    for prices in ["101\n102\n", "103\n", "nonsense\n", "104\n", "105\n106\n"] {
-        let (mut client, _) = listener.accept().await?;
-        client.write_all(prices.as_bytes()).await?;
+    for lines in ["101\n102\n", "103\n", "nonsense\n", "104\n", "105\n106\n"] {
+        let (mut client, _address) = listener.accept().await?;
+        client.write_all(lines.as_bytes()).await?;
     }
     Ok(())
 }

@@ -1,5 +1,5 @@
 #![doc = include_str!("../README.md")]
-#![expect(clippy::disallowed_methods, reason = "a pause waits for the time itself")]
+#![expect(clippy::disallowed_methods, reason = "a backoff waits for time itself to pass")]
 
 mod supervisor;
 

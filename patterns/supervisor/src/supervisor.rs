@@ -1,9 +1,10 @@
-//! A task is a loop: it runs the work, tells how that ended, pauses, and runs it again.
+//! A supervisor that restarts tasks with exponential backoff.
 //!
-//! All that it remembers is when the work has failed lately. From that follows how long to pause, and when to give up.
+//! A supervised task is a loop: it runs the work, reports how it ended, waits, and runs it again.
+//! The loop remembers only its recent failures, which determine how long it waits and when it gives
+//! up. Tasks share no mutable state, so there is nothing for a channel or a lock to protect.
 
 use std::any::Any;
-use std::collections::VecDeque;
 use std::fmt::{self, Debug, Display, Formatter};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -13,43 +14,57 @@ use futures_util::FutureExt;
 use shutdown::Shutdown;
 use tokio::time::{Instant, sleep};
 
-/// How often a task may fail, and when it starts again.
-#[derive(Clone, Copy, Debug)]
-pub struct Policy {
-    /// Before the first restart. It doubles, up to `within`, when the work then fails sooner than that.
-    pub pause: Duration,
-    /// With one failure more than this ..
-    pub restarts: usize,
-    /// .. in so much time of work, it is given up. Pauses do not count, or long ones would hide failures.
-    pub within: Duration,
-}
-
-/// A task has ended, though it should not.
-#[derive(Clone, Debug)]
-pub struct Failure {
-    pub name: String,
-    /// What it returned, or the words of its panic.
-    pub reason: String,
-    /// None if it does not start again.
-    pub restart_in: Option<Duration>,
-}
-
-/// Keeps tasks running until it is time to stop.
+/// Restarts tasks that end, until the program shuts down.
 #[derive(Clone)]
 pub struct Supervisor {
     shutdown: Shutdown,
-    tell: Arc<dyn Fn(Failure) + Send + Sync>,
+    on_failure: Arc<dyn Fn(Failure) + Send + Sync>,
+}
+
+/// Says how soon a task is restarted, and how often it may fail.
+#[derive(Clone, Copy, Debug)]
+pub struct Policy {
+    /// The delay before the first restart. Every delay is shortened at random by up to half.
+    ///
+    /// The delay doubles, up to `window`, after every run that is shorter than the previous delay.
+    /// A longer run resets it.
+    pub backoff: Duration,
+    /// The number of restarts allowed within `window`. Use `usize::MAX` to never give up.
+    pub max_restarts: usize,
+    /// How far back failures are counted.
+    ///
+    /// Only the time spent running counts. Otherwise long delays would spread the failures out, and
+    /// a task that always fails would never reach the limit.
+    pub window: Duration,
+}
+
+/// A report that a supervised task has panicked, or has returned before the shutdown.
+#[derive(Clone, Debug)]
+pub struct Failure {
+    /// The name of the task.
+    pub name: String,
+    /// What the task returned, or its panic message.
+    pub reason: String,
+    /// The delay before the restart, or `None` if the task will not be restarted.
+    pub restart_in: Option<Duration>,
 }
 
 impl Supervisor {
-    /// `tell` hears of each failure, for the log and for whoever has to know.
-    pub fn new(shutdown: &Shutdown, tell: impl Fn(Failure) + Send + Sync + 'static) -> Self {
-        Self { shutdown: shutdown.clone(), tell: Arc::new(tell) }
+    /// Creates a supervisor that calls `on_failure` for every failure, for example to log it.
+    pub fn new(shutdown: &Shutdown, on_failure: impl Fn(Failure) + Send + Sync + 'static) -> Self {
+        Self { shutdown: shutdown.clone(), on_failure: Arc::new(on_failure) }
     }
 
-    /// Runs `work` in a task, and again whenever it returns or panics, until it is time to stop. If it fails too
-    /// often, everybody is told to stop.
-    pub fn keep<Run>(
+    /// Spawns a task that runs `work`, and runs it again whenever it returns or panics.
+    ///
+    /// If the work fails more often than `policy` allows, the supervisor calls [`Shutdown::stop`].
+    /// The work is never aborted, so it should watch the [`Shutdown`] that it is given.
+    ///
+    /// # Panics
+    ///
+    /// If `policy.backoff` is zero or longer than `policy.window`, or if called outside a tokio
+    /// runtime.
+    pub fn spawn<Run>(
         &self,
         name: impl Into<String>,
         policy: Policy,
@@ -57,78 +72,106 @@ impl Supervisor {
     ) where
         Run: Future<Output: Debug> + Send + 'static,
     {
+        assert!(!policy.backoff.is_zero(), "`backoff` must be greater than zero");
+        assert!(policy.backoff <= policy.window, "`window` must be at least as long as `backoff`");
+
         let name = name.into();
-        self.shutdown.spawn(name.clone(), self.clone().run(name, policy, work));
+        self.shutdown.spawn(name.clone(), self.clone().supervise(name, policy, work));
     }
 
-    async fn run<Run>(self, name: String, policy: Policy, mut work: impl FnMut(Shutdown) -> Run)
-    where
-        Run: Future<Output: Debug>,
-    {
-        let Self { shutdown, tell } = self;
+    async fn supervise<Run: Future<Output: Debug>>(
+        self,
+        name: String,
+        policy: Policy,
+        mut work: impl FnMut(Shutdown) -> Run,
+    ) {
         let mut history = History::default();
-        while !shutdown.is_stopping() {
+        while !self.shutdown.is_stopping() {
             let start = Instant::now();
-            let run = async { format!("returned {:?}", work(shutdown.clone()).await) };
-            let ended = AssertUnwindSafe(run).catch_unwind().await;
-            let pause = history.add(start.elapsed(), policy);
-            let restart_in = pause.filter(|_| !shutdown.is_stopping());
-            let reason = match ended {
-                Ok(_) if shutdown.is_stopping() => return, // as it should
-                Ok(returned) => returned,
-                Err(panic) => format!("panicked: {}", words(&*panic)),
+            let run = async {
+                let output = work(self.shutdown.clone()).await;
+                format!("returned {output:?}")
             };
-            let failure = Failure { name: name.clone(), reason, restart_in };
-            let _ = catch_unwind(AssertUnwindSafe(|| tell(failure))); // if that panics, the task goes on
-            let Some(pause) = restart_in else { return shutdown.stop() };
-            shutdown.run(sleep(pause)).await;
+            let result = AssertUnwindSafe(run).catch_unwind().await;
+
+            let is_stopping = self.shutdown.is_stopping();
+            let reason = match result {
+                Ok(_) if is_stopping => return,
+                Ok(returned) => returned,
+                Err(payload) => format!("panicked: {}", panic_message(&*payload)),
+            };
+            let restart_in =
+                if is_stopping { None } else { history.record_failure(start.elapsed(), policy) };
+            self.report(Failure { name: name.clone(), reason, restart_in });
+
+            let Some(delay) = restart_in else {
+                self.shutdown.stop();
+                return;
+            };
+            self.shutdown.run(sleep(delay)).await;
         }
     }
-}
 
-/// What a task remembers of its failures.
-#[derive(Default)]
-struct History {
-    /// In all, without pauses.
-    worked: Duration,
-    /// How long it had worked by then, of each that is not too long ago.
-    failures: VecDeque<Duration>,
-    pause: Duration,
-}
-
-impl History {
-    /// How long to pause after a run of this time. None, if there were too many.
-    fn add(&mut self, time: Duration, policy: Policy) -> Option<Duration> {
-        self.worked += time;
-        self.failures.retain(|at| at.saturating_add(policy.within) > self.worked);
-        self.failures.push_back(self.worked);
-        let shortest = policy.pause.max(Duration::from_millis(1)); // no timer of tokio's is finer
-        let is_worse = time < self.pause;
-        self.pause =
-            if is_worse { self.pause.saturating_mul(2).min(policy.within) } else { shortest };
-        // Random in part, or all who have lost the same server would come back together.
-        let pause = self.pause.mul_f64(0.5 + fastrand::f64() / 2.0);
-        (self.failures.len() <= policy.restarts).then_some(pause)
-    }
-}
-
-fn words(panic: &dyn Any) -> &str {
-    let text = panic.downcast_ref::<&str>().copied();
-    text.or_else(|| panic.downcast_ref::<String>().map(String::as_str)).unwrap_or("without a word")
-}
-
-impl Display for Failure {
-    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}, and ", self.name, self.reason)?;
-        match self.restart_in {
-            Some(pause) => write!(f, "starts again in {pause:.1?}"),
-            None => f.write_str("does not start again"),
-        }
+    fn report(&self, failure: Failure) {
+        // A panic in the callback must not end the supervision.
+        let _ = catch_unwind(AssertUnwindSafe(|| (self.on_failure)(failure)));
     }
 }
 
 impl Debug for Supervisor {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         f.debug_struct("Supervisor").finish_non_exhaustive()
+    }
+}
+
+impl Display for Failure {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}; ", self.name, self.reason)?;
+        match self.restart_in {
+            Some(delay) => write!(f, "restarting in {delay:.1?}"),
+            None => f.write_str("not restarting"),
+        }
+    }
+}
+
+/// The recent failures of one task.
+#[derive(Default)]
+struct History {
+    /// The total time that the task has spent running.
+    uptime: Duration,
+    /// The uptime at each failure within the window.
+    failures: Vec<Duration>,
+    /// The previous delay without its jitter, or zero before the first failure.
+    backoff: Duration,
+}
+
+impl History {
+    /// Returns the delay before the restart, or `None` if the task has failed too often.
+    fn record_failure(&mut self, run_time: Duration, policy: Policy) -> Option<Duration> {
+        self.uptime += run_time;
+        self.failures.retain(|failure| failure.saturating_add(policy.window) > self.uptime);
+        self.failures.push(self.uptime);
+        if self.failures.len() > policy.max_restarts {
+            return None;
+        }
+
+        self.backoff = if run_time < self.backoff {
+            self.backoff.saturating_mul(2).min(policy.window)
+        } else {
+            policy.backoff
+        };
+        // Without jitter, all the clients that lost the same server would reconnect together.
+        let jitter = 0.5 + fastrand::f64() / 2.0;
+        Some(self.backoff.mul_f64(jitter))
+    }
+}
+
+fn panic_message(payload: &dyn Any) -> &str {
+    if let Some(message) = payload.downcast_ref::<&str>() {
+        message
+    } else if let Some(message) = payload.downcast_ref::<String>() {
+        message
+    } else {
+        "(no message)"
     }
 }

@@ -30,7 +30,7 @@ use store::Store;
 use work::{Courier, LINES, QUEUE};
 
 /// A broker may be away for long.
-const FOR_EVER: Policy = Policy { restarts: usize::MAX, ..TASKS };
+const FOR_EVER: Policy = Policy { max_restarts: usize::MAX, ..TASKS };
 
 #[tokio::main]
 async fn main() {
@@ -65,7 +65,7 @@ async fn run(file: Option<PathBuf>) -> anyhow::Result<Vec<String>> {
     let queue = courier.queue.clone();
     drop(courier); // the last who could write lets the store end
     let left = shutdown.finish(GRACE).await;
-    let _ = timeout(Duration::from_secs(1), queue.dead()).await; // it is answered after all that was said before
+    let _ = timeout(Duration::from_secs(1), queue.dead_letters()).await; // it is answered after all that was said before
     Ok(left)
 }
 
@@ -87,19 +87,19 @@ async fn open(config: Config, example: String, shutdown: &Shutdown) -> anyhow::R
 /// Starts all that works by itself, and again if it fails.
 fn work(courier: &Arc<Courier>, rabbit: Option<config::Rabbit>) {
     let supervisor = supervisor(&courier.shutdown);
-    supervisor.keep("the page", TASKS, with(courier, web::paint));
-    supervisor.keep("the outbox", TASKS, with(courier, Courier::sort));
+    supervisor.spawn("the page", TASKS, with(courier, web::paint));
+    supervisor.spawn("the outbox", TASKS, with(courier, Courier::sort));
     if let Some(rabbit) = rabbit {
         let listen = move |it| rabbit::listen(it, rabbit.clone());
-        supervisor.keep("RabbitMQ", FOR_EVER, with(courier, listen));
+        supervisor.spawn("RabbitMQ", FOR_EVER, with(courier, listen));
     }
     for name in courier.receivers.keys() {
         let name = name.clone();
-        supervisor.keep("alarms", TASKS, with(courier, move |it| it.watch(name.clone())));
+        supervisor.spawn("alarms", TASKS, with(courier, move |it| it.watch(name.clone())));
     }
     // So many that each receiver can have its share, and some for those whose pause is over.
     for _ in 0..LINES * (courier.receivers.len() + 1) {
-        supervisor.keep("a worker", TASKS, with(courier, Courier::work));
+        supervisor.spawn("a worker", TASKS, with(courier, Courier::work));
     }
 }
 

@@ -16,8 +16,11 @@ use tokio::net::TcpListener;
 /// How long what is under way may take to end.
 pub const GRACE: Duration = Duration::from_secs(8);
 /// What works by itself starts again after a failure.
-pub const TASKS: Policy =
-    Policy { pause: Duration::from_millis(100), restarts: 10, within: Duration::from_mins(1) };
+pub const TASKS: Policy = Policy {
+    backoff: Duration::from_millis(100),
+    max_restarts: 10,
+    window: Duration::from_mins(1),
+};
 
 /// All of `main`. `run` gets the name of the configuration, if there is one, and returns what had to be cut off.
 pub async fn program<Run>(help: &str, run: impl FnOnce(Option<PathBuf>) -> Run) -> !

@@ -47,10 +47,10 @@ async fn run(file: Option<PathBuf>) -> anyhow::Result<Vec<String>> {
     let app = App::new(&intake.logs);
     shutdown.spawn("the server", app.clone().serve(listener, config.token.clone()));
     let supervisor = supervisor(&shutdown);
-    supervisor.keep("the page", TASKS, move |_| web::paint(app.clone()));
+    supervisor.spawn("the page", TASKS, move |_| web::paint(app.clone()));
     if config.journal {
-        let (own, for_ever) = (intake.clone(), Policy { restarts: usize::MAX, ..TASKS });
-        supervisor.keep("the journal", for_ever, move |_| net::follow_journal(own.clone()));
+        let (own, for_ever) = (intake.clone(), Policy { max_restarts: usize::MAX, ..TASKS });
+        supervisor.spawn("the journal", for_ever, move |_| net::follow_journal(own.clone()));
     }
     if is_piped {
         shutdown.spawn("the input", net::follow_input(intake.clone()));

@@ -76,7 +76,7 @@ async fn serve(config: Config, is_demo: bool, photos: Vec<PathBuf>) -> anyhow::R
     shutdown.spawn("the server", server.serve(listener, site));
     let supervisor = supervisor(&shutdown);
     let shown = Arc::clone(&desk);
-    supervisor.keep("the page", TASKS, move |_| web::paint(Arc::clone(&shown)));
+    supervisor.spawn("the page", TASKS, move |_| web::paint(Arc::clone(&shown)));
     let password = if token.is_some() { "-u :TOKEN " } else { "" };
     employ(&supervisor, &Worker::new(&here, token, &shutdown)?, config.workers);
 
@@ -97,7 +97,7 @@ async fn serve(config: Config, is_demo: bool, photos: Vec<PathBuf>) -> anyhow::R
     shutdown.finish(GRACE).await;
     desk.given.lock().clear(); // what was in work waits for the next start
     for queue in [&desk.store.now, &desk.store.later] {
-        let _ = timeout(Duration::from_secs(1), queue.dead()).await; // it is answered after all that was said before
+        let _ = timeout(Duration::from_secs(1), queue.dead_letters()).await; // it is answered after all that was said before
     }
     Ok(if stopped.is_none_or(|aside| aside == 0) { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
@@ -119,6 +119,6 @@ fn employ(supervisor: &Supervisor, worker: &Arc<Worker>, count: Option<usize>) {
     let count = count.unwrap_or_else(|| available_parallelism().map_or(1, usize::from));
     for number in 0..count + usize::from(count > 0) {
         let worker = Arc::clone(worker);
-        supervisor.keep("a worker", TASKS, move |_| Arc::clone(&worker).work(number == count));
+        supervisor.spawn("a worker", TASKS, move |_| Arc::clone(&worker).work(number == count));
     }
 }

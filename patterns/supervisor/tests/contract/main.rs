@@ -1,5 +1,7 @@
-//! Time is tokio's, paused: it moves on when nothing else can happen.
-#![allow(clippy::disallowed_methods, reason = "the clock stands still while a test works")]
+//! Tests of the supervisor. They pause tokio's clock, which then jumps ahead whenever all tasks are
+//! waiting.
 
-mod promises;
-mod textbook;
+#![allow(clippy::disallowed_methods, reason = "the tests sleep on a paused clock")]
+
+mod guarantees;
+mod mistakes;

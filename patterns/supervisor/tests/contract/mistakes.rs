@@ -1,0 +1,79 @@
+//! Well-known ways to restart tasks badly. The last assertion of each test shows the damage.
+
+use std::future::pending;
+use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use shutdown::Shutdown;
+use supervisor::{Policy, Supervisor};
+use tokio::time::{sleep, timeout};
+
+const SECOND: Duration = Duration::from_secs(1);
+const MINUTE: Duration = Duration::from_mins(1);
+
+/// A worker is spawned and never awaited, and one of its orders makes it panic.
+///
+/// The program keeps running, but the remaining orders are never processed. Supervise the worker.
+#[tokio::test(start_paused = true)]
+async fn an_unsupervised_task_dies_unnoticed() {
+    let processed = Arc::new(AtomicU32::new(0));
+    let counter = Arc::clone(&processed);
+    tokio::spawn(async move {
+        for order in ["good", "bad", "good", "good"] {
+            assert_ne!(order, "bad");
+            counter.fetch_add(1, SeqCst);
+        }
+    });
+
+    sleep(MINUTE).await;
+    assert_eq!(processed.load(SeqCst), 1, "two good orders are left over");
+}
+
+/// A client is restarted as soon as it fails.
+///
+/// The server that it calls is down, and gets hundreds of connections per second. Wait before each
+/// restart, and longer every time.
+#[tokio::test(start_paused = true)]
+async fn restarting_at_once_floods_the_server() {
+    async fn connect() -> Result<(), &'static str> {
+        sleep(Duration::from_millis(1)).await;
+        Err("connection refused")
+    }
+
+    let mut attempts = 0;
+    let restart_forever = async {
+        loop {
+            attempts += 1;
+            let _ = tokio::spawn(connect()).await;
+        }
+    };
+    let _ = timeout(SECOND, restart_forever).await;
+
+    assert!(attempts >= 500);
+}
+
+/// All runs share one mutex, and the first run panics while it holds the lock.
+///
+/// The mutex is poisoned, so every later run panics too. Create the state inside the closure, so
+/// that each run starts afresh.
+#[tokio::test(start_paused = true)]
+async fn shared_state_stays_broken_after_a_restart() {
+    fn count_run(runs: &Mutex<u32>) {
+        let mut runs = runs.lock().unwrap();
+        *runs += 1;
+        assert!(*runs > 1, "only the first run has a bug");
+    }
+
+    let shutdown = Shutdown::new();
+    let supervisor = Supervisor::new(&shutdown, |failure| println!("{failure}"));
+    let policy = Policy { backoff: SECOND, max_restarts: 5, window: MINUTE };
+    let state = Mutex::new(0);
+    supervisor.spawn("worker", policy, move |_| {
+        count_run(&state);
+        pending::<()>()
+    });
+
+    sleep(MINUTE).await;
+    assert!(shutdown.is_stopping(), "the supervisor has given up");
+}
