@@ -1,126 +1,130 @@
-//! What it costs that two participants both do their part of a transfer, or neither does.
+//! Measures the cost of an atomic transfer between two participants.
 
 use std::fmt::Debug;
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
+use std::{fs, process};
 
 use benches::{Contender, Scenario, race, settings};
 use criterion::{Criterion, criterion_group, criterion_main};
-use two_phase_commit::log::{Disk, Log, Memory};
+use two_phase_commit::log::{DiskLog, Log, MemoryLog};
 use two_phase_commit::{
-    CommitError, Embedded, Outcome, ParticipantId, Parts, Record, Resource, Store, Tx, channel,
-    lock,
+    BoxError, Embedded, Operations, Participants, Record, Resource, TxId, channel, lock,
 };
 
-/// A number, to which a part adds. It can always be promised.
+const TIMEOUT: Duration = Duration::from_mins(1);
+
+/// An account that may be overdrawn, so that it always votes yes.
 #[derive(Debug)]
-struct Account(i64);
+struct Account {
+    balance: i64,
+}
 
 impl Resource for Account {
-    fn lock(&mut self, part: &str) -> Result<(), String> {
-        part.parse::<i64>().map(drop).map_err(|error| error.to_string())
+    fn prepare(&mut self, operation: &str) -> Result<(), BoxError> {
+        operation.parse::<i64>()?;
+        Ok(())
     }
 
-    fn unlock(&mut self, part: &str, outcome: Outcome) {
-        let change: i64 = part.parse().expect("it was locked");
-        self.0 += if outcome == Outcome::Committed { change } else { 0 };
+    fn commit(&mut self, operation: &str) {
+        self.balance += operation.parse::<i64>().expect("`prepare` checked the operation");
     }
 
-    fn save(&self) -> String {
-        self.0.to_string()
+    fn abort(&mut self, _: &str) {}
+
+    fn snapshot(&self) -> String {
+        self.balance.to_string()
     }
 
-    fn load(&mut self, saved: &str) {
-        self.0 = saved.parse().expect("it was saved");
+    fn restore(&mut self, snapshot: &str) {
+        self.balance = snapshot.parse().expect("`snapshot` wrote a number");
     }
 }
 
-/// On the disk that the results of builds are on: a folder for temporary files may be in memory.
-struct Folder(PathBuf);
+/// A temporary directory under `target`, because the system's temporary directory may be in memory.
+struct Directory(PathBuf);
 
-impl Folder {
+impl Directory {
     fn new() -> Self {
         static NEXT: AtomicU64 = AtomicU64::new(0);
-        let name =
-            format!("two-phase-commit {} {}", std::process::id(), NEXT.fetch_add(1, Relaxed));
-        let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
-        fs::create_dir_all(&folder).expect("there is room for a folder");
-        Self(folder)
+        let number = NEXT.fetch_add(1, Relaxed);
+        let name = format!("two-phase-commit-{}-{number}", process::id());
+        let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
+        fs::create_dir_all(&path).expect("the directory can be created");
+        Self(path)
     }
 }
 
-impl Drop for Folder {
+impl Drop for Directory {
     fn drop(&mut self) {
         let _ = fs::remove_dir_all(&self.0);
     }
 }
 
-fn banks<L: Log + 'static>(open: impl Fn(&str) -> L) -> Vec<(ParticipantId, Arc<dyn Store>)> {
-    let bank = |name| Embedded::open(open(name), Account(0)).expect("a new log");
-    vec![(1, Arc::new(bank("one"))), (2, Arc::new(bank("two")))]
+fn banks(logs: [impl Log + 'static; 2]) -> Participants {
+    let [one, two] =
+        logs.map(|log| Embedded::open(log, Account { balance: 0 }).expect("a new log"));
+    vec![(1, Arc::new(one)), (2, Arc::new(two))]
 }
 
-/// Clients, each on a thread of its own, do it again and again.
+fn transfer() -> Operations {
+    vec![(1, "-1".into()), (2, "1".into())]
+}
+
+/// Returns a measurement in which `count` threads each repeat the operation.
 fn clients<E: Debug>(
-    clients: usize,
+    count: usize,
     operation: impl Fn() -> Result<(), E> + Sync,
 ) -> impl Fn(u64) -> Duration {
     move |operations| {
         let work = |stop: &AtomicBool| {
-            let mut done = 0;
+            let mut completed = 0;
             while !stop.load(Relaxed) {
-                operation().expect("nothing is refused");
-                done += 1;
+                operation().expect("every operation succeeds");
+                completed += 1;
             }
-            done
+            completed
         };
-        race(clients, Duration::from_millis(100), work).time_of(operations)
+        race(count, Duration::from_millis(100), work).time_of(operations)
     }
-}
-
-fn transfer(
-    commit: impl Fn(Parts, Duration) -> Result<(), CommitError>,
-) -> Result<(), CommitError> {
-    commit(vec![(1, "-1".into()), (2, "1".into())], Duration::from_mins(1))
 }
 
 fn compare<L: Log + 'static>(criterion: &mut Criterion, name: &str, open: impl Fn(&Path) -> L) {
     let mut scenario = Scenario::new(criterion, name);
     for count in [1, 64] {
-        let folders = [Folder::new(), Folder::new(), Folder::new()];
-        let log = |at: usize, name: &str| open(&folders[at].0.join(name));
-        let lock = lock::Coordinator::open(log(0, "log"), banks(|name| log(0, name)));
-        let lock = lock.expect("a new log");
-        let channel = channel::Coordinator::open(log(1, "log"), banks(|name| log(1, name)));
-        let channel = channel.expect("a new log");
-        let (write, tx) = (log(2, "log"), Tx { coordinator: 1, run: 1, number: 1 });
-        let all = vec![
-            Contender::new("lock", clients(count, || transfer(|it, time| lock.commit(it, time)))),
-            Contender::new(
-                "channel",
-                clients(count, || transfer(|it, time| channel.commit(it, time))),
-            ),
-            Contender::new("one write", clients(count, || write.force(&[Record::Ended(tx)]))),
+        let directory = Directory::new();
+        let log = |name: &str| open(&directory.0.join(name));
+
+        let participants = banks([log("lock-1"), log("lock-2")]);
+        let lock = lock::Coordinator::open(log("lock"), participants).expect("a new log");
+
+        let participants = banks([log("channel-1"), log("channel-2")]);
+        let channel = channel::Coordinator::open(log("channel"), participants).expect("a new log");
+
+        let baseline = log("baseline");
+        let tx = TxId { coordinator: 1, epoch: 1, number: 1 };
+
+        let contenders = vec![
+            Contender::new("lock", clients(count, || lock.commit(transfer(), TIMEOUT))),
+            Contender::new("channel", clients(count, || channel.commit(transfer(), TIMEOUT))),
+            Contender::new("one write", clients(count, || baseline.force(&[Record::Ended(tx)]))),
         ];
-        scenario.compare(count, all);
+        scenario.compare(count, contenders);
     }
 }
 
-/// `two-phase-commit/durable` by clients: each client moves something from one participant to another, again and
-/// again, with a log on the disk for the coordinator and each participant. `one write` is a client that makes a
-/// single record safe; a transfer has to wait for two, one after the other.
+/// `two-phase-commit/durable` by clients: each client repeatedly transfers money between two
+/// participants, and all three logs are on disk. For comparison, `one write` forces a single log
+/// record. A transfer waits for two such writes in a row.
 fn durable(criterion: &mut Criterion) {
-    compare(criterion, "two-phase-commit/durable", |folder| {
-        Disk::open(folder).expect("a new folder")
-    });
+    compare(criterion, "two-phase-commit/durable", |path| DiskLog::open(path).expect("a new log"));
 }
 
-/// `two-phase-commit/memory` by clients: the same, with logs in memory.
+/// `two-phase-commit/memory` by clients: the same transfers, with all logs in memory.
 fn memory(criterion: &mut Criterion) {
-    compare(criterion, "two-phase-commit/memory", |_| Memory::default());
+    compare(criterion, "two-phase-commit/memory", |_| MemoryLog::default());
 }
 
 criterion_group! {

@@ -1,4 +1,5 @@
-//! A transfer between two banks, in a process that dies at the two worst moments. The next one recovers.
+//! A transfer between two banks whose process crashes just before, or just after, the coordinator
+//! writes its commit record. Recovery aborts the first transfer and completes the second.
 //!
 //! `cargo run -p two-phase-commit --example bank`
 
@@ -6,76 +7,85 @@
 mod account;
 
 use std::path::Path;
-use std::process::{Command, abort};
+use std::process::{self, Command};
 use std::sync::Arc;
 use std::time::Duration;
 use std::{env, thread};
 
 use account::Account;
-use two_phase_commit::log::{Disk, Log};
-use two_phase_commit::{Coordinator, Embedded, Failure, Record, Store};
+use two_phase_commit::log::{DiskLog, Log};
+use two_phase_commit::{BoxError, Coordinator, Embedded, Participant, Record};
 
-const PATIENCE: Duration = Duration::from_secs(10);
-
-/// Ends the process when the decision is to be written, or right after.
-#[derive(Debug)]
-struct Dies {
-    log: Disk,
-    is_written: bool,
-}
-
-impl Log for Dies {
-    fn records(&self) -> Result<Vec<Record>, Failure> {
-        self.log.records()
+fn main() -> Result<(), BoxError> {
+    // The example runs itself as a child process, so that the crash is a real one.
+    let arguments: Vec<String> = env::args().skip(1).collect();
+    if let [directory, moment] = &arguments[..] {
+        return transfer_and_crash(Path::new(directory), moment == "after");
     }
 
-    fn force(&self, records: &[Record]) -> Result<(), Failure> {
-        let decides = matches!(records, [Record::Committed(..), ..]);
-        if !decides || self.is_written {
-            self.log.force(records)?;
-        }
-        if decides { abort() } else { Ok(()) }
-    }
-}
-
-fn main() -> Result<(), Failure> {
-    let arguments: Vec<_> = env::args().skip(1).collect();
-    if let [folder, moment] = &arguments[..] {
-        let [ann, bob] = banks(folder.as_ref())?;
-        let log = Disk::open(Path::new(folder).join("coordinator"))?;
-        let coordinator = Coordinator::open(
-            Dies { log, is_written: moment == "after" },
-            vec![(1, ann), (2, bob)],
-        )?;
-        coordinator.commit(vec![(1, "-30".into()), (2, "30".into())], PATIENCE)?;
-    }
     for (moment, expected) in [("before", [100, 100]), ("after", [70, 130])] {
-        let folder = tempfile::tempdir()?;
-        let process = Command::new(env::current_exe()?).arg(folder.path()).arg(moment).status()?;
-        println!("It dies just {moment} the decision is written: {process}");
+        let directory = tempfile::tempdir()?;
+        let status =
+            Command::new(env::current_exe()?).arg(directory.path()).arg(moment).status()?;
+        println!("The process crashed just {moment} writing the commit record ({status})");
 
-        let banks = banks(folder.path())?;
-        assert!(banks[0].in_doubt()?.len() == 1 && banks[1].in_doubt()?.len() == 1);
-        println!("  Both banks have promised their part, and wait");
-        let stores = vec![(1, banks[0].clone() as Arc<dyn Store>), (2, banks[1].clone())];
-        let _coordinator =
-            Coordinator::open(Disk::open(folder.path().join("coordinator"))?, stores)?;
-        for bank in &banks {
-            while !bank.in_doubt()?.is_empty() {
-                thread::yield_now(); // it is being told
-            }
-        }
-        let cents = banks.each_ref().map(|bank| bank.read(|account| account.cents));
-        println!("  After the restart they have {cents:?}");
-        assert_eq!(cents, expected);
+        let balances = recover(directory.path())?;
+        println!("  After recovery the balances are {balances:?}");
+        assert_eq!(balances, expected);
     }
     Ok(())
 }
 
-fn banks(folder: &Path) -> Result<[Arc<Embedded<Account>>; 2], Failure> {
-    let open = |name| {
-        let account = Account { cents: 100, reserved: 0 };
-        Embedded::open(Disk::open(folder.join(name))?, account).map(Arc::new)
-    };
-    Ok([open("ann")?, open("bob")?])
+fn transfer_and_crash(directory: &Path, crash_after_write: bool) -> Result<(), BoxError> {
+    let ann = open_bank(&directory.join("ann"))?;
+    let bob = open_bank(&directory.join("bob"))?;
+    let log = CrashingLog { log: DiskLog::open(directory.join("coordinator"))?, crash_after_write };
+    let coordinator = Coordinator::open(log, vec![(1, ann), (2, bob)])?;
+
+    coordinator.commit(vec![(1, "-30".into()), (2, "30".into())], Duration::from_secs(10))?;
+    Ok(())
+}
+
+fn recover(directory: &Path) -> Result<[i64; 2], BoxError> {
+    let ann = open_bank(&directory.join("ann"))?;
+    let bob = open_bank(&directory.join("bob"))?;
+    assert_eq!(ann.in_doubt()?.len(), 1);
+    assert_eq!(bob.in_doubt()?.len(), 1);
+    println!("  Both banks voted yes and are in doubt");
+
+    // Opening the coordinator starts recovery in the background.
+    let log = DiskLog::open(directory.join("coordinator"))?;
+    let _coordinator = Coordinator::open(log, vec![(1, ann.clone()), (2, bob.clone())])?;
+    while !ann.in_doubt()?.is_empty() || !bob.in_doubt()?.is_empty() {
+        thread::yield_now();
+    }
+    Ok([ann, bob].map(|bank| bank.read(|account| account.balance)))
+}
+
+fn open_bank(directory: &Path) -> Result<Arc<Embedded<Account>>, BoxError> {
+    let bank = Embedded::open(DiskLog::open(directory)?, Account::new(100))?;
+    Ok(Arc::new(bank))
+}
+
+/// A log that kills the process when it is given a commit record.
+#[derive(Debug)]
+struct CrashingLog {
+    log: DiskLog,
+    crash_after_write: bool,
+}
+
+impl Log for CrashingLog {
+    fn records(&self) -> Result<Vec<Record>, BoxError> {
+        self.log.records()
+    }
+
+    fn force(&self, records: &[Record]) -> Result<(), BoxError> {
+        if !matches!(records, [Record::Committed(..), ..]) {
+            return self.log.force(records);
+        }
+        if self.crash_after_write {
+            self.log.force(records)?;
+        }
+        process::abort()
+    }
 }

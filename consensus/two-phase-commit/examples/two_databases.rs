@@ -1,53 +1,66 @@
-//! One transaction over a PostgreSQL and a MariaDB: an order in one, its stock in the other.
+//! Transactions across two databases: orders are in PostgreSQL, and the stock is in MariaDB.
 //!
-//! `.ci/databases cargo run -p two-phase-commit --all-features --example two_databases` starts both.
+//! This command starts both servers and runs the example:
+//!
+//! `.ci/databases cargo run -p two-phase-commit --all-features --example two_databases`
 
-use std::env;
 use std::sync::Arc;
-use std::thread;
 use std::time::Duration;
+use std::{env, thread};
 
 use two_phase_commit::database::Session;
-use two_phase_commit::log::Disk;
-use two_phase_commit::{Coordinator, Failure, MariaDb, Postgres, Store};
+use two_phase_commit::log::DiskLog;
+use two_phase_commit::{BoxError, Coordinator, MariaDb, Participant, Postgres};
 
 const ORDERS: u64 = 1;
 const STOCK: u64 = 2;
 
-fn main() -> Result<(), Failure> {
-    let (Ok(orders_url), Ok(stock_url)) = (env::var("POSTGRES_URL"), env::var("MYSQL_URL")) else {
-        println!("SKIP: set POSTGRES_URL and MYSQL_URL, or run this by .ci/databases");
+fn main() -> Result<(), BoxError> {
+    let Ok(orders_url) = env::var("POSTGRES_URL") else {
+        println!("SKIP: set POSTGRES_URL, or run this through .ci/databases");
         return Ok(());
     };
-    let mut orders = postgres::Client::connect(&orders_url, postgres::NoTls)?;
-    orders.run("DROP TABLE IF EXISTS orders; CREATE TABLE orders (item text)")?;
-    let mut stock = mysql::Conn::new(&*stock_url)?;
-    stock.run("CREATE OR REPLACE TABLE stock (item varchar(9), pieces int CHECK (pieces >= 0))")?;
-    stock.run("INSERT INTO stock VALUES ('lamp', 2)")?;
+    let Ok(stock_url) = env::var("MYSQL_URL") else {
+        println!("SKIP: set MYSQL_URL, or run this through .ci/databases");
+        return Ok(());
+    };
 
-    let stores: [Arc<dyn Store>; 2] =
-        [Arc::new(Postgres::open(&orders_url)?), Arc::new(MariaDb::open(&stock_url)?)];
-    let folder = tempfile::tempdir()?; // in earnest, one that stays
-    let coordinator = Coordinator::open(
-        Disk::open(&folder)?,
-        vec![(ORDERS, stores[0].clone()), (STOCK, stores[1].clone())],
-    )?;
+    let mut postgres = postgres::Client::connect(&orders_url, postgres::NoTls)?;
+    postgres.run("DROP TABLE IF EXISTS orders; CREATE TABLE orders (item text)")?;
+    let mut mariadb = mysql::Conn::new(stock_url.as_str())?;
+    mariadb
+        .run("CREATE OR REPLACE TABLE stock (item varchar(9), pieces int CHECK (pieces >= 0))")?;
+    mariadb.run("INSERT INTO stock VALUES ('lamp', 2)")?;
+
+    // A real service must keep the log in a permanent directory, because recovery depends on it.
+    let directory = tempfile::tempdir()?;
+    let log = DiskLog::open(&directory)?;
+    let orders = Arc::new(Postgres::open(&orders_url)?);
+    let stock = Arc::new(MariaDb::open(&stock_url)?);
+    let coordinator =
+        Coordinator::open(log, vec![(ORDERS, orders.clone()), (STOCK, stock.clone())])?;
+
+    // There are only two lamps, so MariaDB votes no on the third sale.
     for buyer in ["Ann", "Bob", "Cem"] {
-        let order = "INSERT INTO orders VALUES ('lamp')".to_owned();
-        let take = "UPDATE stock SET pieces = pieces - 1 WHERE item = 'lamp'".to_owned();
-        match coordinator.commit(vec![(ORDERS, order), (STOCK, take)], Duration::from_secs(10)) {
+        let operations = vec![
+            (ORDERS, "INSERT INTO orders VALUES ('lamp')".into()),
+            (STOCK, "UPDATE stock SET pieces = pieces - 1 WHERE item = 'lamp'".into()),
+        ];
+        match coordinator.commit(operations, Duration::from_secs(10)) {
             Ok(()) => println!("{buyer} gets a lamp"),
-            Err(why) => println!("{buyer} gets none: {why}"),
+            Err(error) => println!("{buyer} gets no lamp: {error}"),
         }
     }
-    for store in &stores {
-        while !store.in_doubt()?.is_empty() {
-            thread::yield_now(); // it is being told
-        }
+
+    // The databases apply each outcome shortly after `commit` returns.
+    while !orders.in_doubt()?.is_empty() || !stock.in_doubt()?.is_empty() {
+        thread::yield_now();
     }
-    let (orders, stock) =
-        (orders.run("SELECT count(*) FROM orders")?, stock.run("SELECT pieces FROM stock")?);
-    println!("{} orders, {} lamps left", orders[0], stock[0]);
-    assert_eq!((&*orders[0], &*stock[0]), ("2", "0"));
+
+    let order_count = postgres.run("SELECT count(*) FROM orders")?.concat();
+    let lamps_left = mariadb.run("SELECT pieces FROM stock")?.concat();
+    println!("{order_count} orders, {lamps_left} lamps left");
+    assert_eq!(order_count, "2");
+    assert_eq!(lamps_left, "0");
     Ok(())
 }

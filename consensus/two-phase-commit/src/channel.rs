@@ -1,150 +1,242 @@
-//! One thread owns the transactions. Clients, and the threads that call the participants, send it messages.
+//! A coordinator whose transactions are owned by one thread.
 //!
-//! It takes all that have come, makes the decisions among them safe with one wait for the disk, and only then
-//! tells anybody.
+//! Clients and the threads that call the participants send messages to the owner, so the
+//! [protocol state](super::protocol) needs no lock. The owner handles all queued messages, forces
+//! the resulting commit records with a single sync (group commit), and only then announces them.
 
-use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 use std::{iter, mem};
 
 use crossbeam_channel::{Receiver, Sender, bounded};
 
-use super::error::{CommitError, Failure};
-use super::log::{self, Log};
-use super::participants::{Event, Participants, Parts, Reply, Stores};
-use super::protocol::{self, Next, Outcome, Record, Tx};
+use super::dispatch::{AbortReason, Dispatcher, Event, Reply};
+use super::error::{BoxError, CommitError};
+use super::log::{Log, recover_coordinator};
+use super::participant::{Operations, Participants};
+use super::protocol::{Action, CoordinatorState, Outcome, ParticipantId, Record, TxId};
 
-/// All of several participants do their part, or none does.
+/// Senders block while this many messages are waiting for the owner.
+const INBOX_CAPACITY: usize = 10_000;
+
+/// Runs transactions that commit on all of their participants or on none.
+///
+/// Dropping the coordinator closes its log. Outcomes that have not reached a participant by then
+/// are delivered when the log is next opened.
 #[derive(Debug)]
 pub struct Coordinator {
     inbox: Sender<Message>,
-    first: Tx,
-    begun: AtomicU64,
+    first_tx: TxId,
+    next_number: AtomicU64,
+    /// `None` only while the coordinator is being dropped.
     owner: Option<JoinHandle<()>>,
 }
 
 enum Message {
-    Commit(Tx, Parts, Client),
-    GiveUp(Tx),
-    Heard(Event),
-    End,
+    Begin { tx: TxId, operations: Operations, client: Client },
+    Timeout(TxId),
+    Event(Event),
+    Shutdown,
 }
 
+/// The channel on which a client waits for the result of its transaction.
 type Client = Sender<Result<(), CommitError>>;
 
 impl Coordinator {
-    /// Tells the participants what the log commits, and of all else that was promised that it is aborted.
+    /// Recovers from the log and starts the threads that call the participants.
+    ///
+    /// Recovery continues in the background. Transactions with a commit record are committed, and
+    /// any others that this coordinator left in doubt are aborted.
     ///
     /// # Errors
     ///
-    /// If the log cannot be written, or is a participant's.
-    pub fn open(log: impl Log + 'static, stores: Stores) -> Result<Self, Failure> {
-        let (protocol, first) = log::recover(&log)?;
-        let (participants, inboxes) = Participants::new(stores);
-        let (inbox, messages) = bounded(10_000); // when it is full, senders wait
-        let owner = Owner { protocol, participants, log, clients: BTreeMap::new(), due: vec![] };
-        let owner = Some(thread::spawn(move || owner.run(&messages)));
-        let hears = inbox.clone();
-        inboxes.serve(move |event| _ = hears.send(Message::Heard(event)));
-        Ok(Self { inbox, first, begun: AtomicU64::new(0), owner })
+    /// If the log cannot be read or written, or belongs to a participant.
+    ///
+    /// # Panics
+    ///
+    /// If two participants have the same ID, or one asks for zero threads.
+    pub fn open(log: impl Log + 'static, participants: Participants) -> Result<Self, BoxError> {
+        let (dispatcher, workers) = Dispatcher::new(participants);
+        let protocol = recover_coordinator(&log)?;
+        let first_tx = protocol.first_tx();
+
+        let (inbox, messages) = bounded(INBOX_CAPACITY);
+        let owner = Owner {
+            protocol,
+            dispatcher,
+            log: Box::new(log),
+            clients: BTreeMap::new(),
+            commit_records: BTreeMap::new(),
+        };
+        let owner = thread::spawn(move || {
+            let stopped = owner.run(&messages);
+            if stopped.is_err() {
+                reject_until_shutdown(&messages);
+            }
+        });
+
+        let events = inbox.clone();
+        workers.spawn(move |event| {
+            // Sending fails only after shutdown, when events do not matter.
+            let _ = events.send(Message::Event(event));
+        });
+        Ok(Self { inbox, first_tx, next_number: AtomicU64::new(0), owner: Some(owner) })
     }
 
-    /// Has each participant do its part, or none, whoever crashes. Returns once that is decided and safe: they
-    /// do it then. Waits for votes no longer than `patience`.
+    /// Runs a transaction, which commits on all of its participants or on none.
+    ///
+    /// This blocks until the decision is on disk. The participants apply it shortly afterwards.
+    /// `timeout` limits the wait for their votes, but not the wait for the log.
     ///
     /// # Errors
     ///
-    /// If it is aborted, or the log fails.
-    pub fn commit(&self, parts: Parts, patience: Duration) -> Result<(), CommitError> {
-        let tx = Tx { number: self.begun.fetch_add(1, Relaxed), ..self.first };
-        let (client, answer) = bounded(1);
-        let _ = self.inbox.send(Message::Commit(tx, parts, client));
-        let answer = answer.recv_timeout(patience).or_else(|_| {
-            let _ = self.inbox.send(Message::GiveUp(tx)); // or it is too late, and the answer comes now
-            answer.recv()
-        });
-        answer.unwrap_or(Err(CommitError::LogFailed))
+    /// [`CommitError::Aborted`] if a participant votes no, is overloaded or does not vote in time,
+    /// or if `operations` is empty, repeats a participant or names an unknown one.
+    /// [`CommitError::LogFailed`] if the log has failed, in which case the outcome is unknown.
+    pub fn commit(&self, operations: Operations, timeout: Duration) -> Result<(), CommitError> {
+        let number = self.next_number.fetch_add(1, Ordering::Relaxed);
+        let tx = TxId { number, ..self.first_tx };
+        let (client, response) = bounded(1);
+        let _ = self.inbox.send(Message::Begin { tx, operations, client });
+
+        if let Ok(result) = response.recv_timeout(timeout) {
+            return result;
+        }
+
+        // The last vote may win the race against this timeout, so the owner has the final word.
+        // After a log failure, it drops our sender instead of responding.
+        let _ = self.inbox.send(Message::Timeout(tx));
+        response.recv().unwrap_or(Err(CommitError::LogFailed))
     }
 }
 
 impl Drop for Coordinator {
     fn drop(&mut self) {
-        let _ = self.inbox.send(Message::End);
-        let _ = self.owner.take().map(JoinHandle::join);
+        let _ = self.inbox.send(Message::Shutdown);
+        if let Some(owner) = self.owner.take() {
+            let _ = owner.join();
+        }
     }
 }
 
-struct Owner<L> {
-    protocol: protocol::Coordinator,
-    participants: Participants,
-    log: L,
-    clients: BTreeMap<Tx, Client>,
-    /// Decisions that are to be written.
-    due: Vec<Record>,
+/// The state of the thread that owns the transactions.
+struct Owner {
+    protocol: CoordinatorState,
+    dispatcher: Dispatcher,
+    log: Box<dyn Log>,
+    clients: BTreeMap<TxId, Client>,
+    /// The records to force at the end of the current batch of messages.
+    commit_records: BTreeMap<TxId, Record>,
 }
 
-impl<L: Log> Owner<L> {
-    /// Until the coordinator is dropped, or the log fails: then nobody is told anything more.
-    fn run(mut self, inbox: &Receiver<Message>) {
+impl Owner {
+    /// Handles messages until shutdown, or until the log fails.
+    fn run(mut self, inbox: &Receiver<Message>) -> Result<(), BoxError> {
         while let Ok(first) = inbox.recv() {
-            for message in iter::once(first).chain(inbox.try_iter().take(inbox.len())) {
+            // The batch is limited to the current backlog, so that it ends even under load.
+            let backlog = inbox.try_iter().take(inbox.len());
+            for message in iter::once(first).chain(backlog) {
                 match message {
-                    Message::Commit(tx, parts, client) => self.begin(tx, parts, client),
-                    Message::GiveUp(tx) => self.abort(tx, None),
-                    Message::Heard(event) => self.hear(event),
-                    Message::End => return,
+                    Message::Begin { tx, operations, client } => self.begin(tx, operations, client),
+                    Message::Timeout(tx) => self.abort(tx, AbortReason::Timeout),
+                    Message::Event(event) => self.handle(event),
+                    Message::Shutdown => return Ok(()),
                 }
             }
-            let decisions = mem::take(&mut self.due);
-            if !decisions.is_empty() && self.log.force(&decisions).is_err() {
-                drop(self); // and with it, and with each message from now on, the ends of their clients
-                return inbox.iter().take_while(|it| !matches!(it, Message::End)).for_each(drop);
-            }
-            for decision in decisions {
-                let Record::Committed(tx, all) = decision else { continue };
-                self.protocol.decided(tx);
-                self.participants.decide(&all, tx, Outcome::Committed);
-                self.clients.remove(&tx).map(|client| client.send(Ok(())));
-            }
+            self.commit_batch()?;
         }
+        Ok(())
     }
 
-    fn begin(&mut self, tx: Tx, parts: Parts, client: Client) {
-        self.protocol.begin(tx, parts.iter().map(|(id, _)| *id).collect());
+    /// Starts phase 1 by asking the participants to prepare.
+    fn begin(&mut self, tx: TxId, operations: Operations, client: Client) {
+        let participants = operations.iter().map(|(id, _)| *id).collect();
+        self.protocol.begin(tx, participants);
         self.clients.insert(tx, client);
-        if let Err(why) = self.participants.prepare(tx, parts) {
-            self.abort(tx, Some(why));
+
+        let sent = self.dispatcher.send_prepares(tx, operations);
+        if let Err(message) = sent {
+            self.abort(tx, AbortReason::NotSent(message));
         }
     }
 
-    fn hear(&mut self, event: Event) {
-        let Event::Replies(from, replies) = event else {
-            return self.participants.tell_again(&self.protocol);
-        };
-        for reply in replies {
-            match reply {
-                Reply::Yes(tx) => match self.protocol.yes(tx, from) {
-                    Next::Wait => {}
-                    Next::Tell(outcome) => self.participants.decide([&from], tx, outcome),
-                    Next::Write(decision) => self.due.push(decision),
-                },
-                Reply::No(tx, why) => self.abort(tx, Some(format!("participant {from}: {why}"))),
-                Reply::Done(tx) => {
-                    if let Some(end) = self.protocol.done(tx, from) {
-                        self.log.write(&end);
+    fn handle(&mut self, event: Event) {
+        match event {
+            Event::Replies { from, replies } => {
+                for reply in replies {
+                    match reply {
+                        Reply::Yes(tx) => self.on_yes_vote(tx, from),
+                        Reply::No(tx, why) => self.abort(tx, AbortReason::NoVote(from, why)),
+                        Reply::Ack(tx) => self.on_ack(tx, from),
                     }
                 }
             }
+            Event::RetryTimer => self.dispatcher.retry(&self.protocol.unacknowledged()),
         }
     }
 
-    /// For this reason, or because the time is up.
-    fn abort(&mut self, tx: Tx, why: Option<String>) {
-        let Some((all, missing)) = self.protocol.abort(tx) else { return };
-        self.participants.decide(&all, tx, Outcome::Aborted);
-        let why = why.unwrap_or_else(|| format!("no answer in time from {missing:?}"));
-        self.clients.remove(&tx).map(|client| client.send(Err(CommitError::Aborted(why))));
+    fn on_yes_vote(&mut self, tx: TxId, from: ParticipantId) {
+        match self.protocol.on_yes_vote(tx, from) {
+            Action::Wait => {}
+            Action::LogCommit(record) => {
+                self.commit_records.insert(tx, record);
+            }
+            Action::Reply(outcome) => {
+                self.dispatcher.send_outcome(tx, outcome, &BTreeSet::from([from]));
+            }
+        }
+    }
+
+    /// Forces the commit records of this batch, and then starts phase 2 for their transactions.
+    fn commit_batch(&mut self) -> Result<(), BoxError> {
+        let batch = mem::take(&mut self.commit_records);
+        if batch.is_empty() {
+            return Ok(());
+        }
+
+        let records: Vec<Record> = batch.values().cloned().collect();
+        self.log.force(&records)?;
+
+        for tx in batch.into_keys() {
+            let participants = self.protocol.on_commit_logged(tx);
+            self.dispatcher.send_outcome(tx, Outcome::Committed, &participants);
+            self.respond(tx, Ok(()));
+        }
+        Ok(())
+    }
+
+    fn on_ack(&mut self, tx: TxId, from: ParticipantId) {
+        let end_record = self.protocol.on_ack(tx, from);
+        if let Some(record) = end_record {
+            self.log.append(&record);
+        }
+    }
+
+    /// Aborts the transaction, unless its voting is already over.
+    fn abort(&mut self, tx: TxId, reason: AbortReason) {
+        let Some(abort) = self.protocol.abort(tx) else { return };
+
+        self.dispatcher.send_outcome(tx, Outcome::Aborted, &abort.participants);
+        self.respond(tx, Err(CommitError::Aborted(reason.describe(&abort))));
+    }
+
+    fn respond(&mut self, tx: TxId, result: Result<(), CommitError>) {
+        if let Some(client) = self.clients.remove(&tx) {
+            let _ = client.send(result);
+        }
+    }
+}
+
+/// Drops every message after a log failure, which wakes the client whose sender is inside it.
+///
+/// Dropping the receiver would not be enough: a channel may keep its queued messages alive for as
+/// long as it has a sender.
+fn reject_until_shutdown(inbox: &Receiver<Message>) {
+    for message in inbox {
+        if matches!(message, Message::Shutdown) {
+            break;
+        }
     }
 }

@@ -1,189 +1,241 @@
-//! A database that can promise, as a participant. A part is SQL: statements with semicolons between them,
-//! without BEGIN, COMMIT or ROLLBACK.
+//! A SQL database as a participant.
 //!
-//! The server has a list of what was promised and not decided. What is not there any more was decided before, so
-//! nothing else is remembered, but for what an operator has decided: a table `two_phase_commit` has that.
+//! An operation is one or more SQL statements, separated by semicolons. It must not contain
+//! `BEGIN`, `COMMIT` or `ROLLBACK`.
+//!
+//! The server keeps the list of prepared transactions, so this participant needs no log. The only
+//! thing that it stores is the outcomes that an operator forced, in the table `two_phase_commit`.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
 use parking_lot::Mutex;
 
-use super::error::Failure;
-use super::participants::Store;
-use super::protocol::{Outcome, Tx};
+use super::error::BoxError;
+use super::participant::Participant;
+use super::protocol::{Outcome, TxId, forced_outcome_conflict};
 
-/// A connection to a server. Each has its own words for the same.
+/// Idle connections beyond this number are closed.
+const MAX_IDLE_SESSIONS: usize = 8;
+
+const LIST_FORCED: &str = "SELECT tx FROM two_phase_commit";
+
+/// A connection to a database server, together with that server's SQL for two-phase commit.
 pub trait Session: Send + Sized {
-    /// A number for this database: a server has one list for all of them.
-    const DATABASE: &'static str;
-    /// The list, with the names in the last column.
-    const PROMISED: &'static str;
+    /// The query for a number that tells this database apart from the others on its server.
+    const DATABASE_ID: &'static str;
+    /// The query that lists the server's prepared transactions, with the name in the last column.
+    const LIST_PREPARED: &'static str;
+    /// The statement that commits a prepared transaction, without the name.
     const COMMIT: &'static str;
+    /// The statement that aborts a prepared transaction, without the name.
     const ABORT: &'static str;
-    /// As long as a connection is there, nobody else can decide what it has promised.
-    const KEEPS_ITS_PROMISES: bool;
+    /// Whether only the connection that prepared a transaction can decide it, until it closes.
+    const OWNS_PREPARED: bool;
 
-    /// Runs statements, and returns the last column of all rows.
+    /// Runs SQL statements and returns the last column of every row.
     ///
     /// # Errors
     ///
-    /// If the server refuses one, or is not there.
-    fn run(&mut self, sql: &str) -> Result<Vec<String>, Failure>;
+    /// If the server rejects a statement or is unreachable.
+    fn run(&mut self, sql: &str) -> Result<Vec<String>, BoxError>;
 
-    /// Does a part, and promises it under this name.
+    /// Runs an operation in a new transaction, and prepares that transaction under `name`.
     ///
     /// # Errors
     ///
-    /// As [`run`](Self::run).
-    fn prepare(&mut self, name: &str, part: &str) -> Result<(), Failure>;
+    /// If the operation fails or cannot be prepared, or the server is unreachable.
+    fn prepare(&mut self, name: &str, operation: &str) -> Result<(), BoxError>;
 
-    /// Forgets what parts have set on this connection.
+    /// Clears any session settings that an earlier operation left behind.
     ///
     /// # Errors
     ///
-    /// If it is of no use any more.
-    fn reset(&mut self) -> Result<(), Failure>;
+    /// If the connection is broken.
+    fn reset(&mut self) -> Result<(), BoxError>;
 }
 
-/// Several coordinators may use one database: each knows its own transactions.
+/// Turns a database into a [`Participant`]. Several coordinators can share one database.
 pub struct Database<S> {
-    connect: Box<dyn Fn() -> Result<S, Failure> + Send + Sync>,
-    number: String,
+    connect: Box<dyn Fn() -> Result<S, BoxError> + Send + Sync>,
+    id: String,
     idle: Mutex<Vec<S>>,
-    /// Connections that have to be there to decide what they promised.
-    promised: Mutex<BTreeMap<Tx, S>>,
+    /// The connections that own a prepared transaction. See [`Session::OWNS_PREPARED`].
+    owners: Mutex<BTreeMap<TxId, S>>,
 }
-
-/// How many connections wait for the next part; more are closed.
-const MOST_IDLE: usize = 8;
 
 impl<S: Session> Database<S> {
-    /// Connects so whenever it needs to: with TLS, for instance.
+    /// Creates a participant that opens its connections with `connect`, for example to use TLS.
     ///
     /// # Errors
     ///
-    /// If the server is not there, or the table cannot be made.
+    /// If the server is unreachable, or the table `two_phase_commit` cannot be created.
     pub fn new(
-        connect: impl Fn() -> Result<S, Failure> + Send + Sync + 'static,
-    ) -> Result<Self, Failure> {
+        connect: impl Fn() -> Result<S, BoxError> + Send + Sync + 'static,
+    ) -> Result<Self, BoxError> {
         let mut session = connect()?;
-        let number = session.run(S::DATABASE)?.pop().ok_or("name a database in the address")?;
-        let is_there = "SELECT tx FROM two_phase_commit";
-        if session.run(is_there).is_err() {
-            let columns = "tx varchar(64) PRIMARY KEY, outcome varchar(9) NOT NULL";
-            let made = session.run(&format!("CREATE TABLE two_phase_commit ({columns})"));
-            made.or_else(|error| session.run(is_there).map_err(|_| error))?; // or by somebody else
-        }
-        let (idle, promised) = (Mutex::new(vec![session]), Mutex::default());
-        Ok(Self { connect: Box::new(connect), number, idle, promised })
+        let id = session.run(S::DATABASE_ID)?.pop().ok_or("name a database in the URL")?;
+        create_table_if_missing(&mut session)?;
+
+        Ok(Self {
+            connect: Box::new(connect),
+            id,
+            idle: Mutex::new(vec![session]),
+            owners: Mutex::default(),
+        })
     }
 
-    /// Decides in the coordinator's place. If that decides otherwise later, it is reported, and the transaction
-    /// stays in doubt until you have mended the data and force the other outcome. What you decide by hand, in
-    /// SQL, is not noticed.
+    /// Decides an in-doubt transaction in place of its coordinator, and releases its locks.
+    ///
+    /// The transaction is listed as in doubt until the coordinator confirms the outcome. If the
+    /// coordinator disagrees, the conflict is logged with `tracing` until you repair the data and
+    /// force the other outcome. A conflict with a decision made directly in SQL goes unnoticed.
     ///
     /// # Errors
     ///
-    /// If it is not in doubt, or the server is not there.
-    pub fn force(&self, tx: Tx, outcome: Outcome) -> Result<(), Failure> {
-        if !self.in_doubt()?.contains(&tx) {
-            return Err(format!("{tx} is not in doubt").into());
+    /// If the transaction is not in doubt, or the server is unreachable.
+    pub fn force_outcome(&self, tx: TxId, outcome: Outcome) -> Result<(), BoxError> {
+        let in_doubt = self.in_doubt()?;
+        if !in_doubt.contains(&tx) {
+            return Err(format!("transaction {tx} is not in doubt").into());
         }
-        self.session()?.run(&format!(
+
+        self.take_session()?.run(&format!(
             "DELETE FROM two_phase_commit WHERE tx = '{tx}'; \
-             INSERT INTO two_phase_commit VALUES ('{tx}', '{outcome:?}')"
+             INSERT INTO two_phase_commit VALUES ('{tx}', '{outcome}')"
         ))?;
-        self.end(tx, outcome).map(drop)
+        self.finish(tx, outcome)?;
+        Ok(())
     }
 
-    /// Says whether it was still promised.
-    fn end(&self, tx: Tx, outcome: Outcome) -> Result<bool, Failure> {
-        let name = self.name(tx);
-        let how = if outcome == Outcome::Committed { S::COMMIT } else { S::ABORT };
-        let sql = format!("{how} '{name}'");
-        let own = self.promised.lock().remove(&tx);
-        let mut session = own.map_or_else(|| self.session(), Ok)?;
-        if session.run(&sql).is_ok() {
-            self.keep(session);
+    /// Commits or aborts a transaction. Returns `false` if the server did not have it prepared.
+    fn finish(&self, tx: TxId, outcome: Outcome) -> Result<bool, BoxError> {
+        let name = self.transaction_name(tx);
+        let sql = match outcome {
+            Outcome::Committed => format!("{} '{name}'", S::COMMIT),
+            Outcome::Aborted => format!("{} '{name}'", S::ABORT),
+        };
+
+        let owner = self.owners.lock().remove(&tx);
+        let mut session = match owner {
+            Some(owner) => owner,
+            None => self.take_session()?,
+        };
+        let first_attempt = session.run(&sql);
+        if first_attempt.is_ok() {
+            self.return_session(session);
             return Ok(true);
         }
+
+        // Either the connection is broken or the transaction is not prepared. Close the connection,
+        // which may own the transaction, and find out on a new one.
         drop(session);
         let mut session = (self.connect)()?;
-        if !session.run(S::PROMISED)?.contains(&name) {
+        let prepared = session.run(S::LIST_PREPARED)?;
+        if !prepared.contains(&name) {
             return Ok(false);
         }
-        session.run(&sql).map(|_| true)
+        session.run(&sql)?;
+        Ok(true)
     }
 
-    fn name(&self, tx: Tx) -> String {
-        format!("2pc {tx} {}", self.number)
+    /// Names a transaction on the server, where all databases share one namespace.
+    fn transaction_name(&self, tx: TxId) -> String {
+        format!("2pc {tx} {}", self.id)
     }
 
-    fn session(&self) -> Result<S, Failure> {
-        let idle = || self.idle.lock().pop();
-        while let Some(mut session) = idle() {
-            if session.reset().is_ok() {
+    /// Reverses `transaction_name`. Returns `None` for other databases and other applications.
+    fn parse_transaction_name(&self, name: &str) -> Option<TxId> {
+        let (tx, database_id) = name.strip_prefix("2pc ")?.split_once(' ')?;
+        if database_id == self.id { tx.parse().ok() } else { None }
+    }
+
+    /// Returns an idle connection that still works, or else opens a new one.
+    fn take_session(&self) -> Result<S, BoxError> {
+        loop {
+            let idle = self.idle.lock().pop();
+            let Some(mut session) = idle else { return (self.connect)() };
+
+            let reset = session.reset();
+            if reset.is_ok() {
                 return Ok(session);
             }
         }
-        (self.connect)()
     }
 
-    fn keep(&self, session: S) {
+    fn return_session(&self, session: S) {
         let mut idle = self.idle.lock();
-        if idle.len() < MOST_IDLE {
+        if idle.len() < MAX_IDLE_SESSIONS {
             idle.push(session);
         }
     }
 }
 
-impl<S: Session> Store for Database<S> {
-    fn prepare(&self, tx: Tx, part: &str) -> Result<(), Failure> {
-        let mut session = self.session()?;
-        session.prepare(&self.name(tx), part)?; // the server drops it when it sees the connection end
-        if S::KEEPS_ITS_PROMISES {
-            self.promised.lock().insert(tx, session);
+impl<S: Session> Participant for Database<S> {
+    fn prepare(&self, tx: TxId, operation: &str) -> Result<(), BoxError> {
+        let mut session = self.take_session()?;
+        // An error drops the connection, which makes the server roll back the unprepared work.
+        session.prepare(&self.transaction_name(tx), operation)?;
+
+        if S::OWNS_PREPARED {
+            self.owners.lock().insert(tx, session);
         } else {
-            self.keep(session);
+            self.return_session(session);
         }
         Ok(())
     }
 
-    fn decide(&self, tx: Tx, outcome: Outcome) -> Result<(), Failure> {
-        if self.end(tx, outcome)? {
+    fn decide(&self, tx: TxId, outcome: Outcome) -> Result<(), BoxError> {
+        let was_prepared = self.finish(tx, outcome)?;
+        if was_prepared {
             return Ok(());
         }
-        let mut session = self.session()?;
-        let own = format!("FROM two_phase_commit WHERE tx = '{tx}'");
-        let forced = session.run(&format!("SELECT outcome {own}"))?;
-        if forced.iter().any(|forced| *forced != format!("{outcome:?}")) {
-            let why = "an operator decided otherwise; mend the data, force";
-            return Err(format!("{why} {outcome:?}").into());
+
+        // This is a repeated decision, unless an operator got there first.
+        let mut session = self.take_session()?;
+        let forced =
+            session.run(&format!("SELECT outcome FROM two_phase_commit WHERE tx = '{tx}'"))?;
+        if let Some(forced) = forced.first() {
+            if *forced != outcome.to_string() {
+                return Err(forced_outcome_conflict(outcome));
+            }
+            session.run(&format!("DELETE FROM two_phase_commit WHERE tx = '{tx}'"))?;
         }
-        if !forced.is_empty() {
-            session.run(&format!("DELETE {own}"))?;
-        }
-        self.keep(session);
+        self.return_session(session);
         Ok(())
     }
 
-    fn in_doubt(&self) -> Result<Vec<Tx>, Failure> {
-        let mut session = self.session()?;
-        let promised = session.run(S::PROMISED)?;
-        let forced = session.run("SELECT tx FROM two_phase_commit")?;
-        self.keep(session);
-        let own = |name: &String| {
-            let (tx, number) = name.strip_prefix("2pc ")?.split_once(' ')?;
-            if number == self.number { tx.parse().ok() } else { None }
-        };
+    fn in_doubt(&self) -> Result<Vec<TxId>, BoxError> {
+        let mut session = self.take_session()?;
+        let prepared = session.run(S::LIST_PREPARED)?;
+        let forced = session.run(LIST_FORCED)?;
+        self.return_session(session);
+
+        let prepared = prepared.iter().filter_map(|name| self.parse_transaction_name(name));
         let forced = forced.iter().filter_map(|tx| tx.parse().ok());
-        Ok(promised.iter().filter_map(own).chain(forced).collect())
+        Ok(prepared.chain(forced).collect())
     }
 }
 
 impl<S> fmt::Debug for Database<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Database").field("number", &self.number).finish_non_exhaustive()
+        f.debug_struct("Database").field("id", &self.id).finish_non_exhaustive()
     }
+}
+
+/// Looks before it creates, so that an existing table works without the privilege to create one.
+fn create_table_if_missing(session: &mut impl Session) -> Result<(), BoxError> {
+    let existing = session.run(LIST_FORCED);
+    if existing.is_ok() {
+        return Ok(());
+    }
+
+    let created = session.run(
+        "CREATE TABLE two_phase_commit (tx varchar(64) PRIMARY KEY, outcome varchar(9) NOT NULL)",
+    );
+    if let Err(error) = created {
+        // The error does not matter if another process has just created the table.
+        session.run(LIST_FORCED).map_err(|_| error)?;
+    }
+    Ok(())
 }

@@ -1,116 +1,131 @@
-//! A participant in this process: a [`Resource`] of yours in memory, and a log.
+//! A participant that runs in this process: a [`Resource`] in memory, made durable by a log.
 //!
-//! It is changed first and written then, and nobody hears of anything before it is written. What a crash takes
-//! back was therefore promised to nobody; a commit that it takes back is told again.
+//! `prepare` and `decide` change the resource and buffer a record, and `sync` forces the buffer to
+//! the log. The coordinator counts no reply until `sync` has succeeded. So a prepare that a crash
+//! undoes was never a vote, and a commit that a crash undoes is sent again.
 
 use std::mem;
 
 use parking_lot::Mutex;
 
-use super::error::Failure;
+use super::error::BoxError;
 use super::log::Log;
-use super::participants::Store;
-use super::protocol::{Outcome, Participant, Record, Resource, Tx};
+use super::participant::Participant;
+use super::protocol::{Outcome, ParticipantState, Record, Resource, TxId};
 
+/// The log is replaced by a checkpoint whenever this many records have been written.
+const CHECKPOINT_INTERVAL: usize = 10_000;
+
+/// Turns a [`Resource`] into a [`Participant`].
+///
+/// The resource lives in a mutex, so its methods must not call back into this participant.
 #[derive(Debug)]
 pub struct Embedded<R> {
     state: Mutex<State<R>>,
-    /// Locked while records are written, so that they get there in order.
+    /// This lock is held throughout `sync`, so that batches reach the log in order.
     log: Mutex<Box<dyn Log>>,
 }
 
 #[derive(Debug)]
 struct State<R> {
-    participant: Participant<R>,
+    protocol: ParticipantState<R>,
     unwritten: Vec<Record>,
-    /// Since the log was made short.
-    written: usize,
+    records_since_checkpoint: usize,
 }
 
-/// After so many records, the log is made short.
-const MANY: usize = 10_000;
-
 impl<R: Resource> Embedded<R> {
-    /// The resource is as it was before the first transaction.
+    /// Recovers a participant by replaying its log on `resource`.
+    ///
+    /// Always pass the resource in the state that it had before its very first transaction.
     ///
     /// # Errors
     ///
-    /// If the log cannot be read, is a coordinator's, or holds a promise that this resource cannot keep.
-    pub fn open(log: impl Log + 'static, resource: R) -> Result<Self, Failure> {
-        let mut participant = Participant::new(resource);
+    /// If the log cannot be read or belongs to a coordinator, or the resource rejects an operation
+    /// in it.
+    pub fn open(log: impl Log + 'static, resource: R) -> Result<Self, BoxError> {
         let records = log.records()?;
-        records.iter().try_for_each(|record| participant.follow(record))?;
-        let state = State { participant, unwritten: Vec::new(), written: records.len() };
+        let state = State {
+            protocol: ParticipantState::recover(&records, resource)?,
+            unwritten: Vec::new(),
+            records_since_checkpoint: records.len(),
+        };
         Ok(Self { state: Mutex::new(state), log: Mutex::new(Box::new(log)) })
     }
 
+    /// Calls `read` with the resource locked. The closure must not use this participant.
     pub fn read<T>(&self, read: impl FnOnce(&R) -> T) -> T {
-        read(&self.state.lock().participant.resource)
+        let state = self.state.lock();
+        read(state.protocol.resource())
     }
 
-    /// Decides in the coordinator's place. If that decides otherwise later, it is reported, and the transaction
-    /// stays in doubt until you have mended the data and force the other outcome.
+    /// Decides an in-doubt transaction in place of its coordinator, and frees its reservation.
+    ///
+    /// The transaction is listed as in doubt until the coordinator confirms the outcome. If the
+    /// coordinator disagrees, the conflict is logged with `tracing` until you repair the data and
+    /// force the other outcome.
     ///
     /// # Errors
     ///
-    /// If it is not in doubt, or the log fails.
-    pub fn force(&self, tx: Tx, outcome: Outcome) -> Result<(), Failure> {
-        if !self.in_doubt()?.contains(&tx) {
-            return Err(format!("{tx} is not in doubt").into());
-        }
-        self.state.lock().follow(Record::Forced(tx, outcome))?;
+    /// If the transaction is not in doubt, or the log fails.
+    pub fn force_outcome(&self, tx: TxId, outcome: Outcome) -> Result<(), BoxError> {
+        let mut state = self.state.lock();
+        let record = state.protocol.force_outcome(tx, outcome)?;
+        state.unwritten.push(record);
+        drop(state);
+
         self.sync()
     }
 }
 
-impl<R: Resource> State<R> {
-    fn follow(&mut self, record: Record) -> Result<(), Failure> {
-        self.participant.follow(&record)?;
-        self.unwritten.push(record);
+impl<R: Resource> Participant for Embedded<R> {
+    fn prepare(&self, tx: TxId, operation: &str) -> Result<(), BoxError> {
+        let mut state = self.state.lock();
+        let record = state.protocol.prepare(tx, operation)?;
+        state.unwritten.push(record);
         Ok(())
     }
 
-    /// What is to be written next: now and then all there is, in the place of all before.
-    fn take(&mut self) -> Vec<Record> {
-        let records = mem::take(&mut self.unwritten);
-        self.written += records.len();
-        if self.written < MANY {
-            return records;
-        }
-        self.written = 0;
-        self.participant.save()
-    }
-}
-
-impl<R: Resource> Store for Embedded<R> {
-    fn prepare(&self, tx: Tx, part: &str) -> Result<(), Failure> {
-        self.state.lock().follow(Record::Promised(tx, part.into()))
-    }
-
-    fn decide(&self, tx: Tx, outcome: Outcome) -> Result<(), Failure> {
+    fn decide(&self, tx: TxId, outcome: Outcome) -> Result<(), BoxError> {
         let mut state = self.state.lock();
-        let record = state.participant.decide(tx, outcome)?;
-        record.map_or(Ok(()), |record| state.follow(record))
+        let record = state.protocol.decide(tx, outcome)?;
+        state.unwritten.extend(record);
+        Ok(())
     }
 
-    fn in_doubt(&self) -> Result<Vec<Tx>, Failure> {
-        Ok(self.state.lock().participant.in_doubt().collect())
+    fn in_doubt(&self) -> Result<Vec<TxId>, BoxError> {
+        Ok(self.state.lock().protocol.in_doubt())
     }
 
-    fn sync(&self) -> Result<(), Failure> {
+    fn sync(&self) -> Result<(), BoxError> {
         let log = self.log.lock();
-        let records = self.state.lock().take();
-        if records.is_empty() {
+        let batch = self.state.lock().take_batch();
+        if batch.is_empty() {
             return Ok(());
         }
-        let written = log.force(&records);
-        if written.is_err() {
-            self.state.lock().unwritten.splice(..0, records); // so that nothing after them counts as safe
+
+        let forced = log.force(&batch);
+        if forced.is_err() {
+            // Put the batch back, or the next `sync` would find nothing to do and report success.
+            self.state.lock().unwritten.splice(..0, batch);
         }
-        written
+        forced
     }
 
     fn threads(&self) -> usize {
         1
+    }
+}
+
+impl<R: Resource> State<R> {
+    /// Takes the unwritten records, or a checkpoint that covers them if one is due.
+    fn take_batch(&mut self) -> Vec<Record> {
+        let records = mem::take(&mut self.unwritten);
+        self.records_since_checkpoint += records.len();
+        if self.records_since_checkpoint < CHECKPOINT_INTERVAL {
+            return records;
+        }
+
+        self.records_since_checkpoint = 0;
+        self.protocol.checkpoint()
     }
 }

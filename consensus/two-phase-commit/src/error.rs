@@ -1,16 +1,25 @@
-//! What can go wrong.
+//! The error types of this crate.
 
 use std::error::Error;
 
-/// Why something was not done, in words for a person.
-pub type Failure = Box<dyn Error + Send + Sync>;
+/// An error from a log, a participant or a resource.
+pub type BoxError = Box<dyn Error + Send + Sync>;
 
+/// The reason why a transaction is not known to have committed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CommitError {
-    /// Nobody does anything of it, now or later.
-    #[error("aborted: {0}")]
+    /// The transaction was aborted for the given reason. No participant will ever commit it.
+    #[error("the transaction was aborted: {0}")]
     Aborted(String),
-    /// Whoever has promised something waits until the coordinator is opened again. Then all hear the same.
-    #[error("the log has failed, so nobody knows the outcome; open the coordinator again")]
+    /// The coordinator's log failed, so the transaction may or may not have committed.
+    ///
+    /// Prepared participants stay in doubt until the coordinator is reopened. Recovery then sends
+    /// all of them the same outcome.
+    #[error("the log failed, so the outcome is unknown: reopen the coordinator to recover")]
     LogFailed,
 }
+
+/// The text is not a valid transaction ID, outcome or log record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("not a valid transaction ID, outcome or log record")]
+pub struct ParseError;

@@ -3,25 +3,25 @@
 pub mod channel;
 #[cfg(any(feature = "mysql", feature = "postgres"))]
 pub mod database;
+mod dispatch;
 pub mod embedded;
+mod encoding;
 mod error;
 pub mod lock;
 pub mod log;
 #[cfg(feature = "mysql")]
 mod mariadb;
-mod participants;
+mod participant;
 #[cfg(feature = "postgres")]
 mod postgres;
 pub mod protocol;
-mod text;
 
 pub use embedded::Embedded;
-pub use error::{CommitError, Failure};
+pub use error::{BoxError, CommitError, ParseError};
 pub use lock::Coordinator;
 #[cfg(feature = "mysql")]
 pub use mariadb::MariaDb;
-pub use participants::{Parts, Store, Stores};
+pub use participant::{Operations, Participant, Participants};
 #[cfg(feature = "postgres")]
 pub use postgres::Postgres;
-pub use protocol::{Outcome, ParticipantId, Record, Resource, Tx};
-pub use text::Nonsense;
+pub use protocol::{Outcome, ParticipantId, Record, Resource, TxId};

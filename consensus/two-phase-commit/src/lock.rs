@@ -1,135 +1,213 @@
-//! The transactions are behind a mutex. Each client's own thread asks the participants, waits for their votes,
-//! writes the decision and tells them.
+//! A coordinator that keeps its transactions behind a mutex.
 //!
-//! Nobody holds the lock while waiting for a participant or the disk. Clients that write at the same time wait
-//! for the disk together: the log sees to that.
+//! The client's own thread drives its transaction: it sends the prepare requests, waits for the
+//! votes, forces the commit record and sends the outcome. The mutex is held only to update the
+//! [protocol state](super::protocol), never while calling a participant or the log. Several clients
+//! can therefore force their records at once, and the log syncs them together (group commit).
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
 use crossbeam_channel::{Sender, bounded};
 use parking_lot::Mutex;
 
-use super::error::{CommitError, Failure};
-use super::log::{self, Log};
-use super::participants::{Event, Participants, Parts, Reply, Stores};
-use super::protocol::{self, Next, Outcome, Record, Tx};
+use super::dispatch::{AbortReason, Dispatcher, Event, Reply};
+use super::error::{BoxError, CommitError};
+use super::log::{Log, recover_coordinator};
+use super::participant::{Operations, Participants};
+use super::protocol::{Action, CoordinatorState, Outcome, ParticipantId, Record, TxId};
 
-/// All of several participants do their part, or none does.
+/// Runs transactions that commit on all of their participants or on none.
+///
+/// Dropping the coordinator closes its log. Outcomes that have not reached a participant by then
+/// are delivered when the log is next opened.
 #[derive(Debug)]
-pub struct Coordinator(Arc<Shared>);
+pub struct Coordinator {
+    log: Box<dyn Log>,
+    shared: Arc<Shared>,
+}
 
+/// The part of the coordinator that the dispatcher's threads use too.
 #[derive(Debug)]
 struct Shared {
     state: Mutex<State>,
-    participants: Participants,
+    dispatcher: Dispatcher,
 }
 
 #[derive(Debug)]
 struct State {
-    protocol: protocol::Coordinator,
-    next: Tx,
-    /// Who waits for votes: for the decision if all say yes, else for the reason.
-    clients: BTreeMap<Tx, Sender<Result<Record, String>>>,
-    /// `None` once it has failed, or the coordinator was dropped.
-    log: Option<Arc<dyn Log>>,
+    protocol: CoordinatorState,
+    next_tx: TxId,
+    /// The clients that are waiting for the voting to end.
+    clients: BTreeMap<TxId, Sender<VoteResult>>,
+    /// End records are not urgent, so they wait here until a client next writes to the log.
+    end_records: Vec<Record>,
+    log_failed: bool,
 }
 
+/// The commit record if every participant voted yes, or else the error for the client.
+type VoteResult = Result<Record, CommitError>;
+
 impl Coordinator {
-    /// Tells the participants what the log commits, and of all else that was promised that it is aborted.
+    /// Recovers from the log and starts the threads that call the participants.
+    ///
+    /// Recovery continues in the background. Transactions with a commit record are committed, and
+    /// any others that this coordinator left in doubt are aborted.
     ///
     /// # Errors
     ///
-    /// If the log cannot be written, or is a participant's.
-    pub fn open(log: impl Log + 'static, stores: Stores) -> Result<Self, Failure> {
-        let (protocol, next) = log::recover(&log)?;
-        let (participants, inboxes) = Participants::new(stores);
-        let state = State { protocol, next, clients: BTreeMap::new(), log: Some(Arc::new(log)) };
-        let shared = Arc::new(Shared { state: Mutex::new(state), participants });
-        let hears = Arc::downgrade(&shared);
-        inboxes.serve(move |event| _ = hears.upgrade().map(|shared| shared.hear(event)));
-        Ok(Self(shared))
+    /// If the log cannot be read or written, or belongs to a participant.
+    ///
+    /// # Panics
+    ///
+    /// If two participants have the same ID, or one asks for zero threads.
+    pub fn open(log: impl Log + 'static, participants: Participants) -> Result<Self, BoxError> {
+        let (dispatcher, workers) = Dispatcher::new(participants);
+        let protocol = recover_coordinator(&log)?;
+        let state = State {
+            next_tx: protocol.first_tx(),
+            protocol,
+            clients: BTreeMap::new(),
+            end_records: Vec::new(),
+            log_failed: false,
+        };
+        let shared = Arc::new(Shared { state: Mutex::new(state), dispatcher });
+
+        // The threads exit when the dispatcher is dropped, so they must not keep it alive.
+        let weak = Arc::downgrade(&shared);
+        workers.spawn(move |event| {
+            if let Some(shared) = weak.upgrade() {
+                shared.handle(event);
+            }
+        });
+        Ok(Self { log: Box::new(log), shared })
     }
 
-    /// Has each participant do its part, or none, whoever crashes. Returns once that is decided and safe: they
-    /// do it then. Waits for votes no longer than `patience`.
+    /// Runs a transaction, which commits on all of its participants or on none.
+    ///
+    /// This blocks until the decision is on disk. The participants apply it shortly afterwards.
+    /// `timeout` limits the wait for their votes, but not the wait for the log.
     ///
     /// # Errors
     ///
-    /// If it is aborted, or the log fails.
-    pub fn commit(&self, parts: Parts, patience: Duration) -> Result<(), CommitError> {
-        let Shared { state, participants } = &*self.0;
+    /// [`CommitError::Aborted`] if a participant votes no, is overloaded or does not vote in time,
+    /// or if `operations` is empty, repeats a participant or names an unknown one.
+    /// [`CommitError::LogFailed`] if the log has failed, in which case the outcome is unknown.
+    pub fn commit(&self, operations: Operations, timeout: Duration) -> Result<(), CommitError> {
+        let shared = &self.shared;
+
+        // Phase 1: ask the participants to prepare, and wait for their votes.
         let (client, votes) = bounded(1);
-        let all: BTreeSet<_> = parts.iter().map(|(id, _)| *id).collect();
-        let (tx, log) = {
-            let mut state = state.lock();
-            let (tx, log) = (state.next, state.log.clone().ok_or(CommitError::LogFailed)?);
-            state.next.number += 1;
-            state.protocol.begin(tx, all.clone());
-            state.clients.insert(tx, client);
-            (tx, log)
-        };
-        if let Err(why) = participants.prepare(tx, parts) {
-            self.0.abort(tx, Some(why));
+        let tx = shared.begin(&operations, client)?;
+        let sent = shared.dispatcher.send_prepares(tx, operations);
+        if let Err(message) = sent {
+            shared.abort(tx, AbortReason::NotSent(message));
         }
-        let votes = votes.recv_timeout(patience).or_else(|_| {
-            self.0.abort(tx, None); // or it is too late, and the last vote comes now
-            votes.recv()
-        });
-        let decision = votes.expect("every client is told").map_err(CommitError::Aborted)?;
-        if log.force(&[decision]).is_err() {
-            state.lock().log = None;
+        let commit_record = if let Ok(result) = votes.recv_timeout(timeout) {
+            result?
+        } else {
+            // The last vote may win the race against this abort. Either way, a result arrives.
+            shared.abort(tx, AbortReason::Timeout);
+            votes.recv().expect("every client receives a result")?
+        };
+
+        // The transaction commits at the moment when this record reaches the disk.
+        self.append_end_records();
+        let forced = self.log.force(&[commit_record]);
+        if forced.is_err() {
+            shared.state.lock().log_failed = true;
             return Err(CommitError::LogFailed);
         }
-        state.lock().protocol.decided(tx);
-        participants.decide(&all, tx, Outcome::Committed);
+
+        // Phase 2: tell the participants.
+        let participants = shared.state.lock().protocol.on_commit_logged(tx);
+        shared.dispatcher.send_outcome(tx, Outcome::Committed, &participants);
         Ok(())
+    }
+
+    fn append_end_records(&self) {
+        let records = mem::take(&mut self.shared.state.lock().end_records);
+        for record in &records {
+            self.log.append(record);
+        }
     }
 }
 
 impl Drop for Coordinator {
     fn drop(&mut self) {
-        self.0.state.lock().log = None; // so it is closed, though a participant may be telling something
+        self.append_end_records();
     }
 }
 
 impl Shared {
-    fn hear(&self, event: Event) {
-        let Event::Replies(from, replies) = event else {
-            return self.participants.tell_again(&self.state.lock().protocol);
-        };
-        for reply in replies {
-            let mut state = self.state.lock();
-            match reply {
-                Reply::Yes(tx) => match state.protocol.yes(tx, from) {
-                    Next::Wait => {}
-                    Next::Tell(outcome) => self.participants.decide([&from], tx, outcome),
-                    Next::Write(decision) => {
-                        let client = state.clients.remove(&tx);
-                        drop(state); // the client will want it
-                        client.map(|client| client.send(Ok(decision)));
+    fn begin(
+        &self,
+        operations: &Operations,
+        client: Sender<VoteResult>,
+    ) -> Result<TxId, CommitError> {
+        let participants = operations.iter().map(|(id, _)| *id).collect();
+
+        let mut state = self.state.lock();
+        if state.log_failed {
+            return Err(CommitError::LogFailed);
+        }
+        let tx = state.next_tx;
+        state.next_tx.number += 1;
+        state.protocol.begin(tx, participants);
+        state.clients.insert(tx, client);
+        Ok(tx)
+    }
+
+    fn handle(&self, event: Event) {
+        match event {
+            Event::Replies { from, replies } => {
+                for reply in replies {
+                    match reply {
+                        Reply::Yes(tx) => self.on_yes_vote(tx, from),
+                        Reply::No(tx, why) => self.abort(tx, AbortReason::NoVote(from, why)),
+                        Reply::Ack(tx) => self.on_ack(tx, from),
                     }
-                },
-                Reply::No(tx, why) => {
-                    drop(state);
-                    self.abort(tx, Some(format!("participant {from}: {why}")));
                 }
-                Reply::Done(tx) => {
-                    if let (Some(end), Some(log)) = (state.protocol.done(tx, from), &state.log) {
-                        log.write(&end);
-                    }
-                }
+            }
+            Event::RetryTimer => {
+                let unacknowledged = self.state.lock().protocol.unacknowledged();
+                self.dispatcher.retry(&unacknowledged);
             }
         }
     }
 
-    /// For this reason, or because the time is up.
-    fn abort(&self, tx: Tx, why: Option<String>) {
+    fn on_yes_vote(&self, tx: TxId, from: ParticipantId) {
+        let action = self.state.lock().protocol.on_yes_vote(tx, from);
+        match action {
+            Action::Wait => {}
+            Action::LogCommit(record) => self.wake_client(tx, Ok(record)),
+            Action::Reply(outcome) => {
+                self.dispatcher.send_outcome(tx, outcome, &BTreeSet::from([from]));
+            }
+        }
+    }
+
+    fn on_ack(&self, tx: TxId, from: ParticipantId) {
         let mut state = self.state.lock();
-        let Some((all, missing)) = state.protocol.abort(tx) else { return };
-        self.participants.decide(&all, tx, Outcome::Aborted);
-        let why = why.unwrap_or_else(|| format!("no answer in time from {missing:?}"));
-        state.clients.remove(&tx).map(|client| client.send(Err(why)));
+        let end_record = state.protocol.on_ack(tx, from);
+        state.end_records.extend(end_record);
+    }
+
+    /// Aborts the transaction, unless its voting is already over.
+    fn abort(&self, tx: TxId, reason: AbortReason) {
+        let abort = self.state.lock().protocol.abort(tx);
+        let Some(abort) = abort else { return };
+
+        self.dispatcher.send_outcome(tx, Outcome::Aborted, &abort.participants);
+        self.wake_client(tx, Err(CommitError::Aborted(reason.describe(&abort))));
+    }
+
+    fn wake_client(&self, tx: TxId, result: VoteResult) {
+        let client = self.state.lock().clients.remove(&tx);
+        if let Some(client) = client {
+            let _ = client.send(result);
+        }
     }
 }

@@ -1,172 +1,218 @@
-//! Where a coordinator, or an embedded participant, keeps what it must not forget.
+//! The write-ahead log of a coordinator or an embedded participant.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::hash::{BuildHasher, RandomState};
 use std::path::Path;
-use std::slice;
 use std::sync::Arc;
-use std::{fmt, mem};
+use std::{fmt, mem, slice};
 
 use parking_lot::Mutex;
 use wal::Wal;
-use wal::{Entry, Options, Record as Line};
 
-use super::error::Failure;
-use super::protocol::{Coordinator, Record, Tx};
-use super::text::Nonsense;
+use super::error::{BoxError, ParseError};
+use super::protocol::{CoordinatorState, Record, TxId};
 
+/// Stores records so that they survive a crash.
 pub trait Log: Send + Sync + fmt::Debug {
-    /// What is in it as it is opened, oldest first.
+    /// Returns the stored records, oldest first. This is called once, before anything is written.
     ///
     /// # Errors
     ///
-    /// If it cannot be read.
-    fn records(&self) -> Result<Vec<Record>, Failure>;
+    /// If the log cannot be read.
+    fn records(&self) -> Result<Vec<Record>, BoxError>;
 
-    /// Returns once these are safe, and all that was written before.
+    /// Appends records, and blocks until they and all earlier records are durable.
     ///
     /// # Errors
     ///
-    /// If nobody knows whether they are. Then it takes nothing more.
-    fn force(&self, records: &[Record]) -> Result<(), Failure>;
+    /// If the records may not be durable. The log must then reject all further writes.
+    fn force(&self, records: &[Record]) -> Result<(), BoxError>;
 
-    /// This becomes safe with the next that is forced. If the log fails, that says so.
-    fn write(&self, record: &Record) {
+    /// Appends a record that need not be durable until the next [`force`](Self::force).
+    ///
+    /// If the write fails, the next `force` reports the error.
+    fn append(&self, record: &Record) {
         let _ = self.force(slice::from_ref(record));
     }
 }
 
-/// A coordinator from its log, and the name of its next transaction.
-pub(crate) fn recover(log: &impl Log) -> Result<(Coordinator, Tx), Failure> {
-    let drawn = RandomState::new().hash_one("two-phase commit");
-    let (coordinator, first) = Coordinator::recover(log.records()?, drawn)?;
-    log.force(&[Record::Opened(first)])?;
-    Ok((coordinator, first))
+/// Rebuilds a coordinator's state from its log, and records the start of the new epoch.
+pub(crate) fn recover_coordinator(log: &impl Log) -> Result<CoordinatorState, BoxError> {
+    // `RandomState` is seeded randomly, so this yields a random number without a dependency.
+    let new_id = RandomState::new().hash_one("two-phase commit");
+    let state = CoordinatorState::recover(log.records()?, new_id)?;
+    log.force(&[Record::Opened(state.first_tx())])?;
+    Ok(state)
 }
 
-/// In memory: it survives whoever writes it, and not the process. Clones are the same log.
+/// A log in memory, for tests. Clones share their records, so a clone can simulate a restart.
 #[derive(Clone, Debug, Default)]
-pub struct Memory(Arc<Mutex<VecDeque<Record>>>);
+pub struct MemoryLog {
+    records: Arc<Mutex<VecDeque<Record>>>,
+}
 
-impl Log for Memory {
-    fn records(&self) -> Result<Vec<Record>, Failure> {
-        Ok(self.0.lock().iter().cloned().collect())
+impl Log for MemoryLog {
+    fn records(&self) -> Result<Vec<Record>, BoxError> {
+        Ok(self.records.lock().iter().cloned().collect())
     }
 
-    fn force(&self, records: &[Record]) -> Result<(), Failure> {
-        let mut kept = self.0.lock();
+    fn force(&self, records: &[Record]) -> Result<(), BoxError> {
+        let mut stored = self.records.lock();
         for record in records {
             match record {
-                Record::Saved(_) => kept.clear(),
-                Record::Ended(tx) => {
-                    let ended = |it: &Record| matches!(it, Record::Committed(one, _) if one == tx);
-                    kept.iter().position(ended).map(|at| kept.remove(at)); // near the front
-                    continue;
+                Record::Snapshot(_) => {
+                    stored.clear();
+                    stored.push_back(record.clone());
                 }
-                _ => {}
+                // An end record cancels its commit record, so neither is kept.
+                Record::Ended(ended) => {
+                    let is_commit =
+                        |old: &Record| matches!(old, Record::Committed(tx, _) if tx == ended);
+                    if let Some(index) = stored.iter().position(is_commit) {
+                        stored.remove(index);
+                    }
+                }
+                _ => stored.push_back(record.clone()),
             }
-            kept.push_back(record.clone());
         }
         Ok(())
     }
 }
 
-/// In a folder of its own: a [`Wal`], whose writers wait for the disk together.
-pub struct Disk {
+/// A log on disk, built on a [`Wal`]. Concurrent writers share one sync (group commit).
+///
+/// Records that recovery does not need are deleted from time to time.
+pub struct DiskLog {
     wal: Wal,
-    found: Mutex<Vec<Record>>,
-    needed: Mutex<Needed>,
+    /// The records that were read on opening, until `records` hands them out.
+    recovered: Mutex<Vec<Record>>,
+    retention: Mutex<Retention>,
 }
 
+/// Tracks how much of a coordinator's log recovery still needs.
 #[derive(Debug, Default)]
-struct Needed {
-    /// The last place in the log that is known.
-    last: u64,
-    /// The decision is at this place or behind it, and somebody has not done its part.
-    decisions: BTreeMap<Tx, u64>,
-    /// How many have ended since room was made.
-    ended: usize,
+struct Retention {
+    /// The highest sequence number that is known to be in the log.
+    last_sequence: u64,
+    /// For each transaction that has not ended, a lower bound on its commit record's sequence
+    /// number. The exact number is not known until the write returns.
+    open_commits: BTreeMap<TxId, u64>,
+    ended_since_truncation: usize,
 }
 
-/// After so many transactions, room is made.
-const MANY: usize = 10_000;
+/// A coordinator's log is truncated whenever this many transactions have ended.
+const TRUNCATION_INTERVAL: usize = 10_000;
 
-impl Disk {
-    /// Makes the folder if it is not there.
+// These three numbers are part of the file format.
+const LOG_ID: u64 = 1;
+const KIND_ORDINARY: u8 = 1;
+const KIND_OPENED: u8 = 2;
+
+impl DiskLog {
+    /// Opens the log in a directory of its own, which is created if necessary.
     ///
     /// # Errors
     ///
-    /// If somebody has it open, or it is damaged.
-    pub fn open(folder: impl AsRef<Path>) -> Result<Self, Failure> {
-        let (mut found, mut needed) = (Vec::new(), Needed::default());
-        let keep = |entry: Entry<'_>| {
-            let record = str::from_utf8(entry.body).map_err(|_| Nonsense).and_then(str::parse);
-            needed.last = entry.sequence;
-            needed.note(record.iter());
-            found.push(record);
-        };
-        let options = Options { max_record: 1 << 28, ..Options::new(1) };
-        let (wal, _) = Wal::open(folder, &options, keep)?;
-        let found = found.into_iter().collect::<Result<_, _>>()?;
-        Ok(Self { wal, found: Mutex::new(found), needed: Mutex::new(needed) })
-    }
-}
+    /// If the log is already open, is corrupt, or cannot be accessed.
+    pub fn open(directory: impl AsRef<Path>) -> Result<Self, BoxError> {
+        let mut retention = Retention::default();
+        let mut decoded = Vec::new();
 
-impl Log for Disk {
-    fn records(&self) -> Result<Vec<Record>, Failure> {
-        Ok(mem::take(&mut self.found.lock()))
-    }
-
-    fn force(&self, records: &[Record]) -> Result<(), Failure> {
-        self.needed.lock().note(records);
-        let text: Vec<_> = records.iter().map(ToString::to_string).collect();
-        let lines: Vec<_> = records.iter().zip(&text).map(line).collect();
-        let last = self.wal.force(&lines)?;
-        let mut needed = self.needed.lock();
-        needed.last = needed.last.max(last);
-        let first = if let Some(Record::Saved(_)) = records.first() {
-            last + 1 - records.len() as u64
-        } else if needed.ended >= MANY {
-            needed.ended = 0;
-            needed.decisions.values().min().copied().unwrap_or(needed.last)
-        } else {
-            return Ok(());
-        };
-        drop(needed); // the disk takes its time
-        Ok(self.wal.release(first)?)
-    }
-
-    fn write(&self, record: &Record) {
-        let _ = self.wal.append_lazy(&[line((record, &record.to_string()))]);
-        self.needed.lock().note([record]);
-    }
-}
-
-impl Needed {
-    fn note<'a>(&mut self, records: impl IntoIterator<Item = &'a Record>) {
-        for record in records {
-            match record {
-                Record::Committed(tx, _) => _ = self.decisions.insert(*tx, self.last),
-                Record::Ended(tx) => {
-                    self.decisions.remove(tx);
-                    self.ended += 1;
-                }
-                _ => {}
+        // A snapshot is a single record, so records may be as large as 256 MiB.
+        let options = wal::Options { max_record: 1 << 28, ..wal::Options::new(LOG_ID) };
+        let (wal, _) = Wal::open(directory, &options, |entry: wal::Entry<'_>| {
+            let record = decode(entry.body);
+            retention.last_sequence = entry.sequence;
+            if let Ok(record) = &record {
+                retention.track(record);
             }
+            decoded.push(record);
+        })?;
+
+        let recovered = decoded.into_iter().collect::<Result<_, _>>()?;
+        Ok(Self { wal, recovered: Mutex::new(recovered), retention: Mutex::new(retention) })
+    }
+}
+
+impl Log for DiskLog {
+    fn records(&self) -> Result<Vec<Record>, BoxError> {
+        Ok(mem::take(&mut self.recovered.lock()))
+    }
+
+    fn force(&self, records: &[Record]) -> Result<(), BoxError> {
+        // Commit records are tracked before they are written. Otherwise another thread could
+        // truncate the log past them in between.
+        for record in records {
+            self.retention.lock().track(record);
+        }
+
+        let texts: Vec<String> = records.iter().map(Record::to_string).collect();
+        let wal_records: Vec<_> =
+            records.iter().zip(&texts).map(|(record, text)| wal_record(record, text)).collect();
+        let last_sequence = self.wal.force(&wal_records)?;
+
+        let mut retention = self.retention.lock();
+        retention.last_sequence = retention.last_sequence.max(last_sequence);
+        let keep_from = match records.first() {
+            Some(Record::Snapshot(_)) => Some(last_sequence + 1 - records.len() as u64),
+            _ => retention.take_truncation_point(),
+        };
+        drop(retention);
+
+        if let Some(sequence) = keep_from {
+            self.wal.release(sequence)?;
+        }
+        Ok(())
+    }
+
+    fn append(&self, record: &Record) {
+        let text = record.to_string();
+        let _ = self.wal.append_lazy(&[wal_record(record, &text)]);
+        self.retention.lock().track(record);
+    }
+}
+
+impl fmt::Debug for DiskLog {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("DiskLog").field("retention", &self.retention).finish_non_exhaustive()
+    }
+}
+
+impl Retention {
+    fn track(&mut self, record: &Record) {
+        match record {
+            Record::Committed(tx, _) => {
+                self.open_commits.insert(*tx, self.last_sequence);
+            }
+            Record::Ended(tx) => {
+                self.open_commits.remove(tx);
+                self.ended_since_truncation += 1;
+            }
+            _ => {}
         }
     }
+
+    /// Returns the oldest sequence number to keep, if it is time to truncate.
+    fn take_truncation_point(&mut self) -> Option<u64> {
+        if self.ended_since_truncation < TRUNCATION_INTERVAL {
+            return None;
+        }
+        self.ended_since_truncation = 0;
+
+        let oldest_commit = self.open_commits.values().min().copied();
+        Some(oldest_commit.unwrap_or(self.last_sequence))
+    }
 }
 
-/// The last that was opened stays when room is made: the next run must not take its names again.
-fn line<'a>((record, text): (&Record, &'a String)) -> Line<'a> {
+fn wal_record<'a>(record: &Record, text: &'a str) -> wal::Record<'a> {
     match record {
-        Record::Opened(_) => Line::carried(2, text.as_bytes()),
-        _ => Line::new(1, text.as_bytes()),
+        // The latest carried record survives truncation. Recovery needs it for the coordinator's
+        // ID and epoch.
+        Record::Opened(_) => wal::Record::carried(KIND_OPENED, text.as_bytes()),
+        _ => wal::Record::new(KIND_ORDINARY, text.as_bytes()),
     }
 }
 
-impl fmt::Debug for Disk {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Disk").field("needed", &self.needed).finish_non_exhaustive()
-    }
+fn decode(bytes: &[u8]) -> Result<Record, ParseError> {
+    str::from_utf8(bytes).map_err(|_| ParseError)?.parse()
 }

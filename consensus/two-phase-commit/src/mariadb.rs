@@ -1,74 +1,91 @@
-//! MariaDB, by XA.
+//! MariaDB as a participant, using XA transactions.
 
 use mysql::prelude::Queryable;
 use mysql::{Conn, Opts, OptsBuilder, Value};
 
 use super::database::{Database, Session};
-use super::error::Failure;
+use super::error::BoxError;
 
-/// A MariaDB database, from version 10.5.2 on. Each promise that is open needs a connection.
+/// A MariaDB database, version 10.5.2 or later, that takes part in transactions.
+///
+/// Each prepared transaction occupies a connection until it is decided.
 pub type MariaDb = Database<Conn>;
 
 impl MariaDb {
-    /// At an address such as `mysql://user@host/database`. A part that waits three seconds for a lock is
-    /// refused.
+    /// Connects to a URL such as `mysql://user@host/database`.
+    ///
+    /// An operation that waits three seconds for a lock fails, which breaks distributed deadlocks.
     ///
     /// # Errors
     ///
-    /// As [`new`](Self::new), and if it is another server.
-    pub fn open(url: &str) -> Result<Self, Failure> {
-        let opts = Opts::from_url(url)?;
-        let patience = "SET innodb_lock_wait_timeout = 3, lock_wait_timeout = 3";
-        let place =
-            format!("USE `{}`", opts.get_db_name().ok_or("name a database in the address")?);
-        let opts: Opts = OptsBuilder::from_opts(opts)
+    /// If the URL is invalid, the server is not a supported MariaDB, or [`new`](Self::new) fails.
+    pub fn open(url: &str) -> Result<Self, BoxError> {
+        let options = Opts::from_url(url)?;
+        let database = options.get_db_name().ok_or("name a database in the URL")?;
+        let session_setup = vec![
+            format!("USE `{database}`"),
+            "SET innodb_lock_wait_timeout = 3, lock_wait_timeout = 3".to_owned(),
+        ];
+        let options: Opts = OptsBuilder::from_opts(options)
             .tcp_keepalive_time_ms(Some(10_000))
-            .init(vec![place, patience.into()])
+            .init(session_setup)
             .into();
-        let version = Conn::new(opts.clone())?.run("SELECT VERSION()")?.concat();
-        let numbers: Vec<u32> = version.split(['.', '-']).map_while(|it| it.parse().ok()).collect();
-        if !version.contains("MariaDB") || numbers < vec![10, 5, 2] {
-            return Err(
-                format!("{version} forgets what it promised; take MariaDB from 10.5.2 on").into()
-            );
+
+        let version = Conn::new(options.clone())?.run("SELECT VERSION()")?.concat();
+        if !is_supported(&version) {
+            return Err(format!("{version} is not supported: use MariaDB 10.5.2 or later").into());
         }
-        Self::new(move || Ok(Conn::new(opts.clone())?))
+        Self::new(move || Ok(Conn::new(options.clone())?))
     }
 }
 
 impl Session for Conn {
-    const DATABASE: &'static str = "SELECT CRC32(DATABASE())";
-    const PROMISED: &'static str = "XA RECOVER";
+    const DATABASE_ID: &'static str = "SELECT CRC32(DATABASE())";
+    const LIST_PREPARED: &'static str = "XA RECOVER";
     const COMMIT: &'static str = "XA COMMIT";
     const ABORT: &'static str = "XA ROLLBACK";
-    const KEEPS_ITS_PROMISES: bool = true;
+    const OWNS_PREPARED: bool = true;
 
-    fn run(&mut self, sql: &str) -> Result<Vec<String>, Failure> {
-        let (mut found, mut answers) = (Vec::new(), self.query_iter(sql)?);
-        while let Some(rows) = answers.iter() {
+    fn run(&mut self, sql: &str) -> Result<Vec<String>, BoxError> {
+        let mut results = self.query_iter(sql)?;
+
+        let mut values = Vec::new();
+        while let Some(rows) = results.iter() {
             for row in rows {
-                if let Some(Value::Bytes(last)) = row?.unwrap().pop() {
-                    found.push(String::from_utf8_lossy(&last).into_owned());
+                // `Row::unwrap` converts a row into its values.
+                let columns = row?.unwrap();
+                if let Some(Value::Bytes(bytes)) = columns.last() {
+                    values.push(String::from_utf8_lossy(bytes).into_owned());
                 }
             }
         }
-        Ok(found)
+        Ok(values)
     }
 
-    fn prepare(&mut self, name: &str, part: &str) -> Result<(), Failure> {
+    fn prepare(&mut self, name: &str, operation: &str) -> Result<(), BoxError> {
         self.run(&format!("XA START '{name}'"))?;
-        self.run(part)?;
-        // This undoes nothing, and warns if something could not be undone.
+        self.run(operation)?;
+
+        // This rollback undoes nothing, but it warns if the transaction made a change that cannot
+        // be rolled back.
         self.run("SAVEPOINT two_phase_commit; ROLLBACK TO SAVEPOINT two_phase_commit")?;
         if self.warnings() > 0 {
             return Err(
-                "a part wrote to a table that is not of InnoDB, or made a temporary one".into()
+                "an operation must write only to InnoDB tables that are not temporary".into()
             );
         }
-        self.run(&format!("XA END '{name}'; XA PREPARE '{name}'")).map(drop)
+
+        self.run(&format!("XA END '{name}'; XA PREPARE '{name}'"))?;
+        Ok(())
     }
 
-    fn reset(&mut self) -> Result<(), Failure> {
+    fn reset(&mut self) -> Result<(), BoxError> {
         Ok(Conn::reset(self)?)
     }
+}
+
+/// Before 10.5.2, MariaDB rolls back a prepared transaction when its connection closes.
+fn is_supported(version: &str) -> bool {
+    let numbers: Vec<u32> = version.split(['.', '-']).map_while(|part| part.parse().ok()).collect();
+    version.contains("MariaDB") && numbers >= vec![10, 5, 2]
 }

@@ -1,65 +1,80 @@
-//! PostgreSQL, by `PREPARE TRANSACTION`.
+//! PostgreSQL as a participant, using `PREPARE TRANSACTION`.
 
 use std::time::Duration;
 
 use postgres::{Client, Config, NoTls, SimpleQueryMessage};
 
 use super::database::{Database, Session};
-use super::error::Failure;
+use super::error::BoxError;
 
-/// A PostgreSQL database. The server's `max_prepared_transactions` must be above 0, which it is not at first.
+/// A PostgreSQL database that takes part in transactions.
+///
+/// Raise the server's `max_prepared_transactions` first. With the default of 0, it always votes no.
 pub type Postgres = Database<Client>;
 
 impl Postgres {
-    /// At an address such as `postgres://user@host/database`. A part that waits three seconds for a lock is
-    /// refused.
+    /// Connects to a URL such as `postgres://user@host/database`, without TLS.
+    ///
+    /// An operation that waits three seconds for a lock fails, which breaks distributed deadlocks.
     ///
     /// # Errors
     ///
-    /// As [`new`](Self::new), and if the server may not promise.
-    pub fn open(url: &str) -> Result<Self, Failure> {
+    /// If the URL is invalid, or [`new`](Self::new) fails.
+    pub fn open(url: &str) -> Result<Self, BoxError> {
         let mut config: Config = url.parse()?;
         let options = format!("{} -c lock_timeout=3s", config.get_options().unwrap_or_default());
-        config.options(&options).keepalives_idle(Duration::from_secs(10));
-        let database = Self::new(move || config.connect(NoTls).map_err(|error| told(&error)))?;
-        Ok(database)
+        config.options(&options);
+        config.keepalives_idle(Duration::from_secs(10));
+
+        Self::new(move || config.connect(NoTls).map_err(|error| describe(&error)))
     }
 }
 
 impl Session for Client {
-    const DATABASE: &'static str = "SELECT oid FROM pg_database WHERE datname = current_database()";
-    const PROMISED: &'static str = "SELECT gid FROM pg_prepared_xacts";
+    const DATABASE_ID: &'static str =
+        "SELECT oid FROM pg_database WHERE datname = current_database()";
+    const LIST_PREPARED: &'static str = "SELECT gid FROM pg_prepared_xacts";
     const COMMIT: &'static str = "COMMIT PREPARED";
     const ABORT: &'static str = "ROLLBACK PREPARED";
-    const KEEPS_ITS_PROMISES: bool = false;
+    const OWNS_PREPARED: bool = false;
 
-    fn run(&mut self, sql: &str) -> Result<Vec<String>, Failure> {
-        let answers = self.simple_query(sql).map_err(|error| told(&error))?;
-        let last = |answer| match answer {
-            SimpleQueryMessage::Row(row) => row.get(row.len() - 1).map(str::to_owned),
-            _ => None,
-        };
-        Ok(answers.into_iter().filter_map(last).collect())
-    }
+    fn run(&mut self, sql: &str) -> Result<Vec<String>, BoxError> {
+        let messages = self.simple_query(sql).map_err(|error| describe(&error))?;
 
-    fn prepare(&mut self, name: &str, part: &str) -> Result<(), Failure> {
-        // The setting ends with the transaction: so it shows whether this is still the same one.
-        self.run(&format!("BEGIN; SET LOCAL two_phase_commit.name = '{name}'"))?;
-        self.run(part)?;
-        if self.run("SELECT current_setting('two_phase_commit.name', true)")? != [name] {
-            return Err(
-                "a part ended its own transaction; leave BEGIN, COMMIT and ROLLBACK out".into()
-            );
+        let mut values = Vec::new();
+        for message in messages {
+            if let SimpleQueryMessage::Row(row) = message {
+                let last_column = row.get(row.len() - 1);
+                values.extend(last_column.map(str::to_owned));
+            }
         }
-        self.run(&format!("PREPARE TRANSACTION '{name}'")).map(drop)
+        Ok(values)
     }
 
-    fn reset(&mut self) -> Result<(), Failure> {
-        self.run("DISCARD ALL").map(drop)
+    fn prepare(&mut self, name: &str, operation: &str) -> Result<(), BoxError> {
+        // A local setting ends with its transaction. If this marker is gone afterwards, the
+        // operation committed or rolled back on its own.
+        self.run(&format!("BEGIN; SET LOCAL two_phase_commit.name = '{name}'"))?;
+        self.run(operation)?;
+        let marker = self.run("SELECT current_setting('two_phase_commit.name', true)")?;
+        if marker != [name] {
+            return Err("an operation must not contain BEGIN, COMMIT or ROLLBACK".into());
+        }
+
+        self.run(&format!("PREPARE TRANSACTION '{name}'"))?;
+        Ok(())
+    }
+
+    fn reset(&mut self) -> Result<(), BoxError> {
+        self.run("DISCARD ALL")?;
+        Ok(())
     }
 }
 
-/// The client's own words are only that the server has refused something.
-fn told(error: &postgres::Error) -> Failure {
-    error.as_db_error().map_or_else(|| error.to_string(), ToString::to_string).into()
+/// Extracts the server's message, which the client's error leaves out when it is displayed.
+fn describe(error: &postgres::Error) -> BoxError {
+    match error.as_db_error() {
+        Some(server_error) => server_error.to_string().into(),
+        None => error.to_string().into(),
+    }
 }

@@ -1,249 +1,414 @@
-//! Two-phase commit as plain state, without threads, disk and network.
+//! Both sides of two-phase commit with presumed abort, as state machines that do no I/O.
 //!
-//! It is safe because whoever has said yes never decides alone, and because the decision is one record in the
-//! coordinator's log: committed if it is there, aborted if it is not. `Crash:` says what a crash there leaves.
+//! The methods below appear in the order in which a transaction reaches them on each side. To
+//! *force* a record means to append it to the log and wait until it is on disk.
+//!
+//! | Step | Coordinator | Participant | Method |
+//! |---|---|---|---|
+//! | 1 | sends *prepare* | | [`CoordinatorState::begin`] |
+//! | 2 | | forces `Prepared`, votes *yes* | [`ParticipantState::prepare`] |
+//! | 3 | has all votes, forces `Committed` | | [`CoordinatorState::on_yes_vote`] |
+//! | 4 | sends *commit* | | [`CoordinatorState::on_commit_logged`] |
+//! | 5 | | forces `Decided`, acknowledges | [`ParticipantState::decide`] |
+//! | 6 | appends `Ended` | | [`CoordinatorState::on_ack`] |
+//!
+//! A *no* vote or a timeout before step 3 leads to [`CoordinatorState::abort`] instead.
+//!
+//! Two rules make the protocol safe. A participant that has voted yes is *in doubt* and never
+//! decides on its own. And the decision is a single record: a transaction is committed if its
+//! `Committed` record reached the coordinator's log, and aborted otherwise (*presumed abort*).
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem;
 
+use super::error::BoxError;
+
+/// Identifies a participant. IDs are stored in the log, so they must not change across restarts.
 pub type ParticipantId = u64;
 
-/// The name of a transaction, which no other has.
+/// Identifies a transaction uniquely, across coordinators and restarts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Tx {
-    /// Drawn when the coordinator's log was made, so that no other takes this transaction for its own.
+pub struct TxId {
+    /// The coordinator's ID, chosen at random when its log was created.
     pub coordinator: u64,
-    /// How often that log was opened.
-    pub run: u64,
+    /// How many times the coordinator's log has been opened.
+    pub epoch: u64,
+    /// The transaction's number within the epoch.
     pub number: u64,
 }
 
+/// The way in which a transaction ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Outcome {
+    /// Every participant applies its operation.
     Committed,
+    /// No participant applies its operation.
     Aborted,
 }
 
-/// What a log holds: the first three a coordinator's, the others a participant's.
+/// A log record. A coordinator writes the first three kinds, and a participant writes the rest.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Record {
-    /// A run began, and this is its first transaction.
-    Opened(Tx),
-    /// The decision, and who is to be told.
-    Committed(Tx, BTreeSet<ParticipantId>),
-    /// All of them have done it.
-    Ended(Tx),
-    /// It can do this part, whatever happens.
-    Promised(Tx, String),
-    /// It has done its part, or dropped it.
-    Decided(Tx, Outcome),
-    /// An operator decided in the coordinator's place.
-    Forced(Tx, Outcome),
-    /// What the resource was. No record before this one is needed.
-    Saved(String),
+    /// The coordinator started a new epoch, which begins with this transaction ID.
+    Opened(TxId),
+    /// The coordinator decided to commit, and these participants must be told.
+    Committed(TxId, BTreeSet<ParticipantId>),
+    /// Every participant has acknowledged the commit.
+    Ended(TxId),
+    /// The participant prepared this operation and can commit it even after a crash.
+    Prepared(TxId, String),
+    /// The participant applied the coordinator's decision.
+    Decided(TxId, Outcome),
+    /// An operator decided in place of the coordinator, which XA calls a *heuristic decision*.
+    Forced(TxId, Outcome),
+    /// A snapshot of the participant's resource, which replaces all earlier records.
+    Snapshot(String),
+}
+
+/// The coordinator's side of the protocol.
+#[derive(Debug)]
+pub struct CoordinatorState {
+    first_tx: TxId,
+    /// A transaction that is not in this map was aborted, or was acknowledged by all participants.
+    transactions: BTreeMap<TxId, Phase>,
 }
 
 #[derive(Debug)]
-pub struct Coordinator {
-    run: Tx,
-    /// What is not here was aborted, or all have done it. So an abort needs no record: *presumed abort*.
-    transactions: BTreeMap<Tx, State>,
+enum Phase {
+    /// Votes are being collected, and the transaction can still be aborted.
+    Voting { participants: BTreeSet<ParticipantId>, not_voted: BTreeSet<ParticipantId> },
+    /// The commit record is being forced. It may already be on disk, so it is too late to abort.
+    /// It may still be lost, so it is too early to tell the participants.
+    Logging { participants: BTreeSet<ParticipantId> },
+    /// The commit record is on disk, and acknowledgements are being collected.
+    Committed { unacknowledged: BTreeSet<ParticipantId> },
 }
 
-#[derive(Debug)]
-enum State {
-    /// Phase 1. Once nobody is missing, the decision is on its way to the disk: until it is there nobody may
-    /// hear of it, and nothing can stop it.
-    Voting { all: BTreeSet<ParticipantId>, missing: BTreeSet<ParticipantId> },
-    /// Phase 2: the decision is safe, and these have not said that they did their part.
-    Committed { missing: BTreeSet<ParticipantId> },
-}
-
-/// What follows from a yes.
+/// What the coordinator must do in response to a yes vote.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Next {
+pub enum Action {
+    /// Do nothing yet.
     Wait,
-    /// Make this safe, then call [`Coordinator::decided`].
-    Write(Record),
-    /// Tell whoever said it.
-    Tell(Outcome),
+    /// Force this commit record, then call [`CoordinatorState::on_commit_logged`].
+    LogCommit(Record),
+    /// Send this outcome to the voter, because the transaction has already been decided.
+    Reply(Outcome),
 }
 
-impl Coordinator {
-    /// From its log; a new one gets this name. Returns its first transaction too: [`Record::Opened`] with that
-    /// must be safe before it begins.
+/// A transaction that has just been aborted.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Abort {
+    /// The participants to which *abort* must be sent.
+    pub participants: BTreeSet<ParticipantId>,
+    /// The participants that had not voted yes.
+    pub not_voted: BTreeSet<ParticipantId>,
+}
+
+impl CoordinatorState {
+    /// Rebuilds the state from the log and starts a new epoch. An empty log gets the ID `new_id`.
+    ///
+    /// Force a [`Record::Opened`] with [`first_tx`](Self::first_tx) before beginning a transaction.
+    /// Otherwise the next recovery would reuse this epoch's transaction IDs.
     ///
     /// # Errors
     ///
-    /// If it is a participant's log.
-    pub fn recover(log: Vec<Record>, name: u64) -> Result<(Self, Tx), String> {
-        let mut run = Tx { coordinator: name, run: 0, number: 0 };
-        let mut open = BTreeMap::new();
+    /// If the log belongs to a participant.
+    pub fn recover(log: Vec<Record>, new_id: u64) -> Result<Self, BoxError> {
+        let mut first_tx = TxId { coordinator: new_id, epoch: 0, number: 0 };
+        let mut transactions = BTreeMap::new();
+
         for record in log {
             match record {
-                Record::Opened(first) => run = first,
-                Record::Committed(tx, missing) => _ = open.insert(tx, State::Committed { missing }),
-                Record::Ended(tx) => _ = open.remove(&tx),
-                _ => return Err("this is a participant's log; give the coordinator its own".into()),
-            }
-        }
-        run.run += 1;
-        Ok((Self { run, transactions: open }, run))
-    }
-
-    /// Ask all of them to prepare. Crash: no log commits it, so it is aborted.
-    pub fn begin(&mut self, tx: Tx, all: BTreeSet<ParticipantId>) {
-        self.transactions.insert(tx, State::Voting { missing: all.clone(), all });
-    }
-
-    /// A participant has promised its part. It says so again until it hears of the outcome.
-    pub fn yes(&mut self, tx: Tx, from: ParticipantId) -> Next {
-        if tx.coordinator != self.run.coordinator || tx.run > self.run.run {
-            return Next::Wait; // another coordinator's; or this log is an old copy
-        }
-        match self.transactions.get_mut(&tx) {
-            None => Next::Tell(Outcome::Aborted),
-            Some(State::Committed { missing }) if missing.contains(&from) => {
-                Next::Tell(Outcome::Committed)
-            }
-            Some(State::Voting { all, missing }) => {
-                if missing.remove(&from) && missing.is_empty() {
-                    // Crash: the record is in the log or not. Both are right, for nobody has heard of it.
-                    return Next::Write(Record::Committed(tx, all.clone()));
+                Record::Opened(tx) => first_tx = tx,
+                Record::Committed(tx, participants) => {
+                    transactions.insert(tx, Phase::Committed { unacknowledged: participants });
                 }
-                Next::Wait
+                Record::Ended(tx) => {
+                    transactions.remove(&tx);
+                }
+                _ => return Err("this is a participant's log: give the coordinator its own".into()),
             }
-            Some(State::Committed { .. }) => Next::Wait,
         }
+
+        first_tx.epoch += 1;
+        Ok(Self { first_tx, transactions })
     }
 
-    /// Somebody said no, or the time is up. Tell the first of these; the second have not voted. `None` if it is
-    /// too late. Crash: no log commits it.
-    pub fn abort(&mut self, tx: Tx) -> Option<(BTreeSet<ParticipantId>, BTreeSet<ParticipantId>)> {
-        let both = match self.transactions.get(&tx)? {
-            State::Voting { missing, all } if missing.is_empty() && !all.is_empty() => return None,
-            State::Voting { missing, all } => (all.clone(), missing.clone()),
-            State::Committed { .. } => return None,
+    /// Returns the first transaction ID of this epoch. Later IDs count up from its `number`.
+    pub fn first_tx(&self) -> TxId {
+        self.first_tx
+    }
+
+    /// Starts a transaction (step 1). The caller then sends *prepare* to each participant.
+    ///
+    /// Nothing is logged, so a crash at this point aborts the transaction.
+    pub fn begin(&mut self, tx: TxId, participants: BTreeSet<ParticipantId>) {
+        let not_voted = participants.clone();
+        self.transactions.insert(tx, Phase::Voting { participants, not_voted });
+    }
+
+    /// Counts a yes vote (step 3). A participant repeats its vote to ask for the outcome.
+    ///
+    /// A crash while the commit record is being forced may or may not leave it in the log. Both
+    /// results are correct, because no participant or client has been told an outcome yet.
+    pub fn on_yes_vote(&mut self, tx: TxId, from: ParticipantId) -> Action {
+        // This log knows nothing about other coordinators, so it must not presume that their
+        // transactions aborted. The same goes for a later epoch: this log is then an old backup.
+        if tx.coordinator != self.first_tx.coordinator || tx.epoch > self.first_tx.epoch {
+            return Action::Wait;
+        }
+
+        // This is presumed abort. If the transaction committed and ended instead, the vote is a
+        // late duplicate, and the participant ignores the reply.
+        let Some(phase) = self.transactions.get_mut(&tx) else {
+            return Action::Reply(Outcome::Aborted);
         };
+
+        match phase {
+            Phase::Voting { participants, not_voted } => {
+                let is_new_vote = not_voted.remove(&from);
+                if !is_new_vote || !not_voted.is_empty() {
+                    return Action::Wait;
+                }
+                let record = Record::Committed(tx, participants.clone());
+                *phase = Phase::Logging { participants: mem::take(participants) };
+                Action::LogCommit(record)
+            }
+            Phase::Committed { unacknowledged } if unacknowledged.contains(&from) => {
+                Action::Reply(Outcome::Committed)
+            }
+            Phase::Logging { .. } | Phase::Committed { .. } => Action::Wait,
+        }
+    }
+
+    /// Aborts after a no vote or a timeout. Returns `None` if the voting is already over.
+    ///
+    /// Nothing is logged, because a transaction without a commit record is presumed aborted.
+    pub fn abort(&mut self, tx: TxId) -> Option<Abort> {
+        let Some(Phase::Voting { participants, not_voted }) = self.transactions.get(&tx) else {
+            return None;
+        };
+        let abort = Abort { participants: participants.clone(), not_voted: not_voted.clone() };
         self.transactions.remove(&tx);
-        Some(both)
+        Some(abort)
     }
 
-    /// The decision is safe. Tell all of them. Crash: whoever opens the log next does.
-    pub fn decided(&mut self, tx: Tx) {
-        if let Some(State::Voting { all, .. }) = self.transactions.remove(&tx) {
-            self.transactions.insert(tx, State::Committed { missing: all });
+    /// Notes that the commit record is on disk (step 4), and returns the participants to tell.
+    ///
+    /// After a crash from this point on, recovery finds the record and sends *commit* again.
+    ///
+    /// # Panics
+    ///
+    /// If this is not the one call that follows [`Action::LogCommit`] for the transaction.
+    pub fn on_commit_logged(&mut self, tx: TxId) -> BTreeSet<ParticipantId> {
+        let Some(Phase::Logging { participants }) = self.transactions.remove(&tx) else {
+            panic!("call `on_commit_logged` once, after `Action::LogCommit`");
+        };
+        self.transactions.insert(tx, Phase::Committed { unacknowledged: participants.clone() });
+        participants
+    }
+
+    /// Counts an acknowledgement (step 6), and returns the end record after the last one.
+    ///
+    /// The end record need not be forced. If a crash loses it, *commit* is merely sent again.
+    pub fn on_ack(&mut self, tx: TxId, from: ParticipantId) -> Option<Record> {
+        let Some(Phase::Committed { unacknowledged }) = self.transactions.get_mut(&tx) else {
+            return None;
+        };
+        unacknowledged.remove(&from);
+        if !unacknowledged.is_empty() {
+            return None;
         }
+
+        self.transactions.remove(&tx);
+        Some(Record::Ended(tx))
     }
 
-    /// A participant has done its part, and that is safe. If it was the last, the record may be written when
-    /// it suits. Crash: they are told once more.
-    pub fn done(&mut self, tx: Tx, from: ParticipantId) -> Option<Record> {
-        let State::Committed { missing } = self.transactions.get_mut(&tx)? else { return None };
-        if missing.remove(&from) && missing.is_empty() {
-            self.transactions.remove(&tx);
-            return Some(Record::Ended(tx));
+    /// Returns each committed transaction with the participants that have not acknowledged it.
+    ///
+    /// Messages can be lost, so the caller periodically sends *commit* to them again.
+    pub fn unacknowledged(&self) -> BTreeMap<TxId, BTreeSet<ParticipantId>> {
+        let mut commits = BTreeMap::new();
+        for (tx, phase) in &self.transactions {
+            if let Phase::Committed { unacknowledged } = phase {
+                commits.insert(*tx, unacknowledged.clone());
+            }
         }
-        None
-    }
-
-    /// Committed, and who has not done its part. Tell them again from time to time.
-    pub fn unfinished(&self) -> impl Iterator<Item = (Tx, &BTreeSet<ParticipantId>)> {
-        self.transactions.iter().filter_map(|(tx, state)| match state {
-            State::Committed { missing } => Some((*tx, missing)),
-            State::Voting { .. } => None,
-        })
+        commits
     }
 }
 
-/// What a participant keeps: accounts, stock, seats.
+/// The data that a participant manages, such as accounts, stock or seats.
+///
+/// Recovery replays the calls from the log, so they must be deterministic. They must not block.
 pub trait Resource: Send {
-    /// Sets aside what the part needs, so that it can be done whatever happens. Never waits.
+    /// Reserves whatever the operation needs, so that committing it cannot fail.
     ///
     /// # Errors
     ///
-    /// Why it cannot.
-    fn lock(&mut self, part: &str) -> Result<(), String>;
+    /// If the operation is not possible. The participant then votes no.
+    fn prepare(&mut self, operation: &str) -> Result<(), BoxError>;
 
-    /// Does the part, or drops it. Nothing is set aside for it any more.
-    fn unlock(&mut self, part: &str, outcome: Outcome);
+    /// Applies a prepared operation and releases its reservation.
+    fn commit(&mut self, operation: &str);
 
-    /// All there is, without what is set aside.
-    fn save(&self) -> String;
+    /// Releases the reservation of a prepared operation without applying it.
+    fn abort(&mut self, operation: &str);
 
-    fn load(&mut self, saved: &str);
+    /// Serializes the committed data, without any reservations.
+    fn snapshot(&self) -> String;
+
+    /// Replaces the data with a snapshot and clears all reservations.
+    fn restore(&mut self, snapshot: &str);
 }
 
+/// A participant's side of the protocol.
+///
+/// Each step changes the state and returns a record. The caller must log the records in order, and
+/// must not reply to the coordinator until all records so far are on disk.
 #[derive(Debug)]
-pub struct Participant<R> {
-    pub resource: R,
-    /// It has said yes, and keeps to it.
-    promised: BTreeMap<Tx, String>,
-    /// Decided by an operator. The coordinator has not said the same yet.
-    forced: BTreeMap<Tx, Outcome>,
+pub struct ParticipantState<R> {
+    resource: R,
+    /// The operations that are prepared and waiting for a decision.
+    prepared: BTreeMap<TxId, String>,
+    /// The outcomes that an operator forced and the coordinator has not confirmed.
+    forced: BTreeMap<TxId, Outcome>,
 }
 
-impl<R: Resource> Participant<R> {
-    pub fn new(resource: R) -> Self {
-        Self { resource, promised: BTreeMap::new(), forced: BTreeMap::new() }
+impl<R: Resource> ParticipantState<R> {
+    /// Rebuilds the state by replaying the log on a resource that is in its initial state.
+    ///
+    /// # Errors
+    ///
+    /// If the log belongs to a coordinator, or the resource rejects an operation in it.
+    pub fn recover(log: &[Record], resource: R) -> Result<Self, BoxError> {
+        let mut state = Self { resource, prepared: BTreeMap::new(), forced: BTreeMap::new() };
+        for record in log {
+            state.apply(record)?;
+        }
+        Ok(state)
     }
 
-    /// Follows a record: each as it is written, and all of them again after a crash. To prepare, follow
-    /// [`Record::Promised`]: no if that fails; yes once it is safe. Crash: nobody counts on it yet.
+    /// Returns the resource, for reading.
+    pub fn resource(&self) -> &R {
+        &self.resource
+    }
+
+    /// Prepares an operation (step 2). The caller forces the record and then votes yes.
+    ///
+    /// A crash that loses the record is harmless, because the vote has not been sent.
     ///
     /// # Errors
     ///
-    /// If the part cannot be promised, or it is a coordinator's log.
-    pub fn follow(&mut self, record: &Record) -> Result<(), String> {
+    /// If the resource rejects the operation or `tx` is already prepared. The caller votes no.
+    pub fn prepare(&mut self, tx: TxId, operation: &str) -> Result<Record, BoxError> {
+        let record = Record::Prepared(tx, operation.to_owned());
+        self.apply(&record)?;
+        Ok(record)
+    }
+
+    /// Applies the decision (step 5). The caller forces the record and then acknowledges.
+    ///
+    /// Returns `None` if the transaction was already decided, or was never prepared here. If a
+    /// crash loses the record, the participant recovers in doubt and asks for the outcome again.
+    ///
+    /// # Errors
+    ///
+    /// If an operator forced the opposite outcome.
+    pub fn decide(&mut self, tx: TxId, outcome: Outcome) -> Result<Option<Record>, BoxError> {
+        if self.forced.get(&tx).is_some_and(|forced| *forced != outcome) {
+            return Err(forced_outcome_conflict(outcome));
+        }
+        if !self.is_in_doubt(tx) {
+            return Ok(None);
+        }
+
+        let record = Record::Decided(tx, outcome);
+        self.apply(&record)?;
+        Ok(Some(record))
+    }
+
+    /// Returns the transactions whose outcome the coordinator has yet to send or confirm.
+    ///
+    /// The caller periodically repeats the yes vote for each of them.
+    pub fn in_doubt(&self) -> Vec<TxId> {
+        self.prepared.keys().chain(self.forced.keys()).copied().collect()
+    }
+
+    /// Applies an operator's decision, which frees the reservation while the coordinator is down.
+    ///
+    /// Forcing a transaction a second time changes only the recorded outcome, not the resource.
+    ///
+    /// # Errors
+    ///
+    /// If the transaction is not in doubt.
+    pub fn force_outcome(&mut self, tx: TxId, outcome: Outcome) -> Result<Record, BoxError> {
+        if !self.is_in_doubt(tx) {
+            return Err(format!("transaction {tx} is not in doubt").into());
+        }
+
+        let record = Record::Forced(tx, outcome);
+        self.apply(&record)?;
+        Ok(record)
+    }
+
+    /// Returns a short list of records that can replace the whole log.
+    pub fn checkpoint(&self) -> Vec<Record> {
+        let mut records = vec![Record::Snapshot(self.resource.snapshot())];
+        for (tx, operation) in &self.prepared {
+            records.push(Record::Prepared(*tx, operation.clone()));
+        }
+        for (tx, outcome) in &self.forced {
+            records.push(Record::Forced(*tx, *outcome));
+        }
+        records
+    }
+
+    fn is_in_doubt(&self, tx: TxId) -> bool {
+        self.prepared.contains_key(&tx) || self.forced.contains_key(&tx)
+    }
+
+    /// Makes the change that a record describes, both in normal operation and during recovery.
+    fn apply(&mut self, record: &Record) -> Result<(), BoxError> {
         match record {
-            Record::Promised(tx, _) if self.promised.contains_key(tx) => {
-                return Err(format!("{tx} is promised already"));
-            }
-            Record::Promised(tx, part) => {
-                self.resource.lock(part)?;
-                self.promised.insert(*tx, part.clone());
-            }
-            Record::Decided(tx, outcome) | Record::Forced(tx, outcome) => {
-                if let Some(part) = self.promised.get(tx) {
-                    self.resource.unlock(part, *outcome);
+            Record::Prepared(tx, operation) => {
+                if self.prepared.contains_key(tx) {
+                    return Err(format!("transaction {tx} is already prepared").into());
                 }
-                self.promised.remove(tx);
+                self.resource.prepare(operation)?;
+                self.prepared.insert(*tx, operation.clone());
+            }
+            Record::Decided(tx, outcome) => {
+                self.finish(*tx, *outcome);
                 self.forced.remove(tx);
-                if let Record::Forced(..) = record {
-                    self.forced.insert(*tx, *outcome);
-                }
             }
-            Record::Saved(all) => {
-                self.resource.load(all);
-                (self.promised, self.forced) = (BTreeMap::new(), BTreeMap::new());
+            Record::Forced(tx, outcome) => {
+                self.finish(*tx, *outcome);
+                self.forced.insert(*tx, *outcome);
             }
-            _ => return Err("this is a coordinator's log; give the participant its own".into()),
+            Record::Snapshot(snapshot) => {
+                self.resource.restore(snapshot);
+                self.prepared.clear();
+                self.forced.clear();
+            }
+            _ => return Err("this is a coordinator's log: give the participant its own".into()),
         }
         Ok(())
     }
 
-    /// The coordinator has decided. Follow the record, and say done once it is safe; if there is none, it was
-    /// done before. Crash: it says yes again, and is told again.
-    ///
-    /// # Errors
-    ///
-    /// If an operator has decided otherwise.
-    pub fn decide(&self, tx: Tx, outcome: Outcome) -> Result<Option<Record>, String> {
-        if self.forced.get(&tx).is_some_and(|forced| *forced != outcome) {
-            return Err(format!("an operator decided otherwise; mend the data, force {outcome:?}"));
+    fn finish(&mut self, tx: TxId, outcome: Outcome) {
+        let Some(operation) = self.prepared.get(&tx) else { return };
+        match outcome {
+            Outcome::Committed => self.resource.commit(operation),
+            Outcome::Aborted => self.resource.abort(operation),
         }
-        let is_known = self.promised.contains_key(&tx) || self.forced.contains_key(&tx);
-        Ok(is_known.then_some(Record::Decided(tx, outcome)))
+        // This comes last so that the transaction stays in doubt if the resource panics.
+        self.prepared.remove(&tx);
     }
+}
 
-    /// What it waits to hear of. It says yes to these again from time to time.
-    pub fn in_doubt(&self) -> impl Iterator<Item = Tx> {
-        self.promised.keys().chain(self.forced.keys()).copied()
-    }
-
-    /// What stands for all records so far.
-    pub fn save(&self) -> Vec<Record> {
-        let promised = self.promised.iter().map(|(tx, part)| Record::Promised(*tx, part.clone()));
-        let forced = self.forced.iter().map(|(tx, outcome)| Record::Forced(*tx, *outcome));
-        [Record::Saved(self.resource.save())].into_iter().chain(promised).chain(forced).collect()
-    }
+/// Builds the error for a coordinator's decision that contradicts an operator's.
+pub(crate) fn forced_outcome_conflict(decision: Outcome) -> BoxError {
+    format!("an operator forced the opposite outcome: repair the data, then force {decision}")
+        .into()
 }

@@ -1,35 +1,56 @@
-//! An account, to which a part adds so much. It cannot fall below nothing.
+//! A bank account as a [`Resource`]. An operation is the number of cents to add, such as "-30".
 
-use two_phase_commit::{Outcome, Resource};
+use two_phase_commit::{BoxError, Resource};
 
+/// An account that cannot be overdrawn.
 #[derive(Debug)]
 pub(crate) struct Account {
-    pub(crate) cents: i64,
-    /// Promised to transactions that are not decided.
+    pub(crate) balance: i64,
+    /// The total of the withdrawals that are prepared but not yet decided.
     pub(crate) reserved: i64,
 }
 
+impl Account {
+    pub(crate) fn new(balance: i64) -> Self {
+        Self { balance, reserved: 0 }
+    }
+
+    fn release(&mut self, change: i64) {
+        self.reserved -= withdrawal(change);
+    }
+}
+
 impl Resource for Account {
-    fn lock(&mut self, part: &str) -> Result<(), String> {
-        let change: i64 = part.parse().map_err(|_| format!("{part:?} is no number"))?;
-        if self.cents - self.reserved + change < 0 {
-            return Err("not enough money".into());
+    fn prepare(&mut self, operation: &str) -> Result<(), BoxError> {
+        let change = operation.parse().map_err(|_| format!("{operation:?} is not a number"))?;
+        if withdrawal(change) > self.balance - self.reserved {
+            return Err("insufficient funds".into());
         }
-        self.reserved -= change.min(0);
+        self.reserved += withdrawal(change);
         Ok(())
     }
 
-    fn unlock(&mut self, part: &str, outcome: Outcome) {
-        let change: i64 = part.parse().expect("it was locked");
-        self.reserved += change.min(0);
-        self.cents += if outcome == Outcome::Committed { change } else { 0 };
+    fn commit(&mut self, operation: &str) {
+        let change = operation.parse().expect("`prepare` checked the operation");
+        self.release(change);
+        self.balance += change;
     }
 
-    fn save(&self) -> String {
-        self.cents.to_string()
+    fn abort(&mut self, operation: &str) {
+        let change = operation.parse().expect("`prepare` checked the operation");
+        self.release(change);
     }
 
-    fn load(&mut self, saved: &str) {
-        *self = Self { cents: saved.parse().expect("it was saved"), reserved: 0 };
+    fn snapshot(&self) -> String {
+        self.balance.to_string()
     }
+
+    fn restore(&mut self, snapshot: &str) {
+        *self = Self::new(snapshot.parse().expect("`snapshot` wrote a number"));
+    }
+}
+
+/// Returns how much a change takes out of the account. A deposit takes nothing.
+fn withdrawal(change: i64) -> i64 {
+    (-change).max(0)
 }

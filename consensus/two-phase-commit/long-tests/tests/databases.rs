@@ -1,7 +1,7 @@
-//! A PostgreSQL and a MariaDB that promise, lose their connections, and lose their coordinator.
+//! Two-phase commit against real servers, with killed connections and a killed coordinator.
 //!
-//! `.ci/databases cargo test -p two-phase-commit-long-tests` starts both. Without `POSTGRES_URL` and `MYSQL_URL`,
-//! the tests say SKIP.
+//! `.ci/databases cargo test -p two-phase-commit-long-tests` starts PostgreSQL and MariaDB. Without
+//! `POSTGRES_URL` and `MYSQL_URL`, the tests print SKIP and pass.
 
 use std::env;
 use std::marker::PhantomData;
@@ -9,322 +9,388 @@ use std::process::{self, Command};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use mysql::Conn;
 use postgres::{Client, NoTls};
 use two_phase_commit::database::{Database, Session};
-use two_phase_commit::log::{Disk, Log, Memory};
+use two_phase_commit::log::{DiskLog, Log, MemoryLog};
 use two_phase_commit::{
-    CommitError, Failure, MariaDb, Outcome, Parts, Postgres, Record, Store, Stores, Tx, channel,
-    lock,
+    BoxError, CommitError, MariaDb, Operations, Outcome, Participant, Participants, Postgres,
+    Record, TxId, channel, lock,
 };
 
-const PATIENCE: Duration = Duration::from_mins(1);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
+/// What the tests need from a kind of server, in addition to [`Session`].
 trait Server: Session {
-    const URL: &'static str;
-    /// What no other part must find set.
-    const READ_ONLY: &'static str;
+    const URL_VARIABLE: &'static str;
+    /// A statement that would make later operations fail if its effect outlived the transaction.
+    const MAKE_SESSION_READ_ONLY: &'static str;
+
     fn connect(url: &str) -> Self;
-    fn open(url: &str) -> Result<Database<Self>, Failure>;
-    /// Ends all connections to a database.
-    fn kill(&mut self, database: &str);
+    fn open(url: &str) -> Result<Database<Self>, BoxError>;
+    fn kill_connections(&mut self, database: &str);
 }
 
 impl Server for Client {
-    const URL: &'static str = "POSTGRES_URL";
-    const READ_ONLY: &'static str = "SET default_transaction_read_only = on";
+    const URL_VARIABLE: &'static str = "POSTGRES_URL";
+    const MAKE_SESSION_READ_ONLY: &'static str = "SET default_transaction_read_only = on";
 
     fn connect(url: &str) -> Self {
         Self::connect(url, NoTls).unwrap()
     }
 
-    fn open(url: &str) -> Result<Database<Self>, Failure> {
+    fn open(url: &str) -> Result<Database<Self>, BoxError> {
         Postgres::open(url)
     }
 
-    fn kill(&mut self, database: &str) {
-        let these = format!("FROM pg_stat_activity WHERE datname = '{database}'");
-        self.run(&format!("SELECT pg_terminate_backend(pid, 10000) {these}")).unwrap();
+    fn kill_connections(&mut self, database: &str) {
+        let connections = format!("pg_stat_activity WHERE datname = '{database}'");
+        self.run(&format!("SELECT pg_terminate_backend(pid, 10000) FROM {connections}")).unwrap();
     }
 }
 
 impl Server for Conn {
-    const URL: &'static str = "MYSQL_URL";
-    const READ_ONLY: &'static str = "SET SESSION TRANSACTION READ ONLY";
+    const URL_VARIABLE: &'static str = "MYSQL_URL";
+    const MAKE_SESSION_READ_ONLY: &'static str = "SET SESSION TRANSACTION READ ONLY";
 
     fn connect(url: &str) -> Self {
         Self::new(url).unwrap()
     }
 
-    fn open(url: &str) -> Result<Database<Self>, Failure> {
+    fn open(url: &str) -> Result<Database<Self>, BoxError> {
         MariaDb::open(url)
     }
 
-    fn kill(&mut self, database: &str) {
-        let these = format!("FROM information_schema.processlist WHERE db = '{database}'");
-        for id in self.run(&format!("SELECT id {these}")).unwrap() {
-            let _ = self.run(&format!("KILL {id}")); // it may have ended
+    fn kill_connections(&mut self, database: &str) {
+        let query =
+            format!("SELECT id FROM information_schema.processlist WHERE db = '{database}'");
+        let connections = self.run(&query).unwrap();
+        for id in connections {
+            // This fails if the connection has closed in the meantime.
+            let _ = self.run(&format!("KILL {id}"));
         }
     }
 }
 
-/// A database of a test's own, with an account of 100 cents.
-struct Place<S: Server> {
-    server: String,
+/// A temporary database that holds one account with a balance of 100.
+struct Bank<S: Server> {
+    server_url: String,
     name: String,
     url: String,
-    session: PhantomData<S>,
+    server: PhantomData<S>,
 }
 
-impl<S: Server> Place<S> {
-    fn new() -> Option<Self> {
+impl<S: Server> Bank<S> {
+    /// Returns `None` if no server is configured.
+    fn create() -> Option<Self> {
         static NEXT: AtomicU64 = AtomicU64::new(0);
-        let Ok(server) = env::var(S::URL) else {
-            eprintln!("SKIP: {} is not set; see .ci/databases", S::URL);
+        let Ok(server_url) = env::var(S::URL_VARIABLE) else {
+            eprintln!("SKIP: {} is not set; see .ci/databases", S::URL_VARIABLE);
             return None;
         };
-        let name = format!("t{}_{}", process::id(), NEXT.fetch_add(1, Relaxed));
-        S::connect(&server).run(&format!("CREATE DATABASE {name}")).unwrap();
-        let url = format!("{}/{name}", server.rsplit_once('/').unwrap().0);
-        let table = "CREATE TABLE account (cents int CHECK (cents >= 0))";
-        S::connect(&url).run(&format!("{table}; INSERT INTO account VALUES (100)")).unwrap();
-        Some(Self { server, name, url, session: PhantomData })
+
+        let number = NEXT.fetch_add(1, Relaxed);
+        let name = format!("t{}_{number}", process::id());
+        S::connect(&server_url).run(&format!("CREATE DATABASE {name}")).unwrap();
+
+        let (host, _) = server_url.rsplit_once('/').unwrap();
+        let url = format!("{host}/{name}");
+        let mut session = S::connect(&url);
+        session.run("CREATE TABLE account (balance int CHECK (balance >= 0))").unwrap();
+        session.run("INSERT INTO account VALUES (100)").unwrap();
+        Some(Self { server_url, name, url, server: PhantomData })
     }
 
-    fn open(&self) -> Database<S> {
+    fn participant(&self) -> Database<S> {
         S::open(&self.url).unwrap()
     }
 
-    fn cents(&self) -> i64 {
-        S::connect(&self.url).run("SELECT cents FROM account").unwrap()[0].parse().unwrap()
+    fn balance(&self) -> i64 {
+        let rows = S::connect(&self.url).run("SELECT balance FROM account").unwrap();
+        rows[0].parse().unwrap()
     }
 
-    /// Ends all connections.
-    fn kill(&self) {
-        S::connect(&self.server).kill(&self.name);
+    fn kill_connections(&self) {
+        S::connect(&self.server_url).kill_connections(&self.name);
     }
 }
 
-impl<S: Server> Drop for Place<S> {
+impl<S: Server> Drop for Bank<S> {
     fn drop(&mut self) {
-        self.kill();
-        let dropped = S::connect(&self.server).run(&format!("DROP DATABASE {}", self.name));
+        self.kill_connections();
+        let dropped = S::connect(&self.server_url).run(&format!("DROP DATABASE {}", self.name));
         assert!(thread::panicking() || dropped.is_ok(), "{dropped:?}");
     }
 }
 
-fn add(cents: i64) -> String {
-    format!("UPDATE account SET cents = cents + {cents}")
+fn add(amount: i64) -> String {
+    format!("UPDATE account SET balance = balance + {amount}")
 }
 
-/// A server may need a moment until it sees that a connection has ended.
-fn decide<S: Session>(database: &Database<S>, tx: Tx, outcome: Outcome) {
-    while let Err(why) = database.decide(tx, outcome) {
-        eprintln!("again, because {why}");
+fn tx(number: u64) -> TxId {
+    TxId { coordinator: u64::MAX, epoch: 1, number }
+}
+
+#[track_caller]
+fn wait_until(condition: impl Fn() -> bool) {
+    let start = Instant::now();
+    while !condition() {
+        assert!(start.elapsed() < TIMEOUT, "timed out");
     }
 }
 
-fn tx(number: u64) -> Tx {
-    Tx { coordinator: u64::MAX, run: 1, number }
-}
-
-fn a_promise_is_kept_or_dropped_whoever_dies<S: Server>(place: &Place<S>) {
-    for (number, outcome, cents) in [(1, Outcome::Committed, 70), (2, Outcome::Aborted, 70)] {
-        let database = place.open();
-        database.prepare(tx(number), &add(-30)).unwrap();
-        assert_eq!(database.in_doubt().unwrap(), [tx(number)]);
-        place.kill();
-        decide(&database, tx(number), outcome);
-        decide(&database, tx(number), outcome);
-        assert_eq!((place.cents(), database.in_doubt().unwrap()), (cents, vec![]));
+/// Retries, because a server may need a moment to notice that a connection has closed.
+fn decide_with_retries(participant: &impl Participant, tx: TxId, outcome: Outcome) {
+    let start = Instant::now();
+    loop {
+        let Err(error) = participant.decide(tx, outcome) else { return };
+        assert!(start.elapsed() < TIMEOUT, "{error}");
     }
-    place.open().prepare(tx(3), &add(-30)).unwrap();
-    let next = place.open();
-    assert_eq!(next.in_doubt().unwrap(), [tx(3)]);
-    decide(&next, tx(3), Outcome::Committed);
-    assert_eq!(place.cents(), 40);
 }
 
-fn what_cannot_be_promised_leaves_nothing<S: Server>(place: &Place<S>) {
-    let database = place.open();
-    let too_much = add(-101);
-    for part in [too_much.as_str(), "do what I mean", "COMMIT", "ROLLBACK", "COMMIT; BEGIN"] {
-        database.prepare(tx(1), part).expect_err(part);
-        assert_eq!((place.cents(), database.in_doubt().unwrap()), (100, vec![]), "{part}");
+fn a_prepared_transaction_survives_lost_connections<S: Server>(bank: &Bank<S>) {
+    for (number, outcome) in [(1, Outcome::Committed), (2, Outcome::Aborted)] {
+        let participant = bank.participant();
+        participant.prepare(tx(number), &add(-30)).unwrap();
+        assert_eq!(participant.in_doubt().unwrap(), [tx(number)]);
+
+        bank.kill_connections();
+        // The second decision is a duplicate and must change nothing.
+        decide_with_retries(&participant, tx(number), outcome);
+        decide_with_retries(&participant, tx(number), outcome);
+        assert_eq!(bank.balance(), 70, "only the first withdrawal commits");
+        assert_eq!(participant.in_doubt().unwrap(), []);
     }
-    database.prepare(tx(2), &add(-100)).unwrap();
-    database.prepare(tx(3), &add(-1)).expect_err("it waits for the lock, but not for ever");
-    database.decide(tx(2), Outcome::Aborted).unwrap();
-    database.prepare(tx(4), &add(-1)).unwrap();
-    database.decide(tx(4), Outcome::Committed).unwrap();
-    assert_eq!(place.cents(), 99);
+
+    bank.participant().prepare(tx(3), &add(-30)).unwrap();
+    let restarted = bank.participant();
+    assert_eq!(restarted.in_doubt().unwrap(), [tx(3)]);
+    decide_with_retries(&restarted, tx(3), Outcome::Committed);
+    assert_eq!(bank.balance(), 40);
 }
 
-fn what_a_part_sets_ends_with_it<S: Server>(place: &Place<S>) {
-    let database = place.open();
+fn a_failed_prepare_leaves_nothing_behind<S: Server>(bank: &Bank<S>) {
+    let participant = bank.participant();
+    let overdraft = add(-101);
+    for operation in [overdraft.as_str(), "not SQL", "COMMIT", "ROLLBACK", "COMMIT; BEGIN"] {
+        participant.prepare(tx(1), operation).expect_err(operation);
+        assert_eq!(bank.balance(), 100, "{operation}");
+        assert_eq!(participant.in_doubt().unwrap(), [], "{operation}");
+    }
+
+    participant.prepare(tx(2), &add(-100)).unwrap();
+    participant.prepare(tx(3), &add(-1)).expect_err("the wait for the row lock times out");
+    participant.decide(tx(2), Outcome::Aborted).unwrap();
+
+    participant.prepare(tx(4), &add(-1)).unwrap();
+    participant.decide(tx(4), Outcome::Committed).unwrap();
+    assert_eq!(bank.balance(), 99);
+}
+
+fn session_settings_do_not_leak_into_the_next_operation<S: Server>(bank: &Bank<S>) {
+    let participant = bank.participant();
+    let operation = format!("{}; {}", add(-1), S::MAKE_SESSION_READ_ONLY);
     for number in 0..3 {
-        database.prepare(tx(number), &format!("{}; {}", add(-1), S::READ_ONLY)).unwrap();
-        database.decide(tx(number), Outcome::Committed).unwrap();
+        participant.prepare(tx(number), &operation).unwrap();
+        participant.decide(tx(number), Outcome::Committed).unwrap();
     }
-    assert_eq!(place.cents(), 97);
+    assert_eq!(bank.balance(), 97);
 }
 
-fn an_operators_mistake_is_reported_until_it_is_mended<S: Server>(place: &Place<S>) {
-    let database = place.open();
-    database.prepare(tx(1), &add(-30)).unwrap();
-    database.force(tx(1), Outcome::Aborted).unwrap();
-    database.force(tx(2), Outcome::Aborted).expect_err("nobody asked for that");
-    for database in [&database, &place.open()] {
-        let why = database.decide(tx(1), Outcome::Committed).unwrap_err().to_string();
-        assert!(why.contains("mend the data"), "{why}");
-        assert_eq!(database.in_doubt().unwrap(), [tx(1)]);
+fn a_wrongly_forced_outcome_is_reported_until_it_is_corrected<S: Server>(bank: &Bank<S>) {
+    let participant = bank.participant();
+    participant.prepare(tx(1), &add(-30)).unwrap();
+    participant.force_outcome(tx(1), Outcome::Aborted).unwrap();
+    participant.force_outcome(tx(2), Outcome::Aborted).expect_err("it is not in doubt");
+
+    let restarted = bank.participant();
+    for participant in [&participant, &restarted] {
+        let error = participant.decide(tx(1), Outcome::Committed).unwrap_err().to_string();
+        assert!(error.contains("repair the data"), "{error}");
+        assert_eq!(participant.in_doubt().unwrap(), [tx(1)]);
     }
-    S::connect(&place.url).run(&add(-30)).unwrap();
-    database.force(tx(1), Outcome::Committed).unwrap();
-    database.decide(tx(1), Outcome::Committed).unwrap();
-    assert_eq!((place.cents(), database.in_doubt().unwrap()), (70, vec![]));
+
+    S::connect(&bank.url).run(&add(-30)).unwrap();
+    participant.force_outcome(tx(1), Outcome::Committed).unwrap();
+    participant.decide(tx(1), Outcome::Committed).unwrap();
+    assert_eq!(bank.balance(), 70);
+    assert_eq!(participant.in_doubt().unwrap(), []);
 }
 
-fn two_databases_of_a_server_are_two_participants<S: Server>(place: &Place<S>) {
-    let other = Place::<S>::new().unwrap();
-    let both = [place.open(), other.open()];
-    for database in &both {
-        database.prepare(tx(1), &add(1)).unwrap();
-    }
-    both[0].decide(tx(1), Outcome::Committed).unwrap();
-    assert_eq!(both[1].in_doubt().unwrap(), [tx(1)]);
-    both[1].decide(tx(1), Outcome::Aborted).unwrap();
-    assert_eq!([place.cents(), other.cents()], [101, 100]);
+fn two_databases_on_one_server_are_separate_participants<S: Server>(bank: &Bank<S>) {
+    let other_bank = Bank::<S>::create().unwrap();
+    let first = bank.participant();
+    let second = other_bank.participant();
+    first.prepare(tx(1), &add(1)).unwrap();
+    second.prepare(tx(1), &add(1)).unwrap();
+
+    first.decide(tx(1), Outcome::Committed).unwrap();
+    assert_eq!(second.in_doubt().unwrap(), [tx(1)]);
+    second.decide(tx(1), Outcome::Aborted).unwrap();
+
+    assert_eq!(bank.balance(), 101);
+    assert_eq!(other_bank.balance(), 100);
 }
 
-macro_rules! both {
+/// Turns each generic function into two tests, one per kind of server.
+macro_rules! test_on_both_servers {
     ($($test:ident)+) => { $(mod $test {
         #[test]
         fn postgres() {
-            let _ = super::Place::<postgres::Client>::new().as_ref().map(super::$test);
+            if let Some(bank) = super::Bank::<postgres::Client>::create() {
+                super::$test(&bank);
+            }
         }
 
         #[test]
         fn mariadb() {
-            let _ = super::Place::<mysql::Conn>::new().as_ref().map(super::$test);
+            if let Some(bank) = super::Bank::<mysql::Conn>::create() {
+                super::$test(&bank);
+            }
         }
     })+ };
 }
 
-both! {
-    a_promise_is_kept_or_dropped_whoever_dies
-    what_cannot_be_promised_leaves_nothing
-    what_a_part_sets_ends_with_it
-    an_operators_mistake_is_reported_until_it_is_mended
-    two_databases_of_a_server_are_two_participants
+test_on_both_servers! {
+    a_prepared_transaction_survives_lost_connections
+    a_failed_prepare_leaves_nothing_behind
+    session_settings_do_not_leak_into_the_next_operation
+    a_wrongly_forced_outcome_is_reported_until_it_is_corrected
+    two_databases_on_one_server_are_separate_participants
 }
 
 #[test]
-fn a_table_that_cannot_be_undone_takes_no_part() {
-    let Some(place) = Place::<Conn>::new() else { return };
-    for engine in ["Aria", "MyISAM", "MEMORY"] {
-        let table = format!("CREATE OR REPLACE TABLE kept (number int) ENGINE = {engine}");
-        Conn::connect(&place.url).run(&table).unwrap();
-        let part = format!("{}; INSERT INTO kept VALUES (1)", add(-1));
-        place.open().prepare(tx(1), &part).expect_err(engine);
-        assert_eq!(place.cents(), 100);
+fn mariadb_votes_no_after_a_write_that_cannot_be_rolled_back() {
+    let Some(bank) = Bank::<Conn>::create() else { return };
+    for storage in ["Aria", "MyISAM", "MEMORY"] {
+        let create = format!("CREATE OR REPLACE TABLE audit (number int) ENGINE = {storage}");
+        Conn::connect(&bank.url).run(&create).unwrap();
+
+        let operation = format!("{}; INSERT INTO audit VALUES (1)", add(-1));
+        bank.participant().prepare(tx(1), &operation).expect_err(storage);
+        assert_eq!(bank.balance(), 100);
     }
 }
 
 #[test]
-fn an_address_that_is_none_is_refused_in_words() {
-    let said = |result: Result<_, Failure>| result.err().unwrap().to_string();
-    assert!(said(Postgres::open("nonsense").map(drop)).contains("invalid connection string"));
-    assert!(said(MariaDb::open("mysql://root@127.0.0.1:1").map(drop)).contains("name a database"));
+fn an_invalid_url_is_rejected_with_an_explanation() {
+    let error = Postgres::open("nonsense").unwrap_err().to_string();
+    assert!(error.contains("invalid connection string"), "{error}");
+
+    let error = MariaDb::open("mysql://root@127.0.0.1:1").unwrap_err().to_string();
+    assert!(error.contains("name a database"), "{error}");
 }
 
-/// Ends its process when the decision is to be written, or right after.
+/// A log that kills the process when it is given a commit record.
 #[derive(Debug)]
-struct Dies(Disk, bool);
+struct CrashingLog {
+    log: DiskLog,
+    crash_after_write: bool,
+}
 
-impl Log for Dies {
-    fn records(&self) -> Result<Vec<Record>, Failure> {
-        self.0.records()
+impl Log for CrashingLog {
+    fn records(&self) -> Result<Vec<Record>, BoxError> {
+        self.log.records()
     }
 
-    fn force(&self, records: &[Record]) -> Result<(), Failure> {
-        let decides = matches!(records, [Record::Committed(..), ..]);
-        if !decides || self.1 {
-            self.0.force(records)?;
+    fn force(&self, records: &[Record]) -> Result<(), BoxError> {
+        if !matches!(records, [Record::Committed(..), ..]) {
+            return self.log.force(records);
         }
-        if decides { process::abort() } else { Ok(()) }
+        if self.crash_after_write {
+            self.log.force(records)?;
+        }
+        process::abort()
     }
 }
 
-type Commit = Box<dyn Fn(Parts) -> Result<(), CommitError>>;
+/// A coordinator of either variant, with PostgreSQL as participant 1 and MariaDB as participant 2.
+enum Coordinator {
+    Lock(lock::Coordinator),
+    Channel(channel::Coordinator),
+}
 
-fn coordinator(form: &str, log: impl Log + 'static, [postgres, mariadb]: &[String; 2]) -> Commit {
-    let stores: Stores = vec![
-        (1, Arc::new(Postgres::open(postgres).unwrap())),
-        (2, Arc::new(MariaDb::open(mariadb).unwrap())),
-    ];
-    if form == "lock" {
-        let coordinator = lock::Coordinator::open(log, stores).unwrap();
-        Box::new(move |parts| coordinator.commit(parts, PATIENCE))
-    } else {
-        let coordinator = channel::Coordinator::open(log, stores).unwrap();
-        Box::new(move |parts| coordinator.commit(parts, PATIENCE))
+impl Coordinator {
+    fn open(variant: &str, log: impl Log + 'static, postgres: &str, mariadb: &str) -> Self {
+        let participants: Participants = vec![
+            (1, Arc::new(Postgres::open(postgres).unwrap())),
+            (2, Arc::new(MariaDb::open(mariadb).unwrap())),
+        ];
+        match variant {
+            "lock" => Self::Lock(lock::Coordinator::open(log, participants).unwrap()),
+            _ => Self::Channel(channel::Coordinator::open(log, participants).unwrap()),
+        }
+    }
+
+    fn commit(&self, operations: Operations) -> Result<(), CommitError> {
+        match self {
+            Self::Lock(coordinator) => coordinator.commit(operations, TIMEOUT),
+            Self::Channel(coordinator) => coordinator.commit(operations, TIMEOUT),
+        }
     }
 }
 
-fn transfer(cents: i64) -> Parts {
-    vec![(1, add(-cents)), (2, add(cents))]
+fn transfer(amount: i64) -> Operations {
+    vec![(1, add(-amount)), (2, add(amount))]
 }
 
-/// The process that dies; nothing to test.
+/// This is the child process of the next test. When run on its own, it does nothing.
 #[test]
-fn child() {
-    let Ok(orders) = env::var("CHILD") else { return };
-    let [form, moment, folder, postgres, mariadb] = orders.split(' ').collect::<Vec<_>>()[..]
-    else {
-        panic!("{orders}");
+fn crashing_child() {
+    let Ok(arguments) = env::var("CHILD_ARGUMENTS") else { return };
+    let arguments: Vec<&str> = arguments.lines().collect();
+    let [variant, moment, directory, postgres, mariadb] = arguments[..] else {
+        panic!("unexpected arguments: {arguments:?}");
     };
-    let log = Dies(Disk::open(folder).unwrap(), moment == "after");
-    let _ = coordinator(form, log, &[postgres.into(), mariadb.into()])(transfer(30));
+
+    let log = DiskLog::open(directory).unwrap();
+    let log = CrashingLog { log, crash_after_write: moment == "after" };
+    Coordinator::open(variant, log, postgres, mariadb).commit(transfer(30)).unwrap();
 }
 
 #[test]
-fn a_coordinator_that_is_killed_leaves_both_or_none() {
-    for form in ["lock", "channel"] {
-        for (moment, expected) in [("before", [100, 100]), ("after", [70, 130])] {
-            let (Some(ann), Some(bob)) = (Place::<Client>::new(), Place::<Conn>::new()) else {
-                return;
-            };
-            let folder = tempfile::tempdir().unwrap();
-            let orders =
-                [form, moment, folder.path().to_str().unwrap(), &ann.url, &bob.url].join(" ");
-            let child = Command::new(env::current_exe().unwrap())
-                .args(["--exact", "child"])
-                .env("CHILD", orders)
-                .output()
-                .unwrap();
-            assert!(!child.status.success());
-            let (postgres, mariadb) = (ann.open(), bob.open());
-            let in_doubt = || [postgres.in_doubt().unwrap(), mariadb.in_doubt().unwrap()];
-            let left = in_doubt();
-            assert_eq!(left.each_ref().map(Vec::len), [1, 1], "{child:?}");
-
-            let urls = [ann.url.clone(), bob.url.clone()];
-            let stranger = coordinator(form, Memory::default(), &urls);
-            stranger(vec![(2, "SELECT 1".into())]).unwrap();
-            while in_doubt()[1].len() > 1 {} // its own is done a moment after it is decided
-            assert_eq!(in_doubt(), left, "another decides nothing");
-
-            let commit = coordinator(form, Disk::open(folder.path()).unwrap(), &urls);
-            while in_doubt().iter().any(|them| !them.is_empty()) {}
-            assert_eq!([ann.cents(), bob.cents()], expected, "{form} {moment}");
-            commit(transfer(1)).unwrap();
-            let refused = commit(transfer(1000));
-            assert!(matches!(refused, Err(CommitError::Aborted(_))), "{refused:?}");
-            while in_doubt().iter().any(|them| !them.is_empty()) {}
-            assert_eq!([ann.cents(), bob.cents()], [expected[0] - 1, expected[1] + 1]);
-        }
+fn a_transfer_is_atomic_when_the_coordinator_is_killed() {
+    for variant in ["lock", "channel"] {
+        crash_and_recover(variant, "before", [100, 100]);
+        crash_and_recover(variant, "after", [70, 130]);
     }
+}
+
+fn crash_and_recover(variant: &str, moment: &str, expected: [i64; 2]) {
+    let Some(ann) = Bank::<Client>::create() else { return };
+    let Some(bob) = Bank::<Conn>::create() else { return };
+    let directory = tempfile::tempdir().unwrap();
+
+    let arguments = [variant, moment, directory.path().to_str().unwrap(), &ann.url, &bob.url];
+    let child = Command::new(env::current_exe().unwrap())
+        .args(["--exact", "crashing_child"])
+        .env("CHILD_ARGUMENTS", arguments.join("\n"))
+        .output()
+        .unwrap();
+    assert!(!child.status.success());
+
+    let postgres = ann.participant();
+    let mariadb = bob.participant();
+    let in_doubt = || [postgres.in_doubt().unwrap(), mariadb.in_doubt().unwrap()].concat();
+    let left_by_crash = in_doubt();
+    assert_eq!(left_by_crash.len(), 2, "{child:?}");
+
+    // A coordinator with another log finishes its own transaction and leaves that one alone.
+    let unrelated = Coordinator::open(variant, MemoryLog::default(), &ann.url, &bob.url);
+    unrelated.commit(vec![(2, "SELECT 1".into())]).unwrap();
+    wait_until(|| in_doubt().len() <= 2);
+    assert_eq!(in_doubt(), left_by_crash);
+
+    let log = DiskLog::open(directory.path()).unwrap();
+    let recovered = Coordinator::open(variant, log, &ann.url, &bob.url);
+    wait_until(|| in_doubt().is_empty());
+    assert_eq!([ann.balance(), bob.balance()], expected, "{variant}, crash {moment} the write");
+
+    recovered.commit(transfer(1)).unwrap();
+    let overdraft = recovered.commit(transfer(1000));
+    assert!(matches!(overdraft, Err(CommitError::Aborted(_))), "{overdraft:?}");
+    wait_until(|| in_doubt().is_empty());
+    assert_eq!([ann.balance(), bob.balance()], [expected[0] - 1, expected[1] + 1]);
 }

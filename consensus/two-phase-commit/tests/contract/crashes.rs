@@ -1,166 +1,55 @@
-//! The protocol on simulated machines: a crash at every step of each of them, and storms of all faults.
+//! The protocol on simulated machines, with a crash at every step and with random faults.
+//!
+//! This file is also an example of how to drive `protocol.rs` over a network.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 
 use simnet::{Input, Link, NodeId, Outbox, Process, Storm, World, seeds};
-use two_phase_commit::protocol::{Coordinator, Next, Participant};
-use two_phase_commit::{Outcome, Record, Tx};
+use two_phase_commit::protocol::{Action, CoordinatorState, ParticipantState};
+use two_phase_commit::{Outcome, Record, TxId};
 
 use crate::account::Account;
 
 const COORDINATOR: NodeId = 0;
 const BANKS: [NodeId; 3] = [1, 2, 3];
-/// After that, a vote is too late, and what was not answered is said again.
-const AGAIN: Duration = Duration::from_millis(50);
+const MS: Duration = Duration::from_millis(1);
+/// This is both the timeout for votes and the interval between retries.
+const TICK: Duration = Duration::from_millis(50);
 
 #[derive(Clone, Debug)]
 enum Message {
-    Prepare(Tx, String),
-    Decide(Tx, Outcome),
-    Yes(Tx),
-    No(Tx),
-    Done(Tx),
+    Prepare(TxId, String),
+    Decide(TxId, Outcome),
+    Yes(TxId),
+    No(TxId),
+    Ack(TxId),
 }
 
 impl fmt::Display for Message {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{self:?}")
+        fmt::Debug::fmt(self, f)
     }
 }
 
 struct Node {
-    side: Side,
-    /// What is said once the write of this number is safe, and all before it.
-    answers: Vec<(u64, NodeId, Message)>,
-    last_write: u64,
-    safe: u64,
-    again: Duration,
+    role: Role,
+    next_tick: Duration,
 }
 
-enum Side {
-    Coordinator {
-        protocol: Coordinator,
-        next: Tx,
-        /// When the time of those that are not decided is up.
-        ends: BTreeMap<Tx, Duration>,
-        deciding: BTreeMap<u64, Record>,
-        /// As its clients know.
-        told: BTreeMap<Tx, Outcome>,
-    },
-    Bank(Participant<Account>),
+enum Role {
+    Coordinator(Coordinator),
+    Bank(Bank),
 }
 
 impl Node {
     fn boot(id: NodeId, disk: &[Record]) -> Self {
-        let side = if id == COORDINATOR {
-            let (protocol, next) = Coordinator::recover(disk.to_vec(), 7).unwrap();
-            let (ends, deciding, told) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
-            Side::Coordinator { protocol, next, ends, deciding, told }
-        } else {
-            let mut bank = Participant::new(Account { cents: 100, reserved: 0 });
-            for record in disk {
-                bank.follow(record).unwrap();
-            }
-            Side::Bank(bank)
+        let role = match id {
+            COORDINATOR => Role::Coordinator(Coordinator::recover(disk)),
+            _ => Role::Bank(Bank::recover(disk)),
         };
-        Self { side, answers: vec![], last_write: 0, safe: 0, again: Duration::ZERO }
-    }
-
-    fn commit(&mut self, parts: &[(NodeId, i64)], now: Duration, out: &mut Outbox<Self>) {
-        let Side::Coordinator { protocol, next, ends, .. } = &mut self.side else { return };
-        if self.safe == 0 {
-            return; // the record of this run
-        }
-        next.number += 1;
-        ends.insert(*next, now + AGAIN);
-        protocol.begin(*next, parts.iter().map(|(id, _)| *id).collect());
-        for (id, change) in parts {
-            out.send(*id, Message::Prepare(*next, change.to_string()));
-        }
-    }
-
-    fn again(&mut self, now: Duration, out: &mut Outbox<Self>) {
-        self.again = now + AGAIN;
-        match &mut self.side {
-            Side::Coordinator { protocol, ends, told, .. } => {
-                for (tx, _) in ends.extract_if(.., |_, end| *end <= now) {
-                    abort(protocol, told, tx, out);
-                }
-                for (tx, missing) in protocol.unfinished() {
-                    tell(missing, tx, Outcome::Committed, out);
-                }
-            }
-            Side::Bank(bank) => {
-                let yes = |tx| (self.last_write, COORDINATOR, Message::Yes(tx));
-                self.answers.extend(bank.in_doubt().map(yes));
-            }
-        }
-    }
-
-    fn hear(&mut self, from: NodeId, message: Message, out: &mut Outbox<Self>) {
-        match (&mut self.side, message) {
-            (Side::Coordinator { protocol, deciding, .. }, Message::Yes(tx)) => {
-                match protocol.yes(tx, from) {
-                    Next::Wait => {}
-                    Next::Tell(outcome) => out.send(from, Message::Decide(tx, outcome)),
-                    Next::Write(decision) => {
-                        deciding.insert(out.save(decision.clone()), decision);
-                    }
-                }
-            }
-            (Side::Coordinator { protocol, told, .. }, Message::No(tx)) => {
-                abort(protocol, told, tx, out);
-            }
-            (Side::Coordinator { protocol, .. }, Message::Done(tx)) => {
-                protocol.done(tx, from).map(|end| out.save(end));
-            }
-            (Side::Bank(bank), Message::Prepare(tx, part)) => {
-                let record = Record::Promised(tx, part);
-                if bank.follow(&record).is_err() {
-                    return out.send(from, Message::No(tx));
-                }
-                self.last_write = out.save(record);
-                self.answers.push((self.last_write, from, Message::Yes(tx)));
-            }
-            (Side::Bank(bank), Message::Decide(tx, outcome)) => {
-                if let Some(record) = bank.decide(tx, outcome).unwrap() {
-                    bank.follow(&record).unwrap();
-                    self.last_write = out.save(record);
-                }
-                self.answers.push((self.last_write, from, Message::Done(tx)));
-            }
-            (_, message) => unreachable!("{message}"),
-        }
-    }
-
-    fn saved(&mut self, write: u64, out: &mut Outbox<Self>) {
-        if let Side::Coordinator { protocol, deciding, told, .. } = &mut self.side
-            && let Some(Record::Committed(tx, all)) = deciding.remove(&write)
-        {
-            protocol.decided(tx);
-            told.insert(tx, Outcome::Committed);
-            tell(&all, tx, Outcome::Committed, out);
-        }
-    }
-}
-
-fn abort(
-    protocol: &mut Coordinator,
-    told: &mut BTreeMap<Tx, Outcome>,
-    tx: Tx,
-    out: &mut Outbox<Node>,
-) {
-    if let Some((all, _)) = protocol.abort(tx) {
-        told.insert(tx, Outcome::Aborted);
-        tell(&all, tx, Outcome::Aborted, out);
-    }
-}
-
-fn tell(who: &BTreeSet<NodeId>, tx: Tx, outcome: Outcome, out: &mut Outbox<Node>) {
-    for id in who {
-        out.send(*id, Message::Decide(tx, outcome));
+        Self { role, next_tick: Duration::ZERO }
     }
 }
 
@@ -174,132 +63,314 @@ impl Process for Node {
     }
 
     fn handle(&mut self, now: Duration, input: Input<Message>, out: &mut Outbox<Self>) {
-        match input {
-            Input::Start => {
-                if let Side::Coordinator { next, .. } = &self.side {
-                    out.save(Record::Opened(*next));
-                }
-                self.again(now, out);
-            }
-            Input::Time => self.again(now, out),
-            Input::Message { from, message } => self.hear(from, message, out),
-            Input::Saved(write) => {
-                self.safe = write;
-                self.saved(write, out);
-            }
+        if matches!(input, Input::Start | Input::Time) {
+            self.next_tick = now + TICK;
         }
-        let safe = self.safe;
-        for (_, to, message) in self.answers.extract_if(.., |(write, ..)| *write <= safe) {
-            out.send(to, message);
+        match &mut self.role {
+            Role::Coordinator(coordinator) => coordinator.handle(now, input, out),
+            Role::Bank(bank) => bank.handle(input, out),
         }
     }
 
     fn deadline(&self) -> Option<Duration> {
-        Some(self.again)
+        Some(self.next_tick)
     }
 }
 
-fn world(seed: u64) -> World<Node> {
+struct Coordinator {
+    protocol: CoordinatorState,
+    next_tx: TxId,
+    epoch_is_durable: bool,
+    vote_deadlines: BTreeMap<TxId, Duration>,
+    /// The transactions whose commit record is being written, by the number of the write.
+    logging: BTreeMap<u64, TxId>,
+    /// The outcomes that clients were told.
+    reported: BTreeMap<TxId, Outcome>,
+}
+
+impl Coordinator {
+    fn recover(disk: &[Record]) -> Self {
+        let protocol = CoordinatorState::recover(disk.to_vec(), 7).unwrap();
+        Self {
+            next_tx: protocol.first_tx(),
+            protocol,
+            epoch_is_durable: false,
+            vote_deadlines: BTreeMap::new(),
+            logging: BTreeMap::new(),
+            reported: BTreeMap::new(),
+        }
+    }
+
+    fn begin(&mut self, changes: &[(NodeId, i64)], now: Duration, out: &mut Outbox<Node>) {
+        if !self.epoch_is_durable {
+            return;
+        }
+        let tx = self.next_tx;
+        self.next_tx.number += 1;
+
+        self.vote_deadlines.insert(tx, now + TICK);
+        self.protocol.begin(tx, changes.iter().map(|(id, _)| *id).collect());
+        for (id, change) in changes {
+            out.send(*id, Message::Prepare(tx, change.to_string()));
+        }
+    }
+
+    fn handle(&mut self, now: Duration, input: Input<Message>, out: &mut Outbox<Node>) {
+        match input {
+            Input::Start => {
+                out.save(Record::Opened(self.protocol.first_tx()));
+                self.tick(now, out);
+            }
+            Input::Time => self.tick(now, out),
+            Input::Message { from, message } => self.receive(from, message, out),
+            Input::Saved(write) => {
+                self.epoch_is_durable = true;
+                if let Some(tx) = self.logging.remove(&write) {
+                    let participants = self.protocol.on_commit_logged(tx);
+                    self.reported.insert(tx, Outcome::Committed);
+                    send_outcome(tx, Outcome::Committed, &participants, out);
+                }
+            }
+        }
+    }
+
+    fn tick(&mut self, now: Duration, out: &mut Outbox<Node>) {
+        let expired: Vec<_> =
+            self.vote_deadlines.extract_if(.., |_, deadline| *deadline <= now).collect();
+        for (tx, _) in expired {
+            self.abort(tx, out);
+        }
+        for (tx, participants) in self.protocol.unacknowledged() {
+            send_outcome(tx, Outcome::Committed, &participants, out);
+        }
+    }
+
+    fn receive(&mut self, from: NodeId, message: Message, out: &mut Outbox<Node>) {
+        match message {
+            Message::Yes(tx) => match self.protocol.on_yes_vote(tx, from) {
+                Action::Wait => {}
+                Action::LogCommit(record) => {
+                    let write = out.save(record);
+                    self.logging.insert(write, tx);
+                }
+                Action::Reply(outcome) => out.send(from, Message::Decide(tx, outcome)),
+            },
+            Message::No(tx) => self.abort(tx, out),
+            Message::Ack(tx) => {
+                if let Some(record) = self.protocol.on_ack(tx, from) {
+                    out.save(record);
+                }
+            }
+            other => unreachable!("the coordinator received {other}"),
+        }
+    }
+
+    fn abort(&mut self, tx: TxId, out: &mut Outbox<Node>) {
+        if let Some(abort) = self.protocol.abort(tx) {
+            self.reported.insert(tx, Outcome::Aborted);
+            send_outcome(tx, Outcome::Aborted, &abort.participants, out);
+        }
+    }
+}
+
+fn send_outcome(tx: TxId, outcome: Outcome, to: &BTreeSet<NodeId>, out: &mut Outbox<Node>) {
+    for id in to {
+        out.send(*id, Message::Decide(tx, outcome));
+    }
+}
+
+struct Bank {
+    protocol: ParticipantState<Account>,
+    last_write: u64,
+    last_durable_write: u64,
+    replies: Vec<PendingReply>,
+}
+
+/// A reply that is held back until a write, and with it every earlier write, is durable.
+struct PendingReply {
+    after_write: u64,
+    message: Message,
+}
+
+impl Bank {
+    fn recover(disk: &[Record]) -> Self {
+        let protocol = ParticipantState::recover(disk, Account::new(100)).unwrap();
+        Self { protocol, last_write: 0, last_durable_write: 0, replies: Vec::new() }
+    }
+
+    fn handle(&mut self, input: Input<Message>, out: &mut Outbox<Node>) {
+        match input {
+            Input::Start | Input::Time => {
+                for tx in self.protocol.in_doubt() {
+                    self.reply_when_durable(Message::Yes(tx));
+                }
+            }
+            Input::Message { message, .. } => self.receive(message, out),
+            Input::Saved(write) => self.last_durable_write = write,
+        }
+
+        let durable = self.last_durable_write;
+        for reply in self.replies.extract_if(.., |reply| reply.after_write <= durable) {
+            out.send(COORDINATOR, reply.message);
+        }
+    }
+
+    fn receive(&mut self, message: Message, out: &mut Outbox<Node>) {
+        match message {
+            Message::Prepare(tx, operation) => match self.protocol.prepare(tx, &operation) {
+                Ok(record) => {
+                    self.last_write = out.save(record);
+                    self.reply_when_durable(Message::Yes(tx));
+                }
+                Err(_) => out.send(COORDINATOR, Message::No(tx)),
+            },
+            Message::Decide(tx, outcome) => {
+                if let Some(record) = self.protocol.decide(tx, outcome).unwrap() {
+                    self.last_write = out.save(record);
+                }
+                self.reply_when_durable(Message::Ack(tx));
+            }
+            other => unreachable!("a bank received {other}"),
+        }
+    }
+
+    fn reply_when_durable(&mut self, message: Message) {
+        self.replies.push(PendingReply { after_write: self.last_write, message });
+    }
+}
+
+fn start_world(seed: u64) -> World<Node> {
     let mut world = World::new(seed, 0..=3, |id, disk: &Vec<Record>| Node::boot(id, disk));
     for id in 0..=3 {
-        world.set_disk(id, Duration::from_millis(1)..=Duration::from_millis(3));
+        world.set_disk(id, MS..=3 * MS);
         world.start(id);
     }
-    world.run_for(Duration::from_millis(10));
+    world.run_for(10 * MS);
     world
 }
 
-fn bank(world: &World<Node>, id: NodeId) -> &Participant<Account> {
-    match &world.node(id).expect("all run").side {
-        Side::Bank(bank) => bank,
-        Side::Coordinator { .. } => unreachable!(),
+fn begin(world: &mut World<Node>, changes: &[(NodeId, i64)]) {
+    world.call(COORDINATOR, |node, now, out| {
+        if let Role::Coordinator(coordinator) = &mut node.role {
+            coordinator.begin(changes, now, out);
+        }
+    });
+}
+
+/// Returns the outcomes that clients were told since the coordinator last started.
+fn reported(world: &World<Node>) -> Vec<Outcome> {
+    match world.node(COORDINATOR).map(|node| &node.role) {
+        Some(Role::Coordinator(coordinator)) => coordinator.reported.values().copied().collect(),
+        _ => Vec::new(),
     }
 }
 
-/// The banks' cents, once all have heard of everything.
-fn settled(world: &mut World<Node>) -> [i64; 3] {
+fn bank(world: &World<Node>, id: NodeId) -> &ParticipantState<Account> {
+    match &world.node(id).expect("every node is up").role {
+        Role::Bank(bank) => &bank.protocol,
+        Role::Coordinator(_) => unreachable!("node {id} is not a bank"),
+    }
+}
+
+/// Removes all faults, waits until nothing is in doubt, and returns the balances.
+fn final_balances(world: &mut World<Node>) -> [i64; 3] {
     world.calm();
-    world.run_for(4 * AGAIN);
-    let waits = |world: &World<Node>, id: &NodeId| bank(world, *id).in_doubt().next().is_some();
-    let settled = |world: &World<Node>| !BANKS.iter().any(|id| waits(world, id));
-    world.run_until_it_holds(Duration::from_mins(1), settled).expect("nobody waits for ever");
+    world.run_for(4 * TICK);
+    let all_decided =
+        |world: &World<Node>| BANKS.iter().all(|id| bank(world, *id).in_doubt().is_empty());
+    world.run_until_it_holds(Duration::from_mins(1), all_decided).expect("a bank stays in doubt");
+
     BANKS.map(|id| {
-        let Account { cents, reserved } = bank(world, id).resource;
-        assert_eq!(reserved, 0);
-        cents
+        let account = bank(world, id).resource();
+        assert_eq!(account.reserved, 0);
+        account.balance
     })
 }
 
-/// Crashes these nodes, each after so many steps. Returns how many steps there were without, and what became of
-/// the transfer.
-fn transfer(seed: u64, crashes: &[(usize, NodeId)]) -> (usize, bool) {
-    let mut world = world(seed);
-    world.call(COORDINATOR, |node, now, out| node.commit(&[(1, -20), (2, 10), (3, 10)], now, out));
-    let (end, mut steps) = (world.now() + AGAIN, 0);
-    let mut told = BTreeMap::new();
+#[derive(Clone, Copy, Debug)]
+struct Crash {
+    step: usize,
+    node: NodeId,
+}
+
+struct Run {
+    steps: usize,
+    outcome: Outcome,
+}
+
+/// Runs one transfer with the given crashes. Checks that it is atomic, and that the client was not
+/// told the wrong outcome.
+fn run_transfer(seed: u64, crashes: &[Crash]) -> Run {
+    let mut world = start_world(seed);
+    begin(&mut world, &[(1, -20), (2, 10), (3, 10)]);
+
+    let end = world.now() + TICK;
+    let mut steps = 0;
+    let mut told = BTreeSet::new();
     while world.now() < end {
-        for (_, id) in crashes.iter().filter(|(step, _)| *step == steps) {
-            world.crash(*id);
-            world.start(*id);
+        for crash in crashes.iter().filter(|crash| crash.step == steps) {
+            world.crash(crash.node);
+            world.start(crash.node);
         }
         world.step();
         steps += 1;
-        if let Some(Side::Coordinator { told: now, .. }) =
-            world.node(COORDINATOR).map(|it| &it.side)
-        {
-            told.extend(now.iter().map(|(tx, outcome)| (*tx, *outcome)));
-        }
+        told.extend(reported(&world));
     }
-    let cents = settled(&mut world);
-    let is_committed = cents == [80, 110, 110];
-    assert!(is_committed || cents == [100; 3], "seed {seed}, {crashes:?}: {cents:?}");
-    for outcome in told.values() {
-        assert_eq!(*outcome == Outcome::Committed, is_committed, "seed {seed}, {crashes:?}");
+
+    let outcome = match final_balances(&mut world) {
+        [80, 110, 110] => Outcome::Committed,
+        [100, 100, 100] => Outcome::Aborted,
+        balances => panic!("seed {seed}, {crashes:?}: the balances are {balances:?}"),
+    };
+    for told in told {
+        assert_eq!(told, outcome, "seed {seed}, {crashes:?}");
     }
-    (steps, is_committed)
+    Run { steps, outcome }
 }
 
 #[test]
-fn whoever_crashes_at_whatever_step_all_do_it_or_none() {
-    let mut ends = [0, 0];
+fn a_transfer_is_atomic_under_every_pair_of_crashes() {
+    let mut outcomes = BTreeSet::new();
     seeds(3, |seed| {
-        let (steps, is_committed) = transfer(seed, &[]);
-        assert!(is_committed);
-        let crashes = || (0..steps).flat_map(|step| (0..=3).map(move |id| (step, id)));
-        for first in crashes() {
-            for second in crashes().filter(|second| *second >= first) {
-                let (_, is_committed) = transfer(seed, &[first, second]);
-                ends[usize::from(is_committed)] += 1;
+        let without_crashes = run_transfer(seed, &[]);
+        assert_eq!(without_crashes.outcome, Outcome::Committed);
+
+        let mut crashes = Vec::new();
+        for step in 0..without_crashes.steps {
+            crashes.extend((0..=3).map(|node| Crash { step, node }));
+        }
+        for (index, first) in crashes.iter().enumerate() {
+            for second in &crashes[index..] {
+                let run = run_transfer(seed, &[*first, *second]);
+                outcomes.insert(run.outcome);
             }
         }
     });
-    assert!(ends.iter().all(|times| *times > 0), "{ends:?}");
+    assert_eq!(outcomes.len(), 2, "both outcomes must occur");
 }
 
 #[test]
-fn whatever_goes_wrong_no_money_is_lost() {
-    let (mut committed, mut aborted) = (0, 0);
+fn no_money_is_lost_under_random_faults() {
+    let mut outcomes = BTreeSet::new();
     seeds(200, |seed| {
-        let mut world = world(seed);
-        let ms = Duration::from_millis;
-        let weather =
-            [Link::default(), Link::after(ms(1)..=ms(60)), Link::after(ms(1)..=ms(9)).losing(300)];
-        let storm = Storm { weather: weather.to_vec(), ..Storm::default() };
-        for turn in 0..60 {
-            let (from, to) = (1 + turn % 3, 1 + (turn + 1 + turn / 3 % 2) % 3);
-            world.call(COORDINATOR, |node, now, out| node.commit(&[(from, -7), (to, 7)], now, out));
-            let end = world.now() + ms(30);
-            storm.rage(&mut world, end, |_| ());
+        let mut world = start_world(seed);
+        let slow = Link::after(MS..=60 * MS);
+        let lossy = Link::after(MS..=9 * MS).losing(300);
+        let faults = Storm { weather: vec![Link::default(), slow, lossy], ..Storm::default() };
+
+        for round in 0..60 {
+            // This cycles through all six ordered pairs of banks.
+            let from = 1 + round % 3;
+            let to = 1 + (round + 1 + round / 3 % 2) % 3;
+            begin(&mut world, &[(from, -7), (to, 7)]);
+
+            let end = world.now() + 30 * MS;
+            faults.rage(&mut world, end, |_| ());
         }
-        let told = |world: &World<Node>, wanted| match world.node(COORDINATOR).map(|it| &it.side) {
-            Some(Side::Coordinator { told, .. }) => {
-                told.values().filter(|it| **it == wanted).count()
-            }
-            _ => 0,
-        };
-        committed += told(&world, Outcome::Committed);
-        aborted += told(&world, Outcome::Aborted);
-        assert_eq!(settled(&mut world).iter().sum::<i64>(), 300, "seed {seed}");
+
+        outcomes.extend(reported(&world));
+        let total: i64 = final_balances(&mut world).iter().sum();
+        assert_eq!(total, 300, "seed {seed}");
     });
-    assert!(committed > 0 && aborted > 0, "{committed} {aborted}");
+    assert_eq!(outcomes.len(), 2, "both outcomes must occur");
 }

@@ -1,106 +1,145 @@
-//! Logs stay short, and lose nothing that is needed.
+//! Logs keep their format, stay short, and never drop a record that recovery needs.
 
-use std::slice;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
-use std::thread;
-use std::time::Instant;
+use std::{slice, thread};
 
-use two_phase_commit::lock::Coordinator;
-use two_phase_commit::log::{Disk, Log, Memory};
-use two_phase_commit::{Failure, Outcome, Record, Store, Tx};
+use two_phase_commit::log::{DiskLog, Log, MemoryLog};
+use two_phase_commit::{BoxError, Outcome, Participant, Record, TxId, lock};
 
-use crate::stores::{PATIENCE, bank, reopened};
+use crate::support::{TIMEOUT, new_bank, open_bank, wait_until};
 
-fn tx(number: u64) -> Tx {
-    Tx { coordinator: 7, run: 1, number }
+fn tx(number: u64) -> TxId {
+    TxId { coordinator: 7, epoch: 1, number }
 }
 
 #[test]
-fn a_coordinators_log_keeps_what_is_not_finished() {
-    for unfinished in [5, 40_000] {
-        let folder = tempfile::tempdir().unwrap();
-        let opened = Record::Opened(tx(0));
-        let decided = |number| Record::Committed(tx(number), [1, 2].into());
-        Disk::open(&folder).unwrap().force(slice::from_ref(&opened)).unwrap();
-        for many in [1..15_000, 15_000..30_000, 30_000..45_000] {
-            let log = Disk::open(&folder).unwrap();
-            log.force(&many.clone().map(decided).collect::<Vec<_>>()).unwrap();
-            for number in many.filter(|number| *number != unfinished) {
-                log.write(&Record::Ended(tx(number)));
-            }
-        }
-        let records = Disk::open(&folder).unwrap().records().unwrap();
-        assert!(records.contains(&opened) && records.contains(&decided(unfinished)));
-        assert!(unfinished == 5 || records.len() < 50_000, "{}", records.len());
+fn the_text_of_records_is_stable() {
+    let cases = [
+        (Record::Opened(tx(0)), "opened 7-1-0"),
+        (Record::Committed(tx(5), [1, 2].into()), "committed 7-1-5 1 2"),
+        (Record::Ended(tx(5)), "ended 7-1-5"),
+        (Record::Prepared(tx(5), "add 30".into()), "promised 7-1-5 add 30"),
+        (Record::Decided(tx(5), Outcome::Committed), "decided 7-1-5 Committed"),
+        (Record::Forced(tx(5), Outcome::Aborted), "forced 7-1-5 Aborted"),
+        (Record::Snapshot("70 130".into()), "saved 70 130"),
+    ];
+    for (record, text) in cases {
+        assert_eq!(record.to_string(), text);
+        assert_eq!(text.parse(), Ok(record));
     }
 }
 
+/// Logs 45,000 commits across three restarts, ends all but one, and returns what remains.
+fn records_left_with_one_open_commit(open: u64) -> Vec<Record> {
+    let directory = tempfile::tempdir().unwrap();
+    let open_log = || DiskLog::open(&directory).unwrap();
+    open_log().force(&[Record::Opened(tx(0))]).unwrap();
+
+    for numbers in [1..15_000, 15_000..30_000, 30_000..45_000] {
+        let log = open_log();
+        let commits: Vec<_> = numbers.clone().map(commit_record).collect();
+        log.force(&commits).unwrap();
+        for number in numbers.filter(|number| *number != open) {
+            log.append(&Record::Ended(tx(number)));
+        }
+    }
+    open_log().records().unwrap()
+}
+
+fn commit_record(number: u64) -> Record {
+    Record::Committed(tx(number), [1, 2].into())
+}
+
 #[test]
-fn a_participants_log_keeps_what_it_has_and_what_is_in_doubt() {
-    let log = Memory::default();
-    let bank = reopened(&log);
+fn truncation_keeps_an_old_commit_that_has_not_ended() {
+    let records = records_left_with_one_open_commit(5);
+    assert!(records.contains(&commit_record(5)));
+}
+
+#[test]
+fn truncation_drops_ended_transactions_but_keeps_the_epoch() {
+    let records = records_left_with_one_open_commit(40_000);
+    assert!(records.len() < 50_000, "{} records are left", records.len());
+    assert!(records.contains(&Record::Opened(tx(0))));
+    assert!(records.contains(&commit_record(40_000)));
+}
+
+#[test]
+fn a_checkpoint_keeps_the_balance_and_the_transactions_in_doubt() {
+    let log = MemoryLog::default();
+    let bank = open_bank(log.clone());
     bank.prepare(tx(0), "-30").unwrap();
     bank.prepare(tx(1), "-20").unwrap();
-    bank.force(tx(1), Outcome::Aborted).unwrap();
-    for run in 1..10 {
-        let bank = reopened(&log);
+    bank.force_outcome(tx(1), Outcome::Aborted).unwrap();
+
+    for restart in 1..10 {
+        let bank = open_bank(log.clone());
         assert_eq!(bank.in_doubt().unwrap(), [tx(0), tx(1)]);
+
         for number in 0..3_000 {
-            bank.prepare(tx(run * 3_000 + number), "1").unwrap();
-            bank.decide(tx(run * 3_000 + number), Outcome::Committed).unwrap();
+            let deposit = tx(restart * 3_000 + number);
+            bank.prepare(deposit, "1").unwrap();
+            bank.decide(deposit, Outcome::Committed).unwrap();
             bank.sync().unwrap();
         }
         assert!(log.records().unwrap().len() < 11_000);
     }
-    let bank = reopened(&log);
+
+    let bank = open_bank(log);
     bank.decide(tx(0), Outcome::Committed).unwrap();
-    bank.decide(tx(1), Outcome::Committed).unwrap_err();
-    assert_eq!(bank.read(|account| (account.cents, account.reserved)), (100 + 27_000 - 30, 0));
+    bank.decide(tx(1), Outcome::Committed).expect_err("an operator forced an abort");
+    assert_eq!(bank.read(|account| account.balance), 100 + 27_000 - 30);
+    assert_eq!(bank.read(|account| account.reserved), 0);
 }
 
 #[test]
-fn what_stands_for_all_before_takes_their_place_on_the_disk() {
-    let folder = tempfile::tempdir().unwrap();
-    let large = "9".repeat(1 << 20); // each gets a file of its own
-    let records =
-        [Record::Saved("1".into()), Record::Saved(large.clone()), Record::Promised(tx(1), large)];
-    let log = Disk::open(&folder).unwrap();
+fn a_snapshot_replaces_the_earlier_records_on_disk() {
+    // The log deletes only whole files, and a record of this size starts a new one.
+    let large = "9".repeat(1 << 20);
+    let records = [
+        Record::Snapshot("1".into()),
+        Record::Snapshot(large.clone()),
+        Record::Prepared(tx(1), large),
+    ];
+
+    let directory = tempfile::tempdir().unwrap();
+    let log = DiskLog::open(&directory).unwrap();
     for record in &records {
         log.force(slice::from_ref(record)).unwrap();
     }
     drop(log);
-    assert_eq!(Disk::open(&folder).unwrap().records().unwrap(), records[1..]);
+
+    assert_eq!(DiskLog::open(&directory).unwrap().records().unwrap(), records[1..]);
 }
 
-/// Writes decisions when there are two.
+/// A log in which forcing a commit record blocks until a second thread does the same.
 #[derive(Debug, Default)]
-struct Two(AtomicUsize);
+struct RendezvousLog {
+    writers: AtomicUsize,
+}
 
-impl Log for Two {
-    fn records(&self) -> Result<Vec<Record>, Failure> {
-        Ok(vec![])
+impl Log for RendezvousLog {
+    fn records(&self) -> Result<Vec<Record>, BoxError> {
+        Ok(Vec::new())
     }
 
-    fn force(&self, records: &[Record]) -> Result<(), Failure> {
-        let start = Instant::now();
-        if let [Record::Committed(..), ..] = records {
-            self.0.fetch_add(1, SeqCst);
-            while self.0.load(SeqCst) < 2 {
-                assert!(start.elapsed() < PATIENCE, "the other waits for this one");
-                thread::yield_now();
-            }
+    fn force(&self, records: &[Record]) -> Result<(), BoxError> {
+        if matches!(records, [Record::Committed(..), ..]) {
+            self.writers.fetch_add(1, SeqCst);
+            wait_until(|| self.writers.load(SeqCst) == 2);
         }
         Ok(())
     }
 }
 
-/// As `lock.rs` says: in `channel.rs` one thread writes those that came together.
 #[test]
-fn clients_write_their_decisions_at_the_same_time() {
-    let coordinator = Coordinator::open(Two::default(), vec![(1, bank())]).unwrap();
+fn clients_of_the_lock_variant_force_their_commit_records_concurrently() {
+    let log = RendezvousLog::default();
+    let coordinator = lock::Coordinator::open(log, vec![(1, new_bank())]).unwrap();
+
     thread::scope(|scope| {
         for _ in 0..2 {
-            scope.spawn(|| coordinator.commit(vec![(1, "1".into())], PATIENCE).unwrap());
+            scope.spawn(|| coordinator.commit(vec![(1, "1".into())], TIMEOUT).unwrap());
         }
     });
 }

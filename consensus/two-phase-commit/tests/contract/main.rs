@@ -1,20 +1,29 @@
-//! Both forms keep the same promises. What they rest on survives every crash.
+//! Tests of the guarantees of two-phase commit.
+//!
+//! Every variant must pass the same tests, so each test file is compiled once per variant and
+//! imports that variant as `super::variant`. (`#[path = "."]` finds the files in this folder.)
+
+#![expect(clippy::duplicate_mod, reason = "the same tests run against every variant")]
+
+#[path = "."]
+mod channel {
+    use two_phase_commit::channel as variant;
+    mod guarantees;
+    mod recovery;
+    mod stress;
+}
+
+#[path = "."]
+mod lock {
+    use two_phase_commit::lock as variant;
+    mod guarantees;
+    mod recovery;
+    mod stress;
+}
 
 #[path = "../../examples/bank/account.rs"]
 mod account;
 mod crashes;
 mod logs;
-mod stores;
-
-mod channel {
-    use two_phase_commit::channel::Coordinator;
-    include!("promises.rs");
-}
-
-mod lock {
-    use two_phase_commit::lock::Coordinator;
-    include!("promises.rs");
-}
-
-#[cfg(rustfmt)]
-mod promises;
+mod mistakes;
+mod support;

@@ -1,71 +1,80 @@
-//! Both forms under every schedule with few preemptions, in the very files that ship; and the textbook's.
+//! Runs the coordinators under every thread schedule with a few preemptions.
+//!
+//! The `extern crate` lines replace the real threads, locks and channels with the checker's, and
+//! the crate is compiled from its source files so that the replacement applies to it.
+//! Every variant must pass the same tests, so `guarantees.rs` is compiled once per variant.
 
-#![allow(dead_code, unreachable_pub, reason = "what is public in a file is private here")]
+#![expect(clippy::duplicate_mod, reason = "the same tests run against every variant")]
+#![allow(dead_code, unreachable_pub, reason = "the variants' public items are private here")]
 
 extern crate interleave as crossbeam_channel;
 extern crate interleave as parking_lot;
 extern crate interleave as std;
+// `account.rs` imports `BoxError` and `Resource` under the crate's real name.
+extern crate self as two_phase_commit;
 
 use std::sync::Arc;
 use std::thread;
 
-use participants::Store;
-use protocol::Tx;
+use account::Account;
+use embedded::Embedded;
+use error::BoxError;
+use log::MemoryLog;
+use participant::Participant;
+use protocol::{Outcome, Resource, TxId};
+
+#[path = "."]
+mod channel {
+    use crate::{dispatch, error, log, participant, protocol};
+    mod guarantees;
+    #[path = "../../src/channel.rs"]
+    pub mod variant;
+}
+
+#[path = "."]
+mod lock {
+    use crate::{dispatch, error, log, participant, protocol};
+    mod guarantees;
+    #[path = "../../src/lock.rs"]
+    pub mod variant;
+}
 
 #[path = "../../examples/bank/account.rs"]
 mod account;
-#[path = "../../src/channel.rs"]
-mod channel;
+#[path = "../../src/dispatch.rs"]
+mod dispatch;
 #[path = "../../src/embedded.rs"]
 mod embedded;
+#[path = "../../src/encoding.rs"]
+mod encoding;
 #[path = "../../src/error.rs"]
 mod error;
-#[path = "../../src/lock.rs"]
-mod lock;
 #[path = "../../src/log.rs"]
 mod log;
-#[path = "../../src/participants.rs"]
-mod participants;
+#[path = "../../src/participant.rs"]
+mod participant;
 #[path = "../../src/protocol.rs"]
 mod protocol;
-#[path = "../../src/text.rs"]
-mod text;
-mod textbook;
 
-/// As the files of the examples know it.
-extern crate self as two_phase_commit;
-pub use protocol::{Outcome, Resource};
+mod mistakes;
 
-mod channel_holds {
-    use super::channel::Coordinator;
-    include!("holds.rs");
-}
-
-mod lock_holds {
-    use super::lock::Coordinator;
-    include!("holds.rs");
-}
-
-#[cfg(rustfmt)]
-mod holds;
-
-/// An operator's thread writes too.
+/// An operator's `force_outcome` syncs too, so two threads can be in `sync` at once.
 #[test]
-fn what_two_threads_write_is_in_order() {
+fn concurrent_syncs_write_the_records_of_a_participant_in_order() {
     let schedules = interleave::holds(2, || {
-        let log = log::Memory::default();
-        let open = || {
-            let account = account::Account { cents: 100, reserved: 0 };
-            Arc::new(embedded::Embedded::open(log.clone(), account).unwrap())
-        };
-        let (bank, tx) = (open(), Tx { coordinator: 1, run: 1, number: 1 });
+        let log = MemoryLog::default();
+        let open_bank = || Arc::new(Embedded::open(log.clone(), Account::new(100)).unwrap());
+        let bank = open_bank();
+        let tx = TxId { coordinator: 1, epoch: 1, number: 1 };
         bank.prepare(tx, "-9").unwrap();
-        let theirs = Arc::clone(&bank);
-        let other = thread::spawn(move || theirs.sync().unwrap());
+
+        let shared = Arc::clone(&bank);
+        let other = thread::spawn(move || shared.sync().unwrap());
         bank.decide(tx, Outcome::Committed).unwrap();
         bank.sync().unwrap();
         other.join().unwrap();
-        assert_eq!(open().read(|account| account.cents), 91);
+
+        assert_eq!(open_bank().read(|account| account.balance), 91);
     });
     assert!(schedules > 5, "{schedules}");
 }

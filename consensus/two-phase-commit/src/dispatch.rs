@@ -1,0 +1,249 @@
+//! The threads that call the participants on behalf of a coordinator.
+//!
+//! Each participant has its own bounded queues and its own threads, and sending to a queue never
+//! blocks. A slow or dead participant therefore delays only the transactions that involve it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use std::thread;
+use std::time::Duration;
+
+use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded};
+
+use super::error::BoxError;
+use super::participant::{Operations, Participant, Participants};
+use super::protocol::{Abort, Outcome, ParticipantId, TxId};
+
+const QUEUE_CAPACITY: usize = 10_000;
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Something that the coordinator must react to.
+#[derive(Debug)]
+pub(crate) enum Event {
+    Replies {
+        from: ParticipantId,
+        replies: Vec<Reply>,
+    },
+    /// It is time to call [`Dispatcher::retry`]. This also fires at startup, to drive recovery.
+    RetryTimer,
+}
+
+/// A participant's answer to a request.
+#[derive(Debug)]
+pub(crate) enum Reply {
+    Yes(TxId),
+    No(TxId, String),
+    Ack(TxId),
+}
+
+/// The reason why the coordinator aborts a transaction.
+#[derive(Debug)]
+pub(crate) enum AbortReason {
+    /// The prepare requests could not be sent.
+    NotSent(String),
+    NoVote(ParticipantId, String),
+    Timeout,
+}
+
+impl AbortReason {
+    /// Builds the message that the client receives.
+    pub(crate) fn describe(self, abort: &Abort) -> String {
+        match self {
+            Self::NotSent(message) => message,
+            Self::NoVote(id, message) => format!("participant {id} voted no: {message}"),
+            Self::Timeout => format!("participants {:?} did not vote in time", abort.not_voted),
+        }
+    }
+}
+
+/// Sends requests to the participants. Dropping it makes the threads exit once they are idle.
+#[derive(Debug)]
+pub(crate) struct Dispatcher {
+    queues: BTreeMap<ParticipantId, Queues>,
+    /// Dropping this sender stops the retry timer.
+    _stop_timer: Sender<()>,
+}
+
+/// The receiving side of a [`Dispatcher`], which is started once the coordinator can take events.
+pub(crate) struct Workers {
+    workers: Vec<Worker>,
+    stop_timer: Receiver<()>,
+}
+
+/// Decisions have their own queue. In a shared one, a commit could be stuck behind prepare requests
+/// that are waiting for the very lock which the commit would release.
+#[derive(Debug)]
+struct Queues {
+    prepares: Sender<Request>,
+    decisions: Sender<Request>,
+}
+
+#[derive(Debug)]
+enum Request {
+    Prepare(TxId, String),
+    Decide(TxId, Outcome),
+    /// Asks the participant to repeat its yes vote for every transaction that is in doubt.
+    RepeatVotes,
+}
+
+/// One thread that takes requests from a queue and calls a participant.
+#[derive(Clone)]
+struct Worker {
+    id: ParticipantId,
+    participant: Arc<dyn Participant>,
+    requests: Receiver<Request>,
+}
+
+impl Dispatcher {
+    pub(crate) fn new(participants: Participants) -> (Self, Workers) {
+        let mut queues = BTreeMap::new();
+        let mut workers = Vec::new();
+
+        for (id, participant) in participants {
+            let threads = participant.threads();
+            assert!(threads > 0, "participant {id} needs at least one thread");
+            assert!(!queues.contains_key(&id), "give each participant its own ID: {id} is taken");
+
+            let mut add_queue = || {
+                let (sender, requests) = bounded(QUEUE_CAPACITY);
+                let worker = Worker { id, participant: Arc::clone(&participant), requests };
+                workers.extend(vec![worker; threads]);
+                sender
+            };
+            let decisions = add_queue();
+            // A single-threaded participant never waits for a lock, so one queue is enough.
+            let prepares = if threads == 1 { decisions.clone() } else { add_queue() };
+            queues.insert(id, Queues { prepares, decisions });
+        }
+
+        let (stop_sender, stop_receiver) = bounded(0);
+        let dispatcher = Self { queues, _stop_timer: stop_sender };
+        (dispatcher, Workers { workers, stop_timer: stop_receiver })
+    }
+
+    /// Sends *prepare* to each participant. On an error, the caller must abort the transaction.
+    pub(crate) fn send_prepares(&self, tx: TxId, operations: Operations) -> Result<(), String> {
+        let distinct: BTreeSet<_> = operations.iter().map(|(id, _)| id).collect();
+        if operations.is_empty() || distinct.len() < operations.len() {
+            return Err("list at least one participant, and each one only once".into());
+        }
+
+        for (id, operation) in operations {
+            let Some(queues) = self.queues.get(&id) else {
+                return Err(format!("there is no participant {id}"));
+            };
+            let sent = queues.prepares.try_send(Request::Prepare(tx, operation));
+            if sent.is_err() {
+                return Err(format!("participant {id} is overloaded"));
+            }
+        }
+        Ok(())
+    }
+
+    /// Sends *commit* or *abort*. A full queue drops the message, which `retry` makes up for.
+    pub(crate) fn send_outcome(&self, tx: TxId, outcome: Outcome, to: &BTreeSet<ParticipantId>) {
+        for id in to {
+            if let Some(queues) = self.queues.get(id) {
+                let _ = queues.decisions.try_send(Request::Decide(tx, outcome));
+            }
+        }
+    }
+
+    /// Resends unacknowledged commits, and asks every participant what it still has in doubt.
+    pub(crate) fn retry(&self, unacknowledged: &BTreeMap<TxId, BTreeSet<ParticipantId>>) {
+        for (tx, participants) in unacknowledged {
+            tracing::info!("resending the commit of {tx} to participants {participants:?}");
+            self.send_outcome(*tx, Outcome::Committed, participants);
+        }
+        for queues in self.queues.values() {
+            let _ = queues.decisions.try_send(Request::RepeatVotes);
+        }
+    }
+}
+
+impl Workers {
+    /// Starts the worker threads and the retry timer, all of which report to `on_event`.
+    pub(crate) fn spawn(self, on_event: impl Fn(Event) + Clone + Send + 'static) {
+        for worker in self.workers {
+            let on_event = on_event.clone();
+            thread::spawn(move || worker.run(on_event));
+        }
+
+        thread::spawn(move || {
+            loop {
+                on_event(Event::RetryTimer);
+                let wakeup = self.stop_timer.recv_timeout(RETRY_INTERVAL);
+                if wakeup != Err(RecvTimeoutError::Timeout) {
+                    break;
+                }
+            }
+        });
+    }
+}
+
+impl Worker {
+    fn run(self, on_event: impl Fn(Event)) {
+        let is_only_worker = self.participant.threads() == 1;
+
+        while let Ok(first) = self.requests.recv() {
+            let mut replies = self.call(first);
+
+            // A lone worker also takes the backlog, so that one `sync` covers the whole batch.
+            if is_only_worker {
+                let backlog = self.requests.len();
+                for request in self.requests.try_iter().take(backlog) {
+                    replies.extend(self.call(request));
+                }
+            }
+
+            let synced = catch_panic(|| self.participant.sync());
+            if let Err(error) = synced {
+                tracing::error!(%error, "participant {} failed to sync: reopen it", self.id);
+                replies = retract(replies, &error);
+            }
+            on_event(Event::Replies { from: self.id, replies });
+        }
+    }
+
+    /// Handles one request. Apart from `Prepare`, a request that fails is retried by the timer.
+    fn call(&self, request: Request) -> Vec<Reply> {
+        let Self { id, participant, .. } = self;
+        match request {
+            Request::Prepare(tx, operation) => {
+                match catch_panic(|| participant.prepare(tx, &operation)) {
+                    Ok(()) => vec![Reply::Yes(tx)],
+                    Err(error) => vec![Reply::No(tx, error.to_string())],
+                }
+            }
+            Request::Decide(tx, outcome) => match catch_panic(|| participant.decide(tx, outcome)) {
+                Ok(()) => vec![Reply::Ack(tx)],
+                Err(error) => {
+                    tracing::warn!(%error, "participant {id} could not finish transaction {tx}");
+                    Vec::new()
+                }
+            },
+            Request::RepeatVotes => match catch_panic(|| participant.in_doubt()) {
+                Ok(in_doubt) => in_doubt.into_iter().map(Reply::Yes).collect(),
+                Err(error) => {
+                    tracing::warn!(%error, "participant {id} could not list what is in doubt");
+                    Vec::new()
+                }
+            },
+        }
+    }
+}
+
+/// Turns yes votes into no votes and drops acknowledgements, because a crash could undo both.
+fn retract(replies: Vec<Reply>, error: &BoxError) -> Vec<Reply> {
+    let retracted = replies.into_iter().filter_map(|reply| match reply {
+        Reply::Yes(tx) => Some(Reply::No(tx, error.to_string())),
+        Reply::No(..) => Some(reply),
+        Reply::Ack(_) => None,
+    });
+    retracted.collect()
+}
+
+fn catch_panic<T>(call: impl FnOnce() -> Result<T, BoxError>) -> Result<T, BoxError> {
+    catch_unwind(AssertUnwindSafe(call)).unwrap_or_else(|_| Err("it panicked".into()))
+}

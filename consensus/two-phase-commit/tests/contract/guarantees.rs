@@ -1,0 +1,230 @@
+//! What a running coordinator guarantees. `recovery.rs` covers restarts.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering::SeqCst;
+use std::thread;
+use std::time::Duration;
+
+use crossbeam_channel::{Sender, bounded};
+use two_phase_commit::log::{Log, MemoryLog};
+use two_phase_commit::{Participant, Participants};
+
+use super::variant::Coordinator;
+use crate::support::{
+    LossyBank, Stub, TIMEOUT, abort_reason, final_balances, new_bank, participants, transfer,
+    wait_until,
+};
+
+fn open(participants: Participants) -> Coordinator {
+    Coordinator::open(MemoryLog::default(), participants).unwrap()
+}
+
+/// Returns a participant that votes only when the sender sends a message or is dropped.
+fn slow_participant() -> (Arc<dyn Participant>, Sender<()>) {
+    let (allow_vote, allowed) = bounded(1);
+    let on_prepare = move || {
+        let _ = allowed.recv();
+    };
+    (Arc::new(Stub { threads: 1, on_prepare, on_decide: || () }), allow_vote)
+}
+
+#[test]
+fn a_transaction_commits_everywhere_if_all_vote_yes() {
+    let one = new_bank();
+    let two = new_bank();
+    let coordinator = open(participants(&one, &two));
+
+    coordinator.commit(transfer(70), TIMEOUT).unwrap();
+    assert_eq!(final_balances([&one, &two]), [30, 170]);
+}
+
+#[test]
+fn a_transaction_aborts_everywhere_if_one_votes_no() {
+    let one = new_bank();
+    let two = new_bank();
+    let coordinator = open(participants(&one, &two));
+
+    let result = coordinator.commit(transfer(101), TIMEOUT);
+    assert_eq!(abort_reason(result), "participant 1 voted no: insufficient funds");
+    assert_eq!(final_balances([&one, &two]), [100, 100]);
+}
+
+#[test]
+fn the_log_forgets_transactions_that_have_ended() {
+    let log = MemoryLog::default();
+    let coordinator =
+        Coordinator::open(log.clone(), participants(&new_bank(), &new_bank())).unwrap();
+
+    for _ in 0..5 {
+        coordinator.commit(transfer(1), TIMEOUT).unwrap();
+    }
+    let records = log.records().unwrap();
+    assert!(records.len() <= 2, "only the epoch and the last commit may remain: {records:?}");
+}
+
+#[test]
+fn a_lost_commit_is_sent_again() {
+    let one = new_bank();
+    let two = new_bank();
+    let coordinator = open(vec![(1, LossyBank::new(&one, 1)), (2, two.clone())]);
+
+    coordinator.commit(transfer(70), TIMEOUT).unwrap();
+    assert_eq!(final_balances([&one, &two]), [30, 170]);
+}
+
+#[test]
+fn a_lost_abort_is_sent_again() {
+    let two = new_bank();
+    let lossy = LossyBank::new(&two, 2);
+    let coordinator = open(vec![(1, new_bank()), (2, lossy.clone())]);
+
+    // Participant 2 is asked first, so that it has prepared when the abort reaches it.
+    coordinator.commit(vec![(2, "101".into()), (1, "-101".into())], TIMEOUT).unwrap_err();
+    wait_until(|| lossy.decisions_to_lose.load(SeqCst) < 2);
+    assert_eq!(final_balances([&two]), [100]);
+}
+
+#[test]
+fn a_slow_participant_delays_only_its_own_transactions() {
+    let one = new_bank();
+    let two = new_bank();
+    let (slow, allow_vote) = slow_participant();
+    let coordinator = open(vec![(1, one.clone()), (2, two.clone()), (3, slow)]);
+
+    thread::scope(|scope| {
+        let operations = vec![(1, "-10".into()), (3, String::new())];
+        let delayed = scope.spawn(|| coordinator.commit(operations, TIMEOUT));
+        wait_until(|| !one.in_doubt().unwrap().is_empty());
+
+        coordinator.commit(transfer(70), TIMEOUT).unwrap();
+        assert!(!delayed.is_finished());
+
+        allow_vote.send(()).unwrap();
+        delayed.join().unwrap().unwrap();
+    });
+    assert_eq!(final_balances([&one, &two]), [20, 170]);
+}
+
+#[test]
+fn a_timeout_aborts_the_transaction_and_frees_the_other_participants() {
+    let bank = new_bank();
+    let (slow, _allow_vote) = slow_participant();
+    let coordinator = open(vec![(1, bank.clone()), (3, slow)]);
+
+    let operations = vec![(1, "-10".into()), (3, String::new())];
+    let reason = abort_reason(coordinator.commit(operations, Duration::from_millis(20)));
+    // On a busy machine, participant 1 may be late too.
+    assert!(reason.ends_with("3} did not vote in time"), "{reason}");
+    assert_eq!(final_balances([&bank]), [100]);
+}
+
+#[test]
+fn a_transaction_aborts_at_once_if_a_participant_is_overloaded() {
+    let bank = new_bank();
+    let (slow, _allow_vote) = slow_participant();
+    let coordinator = open(vec![(1, bank.clone()), (3, slow)]);
+
+    let mut timeouts = 0;
+    loop {
+        let reason = abort_reason(coordinator.commit(vec![(3, String::new())], Duration::ZERO));
+        if reason == "participant 3 is overloaded" {
+            break;
+        }
+        timeouts += 1;
+        assert!(timeouts < 20_000, "the queue is unbounded");
+    }
+    assert!(timeouts > 1_000, "the queue was full after {timeouts} transactions");
+
+    // Participant 1 receives this prepare request before participant 3 turns out to be overloaded.
+    let result = coordinator.commit(vec![(1, "-10".into()), (3, String::new())], TIMEOUT);
+    assert_eq!(abort_reason(result), "participant 3 is overloaded");
+    coordinator.commit(vec![(1, "1".into())], TIMEOUT).unwrap();
+    assert_eq!(final_balances([&bank]), [101]);
+}
+
+#[test]
+fn a_commit_does_not_queue_behind_prepares_that_wait_for_its_lock() {
+    // This channel acts as a row lock: preparing takes it, and deciding releases it.
+    let (lock, unlock) = bounded(1);
+    let database = Stub {
+        threads: 8,
+        on_prepare: move || lock.send(()).unwrap(),
+        on_decide: move || unlock.recv().unwrap(),
+    };
+    let coordinator = open(vec![(1, Arc::new(database))]);
+
+    thread::scope(|scope| {
+        for _ in 0..50 {
+            scope.spawn(|| coordinator.commit(vec![(1, String::new())], TIMEOUT).unwrap());
+        }
+    });
+}
+
+#[test]
+fn a_participant_that_panics_votes_no() {
+    let bank = new_bank();
+    let panicking = Stub {
+        threads: 8,
+        on_prepare: || panic!("on purpose"),
+        on_decide: || panic!("on purpose"),
+    };
+    let coordinator = open(vec![(1, bank.clone()), (2, Arc::new(panicking))]);
+
+    // There are more panics than threads, so the threads must survive them.
+    for _ in 0..20 {
+        let result = coordinator.commit(transfer(1), TIMEOUT);
+        assert_eq!(abort_reason(result), "participant 2 voted no: it panicked");
+    }
+    coordinator.commit(vec![(1, "1".into())], TIMEOUT).unwrap();
+    assert_eq!(final_balances([&bank]), [101]);
+}
+
+#[test]
+fn a_coordinator_does_not_decide_the_transactions_of_another() {
+    let one = new_bank();
+    let two = new_bank();
+    let cut_off = LossyBank::new(&one, usize::MAX);
+    let first = open(vec![(1, cut_off.clone()), (2, two.clone())]);
+    first.commit(transfer(70), TIMEOUT).unwrap();
+    let tx = one.in_doubt().unwrap()[0];
+
+    // The second coordinator receives a vote for `tx`. Any reply would precede its own commits.
+    let connected = LossyBank::new(&one, 0);
+    let second = open(vec![(1, connected.clone()), (2, two.clone())]);
+    wait_until(|| connected.was_asked_for_votes.load(SeqCst));
+    for _ in 0..2 {
+        second.commit(transfer(5), TIMEOUT).unwrap();
+    }
+    assert!(one.in_doubt().unwrap().contains(&tx));
+
+    cut_off.decisions_to_lose.store(0, SeqCst);
+    assert_eq!(final_balances([&one, &two]), [20, 180]);
+}
+
+#[test]
+fn invalid_operations_abort_with_an_explanation() {
+    let bank = new_bank();
+    let coordinator = open(vec![(1, bank.clone())]);
+    let reason = |operations| abort_reason(coordinator.commit(operations, TIMEOUT));
+
+    let advice = "list at least one participant, and each one only once";
+    assert_eq!(reason(vec![]), advice);
+    assert_eq!(reason(vec![(1, "1".into()), (1, "1".into())]), advice);
+    assert_eq!(reason(vec![(1, "1".into()), (7, "1".into())]), "there is no participant 7");
+    assert_eq!(reason(vec![(1, "x".into())]), "participant 1 voted no: \"x\" is not a number");
+
+    coordinator.commit(vec![(1, "1".into())], TIMEOUT).unwrap();
+    assert_eq!(final_balances([&bank]), [101]);
+}
+
+#[test]
+#[should_panic(expected = "give each participant its own ID")]
+fn two_participants_with_the_same_id_are_rejected() {
+    open(vec![(1, new_bank()), (1, new_bank())]);
+}
+
+#[test]
+#[should_panic(expected = "at least one thread")]
+fn a_participant_without_threads_is_rejected() {
+    open(vec![(1, Arc::new(Stub { threads: 0, on_prepare: || (), on_decide: || () }))]);
+}

@@ -1,0 +1,73 @@
+//! Well-known wrong coordinators. Each test passes by showing the damage.
+
+#[derive(Default)]
+struct Bank {
+    balance: i64,
+    /// The change that is prepared. It locks the account until it is committed or aborted.
+    prepared: Option<i64>,
+}
+
+impl Bank {
+    fn prepare(&mut self, change: i64) -> Result<(), &'static str> {
+        if self.prepared.is_some() {
+            return Err("the account is locked");
+        }
+        if self.balance + change < 0 {
+            return Err("insufficient funds");
+        }
+        self.prepared = Some(change);
+        Ok(())
+    }
+}
+
+fn transfer(banks: &mut [Bank; 2], amount: i64) -> Result<(), &'static str> {
+    for (bank, change) in banks.iter_mut().zip([-amount, amount]) {
+        let vote = bank.prepare(change);
+        if vote.is_err() {
+            // This is the bug: the result says whether aborting worked, not whether we committed.
+            return abort(banks);
+        }
+    }
+    for bank in banks {
+        bank.balance += bank.prepared.take().unwrap();
+    }
+    Ok(())
+}
+
+#[expect(clippy::unnecessary_wraps, reason = "a real abort can fail")]
+fn abort(banks: &mut [Bank; 2]) -> Result<(), &'static str> {
+    for bank in banks {
+        bank.prepared = None;
+    }
+    Ok(())
+}
+
+/// The first bank votes no. The coordinator aborts, and returns the result of aborting. That
+/// worked, so the client is told that the transfer succeeded although no money moved.
+///
+/// Report every abort to the client as an error.
+#[test]
+fn an_abort_is_reported_as_success() {
+    let mut banks = [Bank::default(), Bank::default()];
+
+    let result = transfer(&mut banks, 9);
+
+    assert_eq!(banks[1].balance, 0);
+    assert_eq!(result, Ok(()));
+}
+
+/// The coordinator crashes after the votes. Its transactions were only in memory, so after the
+/// restart it sends no outcome, and both accounts stay locked forever.
+///
+/// Write the decision to a log, and let in-doubt participants keep asking for the outcome.
+#[test]
+fn a_coordinator_without_a_log_leaves_participants_locked() {
+    let mut banks = [Bank { balance: 9, prepared: None }, Bank::default()];
+    banks[0].prepare(-9).unwrap();
+    banks[1].prepare(9).unwrap();
+
+    // The coordinator crashes here. After the restart, it begins an unrelated transaction.
+    let vote = banks[0].prepare(-1);
+
+    assert_eq!(vote, Err("the account is locked"));
+}

@@ -1,0 +1,178 @@
+//! Helpers, and participants and logs that misbehave on purpose.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use two_phase_commit::log::{Log, MemoryLog};
+use two_phase_commit::{
+    BoxError, CommitError, Embedded, Operations, Outcome, Participant, Participants, Record, TxId,
+};
+
+use crate::account::Account;
+
+/// This is long enough that it expires only if something hangs.
+pub(crate) const TIMEOUT: Duration = Duration::from_mins(1);
+
+pub(crate) type Bank = Arc<Embedded<Account>>;
+
+/// Creates a bank with a balance of 100.
+pub(crate) fn new_bank() -> Bank {
+    open_bank(MemoryLog::default())
+}
+
+/// Recovers a bank whose balance was 100 before the first record of the log.
+pub(crate) fn open_bank(log: impl Log + 'static) -> Bank {
+    Arc::new(Embedded::open(log, Account::new(100)).unwrap())
+}
+
+/// Makes two banks the participants 1 and 2.
+pub(crate) fn participants(one: &Bank, two: &Bank) -> Participants {
+    vec![(1, one.clone()), (2, two.clone())]
+}
+
+/// Moves money from participant 1 to participant 2.
+pub(crate) fn transfer(amount: i64) -> Operations {
+    vec![(1, (-amount).to_string()), (2, amount.to_string())]
+}
+
+#[track_caller]
+pub(crate) fn abort_reason(result: Result<(), CommitError>) -> String {
+    match result {
+        Err(CommitError::Aborted(reason)) => reason,
+        other => panic!("expected an abort, but got {other:?}"),
+    }
+}
+
+#[track_caller]
+pub(crate) fn wait_until(condition: impl Fn() -> bool) {
+    let start = Instant::now();
+    while !condition() {
+        assert!(start.elapsed() < TIMEOUT, "timed out");
+        thread::yield_now();
+    }
+}
+
+/// Waits until nothing is in doubt or reserved, and returns the balances.
+pub(crate) fn final_balances<const N: usize>(banks: [&Bank; N]) -> [i64; N] {
+    for bank in banks {
+        wait_until(|| bank.in_doubt().unwrap().is_empty());
+        wait_until(|| bank.read(|account| account.reserved) == 0);
+    }
+    banks.map(|bank| bank.read(|account| account.balance))
+}
+
+/// A bank behind a network that loses decisions.
+#[derive(Debug)]
+pub(crate) struct LossyBank {
+    bank: Bank,
+    pub(crate) decisions_to_lose: AtomicUsize,
+    pub(crate) was_asked_for_votes: AtomicBool,
+}
+
+impl LossyBank {
+    pub(crate) fn new(bank: &Bank, decisions_to_lose: usize) -> Arc<Self> {
+        Arc::new(Self {
+            bank: Arc::clone(bank),
+            decisions_to_lose: AtomicUsize::new(decisions_to_lose),
+            was_asked_for_votes: AtomicBool::new(false),
+        })
+    }
+}
+
+impl Participant for LossyBank {
+    fn prepare(&self, tx: TxId, operation: &str) -> Result<(), BoxError> {
+        self.bank.prepare(tx, operation)
+    }
+
+    fn decide(&self, tx: TxId, outcome: Outcome) -> Result<(), BoxError> {
+        let counted = self.decisions_to_lose.fetch_update(SeqCst, SeqCst, |n| n.checked_sub(1));
+        if counted.is_ok() {
+            return Err("the message was lost".into());
+        }
+        self.bank.decide(tx, outcome)
+    }
+
+    fn in_doubt(&self) -> Result<Vec<TxId>, BoxError> {
+        self.was_asked_for_votes.store(true, SeqCst);
+        self.bank.in_doubt()
+    }
+
+    fn sync(&self) -> Result<(), BoxError> {
+        self.bank.sync()
+    }
+
+    fn threads(&self) -> usize {
+        1
+    }
+}
+
+/// A participant that only runs closures, and votes yes if `on_prepare` returns.
+pub(crate) struct Stub<P, D> {
+    pub(crate) threads: usize,
+    pub(crate) on_prepare: P,
+    pub(crate) on_decide: D,
+}
+
+impl<P: Fn() + Send + Sync, D: Fn() + Send + Sync> Participant for Stub<P, D> {
+    fn prepare(&self, _: TxId, _: &str) -> Result<(), BoxError> {
+        (self.on_prepare)();
+        Ok(())
+    }
+
+    fn decide(&self, _: TxId, _: Outcome) -> Result<(), BoxError> {
+        (self.on_decide)();
+        Ok(())
+    }
+
+    fn in_doubt(&self) -> Result<Vec<TxId>, BoxError> {
+        Ok(Vec::new())
+    }
+
+    fn threads(&self) -> usize {
+        self.threads
+    }
+}
+
+/// Says whether a [`FailingLog`] stores the decision on which it fails.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Fail {
+    BeforeWrite,
+    AfterWrite,
+}
+
+/// A log that fails permanently at the first decision of a coordinator or a participant.
+#[derive(Debug)]
+pub(crate) struct FailingLog {
+    log: MemoryLog,
+    moment: Fail,
+    has_failed: AtomicBool,
+}
+
+impl FailingLog {
+    pub(crate) fn new(log: &MemoryLog, moment: Fail) -> Self {
+        Self { log: log.clone(), moment, has_failed: AtomicBool::new(false) }
+    }
+}
+
+impl Log for FailingLog {
+    fn records(&self) -> Result<Vec<Record>, BoxError> {
+        self.log.records()
+    }
+
+    fn force(&self, records: &[Record]) -> Result<(), BoxError> {
+        if self.has_failed.load(SeqCst) {
+            return Err("the disk failed".into());
+        }
+        if !matches!(records, [Record::Committed(..) | Record::Decided(..), ..]) {
+            return self.log.force(records);
+        }
+
+        if self.moment == Fail::AfterWrite {
+            self.log.force(records)?;
+        }
+        self.has_failed.store(true, SeqCst);
+        Err("the disk failed".into())
+    }
+}
