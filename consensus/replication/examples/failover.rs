@@ -1,5 +1,5 @@
-//! Three nodes, each a thread with an inbox, keep the same settings. The primary dies. A failure detector says so, and the
-//! replica with the greatest rank takes over. No write that had a copy is lost.
+//! Three nodes replicate a list of settings, each on its own thread. When the primary dies, a
+//! failure detector notices and the most up-to-date replica takes over. No confirmed write is lost.
 //!
 //! `cargo run -p replication --example failover`
 
@@ -9,102 +9,122 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use failure_detector::Detector;
-use replication::{Id, Message, Node};
+use replication::{Message, Node, NodeId};
 
-const BEAT: Duration = Duration::from_millis(50);
-
-type Settings = Node<String>;
+const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(50);
 
 enum Input {
-    Message(Id, Message<String>),
-    /// Somebody on the node's own machine wants something.
-    Call(Box<dyn FnOnce(&mut Settings) + Send>),
-    /// The machine loses its power.
-    Die,
+    Message(NodeId, Message<String>),
+    /// Runs a closure on the node, on behalf of a client or an operator.
+    Call(Call),
+    Crash,
 }
 
-type Inboxes = BTreeMap<Id, SyncSender<Input>>;
+type Call = Box<dyn FnOnce(&mut Node<String>) + Send>;
+type Inboxes = BTreeMap<NodeId, SyncSender<Input>>;
 
-/// Says at each beat that it lives.
-fn run(id: Id, inbox: &Receiver<Input>, others: &Inboxes, beats: &SyncSender<Id>) {
-    let (mut node, mut beat) = (Node::new(id), Instant::now());
+fn main() {
+    let (alive, heartbeats) = sync_channel(10);
+    let nodes = start_nodes(&alive);
+
+    call(&nodes[&1], |node| node.promote(1, 1..=3)).expect("the epoch is new");
+    for number in 1..=100 {
+        write(&nodes[&1], format!("limit = {number}"));
+    }
+    println!("100 settings were written, and a replica acknowledged each one");
+
+    nodes[&1].send(Input::Crash).expect("the node is running");
+    wait_until_suspected(1, &heartbeats);
+
+    let progress = |id: &NodeId| call(&nodes[id], |node| node.progress());
+    let primary = [2, 3].into_iter().max_by_key(progress).expect("there are two replicas");
+    println!("Node 1 has failed, and node {primary} takes over");
+    call(&nodes[&primary], |node| node.promote(2, 2..=3)).expect("the epoch is new");
+    write(&nodes[&primary], "limit = 101".into());
+
+    for id in [2, 3] {
+        let log = call(&nodes[&id], |node| node.log().to_vec());
+        println!("Node {id} has {} settings, and the 100th is `{}`", log.len(), log[99].command);
+        assert_eq!(log.len(), 101);
+        assert_eq!(log[99].command, "limit = 100");
+    }
+}
+
+fn start_nodes(alive: &SyncSender<NodeId>) -> Inboxes {
+    let mut inboxes = Inboxes::new();
+    let mut receivers = Vec::new();
+    for id in 1..=3 {
+        let (sender, receiver) = sync_channel(1_000);
+        inboxes.insert(id, sender);
+        receivers.push((id, receiver));
+    }
+
+    for (id, inbox) in receivers {
+        let peers = inboxes.clone();
+        let alive = alive.clone();
+        thread::spawn(move || run_node(id, &inbox, &peers, &alive));
+    }
+    inboxes
+}
+
+fn run_node(id: NodeId, inbox: &Receiver<Input>, peers: &Inboxes, alive: &SyncSender<NodeId>) {
+    let mut node = Node::new(id);
+    let mut next_heartbeat = Instant::now();
     loop {
-        match inbox.recv_timeout(beat.saturating_duration_since(Instant::now())) {
+        if Instant::now() >= next_heartbeat {
+            next_heartbeat = Instant::now() + HEARTBEAT_INTERVAL;
+            node.heartbeat();
+            let _ = alive.try_send(id);
+        }
+
+        // Two nodes that block on each other's full inbox would deadlock. Dropping the message is
+        // safe, because the next heartbeat makes up for it.
+        for (to, message) in node.take_messages() {
+            let _ = peers[&to].try_send(Input::Message(id, message));
+        }
+
+        match inbox.recv_timeout(next_heartbeat.saturating_duration_since(Instant::now())) {
             Ok(Input::Message(from, message)) => node.receive(from, message),
             Ok(Input::Call(call)) => call(&mut node),
-            Err(RecvTimeoutError::Timeout) => {
-                beat = Instant::now() + BEAT;
-                node.ask_all();
-                let _ = beats.try_send(id);
-            }
-            Ok(Input::Die) | Err(RecvTimeoutError::Disconnected) => return,
-        }
-        for (to, message) in node.out.drain(..) {
-            let _ = others[&to].try_send(Input::Message(id, message)); // it is sent again if it is lost
+            Err(RecvTimeoutError::Timeout) => {}
+            Ok(Input::Crash) | Err(RecvTimeoutError::Disconnected) => return,
         }
     }
 }
 
-fn call<R: Send + 'static>(
-    node: &SyncSender<Input>,
-    what: impl FnOnce(&mut Settings) -> R + Send + 'static,
-) -> R {
-    let (answer, answered) = sync_channel(1);
-    let call =
-        Box::new(move |node: &mut Settings| answer.send(what(node)).expect("its caller waits"));
-    assert!(node.send(Input::Call(call)).is_ok(), "the node is gone");
-    answered.recv().expect("the node answers")
+/// Runs a closure on a node's thread and returns its result.
+fn call<T: Send + 'static>(
+    inbox: &SyncSender<Input>,
+    method: impl FnOnce(&mut Node<String>) -> T + Send + 'static,
+) -> T {
+    let (reply, result) = sync_channel(1);
+    let input = Input::Call(Box::new(move |node| {
+        let _ = reply.send(method(node));
+    }));
+    inbox.send(input).expect("the node is running");
+    result.recv().expect("the node replies")
 }
 
-/// Writes, and returns when a replica has it too.
+/// Writes semi-synchronously: this returns once one replica has acknowledged the write.
 fn write(primary: &SyncSender<Input>, setting: String) {
-    let position = call(primary, |node| node.write(setting)).expect("it is the primary");
-    while call(primary, move |node| node.copies(position)) == 0 {
+    let position = call(primary, |node| node.write(setting)).expect("the node is the primary");
+    while call(primary, move |node| node.ack_count(position)) == 0 {
         thread::yield_now();
     }
 }
 
-/// Returns when the detector believes that this node is gone.
-fn watch(node: Id, beats: &Receiver<Id>) {
-    let (mut detector, start) = (Detector::new(BEAT * 20), Instant::now());
-    detector.heard(node, Duration::ZERO);
-    while !detector.look(start.elapsed()).contains(&node) {
-        if let Ok(id) = beats.recv_timeout(BEAT) {
-            detector.heard(id, start.elapsed());
+/// Feeds heartbeats to a failure detector until it suspects `node`.
+fn wait_until_suspected(node: NodeId, heartbeats: &Receiver<NodeId>) {
+    let start = Instant::now();
+    let mut detector = Detector::new(HEARTBEAT_INTERVAL * 20);
+    detector.heartbeat(node, Duration::ZERO);
+    loop {
+        if let Ok(id) = heartbeats.recv_timeout(HEARTBEAT_INTERVAL) {
+            detector.heartbeat(id, start.elapsed());
         }
-    }
-}
-
-fn main() {
-    let (mut nodes, mut inboxes) = (Inboxes::new(), Vec::new());
-    for id in 1..=3 {
-        let (sender, inbox) = sync_channel(1_000);
-        nodes.insert(id, sender);
-        inboxes.push((id, inbox));
-    }
-    let (beat, beats) = sync_channel(10);
-    for (id, inbox) in inboxes {
-        let (others, beat) = (nodes.clone(), beat.clone());
-        thread::spawn(move || run(id, &inbox, &others, &beat));
-    }
-
-    assert!(call(&nodes[&1], |node| node.promote(1, 1..=3)));
-    for number in 1..=100 {
-        write(&nodes[&1], format!("limit = {number}"));
-    }
-    println!("100 settings written, each with a copy");
-
-    assert!(nodes[&1].send(Input::Die).is_ok());
-    watch(1, &beats);
-    nodes.remove(&1); // nobody asks it any more
-    let ranks = nodes.iter().map(|(id, node)| (call(node, |node| node.rank()), *id));
-    let (_, next) = ranks.max().expect("two are left");
-    println!("node 1 is gone, node {next} takes over");
-    assert!(call(&nodes[&next], |node| node.promote(2, 2..=3)));
-    write(&nodes[&next], "limit = 101".into());
-    for (id, node) in &nodes {
-        let last = call(node, |node| (node.log().len(), node.log()[99].command.clone()));
-        println!("node {id} has {} settings, the 100th is `{}`", last.0, last.1);
-        assert_eq!(last, (101, "limit = 100".into()));
+        let suspects = detector.check(start.elapsed());
+        if suspects.contains(&node) {
+            return;
+        }
     }
 }

@@ -2,4 +2,4 @@
 
 pub mod node;
 
-pub use node::{Entry, Id, Message, Node, Token};
+pub use node::{Entry, Epoch, Message, Node, NodeId, NotPrimary, Progress, StaleEpoch};

@@ -1,167 +1,329 @@
-//! A primary and its replicas, without threads, clock or network.
+//! Primary-replica log replication as a state machine without threads, clock or network.
 //!
-//! The primary writes to the end of its log, and sends each replica what that lacks, once it has answered: who is silent
-//! costs nothing. Every entry carries the token of the primary that wrote it. So two logs whose last entries have the
-//! same place and token are the same up to there.
+//! The primary appends each write to its log and sends every replica the entries that it lacks.
+//! Each primary has a higher *epoch* than the one before, and each entry records the epoch in which
+//! it was written. Since only one node writes in an epoch, two logs that have the same epoch at
+//! some position are identical up to that position. One comparison therefore tells a replica
+//! whether new entries fit onto its log.
 
 use std::collections::BTreeMap;
+use std::error::Error;
+use std::{fmt, mem};
 
-pub type Id = u32;
+/// Identifies a node. A node that has lost its log must come back with a new ID.
+pub type NodeId = u32;
 
-/// Whoever leads has a greater one than all before it: from an election, a lease, or an operator who counts.
-pub type Token = u64;
+/// Numbers the primaries, starting at 1. It acts as a fencing token against earlier primaries.
+pub type Epoch = u64;
 
+/// One write in the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry<C> {
-    pub token: Token,
+    /// The epoch of the primary that accepted the write.
+    pub epoch: Epoch,
+    /// The application's data.
     pub command: C,
 }
 
+/// A message between two nodes. The network may lose, delay, reorder or duplicate it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Message<C> {
-    /// These follow the first `after` entries, the last of which was written with `last`.
-    Write { token: Token, after: usize, last: Token, entries: Vec<Entry<C>> },
-    /// My log is yours up to here; or if it `differs`, try here.
-    Has { token: Token, len: usize, differs: bool },
+    /// The primary sends the end of its log. Without entries, this is a heartbeat.
+    Append {
+        /// The sender's epoch.
+        epoch: Epoch,
+        /// The length of the prefix, which is the part of the log before `entries`.
+        prefix_len: usize,
+        /// The epoch of the last entry of the prefix, or 0 if the prefix is empty.
+        prefix_epoch: Epoch,
+        /// All entries that follow the prefix.
+        entries: Vec<Entry<C>>,
+    },
+    /// A replica acknowledges an `Append`.
+    Ack {
+        /// The sender's epoch.
+        epoch: Epoch,
+        /// The number of entries that the replica has in common with the primary.
+        len: usize,
+    },
+    /// A replica rejects an `Append`, because it lacks the prefix or has seen a higher epoch.
+    Reject {
+        /// The sender's epoch.
+        epoch: Epoch,
+        /// The prefix length that the primary should try next.
+        retry_from: usize,
+    },
+}
+
+/// How up to date a node is. Values compare by epoch first and by length second.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Progress {
+    /// The epoch of the latest primary with which the node has synchronized its log.
+    pub epoch: Epoch,
+    /// The length of the node's log.
+    pub len: usize,
+}
+
+/// The error for asking a replica to do what only the primary can do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct NotPrimary;
+
+/// Returned by [`Node::promote`] if the node has already seen that epoch or a higher one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct StaleEpoch;
+
+/// A primary or a replica that holds a log of commands of type `C`.
+///
+/// After each call that changes the node, send what [`take_messages`](Self::take_messages) returns.
+#[derive(Debug)]
+pub struct Node<C> {
+    id: NodeId,
+    role: Role,
+    /// The highest epoch that this node has seen.
+    epoch: Epoch,
+    /// See [`Progress::epoch`].
+    synced_epoch: Epoch,
+    log: Vec<Entry<C>>,
+    outbox: Vec<(NodeId, Message<C>)>,
 }
 
 #[derive(Debug)]
-pub struct Node<C> {
-    id: Id,
-    /// The greatest that it has seen. Whoever comes with a smaller one is refused.
-    token: Token,
-    /// Of the last primary whose log this one was the same as.
-    follows: Token,
-    log: Vec<Entry<C>>,
-    /// Of a primary: each replica, and how far its log is known to be the same.
-    replicas: Option<BTreeMap<Id, usize>>,
-    /// What to send, and to whom.
-    pub out: Vec<(Id, Message<C>)>,
+enum Role {
+    Replica,
+    Primary {
+        /// The number of entries that each replica has acknowledged in this epoch.
+        acked: BTreeMap<NodeId, usize>,
+    },
 }
 
 impl<C: Clone> Node<C> {
-    pub fn new(id: Id) -> Self {
-        Self { id, token: 0, follows: 0, log: Vec::new(), replicas: None, out: Vec::new() }
-    }
-
-    /// Makes this node the primary of all others, who take over its log. Returns false if somebody has a token that is
-    /// as great.
-    pub fn promote(&mut self, token: Token, all: impl IntoIterator<Item = Id>) -> bool {
-        let is_new = token > self.token;
-        if is_new {
-            (self.token, self.follows) = (token, token);
-            let others = all.into_iter().filter(|id| *id != self.id);
-            self.replicas = Some(others.map(|id| (id, 0)).collect());
-            self.ask_all();
-        }
-        is_new
-    }
-
-    /// One more replica, which gets everything. A node whose log is lost comes back with a new id.
-    pub fn add(&mut self, replica: Id) {
-        if let Some(replicas) = &mut self.replicas {
-            replicas.entry(replica).or_insert(0);
-            self.ask_all();
+    /// Creates a replica with an empty log.
+    pub fn new(id: NodeId) -> Self {
+        Self {
+            id,
+            role: Role::Replica,
+            epoch: 0,
+            synced_epoch: 0,
+            log: Vec::new(),
+            outbox: Vec::new(),
         }
     }
 
+    /// Makes this node the primary of `nodes`, which may include the node itself.
+    ///
+    /// The replicas adopt this node's log, and discard any entries that it does not have. You must
+    /// never promote two nodes with the same epoch.
+    ///
+    /// # Errors
+    ///
+    /// If `epoch` is not higher than every epoch that this node has seen.
+    pub fn promote(
+        &mut self,
+        epoch: Epoch,
+        nodes: impl IntoIterator<Item = NodeId>,
+    ) -> Result<(), StaleEpoch> {
+        if epoch <= self.epoch {
+            return Err(StaleEpoch);
+        }
+
+        let replicas = nodes.into_iter().filter(|id| *id != self.id);
+        self.role = Role::Primary { acked: replicas.map(|id| (id, 0)).collect() };
+        self.epoch = epoch;
+        self.synced_epoch = epoch;
+        self.heartbeat();
+        Ok(())
+    }
+
+    /// Adds a replica, which will receive the whole log.
+    ///
+    /// # Errors
+    ///
+    /// If this node is not the primary.
+    pub fn add_replica(&mut self, replica: NodeId) -> Result<(), NotPrimary> {
+        let Role::Primary { acked } = &mut self.role else { return Err(NotPrimary) };
+        acked.entry(replica).or_insert(0);
+        self.heartbeat();
+        Ok(())
+    }
+
+    /// Appends a command to the log and returns its position, counting from 1.
+    ///
+    /// The write is not replicated yet. Use [`ack_count`](Self::ack_count) to see when it is.
+    ///
+    /// # Errors
+    ///
+    /// If this node is not the primary.
+    pub fn write(&mut self, command: C) -> Result<usize, NotPrimary> {
+        let Role::Primary { acked } = &self.role else { return Err(NotPrimary) };
+        let previous_len = self.log.len();
+        self.log.push(Entry { epoch: self.epoch, command });
+
+        // A replica that is behind gets the entry after its next reply, so a dead replica does not
+        // cause ever larger messages.
+        for (replica, acked_len) in acked {
+            if *acked_len == previous_len {
+                self.outbox.push((*replica, self.append_message(previous_len)));
+            }
+        }
+        Ok(self.log.len())
+    }
+
+    /// Returns how many replicas have acknowledged the log up to and including `position`.
+    ///
+    /// This is 0 on a replica. A position identifies a write only until this node steps down, since
+    /// a later primary may put another write there.
+    pub fn ack_count(&self, position: usize) -> usize {
+        match &self.role {
+            Role::Primary { acked } => acked.values().filter(|len| **len >= position).count(),
+            Role::Replica => 0,
+        }
+    }
+
+    /// Returns whether this node believes that it is the primary.
     pub fn is_primary(&self) -> bool {
-        self.replicas.is_some()
+        matches!(self.role, Role::Primary { .. })
     }
 
-    /// Puts a command at the end of the log, and returns how long that is now: the command's position. None if this is
-    /// no primary.
-    pub fn write(&mut self, command: C) -> Option<usize> {
-        self.replicas.as_ref()?;
-        let before = self.log.len();
-        self.log.push(Entry { token: self.token, command });
-        let message = self.after(before);
-        // The others get it when they have answered what was sent before.
-        let have_all = self.replicas.iter().flatten().filter(|(_, len)| **len == before);
-        self.out.extend(have_all.map(|(id, _)| (*id, message.clone())));
-        Some(before + 1)
-    }
-
-    /// How many replicas are known to have what stands at a position, and all before it.
-    pub fn copies(&self, position: usize) -> usize {
-        let replicas = self.replicas.iter().flat_map(BTreeMap::values);
-        replicas.filter(|len| **len >= position).count()
-    }
-
+    /// Returns the log. A failover may discard entries that too few replicas had acknowledged.
     pub fn log(&self) -> &[Entry<C>] {
         &self.log
     }
 
-    /// When the primary is gone, the replica with the greatest takes over: it has all that had a copy. Whoever keeps the
-    /// primary's after such a write finds that where it is as great.
-    pub fn rank(&self) -> (Token, usize) {
-        (self.follows, self.log.len())
+    /// Returns how up to date this node is, which tells you the best replica to promote.
+    pub fn progress(&self) -> Progress {
+        Progress { epoch: self.synced_epoch, len: self.log.len() }
     }
 
-    /// Asks whether they have everything, for messages may be lost: call it from time to time.
-    pub fn ask_all(&mut self) {
-        let message = self.after(self.log.len());
-        let all = self.replicas.iter().flat_map(BTreeMap::keys);
-        self.out.extend(all.map(|id| (*id, message.clone())));
-    }
-
-    fn after(&self, after: usize) -> Message<C> {
-        let last = after.checked_sub(1).map_or(0, |at| self.log[at].token);
-        Message::Write { token: self.token, after, last, entries: self.log[after..].to_vec() }
-    }
-
-    pub fn receive(&mut self, from: Id, message: Message<C>) {
-        let (Message::Write { token, .. } | Message::Has { token, .. }) = message;
-        if token > self.token {
-            self.token = token;
-            self.replicas = None; // somebody else leads now
+    /// Asks every replica whether it is up to date. On a replica, this does nothing.
+    ///
+    /// Call this periodically, because it is what recovers from lost messages.
+    pub fn heartbeat(&mut self) {
+        let Role::Primary { acked } = &self.role else { return };
+        for replica in acked.keys() {
+            self.outbox.push((*replica, self.append_message(self.log.len())));
         }
+    }
+
+    /// Removes and returns the messages to send, each with its recipient.
+    pub fn take_messages(&mut self) -> Vec<(NodeId, Message<C>)> {
+        mem::take(&mut self.outbox)
+    }
+
+    /// Handles a message from another node. A primary steps down when it sees a higher epoch.
+    pub fn receive(&mut self, from: NodeId, message: Message<C>) {
+        let (Message::Append { epoch, .. }
+        | Message::Ack { epoch, .. }
+        | Message::Reject { epoch, .. }) = message;
+
+        if epoch > self.epoch {
+            self.epoch = epoch;
+            self.role = Role::Replica;
+        }
+        if epoch < self.epoch {
+            // The rejection makes the old primary step down. Stale replies are simply dropped.
+            if matches!(message, Message::Append { .. }) {
+                self.outbox.push((from, Message::Reject { epoch: self.epoch, retry_from: 0 }));
+            }
+            return;
+        }
+
         match message {
-            Message::Write { after, last, entries, token } => {
-                let (len, differs) = if token < self.token {
-                    (0, true) // our token tells it that its time is over
-                } else {
-                    self.append(after, last, entries)
-                };
-                self.out.push((from, Message::Has { token: self.token, len, differs }));
+            Message::Append { prefix_len, prefix_epoch, entries, .. } => {
+                let reply = self.on_append(prefix_len, prefix_epoch, entries);
+                self.outbox.push((from, reply));
             }
-            Message::Has { token, len, differs } => {
-                let replicas = self.replicas.as_mut().filter(|_| token == self.token);
-                let Some(known) = replicas.and_then(|all| all.get_mut(&from)) else { return };
-                let is_news = len > *known; // answers may come late, and twice
-                if is_news && !differs {
-                    *known = len;
-                }
-                if differs || is_news && len < self.log.len() {
-                    self.out.push((from, self.after(len.min(self.log.len()))));
-                }
-            }
+            Message::Ack { len, .. } => self.on_ack(from, len),
+            Message::Reject { retry_from, .. } => self.on_reject(from, retry_from),
         }
     }
 
-    /// How long the log is the same now; or where to try next.
-    fn append(&mut self, after: usize, last: Token, entries: Vec<Entry<C>>) -> (usize, bool) {
-        let is_same =
-            after == 0 || self.log.get(after - 1).is_some_and(|entry| entry.token == last);
-        if !is_same {
-            self.log.truncate(after - 1); // what stands there is not the primary's
-            let back = after.saturating_sub(entries.len()); // twice as far from the end each time
-            return (self.log.len().min(back), true);
+    /// Merges the primary's entries into the log and returns the reply.
+    fn on_append(
+        &mut self,
+        prefix_len: usize,
+        prefix_epoch: Epoch,
+        entries: Vec<Entry<C>>,
+    ) -> Message<C> {
+        if self.prefix_epoch(prefix_len) != Some(prefix_epoch) {
+            // The last entry of the prefix is missing here, or is not the primary's.
+            self.log.truncate(prefix_len - 1);
+            // Stepping back by the size of this message doubles the next one. The point where the
+            // logs diverge is therefore found in a logarithmic number of round trips.
+            let retry_from = prefix_len.saturating_sub(entries.len()).min(self.log.len());
+            return Message::Reject { epoch: self.epoch, retry_from };
         }
-        let len = after + entries.len();
-        for (at, entry) in (after..).zip(entries) {
-            if self.log.get(at).is_some_and(|ours| ours.token != entry.token) {
-                self.log.truncate(at);
-            }
-            if self.log.len() == at {
+
+        // Matching entries are left alone, so that a late message cannot shorten the log.
+        let len = prefix_len + entries.len();
+        for (index, entry) in (prefix_len..).zip(entries) {
+            let is_present = self.log.get(index).is_some_and(|ours| ours.epoch == entry.epoch);
+            if !is_present {
+                self.log.truncate(index);
                 self.log.push(entry);
             }
         }
-        // What an earlier primary wrote, and this one does not have, was never there.
-        if self.log.get(len).is_some_and(|ours| ours.token < self.token) {
+
+        // The message reached to the end of the primary's log. Entries from an earlier epoch beyond
+        // that point were lost in the failover.
+        if self.log.get(len).is_some_and(|ours| ours.epoch < self.epoch) {
             self.log.truncate(len);
         }
-        self.follows = self.token;
-        (len, false)
+
+        self.synced_epoch = self.epoch;
+        Message::Ack { epoch: self.epoch, len }
+    }
+
+    fn on_ack(&mut self, replica: NodeId, len: usize) {
+        let Role::Primary { acked } = &mut self.role else { return };
+        let Some(acked_len) = acked.get_mut(&replica) else { return };
+        // A late or duplicated acknowledgement says nothing new.
+        if len <= *acked_len {
+            return;
+        }
+
+        *acked_len = len;
+        if len < self.log.len() {
+            self.outbox.push((replica, self.append_message(len)));
+        }
+    }
+
+    fn on_reject(&mut self, replica: NodeId, retry_from: usize) {
+        let Role::Primary { acked } = &self.role else { return };
+        if acked.contains_key(&replica) {
+            let prefix_len = retry_from.min(self.log.len());
+            self.outbox.push((replica, self.append_message(prefix_len)));
+        }
+    }
+
+    /// Builds a message with everything after the first `prefix_len` entries.
+    fn append_message(&self, prefix_len: usize) -> Message<C> {
+        Message::Append {
+            epoch: self.epoch,
+            prefix_len,
+            prefix_epoch: self.prefix_epoch(prefix_len).expect("the prefix is part of the log"),
+            entries: self.log[prefix_len..].to_vec(),
+        }
+    }
+
+    /// Returns the epoch in which the first `len` entries end, or `None` if the log is shorter.
+    fn prefix_epoch(&self, len: usize) -> Option<Epoch> {
+        let prefix = self.log.get(..len)?;
+        Some(prefix.last().map_or(0, |entry| entry.epoch))
     }
 }
+
+impl fmt::Display for NotPrimary {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("this node is not the primary")
+    }
+}
+
+impl Error for NotPrimary {}
+
+impl fmt::Display for StaleEpoch {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a new primary needs a higher epoch than all earlier ones")
+    }
+}
+
+impl Error for StaleEpoch {}

@@ -34,45 +34,49 @@ impl Roles {
     }
 }
 
-/// Both elections have the same methods.
+/// Draws the picture for Bully or the ring, which have the same methods.
 macro_rules! election {
-    ($test:ident, $name:literal) => {
+    ($algorithm:ident, $name:literal) => {
         #[tokio::test(start_paused = true)]
-        async fn $test() {
-            use $test::{Core, Node};
+        async fn $algorithm() {
+            use $algorithm::{Core, Node};
+
             let nodes = Arc::new(tokio::sync::Mutex::new(BTreeMap::<u64, Node>::new()));
-            let start = async |me: u64, epoch| {
+            let start = async |id: u64, saved_epoch| {
                 let network = Arc::clone(&nodes);
                 let send = move |to, message| {
                     let network = Arc::clone(&network);
                     spawn(async move {
                         sleep(ms(5)).await;
                         if let Some(node) = network.lock().await.get(&to) {
-                            node.deliver(me, message)
+                            node.receive(id, message);
                         }
                     });
                 };
-                let core = Core::new(me, 1..=5, ms(10), epoch);
+                let core = Core::new(id, 1..=5, ms(10), saved_epoch);
                 let node = Node::start(core, send, |_| sleep(ms(5)));
-                nodes.lock().await.insert(me, node);
+                nodes.lock().await.insert(id, node);
             };
-            for node in 1..=5 {
-                start(node, 0).await
+            for id in 1..=5 {
+                start(id, 0).await;
             }
+
             let mut roles = Roles::default();
-            lanes((1..=5).map(|node| format!("node {node}")));
-            for time in 0..250 {
-                if time == 80 {
+            lanes((1..=5).map(|id| format!("node {id}")));
+            for step in 0..250 {
+                if step == 80 {
                     nodes.lock().await.remove(&5);
                     shot("node 5 stops", Moment, now());
-                } else if time == 190 {
+                } else if step == 190 {
                     start(5, 9).await;
-                    shot("and is back", Moment, now());
+                    shot("it restarts", Moment, now());
                 }
-                for node in 1..=5 {
-                    let leads = |it: &Node| it.leader().borrow().is_some_and(|it| it.id == node);
-                    let it = nodes.lock().await.get(&node).map(leads);
-                    roles.look(node, it.map(|leads| if leads { Works } else { Waits }));
+                for id in 1..=5 {
+                    let sign = nodes.lock().await.get(&id).map(|node| {
+                        let is_leader = node.leader().borrow().is_some_and(|token| token.id == id);
+                        if is_leader { Works } else { Waits }
+                    });
+                    roles.look(id, sign);
                 }
                 sleep(ms(10)).await;
             }
@@ -86,20 +90,27 @@ election!(ring, "ring");
 #[tokio::test(start_paused = true)]
 async fn failure_detector() {
     let mut detector = failure_detector::Detector::new(ms(300));
-    let nodes = ["db-1", "db-2", "db-3"];
-    let mut gone = BTreeMap::new();
-    for time in 0..90 {
-        for (n, node) in nodes.into_iter().enumerate() {
-            let is_silent =
-                n == 1 && (30..65).contains(&time) || n == 2 && (20..26).contains(&time);
-            if time % 6 == 2 * n && !is_silent {
-                if detector.heard(node, now()) {
-                    shot(node, Failed, gone.remove(node).unwrap());
-                }
-                shot(node, Passed, now());
+    let mut suspected_since = BTreeMap::new();
+
+    for step in 0..90 {
+        // The nodes take turns. db-2 has a long outage, and db-3 misses one heartbeat.
+        let sender = match step % 6 {
+            0 => Some("db-1"),
+            2 if !(30..65).contains(&step) => Some("db-2"),
+            4 if !(20..26).contains(&step) => Some("db-3"),
+            _ => None,
+        };
+        if let Some(node) = sender {
+            let has_recovered = detector.heartbeat(node, now());
+            if has_recovered {
+                shot(node, Failed, suspected_since[node]);
             }
+            shot(node, Passed, now());
         }
-        gone.extend(detector.look(now()).into_iter().map(|node| (node, now())));
+
+        for node in detector.check(now()) {
+            suspected_since.insert(node, now());
+        }
         sleep(ms(20)).await;
     }
     draw("failure-detector");
@@ -107,47 +118,59 @@ async fn failure_detector() {
 
 #[tokio::test(start_paused = true)]
 async fn raft() {
-    use raft::figure2::{Body, Node};
-    let new = |id, saved| Node::new(id, &[1, 2, 3, 4, 5], saved, fastrand::Rng::with_seed(id));
-    let mut nodes: BTreeMap<u64, Node<u64>> = (1..=5).map(|id| (id, new(id, vec![]))).collect();
-    let mut disks: BTreeMap<u64, Vec<_>> = nodes.keys().map(|id| (*id, vec![])).collect();
-    let (mut roles, mut wire, mut leader) = (Roles::default(), Vec::new(), 0);
-    let (mut command, mut asked) = (0, now());
+    use raft::figure2::{Message, Node, Role};
+
+    const CLUSTER: [u64; 5] = [1, 2, 3, 4, 5];
+    let start = |id, saved| Node::new(id, &CLUSTER, saved, fastrand::Rng::with_seed(id));
+    let mut nodes = BTreeMap::from(CLUSTER.map(|id| (id, start(id, Vec::new()))));
+    let mut disks = BTreeMap::from(CLUSTER.map(|id| (id, Vec::new())));
+    let mut in_flight: Vec<Message<u64>> = Vec::new();
+    let mut roles = Roles::default();
+    let mut leader = 0;
+    let mut command = 0;
+    let mut proposed_at = now();
+
     lanes(["client", "node 1", "node 2", "node 3", "node 4", "node 5"]);
-    for time in 0..130 {
+    for step in 0..130 {
         sleep(ms(10)).await;
-        if time == 55 {
+        if step == 55 {
             nodes.remove(&leader);
             shot("the leader stops", Moment, now());
-        } else if time == 95 {
-            let id = (1..=5).find(|id| !nodes.contains_key(id)).unwrap();
-            nodes.insert(id, new(id, disks[&id].clone()));
+        } else if step == 95 {
+            let stopped = CLUSTER.into_iter().find(|id| !nodes.contains_key(id)).unwrap();
+            nodes.insert(stopped, start(stopped, disks[&stopped].clone()));
         }
-        for message in std::mem::take(&mut wire) {
-            let raft::Message { to, .. } = message;
-            if let Some(node) = nodes.get_mut(&to) {
+
+        for message in in_flight.drain(..) {
+            if let Some(node) = nodes.get_mut(&message.to) {
                 node.receive(message);
             }
         }
-        for id in 1..=5 {
+
+        for id in CLUSTER {
             let Some(node) = nodes.get_mut(&id) else {
                 roles.look(id, None);
                 continue;
             };
             node.tick();
-            if now() >= asked && time % 4 == 0 {
-                let _ = node.propose(command); // only a leader takes it
+            if now() >= proposed_at && step % 4 == 0 {
+                node.propose(command); // Only the leader accepts it.
             }
-            let (save, messages) = node.take();
-            disks.entry(id).or_default().extend(save);
-            let leads = messages.iter().any(|it| matches!(it.body, Body::AppendEntries { .. }));
-            leader = if leads { id } else { leader };
-            roles.look(id, Some(if leads { Works } else { Waits }));
-            wire.extend(messages);
+            let output = node.take_output();
+            disks.entry(id).or_default().extend(output.change);
+            in_flight.extend(output.messages);
+
+            if matches!(node.role(), Role::Leader { .. }) {
+                leader = id;
+                roles.look(id, Some(Works));
+            } else {
+                roles.look(id, Some(Waits));
+            }
             if node.committed().iter().any(|entry| entry.command == command) {
-                shot("client", Waits, asked);
+                shot("client", Waits, proposed_at);
                 shot("client", Passed, now());
-                (command, asked) = (command + 1, now() + ms(30));
+                command += 1;
+                proposed_at = now() + ms(30);
             }
         }
     }
@@ -156,32 +179,53 @@ async fn raft() {
 
 #[tokio::test(start_paused = true)]
 async fn replication() {
-    let mut nodes = [1, 2, 3].map(replication::Node::new);
-    let (mut wire, mut known) = (Vec::new(), [0; 3]);
-    nodes[0].promote(1, [1, 2, 3]);
+    use replication::{Message, Node, NodeId};
+
+    struct InFlight {
+        arrival: u32,
+        from: NodeId,
+        to: NodeId,
+        message: Message<u32>,
+    }
+    const CRASH: u32 = 62;
+    const FAILOVER: u32 = 70;
+
+    let mut nodes = [1, 2, 3].map(Node::new);
+    let mut network = Vec::new();
+    let mut entries_drawn = [0; 3];
+    nodes[0].promote(1, [1, 2, 3]).unwrap();
     lanes(["node 1", "node 2", "node 3"]);
-    for time in 0..130 {
+
+    for tick in 0..130 {
         sleep(ms(10)).await;
-        let first = usize::from(time >= 70); // who is the primary
-        if time == 62 {
-            shot("node 1 is gone", Moment, now());
-        } else if time == 70 {
-            nodes[1].promote(2, [1, 2, 3]);
+        if tick == CRASH {
+            shot("node 1 fails", Moment, now());
+        } else if tick == FAILOVER {
+            nodes[1].promote(2, [1, 2, 3]).unwrap();
         }
-        if time % 7 == 0 && time < 120 && !(62..70).contains(&time) {
-            nodes[first].write(time);
+        if tick % 7 == 0 && tick < 120 && !(CRASH..FAILOVER).contains(&tick) {
+            let primary = usize::from(tick >= FAILOVER);
+            nodes[primary].write(tick).unwrap();
         }
-        for (n, node) in nodes.iter_mut().enumerate().filter(|(n, _)| *n > 0 || time < 62) {
-            let far = if n == 2 { 9 } else { 1 };
-            for (to, message) in node.out.drain(..) {
-                wire.push((time + if to == 3 { 9 } else { far }, n as u32 + 1, to, message));
+
+        for (index, node) in nodes.iter_mut().enumerate() {
+            let from = index as NodeId + 1;
+            if from == 1 && tick >= CRASH {
+                continue;
             }
-            (known[n]..node.log().len())
-                .for_each(|_| shot(format!("node {}", n + 1), Passed, now()));
-            known[n] = node.log().len();
+            for (to, message) in node.take_messages() {
+                // Node 3 is far away from the others.
+                let delay = if from == 3 || to == 3 { 9 } else { 1 };
+                network.push(InFlight { arrival: tick + delay, from, to, message });
+            }
+            for _ in entries_drawn[index]..node.log().len() {
+                shot(format!("node {from}"), Passed, now());
+            }
+            entries_drawn[index] = node.log().len();
         }
-        for (_, from, to, message) in wire.extract_if(.., |it| it.0 <= time) {
-            nodes[to as usize - 1].receive(from, message);
+
+        for packet in network.extract_if(.., |packet| packet.arrival <= tick) {
+            nodes[packet.to as usize - 1].receive(packet.from, packet.message);
         }
     }
     draw("replication");
@@ -189,33 +233,51 @@ async fn replication() {
 
 #[tokio::test(start_paused = true)]
 async fn two_phase_commit() {
-    use two_phase_commit::protocol::{Coordinator, Next};
-    let (mut coordinator, first) = Coordinator::recover(Vec::new(), 1).unwrap();
+    use two_phase_commit::TxId;
+    use two_phase_commit::protocol::{Action, CoordinatorState};
+
+    struct Vote {
+        from: usize,
+        after: Duration,
+        is_yes: bool,
+    }
+    let yes = |from, millis| Vote { from, after: ms(millis), is_yes: true };
+    let no = |from, millis| Vote { from, after: ms(millis), is_yes: false };
+    let transactions =
+        [[yes(0, 90), yes(2, 180), yes(1, 260)], [yes(1, 70), yes(0, 120), no(2, 200)]];
+
+    let mut coordinator = CoordinatorState::recover(Vec::new(), 1).unwrap();
     let names = ["orders", "stock", "bank"];
     lanes(names.into_iter().chain(["decision"]));
-    for (number, votes) in [
-        (0, [(0, 90, true), (2, 180, true), (1, 260, true)]),
-        (1, [(1, 70, true), (0, 120, true), (2, 200, false)]),
-    ] {
-        let (tx, start) = (two_phase_commit::Tx { number, ..first }, now());
+
+    for (number, votes) in (0..).zip(transactions) {
+        let tx = TxId { number, ..coordinator.first_tx() };
+        let start = now();
         coordinator.begin(tx, [0, 1, 2].into());
-        let mut promised = Vec::new();
+
+        let mut voted = Vec::new();
         let mut outcome = Refused;
-        for (id, time, can) in votes {
-            sleep((start + ms(time)).saturating_sub(now())).await;
-            shot(names[id], if can { Works } else { Failed }, start);
-            promised.push((names[id], now()));
-            if !can {
-                coordinator.abort(tx).expect("it is not decided");
-            } else if let Next::Write(_) = coordinator.yes(tx, id as u64) {
-                during("decision", Works, sleep(ms(50))).await; // on its way to the disk
-                coordinator.decided(tx);
+        for vote in votes {
+            sleep((start + vote.after).saturating_sub(now())).await;
+            shot(names[vote.from], if vote.is_yes { Works } else { Failed }, start);
+            voted.push((names[vote.from], now()));
+            if !vote.is_yes {
+                coordinator.abort(tx).expect("the voting is not over");
+                continue;
+            }
+
+            let action = coordinator.on_yes_vote(tx, vote.from as u64);
+            if let Action::LogCommit(_) = action {
+                // This is the time that the commit record takes to reach the disk.
+                during("decision", Works, sleep(ms(50))).await;
+                coordinator.on_commit_logged(tx);
                 outcome = Passed;
             }
         }
-        shot(if outcome == Passed { "all do it" } else { "none does" }, Moment, now());
+
+        shot(if outcome == Passed { "commit" } else { "abort" }, Moment, now());
         sleep(ms(30)).await;
-        for (name, since) in promised {
+        for (name, since) in voted {
             shot(name, Waits, since);
             shot(name, outcome, now());
         }
