@@ -1,92 +1,93 @@
-//! The forms of fan-out beside the best crates of the field. All times are for one item of many.
+//! Compares the fan-out variants with other crates. All times are per item.
 
 use std::future::poll_fn;
 use std::hint::black_box;
-use std::mem;
 use std::num::NonZeroUsize;
 use std::task::Poll;
-use std::thread::Result;
+use std::thread;
 use std::time::Instant;
 
 use benches::{Contender, Scenario, settings};
 use criterion::{Criterion, criterion_group, criterion_main};
-use fan_out::{channel, joined, lock};
+use fan_out::{channel, fast, joined, lock};
 use futures_concurrency::prelude::*;
 use futures_util::{StreamExt as _, stream};
 use rayon::prelude::*;
 use tokio::runtime::Builder;
 use tokio::task::JoinSet;
 
-/// `fan-out/eight-at-once` by items: each waits for one turn, and eight are at work.
+/// `fan-out/eight-at-once` by items: each item yields once, and eight run at a time.
 fn eight_at_once(criterion: &mut Criterion) {
-    Scenario::new(criterion, "fan-out/eight-at-once").compare(4096, contenders(4096, 8, waits));
+    Scenario::new(criterion, "fan-out/eight-at-once").compare(4096, contenders(4096, 8));
 }
 
-/// `fan-out/all-at-once` by items: each waits for one turn, and all are at work.
+/// `fan-out/all-at-once` by items: each item yields once, and all run at the same time.
 fn all_at_once(criterion: &mut Criterion) {
-    Scenario::new(criterion, "fan-out/all-at-once").compare(256, contenders(256, 256, waits));
+    Scenario::new(criterion, "fan-out/all-at-once").compare(256, contenders(256, 256));
 }
 
-fn contenders<W, F>(items: u64, limit: usize, work: W) -> Vec<Contender<'static>>
-where
-    W: Fn(u64) -> F + Copy + Send + Sync + 'static,
-    F: Future<Output = u64> + Send + 'static,
-{
-    let numbered = move |item| async move { (item, work(item).await) };
+/// `fan-out/computing` by items: each item computes for about ten microseconds and never waits.
+fn computing(criterion: &mut Criterion) {
+    let lock = || async { values(lock::fan_out(0..256, 2, async |item| compute(item)).await) };
+    let rayon = || async { (0..256).into_par_iter().map(compute).collect() };
+    let sequential = || async { (0..256).map(compute).collect() };
+
+    let contenders = vec![
+        contender("lock", 256, lock),
+        contender("rayon", 256, rayon),
+        contender("sequential", 256, sequential),
+    ];
+    Scenario::new(criterion, "fan-out/computing").compare(256, contenders);
+}
+
+fn contenders(items: u64, limit: usize) -> Vec<Contender<'static>> {
     vec![
-        contender("joined", items, move || async move {
-            values(joined::fan_out(0..items, limit, work).await)
-        }),
         contender("lock", items, move || async move {
-            values(lock::fan_out(0..items, limit, work).await)
+            values(lock::fan_out(0..items, limit, yield_once).await)
         }),
         contender("channel", items, move || async move {
-            values(channel::fan_out(0..items, limit, work).await)
+            values(channel::fan_out(0..items, limit, yield_once).await)
         }),
-        contender("futures-concurrency", items, move || async move {
-            if limit as u64 >= items {
-                return (0..items).map(work).collect::<Vec<_>>().join().await;
-            }
-            let items = (0..items).collect::<Vec<_>>().into_co_stream();
-            in_order(items.limit(NonZeroUsize::new(limit)).map(numbered).collect().await)
+        contender("joined", items, move || async move {
+            values(joined::fan_out(0..items, limit, yield_once).await)
         }),
-        contender("JoinSet", items, move || async move {
-            let (mut waiting, mut running) = ((0..items).map(numbered), JoinSet::new());
-            waiting.by_ref().take(limit).for_each(|work| drop(running.spawn(work)));
-            let mut results = Vec::new();
-            while let Some(result) = running.join_next().await {
-                results.push(result.unwrap());
-                waiting.next().map(|work| running.spawn(work));
-            }
-            in_order(results)
+        contender("fast", items, move || async move {
+            values(fast::fan_out(0..items, limit, yield_once).await)
         }),
+        contender("futures-concurrency", items, move || with_futures_concurrency(items, limit)),
+        contender("JoinSet", items, move || with_join_set(items, limit)),
         contender("buffer_unordered", items, move || async move {
-            let results = stream::iter((0..items).map(numbered)).buffer_unordered(limit);
-            in_order(results.collect().await)
+            let results = stream::iter(0..items).map(indexed).buffer_unordered(limit);
+            in_item_order(results.collect().await)
         }),
     ]
 }
 
-/// `fan-out/computing` by items: each computes for ten microseconds and never waits.
-fn computing(criterion: &mut Criterion) {
-    let ours = async |item| compute(item);
-    let rayon = || async { (0..256).into_par_iter().map(compute).collect() };
-    let one_by_one = || async { (0..256).map(compute).collect() };
-    Scenario::new(criterion, "fan-out/computing").compare(
-        256,
-        vec![
-            contender(
-                "lock",
-                256,
-                move || async move { values(lock::fan_out(0..256, 2, ours).await) },
-            ),
-            contender("rayon", 256, rayon),
-            contender("one by one", 256, one_by_one),
-        ],
-    );
+async fn with_futures_concurrency(items: u64, limit: usize) -> Vec<u64> {
+    if limit as u64 >= items {
+        let futures: Vec<_> = (0..items).map(yield_once).collect();
+        return futures.join().await;
+    }
+    let items: Vec<_> = (0..items).collect();
+    let results = items.into_co_stream().limit(NonZeroUsize::new(limit)).map(indexed);
+    in_item_order(results.collect().await)
 }
 
-/// One that gathers the results of `0..items`, in a task on a runtime with two threads.
+async fn with_join_set(items: u64, limit: usize) -> Vec<u64> {
+    let mut waiting = (0..items).map(indexed);
+    let mut running: JoinSet<_> = waiting.by_ref().take(limit).collect();
+
+    let mut results = Vec::new();
+    while let Some(result) = running.join_next().await {
+        results.push(result.unwrap());
+        if let Some(future) = waiting.next() {
+            running.spawn(future);
+        }
+    }
+    in_item_order(results)
+}
+
+/// Times `gather`, which returns the results for `0..items`, on a runtime with two threads.
 fn contender<F>(
     name: &'static str,
     items: u64,
@@ -99,43 +100,51 @@ where
     Contender::new(name, move |operations| {
         let calls = operations.div_ceil(items);
         let task = runtime.spawn(async move {
-            let (start, mut results) = (Instant::now(), Vec::new());
+            let mut results = Vec::new();
+            let start = Instant::now();
             for _ in 0..calls {
                 results = gather().await;
             }
-            let time = start.elapsed();
-            assert!(results.into_iter().eq(0..items), "an item is lost or moved");
-            time
+            let elapsed = start.elapsed();
+
+            assert!(results.into_iter().eq(0..items), "a result is missing or out of order");
+            elapsed
         });
-        let time = runtime.block_on(task).unwrap();
-        time.mul_f64(operations as f64 / (calls * items) as f64)
+
+        let elapsed = runtime.block_on(task).unwrap();
+        elapsed.mul_f64(operations as f64 / (calls * items) as f64)
     })
 }
 
-fn values(results: Vec<Result<u64>>) -> Vec<u64> {
+fn values(results: Vec<thread::Result<u64>>) -> Vec<u64> {
     results.into_iter().map(Result::unwrap).collect()
 }
 
-fn in_order(mut results: Vec<(u64, u64)>) -> Vec<u64> {
+fn in_item_order(mut results: Vec<(u64, u64)>) -> Vec<u64> {
     results.sort_unstable();
     results.into_iter().map(|(_, result)| result).collect()
 }
 
-/// Lets others go first, once. The wake-up is a plain one, the same for all.
-async fn waits(item: u64) -> u64 {
-    let mut first = true;
+async fn indexed(item: u64) -> (u64, u64) {
+    (item, yield_once(item).await)
+}
+
+/// Yields once. Unlike tokio's `yield_now`, it wakes itself the same way under every contender.
+async fn yield_once(item: u64) -> u64 {
+    let mut has_yielded = false;
     poll_fn(|context| {
-        if mem::take(&mut first) {
-            context.waker().wake_by_ref();
-            return Poll::Pending;
+        if has_yielded {
+            return Poll::Ready(item);
         }
-        Poll::Ready(item)
+        has_yielded = true;
+        context.waker().wake_by_ref();
+        Poll::Pending
     })
     .await
 }
 
 fn compute(item: u64) -> u64 {
-    (0..6_000).fold(item, |sum, step| black_box(sum ^ step) ^ step)
+    (0..6_000).fold(item, |value, step| black_box(value ^ step) ^ step)
 }
 
 criterion_group! {

@@ -1,8 +1,9 @@
-//! Fetches pages, 8 at a time, and prints each as it comes.
+//! Fetches pages, 8 at a time, and prints each result as it arrives.
 //!
-//! `cargo run -p fan-out --example fetch_all -- http://example.com/ ..`, and with `--features https`
-//! before the `--example` also `https://`. Without a URL it fetches from a server of its own, which
-//! lacks one page and never sends another.
+//! `cargo run -p fan-out --example fetch_all -- http://example.com/ ...`
+//!
+//! For `https://` URLs, add `--features https` before `--example`. Without URLs it fetches from a
+//! built-in server, on which one page is missing and another never responds.
 
 use std::error::Error;
 use std::future::pending;
@@ -17,80 +18,89 @@ use tokio::net::{TcpListener, TcpStream};
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
-    let mut urls = env::args().skip(1).map(|it| read(&it)).collect::<Result<Vec<_>, _>>()?;
-    let mut client = Client::builder().timeout(Duration::from_secs(10)); // for each page, all of it
-    let demonstration = urls.is_empty();
-    if demonstration {
-        urls = serve().await?;
-        client = client.timeout(Duration::from_secs(1)).no_proxy();
+    let urls: Vec<Url> = env::args().skip(1).map(|url| parse(&url)).collect::<Result<_, _>>()?;
+    if urls.is_empty() {
+        let client = Client::builder().timeout(Duration::from_secs(1)).no_proxy().build()?;
+        let failures = fetch_all(client, &start_server().await?).await;
+        assert_eq!(failures, 2);
+        return Ok(());
     }
-    let client = client.build()?;
-    let fetch = move |url| {
-        let client = client.clone();
-        async move {
-            let page = client.get(url).send().await?.error_for_status()?;
-            page.bytes().await // here, because a page that nobody reads keeps its connection
-        }
-    };
 
-    let (mut pages, mut failed) = (as_completed(urls.clone(), 8, fetch), 0);
-    while let Some((index, page)) = pages.next().await {
+    let client = Client::builder().timeout(Duration::from_secs(10)).build()?;
+    match fetch_all(client, &urls).await {
+        0 => Ok(()),
+        failures => Err(format!("{failures} of {} pages failed", urls.len()).into()),
+    }
+}
+
+/// Prints the size of each page, and returns the number of pages that failed.
+async fn fetch_all(client: Client, urls: &[Url]) -> usize {
+    let mut results = as_completed(urls.to_vec(), 8, move |url| fetch(client.clone(), url));
+
+    let mut failures = 0;
+    while let Some((index, result)) = results.next().await {
         let url = &urls[index];
-        match page.expect("fetching does not panic") {
-            Ok(page) => println!("{url}: {} bytes", page.len()),
+        match result.expect("`fetch` does not panic") {
+            Ok(size) => println!("{url}: {size} bytes"),
             Err(error) => {
-                let error = error.without_url();
-                let mut cause: &dyn Error = &error;
-                while let Some(deeper) = cause.source() {
-                    cause = deeper;
-                }
-                println!("{url}: {cause}");
-                failed += 1;
+                println!("{url}: {}", root_cause(&error.without_url()));
+                failures += 1;
             }
         }
     }
-    if demonstration {
-        assert_eq!(failed, 2);
-    } else if failed > 0 {
-        return Err(format!("{failed} of {} pages did not come", urls.len()).into());
-    }
-    Ok(())
+    failures
 }
 
-fn read(argument: &str) -> Result<Url, String> {
+async fn fetch(client: Client, url: Url) -> reqwest::Result<usize> {
+    let response = client.get(url).send().await?.error_for_status()?;
+    // The body is read here, because a response holds its connection until then.
+    let body = response.bytes().await?;
+    Ok(body.len())
+}
+
+fn root_cause(error: &dyn Error) -> String {
+    error.source().map_or_else(|| error.to_string(), root_cause)
+}
+
+fn parse(argument: &str) -> Result<Url, String> {
     let url: Url = argument.parse().map_err(|error| format!("{argument}: {error}"))?;
     match url.scheme() {
         "http" => Ok(url),
         "https" if cfg!(feature = "https") => Ok(url),
-        "https" => Err(format!("{argument}: for https run this with `--features https`")),
-        _ => Err(format!("{argument}: only http and https")),
+        "https" => Err(format!("{argument}: run with `--features https` to fetch this URL")),
+        _ => Err(format!("{argument}: only http and https are supported")),
     }
 }
 
 /// Starts a server on loopback, and returns the URLs of its pages.
-async fn serve() -> io::Result<Vec<Url>> {
-    let server = TcpListener::bind("127.0.0.1:0").await?;
-    let address = server.local_addr()?;
+async fn start_server() -> Result<Vec<Url>, Box<dyn Error>> {
+    let listener = TcpListener::bind("127.0.0.1:0").await?;
+    let base = Url::parse(&format!("http://{}/", listener.local_addr()?))?;
     tokio::spawn(async move {
-        while let Ok((client, _)) = server.accept().await {
-            tokio::spawn(answer(client));
+        while let Ok((connection, _)) = listener.accept().await {
+            tokio::spawn(respond(connection));
         }
     });
-    let pages = ["silent".to_owned(), "missing".to_owned()].into_iter();
-    let pages = pages.chain((1..=24).map(|n| n.to_string()));
-    Ok(pages.map(|it| format!("http://{address}/{it}").parse().expect("a URL")).collect())
+
+    let mut urls = vec![base.join("silent")?, base.join("missing")?];
+    for number in 1..=24 {
+        urls.push(base.join(&format!("page/{number}"))?);
+    }
+    Ok(urls)
 }
 
-async fn answer(client: TcpStream) -> io::Result<()> {
-    let (mut client, mut request) = (BufReader::new(client), String::new());
-    client.read_line(&mut request).await?;
-    let (status, page) = match request.split(['/', ' ']).nth(2) {
-        Some("silent") => pending().await,
-        Some("missing") => ("404 Not Found", String::new()),
-        page => ("200 OK", "page ".repeat(page.and_then(|n| n.parse().ok()).unwrap_or(0))),
+async fn respond(connection: TcpStream) -> io::Result<()> {
+    let mut connection = BufReader::new(connection);
+    let mut request_line = String::new();
+    connection.read_line(&mut request_line).await?;
+
+    let path = request_line.split(' ').nth(1).unwrap_or("/");
+    let status = match path {
+        "/silent" => pending().await,
+        "/missing" => "404 Not Found",
+        _ => "200 OK",
     };
-    let length = page.len();
-    let answer =
-        format!("HTTP/1.1 {status}\r\nContent-Length: {length}\r\nConnection: close\r\n\r\n{page}");
-    client.write_all(answer.as_bytes()).await
+    let headers = format!("Content-Length: {}\r\nConnection: close", path.len());
+    let response = format!("HTTP/1.1 {status}\r\n{headers}\r\n\r\n{path}");
+    connection.write_all(response.as_bytes()).await
 }

@@ -1,66 +1,93 @@
-//! Are all services well? Asks them again and again, all at once.
+//! Checks the health of several services concurrently, in rounds that never overlap.
 //!
-//! `cargo run -p fan-out --example health_checks -- http://localhost:8080/health ..` asks every 30
-//! seconds. Without a URL it asks three services of its own, three times: one is well, one is not, and
-//! one never answers. That one costs its time limit, so rounds are late, but none begins before the
-//! last has ended.
+//! `cargo run -p fan-out --example health_checks -- http://localhost:8080/health ...`
+//!
+//! This checks the given URLs every 30 seconds. Without URLs it runs three rounds against built-in
+//! services: one is healthy, one returns an error, and one never responds. The last one makes each
+//! round take longer than the period, so the next round starts late.
 
+use std::env;
 use std::error::Error;
 use std::future::pending;
 use std::time::Duration;
-use std::{env, io};
 
 use fan_out::joined::fan_out;
 use reqwest::{Client, Url};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
-use tokio::time::{Instant, MissedTickBehavior, interval};
+use tokio::time::{Instant, Interval, MissedTickBehavior, interval};
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
-    let read = |it: String| it.parse().map_err(|error| format!("{it}: {error}"));
-    let mut services = env::args().skip(1).map(read).collect::<Result<Vec<Url>, _>>()?;
-    let (mut every, mut limit) = (Duration::from_secs(30), Duration::from_secs(5));
-    let demonstration = services.is_empty();
-    if demonstration {
-        services = vec![serve("200 OK").await?, serve("500 Oh").await?, serve("").await?];
-        (every, limit) = (Duration::from_millis(200), Duration::from_millis(300));
+    let parse = |url: String| url.parse().map_err(|error| format!("{url}: {error}"));
+    let services: Vec<Url> = env::args().skip(1).map(parse).collect::<Result<_, _>>()?;
+    if services.is_empty() {
+        return demo().await;
     }
-    let client = Client::builder().timeout(limit).no_proxy().build()?;
-    let is_well = async |service: &Url| {
-        let answer = client.get(service.clone()).send().await;
-        answer.is_ok_and(|it| it.status().is_success())
-    };
 
-    let (mut ticks, start) = (interval(every), Instant::now());
-    ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
-    for _ in 0..if demonstration { 3 } else { usize::MAX } {
+    let client = Client::builder().timeout(Duration::from_secs(5)).no_proxy().build()?;
+    let mut ticks = ticks_every(Duration::from_secs(30));
+    loop {
         ticks.tick().await;
-        println!("after {:.1} s", start.elapsed().as_secs_f64());
-        // The checks are part of this task, so they may borrow the client and the services.
-        let well = fan_out(&services, services.len(), is_well).await;
-        let well: Vec<bool> = well.into_iter().map(|it| it.unwrap_or(false)).collect();
-        for (service, well) in services.iter().zip(&well) {
-            println!("  {service} is {}", if *well { "well" } else { "not well" });
-        }
-        assert!(!demonstration || well == [true, false, false]);
+        check_all(&client, &services).await;
+    }
+}
+
+/// Prints and returns whether each service is healthy.
+async fn check_all(client: &Client, services: &[Url]) -> Vec<bool> {
+    // With `joined` the checks run in this task, so they may borrow the client and the URLs.
+    let results = fan_out(services, 100, |service| is_healthy(client, service)).await;
+    let health: Vec<bool> = results.into_iter().map(|result| result.unwrap_or(false)).collect();
+
+    for (service, &healthy) in services.iter().zip(&health) {
+        println!("{service} is {}", if healthy { "healthy" } else { "unhealthy" });
+    }
+    health
+}
+
+async fn is_healthy(client: &Client, service: &Url) -> bool {
+    let response = client.get(service.clone()).send().await;
+    response.is_ok_and(|response| response.status().is_success())
+}
+
+/// Returns a timer that does not try to catch up after a slow round.
+fn ticks_every(period: Duration) -> Interval {
+    let mut ticks = interval(period);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
+    ticks
+}
+
+async fn demo() -> Result<(), Box<dyn Error>> {
+    let services = [
+        start_service(Some("200 OK")).await?,
+        start_service(Some("500 Internal Server Error")).await?,
+        start_service(None).await?,
+    ];
+    let client = Client::builder().timeout(Duration::from_millis(300)).no_proxy().build()?;
+
+    let start = Instant::now();
+    let mut ticks = ticks_every(Duration::from_millis(200));
+    for _ in 0..3 {
+        ticks.tick().await;
+        println!("after {:.1} s:", start.elapsed().as_secs_f64());
+        let health = check_all(&client, &services).await;
+        assert_eq!(health, [true, false, false]);
     }
     Ok(())
 }
 
-/// Starts a service on loopback that always answers with this status, or never if there is none.
-async fn serve(status: &'static str) -> io::Result<Url> {
-    let server = TcpListener::bind("127.0.0.1:0").await?;
-    let url = format!("http://{}/", server.local_addr()?).parse().expect("a URL");
+/// Starts a service on loopback that always responds with `status`, or never if that is `None`.
+async fn start_service(status: Option<&'static str>) -> Result<Url, Box<dyn Error>> {
+    let listener = TcpListener::bind("127.0.0.1:0").await?;
+    let url = format!("http://{}/", listener.local_addr()?).parse()?;
+
     tokio::spawn(async move {
-        while let Ok((mut client, _)) = server.accept().await {
-            let _ = client.read(&mut [0; 1024]).await;
-            if status.is_empty() {
-                pending::<()>().await;
-            }
-            let answer =
+        while let Ok((mut connection, _)) = listener.accept().await {
+            let _ = connection.read(&mut [0; 1024]).await;
+            let Some(status) = status else { return pending::<()>().await };
+            let response =
                 format!("HTTP/1.1 {status}\r\nContent-Length: 0\r\nConnection: close\r\n\r\n");
-            let _ = client.write_all(answer.as_bytes()).await;
+            let _ = connection.write_all(response.as_bytes()).await;
         }
     });
     Ok(url)

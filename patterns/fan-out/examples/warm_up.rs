@@ -1,96 +1,110 @@
-//! After a deploy the caches are empty. This brings the pages that are wanted most from a database into many servers of
-//! Redis, four at a time, and tells which of them failed.
+//! Warms up caches after a deploy: copies the most viewed pages from a database into many Redis
+//! servers, four at a time, and reports the servers that failed.
 //!
 //! `.ci/databases cargo run -p fan-out -F database --example warm_up`
 //!
-//! With URLs behind it, such as `sqlite:site.db redis://a redis://b`, it does so with your own.
+//! To use your own servers, append their URLs, as in `-- sqlite:site.db redis://a redis://b`.
 
+use std::env;
 use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;
-use std::{env, iter};
 
 use fan_out::fan_out;
 use redis::AsyncConnectionConfig;
 use sqlx::{AnyPool, any::install_default_drivers, query, query_as};
 use tokio::{net::TcpListener, time::timeout};
 
-type Page = (String, String);
+const CONCURRENCY: usize = 4;
+const TIMEOUT_PER_SERVER: Duration = Duration::from_secs(5);
+const EXPIRY_SECONDS: u64 = 3600;
 
-const AT_ONCE: usize = 4;
-/// For one server, all pages together.
-const LIMIT: Duration = Duration::from_secs(5);
-const HOUR: u64 = 3600;
+struct Page {
+    path: String,
+    body: String,
+}
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
     install_default_drivers();
-    let mut urls = env::args().skip(1);
-    if let Some(database) = urls.next() {
-        let failures = warm_up(&AnyPool::connect(&database).await?, urls.collect()).await?;
-        return if failures == 0 { Ok(()) } else { Err("not all servers are warm".into()) };
-    }
+    let urls: Vec<String> = env::args().skip(1).collect();
+    let Some((database, servers)) = urls.split_first() else { return demo().await };
 
-    let Ok(redis) = env::var("REDIS_URL") else {
-        println!("SKIP: set REDIS_URL, or run this by .ci/databases");
-        return Ok(());
-    };
-    let folder = tempfile::tempdir()?;
-    let url = format!("sqlite:{}?mode=rwc", folder.path().join("site.db").display());
-    let site = AnyPool::connect(&url).await?;
-    for statement in [
-        "CREATE TABLE pages (path TEXT, body TEXT, views BIGINT)",
-        "WITH RECURSIVE n(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM n WHERE n < 2000)
-            INSERT INTO pages SELECT '/page/' || n, 'This is page ' || n, n FROM n",
-    ] {
-        query(statement).execute(&site).await?;
+    let database = AnyPool::connect(database).await?;
+    match warm_up(&database, servers).await? {
+        0 => Ok(()),
+        failures => Err(format!("{failures} of {} servers failed", servers.len()).into()),
     }
-    // Ten that run, for which its databases stand here; one that does not; and one that never answers.
-    let mut servers: Vec<_> = (1..=10).map(|number| format!("{redis}/{number}")).collect();
-    let silent = TcpListener::bind("127.0.0.1:0").await?;
-    servers.extend(["redis://127.0.0.1:1".into(), format!("redis://{}", silent.local_addr()?)]);
-    assert_eq!(warm_up(&site, servers).await?, 2);
-
-    let mut cache =
-        redis::Client::open(format!("{redis}/10"))?.get_multiplexed_async_connection().await?;
-    let wanted: Vec<Option<String>> = redis::cmd("MGET")
-        .arg(&["/page/2000", "/page/1001", "/page/1000"])
-        .query_async(&mut cache)
-        .await?;
-    assert_eq!(wanted, [Some("This is page 2000".into()), Some("This is page 1001".into()), None]);
-    Ok(())
 }
 
-/// Returns how many servers failed.
-async fn warm_up(site: &AnyPool, servers: Vec<String>) -> Result<usize, sqlx::Error> {
-    let most = "SELECT path, body FROM pages ORDER BY views DESC LIMIT 1000";
-    let pages: Arc<Vec<Page>> = Arc::new(query_as(most).fetch_all(site).await?);
-    let results = fan_out(servers.clone(), AT_ONCE, move |server| {
+/// Fills the cache of every server, and returns the number of servers that failed.
+async fn warm_up(database: &AnyPool, servers: &[String]) -> Result<usize, sqlx::Error> {
+    let most_viewed = "SELECT path, body FROM pages ORDER BY views DESC LIMIT 1000";
+    let rows: Vec<(String, String)> = query_as(most_viewed).fetch_all(database).await?;
+    let pages: Arc<[Page]> = rows.into_iter().map(|(path, body)| Page { path, body }).collect();
+
+    let fill_in_time = move |server: String| {
         let pages = Arc::clone(&pages);
-        async move { timeout(LIMIT, fill(&server, &pages)).await }
-    });
+        async move { timeout(TIMEOUT_PER_SERVER, fill(&server, &pages)).await }
+    };
+    let results = fan_out(servers.to_vec(), CONCURRENCY, fill_in_time).await;
+
     let mut failures = 0;
-    for (server, result) in iter::zip(servers, results.await) {
-        let why = match result {
-            Ok(Ok(Ok(()))) => continue,
-            Ok(Ok(Err(error))) => error.to_string(),
-            Ok(Err(_)) => format!("not full after {LIMIT:?}"),
-            Err(_) => "it panicked".into(),
-        };
-        println!("{server}: {why}");
+    for (server, result) in servers.iter().zip(results) {
+        match result.expect("`fill` does not panic") {
+            Ok(Ok(())) => continue,
+            Ok(Err(error)) => println!("{server}: {error}"),
+            Err(_) => println!("{server}: timed out after {TIMEOUT_PER_SERVER:?}"),
+        }
         failures += 1;
     }
     Ok(failures)
 }
 
 async fn fill(server: &str, pages: &[Page]) -> redis::RedisResult<()> {
-    let patient =
+    // The caller sets one timeout for the whole job, so the client's own are turned off.
+    let config =
         AsyncConnectionConfig::new().set_connection_timeout(None).set_response_timeout(None);
     let client = redis::Client::open(server)?;
-    let mut cache = client.get_multiplexed_async_connection_with_config(&patient).await?;
-    let mut all = redis::pipe(); // one way there and back for all of them
-    for (path, body) in pages {
-        all.set_ex(path, body, HOUR).ignore();
+    let mut cache = client.get_multiplexed_async_connection_with_config(&config).await?;
+
+    // A pipeline sends all pages in one round trip.
+    let mut pipeline = redis::pipe();
+    for page in pages {
+        pipeline.set_ex(&page.path, &page.body, EXPIRY_SECONDS).ignore();
     }
-    all.exec_async(&mut cache).await
+    pipeline.exec_async(&mut cache).await
+}
+
+async fn demo() -> Result<(), Box<dyn Error>> {
+    let Ok(redis) = env::var("REDIS_URL") else {
+        println!("SKIP: set REDIS_URL, or run this with .ci/databases");
+        return Ok(());
+    };
+
+    let folder = tempfile::tempdir()?;
+    let url = format!("sqlite:{}?mode=rwc", folder.path().join("site.db").display());
+    let database = AnyPool::connect(&url).await?;
+    let create = "CREATE TABLE pages (path TEXT, body TEXT, views BIGINT)";
+    let insert = "WITH RECURSIVE n(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM n WHERE n < 2000)
+        INSERT INTO pages SELECT '/page/' || n, 'This is page ' || n, n FROM n";
+    query(create).execute(&database).await?;
+    query(insert).execute(&database).await?;
+
+    // Ten databases of one Redis act as ten servers. One more is down, and one never responds.
+    let mut servers: Vec<_> = (1..=10).map(|number| format!("{redis}/{number}")).collect();
+    let silent = TcpListener::bind("127.0.0.1:0").await?;
+    servers.push("redis://127.0.0.1:1".to_owned());
+    servers.push(format!("redis://{}", silent.local_addr()?));
+
+    let failures = warm_up(&database, &servers).await?;
+    assert_eq!(failures, 2);
+
+    let client = redis::Client::open(format!("{redis}/10"))?;
+    let mut cache = client.get_multiplexed_async_connection().await?;
+    let paths = ["/page/2000", "/page/1001", "/page/1000"];
+    let cached: Vec<Option<String>> =
+        redis::cmd("MGET").arg(&paths).query_async(&mut cache).await?;
+    assert_eq!(cached, [Some("This is page 2000".into()), Some("This is page 1001".into()), None]);
+    Ok(())
 }

@@ -1,95 +1,125 @@
-//! Workers take the items from one channel, and send the results into another.
+//! Fan-out with worker tasks that receive items from one channel and send results into another.
 //!
-//! There are as many workers as items may be at work, so nothing counts. The channel of results has
-//! room for all: no worker waits for a slow reader. It ends with the last worker.
+//! Each worker handles one item at a time, so the number of workers is the concurrency limit. The
+//! result channel has capacity for every result, so a slow consumer never blocks a worker. It
+//! closes when the last worker exits.
 
-use std::iter;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
-use std::thread::Result;
+use std::thread;
 
 use futures_util::stream::{self, BoxStream};
 use futures_util::{FutureExt, StreamExt};
-use tokio::sync::mpsc::{Receiver, channel};
+use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
-/// Does `work` for every item, for at most `limit` at once, and returns the results in the order of
-/// the items: what the work returned or, if it panicked, the panic. To stop it all, drop the future.
+/// Runs `work` on every item, at most `limit` at a time, and returns the results in item order.
+///
+/// If the work panics for an item, the result of that item is an `Err` with the panic payload.
 ///
 /// # Panics
 ///
-/// Outside of a tokio runtime, or if the runtime ends first.
+/// If `limit` is 0, if called outside a tokio runtime, or if the runtime shuts down first.
+///
+/// # Cancel safety
+///
+/// Dropping the future cancels the running work at its next `.await` and discards all results.
 pub async fn fan_out<I, F>(
     items: impl IntoIterator<Item = I>,
     limit: usize,
     work: impl Fn(I) -> F + Send + Sync + 'static,
-) -> Vec<Result<F::Output>>
+) -> Vec<thread::Result<F::Output>>
 where
     I: Send + 'static,
     F: Future<Output: Send> + Send + 'static,
 {
-    let (mut workers, mut results) = start(items, limit, work);
-    // Nobody receives meanwhile, so a result wakes nobody.
-    while let Some(ended) = workers.join_next().await {
-        // What the work owns may panic as the last worker drops it: by then each result is there.
-        assert!(!ended.is_err_and(|it| it.is_cancelled()), "the runtime has ended");
+    let mut run = Run::start(items, limit, work);
+    while let Some(exit) = run.workers.join_next().await {
+        exit.expect("a worker was stopped before it finished");
     }
-    let mut results: Vec<_> = iter::from_fn(|| results.try_recv().ok()).collect();
+
+    let mut results = Vec::new();
+    while let Some(result) = run.results.recv().await {
+        results.push(result);
+    }
     results.sort_unstable_by_key(|(index, _)| *index);
     results.into_iter().map(|(_, result)| result).collect()
 }
 
-/// [`fan_out`] that gives each result as soon as it is there, with the place of its item. The work
-/// begins at once, when all items have been taken, and goes on while nobody reads. To stop it, drop the
-/// stream. If the runtime ends first, so does the stream.
+/// Like [`fan_out`], but yields each result as soon as it is ready, with the index of its item.
+///
+/// The work starts immediately and continues while the stream is not polled. Dropping the stream
+/// cancels it. If the runtime shuts down, the stream ends early.
 ///
 /// # Panics
 ///
-/// Outside of a tokio runtime.
+/// If `limit` is 0, or if called outside a tokio runtime.
 pub fn as_completed<I, F>(
     items: impl IntoIterator<Item = I>,
     limit: usize,
     work: impl Fn(I) -> F + Send + Sync + 'static,
-) -> BoxStream<'static, (usize, Result<F::Output>)>
+) -> BoxStream<'static, (usize, thread::Result<F::Output>)>
 where
     I: Send + 'static,
     F: Future<Output: Send> + Send + 'static,
 {
-    let next = async |(workers, mut results): (JoinSet<()>, Results<F::Output>)| {
-        Some((results.recv().await?, (workers, results)))
-    };
-    stream::unfold(start(items, limit, work), next).fuse().boxed()
+    let run = Run::start(items, limit, work);
+    let results = stream::unfold(run, async |mut run| {
+        let result = run.results.recv().await?;
+        Some((result, run))
+    });
+    results.fuse().boxed()
 }
 
-type Results<T> = Receiver<(usize, Result<T>)>;
+/// A fan-out in progress. Dropping it aborts the workers.
+struct Run<T> {
+    workers: JoinSet<()>,
+    results: mpsc::Receiver<(usize, thread::Result<T>)>,
+}
 
-fn start<I, F>(
-    items: impl IntoIterator<Item = I>,
-    limit: usize,
-    work: impl Fn(I) -> F + Send + Sync + 'static,
-) -> (JoinSet<()>, Results<F::Output>)
-where
-    I: Send + 'static,
-    F: Future<Output: Send> + Send + 'static,
-{
-    let items: Vec<I> = items.into_iter().collect();
-    let count = items.len();
-    let (put, queue) = crossbeam_channel::bounded(count);
-    items.into_iter().enumerate().for_each(|item| put.send(item).expect("there is room for all"));
-    let (send, results) = channel(count.max(1));
-    let work = Arc::new(work);
-    let mut workers = JoinSet::new();
-    for _ in 0..limit.max(1).min(count) {
-        let (queue, send, work) = (queue.clone(), send.clone(), Arc::clone(&work));
-        workers.spawn(async move {
-            while let Ok((index, item)) = queue.try_recv() {
-                let result = AssertUnwindSafe(async { work(item).await }).catch_unwind().await;
-                let sent = AssertUnwindSafe(send.send((index, result))).catch_unwind().await;
-                if let Ok(Err(_)) = sent {
-                    return; // the caller has gone; if only its waker panics, the work goes on
-                }
-            }
-        });
+impl<T: Send + 'static> Run<T> {
+    fn start<I, F>(
+        items: impl IntoIterator<Item = I>,
+        limit: usize,
+        work: impl Fn(I) -> F + Send + Sync + 'static,
+    ) -> Self
+    where
+        I: Send + 'static,
+        F: Future<Output = T> + Send + 'static,
+    {
+        assert!(limit > 0, "the limit must be at least 1: use `usize::MAX` for no limit");
+
+        let items: Vec<I> = items.into_iter().collect();
+        let count = items.len();
+
+        // Unlike tokio's channel, crossbeam's can have several receivers. It is filled before the
+        // workers start, so they never block on it.
+        let (item_sender, queue) = crossbeam_channel::bounded(count);
+        for indexed_item in items.into_iter().enumerate() {
+            item_sender.send(indexed_item).expect("the receiver is still in scope");
+        }
+
+        // tokio rejects a capacity of 0.
+        let (result_sender, results) = mpsc::channel(count.max(1));
+        let work = Arc::new(work);
+        let mut workers = JoinSet::new();
+        for _ in 0..limit.min(count) {
+            workers.spawn(run_worker(queue.clone(), result_sender.clone(), Arc::clone(&work)));
+        }
+        Self { workers, results }
     }
-    (workers, results)
+}
+
+async fn run_worker<I, F: Future>(
+    queue: crossbeam_channel::Receiver<(usize, I)>,
+    results: mpsc::Sender<(usize, thread::Result<F::Output>)>,
+    work: Arc<impl Fn(I) -> F>,
+) {
+    while let Ok((index, item)) = queue.try_recv() {
+        // `work` is called inside the async block, so that a panic in the call is caught too.
+        let result = AssertUnwindSafe(async { work(item).await }).catch_unwind().await;
+
+        // Sending fails if the caller has cancelled the fan-out.
+        let Ok(()) = results.send((index, result)).await else { return };
+    }
 }

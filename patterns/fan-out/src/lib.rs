@@ -1,6 +1,7 @@
 #![doc = include_str!("../README.md")]
 
 pub mod channel;
+pub mod fast;
 pub mod joined;
 pub mod lock;
 

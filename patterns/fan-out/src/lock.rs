@@ -1,84 +1,89 @@
-//! The items to come and the results that came, in two lists behind one mutex.
+//! Fan-out with worker tasks that share a queue of items and a queue of results, each in a mutex.
 //!
-//! There are as many workers as items may be at work, so nothing counts. A worker adds its result and
-//! takes its next item in one step.
+//! Each worker handles one item at a time, so the number of workers is the concurrency limit. A
+//! lock is held only to push or pop, never while the work runs.
 
 use std::collections::VecDeque;
-use std::future::poll_fn;
-use std::iter::Enumerate;
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::panic::AssertUnwindSafe;
+use std::pin::pin;
 use std::sync::Arc;
-use std::task::{Poll, Waker};
-use std::thread::Result;
-use std::{mem, vec};
+use std::{mem, thread};
 
 use futures_util::stream::{self, BoxStream};
-use futures_util::{FutureExt, StreamExt};
+use futures_util::{FutureExt, StreamExt, future};
 use parking_lot::Mutex;
+use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio::task::coop::consume_budget;
 
-/// Does `work` for every item, for at most `limit` at once, and returns the results in the order of
-/// the items: what the work returned or, if it panicked, the panic. To stop it all, drop the future.
+/// Runs `work` on every item, at most `limit` at a time, and returns the results in item order.
+///
+/// If the work panics for an item, the result of that item is an `Err` with the panic payload.
 ///
 /// # Panics
 ///
-/// Outside of a tokio runtime, or if the runtime ends first.
+/// If `limit` is 0, if called outside a tokio runtime, or if the runtime shuts down first.
+///
+/// # Cancel safety
+///
+/// Dropping the future cancels the running work at its next `.await` and discards all results.
 pub async fn fan_out<I, F>(
     items: impl IntoIterator<Item = I>,
     limit: usize,
     work: impl Fn(I) -> F + Send + Sync + 'static,
-) -> Vec<Result<F::Output>>
+) -> Vec<thread::Result<F::Output>>
 where
     I: Send + 'static,
     F: Future<Output: Send> + Send + 'static,
 {
     let mut run = Run::start(items, limit, work);
-    // Nobody reads meanwhile, so a result wakes nobody.
-    while let Some(ended) = run.workers.join_next().await {
-        // What the work owns may panic as the last worker drops it: by then each result is there.
-        assert!(!ended.is_err_and(|it| it.is_cancelled()), "the runtime has ended");
+    while let Some(exit) = run.workers.join_next().await {
+        exit.expect("a worker was stopped before it finished");
     }
-    let mut results = Vec::from(mem::take(&mut run.lists.lock().results));
+
+    let mut results = Vec::new();
+    while let Some(result) = run.next().await {
+        results.push(result);
+    }
     results.sort_unstable_by_key(|(index, _)| *index);
     results.into_iter().map(|(_, result)| result).collect()
 }
 
-/// [`fan_out`] that gives each result as soon as it is there, with the place of its item. The work
-/// begins at once, when all items have been taken, and goes on while nobody reads. To stop it, drop the
-/// stream. If the runtime ends first, so does the stream.
+/// Like [`fan_out`], but yields each result as soon as it is ready, with the index of its item.
+///
+/// The work starts immediately and continues while the stream is not polled. Dropping the stream
+/// cancels it. If the runtime shuts down, the stream ends early.
 ///
 /// # Panics
 ///
-/// Outside of a tokio runtime.
+/// If `limit` is 0, or if called outside a tokio runtime.
 pub fn as_completed<I, F>(
     items: impl IntoIterator<Item = I>,
     limit: usize,
     work: impl Fn(I) -> F + Send + Sync + 'static,
-) -> BoxStream<'static, (usize, Result<F::Output>)>
+) -> BoxStream<'static, (usize, thread::Result<F::Output>)>
 where
     I: Send + 'static,
     F: Future<Output: Send> + Send + 'static,
 {
     let run = Run::start(items, limit, work);
-    stream::unfold(run, async |mut run| Some((run.next().await?, run))).fuse().boxed()
+    let results = stream::unfold(run, async |mut run| {
+        let result = run.next().await?;
+        Some((result, run))
+    });
+    results.fuse().boxed()
 }
 
-/// The workers, and what they work on. Whoever drops it stops them.
+/// A fan-out in progress. Dropping it aborts the workers.
 struct Run<I, T> {
     workers: JoinSet<()>,
-    lists: Arc<Mutex<Lists<I, T>>>,
+    shared: Arc<Shared<I, T>>,
 }
 
-struct Lists<I, T> {
-    /// Those that no worker has taken.
-    items: Enumerate<vec::IntoIter<I>>,
-    /// Those that nobody has read.
-    results: VecDeque<(usize, Result<T>)>,
-    /// As long as there are workers, there are results to come.
-    workers: usize,
-    /// Whoever waits for a result.
-    reader: Option<Waker>,
+struct Shared<I, T> {
+    items: Mutex<VecDeque<(usize, I)>>,
+    results: Mutex<VecDeque<(usize, thread::Result<T>)>>,
+    result_added: Notify,
 }
 
 impl<I: Send + 'static, T: Send + 'static> Run<I, T> {
@@ -87,64 +92,63 @@ impl<I: Send + 'static, T: Send + 'static> Run<I, T> {
         limit: usize,
         work: impl Fn(I) -> F + Send + Sync + 'static,
     ) -> Self {
-        let items: Vec<I> = items.into_iter().collect();
-        let workers = limit.max(1).min(items.len());
-        let items = items.into_iter().enumerate();
-        let lists = Lists { items, results: VecDeque::new(), workers, reader: None };
-        let mut run = Self { workers: JoinSet::new(), lists: Arc::new(Mutex::new(lists)) };
+        assert!(limit > 0, "the limit must be at least 1: use `usize::MAX` for no limit");
+
+        let items: VecDeque<_> = items.into_iter().enumerate().collect();
+        let count = items.len();
+        let shared = Arc::new(Shared {
+            items: Mutex::new(items),
+            results: Mutex::new(VecDeque::new()),
+            result_added: Notify::new(),
+        });
+
         let work = Arc::new(work);
-        for _ in 0..workers {
-            let work = Arc::clone(&work);
-            let lists = scopeguard::guard(Arc::clone(&run.lists), |lists| {
-                change(&lists, |it| it.workers -= 1); // even if the runtime ends before it has begun
-            });
-            run.workers.spawn(async move {
-                let mut next = lists.lock().items.next();
-                while let Some((index, item)) = next {
-                    consume_budget().await; // or work that never waits would let no other task run
-                    let result = AssertUnwindSafe(async { work(item).await }).catch_unwind().await;
-                    next = change(&lists, |it| {
-                        it.results.push_back((index, result));
-                        it.items.next()
-                    });
-                }
-            });
+        let mut workers = JoinSet::new();
+        for _ in 0..limit.min(count) {
+            workers.spawn(run_worker(Arc::clone(&shared), Arc::clone(&work)));
         }
-        run
+        Self { workers, shared }
     }
 
-    /// `None` when all have been read.
-    async fn next(&mut self) -> Option<(usize, Result<T>)> {
+    /// Waits for the next result. Returns `None` once all workers have exited and none is left.
+    async fn next(&mut self) -> Option<(usize, thread::Result<T>)> {
+        // Lets other tasks run now and then, even if a result is always ready.
         consume_budget().await;
-        poll_fn(|context| {
-            let lists = &mut *self.lists.lock();
-            match lists.results.pop_front() {
-                None if lists.workers > 0 => {
-                    lists.reader = Some(context.waker().clone());
-                    Poll::Pending
-                }
-                result => Poll::Ready(result),
+
+        loop {
+            let result = self.shared.results.lock().pop_front();
+            if result.is_some() || self.workers.is_empty() {
+                return result;
             }
-        })
-        .await
+
+            // `Notify` remembers a notification, so a result added just now is not missed.
+            let result_added = pin!(self.shared.result_added.notified());
+            let worker_exited = pin!(self.workers.join_next());
+            future::select(result_added, worker_exited).await;
+        }
     }
 }
 
 impl<I, T> Drop for Run<I, T> {
     fn drop(&mut self) {
-        // A worker stops where it waits. One that computes must find no further item.
-        let _items = mem::take(&mut self.lists.lock().items);
+        // An aborted worker runs on until it next has to wait, and must not start another item.
+        // The items are dropped after the lock is released.
+        let _items = mem::take(&mut *self.shared.items.lock());
     }
 }
 
-/// Changes the lists, and wakes the reader.
-fn change<I, T, R>(lists: &Mutex<Lists<I, T>>, how: impl FnOnce(&mut Lists<I, T>) -> R) -> R {
-    let mut lists = lists.lock();
-    let changed = how(&mut lists);
-    let reader = lists.reader.take();
-    drop(lists); // the reader will want the mutex
-    if let Some(reader) = reader {
-        let _ = catch_unwind(|| reader.wake()); // a panic there must not end a worker
+async fn run_worker<I, F: Future>(shared: Arc<Shared<I, F::Output>>, work: Arc<impl Fn(I) -> F>) {
+    loop {
+        // Lets other tasks run now and then, even if the work never waits.
+        consume_budget().await;
+
+        let next = shared.items.lock().pop_front();
+        let Some((index, item)) = next else { return };
+
+        // `work` is called inside the async block, so that a panic in the call is caught too.
+        let result = AssertUnwindSafe(async { work(item).await }).catch_unwind().await;
+
+        shared.results.lock().push_back((index, result));
+        shared.result_added.notify_one();
     }
-    changed
 }
