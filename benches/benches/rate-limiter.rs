@@ -1,4 +1,4 @@
-//! The rate limiter's forms beside governor: what a check costs, and how long one waits for a turn.
+//! Compares the rate limiter's variants with governor: the cost of a check, and the achieved rate.
 
 use std::num::NonZeroU32;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -7,130 +7,153 @@ use std::time::{Duration, Instant};
 use benches::{Contender, Scenario, race, settings};
 use criterion::{Criterion, criterion_group, criterion_main};
 use governor::{DefaultDirectRateLimiter as Governor, DefaultKeyedRateLimiter, Quota};
-use rate_limiter::{PerKey, channel, fast, lock};
+use rate_limiter::{PerKey, channel, lock};
 use tokio::runtime::Runtime;
 
 const SECOND: Duration = Duration::from_secs(1);
-/// A call a nanosecond, and a burst of seconds: no check is refused.
-const MANY: u32 = 1_000_000_000;
 
-fn quota(calls: u32, per: Duration, burst: u32) -> Quota {
-    let burst = NonZeroU32::new(burst).expect("a burst");
-    Quota::with_period(per / calls).expect("an interval").allow_burst(burst)
+#[derive(Clone, Copy)]
+struct Limit {
+    tokens: u32,
+    period: Duration,
+    burst: u32,
 }
 
-/// Threads check for a while, each the keys 0 to 999 in turn, and all get the same answer.
-fn checks(
-    threads: usize,
-    passes: bool,
-    check: impl Fn(u32) -> bool + Sync,
-) -> impl Fn(u64) -> Duration {
-    move |operations| {
-        let surprised = AtomicBool::new(false);
-        let race = race(threads, SECOND / 50, |stop| {
-            let (mut done, mut as_expected) = (0, true);
-            while !stop.load(Relaxed) {
-                (0..1_000).for_each(|key| as_expected &= check(key) == passes);
-                done += 1_000;
-            }
-            surprised.fetch_or(!as_expected, Relaxed);
-            done
-        });
-        assert!(!surprised.into_inner(), "another answer than {passes}");
-        race.time_of(operations)
-    }
-}
+/// A limit so high that every check passes.
+const GENEROUS: Limit = Limit { tokens: 1_000_000_000, period: SECOND, burst: u32::MAX };
 
-/// `rate-limiter/passes` by threads: threads ask the same limiter whether a call may pass, and it may.
+/// A limit so low that every check but the first is refused.
+const STRICT: Limit = Limit { tokens: 1, period: Duration::from_hours(1), burst: 1 };
+
+/// `rate-limiter/passes` by threads: threads call `try_acquire` on one limiter, and every call
+/// passes.
 fn passes(criterion: &mut Criterion) {
-    answers(criterion, "rate-limiter/passes", (MANY, SECOND, u32::MAX), true);
+    compare_checks(criterion, "rate-limiter/passes", GENEROUS, true);
 }
 
-/// `rate-limiter/refused` by threads: threads ask the same limiter whether a call may pass, and it may
-/// not.
+/// `rate-limiter/refused` by threads: threads call `try_acquire` on one limiter, and every call is
+/// refused.
 fn refused(criterion: &mut Criterion) {
-    answers(criterion, "rate-limiter/refused", (1, SECOND * 3600, 1), false);
+    compare_checks(criterion, "rate-limiter/refused", STRICT, false);
 }
 
-fn answers(
-    criterion: &mut Criterion,
-    name: &str,
-    (calls, per, burst): (u32, Duration, u32),
-    passes: bool,
-) {
-    let runtime = Runtime::new().expect("a runtime");
-    let _inside = runtime.enter();
-    let mut scenario = Scenario::new(criterion, name);
-    for threads in [1, 2] {
-        let fast = fast::RateLimiter::new(calls, per, burst);
-        let lock = lock::RateLimiter::new(calls, per, burst);
-        let channel = channel::RateLimiter::new(calls, per, burst);
-        let governor = Governor::direct(quota(calls, per, burst));
-        let _ = (fast.try_acquire(), lock.try_acquire(), channel.try_acquire(), governor.check()); // pass
-        let all = vec![
-            Contender::new("fast", checks(threads, passes, |_| fast.try_acquire().is_ok())),
-            Contender::new("lock", checks(threads, passes, |_| lock.try_acquire().is_ok())),
-            Contender::new("channel", checks(threads, passes, |_| channel.try_acquire().is_ok())),
-            Contender::new("governor", checks(threads, passes, |_| governor.check().is_ok())),
-        ];
-        scenario.compare(threads, all);
-    }
-}
-
-/// `rate-limiter/keys` by threads: threads ask for one of 1,000 keys whether a call may pass, and it
-/// may.
+/// `rate-limiter/keys` by threads: threads call `try_acquire` for 1,000 keys in turn, and every
+/// call passes.
 fn keys(criterion: &mut Criterion) {
     let mut scenario = Scenario::new(criterion, "rate-limiter/keys");
     for threads in [1, 2] {
-        let fast = PerKey::new(MANY, SECOND, u32::MAX);
-        let governor = DefaultKeyedRateLimiter::keyed(quota(MANY, SECOND, u32::MAX));
-        let ask_governor = |key| governor.check_key(&key).is_ok();
-        let all = vec![
-            Contender::new("fast", checks(threads, true, |key| fast.try_acquire(key).is_ok())),
-            Contender::new("governor", checks(threads, true, ask_governor)),
+        let keyed = PerKey::new(GENEROUS.tokens, GENEROUS.period, GENEROUS.burst);
+        let governor = DefaultKeyedRateLimiter::keyed(quota(GENEROUS));
+
+        let contenders = vec![
+            checks("keyed", threads, true, |key| keyed.try_acquire(key).is_ok()),
+            checks("governor", threads, true, |key| governor.check_key(&key).is_ok()),
         ];
-        scenario.compare(threads, all);
+        scenario.compare(threads, contenders);
     }
 }
 
-/// `rate-limiter/waits` by calls a second: a task waits for its turn before each call, with a burst of
-/// 10 ms' worth; the time per call should be a second divided by the calls.
+/// `rate-limiter/waits` by calls per second: one task waits for a token before each call, so the
+/// ideal time per call is one second divided by the rate.
 fn waits(criterion: &mut Criterion) {
-    let runtime = Runtime::new().expect("a runtime");
-    let _inside = runtime.enter();
+    let runtime = Runtime::new().unwrap();
+    let _context = runtime.enter();
+
     let mut scenario = Scenario::new(criterion, "rate-limiter/waits");
-    for rate in [1_000, 100_000] {
-        let burst = rate / 100;
-        let fast = fast::RateLimiter::new(rate, SECOND, burst);
-        let lock = lock::RateLimiter::new(rate, SECOND, burst);
-        let channel = channel::RateLimiter::new(rate, SECOND, burst);
-        let governor = Governor::direct(quota(rate, SECOND, burst));
-        let all = vec![
-            Contender::new("fast", turns(&runtime, burst, async || fast.acquire().await)),
-            Contender::new("lock", turns(&runtime, burst, async || lock.acquire().await)),
-            Contender::new("channel", turns(&runtime, burst, async || channel.acquire().await)),
-            Contender::new(
-                "governor",
-                turns(&runtime, burst, async || governor.until_ready().await),
-            ),
+    for tokens in [1_000, 100_000] {
+        let burst = tokens / 100;
+        let lock = lock::RateLimiter::new(tokens, SECOND, burst);
+        let channel = channel::RateLimiter::new(tokens, SECOND, burst);
+        let governor = Governor::direct(quota(Limit { tokens, period: SECOND, burst }));
+
+        let contenders = vec![
+            acquires("lock", &runtime, burst, async || lock.acquire().await),
+            acquires("channel", &runtime, burst, async || channel.acquire().await),
+            acquires("governor", &runtime, burst, async || governor.until_ready().await),
         ];
-        scenario.compare(rate as usize, all);
+        scenario.compare(tokens as usize, contenders);
     }
 }
 
-fn turns(runtime: &Runtime, burst: u32, acquire: impl AsyncFn()) -> impl Fn(u64) -> Duration {
-    move |operations| {
-        runtime.block_on(async {
-            for _ in 0..=burst {
-                acquire().await; // what was saved up since the last time
+fn compare_checks(criterion: &mut Criterion, name: &str, limit: Limit, expected: bool) {
+    let runtime = Runtime::new().unwrap();
+    let _context = runtime.enter();
+
+    let mut scenario = Scenario::new(criterion, name);
+    for threads in [1, 2] {
+        let lock = lock::RateLimiter::new(limit.tokens, limit.period, limit.burst);
+        let channel = channel::RateLimiter::new(limit.tokens, limit.period, limit.burst);
+        let governor = Governor::direct(quota(limit));
+
+        // The first check passes under either limit.
+        lock.try_acquire().unwrap();
+        runtime.block_on(channel.try_acquire()).unwrap();
+        governor.check().unwrap();
+
+        let ask_channel = |_| runtime.block_on(channel.try_acquire()).is_ok();
+        let contenders = vec![
+            checks("lock", threads, expected, |_| lock.try_acquire().is_ok()),
+            checks("channel", threads, expected, ask_channel),
+            checks("governor", threads, expected, |_| governor.check().is_ok()),
+        ];
+        scenario.compare(threads, contenders);
+    }
+}
+
+/// Times threads that call `check` with the keys 0 to 999 in turn. It must return `expected`.
+fn checks<'a>(
+    name: &'static str,
+    threads: usize,
+    expected: bool,
+    check: impl Fn(u32) -> bool + Sync + 'a,
+) -> Contender<'a> {
+    Contender::new(name, move |operations| {
+        let is_wrong = AtomicBool::new(false);
+        let race = race(threads, SECOND / 50, |stop| {
+            let mut done = 0;
+            while !stop.load(Relaxed) {
+                for key in 0..1_000 {
+                    let passed = check(key);
+                    if passed != expected {
+                        is_wrong.store(true, Relaxed);
+                    }
+                }
+                done += 1_000;
             }
+            done
+        });
+
+        assert!(!is_wrong.into_inner(), "a check did not return {expected}");
+        race.time_of(operations)
+    })
+}
+
+/// Times one task that calls `acquire` in a loop.
+fn acquires<'a>(
+    name: &'static str,
+    runtime: &'a Runtime,
+    burst: u32,
+    acquire: impl AsyncFn() + 'a,
+) -> Contender<'a> {
+    Contender::new(name, move |operations| {
+        runtime.block_on(async {
+            // Uses up what was saved since the previous measurement: the burst and the timer slack.
+            for _ in 0..=2 * burst {
+                acquire().await;
+            }
+
             let start = Instant::now();
             for _ in 0..operations {
                 acquire().await;
             }
             start.elapsed()
         })
-    }
+    })
+}
+
+fn quota(limit: Limit) -> Quota {
+    let burst = NonZeroU32::new(limit.burst).unwrap();
+    Quota::with_period(limit.period / limit.tokens).unwrap().allow_burst(burst)
 }
 
 criterion_group! {

@@ -1,6 +1,6 @@
-//! 80 requests to a server on loopback that answers 50 a second and refuses the rest with 429.
+//! Sends 80 requests to a local server that allows 50 per second and rejects the rest with 429.
 //!
-//! At 40 a second none is refused. Without a limit, most are.
+//! With a limit of 40 per second, no request is rejected. Without a limit, many are.
 //!
 //! `cargo run -p rate-limiter --example api_client`
 
@@ -18,25 +18,25 @@ const SECOND: Duration = Duration::from_secs(1);
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
-    let server = TcpListener::bind("127.0.0.1:0").await?;
-    let url = format!("http://{}/", server.local_addr()?);
-    let pages = Router::new().route("/", get(answer));
-    tokio::spawn(async { axum::serve(server, pages).await });
+    let listener = TcpListener::bind("127.0.0.1:0").await?;
+    let url = format!("http://{}/", listener.local_addr()?);
+    let app = Router::new().route("/", get(respond));
+    tokio::spawn(async { axum::serve(listener, app).await });
 
     let start = Instant::now();
-    let refused = call(&url, Some(RateLimiter::new(40, SECOND, 1))).await?;
-    println!("40 a second: {refused} of 80 refused, in {:.1} s", start.elapsed().as_secs_f64());
-    assert_eq!(refused, 0);
+    let rejected = send_requests(&url, Some(RateLimiter::new(40, SECOND, 1))).await?;
+    println!("40 per second: {rejected} of 80 rejected, in {:.1?}", start.elapsed());
+    assert_eq!(rejected, 0);
 
-    let refused = call(&url, None).await?;
-    println!("without a limit: {refused} of 80 refused");
-    assert!(refused >= 30);
+    let rejected = send_requests(&url, None).await?;
+    println!("without a limit: {rejected} of 80 rejected");
+    assert!(rejected >= 30);
     Ok(())
 }
 
-/// Sends 80 requests, and returns how many were refused.
-async fn call(url: &str, limiter: Option<RateLimiter>) -> reqwest::Result<usize> {
-    let client = Client::builder().no_proxy().build()?; // there is none on loopback
+/// Sends 80 requests, and returns how many were rejected.
+async fn send_requests(url: &str, limiter: Option<RateLimiter>) -> reqwest::Result<usize> {
+    let client = Client::builder().no_proxy().build()?;
     let mut requests = JoinSet::new();
     for _ in 0..80 {
         if let Some(limiter) = &limiter {
@@ -44,21 +44,25 @@ async fn call(url: &str, limiter: Option<RateLimiter>) -> reqwest::Result<usize>
         }
         requests.spawn(client.get(url).send());
     }
-    let mut refused = 0;
-    for answer in requests.join_all().await {
-        refused += usize::from(answer?.status() == StatusCode::TOO_MANY_REQUESTS);
+
+    let mut rejected = 0;
+    for response in requests.join_all().await {
+        if response?.status() == StatusCode::TOO_MANY_REQUESTS {
+            rejected += 1;
+        }
     }
-    Ok(refused)
+    Ok(rejected)
 }
 
-/// The server counts for itself: no second may have more than 50 answers.
-async fn answer() -> StatusCode {
-    static ANSWERED: Mutex<Vec<Instant>> = Mutex::new(Vec::new());
-    let mut answered = ANSWERED.lock().expect("nobody panics with it");
-    answered.retain(|at| at.elapsed() < SECOND);
-    if answered.len() == 50 {
+/// Accepts a request unless 50 were accepted within the last second.
+async fn respond() -> StatusCode {
+    static ACCEPTED: Mutex<Vec<Instant>> = Mutex::new(Vec::new());
+
+    let mut accepted = ACCEPTED.lock().unwrap();
+    accepted.retain(|time| time.elapsed() < SECOND);
+    if accepted.len() == 50 {
         return StatusCode::TOO_MANY_REQUESTS;
     }
-    answered.push(Instant::now());
+    accepted.push(Instant::now());
     StatusCode::OK
 }

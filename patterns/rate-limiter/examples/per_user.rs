@@ -1,5 +1,6 @@
-//! A server that allows each user 5 requests a second, and 10 at once after a pause. Whoever asks
-//! for more gets 429 and is told when to come back. Nobody else notices.
+//! A server that allows each user 5 requests per second, with a burst of 10.
+//!
+//! A user who sends more gets 429 and a `Retry-After` header. Other users are not affected.
 //!
 //! `cargo run -p rate-limiter --example per_user`
 
@@ -17,15 +18,18 @@ use reqwest::Client;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
-/// Stands before all pages of the server.
+/// Middleware that rejects a request if its user has no token left.
 async fn limit(State(users): State<Arc<PerKey<String>>>, request: Request, next: Next) -> Response {
+    // A real server would take the user from its authentication, not from a header.
     let Some(user) = request.headers().get("x-user").and_then(|name| name.to_str().ok()) else {
-        return (StatusCode::UNAUTHORIZED, "say who you are in the header x-user").into_response();
+        return (StatusCode::UNAUTHORIZED, "the x-user header is missing").into_response();
     };
+
     match users.try_acquire(user.to_owned()) {
         Ok(()) => next.run(request).await,
-        Err(wait) => {
-            let seconds = wait.as_secs_f64().ceil(); // the header knows no fractions
+        Err(error) => {
+            // The header holds whole seconds. Rounding down would invite a retry that is too early.
+            let seconds = error.retry_after.as_secs_f64().ceil();
             (StatusCode::TOO_MANY_REQUESTS, [(RETRY_AFTER, seconds.to_string())]).into_response()
         }
     }
@@ -34,37 +38,51 @@ async fn limit(State(users): State<Arc<PerKey<String>>>, request: Request, next:
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
     let users = Arc::new(PerKey::new(5, Duration::from_secs(1), 10));
-    let pages =
-        Router::new().route("/", get(|| async { "hello" })).layer(from_fn_with_state(users, limit));
-    let server = TcpListener::bind("127.0.0.1:0").await?;
-    let url = format!("http://{}/", server.local_addr()?);
-    tokio::spawn(async { axum::serve(server, pages).await });
+    let app = Router::new().route("/", get(|| async { "hello" }));
+    let app = app.layer(from_fn_with_state(users, limit));
 
-    let (greedy, patient) = tokio::try_join!(ask(&url, "greedy", 100), ask(&url, "patient", 8))?;
-    println!("greedy: {} of 100 refused, come back in {} s", greedy.0, greedy.1);
-    println!("patient: {} of 8 refused", patient.0);
-    assert!(greedy.0 > 50 && patient.0 == 0);
+    let listener = TcpListener::bind("127.0.0.1:0").await?;
+    let url = format!("http://{}/", listener.local_addr()?);
+    tokio::spawn(async { axum::serve(listener, app).await });
 
-    #[expect(clippy::disallowed_methods, reason = "the server asked for it")]
-    tokio::time::sleep(Duration::from_secs(greedy.1)).await;
-    let (refused, _) = ask(&url, "greedy", 1).await?;
-    println!("greedy came back: {refused} of 1 refused");
-    assert_eq!(refused, 0);
+    let ann = send_requests(&url, "ann", 100).await?;
+    println!("ann: {} of 100 rejected, retry after {:?}", ann.rejected, ann.retry_after);
+    assert!(ann.rejected > 50);
+
+    let bob = send_requests(&url, "bob", 8).await?;
+    println!("bob: {} of 8 rejected", bob.rejected);
+    assert_eq!(bob.rejected, 0);
+
+    #[expect(clippy::disallowed_methods, reason = "the server asked for this delay")]
+    tokio::time::sleep(ann.retry_after).await;
+    let ann = send_requests(&url, "ann", 1).await?;
+    println!("ann, after waiting: {} of 1 rejected", ann.rejected);
+    assert_eq!(ann.rejected, 0);
     Ok(())
 }
 
-/// Sends so many requests at once. Returns how many were refused, and for how many seconds.
-async fn ask(url: &str, user: &'static str, times: usize) -> Result<(usize, u64), Box<dyn Error>> {
-    let client = Client::builder().no_proxy().build()?; // there is none on loopback
-    let requests: JoinSet<_> =
-        (0..times).map(|_| client.get(url).header("x-user", user).send()).collect();
-    let (mut refused, mut seconds) = (0, 0);
-    for answer in requests.join_all().await {
-        let answer = answer?;
-        if answer.status() == StatusCode::TOO_MANY_REQUESTS {
-            refused += 1;
-            seconds = answer.headers()[RETRY_AFTER].to_str()?.parse()?;
+#[derive(Default)]
+struct Outcome {
+    rejected: usize,
+    retry_after: Duration,
+}
+
+/// Sends `count` requests at once.
+async fn send_requests(url: &str, user: &str, count: usize) -> Result<Outcome, Box<dyn Error>> {
+    let client = Client::builder().no_proxy().build()?;
+    let mut requests = JoinSet::new();
+    for _ in 0..count {
+        requests.spawn(client.get(url).header("x-user", user).send());
+    }
+
+    let mut outcome = Outcome::default();
+    for response in requests.join_all().await {
+        let response = response?;
+        if response.status() == StatusCode::TOO_MANY_REQUESTS {
+            let seconds = response.headers()[RETRY_AFTER].to_str()?.parse()?;
+            outcome.retry_after = Duration::from_secs(seconds);
+            outcome.rejected += 1;
         }
     }
-    Ok((refused, seconds))
+    Ok(outcome)
 }

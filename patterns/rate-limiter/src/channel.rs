@@ -1,82 +1,194 @@
-//! A bucket with room for a burst of calls, which is a channel. To pass, put a call in; that waits
-//! while the bucket is full. A task takes one out every interval.
+//! A rate limiter whose token bucket is owned by one task and reached by messages.
 //!
-//! The task goes by the time at which a call came, not at which it passed, so that a late timer does
-//! not lower the rate. Giving up leaves nothing in the bucket.
+//! Callers send a request and wait for the reply. The task queues the requests that have to wait,
+//! and replies to each in turn once the bucket has enough tokens. A cancelled caller drops its end
+//! of the reply channel, which tells the task to skip it.
 
-use std::sync::Arc;
+use std::collections::VecDeque;
+use std::mem;
 use std::time::Duration;
 
-use tokio::sync::mpsc::{Sender, channel, error::TrySendError};
-use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep_until};
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::sleep;
 
-/// No burst is smaller than what passes in this time: so late may a timer be and not lower the rate.
-const LATE: Duration = Duration::from_millis(10);
+use super::bucket::{Bucket, Rate, RateLimited};
 
-/// Lets so many calls pass in a second, an hour or a day. Clones share the limit.
+/// The task receives requests promptly even while callers wait, so a small channel is enough.
+const CHANNEL_CAPACITY: usize = 64;
+
+/// A token bucket that serves waiters in order of arrival. Clones share the same bucket.
+///
+/// The limiter runs a task, which exits when the last clone is dropped. All methods panic if the
+/// runtime of that task has shut down.
 #[derive(Clone, Debug)]
-pub struct RateLimiter(Arc<Limit>);
-
-#[derive(Debug)]
-struct Limit {
-    interval: Duration,
-    bucket: Sender<()>,
-    /// The earliest time at which each call in the bucket may leave it. There is always room, as it
-    /// is emptied before the bucket.
-    leave: Sender<Instant>,
-    /// Ends with the last clone.
-    _task: JoinSet<()>,
+pub struct RateLimiter {
+    rate: Rate,
+    requests: mpsc::Sender<Request>,
 }
 
 impl RateLimiter {
-    /// `calls` in each `per`, evenly spread, and up to `burst` together after a pause.
-    ///
-    /// If `calls` is 0, nothing passes after the burst. More than one a nanosecond is no limit.
+    /// Creates a limiter that earns `tokens` per `period` and saves up to `burst`. It starts full.
     ///
     /// # Panics
     ///
-    /// Outside of a tokio runtime, which must live as long as the limiter.
-    pub fn new(calls: u32, per: Duration, burst: u32) -> Self {
-        let longest = Duration::from_secs(1 << 30); // 34 years; with more the sums could overflow
-        let interval = per.checked_div(calls).unwrap_or(longest).min(longest);
-        let least = LATE.as_nanos() / interval.as_nanos().max(1);
-        let room = burst.max(least as u32).max(1) as usize;
-        let (bucket, mut full) = channel(room);
-        let (leave, mut calls) = channel(room);
-        let mut next = Instant::now();
-        let mut task = JoinSet::new();
-        task.spawn(async move {
-            while let Some(earliest) = calls.recv().await {
-                next = (next + interval).max(earliest);
-                if next > Instant::now() {
-                    sleep_until(next).await;
-                }
-                full.recv().await;
-            }
-        });
-        Self(Arc::new(Limit { interval, bucket, leave, _task: task }))
+    /// If any argument is zero, or if called outside a tokio runtime.
+    pub fn new(tokens: u32, period: Duration, burst: u32) -> Self {
+        let rate = Rate::new(tokens, period, burst);
+        let (requests, receiver) = mpsc::channel(CHANNEL_CAPACITY);
+        let owner = Owner { bucket: Bucket::new(rate), waiters: VecDeque::new() };
+        tokio::spawn(owner.run(receiver));
+        Self { rate, requests }
     }
 
-    /// Waits until this call may pass. Cancel safe: to stop waiting, drop the future.
+    /// Waits for one token and takes it.
+    ///
+    /// # Cancel safety
+    ///
+    /// A cancelled call takes no token, unless the reply was already on its way.
     pub async fn acquire(&self) {
-        let came = Instant::now();
-        self.0.bucket.send(()).await.expect("the limiter's runtime has ended");
-        // Not before now, or all who waited for a blocked runtime would pass at once.
-        let _ = self.0.leave.try_send(Instant::now().max(came + self.0.interval));
+        self.acquire_many(1).await;
     }
 
-    /// Passes if there is room and nobody waits for it.
+    /// Waits for `count` tokens and takes them all at once.
+    ///
+    /// # Panics
+    ///
+    /// If `count` exceeds the burst, because the wait would never end.
+    ///
+    /// # Cancel safety
+    ///
+    /// A cancelled call takes no tokens, unless the reply was already on its way.
+    pub async fn acquire_many(&self, count: u32) {
+        self.rate.assert_within_burst(count);
+        self.ask(|reply| Request::Acquire(Waiter { count, reply })).await;
+    }
+
+    /// Takes one token if there is one. It waits only for the task's reply.
     ///
     /// # Errors
     ///
-    /// How long to wait before it is worth another try.
-    pub fn try_acquire(&self) -> Result<(), Duration> {
-        match self.0.bucket.try_send(()) {
-            Err(TrySendError::Full(())) => return Err(self.0.interval),
-            sent => sent.expect("the limiter's runtime has ended"),
+    /// If there is no token beyond those that other callers are waiting for.
+    ///
+    /// # Cancel safety
+    ///
+    /// A cancelled call may still take the token.
+    pub async fn try_acquire(&self) -> Result<(), RateLimited> {
+        self.try_acquire_many(1).await
+    }
+
+    /// Takes `count` tokens if there are enough. It waits only for the task's reply.
+    ///
+    /// # Errors
+    ///
+    /// If there are not enough tokens beyond those that other callers are waiting for.
+    ///
+    /// # Panics
+    ///
+    /// If `count` exceeds the burst, because no retry could ever succeed.
+    ///
+    /// # Cancel safety
+    ///
+    /// A cancelled call may still take the tokens.
+    pub async fn try_acquire_many(&self, count: u32) -> Result<(), RateLimited> {
+        self.rate.assert_within_burst(count);
+        self.ask(|reply| Request::TryAcquire { count, reply }).await
+    }
+
+    /// Returns how many tokens can be taken without waiting.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe, because it changes nothing.
+    pub async fn available_tokens(&self) -> u32 {
+        self.ask(|reply| Request::Available { reply }).await
+    }
+
+    /// Sends a request to the task and waits for the reply.
+    async fn ask<T>(&self, request: impl FnOnce(oneshot::Sender<T>) -> Request) -> T {
+        let (sender, reply) = oneshot::channel();
+        // If sending fails, the request is dropped along with `sender`, and the next line panics.
+        let _ = self.requests.send(request(sender)).await;
+        reply.await.expect("the runtime that created the rate limiter has shut down")
+    }
+}
+
+enum Request {
+    Acquire(Waiter),
+    TryAcquire { count: u32, reply: oneshot::Sender<Result<(), RateLimited>> },
+    Available { reply: oneshot::Sender<u32> },
+}
+
+struct Waiter {
+    count: u32,
+    reply: oneshot::Sender<()>,
+}
+
+/// The state of the task. It ignores failed replies, which only mean that a caller was cancelled.
+struct Owner {
+    bucket: Bucket,
+    waiters: VecDeque<Waiter>,
+}
+
+impl Owner {
+    async fn run(mut self, mut requests: mpsc::Receiver<Request>) {
+        loop {
+            let request = tokio::select! {
+                biased;
+                () = self.serve_first_waiter(), if !self.waiters.is_empty() => continue,
+                request = requests.recv() => request,
+            };
+            let Some(request) = request else { return };
+            self.handle(request);
         }
-        let _ = self.0.leave.try_send(Instant::now() + self.0.interval);
-        Ok(())
+    }
+
+    fn handle(&mut self, request: Request) {
+        match request {
+            Request::Acquire(waiter) => {
+                self.bucket.add_waiter(waiter.count);
+                self.waiters.push_back(waiter);
+            }
+            Request::TryAcquire { count, reply } => {
+                self.remove_cancelled_waiters();
+                let _ = reply.send(self.bucket.try_take(count));
+            }
+            Request::Available { reply } => {
+                self.remove_cancelled_waiters();
+                let _ = reply.send(self.bucket.available());
+            }
+        }
+    }
+
+    /// Waits until the first waiter has its tokens or is cancelled, and removes it from the queue.
+    ///
+    /// This is cancel safe, because it changes nothing before its last `.await`.
+    async fn serve_first_waiter(&mut self) {
+        let Waiter { count, reply } = &mut self.waiters[0];
+        loop {
+            if reply.is_closed() {
+                self.bucket.cancel_waiter(*count);
+                break;
+            }
+            let Err(limited) = self.bucket.try_serve_waiter(*count) else { break };
+            tokio::select! {
+                biased;
+                () = reply.closed() => {}
+                () = sleep(limited.retry_after) => {}
+            }
+        }
+
+        let waiter = self.waiters.pop_front().expect("the queue has a first waiter");
+        let _ = waiter.reply.send(());
+    }
+
+    /// Scans the whole queue, because only the first waiter is watched for cancellation.
+    fn remove_cancelled_waiters(&mut self) {
+        for waiter in mem::take(&mut self.waiters) {
+            if waiter.reply.is_closed() {
+                self.bucket.cancel_waiter(waiter.count);
+            } else {
+                self.waiters.push_back(waiter);
+            }
+        }
     }
 }

@@ -1,10 +1,13 @@
 #![doc = include_str!("../README.md")]
-#![expect(clippy::disallowed_methods, reason = "what it waits for is the time itself")]
+#![expect(clippy::disallowed_methods, reason = "a rate limiter waits for time to pass")]
 
+mod bucket;
 pub mod channel;
-pub mod fast;
+mod keyed;
 pub mod lock;
 #[cfg(feature = "redis")]
 pub mod redis;
 
-pub use fast::{PerKey, RateLimiter};
+pub use bucket::RateLimited;
+pub use keyed::PerKey;
+pub use lock::RateLimiter;

@@ -1,88 +1,129 @@
-//! The time of the next slot, behind a mutex. Only the first in line waits for it, so a caller that
-//! stops waiting leaves it to the next.
+//! A rate limiter that keeps its token bucket behind a mutex.
 //!
-//! Slots are times, one interval apart. Whoever wakes up late takes the slot it waited for, not the
-//! time it woke up at, and so delays nobody. Slots that passed while nobody could run are gone, or
-//! all who wait would pass at once.
+//! A caller that finds enough tokens takes them and goes on. The others queue for an async mutex,
+//! which tokio hands out in order of arrival. Only its holder sleeps until there are enough tokens,
+//! and it takes them after waking up, so a cancelled waiter has taken nothing.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::sync::Semaphore;
 use tokio::task::coop::consume_budget;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
-/// No burst is smaller than what passes in this time: so late may a timer be and not lower the rate.
-const LATE: Duration = Duration::from_millis(10);
+use super::bucket::{Bucket, Rate, RateLimited};
 
-/// Lets so many calls pass in a second, an hour or a day. Clones share the limit.
+/// A token bucket that serves waiters in order of arrival. Clones share the same bucket.
 #[derive(Clone, Debug)]
-pub struct RateLimiter(Arc<Limit>);
+pub struct RateLimiter {
+    shared: Arc<Shared>,
+}
 
 #[derive(Debug)]
-struct Limit {
-    interval: Duration,
-    /// So long before its time may a slot be taken: this is the burst.
-    ahead: Duration,
-    next: Mutex<Instant>,
-    /// One permit, held by the first in line; the others queue for it.
-    turn: Semaphore,
+struct Shared {
+    rate: Rate,
+    bucket: Mutex<Bucket>,
+    /// Held by the first waiter in the queue.
+    turn: tokio::sync::Mutex<()>,
 }
 
 impl RateLimiter {
-    /// `calls` in each `per`, evenly spread, and up to `burst` together after a pause.
+    /// Creates a limiter that earns `tokens` per `period` and saves up to `burst`. It starts full.
     ///
-    /// If `calls` is 0, nothing passes after the burst. More than one a nanosecond is no limit.
-    pub fn new(calls: u32, per: Duration, burst: u32) -> Self {
-        let longest = Duration::from_secs(1 << 30); // 34 years; with more the sums could overflow
-        let interval = per.checked_div(calls).unwrap_or(longest).min(longest);
-        let ahead = interval * burst.saturating_sub(1);
-        Self(Arc::new(Limit {
-            interval,
-            ahead: ahead.max(LATE.saturating_sub(interval)),
-            next: Mutex::new(Instant::now()),
-            turn: Semaphore::new(1),
-        }))
+    /// # Panics
+    ///
+    /// If any argument is zero.
+    pub fn new(tokens: u32, period: Duration, burst: u32) -> Self {
+        let rate = Rate::new(tokens, period, burst);
+        let bucket = Mutex::new(Bucket::new(rate));
+        let turn = tokio::sync::Mutex::new(());
+        Self { shared: Arc::new(Shared { rate, bucket, turn }) }
     }
 
-    /// Waits until this call may pass. Cancel safe: to stop waiting, drop the future.
+    /// Waits for one token and takes it.
+    ///
+    /// # Cancel safety
+    ///
+    /// A cancelled call takes no token. It only loses its place in the queue.
     pub async fn acquire(&self) {
-        consume_budget().await; // or a task that never has to wait would let no other run
-        if self.try_acquire().is_ok() {
-            return;
-        }
-        let came = Instant::now();
-        let _turn = self.0.turn.acquire().await;
-        while let Err(wait) = self.0.take(Some(came)) {
-            sleep(wait).await;
+        self.acquire_many(1).await;
+    }
+
+    /// Waits for `count` tokens and takes them all at once.
+    ///
+    /// # Panics
+    ///
+    /// If `count` exceeds the burst, because the wait would never end.
+    ///
+    /// # Cancel safety
+    ///
+    /// A cancelled call takes no tokens. It only loses its place in the queue.
+    pub async fn acquire_many(&self, count: u32) {
+        // Lets other tasks run now and then, even if this caller never has to wait.
+        consume_budget().await;
+
+        let Err(_) = self.try_acquire_many(count) else { return };
+
+        let mut waiter = Waiter::new(&self.shared.bucket, count);
+        let _turn = self.shared.turn.lock().await;
+        while let Err(limited) = waiter.try_take() {
+            sleep(limited.retry_after).await;
         }
     }
 
-    /// Passes if there is a slot and nobody waits for it.
+    /// Takes one token without waiting.
     ///
     /// # Errors
     ///
-    /// How long to wait before it is worth another try.
-    pub fn try_acquire(&self) -> Result<(), Duration> {
-        if self.0.turn.available_permits() == 0 {
-            return Err(self.0.interval); // the next slot is taken
-        }
-        self.0.take(None)
+    /// If there is no token beyond those that other callers are waiting for.
+    pub fn try_acquire(&self) -> Result<(), RateLimited> {
+        self.try_acquire_many(1)
+    }
+
+    /// Takes `count` tokens without waiting.
+    ///
+    /// # Errors
+    ///
+    /// If there are not enough tokens beyond those that other callers are waiting for.
+    ///
+    /// # Panics
+    ///
+    /// If `count` exceeds the burst, because no retry could ever succeed.
+    pub fn try_acquire_many(&self, count: u32) -> Result<(), RateLimited> {
+        self.shared.rate.assert_within_burst(count);
+        self.shared.bucket.lock().try_take(count)
+    }
+
+    /// Returns how many tokens can be taken without waiting.
+    pub fn available_tokens(&self) -> u32 {
+        self.shared.bucket.lock().available()
     }
 }
 
-impl Limit {
-    /// Takes the next slot for someone who came then, or now; or says how long until it is due.
-    fn take(&self, came: Option<Instant>) -> Result<(), Duration> {
-        let mut next = self.next.lock();
-        let now = Instant::now(); // not before the lock: one may wait for it, and time would go on
-        let slot = next.max(came.unwrap_or(now)); // slots that passed before anybody came are gone
-        let wait = slot.saturating_duration_since(now).saturating_sub(self.ahead);
-        if !wait.is_zero() {
-            return Err(wait);
-        }
-        *next = now.max(slot + self.interval); // and so are those that passed since
+/// Counts a caller as waiting until it has its tokens or is cancelled.
+struct Waiter<'a> {
+    bucket: &'a Mutex<Bucket>,
+    count: u32,
+    is_served: bool,
+}
+
+impl<'a> Waiter<'a> {
+    fn new(bucket: &'a Mutex<Bucket>, count: u32) -> Self {
+        bucket.lock().add_waiter(count);
+        Self { bucket, count, is_served: false }
+    }
+
+    fn try_take(&mut self) -> Result<(), RateLimited> {
+        self.bucket.lock().try_serve_waiter(self.count)?;
+        self.is_served = true;
         Ok(())
+    }
+}
+
+impl Drop for Waiter<'_> {
+    fn drop(&mut self) {
+        if !self.is_served {
+            self.bucket.lock().cancel_waiter(self.count);
+        }
     }
 }

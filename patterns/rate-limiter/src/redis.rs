@@ -1,179 +1,336 @@
-//! The time of the next slot is one number in Redis, and a script moves it on. So one limit holds for all processes on
-//! all machines. Only the server's clock counts, so theirs need not agree.
+//! A rate limiter that keeps its token bucket in Redis, so that many machines share one limit.
+//!
+//! The whole bucket is one number: the time at which it will be full again. Taking tokens moves
+//! that time forward, in a script that Redis runs atomically. This is known as the generic cell
+//! rate algorithm (GCRA). Only the server's clock is used, so the clients' clocks need not agree.
 
-use std::fmt::Display;
+use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use redis::aio::{ConnectionManager, ConnectionManagerConfig};
 use redis::{Client, RedisError, Script};
-use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep};
 
-/// No burst is smaller than what passes in this time: so late may a timer be and not lower the rate.
-const LATE: Duration = Duration::from_millis(10);
-/// Redis has so long to answer.
-const PATIENCE: Duration = Duration::from_millis(500);
+/// The bucket holds at least the tokens earned in this time, so that late timers and round trips
+/// do not lower the rate.
+const TIMER_SLACK: Duration = Duration::from_millis(10);
 
-/// Times are microseconds. It returns how long to wait, or 0 if the slot is taken. Who is late by less than a second
-/// still has its slot, so the key stays for as long as that.
-const TAKE: &str = "
+/// How long Redis has to accept a connection or to respond.
+const REDIS_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// Takes tokens and returns 0, or returns how long to wait. All times are in microseconds.
+const TAKE_SCRIPT: &str = "
+    local interval = tonumber(ARGV[1]) -- The time it takes to earn one token.
+    local capacity = tonumber(ARGV[2]) -- The time it takes to fill the bucket.
+    local count = tonumber(ARGV[3])    -- The number of tokens to take.
+    local reserved = tonumber(ARGV[4]) -- The number of tokens to leave for waiters.
+    local waited = tonumber(ARGV[5])   -- How long the caller has been waiting.
+
     local time = redis.call('TIME')
     local now = time[1] * 1000000 + time[2]
-    local interval, ahead, waited = tonumber(ARGV[1]), tonumber(ARGV[2]), tonumber(ARGV[3])
-    local next = tonumber(redis.call('GET', KEYS[1]) or 0)
-    if next > now + ahead + interval then next = 0 end -- somebody has set the clock back
-    local slot = math.max(next, now - math.min(waited, 1000000)) -- slots that passed before anybody came are gone
-    if slot > now + ahead then return math.ceil(slot - now - ahead) end
-    next = math.max(now, slot + interval) -- and so are those that passed since
-    redis.call('SET', KEYS[1], string.format('%.17g', next), 'PX', math.ceil((next - now) / 1000) + 1000)
+    local full_at = tonumber(redis.call('GET', KEYS[1]) or 0)
+
+    -- This is only possible if the clock was set back.
+    if full_at > now + capacity then
+        full_at = 0
+    end
+
+    -- A waiter that wakes up late is backdated, by at most one token and at most one second.
+    full_at = math.max(full_at, now - math.min(waited, interval, 1000000))
+
+    local wait = (full_at - now) + (reserved + count) * interval - capacity
+    if wait > 0 then
+        return math.ceil(wait)
+    end
+
+    -- The key expires one second after the bucket is full.
+    full_at = math.max(now, full_at + count * interval)
+    local expiry_millis = math.ceil((full_at - now) / 1000) + 1000
+    redis.call('SET', KEYS[1], string.format('%.17g', full_at), 'PX', expiry_millis)
     return 0";
 
-/// Lets so many calls pass in a second, an hour or a day, from all who use the same name. Clones wait in one line.
+/// A token bucket shared by all processes that open it under the same name.
+///
+/// Clones share one queue of waiters, which is served in order of arrival. There is no order
+/// between separately opened limiters.
 #[derive(Clone, Debug)]
-pub struct RateLimiter(Arc<Limit>);
-
-#[derive(Debug)]
-struct Limit {
-    server: Arc<Mutex<Server>>,
-    script: Script,
+pub struct RateLimiter {
+    server: Arc<Server>,
+    /// The Redis key.
     name: String,
-    interval: Duration,
-    /// So long before its time may a slot be taken: this is the burst.
-    ahead: Duration,
-    /// One permit, held by the first in line; the others queue for it, and do not ask Redis.
-    turn: Semaphore,
+    /// The time it takes to earn one token.
+    interval_micros: f64,
+    burst: u32,
+    queue: Arc<Queue>,
 }
 
-/// What all keys share.
+/// The error returned by [`RateLimiter::try_acquire`] and [`RateLimiter::try_acquire_many`].
 #[derive(Debug)]
-struct Server {
-    client: Client,
-    connection: ConnectionManager,
-    /// When it last gave no answer.
-    silent: Option<(Instant, RedisError)>,
-}
-
-/// Why a call did not pass.
-#[derive(Debug)]
-pub enum Refused {
-    /// So long it should wait before it is worth another try.
-    TooSoon(Duration),
-    /// Redis did not answer. Whether calls may pass meanwhile is yours to decide.
-    Away(RedisError),
+pub enum TryAcquireError {
+    /// There were not enough tokens, and none were taken.
+    RateLimited {
+        /// How long until there are enough tokens for this queue's waiters and for this request.
+        retry_after: Duration,
+    },
+    /// Redis failed or did not respond. The caller decides whether to allow the call anyway.
+    Unavailable(RedisError),
 }
 
 impl RateLimiter {
-    /// `calls` in each `per`, evenly spread, and up to `burst` together after a pause. The URL is one like
-    /// `redis://:password@host`.
+    /// Opens the limiter `name`, which earns `tokens` per `period` and saves up to `burst`.
     ///
-    /// If `calls` is 0, nothing passes after the burst. More than one a microsecond is no limit.
+    /// The URL looks like `redis://:password@host`. If more than `burst` tokens are earned in
+    /// 10 ms, the bucket holds that many instead.
     ///
     /// # Errors
     ///
-    /// If there is no Redis.
+    /// If the URL is invalid or Redis cannot be reached.
+    ///
+    /// # Panics
+    ///
+    /// If `tokens`, `period` or `burst` is zero.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe, because it changes nothing in Redis.
     pub async fn open(
         url: &str,
         name: &str,
-        calls: u32,
-        per: Duration,
+        tokens: u32,
+        period: Duration,
         burst: u32,
     ) -> Result<Self, RedisError> {
-        let client = Client::open(url)?;
-        let connection = client.get_connection_manager_with_config(config()).await?;
-        let longest = Duration::from_secs(1 << 30); // 34 years
-        let interval = per.checked_div(calls).unwrap_or(longest).min(longest);
-        let ahead = (interval * burst.saturating_sub(1)).min(longest);
-        Ok(Self(Arc::new(Limit {
-            server: Arc::new(Mutex::new(Server { client, connection, silent: None })),
-            script: Script::new(TAKE),
+        assert!(tokens > 0, "the rate must be at least 1 token per period");
+        assert!(!period.is_zero(), "the period must be longer than zero");
+        assert!(burst > 0, "the burst must be at least 1 token");
+
+        Ok(Self {
+            server: Arc::new(Server::connect(url).await?),
             name: name.to_owned(),
-            interval,
-            ahead: ahead.max(LATE.saturating_sub(interval)),
-            turn: Semaphore::new(1),
-        })))
+            interval_micros: micros(period) / f64::from(tokens),
+            burst,
+            queue: Arc::default(),
+        })
     }
 
-    /// The same limit for this key alone, such as a user.
+    /// Returns a limiter with the same rate and a separate bucket for `key`, such as a user.
     #[must_use]
-    pub fn of(&self, key: impl Display) -> Self {
-        let Limit { server, script, name, interval, ahead, .. } = &*self.0;
-        let (name, turn) = (format!("{name}:{key}"), Semaphore::new(1));
-        let (server, script) = (Arc::clone(server), script.clone());
-        Self(Arc::new(Limit { server, script, name, interval: *interval, ahead: *ahead, turn }))
+    pub fn for_key(&self, key: impl fmt::Display) -> Self {
+        Self { name: format!("{}:{key}", self.name), queue: Arc::default(), ..self.clone() }
     }
 
-    /// Waits until this call may pass. To stop waiting, drop the future: at worst one slot is lost by that.
+    /// Waits for one token and takes it.
     ///
     /// # Errors
     ///
-    /// If Redis does not answer.
+    /// If Redis fails or does not respond.
+    ///
+    /// # Cancel safety
+    ///
+    /// A call that is cancelled during a request to Redis may still take the token.
     pub async fn acquire(&self) -> Result<(), RedisError> {
-        let came = Instant::now();
-        let _turn = self.0.turn.acquire().await;
-        if let Some((when, error)) = &self.0.server.lock().silent
-            && *when > came
-        {
-            return Err(error.clone()); // or each in line would wait for it, one after the other
+        self.acquire_many(1).await
+    }
+
+    /// Waits for `count` tokens and takes them all at once.
+    ///
+    /// # Errors
+    ///
+    /// If Redis fails or does not respond.
+    ///
+    /// # Panics
+    ///
+    /// If `count` exceeds the burst.
+    ///
+    /// # Cancel safety
+    ///
+    /// A call that is cancelled during a request to Redis may still take the tokens.
+    pub async fn acquire_many(&self, count: u32) -> Result<(), RedisError> {
+        self.assert_within_burst(count);
+
+        let arrived = Instant::now();
+        let _waiter = Waiter::new(&self.queue, count);
+        let _turn = self.queue.turn.lock().await;
+
+        // Without this, all waiters would run into the timeout one after the other.
+        if let Some(error) = self.server.timeout_since(arrived) {
+            return Err(error);
         }
+
         loop {
-            match self.0.take(came.elapsed()).await {
+            match self.take(count, 0, arrived.elapsed()).await {
                 Ok(()) => return Ok(()),
-                Err(Refused::TooSoon(wait)) => sleep(wait).await,
-                Err(Refused::Away(error)) => return Err(error),
+                Err(TryAcquireError::RateLimited { retry_after }) => sleep(retry_after).await,
+                Err(TryAcquireError::Unavailable(error)) => return Err(error),
             }
         }
     }
 
-    /// Passes if there is a slot and nobody waits for it here.
+    /// Takes one token if there is one. It waits only for Redis to respond.
     ///
     /// # Errors
     ///
-    /// How long to wait before it is worth another try, or that Redis does not answer.
-    pub async fn try_acquire(&self) -> Result<(), Refused> {
-        if self.0.turn.available_permits() == 0 {
-            return Err(Refused::TooSoon(self.0.interval)); // the next slot is taken
+    /// If there is no token beyond those that this queue is waiting for, or if Redis fails.
+    ///
+    /// # Cancel safety
+    ///
+    /// A cancelled call may still take the token.
+    pub async fn try_acquire(&self) -> Result<(), TryAcquireError> {
+        self.try_acquire_many(1).await
+    }
+
+    /// Takes `count` tokens if there are enough. It waits only for Redis to respond.
+    ///
+    /// # Errors
+    ///
+    /// If there are not enough tokens beyond those that this queue is waiting for, or if Redis
+    /// fails.
+    ///
+    /// # Panics
+    ///
+    /// If `count` exceeds the burst.
+    ///
+    /// # Cancel safety
+    ///
+    /// A cancelled call may still take the tokens.
+    pub async fn try_acquire_many(&self, count: u32) -> Result<(), TryAcquireError> {
+        self.assert_within_burst(count);
+        self.take(count, self.queue.waiting.load(Relaxed), Duration::ZERO).await
+    }
+
+    /// Runs [`TAKE_SCRIPT`], which explains the arguments.
+    async fn take(
+        &self,
+        count: u32,
+        reserved: u64,
+        waited: Duration,
+    ) -> Result<(), TryAcquireError> {
+        let capacity = f64::max(f64::from(self.burst) * self.interval_micros, micros(TIMER_SLACK));
+        let mut call = self.server.script.key(&self.name);
+        call.arg(self.interval_micros).arg(capacity).arg(count).arg(reserved).arg(micros(waited));
+
+        let mut connection = self.server.connection.lock().clone();
+        match call.invoke_async(&mut connection).await {
+            Ok(0) => Ok(()),
+            Ok(wait) => {
+                Err(TryAcquireError::RateLimited { retry_after: Duration::from_micros(wait) })
+            }
+            Err(error) => {
+                if error.is_timeout() {
+                    self.server.reconnect_after_timeout(&error);
+                }
+                Err(TryAcquireError::Unavailable(error))
+            }
         }
-        self.0.take(Duration::ZERO).await
+    }
+
+    fn assert_within_burst(&self, count: u32) {
+        assert!(
+            count <= self.burst,
+            "{count} tokens exceed the burst of {}: split the request or raise the burst",
+            self.burst
+        );
     }
 }
 
-impl Limit {
-    /// Takes the next slot for someone who has waited so long.
-    async fn take(&self, waited: Duration) -> Result<(), Refused> {
-        let mut call = self.script.key(&self.name);
-        for time in [self.interval, self.ahead, waited] {
-            call.arg(time.as_secs_f64() * 1e6);
-        }
-        let mut connection = self.server.lock().connection.clone();
-        match call.invoke_async(&mut connection).await {
-            Ok(0) => Ok(()),
-            Ok(wait) => Err(Refused::TooSoon(Duration::from_micros(wait))),
-            Err(error) => {
-                if error.is_timeout() {
-                    self.server.lock().is_silent(&error);
-                }
-                Err(Refused::Away(error))
+impl fmt::Display for TryAcquireError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::RateLimited { retry_after } => {
+                write!(f, "rate limit exceeded, retry after {retry_after:?}")
             }
+            Self::Unavailable(error) => write!(f, "Redis is unavailable: {error}"),
         }
     }
+}
+
+impl std::error::Error for TryAcquireError {}
+
+/// The callers that are waiting for tokens.
+#[derive(Debug, Default)]
+struct Queue {
+    /// Held by the first waiter, which is the only one that sends requests to Redis.
+    turn: tokio::sync::Mutex<()>,
+    /// The total number of tokens that they are waiting for.
+    waiting: AtomicU64,
+}
+
+/// Counts a caller as waiting until it is dropped.
+struct Waiter<'a> {
+    queue: &'a Queue,
+    count: u32,
+}
+
+impl<'a> Waiter<'a> {
+    fn new(queue: &'a Queue, count: u32) -> Self {
+        queue.waiting.fetch_add(count.into(), Relaxed);
+        Self { queue, count }
+    }
+}
+
+impl Drop for Waiter<'_> {
+    fn drop(&mut self) {
+        self.queue.waiting.fetch_sub(self.count.into(), Relaxed);
+    }
+}
+
+/// The connection to Redis, which the limiters of all keys share.
+#[derive(Debug)]
+struct Server {
+    client: Client,
+    script: Script,
+    connection: Mutex<ConnectionManager>,
+    last_timeout: Mutex<Option<Timeout>>,
+}
+
+#[derive(Debug)]
+struct Timeout {
+    at: Instant,
+    error: RedisError,
 }
 
 impl Server {
-    /// A connection that hangs may hang for ever, so the next call makes another.
-    fn is_silent(&mut self, error: &RedisError) {
-        self.silent = Some((Instant::now(), error.clone()));
-        if let Ok(new) = ConnectionManager::new_lazy_with_config(self.client.clone(), config()) {
-            self.connection = new;
+    async fn connect(url: &str) -> Result<Self, RedisError> {
+        let client = Client::open(url)?;
+        let connection = client.get_connection_manager_with_config(connection_config()).await?;
+        Ok(Self {
+            client,
+            script: Script::new(TAKE_SCRIPT),
+            connection: Mutex::new(connection),
+            last_timeout: Mutex::new(None),
+        })
+    }
+
+    /// Returns the error of a request that timed out after `since`, if there was one.
+    fn timeout_since(&self, since: Instant) -> Option<RedisError> {
+        match &*self.last_timeout.lock() {
+            Some(timeout) if timeout.at > since => Some(timeout.error.clone()),
+            _ => None,
+        }
+    }
+
+    /// Records a timeout and replaces the connection, which may otherwise hang forever.
+    fn reconnect_after_timeout(&self, error: &RedisError) {
+        *self.last_timeout.lock() = Some(Timeout { at: Instant::now(), error: error.clone() });
+
+        let client = self.client.clone();
+        if let Ok(new) = ConnectionManager::new_lazy_with_config(client, connection_config()) {
+            *self.connection.lock() = new;
         }
     }
 }
 
-/// A call that finds the connection lost tries once to make another, and the next call does so again.
-fn config() -> ConnectionManagerConfig {
+/// Makes each call try to reconnect only once, so that calls fail quickly while Redis is down.
+fn connection_config() -> ConnectionManagerConfig {
     ConnectionManagerConfig::new()
         .set_number_of_retries(0)
-        .set_connection_timeout(Some(PATIENCE))
-        .set_response_timeout(Some(PATIENCE))
+        .set_connection_timeout(Some(REDIS_TIMEOUT))
+        .set_response_timeout(Some(REDIS_TIMEOUT))
+}
+
+fn micros(time: Duration) -> f64 {
+    time.as_secs_f64() * 1e6
 }

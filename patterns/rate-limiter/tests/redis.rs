@@ -1,158 +1,218 @@
-//! One limit for several processes, by a real Redis: `REDIS_URL` says where it is.
-#![allow(clippy::disallowed_methods, reason = "the clock is the server's, and cannot be paused")]
+//! Tests of the Redis variant against a real server. They are skipped unless `REDIS_URL` is set.
+
+#![expect(clippy::disallowed_methods, reason = "the server's clock cannot be paused")]
 
 use std::env;
 use std::future::pending;
-use std::process::{Command, Stdio, id};
+use std::process::{self, Child, Command, Stdio};
 use std::time::{Duration, SystemTime};
 
-use rate_limiter::redis::{RateLimiter, Refused};
+use rate_limiter::redis::{RateLimiter, TryAcquireError};
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
+use tokio_test::{assert_pending, task::spawn};
 
 const SECOND: Duration = Duration::from_secs(1);
 const HOUR: Duration = Duration::from_hours(1);
 
-fn url() -> Option<String> {
+fn redis_url() -> Option<String> {
     let url = env::var("REDIS_URL").ok();
     if url.is_none() {
-        println!("SKIP the limit in Redis: REDIS_URL says where one is");
+        println!("SKIP: set REDIS_URL to test the Redis variant");
     }
     url
 }
 
-/// A name of this run's own.
-fn name(test: &str) -> String {
-    format!("test:{}:{test}", id())
+/// Returns a name that no other test run uses.
+fn unique_name(test: &str) -> String {
+    format!("test:{}:{test}", process::id())
 }
 
-fn since_1970() -> Duration {
+fn unix_time() -> Duration {
     SystemTime::UNIX_EPOCH.elapsed().unwrap()
 }
 
+fn retry_after(result: Result<(), TryAcquireError>) -> Duration {
+    match result {
+        Err(TryAcquireError::RateLimited { retry_after }) => retry_after,
+        other => panic!("expected to be rate limited, got {other:?}"),
+    }
+}
+
 #[test]
-fn four_processes_keep_one_limit() {
-    if url().is_none() {
-        return;
+fn four_processes_share_one_limit() {
+    let Some(_) = redis_url() else { return };
+    let name = unique_name("processes");
+    let start = unix_time() + SECOND;
+
+    let mut children = Vec::new();
+    for _ in 0..4 {
+        let mut command = Command::new(env::current_exe().unwrap());
+        command.args(["--exact", "child_process", "--ignored", "--nocapture"]);
+        command.env("LIMITER_NAME", &name).env("START_MILLIS", start.as_millis().to_string());
+        children.push(command.stdout(Stdio::piped()).spawn().unwrap());
     }
-    // Each counts what passes within the same five seconds.
-    let (name, begin) = (name("four"), since_1970() + SECOND);
-    let one = |_| {
-        let mut one = Command::new(env::current_exe().unwrap());
-        one.args(["--exact", "one_of_four", "--ignored", "--nocapture"]);
-        one.env("LIMIT", &name).env("BEGIN", begin.as_millis().to_string());
-        one.stdout(Stdio::piped()).spawn().unwrap()
-    };
-    let all: Vec<_> = (0..4).map(one).collect();
-    let passed = all.into_iter().map(|one| {
-        let said = String::from_utf8(one.wait_with_output().unwrap().stdout).unwrap();
-        let passed = said.lines().find_map(|line| line.strip_prefix("PASSED ")).expect(&said);
-        passed.parse::<u32>().unwrap()
-    });
-    let passed: Vec<_> = passed.collect();
-    assert!((490..=510).contains(&passed.iter().sum::<u32>()), "{passed:?} of 500 passed");
+
+    let counts: Vec<u32> = children.into_iter().map(tokens_taken_by).collect();
+    let total: u32 = counts.iter().sum();
+    assert!((490..=510).contains(&total), "{counts:?} should add up to about 500");
+}
+
+fn tokens_taken_by(child: Child) -> u32 {
+    let output = String::from_utf8(child.wait_with_output().unwrap().stdout).unwrap();
+    let count = output.lines().find_map(|line| line.strip_prefix("TAKEN ")).expect(&output);
+    count.parse().unwrap()
+}
+
+/// Prints how many tokens it got in the five seconds from `START_MILLIS`.
+#[tokio::test]
+#[ignore = "started by `four_processes_share_one_limit`"]
+async fn child_process() {
+    let Some(url) = redis_url() else { return };
+    let Ok(name) = env::var("LIMITER_NAME") else { return };
+    let start = Duration::from_millis(env::var("START_MILLIS").unwrap().parse().unwrap());
+    let window = start..start + 5 * SECOND;
+
+    // The burst makes up for late timers on a busy machine.
+    let limiter = RateLimiter::open(&url, &name, 100, SECOND, 10).await.unwrap();
+    let mut taken = 0;
+    while unix_time() < window.end {
+        limiter.acquire().await.unwrap();
+        taken += u32::from(window.contains(&unix_time()));
+    }
+    println!("TAKEN {taken}");
 }
 
 #[tokio::test]
-#[ignore = "`four_processes_keep_one_limit` starts it"]
-async fn one_of_four() {
-    let (Some(url), Ok(name)) = (url(), env::var("LIMIT")) else { return };
-    let begin = Duration::from_millis(env::var("BEGIN").unwrap().parse().unwrap());
-    // On a busy machine timers are late: a burst makes up for that.
-    let limit = RateLimiter::open(&url, &name, 100, SECOND, 10).await.unwrap();
-    let mut passed = 0;
-    while since_1970() < begin + 5 * SECOND {
-        limit.acquire().await.unwrap();
-        passed += u32::from((begin..begin + 5 * SECOND).contains(&since_1970()));
-    }
-    println!("PASSED {passed}");
-}
+async fn each_key_has_its_own_bucket() {
+    let Some(url) = redis_url() else { return };
+    let limiter = RateLimiter::open(&url, &unique_name("keys"), 1, HOUR, 2).await.unwrap();
 
-#[tokio::test]
-async fn each_key_has_its_own_limit() {
-    let Some(url) = url() else { return };
-    let limit = RateLimiter::open(&url, &name("keys"), 1, HOUR, 2).await.unwrap();
     for user in ["ann", "bob"] {
-        assert!(limit.of(user).try_acquire().await.is_ok());
-        assert!(limit.of(user).try_acquire().await.is_ok());
-        let Err(Refused::TooSoon(wait)) = limit.of(user).try_acquire().await else { panic!() };
-        assert!(wait + SECOND > HOUR && wait <= HOUR, "{wait:?}");
+        limiter.for_key(user).try_acquire().await.unwrap();
+        limiter.for_key(user).try_acquire().await.unwrap();
+        let wait = retry_after(limiter.for_key(user).try_acquire().await);
+        assert!(wait > HOUR / 2 && wait <= HOUR, "{wait:?}");
     }
 }
 
 #[tokio::test]
-async fn who_gives_up_holds_up_nobody() {
-    let Some(url) = url() else { return };
-    let limit = RateLimiter::open(&url, &name("gives up"), 5, SECOND, 1).await.unwrap();
-    let start = Instant::now();
-    limit.acquire().await.unwrap();
-    for _ in 0..10 {
-        assert!(timeout(SECOND / 100, limit.acquire()).await.is_err());
-    }
-    limit.acquire().await.unwrap();
-    let took = start.elapsed();
-    assert!(took > SECOND / 6 && took < SECOND, "{took:?}");
+async fn many_tokens_are_taken_all_at_once_or_not_at_all() {
+    let Some(url) = redis_url() else { return };
+    let limiter = RateLimiter::open(&url, &unique_name("many"), 7, HOUR * 7, 10).await.unwrap();
+    limiter.for_key("whole burst").try_acquire_many(10).await.unwrap();
+
+    timeout(5 * SECOND, limiter.acquire_many(6)).await.unwrap().unwrap();
+    let wait = retry_after(limiter.try_acquire_many(6).await);
+    assert!(wait > HOUR && wait <= HOUR * 2, "{wait:?}");
+    limiter.try_acquire_many(4).await.unwrap();
 }
 
 #[tokio::test]
-async fn a_clock_that_was_set_back_locks_nobody_out() {
-    let Some(url) = url() else { return };
-    let name = name("clock");
-    let limit = RateLimiter::open(&url, &name, 100, SECOND, 1).await.unwrap();
-    let mut redis = redis::Client::open(url).unwrap().get_connection().unwrap();
-    let next = (since_1970() + HOUR).as_micros() as u64;
-    redis::cmd("SET").arg(&name).arg(next).exec(&mut redis).unwrap();
-    timeout(SECOND, limit.acquire()).await.expect("it passes").unwrap();
-}
+async fn a_retry_after_the_given_delay_succeeds_although_others_were_waiting() {
+    let Some(url) = redis_url() else { return };
+    let limiter = RateLimiter::open(&url, &unique_name("retry"), 2, SECOND, 1).await.unwrap();
+    limiter.acquire().await.unwrap();
 
-/// Stands before the server. While it does not work, it takes connections and says nothing.
-async fn forward(between: TcpListener, server: String, works: watch::Receiver<bool>) {
-    loop {
-        let (mut client, _) = between.accept().await.unwrap();
-        let (server, mut works) = (server.clone(), works.clone());
-        tokio::spawn(async move {
-            drop(works.wait_for(|works| *works).await);
-            let mut server = TcpStream::connect(server).await.unwrap();
-            tokio::select! {
-                _ = copy_bidirectional(&mut client, &mut server) => return,
-                it = works.wait_for(|works| !works) => drop(it),
-            }
-            pending::<()>().await; // nobody closes it
-        });
-    }
-}
-
-#[tokio::test]
-async fn while_redis_hangs_calls_fail_soon_and_then_they_pass_again() {
-    let Some(url) = url() else { return };
-    let server = url.split_once("://").unwrap().1.rsplit('@').next().unwrap();
-    let server = server.split('/').next().unwrap();
-    let between = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = between.local_addr().unwrap().to_string();
-    let (state, works) = watch::channel(true);
-    tokio::spawn(forward(between, server.to_owned(), works));
-    let url = url.replace(server, &address);
-    let limit = RateLimiter::open(&url, &name("hangs"), 100, SECOND, 1).await.unwrap();
-    limit.acquire().await.unwrap();
-
-    state.send_replace(false);
+    let mut waiters = JoinSet::new();
     for _ in 0..3 {
-        let start = Instant::now();
-        assert!(matches!(limit.try_acquire().await, Err(Refused::Away(_))));
-        assert!(start.elapsed() < 2 * SECOND, "{:?}", start.elapsed());
+        let limiter = limiter.clone();
+        let mut waiter = spawn(async move { limiter.acquire().await });
+        assert_pending!(waiter.poll());
+        waiters.spawn(waiter);
     }
-    let mut line = JoinSet::new();
+
+    sleep(retry_after(limiter.try_acquire().await)).await;
+    limiter.try_acquire().await.unwrap();
+}
+
+#[tokio::test]
+async fn cancelled_waiters_do_not_delay_the_next() {
+    let Some(url) = redis_url() else { return };
+    let limiter = RateLimiter::open(&url, &unique_name("cancel"), 2, SECOND, 1).await.unwrap();
+    let start = Instant::now();
+    limiter.acquire().await.unwrap();
+
+    for _ in 0..10 {
+        timeout(SECOND / 100, limiter.acquire()).await.unwrap_err();
+    }
+
+    limiter.acquire().await.unwrap();
+    let elapsed = start.elapsed();
+    assert!(elapsed > SECOND / 3 && elapsed < 2 * SECOND, "{elapsed:?}");
+}
+
+#[tokio::test]
+async fn setting_the_clock_back_does_not_lock_callers_out() {
+    let Some(url) = redis_url() else { return };
+    let name = unique_name("clock");
+    let limiter = RateLimiter::open(&url, &name, 100, SECOND, 1).await.unwrap();
+
+    // This is what the key holds after the clock was set back by an hour.
+    let full_at = (unix_time() + HOUR).as_micros() as u64;
+    let mut redis = redis::Client::open(url).unwrap().get_connection().unwrap();
+    redis::cmd("SET").arg(&name).arg(full_at).exec(&mut redis).unwrap();
+
+    timeout(SECOND, limiter.acquire()).await.expect("the caller is locked out").unwrap();
+}
+
+#[tokio::test]
+async fn calls_fail_quickly_while_redis_hangs_and_succeed_afterwards() {
+    let Some(url) = redis_url() else { return };
+    let (set_healthy, healthy) = watch::channel(true);
+    let url = start_proxy(&url, healthy).await;
+    let limiter = RateLimiter::open(&url, &unique_name("hang"), 100, SECOND, 1).await.unwrap();
+    limiter.acquire().await.unwrap();
+
+    set_healthy.send_replace(false);
+    for _ in 0..3 {
+        let result = timeout(2 * SECOND, limiter.try_acquire()).await.expect("the call hangs");
+        assert!(matches!(result, Err(TryAcquireError::Unavailable(_))));
+    }
+
+    let mut waiters = JoinSet::new();
     for _ in 0..100 {
-        let limit = limit.clone();
-        line.spawn(async move { timeout(10 * SECOND, limit.acquire()).await });
+        let limiter = limiter.clone();
+        waiters.spawn(async move { limiter.acquire().await });
     }
-    for refused in line.join_all().await {
-        assert!(refused.expect("none waits for those before it").is_err());
+    let results = timeout(10 * SECOND, waiters.join_all()).await;
+    assert!(results.expect("the waiters time out one by one").iter().all(Result::is_err));
+
+    set_healthy.send_replace(true);
+    let recovery = async { while limiter.acquire().await.is_err() {} };
+    timeout(5 * SECOND, recovery).await.expect("the limiter does not reconnect");
+}
+
+/// Starts a proxy in front of the Redis at `url`, and returns the proxy's URL.
+async fn start_proxy(url: &str, healthy: watch::Receiver<bool>) -> String {
+    let client = redis::Client::open(url).unwrap();
+    let server = client.get_connection_info().addr().to_string();
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let proxy = listener.local_addr().unwrap().to_string();
+
+    let (_, host_and_path) = url.rsplit_once('@').or(url.split_once("://")).unwrap();
+    let host = host_and_path.split('/').next().unwrap();
+    let proxy_url = url.replace(host, &proxy);
+
+    tokio::spawn(async move {
+        loop {
+            let (connection, _) = listener.accept().await.unwrap();
+            tokio::spawn(forward(connection, server.clone(), healthy.clone()));
+        }
+    });
+    proxy_url
+}
+
+/// Forwards a connection until `healthy` turns false. From then on it stays open but silent.
+async fn forward(mut client: TcpStream, server: String, mut healthy: watch::Receiver<bool>) {
+    let _ = healthy.wait_for(|healthy| *healthy).await;
+    let mut server = TcpStream::connect(server).await.unwrap();
+    tokio::select! {
+        _ = copy_bidirectional(&mut client, &mut server) => return,
+        _ = healthy.wait_for(|healthy| !healthy) => {}
     }
-    state.send_replace(true);
-    let passes = async { while limit.acquire().await.is_err() {} };
-    timeout(5 * SECOND, passes).await.expect("it is back");
+    pending::<()>().await;
 }

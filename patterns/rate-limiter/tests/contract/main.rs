@@ -1,21 +1,41 @@
-//! All forms keep the same promises. Time is tokio's, paused: it moves on when nothing else can happen.
-#![allow(clippy::disallowed_methods, reason = "the clock stands still while a test works")]
+//! Tests of the rate limiter's guarantees.
+//!
+//! Every variant must pass the same tests, so each test file is compiled once per variant and
+//! imports that variant as `super::variant`. (`#[path = "."]` finds the files in this folder.)
+//! Two methods are async in only one variant, so the tests call them through the functions below.
 
+#![expect(clippy::duplicate_mod, reason = "the same tests run against every variant")]
+#![expect(clippy::disallowed_methods, reason = "the tests sleep on a paused clock")]
+
+#[path = "."]
 mod channel {
-    use rate_limiter::channel::RateLimiter;
-    include!("promises.rs");
+    use rate_limiter::{RateLimited, channel as variant};
+    mod guarantees;
+    mod stress;
+
+    async fn try_acquire(limiter: &variant::RateLimiter, count: u32) -> Result<(), RateLimited> {
+        limiter.try_acquire_many(count).await
+    }
+
+    async fn available_tokens(limiter: &variant::RateLimiter) -> u32 {
+        limiter.available_tokens().await
+    }
 }
 
-mod fast {
-    use rate_limiter::fast::RateLimiter;
-    include!("promises.rs");
-}
-
+#[path = "."]
 mod lock {
-    use rate_limiter::lock::RateLimiter;
-    include!("promises.rs");
+    use rate_limiter::{RateLimited, lock as variant};
+    mod guarantees;
+    mod stress;
+
+    async fn try_acquire(limiter: &variant::RateLimiter, count: u32) -> Result<(), RateLimited> {
+        limiter.try_acquire_many(count)
+    }
+
+    async fn available_tokens(limiter: &variant::RateLimiter) -> u32 {
+        limiter.available_tokens()
+    }
 }
 
-mod keys;
-#[cfg(rustfmt)]
-mod promises;
+mod keyed;
+mod mistakes;

@@ -1,88 +1,71 @@
-//! The rate limiter under every schedule with up to two preemptions: a well-known form breaks, ours
-//! hold. What breaks without any schedule is in `textbook.rs`.
+//! Runs the rate limiter under every thread schedule with up to two preemptions.
 //!
-//! The lines below put the checker's primitives, and a clock that jumps to whatever somebody waits
-//! for, in place of the real ones, in the very files that ship.
-#![allow(unreachable_pub, reason = "what a form exports is private here")]
+//! The `extern crate` lines replace the real threads, locks, channels and clock with the checker's,
+//! and the variants are compiled from their source files so that the replacement applies to them.
+//! Every variant must pass the same tests, so `guarantees.rs` is compiled once per variant.
+
+#![expect(clippy::duplicate_mod, reason = "the same tests run against every variant")]
+#![allow(dead_code, unreachable_pub, reason = "the variants' public items are private here")]
 
 extern crate interleave as parking_lot;
 extern crate interleave as std;
+// This crate plays the part of tokio, with the modules imported below.
 extern crate self as tokio;
 
 use interleave::models::time;
-use shuttle_tokio::{sync, task};
+use shuttle_tokio::{select, spawn, sync, task};
 
+#[path = "../../src/bucket.rs"]
+mod bucket;
 #[path = "../../src/channel.rs"]
 mod channel;
-#[path = "../../src/fast.rs"]
-#[allow(dead_code, reason = "keys are not explored: their maps differ from run to run")]
-mod fast;
+#[path = "../../src/keyed.rs"]
+mod keyed;
 #[path = "../../src/lock.rs"]
 mod lock;
-mod textbook;
+
+#[path = "."]
+mod channel_variant {
+    use crate::channel as variant;
+    mod guarantees;
+}
+
+#[path = "."]
+mod lock_variant {
+    use crate::lock as variant;
+    mod guarantees;
+}
+
+mod mistakes;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::thread;
 use std::time::Duration;
 
-use interleave::{calls, fails, in_turn, note};
+use interleave::{calls, holds, in_turn};
 
-mod channel_holds {
-    use super::channel::RateLimiter;
-    include!("holds.rs");
-}
+const SECOND: Duration = Duration::from_secs(1);
 
-mod fast_holds {
-    use super::fast::RateLimiter;
-    include!("holds.rs");
-}
-
-mod lock_holds {
-    use super::lock::RateLimiter;
-    include!("holds.rs");
-}
-
-#[cfg(rustfmt)]
-mod holds;
-
-/// Not the form on a channel: there a task moves on while nobody calls.
 #[test]
-fn two_callers_get_what_one_after_the_other_would() {
-    let second = Duration::from_secs(1);
-    let schedules = [
-        in_turn(move || lock::RateLimiter::new(1, second, 2), calls![|it| it.try_acquire()]),
-        in_turn(move || fast::RateLimiter::new(1, second, 2), calls![|it| it.try_acquire()]),
-    ];
-    assert!(schedules.iter().all(|count| *count > 5), "{schedules:?}");
-}
-
-/// Looks for a token, then takes it.
-///
-/// Two see the same one. So look and take in one step.
-#[test]
-fn look_then_take() {
-    let schedule = fails(|| {
-        let tokens = Arc::new(AtomicUsize::new(1));
-        let callers = [1, 2].map(|_| {
-            let tokens = Arc::clone(&tokens);
-            thread::spawn(move || {
-                let passes = tokens.load(SeqCst) > 0;
-                if passes {
-                    note!("sees a token");
-                    tokens.fetch_sub(1, SeqCst);
-                }
-                usize::from(passes)
-            })
-        });
-        let passed: usize = callers.into_iter().map(|it| it.join().unwrap()).sum();
-        assert!(passed == 1, "{passed} passed with one token");
-    });
-    assert_eq!(
-        schedule.notes(),
-        "    T1 sees a token
-        T2 sees a token
-main <- 2 passed with one token"
+fn concurrent_try_acquire_calls_behave_like_sequential_ones() {
+    let schedules = in_turn(
+        || lock::RateLimiter::new(1, SECOND, 2),
+        calls![|limiter| limiter.try_acquire(), |limiter| limiter.try_acquire_many(2)],
     );
-    schedule.matches("tests/schedules/look_then_take.txt");
+    assert!(schedules > 10);
+}
+
+#[test]
+fn a_sweep_does_not_remove_a_limiter_that_is_about_to_be_used() {
+    let schedules = holds(2, || {
+        let limiter = Arc::new(keyed::PerKey::new(1, SECOND, 1));
+        let shared = Arc::clone(&limiter);
+        // Adding a second key triggers a sweep.
+        let other = thread::spawn(move || shared.try_acquire("bob"));
+
+        assert!(limiter.try_acquire("ann").is_ok());
+        assert!(limiter.try_acquire("ann").is_err());
+        assert!(other.join().unwrap().is_ok());
+    });
+    assert!(schedules > 5);
 }

@@ -1,0 +1,125 @@
+//! One rate limiter per key, in a map behind a mutex.
+//!
+//! The map would grow forever if keys were never removed. A limiter that is full and not in use
+//! behaves like a new one, so it can be removed without giving its key an extra burst.
+
+use std::collections::HashMap;
+use std::hash::Hash;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+
+use super::bucket::{Rate, RateLimited};
+use super::lock::RateLimiter;
+
+/// A separate [`RateLimiter`] for each key, such as a user or an IP address.
+///
+/// Idle keys are removed whenever the map has doubled in size. The call that triggers this scans
+/// the whole map while other callers wait, much like a `HashMap` that grows.
+///
+/// The key's `Hash` and `Eq` run while the map is locked, so they must not use this limiter.
+#[derive(Debug)]
+pub struct PerKey<K> {
+    rate: Rate,
+    map: Mutex<Map<K>>,
+}
+
+#[derive(Debug)]
+struct Map<K> {
+    /// The reference count of each `Arc` tells whether a caller is using the limiter.
+    limiters: HashMap<K, Arc<RateLimiter>>,
+    /// The number of keys at which idle ones are next removed.
+    sweep_at: usize,
+}
+
+impl<K: Eq + Hash> PerKey<K> {
+    /// Creates a limiter in which each key earns `tokens` per `period` and saves up to `burst`.
+    ///
+    /// # Panics
+    ///
+    /// If any argument is zero.
+    pub fn new(tokens: u32, period: Duration, burst: u32) -> Self {
+        let map = Map { limiters: HashMap::new(), sweep_at: 0 };
+        Self { rate: Rate::new(tokens, period, burst), map: Mutex::new(map) }
+    }
+
+    /// Waits for one token of `key` and takes it.
+    ///
+    /// # Cancel safety
+    ///
+    /// A cancelled call takes no token. It only loses its place in the queue.
+    pub async fn acquire(&self, key: K) {
+        self.acquire_many(key, 1).await;
+    }
+
+    /// Waits for `count` tokens of `key` and takes them all at once.
+    ///
+    /// # Panics
+    ///
+    /// If `count` exceeds the burst, because the wait would never end.
+    ///
+    /// # Cancel safety
+    ///
+    /// A cancelled call takes no tokens. It only loses its place in the queue.
+    pub async fn acquire_many(&self, key: K, count: u32) {
+        self.limiter(key).acquire_many(count).await;
+    }
+
+    /// Takes one token of `key` without waiting.
+    ///
+    /// # Errors
+    ///
+    /// If there is no token beyond those that other callers are waiting for.
+    pub fn try_acquire(&self, key: K) -> Result<(), RateLimited> {
+        self.try_acquire_many(key, 1)
+    }
+
+    /// Takes `count` tokens of `key` without waiting.
+    ///
+    /// # Errors
+    ///
+    /// If there are not enough tokens beyond those that other callers are waiting for.
+    ///
+    /// # Panics
+    ///
+    /// If `count` exceeds the burst, because no retry could ever succeed.
+    pub fn try_acquire_many(&self, key: K, count: u32) -> Result<(), RateLimited> {
+        self.limiter(key).try_acquire_many(count)
+    }
+
+    /// Returns the limiter for `key`, creating it if necessary.
+    fn limiter(&self, key: K) -> Arc<RateLimiter> {
+        let mut map = self.map.lock();
+        if let Some(limiter) = map.limiters.get(&key) {
+            return Arc::clone(limiter);
+        }
+
+        let Rate { tokens, period, burst } = self.rate;
+        let limiter = Arc::new(RateLimiter::new(tokens, period, burst));
+        map.limiters.insert(key, Arc::clone(&limiter));
+
+        if map.limiters.len() >= map.sweep_at {
+            let idle = map.remove_idle(burst);
+            // Dropping a key can run arbitrary code, so the lock is released first.
+            drop(map);
+            drop(idle);
+        }
+        limiter
+    }
+}
+
+impl<K: Eq + Hash> Map<K> {
+    /// Removes the keys whose limiters are full and not in use, and returns them.
+    fn remove_idle(&mut self, burst: u32) -> Vec<K> {
+        // A caller needs the lock to clone an `Arc`, so a count of 1 cannot change meanwhile.
+        let idle = self.limiters.extract_if(|_, limiter| {
+            Arc::strong_count(limiter) == 1 && limiter.available_tokens() == burst
+        });
+        let idle = idle.map(|(key, _)| key).collect();
+
+        self.sweep_at = 2 * self.limiters.len();
+        self.limiters.shrink_to(self.sweep_at);
+        idle
+    }
+}

@@ -1,0 +1,257 @@
+//! One test per guarantee. The paused clock jumps ahead whenever all tasks are waiting.
+
+use std::time::Duration;
+
+use tokio::runtime::Handle;
+use tokio::task::{JoinHandle, yield_now};
+use tokio::time::{Instant, advance, sleep, timeout};
+use tokio_test::{assert_pending, task::spawn};
+
+use super::variant::RateLimiter;
+use super::{available_tokens, try_acquire};
+
+const SECOND: Duration = Duration::from_secs(1);
+const MILLISECOND: Duration = Duration::from_millis(1);
+
+/// Acquires tokens, but fails instead of hanging.
+async fn acquire(limiter: &RateLimiter, count: u32) {
+    timeout(SECOND * 3600, limiter.acquire_many(count)).await.expect("the caller is never woken");
+}
+
+/// Spawns a task that acquires tokens and returns the time at which it got them.
+async fn spawn_waiter(limiter: &RateLimiter, count: u32) -> JoinHandle<Instant> {
+    let limiter = limiter.clone();
+    let waiter = tokio::spawn(async move {
+        acquire(&limiter, count).await;
+        Instant::now()
+    });
+    // Lets the task, and then the limiter's own task, run before anything else happens.
+    yield_now().await;
+    yield_now().await;
+    waiter
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_burst_passes_at_once_and_then_one_call_per_interval() {
+    let limiter = RateLimiter::new(100, SECOND, 3);
+    for _ in 0..2 {
+        let start = Instant::now();
+        for expected_millis in [0, 0, 0, 10, 20, 30] {
+            acquire(&limiter, 1).await;
+            assert_eq!(start.elapsed(), MILLISECOND * expected_millis);
+        }
+        // However long the pause, it saves up only one burst.
+        sleep(SECOND).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_burst_is_exact_even_at_a_high_rate() {
+    let limiter = RateLimiter::new(100_000, SECOND, 2);
+    sleep(SECOND).await;
+
+    assert_eq!(try_acquire(&limiter, 2).await, Ok(()));
+    assert!(try_acquire(&limiter, 1).await.is_err());
+}
+
+#[tokio::test(start_paused = true)]
+async fn acquire_many_keeps_a_high_byte_rate_exactly() {
+    // One token takes 3.33 ns, so rounding to whole nanoseconds would be 10% off.
+    let limiter = RateLimiter::new(300_000_000, SECOND, 1_000_000);
+    acquire(&limiter, 1_000_000).await;
+
+    let start = Instant::now();
+    for _ in 0..300 {
+        acquire(&limiter, 1_000_000).await;
+    }
+    assert_eq!(start.elapsed(), SECOND);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_rate_can_be_finer_than_the_timer() {
+    let limiter = RateLimiter::new(100_000, SECOND, 1);
+    let start = Instant::now();
+    for _ in 0..=2_000 {
+        acquire(&limiter, 1).await;
+    }
+    assert_eq!(start.elapsed(), MILLISECOND * 20);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_busy_runtime_does_not_lower_the_rate() {
+    let limiter = RateLimiter::new(1_000, SECOND, 1);
+    let start = Instant::now();
+    let caller = tokio::spawn(async move {
+        for _ in 0..=100 {
+            acquire(&limiter, 1).await;
+        }
+        start.elapsed()
+    });
+
+    // The runtime is blocked for 10 ms at a time, so timers fire up to 9 ms late.
+    for _ in 0..10 {
+        for _ in 0..50 {
+            yield_now().await;
+        }
+        advance(MILLISECOND * 10).await;
+    }
+    assert_eq!(caller.await.unwrap(), MILLISECOND * 100);
+}
+
+#[tokio::test(start_paused = true)]
+async fn waiters_do_not_pass_all_at_once_after_the_runtime_was_blocked() {
+    let limiter = RateLimiter::new(200, SECOND, 3);
+    acquire(&limiter, 3).await;
+    let mut waiters = Vec::new();
+    for _ in 0..20 {
+        waiters.push(spawn_waiter(&limiter, 1).await);
+    }
+
+    let unblocked = Instant::now() + SECOND;
+    advance(SECOND).await;
+
+    let mut at_once = 0;
+    for waiter in waiters {
+        let served = waiter.await.unwrap();
+        at_once += u32::from(served == unblocked);
+    }
+    assert_eq!(at_once, 3 + 2, "the burst, and the tokens earned in 10 ms");
+}
+
+#[tokio::test(start_paused = true)]
+async fn small_requests_do_not_overtake_a_large_one() {
+    let limiter = RateLimiter::new(1, SECOND, 5);
+    acquire(&limiter, 5).await;
+    let start = Instant::now();
+    let large = spawn_waiter(&limiter, 5).await;
+
+    sleep(SECOND * 2).await;
+    assert!(try_acquire(&limiter, 1).await.is_err());
+    let small = spawn_waiter(&limiter, 1).await;
+
+    assert_eq!(large.await.unwrap(), start + SECOND * 5);
+    assert_eq!(small.await.unwrap(), start + SECOND * 6);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_retry_after_the_given_delay_succeeds() {
+    let limiter = RateLimiter::new(3, SECOND, 2);
+    acquire(&limiter, 2).await;
+
+    for count in [1, 2, 2, 1] {
+        let error = try_acquire(&limiter, count).await.unwrap_err();
+        sleep(error.retry_after).await;
+        assert_eq!(try_acquire(&limiter, count).await, Ok(()));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_retry_after_the_given_delay_succeeds_although_others_were_waiting() {
+    let limiter = RateLimiter::new(10, SECOND, 1);
+    for _ in 0..20 {
+        spawn_waiter(&limiter, 1).await;
+    }
+
+    let error = try_acquire(&limiter, 1).await.unwrap_err();
+    sleep(error.retry_after).await;
+    assert_eq!(try_acquire(&limiter, 1).await, Ok(()));
+    assert_eq!(error.retry_after, SECOND * 2, "the delay is no longer than necessary");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_cancelled_first_waiter_leaves_its_tokens_to_the_next() {
+    let limiter = RateLimiter::new(1, SECOND, 5);
+    acquire(&limiter, 5).await;
+    let start = Instant::now();
+    let first = spawn_waiter(&limiter, 5).await;
+    let second = spawn_waiter(&limiter, 2).await;
+
+    sleep(SECOND * 3).await;
+    first.abort();
+
+    assert_eq!(second.await.unwrap(), start + SECOND * 3);
+    assert_eq!(available_tokens(&limiter).await, 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_cancelled_waiter_does_not_lengthen_the_retry_delay() {
+    let limiter = RateLimiter::new(1, SECOND, 5);
+    acquire(&limiter, 5).await;
+    let _first = spawn_waiter(&limiter, 1).await;
+    let second = spawn_waiter(&limiter, 5).await;
+
+    second.abort();
+    second.await.unwrap_err();
+
+    let error = try_acquire(&limiter, 1).await.unwrap_err();
+    assert_eq!(error.retry_after, SECOND * 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn available_tokens_excludes_those_that_waiters_need() {
+    let limiter = RateLimiter::new(1, SECOND, 5);
+    acquire(&limiter, 2).await;
+    assert!(try_acquire(&limiter, 4).await.is_err());
+    assert_eq!(available_tokens(&limiter).await, 3, "a failed attempt takes nothing");
+
+    let _waiter = spawn_waiter(&limiter, 4).await;
+    assert_eq!(available_tokens(&limiter).await, 0);
+}
+
+#[tokio::test]
+async fn a_caller_that_always_finds_a_token_lets_other_tasks_run() {
+    let limiter = RateLimiter::new(1, SECOND, 1_000);
+    let mut caller = spawn(async {
+        for _ in 0..1_000 {
+            limiter.acquire().await;
+        }
+    });
+    assert_pending!(caller.poll());
+}
+
+#[tokio::test(start_paused = true)]
+async fn extreme_arguments_do_not_overflow() {
+    let fastest = RateLimiter::new(u32::MAX, Duration::from_nanos(1), u32::MAX);
+    acquire(&fastest, u32::MAX).await;
+    acquire(&fastest, u32::MAX).await;
+
+    let slowest = RateLimiter::new(1, Duration::MAX, u32::MAX);
+    acquire(&slowest, u32::MAX).await;
+    for _ in 0..5 {
+        spawn_waiter(&slowest, u32::MAX).await;
+    }
+    let error = try_acquire(&slowest, 1).await.unwrap_err();
+    assert_eq!(error.retry_after, Duration::MAX);
+}
+
+#[test]
+fn a_zero_argument_panics() {
+    for (tokens, period, burst) in [(0, SECOND, 1), (1, Duration::ZERO, 1), (1, SECOND, 0)] {
+        let panic = std::panic::catch_unwind(|| RateLimiter::new(tokens, period, burst));
+        let message = *panic.unwrap_err().downcast::<&str>().unwrap();
+        assert!(message.contains("must be"), "{message}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+#[should_panic(expected = "4 tokens exceed the burst of 3")]
+async fn waiting_for_more_than_the_burst_panics() {
+    acquire(&RateLimiter::new(1, SECOND, 3), 4).await;
+}
+
+#[tokio::test(start_paused = true)]
+#[should_panic(expected = "4 tokens exceed the burst of 3")]
+async fn trying_for_more_than_the_burst_panics() {
+    let _ = try_acquire(&RateLimiter::new(1, SECOND, 3), 4).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_task_outlives_the_last_clone() {
+    let limiter = RateLimiter::new(1, SECOND, 1);
+    drop(limiter.clone());
+    acquire(&limiter, 1).await;
+
+    drop(limiter);
+    sleep(SECOND).await;
+    assert_eq!(Handle::current().metrics().num_alive_tasks(), 0);
+}

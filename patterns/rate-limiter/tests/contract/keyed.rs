@@ -1,0 +1,107 @@
+//! Tests of `PerKey`.
+
+use std::sync::Arc;
+use std::time::Duration;
+use std::{env, thread};
+
+use rate_limiter::PerKey;
+use tokio::time::{Instant, sleep, timeout};
+use tokio_test::{assert_pending, assert_ready, task::spawn};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// Uses enough new keys to trigger the removal of idle ones.
+fn trigger_a_sweep(limiter: &PerKey<u32>) {
+    for key in 100..200 {
+        limiter.try_acquire(key).unwrap();
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_key_has_its_own_bucket() {
+    let limiter = PerKey::new(1, SECOND, 2);
+    let start = Instant::now();
+    for (key, count, expected_seconds) in
+        [("ann", 2, 0), ("bob", 2, 0), ("ann", 1, 1), ("bob", 2, 2)]
+    {
+        timeout(SECOND * 10, limiter.acquire_many(key, count)).await.unwrap();
+        assert_eq!(start.elapsed(), SECOND * expected_seconds);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_newcomer_does_not_take_the_token_of_a_waiter() {
+    let limiter = PerKey::new(1, SECOND, 1);
+    limiter.try_acquire("ann").unwrap();
+    let mut waiter = spawn(limiter.acquire("ann"));
+    assert_pending!(waiter.poll());
+
+    sleep(SECOND).await;
+    assert_eq!(limiter.try_acquire("ann").unwrap_err().retry_after, SECOND);
+    assert_ready!(waiter.poll());
+}
+
+#[tokio::test(start_paused = true)]
+async fn idle_keys_do_not_accumulate() {
+    let limiter = PerKey::new(1, SECOND, 1);
+    // Every key holds a clone, so the reference count tells how many keys are stored.
+    let tracker = Arc::new(());
+
+    // There are never more than 100 active keys.
+    for number in 0..5_000 {
+        limiter.try_acquire((number, Arc::clone(&tracker))).unwrap();
+        sleep(SECOND / 100).await;
+        assert!(Arc::strong_count(&tracker) <= 2 * 100 + 1);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_key_is_kept_until_its_bucket_is_full() {
+    let limiter = PerKey::new(1, SECOND, 2);
+    limiter.try_acquire_many(1, 2).unwrap();
+    sleep(SECOND).await;
+
+    trigger_a_sweep(&limiter);
+    assert!(limiter.try_acquire_many(1, 2).is_err());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_key_is_kept_while_a_caller_waits_for_it() {
+    let limiter = PerKey::new(1, SECOND, 1);
+    limiter.try_acquire(1).unwrap();
+    let mut waiter = spawn(limiter.acquire(1));
+    assert_pending!(waiter.poll());
+    sleep(SECOND * 60).await;
+
+    trigger_a_sweep(&limiter);
+    assert_ready!(waiter.poll());
+    assert!(limiter.try_acquire(1).is_err());
+}
+
+/// Threads race for the only token of each key, while the growing map triggers sweeps.
+#[test]
+fn random_operations_never_give_a_key_an_extra_burst() {
+    const KEYS: usize = 64;
+
+    let seconds = env::var("STRESS_SECONDS").map_or(0.1, |text| text.parse().unwrap());
+    let end = Instant::now() + Duration::from_secs_f64(seconds);
+
+    while Instant::now() < end {
+        let limiter = PerKey::new(1, SECOND * 3600, 1);
+        let try_all_keys = || {
+            let mut keys: Vec<_> = (0..KEYS).collect();
+            fastrand::shuffle(&mut keys);
+            let mut taken = 0;
+            for key in keys {
+                taken += usize::from(limiter.try_acquire(key).is_ok());
+            }
+            taken
+        };
+
+        let taken: usize = thread::scope(|scope| {
+            let threads = [(); 4].map(|()| scope.spawn(try_all_keys));
+            threads.into_iter().map(|thread| thread.join().unwrap()).sum()
+        });
+        assert_eq!(taken, KEYS);
+    }
+}

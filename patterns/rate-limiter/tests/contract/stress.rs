@@ -1,0 +1,63 @@
+//! Random operations on real threads. `STRESS_SECONDS=180` makes the run longer.
+
+use std::env;
+use std::time::{Duration, Instant};
+
+use tokio::task::{JoinSet, yield_now};
+use tokio::time::timeout;
+
+use super::variant::RateLimiter;
+use super::{available_tokens, try_acquire};
+
+const TOKENS_PER_MILLISECOND: u32 = 10;
+const BURST: u32 = 8;
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn random_operations_never_exceed_the_rate_or_leave_a_waiter_behind() {
+    let seconds = env::var("STRESS_SECONDS").map_or(0.1, |text| text.parse().unwrap());
+    let end = Instant::now() + Duration::from_secs_f64(seconds);
+
+    // Short rounds, because a lost wakeup only shows once the other tasks have stopped.
+    while Instant::now() < end {
+        timeout(Duration::from_mins(1), run_round()).await.expect("the round hangs");
+    }
+}
+
+async fn run_round() {
+    let start = Instant::now();
+    let limiter = RateLimiter::new(TOKENS_PER_MILLISECOND, Duration::from_millis(1), BURST);
+    let callers: JoinSet<_> = (0..4).map(|_| run_operations(limiter.clone())).collect();
+    let taken: u32 = callers.join_all().await.into_iter().sum();
+
+    let earned = start.elapsed().as_micros() * u128::from(TOKENS_PER_MILLISECOND) / 1_000;
+    assert!(u128::from(taken) <= u128::from(BURST) + earned);
+
+    // The bucket never shows as full if a cancelled waiter is still counted.
+    while available_tokens(&limiter).await < BURST {
+        yield_now().await;
+    }
+}
+
+/// Returns the number of tokens taken.
+async fn run_operations(limiter: RateLimiter) -> u32 {
+    let mut taken = 0;
+    for _ in 0..20 {
+        let count = fastrand::u32(0..=BURST);
+        let succeeded = match fastrand::u8(0..4) {
+            0 => try_acquire(&limiter, count).await.is_ok(),
+            1 => timeout(Duration::from_millis(1), limiter.acquire_many(count)).await.is_ok(),
+            2 => tokio::select! {
+                () = limiter.acquire_many(count) => true,
+                () = yield_now() => false,
+            },
+            _ => {
+                limiter.acquire_many(count).await;
+                true
+            }
+        };
+        if succeeded {
+            taken += count;
+        }
+    }
+    taken
+}
