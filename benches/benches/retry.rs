@@ -1,7 +1,8 @@
-//! The retry recipe beside backon: what it costs while all is well, and when a call has to be repeated.
+//! Compares the retry recipe with backon, for calls that succeed and for calls that need a retry.
 
+use std::cell::Cell;
 use std::future::{Ready, ready};
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 use backon::{ExponentialBuilder, Retryable};
@@ -15,42 +16,61 @@ use tokio::runtime::Builder;
 const TASKS: u64 = 1_000;
 const MILLISECOND: Duration = Duration::from_millis(1);
 
-fn ours() -> Retry {
-    let (first_wait, longest_wait) = (MILLISECOND, MILLISECOND);
-    Retry::new(Policy { retries: 4, first_wait, longest_wait, percent: 400 })
-}
+const POLICY: Policy = Policy {
+    max_retries: 4,
+    initial_backoff: MILLISECOND,
+    max_backoff: MILLISECOND,
+    budget_percent: 400,
+};
 
-fn backon() -> ExponentialBuilder {
-    ExponentialBuilder::default().with_min_delay(MILLISECOND / 2).with_jitter().with_max_times(4)
-}
-
-fn next<T>(answer: &Result<T, ()>) -> Next {
-    if answer.is_ok() { Next::Return } else { Next::Retry }
-}
-
-/// `retry/succeeds` by threads: threads make calls that succeed at once; with backon they share no budget.
+/// `retry/succeeds` by threads: threads make calls that succeed immediately; backon has no budget
+/// for them to share.
 fn succeeds(criterion: &mut Criterion) {
-    let retry = ours();
+    let retry = Retry::new(POLICY);
+    let succeed = || ready(Ok(()));
+
     let mut scenario = Scenario::new(criterion, "retry/succeeds");
     for threads in [1, 2] {
-        let all = vec![
-            calls("retry", threads, || retry.run(|| ready(Ok(())), next).now_or_never().unwrap()),
-            calls("backon", threads, || (|| ready(Ok(()))).retry(backon()).now_or_never().unwrap()),
+        let contenders = vec![
+            on_threads("retry", threads, || retry.run(succeed, classify).now_or_never()),
+            on_threads("backon", threads, || succeed.retry(backon_policy()).now_or_never()),
         ];
-        scenario.compare(threads, all);
+        scenario.compare(threads, contenders);
     }
 }
 
-fn calls<'a>(
+/// `retry/recovers` by tasks: tasks on one thread make calls that fail once, back off for up to a
+/// millisecond, and then succeed.
+fn recovers(criterion: &mut Criterion) {
+    let retry = Retry::new(POLICY);
+    let contenders = vec![
+        in_tasks("retry", async |service| retry.run(|| service.call(), classify).await),
+        in_tasks("backon", async |service| (|| service.call()).retry(backon_policy()).await),
+    ];
+    Scenario::new(criterion, "retry/recovers").compare(TASKS as usize, contenders);
+}
+
+fn backon_policy() -> ExponentialBuilder {
+    ExponentialBuilder::default().with_min_delay(MILLISECOND / 2).with_jitter().with_max_times(4)
+}
+
+fn classify<T>(result: &Result<T, ()>) -> Next {
+    if result.is_ok() { Next::Return } else { Next::Retry }
+}
+
+/// Times threads that repeat `call`, which must succeed without waiting.
+fn on_threads<'a>(
     name: &'static str,
     threads: usize,
-    call: impl Fn() -> Result<(), ()> + Sync + 'a,
+    call: impl Fn() -> Option<Result<(), ()>> + Sync + 'a,
 ) -> Contender<'a> {
     Contender::new(name, move |operations| {
         let race = race(threads, MILLISECOND * 20, |stop| {
             let mut done = 0;
             while !stop.load(Relaxed) {
-                (0..1_000).for_each(|_| call().expect("it succeeds"));
+                for _ in 0..1_000 {
+                    assert_eq!(call(), Some(Ok(())));
+                }
                 done += 1_000;
             }
             done
@@ -59,44 +79,42 @@ fn calls<'a>(
     })
 }
 
-/// `retry/recovers` by tasks: tasks on one thread make calls that fail at first, wait up to a millisecond,
-/// and succeed.
-fn recovers(criterion: &mut Criterion) {
-    let retry = ours();
-    let all = vec![
-        tasks("retry", async |service: &Service| retry.run(|| service.call(), next).await),
-        tasks("backon", async |service: &Service| (|| service.call()).retry(backon()).await),
-    ];
-    Scenario::new(criterion, "retry/recovers").compare(TASKS as usize, all);
-}
-
-/// Every second call succeeds.
-#[derive(Default)]
-struct Service(AtomicU64);
-
-impl Service {
-    fn call(&self) -> Ready<Result<(), ()>> {
-        ready(if self.0.fetch_add(1, Relaxed) % 2 == 1 { Ok(()) } else { Err(()) })
-    }
-}
-
-fn tasks<'a>(
+/// Times batches of concurrent calls, each to its own service.
+fn in_tasks<'a>(
     name: &'static str,
     call: impl AsyncFn(&Service) -> Result<(), ()> + 'a,
 ) -> Contender<'a> {
-    let runtime = Builder::new_current_thread().enable_time().build().expect("a runtime");
+    let runtime = Builder::new_current_thread().enable_time().build().unwrap();
     Contender::new(name, move |operations| {
+        let batches = operations.div_ceil(TASKS);
+        let start = Instant::now();
         runtime.block_on(async {
-            let start = Instant::now();
-            for _ in 0..operations.div_ceil(TASKS) {
+            for _ in 0..batches {
                 let services: Vec<_> = (0..TASKS).map(|_| Service::default()).collect();
                 let results = join_all(services.iter().map(|service| call(service))).await;
                 assert!(results.iter().all(Result::is_ok));
             }
-            start.elapsed().mul_f64(operations as f64 / operations.next_multiple_of(TASKS) as f64)
-        })
+        });
+        start.elapsed().mul_f64(operations as f64 / (batches * TASKS) as f64)
     })
 }
 
-criterion_group! { name = all; config = settings(); targets = succeeds, recovers }
+/// A service whose first call fails.
+#[derive(Default)]
+struct Service {
+    was_called: Cell<bool>,
+}
+
+impl Service {
+    fn call(&self) -> Ready<Result<(), ()>> {
+        let was_called = self.was_called.replace(true);
+        ready(if was_called { Ok(()) } else { Err(()) })
+    }
+}
+
+criterion_group! {
+    name = all;
+    config = settings();
+    targets = succeeds, recovers
+}
 criterion_main!(all);

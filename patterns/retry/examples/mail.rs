@@ -1,91 +1,132 @@
-//! 20 mails to a server on loopback that sends everyone away twice, as some do to tell programs that come
-//! back from those that only spread spam. One address does not exist, and is tried once.
+//! Sends 20 emails to a local server that rejects each recipient twice with a temporary error, as
+//! greylisting spam filters do. One address does not exist, and is not retried.
 //!
 //! `cargo run -p retry --example mail`
 
 use std::collections::BTreeMap;
 use std::error::Error;
-use std::io::Result;
+use std::io;
 use std::sync::Mutex;
 use std::time::Duration;
 
+use lettre::transport::smtp::{self, response::Response};
 use lettre::{AsyncSmtpTransport, AsyncTransport, Message, Tokio1Executor};
 use retry::{Next, Policy, Retry};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
+type Mailer = AsyncSmtpTransport<Tokio1Executor>;
+
+#[derive(Debug, PartialEq)]
+enum Outcome {
+    Delivered { attempts: u32 },
+    Failed { attempts: u32 },
+}
+
 #[tokio::main(flavor = "current_thread")]
-async fn main() -> std::result::Result<(), Box<dyn Error>> {
-    let server = TcpListener::bind("127.0.0.1:0").await?;
-    let port = server.local_addr()?.port();
-    tokio::spawn(async move {
-        while let Ok((client, _)) = server.accept().await {
-            tokio::spawn(serve(client));
-        }
+async fn main() -> Result<(), Box<dyn Error>> {
+    let port = start_server().await?;
+    let mailer = Mailer::builder_dangerous("127.0.0.1").port(port).build();
+    let retry = Retry::new(Policy {
+        max_retries: 4,
+        initial_backoff: Duration::from_millis(50),
+        max_backoff: Duration::from_secs(1),
+        budget_percent: 200, // Two retries per email are normal for this server.
     });
 
-    let mailer = AsyncSmtpTransport::<Tokio1Executor>::builder_dangerous("127.0.0.1");
-    let mailer = mailer.port(port).build();
-    let retry = Retry::new(Policy {
-        retries: 4,
-        first_wait: Duration::from_millis(50),
-        longest_wait: Duration::from_secs(1),
-        percent: 200, // because this server sends everyone away twice
-    });
-    let mut mails = JoinSet::new();
-    for name in (1..20).map(|n| format!("reader{n}")).chain(["nobody".into()]) {
-        // It may arrive twice, if only the answer is lost. Its id tells the reader's program so.
-        let mail = Message::builder().message_id(None).subject("Issue 12");
-        let mail = mail.from("news@localhost".parse()?).to(format!("{name}@localhost").parse()?);
-        let mail = mail.body("Hello".to_owned())?;
-        let (retry, mailer) = (retry.clone(), mailer.clone());
-        mails.spawn(async move {
-            let mut tries = 0;
-            let send = || {
-                tries += 1;
-                mailer.send(mail.clone())
-            };
-            let sent = retry.run(send, |answer| match answer {
-                Err(error) if !error.is_permanent() => Next::Retry,
-                _ => Next::Return,
-            });
-            let result = sent.await.map_or_else(|error| error.to_string(), |_| "delivered".into());
-            println!("{name}: {result} after {tries} tries");
-            (result == "delivered", tries)
-        });
+    let mut deliveries = JoinSet::new();
+    for number in 1..20 {
+        let email = newsletter(&format!("reader{number}@localhost"))?;
+        deliveries.spawn(deliver(mailer.clone(), retry.clone(), email));
     }
-    let results = mails.join_all().await;
-    assert_eq!(results.iter().filter(|result| **result == (true, 3)).count(), 19);
-    assert!(results.contains(&(false, 1)));
+    for outcome in deliveries.join_all().await {
+        assert_eq!(outcome, Outcome::Delivered { attempts: 3 });
+    }
+
+    let outcome = deliver(mailer, retry, newsletter("unknown@localhost")?).await;
+    assert_eq!(outcome, Outcome::Failed { attempts: 1 });
     Ok(())
 }
 
-/// Speaks just enough SMTP.
-async fn serve(client: TcpStream) -> Result<()> {
-    static TRIES: Mutex<BTreeMap<String, u32>> = Mutex::new(BTreeMap::new());
-    let mut client = BufReader::new(client);
-    client.write_all(b"220 ready\r\n").await?;
-    let (mut line, mut in_mail) = (String::new(), false);
-    while client.read_line(&mut line).await? > 0 {
-        let answer = match line.trim_end() {
+async fn deliver(mailer: Mailer, retry: Retry, email: Message) -> Outcome {
+    let mut attempts = 0;
+    let send = || {
+        attempts += 1;
+        mailer.send(email.clone())
+    };
+    let result = retry.run(send, classify).await;
+
+    let recipient = &email.envelope().to()[0];
+    match result {
+        Ok(_) => {
+            println!("{recipient}: delivered on attempt {attempts}");
+            Outcome::Delivered { attempts }
+        }
+        Err(error) => {
+            println!("{recipient}: {error} on attempt {attempts}");
+            Outcome::Failed { attempts }
+        }
+    }
+}
+
+fn classify(result: &Result<Response, smtp::Error>) -> Next {
+    match result {
+        Err(error) if !error.is_permanent() => Next::Retry,
+        _ => Next::Return,
+    }
+}
+
+fn newsletter(recipient: &str) -> Result<Message, Box<dyn Error>> {
+    let email = Message::builder()
+        // If a response is lost, the email arrives twice. Its ID lets the recipient detect that.
+        .message_id(None)
+        .from("news@localhost".parse()?)
+        .to(recipient.parse()?)
+        .subject("Newsletter")
+        .body("Hello".to_owned())?;
+    Ok(email)
+}
+
+/// Starts a minimal SMTP server on loopback, and returns its port.
+async fn start_server() -> io::Result<u16> {
+    let listener = TcpListener::bind("127.0.0.1:0").await?;
+    let port = listener.local_addr()?.port();
+    tokio::spawn(async move {
+        while let Ok((connection, _)) = listener.accept().await {
+            tokio::spawn(serve(connection));
+        }
+    });
+    Ok(port)
+}
+
+async fn serve(mut connection: TcpStream) -> io::Result<()> {
+    let (reader, mut writer) = connection.split();
+    let mut lines = BufReader::new(reader).lines();
+    writer.write_all(b"220 ready\r\n").await?;
+
+    let mut in_body = false;
+    while let Some(line) = lines.next_line().await? {
+        let reply = match line.as_str() {
             "." => "250 delivered",
-            _ if in_mail => "",
-            "DATA" => "354 go on",
-            "RCPT TO:<nobody@localhost>" => "550 no such address",
-            to if to.starts_with("RCPT") => {
-                let mut tries = TRIES.lock().unwrap();
-                let tries = tries.entry(to.to_owned()).or_default();
-                *tries += 1;
-                if *tries <= 2 { "451 busy, come back later" } else { "250 ok" }
-            }
+            _ if in_body => continue,
+            "DATA" => "354 go ahead",
+            "RCPT TO:<unknown@localhost>" => "550 no such address",
+            command if command.starts_with("RCPT") => greylist(command),
             _ => "250 ok",
         };
-        in_mail = answer.starts_with("354") || answer.is_empty();
-        if !answer.is_empty() {
-            client.write_all(format!("{answer}\r\n").as_bytes()).await?;
-        }
-        line.clear();
+        in_body = line == "DATA";
+        writer.write_all(format!("{reply}\r\n").as_bytes()).await?;
     }
     Ok(())
+}
+
+/// Rejects the first two attempts for each recipient.
+fn greylist(recipient: &str) -> &'static str {
+    static ATTEMPTS: Mutex<BTreeMap<String, u32>> = Mutex::new(BTreeMap::new());
+
+    let mut attempts = ATTEMPTS.lock().unwrap();
+    let count = attempts.entry(recipient.to_owned()).or_default();
+    *count += 1;
+    if *count <= 2 { "451 try again later" } else { "250 ok" }
 }

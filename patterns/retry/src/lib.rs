@@ -1,5 +1,5 @@
 #![doc = include_str!("../README.md")]
-#![expect(clippy::disallowed_methods, reason = "what it waits for is the time itself")]
+#![expect(clippy::disallowed_methods, reason = "a backoff waits for time to pass")]
 
 mod retry;
 

@@ -1,179 +1,238 @@
-//! Tries again after a random time, whose upper bound doubles, while the caller finds it worth it and the
-//! budget lasts.
+//! Retries with exponential backoff, jitter and a shared retry budget.
 //!
-//! All callers share the budget, and each call pays a part of a retry into it. So when every call fails, the
-//! service gets a little more to do than without retries, and not many times as much.
+//! Before each retry the caller sleeps for a random time (jitter) up to a bound that doubles with
+//! every retry (backoff). Each call also adds a fraction of a retry to a budget that all callers
+//! share, and each retry spends a whole one. So when every call fails, the load on the service
+//! grows by that fraction instead of multiplying.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, SystemTime};
 
 use parking_lot::Mutex;
 use tokio::task::coop::consume_budget;
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{Instant, sleep, timeout};
 
-/// How often to try again, and when.
+/// The budget is counted in hundredths of a retry, so that each call adds `budget_percent`.
+const RETRY_COST: u64 = 100;
+
+/// The budget holds at most what this many calls add to it.
+const BUDGET_CALLS: u64 = 1_000;
+
+/// An empty budget still allows one retry in this time, so that infrequent callers can retry.
+const FREE_RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// A policy says how often and when to retry.
 #[derive(Clone, Copy, Debug)]
 pub struct Policy {
-    /// After the first try.
-    pub retries: u32,
-    /// The first wait takes up to this long, and each further one up to twice as long as the one before.
-    pub first_wait: Duration,
-    /// It grows no further. A service that asks for more is not tried again.
-    pub longest_wait: Duration,
-    /// Retries are at most so many percent of all calls, and one a second. What 1,000 calls leave over is
-    /// saved up, and a new [`Retry`] begins with as much. 100 for each of the `retries` is no limit: that is for
-    /// calls that are few, and must succeed.
-    pub percent: u32,
+    /// The maximum number of attempts after the first one.
+    pub max_retries: u32,
+    /// The upper bound of the first delay. It doubles with each retry.
+    pub initial_backoff: Duration,
+    /// The bound stops doubling here. If a service asks for a longer delay, it is not retried.
+    pub max_backoff: Duration,
+    /// The number of retries that every 100 calls earn, for all callers together.
+    ///
+    /// The budget starts with what 1,000 calls earn and never holds more. While it is empty, one
+    /// retry per second is still allowed.
+    pub budget_percent: u32,
 }
 
-/// What to do with an answer.
+/// The caller's decision about the result of an attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Next {
-    /// Return it: it is good, or another try would not make it better.
+    /// Return the result, because it is a success or a permanent error.
     Return,
-    /// Drop it and try again.
+    /// Retry after the backoff delay.
     Retry,
-    /// The same, but not before this time is over.
+    /// Retry after this time plus the backoff delay.
     RetryAfter(Duration),
 }
 
-/// Tries again. Clones share the budget.
+/// Runs operations and retries them according to a [`Policy`]. Clones share the retry budget.
 #[derive(Clone, Debug)]
 pub struct Retry {
     policy: Policy,
-    budget: Arc<Budget>,
-}
-
-#[derive(Debug)]
-struct Budget {
-    /// So much of a retry does each call pay.
-    percent: u64,
-    /// In the same unit: 100 buy a retry.
-    saved: AtomicU64,
-    /// From then on there is a retry for nothing, or whoever calls seldom could not try again.
-    free_from: Mutex<Instant>,
+    budget: Arc<Mutex<Budget>>,
 }
 
 impl Retry {
-    /// One for each service, because a budget that two share is spent by the one that is down.
+    /// Creates a `Retry` with a full budget.
+    ///
+    /// Create one per service. Otherwise a service that is down spends the budget of the others.
+    ///
+    /// # Panics
+    ///
+    /// If `initial_backoff` is longer than `max_backoff`.
     pub fn new(policy: Policy) -> Self {
-        let percent = u64::from(policy.percent);
-        let (saved, free_from) = (AtomicU64::new(percent * 1_000), Mutex::new(Instant::now()));
-        Self { policy, budget: Arc::new(Budget { percent, saved, free_from }) }
+        assert!(
+            policy.initial_backoff <= policy.max_backoff,
+            "`initial_backoff` must not be longer than `max_backoff`"
+        );
+        Self { policy, budget: Arc::new(Mutex::new(Budget::new(policy.budget_percent))) }
     }
 
-    /// Runs the operation, and again as long as `next` says so and the policy allows it. Returns the last
-    /// answer.
+    /// Runs `operation`, and repeats it while `classify` asks for that and the policy allows it.
+    ///
+    /// Returns the result of the last attempt.
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future drops the current attempt and starts no other, so this method is as
+    /// cancel safe as the operation.
     pub async fn run<F: Future>(
         &self,
         mut operation: impl FnMut() -> F,
-        mut next: impl FnMut(&F::Output) -> Next,
+        mut classify: impl FnMut(&F::Output) -> Next,
     ) -> F::Output {
-        let mut tries = self.begin(None).await;
+        let mut call = self.start_call().await;
         loop {
-            let answer = operation().await;
-            let Some(wait) = tries.wait(|| next(&answer)) else { return answer };
-            drop(answer); // it may hold a connection
-            sleep(wait).await;
+            let result = operation().await;
+            let Some(delay) = call.next_delay(classify(&result), None) else { return result };
+
+            // The result may hold a connection, which other callers can use in the meantime.
+            drop(result);
+            sleep(delay).await;
         }
     }
 
-    /// The same with a time limit for all tries together. If there is no time for another one, you get the last
-    /// answer at once; if not even the first has ended in time, `None`.
+    /// Like [`run`](Self::run), but with a timeout for all attempts together.
+    ///
+    /// Returns the result of the last attempt that finished, or `None` if the first one timed out.
+    /// It returns early if the next delay would use up the remaining time. Each result is kept
+    /// until the next attempt has finished, along with any connection that it holds.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is as cancel safe as the operation, which the timeout may also cancel.
     pub async fn run_within<F: Future>(
         &self,
-        limit: Duration,
+        duration: Duration,
         mut operation: impl FnMut() -> F,
-        mut next: impl FnMut(&F::Output) -> Next,
+        mut classify: impl FnMut(&F::Output) -> Next,
     ) -> Option<F::Output> {
-        let mut last = None;
-        let longest = Duration::from_secs(1 << 30); // 34 years; with more the sum could overflow
-        let end = Instant::now() + limit.min(longest);
-        let all = async {
-            let mut tries = self.begin(Some(end)).await;
+        let start = Instant::now();
+        let mut last_result = None;
+
+        let attempts = async {
+            let mut call = self.start_call().await;
             loop {
-                let answer = last.insert(operation().await);
-                let Some(wait) = tries.wait(|| next(answer)) else { return };
-                sleep(wait).await;
+                let result = operation().await;
+                let next = classify(&result);
+                last_result = Some(result);
+
+                let time_left = duration.saturating_sub(start.elapsed());
+                let Some(delay) = call.next_delay(next, Some(time_left)) else { return };
+                sleep(delay).await;
             }
         };
-        let _ = timeout_at(end, all).await;
-        last
+
+        // Whether or not this times out, the last result is the one to return.
+        let _ = timeout(duration, attempts).await;
+        last_result
     }
 
-    async fn begin(&self, end: Option<Instant>) -> Tries<'_> {
-        consume_budget().await; // or a task whose calls never wait would let no other run
-        self.budget.pay_in();
-        Tries { of: self, end, again: 0 }
-    }
-}
+    async fn start_call(&self) -> Call<'_> {
+        // Lets other tasks run now and then, even if the operations never wait. (This is tokio's
+        // scheduling budget, which has nothing to do with the retry budget.)
+        consume_budget().await;
 
-/// The tries of one call.
-struct Tries<'a> {
-    of: &'a Retry,
-    end: Option<Instant>,
-    /// So many came after the first.
-    again: u32,
-}
-
-impl Tries<'_> {
-    /// How long to wait before another try, if there is to be one.
-    fn wait(&mut self, next: impl FnOnce() -> Next) -> Option<Duration> {
-        let Policy { retries, first_wait, longest_wait, .. } = self.of.policy;
-        if self.again == retries {
-            return None;
+        self.budget.lock().deposit();
+        Call {
+            retry: self,
+            retries_left: self.policy.max_retries,
+            backoff: self.policy.initial_backoff,
         }
-        let at_least = match next() {
-            Next::Return => return None,
-            Next::Retry => Duration::ZERO,
-            Next::RetryAfter(time) => time,
-        };
-        let up_to = first_wait.saturating_mul(2_u32.saturating_pow(self.again)).min(longest_wait);
-        let wait = at_least.saturating_add(up_to.mul_f64(fastrand::f64()));
-        let is_too_late = self.end.is_some_and(|end| end - Instant::now() <= wait);
-        self.again += 1;
-        (at_least <= longest_wait && !is_too_late && self.of.budget.take_one()).then_some(wait)
-    }
-}
-
-impl Budget {
-    fn pay_in(&self) {
-        // Most of the time it is full, and callers only read it, which does not slow each other down.
-        if self.saved.load(Relaxed) < self.percent * 1_000 {
-            self.saved.fetch_add(self.percent, Relaxed);
-        }
-    }
-
-    fn take_one(&self) -> bool {
-        let take = |saved: u64| saved.checked_sub(100);
-        if self.saved.fetch_update(Relaxed, Relaxed, take).is_ok() {
-            return true;
-        }
-        let mut free_from = self.free_from.lock();
-        let now = Instant::now();
-        let is_free = *free_from <= now;
-        if is_free {
-            *free_from = now + Duration::from_secs(1);
-        }
-        is_free
     }
 }
 
 impl Next {
-    /// As the HTTP header `Retry-After` says, in seconds or with a date. Without one, or if it cannot be
-    /// read, [`Next::Retry`].
+    /// Interprets the HTTP header `Retry-After`, which holds either seconds or a date.
+    ///
+    /// Returns [`Next::Retry`] if the header is missing or invalid.
     pub fn from_header(retry_after: Option<impl AsRef<[u8]>>) -> Self {
-        let wait =
-            retry_after.and_then(|value| seconds_or_date(str::from_utf8(value.as_ref()).ok()?));
-        wait.map_or(Self::Retry, Self::RetryAfter)
+        let delay = retry_after.and_then(|value| parse_retry_after(value.as_ref()));
+        delay.map_or(Self::Retry, Self::RetryAfter)
     }
 }
 
-fn seconds_or_date(value: &str) -> Option<Duration> {
-    if let Ok(seconds) = value.trim().parse() {
+fn parse_retry_after(value: &[u8]) -> Option<Duration> {
+    let text = str::from_utf8(value).ok()?.trim();
+    if let Ok(seconds) = text.parse() {
         return Some(Duration::from_secs(seconds));
     }
-    let date = httpdate::parse_http_date(value).ok()?;
-    Some(date.duration_since(SystemTime::now()).unwrap_or_default()) // none, if it is over
+
+    let date = httpdate::parse_http_date(text).ok()?;
+    Some(date.duration_since(SystemTime::now()).unwrap_or(Duration::ZERO))
+}
+
+/// The state of one call across its attempts.
+struct Call<'a> {
+    retry: &'a Retry,
+    retries_left: u32,
+    /// The upper bound of the next random delay.
+    backoff: Duration,
+}
+
+impl Call<'_> {
+    /// Returns how long to sleep before the next attempt, or `None` if there will not be one.
+    fn next_delay(&mut self, next: Next, time_left: Option<Duration>) -> Option<Duration> {
+        let max_backoff = self.retry.policy.max_backoff;
+        let requested = match next {
+            Next::Return => return None,
+            Next::Retry => Duration::ZERO,
+            Next::RetryAfter(requested) => requested,
+        };
+        if self.retries_left == 0 || requested > max_backoff {
+            return None;
+        }
+
+        let jitter = self.backoff.mul_f64(fastrand::f64());
+        let delay = requested.saturating_add(jitter);
+        if time_left.is_some_and(|time_left| delay >= time_left) {
+            return None;
+        }
+
+        // This check comes last, so that the budget is not spent on a retry that is ruled out.
+        let is_allowed = self.retry.budget.lock().try_withdraw();
+        if !is_allowed {
+            return None;
+        }
+
+        self.retries_left -= 1;
+        self.backoff = self.backoff.saturating_mul(2).min(max_backoff);
+        Some(delay)
+    }
+}
+
+#[derive(Debug)]
+struct Budget {
+    balance: u64,
+    per_call: u64,
+    next_free_retry: Instant,
+}
+
+impl Budget {
+    fn new(percent: u32) -> Self {
+        let per_call = u64::from(percent);
+        Self { balance: per_call * BUDGET_CALLS, per_call, next_free_retry: Instant::now() }
+    }
+
+    fn deposit(&mut self) {
+        self.balance = u64::min(self.balance + self.per_call, self.per_call * BUDGET_CALLS);
+    }
+
+    /// Pays for one retry. Returns whether that was possible.
+    fn try_withdraw(&mut self) -> bool {
+        if self.balance >= RETRY_COST {
+            self.balance -= RETRY_COST;
+            return true;
+        }
+
+        let now = Instant::now();
+        if now < self.next_free_retry {
+            return false;
+        }
+        self.next_free_retry = now + FREE_RETRY_INTERVAL;
+        true
+    }
 }

@@ -1,6 +1,7 @@
-//! What it promises, and what the textbook's form does instead. Time is tokio's, paused: it moves on when
-//! nothing else can happen.
-#![allow(clippy::disallowed_methods, reason = "the clock stands still while a test works")]
+//! Tests of the guarantees of `Retry`, and of well-known wrong versions.
 
-mod promises;
-mod textbook;
+#![expect(clippy::disallowed_methods, reason = "the tests sleep on a paused clock")]
+
+mod guarantees;
+mod mistakes;
+mod stress;

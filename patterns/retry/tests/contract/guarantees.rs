@@ -1,0 +1,275 @@
+//! One test per guarantee. The paused clock jumps ahead whenever all tasks are waiting.
+
+use std::future::{pending, ready};
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use futures_util::future::join_all;
+use retry::{Next, Policy, Retry};
+use tokio::time::{Instant, sleep, timeout};
+use tokio_test::{assert_pending, task::spawn};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// A policy whose budget pays for every retry.
+const POLICY: Policy = Policy {
+    max_retries: 4,
+    initial_backoff: SECOND,
+    max_backoff: Duration::from_secs(5),
+    budget_percent: 400,
+};
+
+/// Makes a call whose every attempt is classified as `next`. Returns the delay before each retry.
+async fn delays(retry: &Retry, next: Next) -> Vec<Duration> {
+    let mut attempts = Vec::new();
+    let operation = || {
+        attempts.push(Instant::now());
+        ready(())
+    };
+    retry.run(operation, |()| next).await;
+
+    assert_eq!(attempts.last(), Some(&Instant::now()), "there is a delay after the last attempt");
+    attempts.windows(2).map(|pair| pair[1] - pair[0]).collect()
+}
+
+async fn count_retries(retry: &Retry) -> usize {
+    delays(retry, Next::Retry).await.len()
+}
+
+/// Returns a `Retry` that has the given budget and never sleeps.
+fn with_budget(budget_percent: u32, max_retries: u32) -> Retry {
+    Retry::new(Policy { max_retries, initial_backoff: Duration::ZERO, budget_percent, ..POLICY })
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_first_accepted_result_is_returned() {
+    let mut results = [Err("busy"), Err("busy"), Ok(3), Ok(4)].into_iter();
+    let classify = |result: &Result<_, _>| if result.is_ok() { Next::Return } else { Next::Retry };
+
+    let result = Retry::new(POLICY).run(|| ready(results.next().unwrap()), classify).await;
+    assert_eq!(result, Ok(3));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_is_retried_at_most_max_retries_times() {
+    for max_retries in [0, 1, 4] {
+        let retry = Retry::new(Policy { max_retries, ..POLICY });
+        assert_eq!(count_retries(&retry).await, max_retries as usize);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_delay_is_random_up_to_a_bound_that_doubles() {
+    fastrand::seed(7);
+    let retry = Retry::new(POLICY);
+    let mut calls = Vec::new();
+    for _ in 0..1_000 {
+        calls.push(delays(&retry, Next::Retry).await);
+    }
+
+    for (index, bound) in [SECOND, SECOND * 2, SECOND * 4, SECOND * 5].into_iter().enumerate() {
+        let mut samples: Vec<_> = calls.iter().map(|delays| delays[index]).collect();
+        samples.sort();
+        assert!(samples[999] <= bound);
+
+        // The samples are spread evenly between zero and the bound.
+        for tenth in 0..10 {
+            let sample = samples[100 * tenth as usize];
+            let expected = bound * tenth / 10;
+            assert!(sample.abs_diff(expected) < bound / 15, "{sample:?} is not near {expected:?}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_requested_delay_is_honored_and_jitter_is_added() {
+    fastrand::seed(7);
+    let retry = Retry::new(POLICY);
+    let mut samples = Vec::new();
+    for _ in 0..100 {
+        samples.push(delays(&retry, Next::RetryAfter(SECOND * 5)).await[0]);
+    }
+
+    samples.sort();
+    assert!(samples[0] >= SECOND * 5 && samples[99] <= SECOND * 6);
+    assert!(samples[99].abs_diff(samples[0]) > SECOND / 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_requested_delay_above_max_backoff_ends_the_call() {
+    for requested in [POLICY.max_backoff + Duration::from_nanos(1), Duration::MAX] {
+        assert_eq!(delays(&Retry::new(POLICY), Next::RetryAfter(requested)).await, []);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn run_within_returns_none_if_the_first_attempt_hangs() {
+    let start = Instant::now();
+    let result = Retry::new(POLICY).run_within(SECOND * 2, pending::<()>, |()| Next::Retry).await;
+
+    assert_eq!(result, None);
+    assert_eq!(start.elapsed(), SECOND * 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn run_within_returns_the_last_result_if_a_retry_hangs() {
+    let mut results = ["first error", "second error"].into_iter();
+    let operation = || {
+        let result = results.next();
+        async move { if let Some(result) = result { result } else { pending().await } }
+    };
+
+    let start = Instant::now();
+    let result = Retry::new(POLICY).run_within(SECOND * 60, operation, |_| Next::Retry).await;
+
+    assert_eq!(result, Some("second error"));
+    assert_eq!(start.elapsed(), SECOND * 60);
+}
+
+#[tokio::test(start_paused = true)]
+async fn run_within_returns_early_if_there_is_no_time_for_a_retry() {
+    let retry = Retry::new(POLICY);
+    let start = Instant::now();
+    let classify = |_: &_| Next::RetryAfter(SECOND * 2);
+
+    assert_eq!(retry.run_within(SECOND * 2, || ready("busy"), classify).await, Some("busy"));
+    assert_eq!(start.elapsed(), Duration::ZERO);
+
+    assert_eq!(retry.run_within(Duration::MAX, || ready("busy"), classify).await, Some("busy"));
+    assert!(start.elapsed() >= SECOND * 8, "with enough time, all retries are made");
+}
+
+#[test]
+fn the_retry_after_header_holds_seconds_or_a_date() {
+    assert_eq!(Next::from_header(Some("120")), Next::RetryAfter(SECOND * 120));
+    assert_eq!(Next::from_header(Some(" 0 ")), Next::RetryAfter(Duration::ZERO));
+
+    let past = "Sun, 06 Nov 1994 08:49:37 GMT";
+    assert_eq!(Next::from_header(Some(past)), Next::RetryAfter(Duration::ZERO));
+
+    let in_an_hour = httpdate::fmt_http_date(SystemTime::now() + SECOND * 3600);
+    let Next::RetryAfter(delay) = Next::from_header(Some(in_an_hour)) else {
+        panic!("the date was not recognized")
+    };
+    assert!(delay > SECOND * 3000 && delay <= SECOND * 3600);
+}
+
+#[test]
+fn a_missing_or_invalid_header_means_a_normal_retry() {
+    assert_eq!(Next::from_header(None::<&str>), Next::Retry);
+    for invalid in [&b""[..], b"-1", b"1.5", b"soon", b"\xff", b"99999999999999999999"] {
+        assert_eq!(Next::from_header(Some(invalid)), Next::Retry);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn retries_stay_within_the_budget_when_every_call_fails() {
+    let retry = with_budget(20, 4);
+    let mut retries = 0;
+    for _ in 0..5_000 {
+        retries += count_retries(&retry.clone()).await;
+    }
+
+    // The budget starts with 200 retries, and the calls earn 1,000 more.
+    assert!(retries.abs_diff(200 + 1_000) <= 1, "{retries} retries");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_initial_budget_covers_a_thousand_concurrent_calls() {
+    let retry = Retry::new(POLICY);
+    let retries = join_all((0..1_000).map(|_| count_retries(&retry))).await;
+    assert_eq!(retries, [4; 1_000]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_budget_holds_at_most_what_a_thousand_calls_earn() {
+    let retry = with_budget(10, 1_000);
+    for _ in 0..5_000 {
+        delays(&retry, Next::Return).await;
+    }
+    assert_eq!(count_retries(&retry).await, 100 + 1, "the budget, and one free retry");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_empty_budget_allows_one_retry_per_second() {
+    let retry = with_budget(0, 4);
+    for idle_seconds in 1..10 {
+        assert_eq!(count_retries(&retry).await, 1);
+        assert_eq!(count_retries(&retry).await, 0);
+        // Free retries are not saved up during a longer pause.
+        sleep(SECOND * idle_seconds).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_retry_that_is_ruled_out_does_not_spend_the_budget() {
+    let retry = with_budget(0, 4);
+    retry.run_within(SECOND, || ready(()), |()| Next::RetryAfter(SECOND)).await;
+    assert_eq!(count_retries(&retry).await, 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn run_drops_a_result_before_the_delay() {
+    let connection = Arc::new(());
+    let retry = Retry::new(POLICY);
+    let mut call = spawn(retry.run(|| ready(Arc::clone(&connection)), |_| Next::Retry));
+
+    assert_pending!(call.poll());
+    assert_eq!(Arc::strong_count(&connection), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn dropping_the_future_stops_the_retries() {
+    let retry = Retry::new(POLICY);
+    let mut attempts = 0;
+    let operation = || {
+        attempts += 1;
+        ready(())
+    };
+
+    let call = retry.run(operation, |()| Next::RetryAfter(SECOND * 2));
+    timeout(SECOND, call).await.unwrap_err();
+
+    sleep(SECOND * 60).await;
+    assert_eq!(attempts, 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_panicking_operation_does_not_affect_other_calls() {
+    let retry = Retry::new(POLICY);
+    let shared = retry.clone();
+    let call = async move { shared.run(|| async { panic!("on purpose") }, |()| Next::Retry).await };
+    tokio::spawn(call).await.unwrap_err();
+
+    assert_eq!(count_retries(&retry).await, 4);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_largest_arguments_do_not_overflow() {
+    let retry = Retry::new(Policy {
+        max_retries: u32::MAX,
+        initial_backoff: Duration::MAX,
+        max_backoff: Duration::MAX,
+        budget_percent: u32::MAX,
+    });
+    for next in [Next::Retry, Next::RetryAfter(Duration::MAX)] {
+        timeout(SECOND * 3600, delays(&retry, next)).await.unwrap_err();
+    }
+}
+
+#[test]
+#[should_panic(expected = "`initial_backoff` must not be longer than `max_backoff`")]
+fn an_initial_backoff_above_the_maximum_panics() {
+    Retry::new(Policy { max_backoff: Duration::ZERO, ..POLICY });
+}
+
+#[tokio::test]
+async fn a_task_whose_calls_never_wait_lets_other_tasks_run() {
+    let retry = Retry::new(POLICY);
+    let mut caller = spawn(async {
+        for _ in 0..1_000 {
+            retry.run(|| ready(()), |()| Next::Return).await;
+        }
+    });
+    assert_pending!(caller.poll());
+}

@@ -1,0 +1,107 @@
+//! Well-known wrong versions. The last assertion of each test shows what goes wrong.
+
+use std::cell::RefCell;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use tokio::sync::mpsc;
+use tokio::time::{Instant, sleep, timeout};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// A service that is down. It records when it was called.
+#[derive(Default)]
+struct Service {
+    calls: RefCell<Vec<Instant>>,
+}
+
+impl Service {
+    fn call(&self) -> Result<(), &'static str> {
+        self.calls.borrow_mut().push(Instant::now());
+        Err("unavailable")
+    }
+}
+
+/// Makes up to four attempts, and sleeps for 1, 2, 4 and 8 seconds after them.
+async fn naive_retry(service: &Service) {
+    for attempt in 0..4 {
+        let Err(_) = service.call() else { return };
+        sleep(SECOND * 2_u32.pow(attempt)).await;
+    }
+}
+
+/// The loop sleeps after every failure, including the last one.
+///
+/// The caller waits another 8 seconds only to learn that the call failed. Return immediately when
+/// no attempts are left.
+#[tokio::test(start_paused = true)]
+async fn sleeping_after_the_last_attempt_delays_the_error() {
+    let service = Service::default();
+    naive_retry(&service).await;
+
+    let last_attempt = service.calls.take().pop().unwrap();
+    assert_eq!(last_attempt.elapsed(), SECOND * 8);
+}
+
+/// A thousand calls fail at the same time, and all use the same delays.
+///
+/// Every wave of retries hits the service within one millisecond. Add jitter to spread them out.
+#[tokio::test(start_paused = true)]
+async fn without_jitter_all_callers_retry_at_once() {
+    let service = Service::default();
+    join_all((0..1_000).map(|_| naive_retry(&service))).await;
+
+    let calls = service.calls.take();
+    let wave_sizes: Vec<_> = calls.chunk_by(Instant::eq).map(<[_]>::len).collect();
+    assert_eq!(wave_sizes, [1_000; 4]);
+}
+
+/// The delay is computed as `(1 << attempt) * second`, in 64-bit nanoseconds, as is common in Go.
+///
+/// The product silently wraps around to a negative delay, which means no delay at all. Cap the
+/// backoff.
+#[test]
+fn an_uncapped_backoff_overflows() {
+    let delay_nanos = |attempt: u32| (1_i64 << attempt).wrapping_mul(1_000_000_000);
+
+    assert!(delay_nanos(33) > 0);
+    assert!(delay_nanos(34) < 0);
+}
+
+/// A worker puts a failed job back into the queue, which was closed after the last job was sent.
+///
+/// The job is lost, and in Go the send would panic. Let the worker that has the job retry it.
+#[tokio::test]
+async fn requeueing_fails_once_the_queue_is_closed() {
+    let service = Service::default();
+    let (sender, mut queue) = mpsc::channel(10);
+    sender.send("email").await.unwrap();
+    queue.close();
+
+    let job = queue.recv().await.unwrap();
+    service.call().unwrap_err();
+
+    let requeued = sender.send(job).await;
+    assert!(requeued.is_err());
+}
+
+/// A worker puts every failed job back into the queue after a second.
+///
+/// A job that can never succeed is still circulating an hour later. Limit the number of attempts.
+#[tokio::test(start_paused = true)]
+async fn requeueing_without_a_limit_never_ends() {
+    let service = Service::default();
+    let (sender, mut queue) = mpsc::channel(10);
+    sender.send("email").await.unwrap();
+
+    let worker = async {
+        while let Some(job) = queue.recv().await {
+            let Err(_) = service.call() else { continue };
+            sleep(SECOND).await;
+            sender.send(job).await.unwrap();
+        }
+    };
+    timeout(SECOND * 3600, worker).await.unwrap_err();
+
+    assert!(service.calls.take().len() >= 3600);
+}
