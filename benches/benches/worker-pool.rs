@@ -1,4 +1,5 @@
-//! The pool's forms beside plain workers on a crossbeam channel, threadpool and rayon.
+//! Compares the worker pool's variants with bare workers on a crossbeam channel, with threadpool
+//! and with rayon.
 
 use std::hint::black_box;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -10,140 +11,162 @@ use criterion::{Criterion, criterion_group, criterion_main};
 use crossbeam_channel::{Sender, bounded};
 use worker_pool::{channel, lock};
 
-/// Every contender in a scenario.
-macro_rules! all {
-    ($scenario:ident, $($argument:expr),*) => {
+/// The capacity of the bounded queues, and the number of results that are requested at once.
+const CAPACITY: usize = 1_000;
+
+/// Instantiates a generic benchmark function for every pool.
+macro_rules! contenders {
+    ($benchmark:ident, $workers:expr) => {
         vec![
-            $scenario::<channel::Pool>("channel", $($argument),*),
-            $scenario::<lock::Pool>("lock", $($argument),*),
-            $scenario::<Sender<Job>>("crossbeam", $($argument),*),
-            $scenario::<threadpool::ThreadPool>("threadpool", $($argument),*),
-            $scenario::<rayon::ThreadPool>("rayon", $($argument),*),
+            $benchmark::<channel::Pool>("channel", $workers),
+            $benchmark::<lock::Pool>("lock", $workers),
+            $benchmark::<Sender<Job>>("crossbeam", $workers),
+            $benchmark::<threadpool::ThreadPool>("threadpool", $workers),
+            $benchmark::<rayon::ThreadPool>("rayon", $workers),
         ]
     };
 }
 
-/// How many jobs wait at most, and how many results are asked for at once.
-const ROOM: usize = 1_000;
-
-/// `worker-pool/jobs` by workers: one thread hands out jobs that do nothing and whose results nobody wants,
-/// and waits until all are done; threadpool and rayon never make it wait for room.
+/// `worker-pool/jobs` by workers: one thread submits empty jobs, ignores their results and waits
+/// until all have run; the queues of threadpool and rayon are unbounded.
 fn jobs(criterion: &mut Criterion) {
     let mut scenario = Scenario::new(criterion, "worker-pool/jobs");
     for workers in [1, 2, 4] {
-        scenario.compare(workers, all!(stream, workers));
+        scenario.compare(workers, contenders!(run_jobs, workers));
     }
 }
 
-/// `worker-pool/results` by workers: one thread hands out a thousand jobs, then adds up their results, again
-/// and again; pools without handles are given a channel for each result.
+/// `worker-pool/results` by workers: one thread repeatedly submits a thousand jobs and adds up
+/// their results; pools that have no handles get a channel for each result.
 fn results(criterion: &mut Criterion) {
     let mut scenario = Scenario::new(criterion, "worker-pool/results");
     for workers in [1, 2] {
-        scenario.compare(workers, all!(sums, workers));
+        scenario.compare(workers, contenders!(sum_results, workers));
     }
 }
 
-fn stream<P: Pool>(name: &'static str, workers: usize) -> Contender<'static> {
+fn run_jobs<P: Pool>(name: &'static str, workers: usize) -> Contender<'static> {
     static DONE: AtomicU64 = AtomicU64::new(0);
+
     Contender::new(name, move |operations| {
-        let (pool, before) = (P::new(workers), DONE.load(Relaxed));
-        let one = black_box(1); // a closure that captures nothing needs no memory, and real ones do
+        let pool = P::start(workers);
+        let target = DONE.load(Relaxed) + operations;
+        // The jobs capture a value, as real ones do. Boxing an empty closure would not allocate.
+        let one = black_box(1);
+
         let start = Instant::now();
         for _ in 0..operations {
-            pool.submit(move || _ = DONE.fetch_add(one, Relaxed));
+            pool.run(move || {
+                DONE.fetch_add(one, Relaxed);
+            });
         }
-        while DONE.load(Relaxed) < before + operations {
+        while DONE.load(Relaxed) < target {
             thread::yield_now();
         }
         start.elapsed()
     })
 }
 
-fn sums<P: Pool>(name: &'static str, workers: usize) -> Contender<'static> {
+fn sum_results<P: Pool>(name: &'static str, workers: usize) -> Contender<'static> {
     Contender::new(name, move |operations| {
-        let (pool, mut sum) = (P::new(workers), 0);
+        let pool = P::start(workers);
+        let mut pending = Vec::with_capacity(CAPACITY);
+        let mut sum = 0;
+
         let start = Instant::now();
-        for first in (0..operations).step_by(ROOM) {
-            let numbers = first..operations.min(first + ROOM as u64);
-            let results: Vec<_> = numbers.map(|n| pool.ask(move || n)).collect();
-            sum += results.into_iter().map(|wait| wait()).sum::<u64>();
+        for first in (0..operations).step_by(CAPACITY) {
+            let end = operations.min(first + CAPACITY as u64);
+            for number in first..end {
+                pending.push(pool.run_with_result(move || number));
+            }
+            for wait_for_result in pending.drain(..) {
+                sum += wait_for_result();
+            }
         }
-        let time = start.elapsed();
+        let elapsed = start.elapsed();
+
         assert_eq!(sum, (0..operations).sum::<u64>());
-        time
+        elapsed
     })
 }
 
-trait Pool: Sized {
-    fn new(workers: usize) -> Self;
+/// What the benchmarks need from a pool.
+trait Pool {
+    fn start(workers: usize) -> Self;
 
-    fn submit(&self, job: impl FnOnce() + Send + 'static);
+    fn run(&self, job: impl FnOnce() + Send + 'static);
 
-    /// Returns what waits for the result.
-    fn ask(&self, job: impl FnOnce() -> u64 + Send + 'static) -> impl FnOnce() -> u64 {
-        let (tell, result) = bounded(1);
-        self.submit(move || tell.send(job()).expect("somebody waits"));
-        move || result.recv().expect("the job answers")
+    /// Queues a job, and returns a function that waits for its result.
+    fn run_with_result(&self, job: impl FnOnce() -> u64 + Send + 'static) -> impl FnOnce() -> u64 {
+        let (sender, receiver) = bounded(1);
+        self.run(move || sender.send(job()).expect("the caller waits for the result"));
+        move || receiver.recv().expect("the job sends its result")
     }
 }
 
-macro_rules! ours {
+macro_rules! impl_pool_for_variant {
     ($pool:ty) => {
         impl Pool for $pool {
-            fn new(workers: usize) -> Self {
-                Self::new(workers, ROOM)
+            fn start(workers: usize) -> Self {
+                Self::new(workers, CAPACITY).expect("the threads start")
             }
 
-            fn submit(&self, job: impl FnOnce() + Send + 'static) {
-                self.spawn(job);
+            fn run(&self, job: impl FnOnce() + Send + 'static) {
+                self.submit(job);
             }
 
-            fn ask(&self, job: impl FnOnce() -> u64 + Send + 'static) -> impl FnOnce() -> u64 {
+            fn run_with_result(
+                &self,
+                job: impl FnOnce() -> u64 + Send + 'static,
+            ) -> impl FnOnce() -> u64 {
                 let handle = self.submit(job);
-                || handle.join().expect("it does not panic")
+                || handle.join().expect("the job does not panic")
             }
         }
     };
 }
 
-ours!(channel::Pool);
-ours!(lock::Pool);
+impl_pool_for_variant!(channel::Pool);
+impl_pool_for_variant!(lock::Pool);
 
 type Job = Box<dyn FnOnce() + Send>;
 
-/// The plain form: workers that receive from one channel, and end with it.
+/// The sketch from the recipe's page: workers that receive from one channel until it is closed.
 impl Pool for Sender<Job> {
-    fn new(workers: usize) -> Self {
-        let (submit, jobs) = bounded::<Job>(ROOM);
+    fn start(workers: usize) -> Self {
+        let (sender, receiver) = bounded::<Job>(CAPACITY);
         for _ in 0..workers {
-            let jobs = jobs.clone();
-            thread::spawn(move || jobs.iter().for_each(|job| job()));
+            let jobs = receiver.clone();
+            thread::spawn(move || {
+                for job in jobs {
+                    job();
+                }
+            });
         }
-        submit
+        sender
     }
 
-    fn submit(&self, job: impl FnOnce() + Send + 'static) {
-        self.send(Box::new(job)).expect("the workers are there");
+    fn run(&self, job: impl FnOnce() + Send + 'static) {
+        self.send(Box::new(job)).expect("workers outlive the sender");
     }
 }
 
 impl Pool for threadpool::ThreadPool {
-    fn new(workers: usize) -> Self {
+    fn start(workers: usize) -> Self {
         Self::new(workers)
     }
 
-    fn submit(&self, job: impl FnOnce() + Send + 'static) {
+    fn run(&self, job: impl FnOnce() + Send + 'static) {
         self.execute(job);
     }
 }
 
 impl Pool for rayon::ThreadPool {
-    fn new(workers: usize) -> Self {
-        rayon::ThreadPoolBuilder::new().num_threads(workers).build().expect("there are threads")
+    fn start(workers: usize) -> Self {
+        rayon::ThreadPoolBuilder::new().num_threads(workers).build().expect("the threads start")
     }
 
-    fn submit(&self, job: impl FnOnce() + Send + 'static) {
+    fn run(&self, job: impl FnOnce() + Send + 'static) {
         self.spawn(job);
     }
 }

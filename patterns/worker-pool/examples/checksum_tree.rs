@@ -1,87 +1,83 @@
-//! The CRC-32 of each file in a tree, by as many threads as there are cores.
+//! Prints the CRC-32 of every file in a directory tree, using one thread per CPU.
 //!
-//! `cargo run -p worker-pool --example checksum_tree`, or with `-- FOLDER` for your own files; without, it
-//! makes some in a temporary folder.
+//! Run `cargo run -p worker-pool --example checksum_tree -- FOLDER`. Without a folder, it creates
+//! some files in a temporary one.
 
-use std::env::args_os;
+use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::io::{self, Write};
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::process::exit;
-use std::thread::available_parallelism;
+use std::{env, thread};
 
 use worker_pool::Pool;
 
 fn main() -> io::Result<()> {
-    let folders: Vec<PathBuf> = args_os().skip(1).map(PathBuf::from).collect();
-    match &*folders {
+    let arguments: Vec<PathBuf> = env::args_os().skip(1).map(PathBuf::from).collect();
+    match arguments.as_slice() {
         [] => {
             let folder = tempfile::tempdir()?;
-            fs::write(folder.path().join("nine digits"), "123456789")?;
-            for n in 0..40 {
-                let parent = folder.path().join(format!("folder {}", n % 4));
-                fs::create_dir_all(&parent)?;
-                fs::write(parent.join(format!("file {n}")), vec![n; 100_000 * usize::from(n)])?;
-            }
-            assert_eq!(print_sums(folder.path())?, 41);
+            create_sample_files(folder.path())?;
+            print_checksums(folder.path())
         }
-        [folder] if folder.is_dir() => _ = print_sums(folder)?,
+        [folder] if folder.is_dir() => print_checksums(folder),
         _ => {
-            eprintln!("checksum_tree: name one folder, or none");
+            eprintln!("usage: checksum_tree [FOLDER]");
             exit(2);
+        }
+    }
+}
+
+fn print_checksums(root: &Path) -> io::Result<()> {
+    let cpus = thread::available_parallelism()?.get();
+    let pool = Pool::with_name("checksum", cpus, 100)?;
+
+    let mut handles = BTreeMap::new();
+    let mut folders = vec![root.to_owned()];
+    while let Some(folder) = folders.pop() {
+        for entry in fs::read_dir(folder)? {
+            let entry = entry?;
+            let file_type = entry.file_type()?;
+            if file_type.is_dir() {
+                folders.push(entry.path());
+            } else if file_type.is_file() {
+                let path = entry.path();
+                // This blocks while 100 files are queued, so the walk cannot run far ahead.
+                let handle = pool.submit(move || checksum(&path));
+                handles.insert(entry.path(), handle);
+            }
+        }
+    }
+
+    for (path, handle) in handles {
+        match handle.join().expect("`checksum` does not panic") {
+            Ok(checksum) => println!("{checksum:08x} {}", path.display()),
+            Err(error) => eprintln!("{}: {error}", path.display()),
         }
     }
     Ok(())
 }
 
-/// Returns how many files there were.
-fn print_sums(folder: &Path) -> io::Result<usize> {
-    let pool = Pool::new(available_parallelism()?.get(), 100);
-    let (mut folders, mut sums) = (vec![folder.to_owned()], Vec::new());
-    while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(folder)? {
-            let entry = entry?;
-            let (path, kind) = (entry.path(), entry.file_type()?);
-            if kind.is_dir() {
-                folders.push(path);
-            } else if kind.is_file() {
-                let file = path.clone();
-                sums.push((path, pool.submit(move || checksum(&file)))); // waits while 100 are queued
-            }
+fn checksum(path: &Path) -> io::Result<u32> {
+    let mut file = File::open(path)?;
+    let mut hasher = crc32fast::Hasher::new();
+    let mut buffer = vec![0; 64 * 1024];
+    loop {
+        let length = file.read(&mut buffer)?;
+        if length == 0 {
+            return Ok(hasher.finalize());
         }
+        hasher.update(&buffer[..length]);
     }
-    sums.sort_by(|a, b| a.0.cmp(&b.0));
-    let files = sums.len();
-    for (path, sum) in sums {
-        match sum.join().expect("no checksum panics") {
-            Ok(sum) => println!("{sum:08x} {}", path.display()),
-            Err(error) => eprintln!("{}: {error}", path.display()),
-        }
-    }
-    Ok(files)
 }
 
-fn checksum(file: &Path) -> io::Result<u32> {
-    let mut sum = Crc(u32::MAX);
-    io::copy(&mut File::open(file)?, &mut sum)?;
-    Ok(!sum.0)
-}
+fn create_sample_files(root: &Path) -> io::Result<()> {
+    for number in 0..40_u8 {
+        let folder = root.join(format!("folder-{}", number % 4));
+        fs::create_dir_all(&folder)?;
 
-/// As in gzip: the sum of `123456789` is `cbf43926`.
-struct Crc(u32);
-
-impl Write for Crc {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        for byte in bytes {
-            self.0 ^= u32::from(*byte);
-            for _ in 0..8 {
-                self.0 = (self.0 >> 1) ^ (0xedb8_8320 & (self.0 & 1).wrapping_neg());
-            }
-        }
-        Ok(bytes.len())
+        let content = vec![number; 100_000 * usize::from(number)];
+        fs::write(folder.join(format!("file-{number}")), content)?;
     }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
+    Ok(())
 }

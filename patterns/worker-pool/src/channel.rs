@@ -1,128 +1,194 @@
-//! Jobs go through a bounded channel, from which all workers receive.
+//! A thread pool built on a bounded channel.
 //!
-//! No job waits for a free worker, or all workers might wait for each other. What it submits while the
-//! channel is full goes through a second one, which is never full and from which workers receive first.
-//! A job that it waits for, and that nobody has begun, it runs itself.
+//! Callers send jobs into the channel and every worker receives from it. The channel does all the
+//! synchronization: a full channel blocks callers (backpressure), an empty one blocks workers, and
+//! dropping the sender tells the workers to exit once the queue is drained. Each result comes back
+//! through a one-shot channel of its own, so a worker never waits to deliver it.
 
+use std::any::Any;
+use std::error::Error;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use std::thread::{self, JoinHandle, ThreadId, yield_now};
-use std::{fmt, mem};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::thread::{self, JoinHandle, ThreadId};
+use std::{fmt, io};
 
-use crossbeam_channel::{Receiver, Select, Sender, TrySendError, bounded, unbounded};
-use parking_lot::{Condvar, Mutex};
-use smallbox::{SmallBox, smallbox, space::S4};
+use crossbeam_channel::{Receiver, Sender, bounded};
 
-/// A fixed number of threads for a stream of jobs. To drop it runs what is queued, and waits for the end.
+/// A fixed number of worker threads that run jobs from a bounded queue.
+///
+/// Dropping the pool blocks until all queued jobs have run and the workers have exited. If one of
+/// the pool's own jobs drops it, the workers finish the queue in the background instead.
 #[derive(Debug)]
 pub struct Pool {
-    queue: Way,
-    /// What jobs submit while there is no room.
-    extra: Way,
-    /// Last, because it waits for the workers as it drops, and they end once nobody can send.
-    workers: Workers,
+    /// `None` only while the pool is being dropped.
+    jobs: Option<Sender<Box<dyn Run>>>,
+    busy: Arc<AtomicUsize>,
+    workers: Vec<JoinHandle<()>>,
+    worker_ids: WorkerIds,
 }
 
-type Way = (Sender<Job>, Receiver<Job>);
-
-/// Waits for a job. To drop it lets the job go its own way.
+/// The result of a submitted job. Call [`join`](Self::join) on it, or `.await` it in async code.
+///
+/// Dropping the handle does not cancel the job.
 pub struct Handle<T> {
-    task: Arc<dyn Join<T>>,
-    crew: Arc<Crew>,
+    result: oneshot::Receiver<thread::Result<T>>,
+    worker_ids: WorkerIds,
 }
 
-#[derive(Debug)]
-struct Crew {
-    ids: Vec<ThreadId>,
-    /// Jobs that were joined and run since the last sweep. What is left of them takes room.
-    husks: AtomicUsize,
-}
+/// The error that [`Pool::try_submit`] returns when the queue is full. It contains the job.
+pub struct QueueFull<F>(pub F);
 
 impl Pool {
-    /// So many threads, a thousand at most, and a queue with room for so many jobs, a million at most:
-    /// it is allocated at once. 0 counts as 1.
+    /// Starts `workers` threads that share a queue of up to `capacity` waiting jobs.
     ///
-    /// # Panics
-    ///
-    /// If the system refuses to start a thread.
-    pub fn new(workers: usize, room: usize) -> Self {
-        let (queue, extra) = (bounded(room.clamp(1, 1_000_000)), unbounded());
-        let worker = |_| {
-            let ways = [extra.1.clone(), queue.1.clone()];
-            thread::spawn(move || work(&ways))
-        };
-        let threads: Vec<_> = (0..workers.clamp(1, 1_000)).map(worker).collect();
-        let ids = threads.iter().map(|it| it.thread().id()).collect();
-        let crew = Arc::new(Crew { ids, husks: AtomicUsize::new(0) });
-        Self { queue, extra, workers: Workers { crew, threads } }
-    }
-
-    /// Waits while the queue is full. In a job of this pool it does not wait: there the queue takes more.
-    pub fn submit<T: Send + 'static>(&self, job: impl FnOnce() -> T + Send + 'static) -> Handle<T> {
-        let task = Task::new(job);
-        self.send(smallbox!(task.clone()));
-        Handle { task, crew: self.workers.crew.clone() }
-    }
-
-    /// [`submit`](Self::submit) for a job whose result or panic nobody wants. It costs less.
-    pub fn spawn(&self, job: impl FnOnce() + Send + 'static) {
-        self.send(smallbox!(Some(job)));
-    }
-
-    /// Never waits.
+    /// The memory for the whole queue is allocated up front.
     ///
     /// # Errors
     ///
-    /// The job, if the queue is full.
-    pub fn try_submit<T: Send + 'static, F: FnOnce() -> T + Send + 'static>(
-        &self,
-        job: F,
-    ) -> Result<Handle<T>, F> {
-        let task = Task::new(job);
-        if self.try_send(smallbox!(task.clone())).is_err() {
-            return Err(task.job.lock().take().expect("nobody else has it"));
-        }
-        Ok(Handle { task, crew: self.workers.crew.clone() })
+    /// If the operating system refuses to start a thread.
+    ///
+    /// # Panics
+    ///
+    /// If `workers` or `capacity` is 0.
+    pub fn new(workers: usize, capacity: usize) -> io::Result<Self> {
+        Self::with_name("worker", workers, capacity)
     }
 
-    fn send(&self, job: Job) {
-        let Err(job) = self.try_send(job) else { return };
-        let way = if self.workers.crew.is_here() { &self.extra } else { &self.queue };
-        way.0.send(job).expect("a pool has its receivers");
+    /// Starts a pool whose threads are named `{name}-0`, `{name}-1` and so on.
+    ///
+    /// The names appear in panic messages, debuggers and profilers.
+    ///
+    /// # Errors
+    ///
+    /// If the operating system refuses to start a thread.
+    ///
+    /// # Panics
+    ///
+    /// If `workers` or `capacity` is 0, or `name` contains a null byte.
+    pub fn with_name(name: &str, workers: usize, capacity: usize) -> io::Result<Self> {
+        assert!(workers > 0, "a pool needs at least one worker");
+        assert!(capacity > 0, "a pool needs a capacity of at least one job");
+
+        // An early return drops the sender, which stops the workers started so far.
+        let (sender, receiver) = bounded(capacity);
+        let busy = Arc::new(AtomicUsize::new(0));
+        let mut threads = Vec::new();
+        for index in 0..workers {
+            let jobs = receiver.clone();
+            let busy = Arc::clone(&busy);
+            let builder = thread::Builder::new().name(format!("{name}-{index}"));
+            let worker = builder.spawn(move || run_worker(&jobs, &busy))?;
+            threads.push(worker);
+        }
+
+        let worker_ids = WorkerIds::of(&threads);
+        Ok(Self { jobs: Some(sender), busy, workers: threads, worker_ids })
     }
 
-    fn try_send(&self, job: Job) -> Result<(), Job> {
-        let Err(TrySendError::Full(job)) = self.queue.0.try_send(job) else { return Ok(()) };
-        let husks = &self.workers.crew.husks;
-        if 2 * husks.load(Relaxed) < self.queue.1.len() + self.extra.1.len() {
-            return Err(job);
+    /// Queues a job, blocking while the queue is full.
+    ///
+    /// # Panics
+    ///
+    /// If called from a job of this pool. Only workers take jobs from the queue, so workers that
+    /// block on it can deadlock. Use [`try_submit`](Self::try_submit) there.
+    pub fn submit<F, T>(&self, job: F) -> Handle<T>
+    where
+        F: FnOnce() -> T + Send + 'static,
+        T: Send + 'static,
+    {
+        assert!(!self.worker_ids.contains_current(), "use `try_submit` in a job of the same pool");
+
+        let (sender, receiver) = oneshot::channel();
+        let task = Box::new(Task { job, result: sender });
+        self.sender().send(task).expect("workers outlive the sender");
+        Handle { result: receiver, worker_ids: self.worker_ids.clone() }
+    }
+
+    /// Queues a job without blocking.
+    ///
+    /// # Errors
+    ///
+    /// If the queue is full. The error contains the job, so you can run it yourself or try again.
+    pub fn try_submit<F, T>(&self, job: F) -> Result<Handle<T>, QueueFull<F>>
+    where
+        F: FnOnce() -> T + Send + 'static,
+        T: Send + 'static,
+    {
+        let (sender, receiver) = oneshot::channel();
+        let task = Box::new(Task { job, result: sender });
+        if let Err(full) = self.sender().try_send(task) {
+            let task: Box<dyn Any> = full.into_inner();
+            let task = task.downcast::<Task<F, T>>().expect("the channel returns what was sent");
+            return Err(QueueFull(task.job));
         }
-        husks.store(0, Relaxed);
-        for (put, take) in [&self.extra, &self.queue] {
-            let jobs: Vec<_> = take.try_iter().take(take.len()).collect();
-            for job in jobs.into_iter().filter(|it| it.is_waiting()) {
-                let sent = put.try_send(job);
-                // If somebody took its place meanwhile, it is next.
-                sent.or_else(|full| self.extra.0.send(full.into_inner())).expect("as above");
-            }
+        Ok(Handle { result: receiver, worker_ids: self.worker_ids.clone() })
+    }
+
+    /// Returns the number of jobs that are waiting for a worker.
+    pub fn queued(&self) -> usize {
+        self.sender().len()
+    }
+
+    /// Returns the number of workers that are running a job or delivering its result.
+    pub fn busy(&self) -> usize {
+        self.busy.load(Ordering::Relaxed)
+    }
+
+    fn sender(&self) -> &Sender<Box<dyn Run>> {
+        self.jobs.as_ref().expect("the sender is only taken in `drop`")
+    }
+}
+
+impl Drop for Pool {
+    fn drop(&mut self) {
+        // Closing the channel makes each worker exit once the queue is empty.
+        self.jobs = None;
+
+        // A job may hold the last `Arc<Pool>`, and a thread cannot join itself.
+        if self.worker_ids.contains_current() {
+            return;
         }
-        self.queue.0.try_send(job).map_err(TrySendError::into_inner)
+        for worker in self.workers.drain(..) {
+            let _ = worker.join();
+        }
     }
 }
 
 impl<T> Handle<T> {
-    /// Waits for the result. In a job of the same pool it runs the other right there, as a call, if nobody
-    /// has begun it.
+    /// Blocks until the job has finished and returns its result.
     ///
     /// # Errors
     ///
-    /// What the job panicked with.
+    /// The panic payload, if the job panicked.
+    ///
+    /// # Panics
+    ///
+    /// If called from a job of the same pool, because all workers could end up waiting for jobs
+    /// that are still queued. For nested parallelism, use rayon.
     pub fn join(self) -> thread::Result<T> {
-        if self.crew.is_here() && self.task.run() {
-            self.crew.husks.fetch_add(1, Relaxed);
-        }
-        self.task.join()
+        self.assert_not_in_own_pool();
+        self.result.recv().expect("every queued job runs")
+    }
+
+    fn assert_not_in_own_pool(&self) {
+        assert!(!self.worker_ids.contains_current(), "a job must not wait for its own pool");
+    }
+}
+
+impl<T: Send + 'static> IntoFuture for Handle<T> {
+    type Output = thread::Result<T>;
+    type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send>>;
+
+    /// Waits like [`join`](Self::join), but without blocking the thread. It works on any runtime.
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future discards the result. The job still runs.
+    fn into_future(self) -> Self::IntoFuture {
+        self.assert_not_in_own_pool();
+        Box::pin(async move { self.result.await.expect("every queued job runs") })
     }
 }
 
@@ -132,119 +198,63 @@ impl<T> fmt::Debug for Handle<T> {
     }
 }
 
-impl Crew {
-    fn is_here(&self) -> bool {
-        self.ids.contains(&thread::current().id())
+impl<F> fmt::Debug for QueueFull<F> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("QueueFull").finish_non_exhaustive()
     }
 }
 
-#[derive(Debug)]
-struct Workers {
-    crew: Arc<Crew>,
-    threads: Vec<JoinHandle<()>>,
-}
-
-impl Drop for Workers {
-    fn drop(&mut self) {
-        if !self.crew.is_here() {
-            self.threads.drain(..).for_each(|it| it.join().expect("a worker catches every panic"));
-        }
+impl<F> fmt::Display for QueueFull<F> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("the job queue is full")
     }
 }
 
-fn work(ways: &[Receiver<Job>; 2]) {
-    let ([first, queue], mut either) = (ways, Select::new());
-    for way in ways {
-        either.recv(way);
-    }
-    loop {
-        // One from the queue in each round, or jobs that always submit another would hold it up for ever.
-        first.try_iter().take(first.len()).for_each(finish);
-        // To look again costs less than to sleep and be woken, and often suffices.
-        let look = |_| queue.try_recv().or_else(|_| first.try_recv()).inspect_err(|_| yield_now());
-        if let Some(job) = (0..10).find_map(|it| look(it).ok()) {
-            finish(job);
-            continue;
-        }
-        let ready = either.select();
-        let way = &ways[ready.index()];
-        let Ok(job) = ready.recv(way) else { break };
-        finish(job);
-    }
-    ways.iter().flatten().for_each(finish); // the pool is gone, and this is left
-}
+impl<F> Error for QueueFull<F> {}
 
-/// A result that nobody wants may panic as it drops, and so may what it panics with.
-fn finish(mut job: Job) {
-    mem::forget(catch_unwind(AssertUnwindSafe(move || job.call())));
-}
-
-/// A small one stands in the channel itself, and no memory is asked for.
-type Job = SmallBox<dyn Call, S4>;
-
-trait Call: Send {
-    fn call(&mut self);
-    fn is_waiting(&self) -> bool {
-        true
+fn run_worker(jobs: &Receiver<Box<dyn Run>>, busy: &AtomicUsize) {
+    for task in jobs {
+        busy.fetch_add(1, Ordering::Relaxed);
+        // A task catches its job's panic. This catches an unwanted result that panics when dropped.
+        let _ = catch_unwind(AssertUnwindSafe(|| task.run()));
+        busy.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
-impl<F: FnOnce() + Send> Call for Option<F> {
-    fn call(&mut self) {
-        self.take().expect("it is called once")();
-    }
-}
-
-impl<F: FnOnce() -> T + Send, T: Send> Call for Arc<Task<F, T>> {
-    fn call(&mut self) {
-        self.run();
-    }
-
-    fn is_waiting(&self) -> bool {
-        self.job.lock().is_some()
-    }
-}
-
-trait Join<T>: Send + Sync {
-    /// False if somebody has begun it.
-    fn run(&self) -> bool;
-
-    fn join(&self) -> thread::Result<T>;
-}
-
+/// A job together with the channel for its result.
 struct Task<F, T> {
-    /// Taken by whoever runs it.
-    job: Mutex<Option<F>>,
-    result: Mutex<Option<thread::Result<T>>>,
-    done: Condvar,
+    job: F,
+    result: oneshot::Sender<thread::Result<T>>,
 }
 
-impl<F, T> Task<F, T> {
-    fn new(job: F) -> Arc<Self> {
-        let (job, result) = (Mutex::new(Some(job)), Mutex::new(None));
-        Arc::new(Self { job, result, done: Condvar::new() })
+/// Lets tasks of different types share a queue. Unlike a boxed closure, a boxed task can be
+/// downcast, which is how `try_submit` gets a rejected job back.
+trait Run: Any + Send {
+    fn run(self: Box<Self>);
+}
+
+impl<F, T> Run for Task<F, T>
+where
+    F: FnOnce() -> T + Send + 'static,
+    T: Send + 'static,
+{
+    fn run(self: Box<Self>) {
+        let result = catch_unwind(AssertUnwindSafe(self.job));
+        // Sending fails if the handle was dropped, in which case the result is not needed.
+        let _ = self.result.send(result);
     }
 }
 
-impl<F: FnOnce() -> T + Send, T: Send> Join<T> for Task<F, T> {
-    fn run(&self) -> bool {
-        let Some(job) = self.job.lock().take() else { return false };
-        let result = catch_unwind(AssertUnwindSafe(job));
-        *self.result.lock() = Some(result);
-        self.done.notify_one();
-        true
+/// The IDs of a pool's threads, by which it recognizes calls from its own jobs.
+#[derive(Clone, Debug, Default)]
+struct WorkerIds(Arc<[ThreadId]>);
+
+impl WorkerIds {
+    fn of(workers: &[JoinHandle<()>]) -> Self {
+        Self(workers.iter().map(|worker| worker.thread().id()).collect())
     }
 
-    fn join(&self) -> thread::Result<T> {
-        if self.result.lock().is_none() {
-            yield_now(); // costs less than to sleep and be woken, and often suffices
-        }
-        let mut result = self.result.lock();
-        loop {
-            match result.take() {
-                Some(result) => return result,
-                None => self.done.wait(&mut result),
-            }
-        }
+    fn contains_current(&self) -> bool {
+        self.0.contains(&thread::current().id())
     }
 }

@@ -1,112 +1,211 @@
-//! Jobs stand in a queue behind a mutex. Workers sleep while it is empty, callers while it is full.
+//! A thread pool built on a mutex and condition variables.
 //!
-//! No job waits for a free worker, or all workers might wait for each other. What it submits goes into the
-//! queue though that is full. A job that it waits for, and that nobody has begun, it takes out and runs.
+//! Jobs wait in a queue behind a mutex. Workers wait on one condition variable while the queue is
+//! empty, and callers wait on another while it is full (backpressure). Each push wakes one worker
+//! and each pop wakes one caller. Jobs run with the mutex unlocked, and each one stores its result
+//! in a slot of its own, so a worker never waits to deliver it.
 
-use std::collections::BTreeMap;
-use std::fmt;
-use std::mem;
+use std::collections::VecDeque;
+use std::error::Error;
+use std::future::poll_fn;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::pin::Pin;
 use std::sync::Arc;
+use std::task::{Context, Poll, Waker};
 use std::thread::{self, JoinHandle, ThreadId};
+use std::{fmt, io};
 
 use parking_lot::{Condvar, Mutex, MutexGuard};
 
-/// A fixed number of threads for a stream of jobs. To drop it runs what is queued, and waits for the end.
-#[derive(Debug)]
+/// A fixed number of worker threads that run jobs from a bounded queue.
+///
+/// Dropping the pool blocks until all queued jobs have run and the workers have exited. If one of
+/// the pool's own jobs drops it, the workers finish the queue in the background instead.
 pub struct Pool {
     queue: Arc<Queue>,
+    capacity: usize,
     workers: Vec<JoinHandle<()>>,
+    worker_ids: WorkerIds,
 }
 
-/// Waits for a job. To drop it lets the job go its own way.
+/// The result of a submitted job. Call [`join`](Self::join) on it, or `.await` it in async code.
+///
+/// Dropping the handle does not cancel the job.
 pub struct Handle<T> {
-    ticket: u64,
-    queue: Arc<Queue>,
-    result: Arc<Slot<T>>,
+    slot: Arc<Slot<T>>,
+    worker_ids: WorkerIds,
 }
+
+/// The error that [`Pool::try_submit`] returns when the queue is full. It contains the job.
+pub struct QueueFull<F>(pub F);
 
 impl Pool {
-    /// So many threads, a thousand at most, and a queue with room for so many jobs. 0 counts as 1.
-    ///
-    /// # Panics
-    ///
-    /// If the system refuses to start a thread.
-    pub fn new(workers: usize, room: usize) -> Self {
-        let queue = Arc::new(Queue { room: room.max(1), ..Queue::default() });
-        let mut pool = Self { queue, workers: Vec::new() };
-        for _ in 0..workers.clamp(1, 1_000) {
-            let queue = pool.queue.clone();
-            pool.workers.push(thread::spawn(move || queue.work()));
-        }
-        pool
-    }
-
-    /// Waits while the queue is full. In a job of this pool it does not wait: there the queue takes more.
-    pub fn submit<T: Send + 'static>(&self, job: impl FnOnce() -> T + Send + 'static) -> Handle<T> {
-        self.push_with_handle(self.queue.wait_for_room(), job)
-    }
-
-    /// [`submit`](Self::submit) for a job whose result or panic nobody wants. It costs less.
-    pub fn spawn(&self, job: impl FnOnce() + Send + 'static) {
-        let job = Box::new(job);
-        self.queue.push(self.queue.wait_for_room(), job);
-    }
-
-    /// Never waits.
+    /// Starts `workers` threads that share a queue of up to `capacity` waiting jobs.
     ///
     /// # Errors
     ///
-    /// The job, if the queue is full.
-    pub fn try_submit<T, F>(&self, job: F) -> Result<Handle<T>, F>
-    where
-        T: Send + 'static,
-        F: FnOnce() -> T + Send + 'static,
-    {
-        let state = self.queue.state.lock();
-        if self.queue.is_full(&state) {
-            return Err(job);
-        }
-        Ok(self.push_with_handle(state, job))
+    /// If the operating system refuses to start a thread.
+    ///
+    /// # Panics
+    ///
+    /// If `workers` or `capacity` is 0.
+    pub fn new(workers: usize, capacity: usize) -> io::Result<Self> {
+        Self::with_name("worker", workers, capacity)
     }
 
-    fn push_with_handle<T: Send + 'static>(
-        &self,
-        state: MutexGuard<'_, State>,
-        job: impl FnOnce() -> T + Send + 'static,
-    ) -> Handle<T> {
-        let result = Arc::new(Slot { result: Mutex::new(None), filled: Condvar::new() });
-        let slot = result.clone();
-        let job = Box::new(move || slot.fill(catch_unwind(AssertUnwindSafe(job))));
-        Handle { ticket: self.queue.push(state, job), queue: self.queue.clone(), result }
+    /// Starts a pool whose threads are named `{name}-0`, `{name}-1` and so on.
+    ///
+    /// The names appear in panic messages, debuggers and profilers.
+    ///
+    /// # Errors
+    ///
+    /// If the operating system refuses to start a thread.
+    ///
+    /// # Panics
+    ///
+    /// If `workers` or `capacity` is 0, or `name` contains a null byte.
+    pub fn with_name(name: &str, workers: usize, capacity: usize) -> io::Result<Self> {
+        assert!(workers > 0, "a pool needs at least one worker");
+        assert!(capacity > 0, "a pool needs a capacity of at least one job");
+
+        // Built first, so that an early return drops it and stops the workers started so far.
+        let mut pool = Self {
+            queue: Arc::default(),
+            capacity,
+            workers: Vec::new(),
+            worker_ids: WorkerIds::default(),
+        };
+        for index in 0..workers {
+            let queue = Arc::clone(&pool.queue);
+            let builder = thread::Builder::new().name(format!("{name}-{index}"));
+            let worker = builder.spawn(move || run_worker(&queue))?;
+            pool.workers.push(worker);
+        }
+
+        pool.worker_ids = WorkerIds::of(&pool.workers);
+        Ok(pool)
+    }
+
+    /// Queues a job, blocking while the queue is full.
+    ///
+    /// # Panics
+    ///
+    /// If called from a job of this pool. Only workers take jobs from the queue, so workers that
+    /// block on it can deadlock. Use [`try_submit`](Self::try_submit) there.
+    pub fn submit<F, T>(&self, job: F) -> Handle<T>
+    where
+        F: FnOnce() -> T + Send + 'static,
+        T: Send + 'static,
+    {
+        assert!(!self.worker_ids.contains_current(), "use `try_submit` in a job of the same pool");
+
+        let mut state = self.queue.state.lock();
+        while state.jobs.len() == self.capacity {
+            self.queue.not_full.wait(&mut state);
+        }
+        self.push(state, job)
+    }
+
+    /// Queues a job without blocking.
+    ///
+    /// # Errors
+    ///
+    /// If the queue is full. The error contains the job, so you can run it yourself or try again.
+    pub fn try_submit<F, T>(&self, job: F) -> Result<Handle<T>, QueueFull<F>>
+    where
+        F: FnOnce() -> T + Send + 'static,
+        T: Send + 'static,
+    {
+        let state = self.queue.state.lock();
+        if state.jobs.len() == self.capacity {
+            return Err(QueueFull(job));
+        }
+        Ok(self.push(state, job))
+    }
+
+    /// Returns the number of jobs that are waiting for a worker.
+    pub fn queued(&self) -> usize {
+        self.queue.state.lock().jobs.len()
+    }
+
+    /// Returns the number of workers that are running a job or delivering its result.
+    pub fn busy(&self) -> usize {
+        self.queue.state.lock().busy
+    }
+
+    /// Appends a job under the same lock that the caller used to check for free space.
+    fn push<F, T>(&self, mut state: MutexGuard<'_, State>, job: F) -> Handle<T>
+    where
+        F: FnOnce() -> T + Send + 'static,
+        T: Send + 'static,
+    {
+        let slot = Arc::new(Slot::new());
+        let handle = Handle { slot: Arc::clone(&slot), worker_ids: self.worker_ids.clone() };
+        state.jobs.push_back(Box::new(move || {
+            let result = catch_unwind(AssertUnwindSafe(job));
+            slot.fill(result);
+        }));
+        drop(state);
+
+        self.queue.not_empty.notify_one();
+        handle
+    }
+}
+
+impl fmt::Debug for Pool {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Pool").field("capacity", &self.capacity).finish_non_exhaustive()
     }
 }
 
 impl Drop for Pool {
     fn drop(&mut self) {
-        let mut state = self.queue.state.lock();
-        state.is_closed = true;
-        let waits = !state.is_a_worker_here();
-        drop(state);
-        self.queue.filled.notify_all();
-        if waits {
-            self.workers.drain(..).for_each(|it| it.join().expect("a worker catches every panic"));
+        self.queue.state.lock().closed = true;
+        self.queue.not_empty.notify_all();
+
+        // A job may hold the last `Arc<Pool>`, and a thread cannot join itself.
+        if self.worker_ids.contains_current() {
+            return;
+        }
+        for worker in self.workers.drain(..) {
+            let _ = worker.join();
         }
     }
 }
 
 impl<T> Handle<T> {
-    /// Waits for the result. In a job of the same pool it runs the other right there, as a call, if nobody
-    /// has begun it.
+    /// Blocks until the job has finished and returns its result.
     ///
     /// # Errors
     ///
-    /// What the job panicked with.
+    /// The panic payload, if the job panicked.
+    ///
+    /// # Panics
+    ///
+    /// If called from a job of the same pool, because all workers could end up waiting for jobs
+    /// that are still queued. For nested parallelism, use rayon.
     pub fn join(self) -> thread::Result<T> {
-        if let Some(job) = self.queue.take_back(self.ticket) {
-            job();
-        }
-        self.result.take()
+        self.assert_not_in_own_pool();
+        self.slot.wait()
+    }
+
+    fn assert_not_in_own_pool(&self) {
+        assert!(!self.worker_ids.contains_current(), "a job must not wait for its own pool");
+    }
+}
+
+impl<T: Send + 'static> IntoFuture for Handle<T> {
+    type Output = thread::Result<T>;
+    type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send>>;
+
+    /// Waits like [`join`](Self::join), but without blocking the thread. It works on any runtime.
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future discards the result. The job still runs.
+    fn into_future(self) -> Self::IntoFuture {
+        self.assert_not_in_own_pool();
+        Box::pin(poll_fn(move |context| self.slot.poll(context)))
     }
 }
 
@@ -116,114 +215,122 @@ impl<T> fmt::Debug for Handle<T> {
     }
 }
 
+impl<F> fmt::Debug for QueueFull<F> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("QueueFull").finish_non_exhaustive()
+    }
+}
+
+impl<F> fmt::Display for QueueFull<F> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("the job queue is full")
+    }
+}
+
+impl<F> Error for QueueFull<F> {}
+
+fn run_worker(queue: &Queue) {
+    while let Some(job) = queue.start_job() {
+        // Jobs catch their own panics. This catches an unwanted result that panics when dropped.
+        let _ = catch_unwind(AssertUnwindSafe(job));
+        queue.state.lock().busy -= 1;
+    }
+}
+
 type Job = Box<dyn FnOnce() + Send>;
 
 #[derive(Default)]
 struct Queue {
-    room: usize,
     state: Mutex<State>,
-    filled: Condvar,
-    freed: Condvar,
+    not_empty: Condvar,
+    not_full: Condvar,
 }
 
 #[derive(Default)]
 struct State {
-    /// By ticket: the oldest is next. Whoever takes a job out runs it.
-    jobs: BTreeMap<u64, Job>,
-    next_ticket: u64,
-    workers: Vec<ThreadId>,
-    /// Once the pool is dropped.
-    is_closed: bool,
-}
-
-impl State {
-    fn is_a_worker_here(&self) -> bool {
-        self.workers.contains(&thread::current().id())
-    }
+    jobs: VecDeque<Job>,
+    busy: usize,
+    /// Set when the pool is dropped.
+    closed: bool,
 }
 
 impl Queue {
-    fn work(&self) {
-        self.state.lock().workers.push(thread::current().id());
-        while let Some(job) = self.next() {
-            // A result that nobody wants may panic as it drops, and so may what it panics with.
-            mem::forget(catch_unwind(AssertUnwindSafe(job)));
-        }
-    }
-
-    fn is_full(&self, state: &State) -> bool {
-        state.jobs.len() >= self.room
-    }
-
-    fn wait_for_room(&self) -> MutexGuard<'_, State> {
-        wait(&self.state, &self.freed, |it| self.is_full(it) && !it.is_a_worker_here())
-    }
-
-    /// Returns its ticket.
-    fn push(&self, mut state: MutexGuard<'_, State>, job: Job) -> u64 {
-        let ticket = state.next_ticket;
-        state.next_ticket += 1;
-        state.jobs.insert(ticket, job);
-        drop(state);
-        self.filled.notify_one();
-        ticket
-    }
-
-    /// The oldest job; none once the pool is gone and all is done.
-    fn next(&self) -> Option<Job> {
-        let mut state = wait(&self.state, &self.filled, |it| it.jobs.is_empty() && !it.is_closed);
-        let (_, job) = state.jobs.pop_first()?;
-        drop(state);
-        self.freed.notify_one();
-        Some(job)
-    }
-
-    /// For a worker that waits for this job.
-    fn take_back(&self, ticket: u64) -> Option<Job> {
+    /// Waits for the next job and counts the worker as busy. Returns `None` once the queue is both
+    /// closed and empty.
+    fn start_job(&self) -> Option<Job> {
         let mut state = self.state.lock();
-        let job = state.is_a_worker_here().then(|| state.jobs.remove(&ticket))??;
+        while state.jobs.is_empty() && !state.closed {
+            self.not_empty.wait(&mut state);
+        }
+        let job = state.jobs.pop_front()?;
+        state.busy += 1;
         drop(state);
-        self.freed.notify_one();
+
+        self.not_full.notify_one();
         Some(job)
     }
 }
 
-impl fmt::Debug for Queue {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Queue").field("room", &self.room).finish_non_exhaustive()
-    }
-}
-
-/// Where a job leaves its result.
+/// Holds a job's result until its handle takes it.
 struct Slot<T> {
-    result: Mutex<Option<thread::Result<T>>>,
+    state: Mutex<SlotState<T>>,
+    /// Wakes a thread that is blocked in `join`.
     filled: Condvar,
 }
 
+struct SlotState<T> {
+    result: Option<thread::Result<T>>,
+    /// Wakes an async task that awaits the handle.
+    waker: Option<Waker>,
+}
+
 impl<T> Slot<T> {
-    fn fill(&self, result: thread::Result<T>) {
-        *self.result.lock() = Some(result);
-        self.filled.notify_one();
+    fn new() -> Self {
+        let state = SlotState { result: None, waker: None };
+        Self { state: Mutex::new(state), filled: Condvar::new() }
     }
 
-    fn take(&self) -> thread::Result<T> {
-        let mut result = wait(&self.result, &self.filled, Option::is_none);
-        result.take().expect("it has waited for it")
+    fn fill(&self, result: thread::Result<T>) {
+        let mut state = self.state.lock();
+        state.result = Some(result);
+        let waker = state.waker.take();
+        drop(state);
+
+        self.filled.notify_one();
+        if let Some(waker) = waker {
+            waker.wake();
+        }
+    }
+
+    fn wait(&self) -> thread::Result<T> {
+        let mut state = self.state.lock();
+        while state.result.is_none() {
+            self.filled.wait(&mut state);
+        }
+        state.result.take().expect("the loop waited for it")
+    }
+
+    fn poll(&self, context: &Context<'_>) -> Poll<thread::Result<T>> {
+        // One lock covers checking and storing the waker, so `fill` cannot run between the two.
+        let mut state = self.state.lock();
+        if let Some(result) = state.result.take() {
+            return Poll::Ready(result);
+        }
+        state.waker = Some(context.waker().clone());
+        Poll::Pending
     }
 }
 
-fn wait<'a, T>(
-    mutex: &'a Mutex<T>,
-    changed: &Condvar,
-    must_wait: impl Fn(&T) -> bool,
-) -> MutexGuard<'a, T> {
-    let mut guard = mutex.lock();
-    if must_wait(&guard) {
-        // Costs less than to sleep and be woken, and often suffices.
-        MutexGuard::unlocked(&mut guard, thread::yield_now);
+/// The IDs of a pool's threads, by which it recognizes calls from its own jobs.
+#[derive(Clone, Debug, Default)]
+struct WorkerIds(Arc<[ThreadId]>);
+
+impl WorkerIds {
+    fn of(workers: &[JoinHandle<()>]) -> Self {
+        Self(workers.iter().map(|worker| worker.thread().id()).collect())
     }
-    while must_wait(&guard) {
-        changed.wait(&mut guard);
+
+    fn contains_current(&self) -> bool {
+        self.0.contains(&thread::current().id())
     }
-    guard
 }

@@ -74,7 +74,8 @@ fn make(task: &Offer, picture: Vec<u8>) -> anyhow::Result<(Results, Vec<Vec<u8>>
     let is_on_its_side = matches!(turn, Rotate90 | Rotate270 | Rotate90FlipH | Rotate270FlipH);
     let turned = |(width, height)| if is_on_its_side { (height, width) } else { (width, height) };
     let (width, height) = turned((image.width(), image.height()));
-    let (pool, mut resizer) = (Pool::new(available_parallelism()?.get(), 1), Resizer::new());
+    let pool = Pool::with_name("encode", available_parallelism()?.get(), 1)?;
+    let mut resizer = Resizer::new();
     let mut resize = |size: (u32, u32)| {
         let (across, down) = turned(size);
         let mut small = DynamicImage::new(across, down, image.color());

@@ -1,25 +1,40 @@
-//! Both forms keep the same promises.
+//! Tests of the worker pool's guarantees.
+//!
+//! Every variant must pass the same tests, so each test file is compiled once per variant and
+//! imports that variant as `super::variant`. (`#[path = "."]` finds the files in this folder.)
 
-use std::sync::mpsc::sync_channel;
+#![expect(clippy::duplicate_mod, reason = "the same tests run against every variant")]
+
+use std::panic::resume_unwind;
+use std::sync::mpsc::{RecvTimeoutError, sync_channel};
 use std::thread;
 use std::time::Duration;
 
+#[path = "."]
 mod channel {
-    use worker_pool::channel::{Handle, Pool};
-    include!("promises.rs");
+    use worker_pool::channel as variant;
+    mod guarantees;
+    mod stress;
 }
 
+#[path = "."]
 mod lock {
-    use worker_pool::lock::{Handle, Pool};
-    include!("promises.rs");
+    use worker_pool::lock as variant;
+    mod guarantees;
+    mod stress;
 }
 
-#[cfg(rustfmt)]
-mod promises;
+/// Runs a test on another thread, so that a deadlock fails the test instead of hanging it.
+fn with_timeout(test: impl FnOnce() + Send + 'static) {
+    let (running, finished) = sync_channel::<()>(0);
+    let thread = thread::spawn(move || {
+        let _running = running;
+        test();
+    });
 
-/// Fails where the test would hang.
-fn in_time<T: Send + 'static>(test: impl FnOnce() -> T + Send + 'static) -> T {
-    let (done, ends) = sync_channel(1);
-    thread::spawn(move || done.send(test()));
-    ends.recv_timeout(Duration::from_mins(1)).expect("it ends, and without a panic")
+    let outcome = finished.recv_timeout(Duration::from_mins(1));
+    assert_eq!(outcome, Err(RecvTimeoutError::Disconnected), "the test hangs");
+    if let Err(panic) = thread.join() {
+        resume_unwind(panic);
+    }
 }

@@ -1,0 +1,274 @@
+//! One test per guarantee. Jobs panic with `resume_unwind`, which prints no message.
+
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+use std::sync::mpsc::{SyncSender, sync_channel};
+use std::sync::{Arc, Barrier, Mutex};
+use std::thread;
+
+use tokio_test::{assert_pending, assert_ready, task::spawn};
+
+use super::variant::{Pool, QueueFull};
+use crate::with_timeout;
+
+/// Keeps one worker busy until the returned sender is dropped.
+fn occupy_worker(pool: &Pool) -> SyncSender<()> {
+    let (release, released) = sync_channel(0);
+    let (start, started) = sync_channel(0);
+    pool.submit(move || {
+        start.send(()).unwrap();
+        released.recv()
+    });
+    started.recv().unwrap();
+    release
+}
+
+#[test]
+fn all_workers_run_jobs_at_the_same_time() {
+    with_timeout(|| {
+        let pool = Pool::new(3, 1).unwrap();
+        let barrier = Arc::new(Barrier::new(3));
+        for _ in 0..3 {
+            let barrier = Arc::clone(&barrier);
+            pool.submit(move || barrier.wait());
+        }
+    });
+}
+
+#[test]
+fn try_submit_returns_the_job_when_the_queue_is_full() {
+    with_timeout(|| {
+        let pool = Pool::new(1, 1).unwrap();
+        let occupied = occupy_worker(&pool);
+        let queued = pool.try_submit(|| "queued").unwrap();
+
+        let QueueFull(job) = pool.try_submit(|| "rejected").unwrap_err();
+        assert_eq!(job(), "rejected");
+
+        drop(occupied);
+        assert_eq!(queued.join().unwrap(), "queued");
+    });
+}
+
+#[test]
+fn jobs_that_submit_jobs_cannot_exceed_the_capacity() {
+    with_timeout(|| {
+        let pool = Arc::new(Pool::new(1, 2).unwrap());
+        let shared = Arc::clone(&pool);
+        let parent = pool.submit(move || {
+            // The only worker is running this job, so every accepted job is still waiting.
+            let mut accepted = 0;
+            for _ in 0..5 {
+                let blocking = catch_unwind(AssertUnwindSafe(|| shared.submit(|| ())));
+                accepted += usize::from(blocking.is_ok());
+
+                let non_blocking = shared.try_submit(|| ());
+                accepted += usize::from(non_blocking.is_ok());
+            }
+            accepted
+        });
+        assert_eq!(parent.join().unwrap(), 2);
+    });
+}
+
+#[test]
+fn one_worker_runs_jobs_in_order_even_if_they_submit_jobs() {
+    with_timeout(|| {
+        let pool = Arc::new(Pool::new(1, 2).unwrap());
+        let order = Arc::new(Mutex::new(Vec::new()));
+        let record = |name| {
+            let order = Arc::clone(&order);
+            move || order.lock().unwrap().push(name)
+        };
+
+        let (resume, resumed) = sync_channel(0);
+        let shared = Arc::clone(&pool);
+        let nested = record("nested");
+        let parent = pool.submit(move || {
+            resumed.recv().unwrap();
+            // Waiting for the nested job must not let it overtake the two that are queued.
+            shared.submit(nested).join()
+        });
+        pool.submit(record("first"));
+        let second = pool.submit(record("second"));
+
+        resume.send(()).unwrap();
+        let _ = parent.join();
+        second.join().unwrap();
+        assert_eq!(*order.lock().unwrap(), ["first", "second"]);
+    });
+}
+
+#[test]
+fn a_panic_is_returned_by_the_handle_and_the_worker_continues() {
+    with_timeout(|| {
+        let pool = Pool::new(1, 2).unwrap();
+        let failing = pool.submit(|| resume_unwind(Box::new("corrupt file")));
+        let next = pool.submit(|| 7);
+
+        let payload = failing.join().unwrap_err();
+        assert_eq!(payload.downcast_ref(), Some(&"corrupt file"));
+        assert_eq!(next.join().unwrap(), 7);
+    });
+}
+
+#[test]
+fn an_unwanted_panic_payload_is_dropped() {
+    with_timeout(|| {
+        let pool = Pool::new(1, 1).unwrap();
+        let payload = Arc::new(());
+        for _ in 0..10 {
+            let payload = Arc::clone(&payload);
+            pool.submit(move || resume_unwind(Box::new(payload)));
+        }
+
+        drop(pool);
+        assert_eq!(Arc::strong_count(&payload), 1);
+    });
+}
+
+#[test]
+fn a_result_that_panics_when_dropped_neither_kills_the_worker_nor_leaks() {
+    struct PanicsOnDrop(Arc<()>);
+
+    impl Drop for PanicsOnDrop {
+        fn drop(&mut self) {
+            resume_unwind(Box::new(Arc::clone(&self.0)));
+        }
+    }
+
+    with_timeout(|| {
+        let pool = Pool::new(1, 1).unwrap();
+        let payload = Arc::new(());
+        let result = PanicsOnDrop(Arc::clone(&payload));
+
+        // The handle is gone before the job runs, so it is the worker that drops the result.
+        let occupied = occupy_worker(&pool);
+        pool.submit(move || result);
+        drop(occupied);
+
+        assert_eq!(pool.submit(|| 7).join().unwrap(), 7);
+        assert_eq!(Arc::strong_count(&payload), 1);
+    });
+}
+
+#[test]
+fn dropping_the_pool_waits_for_all_queued_jobs() {
+    with_timeout(|| {
+        let pool = Pool::new(1, 100).unwrap();
+        let occupied = occupy_worker(&pool);
+        let runs = Arc::new(AtomicUsize::new(0));
+        for _ in 0..100 {
+            let runs = Arc::clone(&runs);
+            pool.submit(move || runs.fetch_add(1, SeqCst));
+        }
+
+        thread::spawn(move || drop(occupied));
+        drop(pool);
+        assert_eq!(runs.load(SeqCst), 100);
+    });
+}
+
+#[test]
+fn a_job_may_drop_its_own_pool() {
+    with_timeout(|| {
+        let pool = Arc::new(Pool::new(1, 2).unwrap());
+        let occupied = occupy_worker(&pool);
+        let last_owner = Arc::clone(&pool);
+        let dropping = pool.submit(move || drop(last_owner));
+        let next = pool.submit(|| 7);
+
+        drop(pool);
+        drop(occupied);
+        dropping.join().unwrap();
+        assert_eq!(next.join().unwrap(), 7);
+    });
+}
+
+#[test]
+fn a_job_that_waits_for_its_own_pool_panics() {
+    with_timeout(|| {
+        let pool = Arc::new(Pool::new(1, 8).unwrap());
+
+        let shared = Arc::clone(&pool);
+        let submits = pool.submit(move || shared.submit(|| ()));
+        assert!(submits.join().is_err());
+
+        let earlier = pool.submit(|| ());
+        let joins = pool.submit(move || earlier.join());
+        assert!(joins.join().is_err());
+
+        let earlier = pool.submit(|| ());
+        let awaits = pool.submit(move || tokio_test::block_on(earlier.into_future()));
+        assert!(awaits.join().is_err());
+    });
+}
+
+#[test]
+fn a_job_may_wait_for_another_pool() {
+    with_timeout(|| {
+        let outer = Pool::new(1, 1).unwrap();
+        let inner = Pool::new(1, 1).unwrap();
+        let handle = outer.submit(move || inner.submit(|| 7).join().unwrap());
+        assert_eq!(handle.join().unwrap(), 7);
+    });
+}
+
+#[test]
+fn an_awaited_handle_wakes_the_task_that_polled_it_last() {
+    with_timeout(|| {
+        let pool = Pool::new(1, 1).unwrap();
+        let occupied = occupy_worker(&pool);
+        let mut future = pool.submit(|| 7).into_future();
+        assert_pending!(spawn(&mut future).poll());
+        let mut task = spawn(future);
+        assert_pending!(task.poll());
+
+        drop(occupied);
+        drop(pool);
+        assert!(task.is_woken());
+        assert_eq!(assert_ready!(task.poll()).unwrap(), 7);
+    });
+}
+
+#[test]
+fn queued_and_busy_report_the_load() {
+    with_timeout(|| {
+        let pool = Pool::new(1, 8).unwrap();
+        assert_eq!(pool.busy(), 0);
+
+        let occupied = occupy_worker(&pool);
+        pool.submit(|| ());
+        let last = pool.submit(|| ());
+        assert_eq!(pool.busy(), 1);
+        assert_eq!(pool.queued(), 2);
+
+        drop(occupied);
+        last.join().unwrap();
+        assert_eq!(pool.queued(), 0);
+        while pool.busy() > 0 {
+            thread::yield_now();
+        }
+    });
+}
+
+#[test]
+fn threads_are_named_after_the_pool() {
+    with_timeout(|| {
+        let pool = Pool::with_name("resize", 1, 1).unwrap();
+        let worker = pool.submit(thread::current).join().unwrap();
+        assert_eq!(worker.name(), Some("resize-0"));
+    });
+}
+
+#[test]
+#[should_panic(expected = "at least one worker")]
+fn zero_workers_are_rejected() {
+    let _ = Pool::new(0, 1);
+}
+
+#[test]
+#[should_panic(expected = "at least one job")]
+fn zero_capacity_is_rejected() {
+    let _ = Pool::new(1, 0);
+}

@@ -1,0 +1,104 @@
+//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions. It
+//! returns the number of schedules, which each test checks to be sure that it explored something.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+use std::sync::mpsc::sync_channel;
+use std::thread;
+
+use interleave::{block_on, holds, until_others_wait};
+
+use super::variant::{Pool, QueueFull};
+
+fn counting_job(runs: &Arc<AtomicUsize>) -> impl FnOnce() -> usize + Send + use<> {
+    let runs = Arc::clone(runs);
+    move || runs.fetch_add(1, SeqCst)
+}
+
+#[test]
+fn callers_that_compete_for_a_full_queue_lose_no_job() {
+    let schedules = holds(1, || {
+        let pool = Arc::new(Pool::new(1, 1).unwrap());
+        let runs = Arc::new(AtomicUsize::new(0));
+        pool.submit(counting_job(&runs));
+
+        let shared = Arc::clone(&pool);
+        let job = counting_job(&runs);
+        let other = thread::spawn(move || drop(shared.submit(job)));
+        pool.submit(counting_job(&runs));
+
+        other.join().unwrap();
+        drop(pool);
+        assert_eq!(runs.load(SeqCst), 3);
+    });
+    assert!(schedules > 50, "{schedules}");
+}
+
+#[test]
+fn submit_blocks_while_the_queue_is_full() {
+    let schedules = holds(1, || {
+        let pool = Arc::new(Pool::new(1, 1).unwrap());
+        let (release, released) = sync_channel::<()>(1);
+        pool.submit(move || released.recv());
+        pool.submit(|| ());
+
+        let shared = Arc::clone(&pool);
+        let caller = thread::spawn(move || drop(shared.submit(|| ())));
+        until_others_wait();
+        assert!(!caller.is_finished());
+
+        drop(release);
+        caller.join().unwrap();
+    });
+    assert!(schedules > 10, "{schedules}");
+}
+
+#[test]
+fn an_idle_worker_starts_a_job_while_the_other_is_blocked() {
+    let schedules = holds(1, || {
+        let pool = Pool::new(2, 2).unwrap();
+        let (sender, receiver) = sync_channel(1);
+        let waiting = pool.submit(move || receiver.recv().unwrap());
+        pool.submit(move || sender.send(7).unwrap());
+        assert_eq!(waiting.join().unwrap(), 7);
+    });
+    assert!(schedules > 50, "{schedules}");
+}
+
+#[test]
+fn join_is_woken_by_the_result() {
+    let schedules = holds(2, || {
+        let pool = Pool::new(1, 1).unwrap();
+        assert_eq!(pool.submit(|| 7).join().unwrap(), 7);
+    });
+    assert!(schedules > 10, "{schedules}");
+}
+
+#[test]
+fn an_awaiting_task_is_woken_by_the_result() {
+    let schedules = holds(2, || {
+        let pool = Pool::new(1, 1).unwrap();
+        let handle = pool.submit(|| 7);
+        assert_eq!(block_on(handle.into_future()).unwrap(), 7);
+    });
+    assert!(schedules > 10, "{schedules}");
+}
+
+#[test]
+fn a_follow_up_job_runs_even_if_its_parent_drops_the_pool() {
+    let schedules = holds(2, || {
+        let pool = Arc::new(Pool::new(1, 1).unwrap());
+        let (sender, receiver) = sync_channel(1);
+        let shared = Arc::clone(&pool);
+        pool.submit(move || {
+            let follow_up = shared.try_submit(move || sender.send(7).unwrap());
+            if let Err(QueueFull(job)) = follow_up {
+                job();
+            }
+        });
+
+        drop(pool);
+        assert_eq!(receiver.recv(), Ok(7));
+    });
+    assert!(schedules > 10, "{schedules}");
+}
