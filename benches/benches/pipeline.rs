@@ -1,4 +1,4 @@
-//! The pipeline's forms beside stages that people build from the queues of other crates.
+//! Compares the pipeline's variants with stages built by hand on the channels of other crates.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -9,104 +9,127 @@ use criterion::{Criterion, criterion_group, criterion_main};
 
 type Numbers = Box<dyn Iterator<Item = u64> + Send>;
 
-/// Each stage has room for so many results.
-const ROOM: usize = 1_024;
+/// The number of results that each stage can buffer.
+const CAPACITY: usize = 1_024;
 
-/// `pipeline/hand-on` by stages: numbers pass that many stages of one thread each, which add one; for each
-/// number.
-fn hand_on(criterion: &mut Criterion) {
-    let mut scenario = Scenario::new(criterion, "pipeline/hand-on");
+/// `pipeline/handoff` by stages: time per number that passes through single-threaded stages, each
+/// of which adds one to it.
+fn handoff(criterion: &mut Criterion) {
+    let mut scenario = Scenario::new(criterion, "pipeline/handoff");
     for stages in [1, 3] {
-        let row = |name, add_one: fn(Numbers) -> Numbers| {
+        let contender = |name, add_stage: fn(Numbers) -> Numbers| {
             Contender::new(name, move |count| {
-                let row = (0..stages).fold(numbers(count), |row, _| add_one(row));
-                time(row, count, |n| n + stages as u64)
+                let mut results = numbers(count);
+                for _ in 0..stages {
+                    results = add_stage(results);
+                }
+                measure(results, count, |number| number + stages as u64)
             })
         };
         scenario.compare(
             stages,
             vec![
-                row("fast", |it| fast(it, 1, |n| n + 1)),
-                row("lock", |it| lock(it, 1, |n| n + 1)),
-                row("channel", |it| channel(it, 1, |n| n + 1)),
-                row("crossfire", |it| {
-                    let (give, take) = crossfire::spsc::bounded_blocking(ROOM);
-                    thread::spawn(move || it.for_each(|n| give.send(n + 1).unwrap()));
-                    Box::new(iter::from_fn(move || take.recv().ok()))
-                }),
-                row("crossbeam", |it| {
-                    let (give, take) = crossbeam_channel::bounded(ROOM);
-                    thread::spawn(move || it.for_each(|n| give.send(n + 1).unwrap()));
-                    Box::new(take.into_iter())
-                }),
+                contender("lock", |input| lock(input, 1, add_one)),
+                contender("channel", |input| channel(input, 1, add_one)),
+                contender("crossfire", crossfire_add_one),
+                contender("crossbeam", crossbeam_add_one),
             ],
         );
     }
 }
 
-/// `pipeline/work` by workers: that many threads do a microsecond of work on each number, and results come
-/// out in order; for each number.
+/// `pipeline/work` by workers: time per number when the workers spend about a microsecond on each
+/// one and the results must stay in order.
 fn work(criterion: &mut Criterion) {
     let mut scenario = Scenario::new(criterion, "pipeline/work");
     for workers in [1, 2, 4] {
-        let crew = |name, crew: fn(Numbers, usize) -> Numbers| {
+        let contender = |name, start_stage: fn(Numbers, usize) -> Numbers| {
             Contender::new(name, move |count| {
-                time(crew(numbers(count), workers), count, microsecond)
+                let results = start_stage(numbers(count), workers);
+                measure(results, count, compute)
             })
         };
         scenario.compare(
             workers,
             vec![
-                crew("fast", |it, workers| fast(it, workers, microsecond)),
-                crew("lock", |it, workers| lock(it, workers, microsecond)),
-                crew("channel", |it, workers| channel(it, workers, microsecond)),
-                crew("crossbeam", crossbeam_in_order),
+                contender("lock", |input, workers| lock(input, workers, compute)),
+                contender("channel", |input, workers| channel(input, workers, compute)),
+                contender("crossbeam", crossbeam_compute),
             ],
         );
     }
 }
 
-fn fast(input: Numbers, workers: usize, work: fn(u64) -> u64) -> Numbers {
-    let results =
-        pipeline::fast::stage(input.map(Ok), workers, ROOM, move |n| Ok::<_, ()>(work(n)));
-    Box::new(results.map(Result::unwrap))
-}
-
 fn lock(input: Numbers, workers: usize, work: fn(u64) -> u64) -> Numbers {
-    let results =
-        pipeline::lock::stage(input.map(Ok), workers, ROOM, move |n| Ok::<_, ()>(work(n)));
+    let work = move |number| Ok::<_, ()>(work(number));
+    let results = pipeline::lock::stage(input.map(Ok), workers, CAPACITY, work);
     Box::new(results.map(Result::unwrap))
 }
 
 fn channel(input: Numbers, workers: usize, work: fn(u64) -> u64) -> Numbers {
-    let results =
-        pipeline::channel::stage(input.map(Ok), workers, ROOM, move |n| Ok::<_, ()>(work(n)));
+    let work = move |number| Ok::<_, ()>(work(number));
+    let results = pipeline::channel::stage(input.map(Ok), workers, CAPACITY, work);
     Box::new(results.map(Result::unwrap))
 }
 
-/// Workers between two channels. Whoever reads puts the results in order.
-fn crossbeam_in_order(input: Numbers, workers: usize) -> Numbers {
-    let (give, jobs) = crossbeam_channel::bounded(ROOM);
-    let (done, results) = crossbeam_channel::bounded(ROOM);
-    thread::spawn(move || input.enumerate().for_each(|job| give.send(job).unwrap()));
+fn crossfire_add_one(input: Numbers) -> Numbers {
+    let (sender, receiver) = crossfire::spsc::bounded_blocking(CAPACITY);
+    thread::spawn(move || {
+        for number in input {
+            sender.send(add_one(number)).unwrap();
+        }
+    });
+    Box::new(iter::from_fn(move || receiver.recv().ok()))
+}
+
+fn crossbeam_add_one(input: Numbers) -> Numbers {
+    let (sender, receiver) = crossbeam_channel::bounded(CAPACITY);
+    thread::spawn(move || {
+        for number in input {
+            sender.send(add_one(number)).unwrap();
+        }
+    });
+    Box::new(receiver.into_iter())
+}
+
+/// Puts the workers between two channels, and lets the consumer restore the order.
+fn crossbeam_compute(input: Numbers, workers: usize) -> Numbers {
+    let (job_sender, jobs) = crossbeam_channel::bounded(CAPACITY);
+    let (result_sender, results) = crossbeam_channel::bounded(CAPACITY);
+    thread::spawn(move || {
+        for job in input.enumerate() {
+            job_sender.send(job).unwrap();
+        }
+    });
     for _ in 0..workers {
-        let (jobs, done) = (jobs.clone(), done.clone());
+        let jobs = jobs.clone();
+        let result_sender = result_sender.clone();
         thread::spawn(move || {
-            jobs.into_iter().for_each(|(place, n)| done.send((place, microsecond(n))).unwrap());
+            for (index, number) in jobs {
+                result_sender.send((index, compute(number))).unwrap();
+            }
         });
     }
-    let mut early = BTreeMap::new();
-    Box::new((0..).map_while(move |next| {
-        while !early.contains_key(&next) {
-            let (place, result) = results.recv().ok()?;
-            early.insert(place, result);
+
+    let mut out_of_order = BTreeMap::new();
+    let mut next_index = 0;
+    Box::new(iter::from_fn(move || {
+        while !out_of_order.contains_key(&next_index) {
+            let (index, result) = results.recv().ok()?;
+            out_of_order.insert(index, result);
         }
-        early.remove(&next)
+        let result = out_of_order.remove(&next_index);
+        next_index += 1;
+        result
     }))
 }
 
-/// About a microsecond of arithmetic, each step of which needs the one before.
-fn microsecond(number: u64) -> u64 {
+fn add_one(number: u64) -> u64 {
+    number + 1
+}
+
+/// Does about a microsecond of arithmetic, in which each step depends on the previous one.
+fn compute(number: u64) -> u64 {
     (0..600).fold(number, |word, _| (word ^ (word >> 33)).wrapping_mul(0xff51_afd7_ed55_8ccd))
 }
 
@@ -114,18 +137,23 @@ fn numbers(count: u64) -> Numbers {
     Box::new(0..=count)
 }
 
-/// How long it takes from the first result, when all threads run, to the last.
-fn time(mut results: Numbers, count: u64, expected: impl Fn(u64) -> u64) -> Duration {
-    let first = results.next();
+/// Measures from the first result, by which time all threads are running, to the last.
+fn measure(mut results: Numbers, count: u64, expected: impl Fn(u64) -> u64) -> Duration {
+    assert_eq!(results.next(), Some(expected(0)));
+
     let start = Instant::now();
-    let (mut seen, mut last) = (0, 0);
+    let mut received = 0;
+    let mut last = 0;
     for result in results {
-        (seen, last) = (seen + 1, result);
+        received += 1;
+        last = result;
     }
-    let time = start.elapsed();
-    assert_eq!((first, seen, last), (Some(expected(0)), count, expected(count)));
-    time
+    let elapsed = start.elapsed();
+
+    assert_eq!(received, count);
+    assert_eq!(last, expected(count));
+    elapsed
 }
 
-criterion_group! { name = pipeline; config = settings(); targets = hand_on, work }
+criterion_group! { name = pipeline; config = settings(); targets = handoff, work }
 criterion_main!(pipeline);

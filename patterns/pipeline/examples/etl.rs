@@ -1,9 +1,8 @@
-//! Extract, transform, load: copies the orders of one database into another, a thousand at a time. An order that is wrong
-//! is told, and left out. When the source breaks off, it goes on from where it was.
+//! Extract, transform, load (ETL): copies orders from one database to another in batches. Invalid
+//! orders are reported and skipped. If the source fails, the copy resumes where it stopped.
 //!
-//! `cargo run -p pipeline -F database --example etl`
-//!
-//! With two URLs behind it, such as `sqlite:shop.db postgres://me@server/sales`, it copies from the first to the second.
+//! `cargo run -p pipeline -F database --example etl` runs a demonstration on temporary databases.
+//! Add two URLs, such as `sqlite:shop.db postgres://me@server/sales`, to copy between your own.
 
 use std::error::Error;
 use std::time::Duration;
@@ -12,105 +11,163 @@ use std::{env, iter, thread};
 use pipeline::stage;
 use sqlx::any::install_default_drivers;
 use sqlx::{AnyPool, AssertSqlSafe, query, query_as, query_scalar};
-use tokio::runtime::Runtime;
+use tokio::runtime::{Handle, Runtime};
 
-/// Number and price.
-type Order = (i64, String);
-/// Hears of each thousand that was copied, and from where.
-type Told<'a> = &'a mut dyn FnMut(&AnyPool);
+const MAX_ATTEMPTS: u32 = 10;
 
-const EXTRACT: &str =
-    "SELECT number, price FROM orders WHERE number > $1 ORDER BY number LIMIT 1000";
+struct Order {
+    number: i64,
+    price: String,
+}
+
+struct Sale {
+    number: i64,
+    cents: i64,
+}
 
 fn main() -> Result<(), Box<dyn Error>> {
     install_default_drivers();
     let runtime = Runtime::new()?;
-    if let [from, to] = &*env::args().skip(1).collect::<Vec<_>>() {
-        return Ok(etl(&runtime, from, to, &mut |_| ())?);
+
+    let arguments: Vec<_> = env::args().skip(1).collect();
+    match arguments.as_slice() {
+        [] => demonstrate(runtime.handle()),
+        [from, to] => Ok(copy_with_retries(runtime.handle(), from, to, |_| ())?),
+        _ => Err("usage: etl [SOURCE_URL TARGET_URL]".into()),
+    }
+}
+
+/// Calls `after_batch` with the source database each time a batch has been loaded.
+fn copy_with_retries(
+    runtime: &Handle,
+    from: &str,
+    to: &str,
+    mut after_batch: impl FnMut(&AnyPool),
+) -> sqlx::Result<()> {
+    for _ in 1..MAX_ATTEMPTS {
+        match copy(runtime, from, to, &mut after_batch) {
+            Ok(()) => return Ok(()),
+            Err(error) => println!("retrying after an error: {error}"),
+        }
+        #[expect(clippy::disallowed_methods, reason = "the source needs time to recover")]
+        thread::sleep(Duration::from_secs(1));
+    }
+    copy(runtime, from, to, after_batch)
+}
+
+/// Copies all orders whose number is higher than the highest one in the target.
+///
+/// This misses an order that commits after one with a higher number. Run it while the source is not
+/// being written to, or exclude the most recent orders.
+fn copy(
+    runtime: &Handle,
+    from: &str,
+    to: &str,
+    mut after_batch: impl FnMut(&AnyPool),
+) -> sqlx::Result<()> {
+    let source = runtime.block_on(AnyPool::connect(from))?;
+    let target = runtime.block_on(AnyPool::connect(to))?;
+    let last_copied = runtime.block_on(prepare(&target))?;
+
+    let batches = extract(runtime.clone(), source.clone(), last_copied);
+    // This stage does no work of its own. It reads batches ahead, on a separate thread.
+    let orders = stage(batches, 1, 4, Ok);
+    let sales = stage(orders, 2, 4, |orders| Ok(orders.iter().map(transform).collect()));
+    for batch in sales {
+        runtime.block_on(load(&target, batch?))?;
+        after_batch(&source);
+    }
+    Ok(())
+}
+
+/// Creates the target table if it is missing, and returns the highest order number in it.
+async fn prepare(target: &AnyPool) -> sqlx::Result<i64> {
+    let sql = "CREATE TABLE IF NOT EXISTS sales (number BIGINT PRIMARY KEY, cents BIGINT NOT NULL)";
+    query(sql).execute(target).await?;
+    query_scalar("SELECT coalesce(max(number), 0) FROM sales").fetch_one(target).await
+}
+
+fn extract(
+    runtime: Handle,
+    source: AnyPool,
+    mut last_number: i64,
+) -> impl Iterator<Item = sqlx::Result<Vec<Order>>> {
+    let sql = "SELECT number, price FROM orders WHERE number > $1 ORDER BY number LIMIT 1000";
+    iter::from_fn(move || {
+        let rows = match runtime.block_on(query_as(sql).bind(last_number).fetch_all(&source)) {
+            Ok(rows) => rows,
+            Err(error) => return Some(Err(error)),
+        };
+        let orders: Vec<_> =
+            rows.into_iter().map(|(number, price)| Order { number, price }).collect();
+
+        // An empty batch ends the iterator.
+        last_number = orders.last()?.number;
+        Some(Ok(orders))
+    })
+}
+
+/// Converts a price such as `12.50` to cents.
+///
+/// The error is data inside the batch. If it were the stage's error, it would stop the pipeline.
+fn transform(order: &Order) -> Result<Sale, String> {
+    let invalid = || format!("order {} has the invalid price {:?}", order.number, order.price);
+    let (whole, fraction) = order.price.split_once('.').ok_or_else(invalid)?;
+    if fraction.len() != 2 {
+        return Err(invalid());
     }
 
+    let cents = format!("{whole}{fraction}").parse().map_err(|_| invalid())?;
+    Ok(Sale { number: order.number, cents })
+}
+
+async fn load(target: &AnyPool, batch: Vec<Result<Sale, String>>) -> sqlx::Result<()> {
+    let mut rows = Vec::new();
+    for sale in batch {
+        match sale {
+            Ok(Sale { number, cents }) => rows.push(format!("({number}, {cents})")),
+            Err(reason) => println!("skipped: {reason}"),
+        }
+    }
+    if rows.is_empty() {
+        return Ok(());
+    }
+
+    // A single statement loads the batch atomically. It contains only integers, so it is safe.
+    let sql = format!("INSERT INTO sales VALUES {}", rows.join(", "));
+    query(AssertSqlSafe(sql)).execute(target).await?;
+    Ok(())
+}
+
+/// Copies 20,000 orders, one of them invalid, and disconnects the source halfway through.
+fn demonstrate(runtime: &Handle) -> Result<(), Box<dyn Error>> {
     let folder = tempfile::tempdir()?;
     let url = |name| format!("sqlite:{}?mode=rwc", folder.path().join(name).display());
-    let (from, to) = (url("shop.db"), url("sales.db"));
+    let from = url("shop.db");
+    let to = url("sales.db");
+
     let shop = runtime.block_on(AnyPool::connect(&from))?;
-    for statement in [
+    for sql in [
         "CREATE TABLE orders (number BIGINT PRIMARY KEY, price TEXT)",
         "WITH RECURSIVE n(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM n WHERE n < 20000)
             INSERT INTO orders SELECT n, (n % 300) || '.50' FROM n",
         "UPDATE orders SET price = 'a lot' WHERE number = 777",
     ] {
-        runtime.block_on(query(statement).execute(&shop))?;
+        runtime.block_on(query(sql).execute(&shop))?;
     }
-    let mut thousands = 0;
-    etl(&runtime, &from, &to, &mut |source| {
-        thousands += 1;
-        if thousands == 10 {
-            runtime.block_on(source.close()); // somebody pulls the plug
+
+    let mut batches = 0;
+    copy_with_retries(runtime, &from, &to, |source| {
+        batches += 1;
+        if batches == 10 {
+            runtime.block_on(source.close());
         }
     })?;
+
     let sales = runtime.block_on(AnyPool::connect(&to))?;
     let count = query_scalar("SELECT count(*) FROM sales").fetch_one(&sales);
     let count: i64 = runtime.block_on(count)?;
-    println!("{count} orders are there");
-    assert_eq!((thousands, count), (20, 19_999));
+    println!("copied {count} orders in {batches} batches");
+    assert_eq!(count, 19_999);
     Ok(())
-}
-
-fn etl(runtime: &Runtime, from: &str, to: &str, told: Told<'_>) -> sqlx::Result<()> {
-    let mut tries = 0;
-    while let Err(error) = copy(runtime, from, to, &mut *told) {
-        tries += 1;
-        if tries == 10 {
-            return Err(error);
-        }
-        println!("{error}; it tries again");
-        #[expect(clippy::disallowed_methods, reason = "the source needs time to come back")]
-        thread::sleep(Duration::from_secs(1));
-    }
-    Ok(())
-}
-
-/// Copies what lies behind the last order that is there. So it misses one that is committed after a later number: run it
-/// when nobody writes, or leave out the last minutes.
-fn copy(runtime: &Runtime, from: &str, to: &str, told: Told<'_>) -> sqlx::Result<()> {
-    let source = runtime.block_on(AnyPool::connect(from))?;
-    let target = runtime.block_on(AnyPool::connect(to))?;
-    let table =
-        "CREATE TABLE IF NOT EXISTS sales (number BIGINT PRIMARY KEY, cents BIGINT NOT NULL)";
-    runtime.block_on(query(table).execute(&target))?;
-    let last = query_scalar("SELECT coalesce(max(number), 0) FROM sales").fetch_one(&target);
-    let mut last: i64 = runtime.block_on(last)?;
-
-    let (handle, shop) = (runtime.handle().clone(), source.clone());
-    let extract = iter::from_fn(move || {
-        let orders = handle.block_on(query_as(EXTRACT).bind(last).fetch_all(&shop));
-        if let Ok(orders) = &orders {
-            last = orders.last().map(|order: &Order| order.0)?; // None: that was all
-        }
-        Some(orders)
-    });
-    let orders = stage(extract, 1, 4, Ok);
-    let sales = stage(orders, 2, 4, |orders| Ok(orders.iter().map(transform).collect::<Vec<_>>()));
-    for sales in sales {
-        let mut rows = Vec::new();
-        for sale in sales? {
-            match sale {
-                Ok((number, cents)) => rows.push(format!("({number}, {cents})")),
-                Err(why) => println!("left out: {why}"),
-            }
-        }
-        if !rows.is_empty() {
-            let load = format!("INSERT INTO sales VALUES {}", rows.join(", ")); // all, or none
-            runtime.block_on(query(AssertSqlSafe(load)).execute(&target))?;
-            told(&source);
-        }
-    }
-    Ok(())
-}
-
-/// The number of an order and its price in cents. What is wrong is no error of the stage, which would stop all.
-fn transform((number, price): &Order) -> Result<(i64, i64), String> {
-    let parts = price.split_once('.').filter(|(_, cents)| cents.len() == 2);
-    let cents = parts.and_then(|(euros, cents)| format!("{euros}{cents}").parse().ok());
-    cents.map(|cents| (*number, cents)).ok_or_else(|| format!("order {number} costs {price:?}"))
 }

@@ -1,118 +1,212 @@
-//! Each worker has a channel for its results, and one more channel says whose result is next.
+//! A pipeline stage built on channels.
 //!
-//! A worker puts itself down there before it takes an item, and nobody else takes one meanwhile: so
-//! results come out in the order of the input. When that channel is full, nobody takes more. A worker that
-//! is alone needs no turns: it waits in its own channel.
+//! A feeder thread owns the input. For each item it creates a channel for that item's result. The
+//! sending half goes to a worker along with the item, and the receiving half goes to the consumer
+//! through a *channel of channels*. Workers finish in any order, but the consumer reads the
+//! receivers one after another, so it sees the results in input order.
+//!
+//! The channel of channels is bounded, and the feeder sends into it before it reads an item. That
+//! limits how far the stage can run ahead of the consumer (backpressure).
 
+use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::thread::{self, JoinHandle};
 
-/// The results of a stage, in the order of its input. To drop it stops the stage and those before it.
+use crossbeam_channel::{Receiver, Sender, bounded};
+
+/// An iterator over the results of a stage, in the order of its input.
+///
+/// Dropping it stops this stage and all earlier ones, without waiting for their threads.
 #[derive(Debug)]
+#[must_use = "the stage stops as soon as it is dropped"]
 pub struct Stage<T, E> {
-    /// The workers whose results are next. `None` if there is only one, and once it is over.
-    turns: Option<Receiver<usize>>,
-    /// Of each worker. Empty once it is over.
-    results: Vec<Receiver<Outcome<T, E>>>,
-    workers: Vec<JoinHandle<()>>,
-    /// No worker begins with another item: the input has ended, or something failed, or nobody reads.
-    is_over: Arc<AtomicBool>,
+    /// One receiver per item, in input order. `None` once the stage is closed.
+    pending: Option<Receiver<Receiver<Outcome<T, E>>>>,
+    cutoff: Arc<Cutoff>,
+    threads: Vec<JoinHandle<()>>,
 }
 
-/// A result, the end of the input, or a panic.
-type Outcome<T, E> = thread::Result<Option<Result<T, E>>>;
-
-/// Does `work` on each item, on so many threads. At most `room` results wait to be read, and each
-/// worker holds one item. Both numbers are at least 1.
+/// Starts `workers` threads that apply `work` to each item of `input`.
 ///
-/// The first error is the last result. A panic comes out of `next` in the place of its result.
+/// The stage holds at most `workers + capacity` items and results, and stops reading the input
+/// while it is full. The queues for them are allocated up front.
+///
+/// The first error, from `input` or from `work`, is the last result. If either of them panics, the
+/// panic resumes in the call to `next` that would have returned that item's result.
+///
+/// # Panics
+///
+/// If `workers` or `capacity` is 0, or the operating system refuses to start a thread.
 pub fn stage<A, B, E>(
     input: impl IntoIterator<Item = Result<A, E>, IntoIter: Send + 'static>,
     workers: usize,
-    room: usize,
+    capacity: usize,
     work: impl Fn(A) -> Result<B, E> + Send + Sync + 'static,
 ) -> Stage<B, E>
 where
+    A: Send + 'static,
     B: Send + 'static,
     E: Send + 'static,
 {
-    let workers = workers.max(1);
-    let room = room.clamp(1, 1 << 16); // a channel takes memory for all of them now
-    let (turn, turns) = (workers > 1).then(|| sync_channel(room - 1 + workers)).unzip();
-    let is_over = Arc::new(AtomicBool::new(false));
-    let mut stage = Stage { turns, results: Vec::new(), workers: Vec::new(), is_over };
-    let (input, work) = (Arc::new(Mutex::new(input.into_iter())), Arc::new(work));
-    for worker in 0..workers {
-        let (give, results) = sync_channel(room);
-        stage.results.push(results);
-        let turn = turn.clone().map(|turn| (turn, worker));
-        let (input, work, is_over) = (input.clone(), work.clone(), stage.is_over.clone());
-        stage
-            .workers
-            .push(thread::spawn(move || run(&input, turn.as_ref(), &*work, &give, &is_over)));
-    }
-    stage
-}
+    assert!(workers > 0, "a stage needs at least one worker");
+    assert!(capacity > 0, "a stage needs a capacity of at least one result");
 
-fn run<A, B, E>(
-    input: &Mutex<impl Iterator<Item = Result<A, E>>>,
-    turn: Option<&(SyncSender<usize>, usize)>,
-    work: impl Fn(A) -> Result<B, E>,
-    results: &SyncSender<Outcome<B, E>>,
-    is_over: &AtomicBool,
-) {
-    let mut kept = None; // by a worker that is alone
-    while let Some(mut input) = kept.take().or_else(|| input.lock().ok()) // fails after its panic
-        && !is_over.load(Relaxed)
-        && turn.is_none_or(|(turn, worker)| turn.send(*worker).is_ok())
-    {
-        let outcome = catch_unwind(AssertUnwindSafe(|| {
-            let item = input.next().filter(|_| !is_over.load(Relaxed));
-            if !matches!(item, Some(Ok(_))) {
-                is_over.store(true, Relaxed); // what has ended or failed is not asked again
-            }
-            kept = Some(input).filter(|_| turn.is_none());
-            item.map(|item| item.and_then(&work))
-        }));
-        if !matches!(outcome, Ok(Some(Ok(_)))) {
-            is_over.store(true, Relaxed);
-        }
-        if results.send(outcome).is_err() {
-            return;
-        }
-    }
-}
+    let limit = workers.saturating_add(capacity);
+    // The consumer holds one more receiver, outside the channel, while it waits for that result.
+    let (pending_sender, pending) = bounded(limit - 1);
+    let (job_sender, jobs) = bounded(limit);
+    let cutoff = Arc::new(Cutoff::new());
+    let work = Arc::new(work);
 
-impl<T, E> Stage<T, E> {
-    /// Drops at once what nobody will read: the input may wait for a permit or a buffer in it.
-    fn close(&mut self) {
-        self.is_over.store(true, Relaxed);
-        self.turns = None;
-        self.results.clear();
+    let mut threads = Vec::new();
+    for _ in 0..workers {
+        let jobs = jobs.clone();
+        let work = Arc::clone(&work);
+        let cutoff = Arc::clone(&cutoff);
+        let worker = thread::spawn(move || run_worker(&jobs, &*work, &cutoff));
+        threads.push(worker);
     }
+
+    let input = input.into_iter();
+    let feeder_cutoff = Arc::clone(&cutoff);
+    let feeder = thread::spawn(move || feed(input, &job_sender, &pending_sender, &feeder_cutoff));
+    threads.push(feeder);
+
+    Stage { pending: Some(pending), cutoff, threads }
 }
 
 impl<T, E> Iterator for Stage<T, E> {
     type Item = Result<T, E>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        let worker = self.turns.as_ref().map_or(Some(0), |turns| turns.recv().ok())?;
-        let outcome = self.results.get(worker)?.recv().ok()?;
-        if !matches!(outcome, Ok(Some(Ok(_)))) {
+        let pending = self.pending.as_ref()?;
+        let result = pending.recv().expect("the feeder runs until the last outcome");
+        let outcome = result.recv().expect("every item before the cutoff gets an outcome");
+        if !matches!(outcome, Outcome::Value(_)) {
             self.close();
         }
-        if matches!(outcome, Ok(None)) {
-            self.workers.drain(..).for_each(|it| _ = it.join()); // all is done: they only drop the input
+
+        match outcome {
+            Outcome::Value(value) => Some(Ok(value)),
+            Outcome::Error(error) => Some(Err(error)),
+            Outcome::Panic(payload) => resume_unwind(payload),
+            Outcome::End => {
+                // Only join here. After a failure, the feeder may be blocked in the input.
+                for thread in self.threads.drain(..) {
+                    let _ = thread.join();
+                }
+                None
+            }
         }
-        outcome.unwrap_or_else(|panic| resume_unwind(panic))
+    }
+}
+
+impl<T, E> Stage<T, E> {
+    /// Stops the stage and drops all unread results.
+    ///
+    /// They must be dropped right away, because the input may be blocked until one of them releases
+    /// a permit or a buffer. A result that is sent later finds no receiver, and is dropped too.
+    fn close(&mut self) {
+        self.cutoff.lower_to(0);
+        if let Some(pending) = self.pending.take() {
+            pending.try_iter().for_each(drop);
+        }
     }
 }
 
 impl<T, E> Drop for Stage<T, E> {
     fn drop(&mut self) {
         self.close();
+    }
+}
+
+/// What the consumer finds at one position of the output.
+#[derive(Debug)]
+enum Outcome<T, E> {
+    Value(T),
+    Error(E),
+    Panic(Box<dyn Any + Send>),
+    End,
+}
+
+struct Job<A, B, E> {
+    index: u64,
+    item: A,
+    result: Sender<Outcome<B, E>>,
+}
+
+/// Turns the input into jobs. Returning drops the job sender, which makes the workers exit.
+fn feed<A, B, E>(
+    mut input: impl Iterator<Item = Result<A, E>>,
+    jobs: &Sender<Job<A, B, E>>,
+    pending: &Sender<Receiver<Outcome<B, E>>>,
+    cutoff: &Cutoff,
+) {
+    for index in 0.. {
+        let (result, receiver) = bounded(1);
+        let queued = pending.send(receiver);
+        // Checked after sending, so that a receiver which `close` has missed never gets a result.
+        if queued.is_err() || cutoff.excludes(index) {
+            return;
+        }
+
+        let last = match catch_unwind(AssertUnwindSafe(|| input.next())) {
+            Ok(Some(Ok(item))) => {
+                jobs.send(Job { index, item, result }).expect("workers outlive the feeder");
+                continue;
+            }
+            Ok(Some(Err(error))) => Outcome::Error(error),
+            Ok(None) => Outcome::End,
+            Err(payload) => Outcome::Panic(payload),
+        };
+        let _ = result.send(last);
+        return;
+    }
+}
+
+fn run_worker<A, B, E>(
+    jobs: &Receiver<Job<A, B, E>>,
+    work: impl Fn(A) -> Result<B, E>,
+    cutoff: &Cutoff,
+) {
+    for Job { index, item, result } in jobs {
+        // Unwanted jobs are still received, so that their items are dropped.
+        if cutoff.excludes(index) {
+            continue;
+        }
+
+        let outcome = match catch_unwind(AssertUnwindSafe(|| work(item))) {
+            Ok(Ok(value)) => Outcome::Value(value),
+            Ok(Err(error)) => Outcome::Error(error),
+            Err(payload) => Outcome::Panic(payload),
+        };
+        if !matches!(outcome, Outcome::Value(_)) {
+            cutoff.lower_to(index + 1);
+        }
+        // Sending fails if the stage was closed, in which case the result is not needed.
+        let _ = result.send(outcome);
+    }
+}
+
+/// The index of the first item that is not needed.
+///
+/// A stop flag would not do. When one item fails, another worker may have received an earlier item
+/// and not started it yet, and the consumer is still owed that result.
+#[derive(Debug)]
+struct Cutoff(AtomicU64);
+
+impl Cutoff {
+    fn new() -> Self {
+        Self(AtomicU64::new(u64::MAX))
+    }
+
+    fn lower_to(&self, index: u64) {
+        self.0.fetch_min(index, SeqCst);
+    }
+
+    fn excludes(&self, index: u64) -> bool {
+        index >= self.0.load(SeqCst)
     }
 }

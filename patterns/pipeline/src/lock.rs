@@ -1,223 +1,261 @@
-//! Results wait behind a mutex: in a queue, in the order of the input, and aside while an earlier one is
-//! missing.
+//! A pipeline stage built on a mutex and condition variables.
 //!
-//! Whoever takes an item takes its number too, which is the place of its result. It first waits until
-//! there is room for that, and nobody else takes an item meanwhile: so a result never waits for room.
-//! It is fast because the reader takes many results at once, and wakes nobody who is awake.
+//! Workers take turns reading the input. Before it reads an item, a worker reserves a slot for the
+//! result at the back of a queue. Workers fill their slots in any order, but the consumer only
+//! takes the slot at the front, so it sees the results in input order.
+//!
+//! The number of slots is limited, which limits how far the stage can run ahead of the consumer
+//! (backpressure). The input has a mutex of its own that the consumer never locks, so results are
+//! delivered even while the input blocks.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::any::Any;
+use std::collections::VecDeque;
 use std::mem;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard};
+use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 
-/// The results of a stage, in the order of its input. To drop it stops the stage and those before it.
+use parking_lot::{Condvar, Mutex};
+
+/// An iterator over the results of a stage, in the order of its input.
+///
+/// Dropping it stops this stage and all earlier ones, without waiting for their threads.
 #[derive(Debug)]
+#[must_use = "the stage stops as soon as it is dropped"]
 pub struct Stage<T, E> {
     queue: Arc<Queue<T, E>>,
-    /// Taken out of the queue together.
-    ready: VecDeque<Outcome<T, E>>,
     workers: Vec<JoinHandle<()>>,
 }
 
-/// A result, the end of the input, or a panic.
-type Outcome<T, E> = thread::Result<Option<Result<T, E>>>;
-
-#[derive(Debug)]
-struct Queue<T, E> {
-    /// The reader takes out so many together: half of the room, and meanwhile the other half fills.
-    batch: usize,
-    /// So many items are in work, or their results here, at most.
-    ahead: usize,
-    results: Mutex<Results<T, E>>,
-    changed: Condvar,
-    /// No worker begins with another item: the input has ended, or something failed, or nobody reads.
-    is_over: AtomicBool,
-}
-
-#[derive(Debug)]
-struct Results<T, E> {
-    ready: VecDeque<Outcome<T, E>>,
-    /// The number of the first that is not ready.
-    missing: usize,
-    /// Those behind it that came before it.
-    early: BTreeMap<usize, Outcome<T, E>>,
-    /// Somebody waits for a change: the reader for a result, or a worker for room.
-    sleeps: bool,
-    is_read: bool,
-}
-
-struct Input<I> {
-    items: I,
-    taken: usize,
-    /// There is room for the results of so many.
-    limit: usize,
-}
-
-/// Does `work` on each item, on so many threads. At most `room` results wait to be read, and each
-/// worker holds one item. Both numbers are at least 1.
+/// Starts `workers` threads that apply `work` to each item of `input`.
 ///
-/// The first error is the last result. A panic comes out of `next` in the place of its result.
+/// The stage holds at most `workers + capacity` items and results, and stops reading the input
+/// while it is full.
+///
+/// The first error, from `input` or from `work`, is the last result. If either of them panics, the
+/// panic resumes in the call to `next` that would have returned that item's result.
+///
+/// # Panics
+///
+/// If `workers` or `capacity` is 0, or the operating system refuses to start a thread.
 pub fn stage<A, B, E>(
     input: impl IntoIterator<Item = Result<A, E>, IntoIter: Send + 'static>,
     workers: usize,
-    room: usize,
+    capacity: usize,
     work: impl Fn(A) -> Result<B, E> + Send + Sync + 'static,
 ) -> Stage<B, E>
 where
     B: Send + 'static,
     E: Send + 'static,
 {
-    let workers = workers.max(1);
-    let batch = room.max(1).div_ceil(2);
-    let (ready, early) = (VecDeque::new(), BTreeMap::new());
-    let queue = Arc::new(Queue {
-        batch,
-        ahead: batch + workers,
-        results: Mutex::new(Results { ready, missing: 0, early, sleeps: false, is_read: true }),
-        changed: Condvar::new(),
-        is_over: AtomicBool::new(false),
-    });
-    let input = Input { items: input.into_iter(), taken: 0, limit: 0 };
-    let (input, work) = (Arc::new(Mutex::new(input)), Arc::new(work));
-    let mut stage = Stage { queue, ready: VecDeque::new(), workers: Vec::new() };
+    assert!(workers > 0, "a stage needs at least one worker");
+    assert!(capacity > 0, "a stage needs a capacity of at least one result");
+
+    let queue = Arc::new(Queue::new(workers.saturating_add(capacity)));
+    let input = Arc::new(Mutex::new(input.into_iter()));
+    let work = Arc::new(work);
+
+    // Built first, so that a panic in `spawn` drops it and stops the workers started so far.
+    let mut stage = Stage { queue, workers: Vec::new() };
     for _ in 0..workers {
-        let (queue, input, work) = (stage.queue.clone(), input.clone(), work.clone());
-        stage.workers.push(thread::spawn(move || run(&input, workers > 1, &*work, &queue)));
+        let input = Arc::clone(&input);
+        let work = Arc::clone(&work);
+        let queue = Arc::clone(&stage.queue);
+        let worker = thread::spawn(move || run_worker(&input, &*work, &queue));
+        stage.workers.push(worker);
     }
     stage
-}
-
-fn run<I, A, B, E>(
-    input: &Mutex<Input<I>>,
-    is_shared: bool,
-    work: impl Fn(A) -> Result<B, E>,
-    queue: &Queue<B, E>,
-) where
-    I: Iterator<Item = Result<A, E>>,
-{
-    let mut kept = None; // by a worker that is alone
-    while let Some(mut input) = kept.take().or_else(|| input.lock().ok()) // fails after its panic
-        && queue.has_room(&mut input)
-    {
-        let number = input.taken;
-        input.taken += 1;
-        let outcome = catch_unwind(AssertUnwindSafe(|| {
-            let item = input.items.next().filter(|_| !queue.is_over.load(Relaxed));
-            if !matches!(item, Some(Ok(_))) {
-                queue.is_over.store(true, Relaxed); // what has ended or failed is not asked again
-            }
-            kept = Some(input).filter(|_| !is_shared);
-            item.map(|item| item.and_then(&work))
-        }));
-        if !matches!(outcome, Ok(Some(Ok(_)))) {
-            queue.is_over.store(true, Relaxed);
-        }
-        queue.put(number, outcome);
-    }
-}
-
-impl<T, E> Queue<T, E> {
-    /// Waits for room for one more result. False if nobody wants it.
-    fn has_room<I>(&self, input: &mut Input<I>) -> bool {
-        if input.taken == input.limit {
-            let is_over = || self.is_over.load(Relaxed);
-            let results = self.wait(|it| input.taken < it.read() + self.ahead || is_over());
-            input.limit = results.read() + self.ahead;
-        }
-        !self.is_over.load(Relaxed)
-    }
-
-    fn put(&self, number: usize, outcome: Outcome<T, E>) {
-        let mut guard = self.results.lock().unwrap();
-        let results = &mut *guard;
-        if !results.is_read {
-            return;
-        }
-        if number > results.missing {
-            results.early.insert(number, outcome);
-            return;
-        }
-        let mut next = Some(outcome);
-        while let Some(outcome) = next {
-            results.ready.push_back(outcome);
-            results.missing += 1;
-            next = results.early.remove(&results.missing);
-        }
-        self.wake(guard);
-    }
-
-    /// Waits for a result, and takes those behind it too. Takes none if it was closed.
-    fn take(&self, ready: &mut VecDeque<Outcome<T, E>>) {
-        let mut results = self.wait(|it| !it.ready.is_empty() || !it.is_read);
-        mem::swap(&mut results.ready, ready);
-        let too_many = ready.drain(self.batch.min(ready.len())..); // one for each worker at most
-        results.ready.extend(too_many);
-        self.wake(results);
-    }
-
-    fn wait(&self, is_so: impl Fn(&Results<T, E>) -> bool) -> MutexGuard<'_, Results<T, E>> {
-        if !is_so(&self.results.lock().unwrap()) {
-            thread::yield_now(); // costs less than to sleep and be woken, and often suffices
-        }
-        let must_wait = |it: &mut Results<T, E>| {
-            let waits = !is_so(it);
-            it.sleeps |= waits;
-            waits
-        };
-        self.changed.wait_while(self.results.lock().unwrap(), must_wait).unwrap()
-    }
-
-    /// To wake costs a call of the system, even if nobody sleeps.
-    fn wake(&self, mut results: MutexGuard<'_, Results<T, E>>) {
-        if mem::take(&mut results.sleeps) {
-            drop(results);
-            self.changed.notify_all();
-        }
-    }
-}
-
-impl<T, E> Results<T, E> {
-    /// So many were taken out.
-    fn read(&self) -> usize {
-        self.missing - self.ready.len()
-    }
-}
-
-impl<T, E> Stage<T, E> {
-    /// Drops at once what nobody will read: the input may wait for a permit or a buffer in it.
-    fn close(&mut self) {
-        let mut results = self.queue.results.lock().unwrap();
-        self.queue.is_over.store(true, Relaxed);
-        results.is_read = false;
-        let unread = (mem::take(&mut results.ready), mem::take(&mut results.early));
-        self.queue.wake(results);
-        drop(unread);
-        self.ready.clear();
-    }
 }
 
 impl<T, E> Iterator for Stage<T, E> {
     type Item = Result<T, E>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        if self.ready.is_empty() {
-            self.queue.take(&mut self.ready);
+        let outcome = self.queue.pop()?;
+        if !matches!(outcome, Outcome::Value(_)) {
+            self.queue.close();
         }
-        let outcome = self.ready.pop_front()?;
-        if !matches!(outcome, Ok(Some(Ok(_)))) {
-            self.close();
+
+        match outcome {
+            Outcome::Value(value) => Some(Ok(value)),
+            Outcome::Error(error) => Some(Err(error)),
+            Outcome::Panic(payload) => resume_unwind(payload),
+            Outcome::End => {
+                // Only join here. After a failure, a worker may be blocked in the input.
+                for worker in self.workers.drain(..) {
+                    let _ = worker.join();
+                }
+                None
+            }
         }
-        if matches!(outcome, Ok(None)) {
-            self.workers.drain(..).for_each(|it| _ = it.join()); // all is done: they only drop the input
-        }
-        outcome.unwrap_or_else(|panic| resume_unwind(panic))
     }
 }
 
 impl<T, E> Drop for Stage<T, E> {
     fn drop(&mut self) {
-        self.close();
+        self.queue.close();
+    }
+}
+
+/// What the consumer finds at one position of the output.
+#[derive(Debug)]
+enum Outcome<T, E> {
+    Value(T),
+    Error(E),
+    Panic(Box<dyn Any + Send>),
+    End,
+}
+
+struct Job<A> {
+    index: u64,
+    item: A,
+}
+
+fn run_worker<A, B, E>(
+    input: &Mutex<impl Iterator<Item = Result<A, E>>>,
+    work: impl Fn(A) -> Result<B, E>,
+    queue: &Queue<B, E>,
+) {
+    while let Some(Job { index, item }) = next_job(input, queue) {
+        let outcome = match catch_unwind(AssertUnwindSafe(|| work(item))) {
+            Ok(Ok(value)) => Outcome::Value(value),
+            Ok(Err(error)) => Outcome::Error(error),
+            Err(payload) => Outcome::Panic(payload),
+        };
+        queue.fill(index, outcome);
+    }
+}
+
+/// Reserves a slot and reads the item for it. Returns `None` if the worker should exit.
+fn next_job<A, B, E>(
+    input: &Mutex<impl Iterator<Item = Result<A, E>>>,
+    queue: &Queue<B, E>,
+) -> Option<Job<A>> {
+    // Holding this lock across both steps keeps the slots in the same order as the items.
+    let mut input = input.lock();
+    let index = queue.reserve()?;
+
+    let last = match catch_unwind(AssertUnwindSafe(|| input.next())) {
+        // The stage may have stopped while the input was blocked.
+        Ok(Some(Ok(_))) if !queue.is_running() => return None,
+        Ok(Some(Ok(item))) => return Some(Job { index, item }),
+        Ok(Some(Err(error))) => Outcome::Error(error),
+        Ok(None) => Outcome::End,
+        Err(payload) => Outcome::Panic(payload),
+    };
+    // This stops the stage while the input is still locked, so it is never read past its end.
+    queue.fill(index, last);
+    None
+}
+
+#[derive(Debug)]
+struct Queue<T, E> {
+    state: Mutex<State<T, E>>,
+    max_slots: usize,
+    /// Wakes the consumer.
+    front_filled: Condvar,
+    /// Wakes the worker that holds the input's lock. No other worker can be waiting for a slot.
+    not_full: Condvar,
+}
+
+#[derive(Debug)]
+struct State<T, E> {
+    /// One slot per item, in input order. A slot is `None` until its result is ready.
+    slots: VecDeque<Option<Outcome<T, E>>>,
+    /// The index of the item that the front slot belongs to.
+    front_index: u64,
+    phase: Phase,
+}
+
+#[derive(Debug, PartialEq)]
+enum Phase {
+    Running,
+    /// The input has ended or an item has failed. No new item starts, but results are delivered.
+    Draining,
+    /// The consumer is done, and results are dropped.
+    Closed,
+}
+
+impl<T, E> Queue<T, E> {
+    fn new(max_slots: usize) -> Self {
+        let state = State { slots: VecDeque::new(), front_index: 0, phase: Phase::Running };
+        Self {
+            state: Mutex::new(state),
+            max_slots,
+            front_filled: Condvar::new(),
+            not_full: Condvar::new(),
+        }
+    }
+
+    fn is_running(&self) -> bool {
+        self.state.lock().phase == Phase::Running
+    }
+
+    /// Waits for a free slot and returns its index, or `None` if the stage has stopped.
+    fn reserve(&self) -> Option<u64> {
+        let mut state = self.state.lock();
+        while state.phase == Phase::Running && state.slots.len() == self.max_slots {
+            self.not_full.wait(&mut state);
+        }
+        if state.phase != Phase::Running {
+            return None;
+        }
+
+        let index = state.front_index + state.slots.len() as u64;
+        state.slots.push_back(None);
+        Some(index)
+    }
+
+    /// Stores an outcome in its reserved slot. Anything other than a value stops the stage.
+    fn fill(&self, index: u64, outcome: Outcome<T, E>) {
+        let mut state = self.state.lock();
+        if state.phase == Phase::Closed {
+            // Parameters are dropped after local variables, so the outcome outlives the guard.
+            return;
+        }
+        if !matches!(outcome, Outcome::Value(_)) {
+            state.phase = Phase::Draining;
+            self.not_full.notify_one();
+        }
+
+        let position = (index - state.front_index) as usize;
+        state.slots[position] = Some(outcome);
+        drop(state);
+
+        if position == 0 {
+            self.front_filled.notify_one();
+        }
+    }
+
+    /// Waits until the front slot is filled and takes it. Returns `None` if the queue is closed.
+    fn pop(&self) -> Option<Outcome<T, E>> {
+        let mut state = self.state.lock();
+        if state.phase == Phase::Closed {
+            return None;
+        }
+        while !matches!(state.slots.front(), Some(Some(_))) {
+            self.front_filled.wait(&mut state);
+        }
+
+        let outcome = state.slots.pop_front().flatten();
+        state.front_index += 1;
+        drop(state);
+
+        self.not_full.notify_one();
+        outcome
+    }
+
+    /// Stops the stage and drops all unread results.
+    ///
+    /// They must be dropped right away, because the input may be blocked until one of them releases
+    /// a permit or a buffer. For the same reason, `fill` drops any result that arrives later.
+    fn close(&self) {
+        let mut state = self.state.lock();
+        state.phase = Phase::Closed;
+        let unread = mem::take(&mut state.slots);
+        drop(state);
+
+        self.not_full.notify_one();
+        drop(unread);
     }
 }

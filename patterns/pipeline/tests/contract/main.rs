@@ -1,42 +1,50 @@
-//! All forms keep the same promises.
+//! Tests of the pipeline's guarantees.
+//!
+//! Every variant must pass the same tests, so each test file is compiled once per variant and
+//! imports that variant as `super::variant`. (`#[path = "."]` finds the files in this folder.)
+
+#![expect(clippy::duplicate_mod, reason = "the same tests run against every variant")]
 
 use std::panic::resume_unwind;
 use std::sync::Arc;
-use std::sync::mpsc::{RecvTimeoutError::Disconnected, sync_channel};
+use std::sync::mpsc::{RecvTimeoutError, sync_channel};
 use std::thread;
 use std::time::Duration;
 
+#[path = "."]
 mod channel {
-    use pipeline::channel::stage;
-    include!("promises.rs");
+    use pipeline::channel as variant;
+    mod guarantees;
+    mod stress;
 }
 
-mod fast {
-    use pipeline::fast::stage;
-    include!("promises.rs");
-}
-
+#[path = "."]
 mod lock {
-    use pipeline::lock::stage;
-    include!("promises.rs");
+    use pipeline::lock as variant;
+    mod guarantees;
+    mod stress;
 }
 
-#[cfg(rustfmt)]
-mod promises;
+mod mistakes;
 
-/// What hangs fails.
-fn in_time<T: Send + 'static>(run: impl FnOnce() -> T + Send + 'static) -> T {
-    let (running, ended) = sync_channel::<()>(0);
+/// Runs a test on another thread, so that a deadlock fails the test instead of hanging it.
+fn with_timeout(test: impl FnOnce() + Send + 'static) {
+    let (running, finished) = sync_channel::<()>(0);
     let thread = thread::spawn(move || {
         let _running = running;
-        run()
+        test();
     });
-    assert_eq!(ended.recv_timeout(Duration::from_mins(1)), Err(Disconnected), "it hangs");
-    thread.join().unwrap_or_else(|panic| resume_unwind(panic))
+
+    let outcome = finished.recv_timeout(Duration::from_mins(1));
+    assert_eq!(outcome, Err(RecvTimeoutError::Disconnected), "the test hangs");
+    if let Err(panic) = thread.join() {
+        resume_unwind(panic);
+    }
 }
 
-/// Whoever leaves the loop does not wait for the threads.
-fn wait_for_the_end(alive: &Arc<()>) {
+/// Waits until all other clones of `alive` are dropped. Dropping a stage does not join its threads,
+/// so tests give them a clone to see when they have exited.
+fn wait_until_unique(alive: &Arc<()>) {
     while Arc::strong_count(alive) > 1 {
         thread::yield_now();
     }

@@ -1,0 +1,303 @@
+//! One test per guarantee. Items panic with `resume_unwind`, which prints no message.
+
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+use std::sync::mpsc::{SyncSender, sync_channel};
+use std::sync::{Arc, Barrier};
+use std::{iter, thread};
+
+use super::variant::stage;
+use crate::{wait_until_unique, with_timeout};
+
+/// An item or a result. The error is the number that failed.
+type Number = Result<usize, usize>;
+
+/// Counts up from 0 forever, and holds a clone of `alive` until it is dropped.
+fn numbers(alive: &Arc<()>) -> impl Iterator<Item = Number> + Send + use<> {
+    let alive = Arc::clone(alive);
+    (0..).map(move |number| {
+        let _ = &alive; // This moves the clone into the closure.
+        Ok(number)
+    })
+}
+
+#[test]
+fn the_results_are_those_of_a_plain_loop() {
+    with_timeout(|| {
+        for (workers, capacity) in [(1, 1), (1, 64), (4, 1), (4, 64)] {
+            let doubled = stage((0..1_000).map(Number::Ok), workers, capacity, |n| Ok(n * 2));
+            let results = stage(doubled, workers, capacity, |n| Ok(n + 1));
+            assert!(results.eq((0..1_000).map(|n| Ok(n * 2 + 1))));
+        }
+    });
+}
+
+#[test]
+fn a_slow_item_keeps_its_position_while_other_workers_continue() {
+    with_timeout(|| {
+        let barrier = Barrier::new(2);
+        let results = stage((0..10).map(Number::Ok), 2, 8, move |number| {
+            // Item 0 cannot finish until the other worker has finished items 1 to 3.
+            if number == 0 || number == 4 {
+                barrier.wait();
+            }
+            Ok(number)
+        });
+        assert!(results.eq((0..10).map(Ok)));
+    });
+}
+
+#[test]
+fn stages_run_at_the_same_time() {
+    with_timeout(|| {
+        let barrier = Arc::new(Barrier::new(2));
+        let meet_at = |item| {
+            let barrier = Arc::clone(&barrier);
+            move |number| {
+                if number == item {
+                    barrier.wait();
+                }
+                Ok(number)
+            }
+        };
+
+        let first = stage((0..2).map(Number::Ok), 1, 1, meet_at(1));
+        let second = stage(first, 1, 1, meet_at(0));
+        assert_eq!(second.count(), 2);
+    });
+}
+
+#[test]
+fn results_are_delivered_while_the_input_is_blocked() {
+    with_timeout(|| {
+        for workers in [1, 3] {
+            let (requests, input) = sync_channel::<Number>(1);
+            let first = stage(input, workers, 64, Ok);
+            let mut results = stage(first, workers, 64, Ok);
+
+            for number in 0..20 {
+                requests.send(Ok(number)).unwrap();
+                assert_eq!(results.next(), Some(Ok(number)));
+            }
+        }
+    });
+}
+
+#[test]
+fn a_stage_holds_at_most_workers_plus_capacity_items() {
+    with_timeout(|| {
+        for (workers, capacity) in [(1, 1), (1, 8), (3, 1), (3, 8)] {
+            let taken = Arc::new(AtomicUsize::new(0));
+            let counter = Arc::clone(&taken);
+            let input = iter::repeat_with(move || Number::Ok(counter.fetch_add(1, SeqCst)));
+            let mut results = stage(input, workers, capacity, Ok);
+
+            for read in 0..50 {
+                // The stage reads ahead without being asked, but not too far.
+                while taken.load(SeqCst) < read + capacity {
+                    thread::yield_now();
+                }
+                assert!(taken.load(SeqCst) <= read + workers + capacity);
+                assert_eq!(results.next(), Some(Ok(read)));
+            }
+        }
+    });
+}
+
+#[test]
+fn the_first_error_is_the_last_result_and_stops_every_stage() {
+    with_timeout(|| {
+        for workers in [1, 3] {
+            let alive = Arc::new(());
+            let fail_at_50 = |number| if number == 50 { Err(number) } else { Ok(number) };
+            let first = stage(numbers(&alive), workers, 8, Ok);
+            let mut results = stage(first, workers, 8, fail_at_50);
+
+            assert!(results.by_ref().take(50).eq((0..50).map(Ok)));
+            assert_eq!(results.next(), Some(Err(50)));
+            assert_eq!(results.next(), None);
+            wait_until_unique(&alive);
+        }
+    });
+}
+
+#[test]
+fn a_panic_resumes_at_its_position_and_stops_every_stage() {
+    fn panic_at_50(number: usize) -> usize {
+        if number == 50 {
+            resume_unwind(Box::new("corrupt"));
+        }
+        number
+    }
+
+    with_timeout(|| {
+        for workers in [1, 3] {
+            let alive = Arc::new(());
+            let in_work = stage(numbers(&alive), workers, 8, |number| Ok(panic_at_50(number)));
+            let input = numbers(&alive).map(|number| number.map(panic_at_50));
+            let in_input = stage(input, workers, 8, Ok);
+
+            for first in [in_work, in_input] {
+                let mut results = stage(first, workers, 8, Ok);
+                assert!(results.by_ref().take(50).eq((0..50).map(Ok)));
+
+                let payload = catch_unwind(AssertUnwindSafe(|| results.next())).unwrap_err();
+                assert_eq!(payload.downcast_ref(), Some(&"corrupt"));
+                assert_eq!(results.next(), None);
+            }
+            wait_until_unique(&alive);
+        }
+    });
+}
+
+#[test]
+fn errors_and_panics_are_delivered_while_the_input_is_blocked() {
+    with_timeout(|| {
+        for panics in [false, true] {
+            let (requests, input) = sync_channel::<Number>(1);
+            let first = stage(input, 2, 1, move |number| -> Number {
+                if panics { resume_unwind(Box::new(number)) } else { Err(number) }
+            });
+            let mut results = stage(first, 1, 1, Ok);
+
+            requests.send(Ok(7)).unwrap();
+            match catch_unwind(AssertUnwindSafe(|| results.next())) {
+                Ok(result) => assert_eq!(result, Some(Err(7))),
+                Err(payload) => assert_eq!(payload.downcast_ref(), Some(&7_usize)),
+            }
+
+            // The input is still open, so this would hang if it joined the threads.
+            drop(results);
+            drop(requests);
+        }
+    });
+}
+
+#[test]
+fn an_input_that_has_ended_or_failed_is_not_read_again() {
+    with_timeout(|| {
+        for last in [None, Some(Err(3))] {
+            let reads = Arc::new(AtomicUsize::new(0));
+            let counter = Arc::clone(&reads);
+            let items: [Option<Number>; 3] = [Some(Ok(1)), Some(Ok(2)), last];
+            let input = iter::from_fn(move || {
+                let index = counter.fetch_add(1, SeqCst);
+                items[index]
+            });
+
+            let results = stage(input, 3, 8, Ok);
+            assert!(results.eq(items.into_iter().flatten()));
+            assert_eq!(reads.load(SeqCst), 3);
+        }
+    });
+}
+
+#[test]
+fn dropping_the_last_stage_stops_every_stage() {
+    with_timeout(|| {
+        for read in [0, 1, 100] {
+            let alive = Arc::new(());
+            let first = stage(numbers(&alive), 3, 4, Ok);
+            let second = stage(first, 1, 1, Ok);
+            let results = stage(second, 3, 4, Ok);
+
+            assert_eq!(results.take(read).count(), read);
+            wait_until_unique(&alive);
+        }
+    });
+}
+
+#[test]
+fn no_thread_is_left_when_the_results_end() {
+    with_timeout(|| {
+        let alive = Arc::new(());
+        let first = stage(numbers(&alive).take(50), 3, 4, Ok);
+        let held = Arc::clone(&alive);
+        let results = stage(first, 3, 4, move |number| {
+            let _ = &held; // This moves the clone into the closure.
+            Ok(number)
+        });
+
+        assert_eq!(results.count(), 50);
+        assert_eq!(Arc::strong_count(&alive), 1);
+    });
+}
+
+/// A buffer on loan from a pool, to which it returns when it is dropped.
+struct Buffer(SyncSender<()>);
+
+impl Drop for Buffer {
+    fn drop(&mut self) {
+        let _ = self.0.send(());
+    }
+}
+
+/// An input that blocks while its only buffer is on loan. It adds one to `reads` before it blocks.
+fn buffers(reads: &Arc<AtomicUsize>) -> impl Iterator<Item = Result<Buffer, ()>> + Send + use<> {
+    let reads = Arc::clone(reads);
+    let (release, available) = sync_channel(1);
+    release.send(()).unwrap();
+    iter::repeat_with(move || {
+        reads.fetch_add(1, SeqCst);
+        available.recv().unwrap();
+        Ok(Buffer(release.clone()))
+    })
+}
+
+fn wait_until(condition: impl Fn() -> bool) {
+    while !condition() {
+        thread::yield_now();
+    }
+}
+
+#[test]
+fn unread_results_are_dropped_with_the_stage() {
+    with_timeout(|| {
+        let reads = Arc::new(AtomicUsize::new(0));
+        let results = stage(buffers(&reads), 1, 4, Ok);
+        wait_until(|| reads.load(SeqCst) == 2);
+
+        // The input can only return, and be dropped, once the unread buffer is released.
+        drop(results);
+        wait_until(|| Arc::strong_count(&reads) == 1);
+    });
+}
+
+#[test]
+fn a_result_that_finishes_after_the_stage_was_dropped_is_dropped_too() {
+    with_timeout(|| {
+        let reads = Arc::new(AtomicUsize::new(0));
+        let barrier = Arc::new(Barrier::new(2));
+        let shared = Arc::clone(&barrier);
+        let results = stage(buffers(&reads), 2, 4, move |buffer| {
+            shared.wait();
+            shared.wait();
+            Ok(buffer)
+        });
+
+        // One thread is working on the only buffer, and another waits for it inside the input.
+        barrier.wait();
+        wait_until(|| reads.load(SeqCst) == 2);
+
+        drop(results);
+        barrier.wait();
+        wait_until(|| Arc::strong_count(&reads) == 1);
+    });
+}
+
+#[test]
+fn an_empty_input_has_no_results() {
+    with_timeout(|| assert_eq!(stage(iter::empty::<Number>(), 2, 1, Ok).next(), None));
+}
+
+#[test]
+#[should_panic(expected = "at least one worker")]
+fn zero_workers_are_rejected() {
+    let _ = stage([Number::Ok(1)], 0, 1, Ok);
+}
+
+#[test]
+#[should_panic(expected = "at least one result")]
+fn zero_capacity_is_rejected() {
+    let _ = stage([Number::Ok(1)], 1, 0, Ok);
+}

@@ -1,0 +1,98 @@
+//! Random operations on real threads. `STRESS_SECONDS=180` makes the run longer.
+
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+use std::time::{Duration, Instant};
+use std::{env, iter, thread};
+
+use super::variant::stage;
+use crate::{wait_until_unique, with_timeout};
+
+struct Item {
+    number: usize,
+    /// Shows whether the item has been dropped.
+    _alive: Arc<()>,
+}
+
+type Items = Box<dyn Iterator<Item = Result<Item, usize>> + Send>;
+
+/// Makes one step of the pipeline fail for one item. Step 0 is the input.
+#[derive(Clone, Copy)]
+struct Fault {
+    step: usize,
+    number: usize,
+    panics: bool,
+}
+
+impl Fault {
+    fn apply(self, step: usize, item: Item) -> Result<Item, usize> {
+        if fastrand::u8(0..8) == 0 {
+            thread::yield_now();
+        }
+        if step != self.step || item.number != self.number {
+            return Ok(item);
+        }
+        if self.panics { resume_unwind(Box::new(item.number)) } else { Err(item.number) }
+    }
+}
+
+#[test]
+fn random_operations_keep_the_order_and_the_bound_and_leave_nothing_behind() {
+    let seconds = env::var("STRESS_SECONDS").map_or(0.1, |text| text.parse().unwrap());
+    let end = Instant::now() + Duration::from_secs_f64(seconds);
+    while Instant::now() < end {
+        with_timeout(run_round);
+    }
+}
+
+/// Builds a random pipeline, and reads it until it ends, fails or is dropped early.
+fn run_round() {
+    let length = fastrand::usize(0..60);
+    let stages = fastrand::usize(1..=3);
+    let fault = Fault {
+        step: fastrand::usize(0..=stages),
+        number: fastrand::usize(0..100),
+        panics: fastrand::bool(),
+    };
+
+    let alive = Arc::new(());
+    let taken = Arc::new(AtomicUsize::new(0));
+    let mut results = input(length, fault, Arc::clone(&alive), Arc::clone(&taken));
+    let mut limit = 0;
+    for step in 1..=stages {
+        let workers = fastrand::usize(1..=3);
+        let capacity = fastrand::usize(1..=4);
+        limit += workers + capacity;
+        results = Box::new(stage(results, workers, capacity, move |item| fault.apply(step, item)));
+    }
+
+    for position in 0..fastrand::usize(0..100) {
+        assert!(taken.load(SeqCst) <= position + limit);
+        let next = catch_unwind(AssertUnwindSafe(|| results.next()));
+        if position == length {
+            assert!(matches!(next, Ok(None)));
+            break;
+        }
+        if position == fault.number {
+            match next {
+                Ok(result) => assert_eq!(result.unwrap().err(), Some(position)),
+                Err(payload) => assert_eq!(payload.downcast_ref(), Some(&position)),
+            }
+            assert!(results.next().is_none());
+            break;
+        }
+        assert_eq!(next.unwrap().unwrap().unwrap().number, position);
+    }
+
+    drop(results);
+    wait_until_unique(&alive);
+}
+
+fn input(length: usize, fault: Fault, alive: Arc<()>, taken: Arc<AtomicUsize>) -> Items {
+    let next_item = move || {
+        let number = taken.fetch_add(1, SeqCst);
+        fault.apply(0, Item { number, _alive: Arc::clone(&alive) })
+    };
+    Box::new(iter::repeat_with(next_item).take(length))
+}

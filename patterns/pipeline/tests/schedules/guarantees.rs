@@ -1,0 +1,150 @@
+//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions. It
+//! returns the number of schedules, which each test checks to be sure that it explored something.
+//! `calm` runs a step without preemptions, which keeps that number small.
+
+use std::iter;
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+use std::sync::mpsc::{SyncSender, sync_channel};
+use std::sync::{Arc, Mutex};
+
+use interleave::{calm, holds, until_others_wait};
+
+use super::variant::stage;
+
+/// An item or a result. The error is the number that failed.
+type Number = Result<usize, usize>;
+
+#[test]
+fn the_results_are_those_of_a_plain_loop() {
+    for (workers, preemptions) in [(1, 1), (2, 0)] {
+        let schedules = holds(preemptions, move || {
+            let results = calm(|| stage((0..3).map(Number::Ok), workers, 1, Ok));
+            assert!(results.eq((0..3).map(Ok)));
+        });
+        assert!(schedules > 1, "{schedules}");
+    }
+}
+
+#[test]
+fn an_error_does_not_cancel_earlier_items() {
+    let schedules = holds(1, || {
+        let fail_at_1 = |number| if number == 1 { Err(number) } else { Ok(number) };
+        let mut results = calm(|| stage((0..2).map(Number::Ok), 2, 1, fail_at_1));
+        until_others_wait();
+        assert_eq!(results.next(), Some(Ok(0)));
+        assert_eq!(results.next(), Some(Err(1)));
+    });
+    assert!(schedules > 10, "{schedules}");
+}
+
+#[test]
+fn no_item_starts_after_an_error_even_before_the_consumer_sees_it() {
+    let schedules = holds(1, || {
+        let (release, released) = sync_channel::<()>(1);
+        let released = Mutex::new(released);
+        let started = Arc::new(AtomicUsize::new(0));
+        let counter = Arc::clone(&started);
+        let _results = stage((0..3).map(Number::Ok), 2, 2, move |number| {
+            counter.fetch_add(1, SeqCst);
+            if number == 0 {
+                let _ = released.lock().unwrap().recv();
+            }
+            if number == 1 { Err(number) } else { Ok(number) }
+        });
+
+        // One worker is blocked on item 0 while the other fails on item 1.
+        until_others_wait();
+        drop(release);
+        until_others_wait();
+        assert_eq!(started.load(SeqCst), 2);
+    });
+    assert!(schedules > 10, "{schedules}");
+}
+
+#[test]
+fn an_error_is_delivered_while_the_input_is_blocked() {
+    let schedules = holds(1, || {
+        let (_requests, blocked) = sync_channel(1);
+        let input = iter::once(Number::Ok(0)).chain(blocked);
+        let mut results = calm(|| stage(input, 2, 1, Number::Err));
+        assert_eq!(results.next(), Some(Err(0)));
+    });
+    assert!(schedules > 10, "{schedules}");
+}
+
+#[test]
+fn an_item_that_arrives_after_the_stage_was_dropped_is_the_last_and_is_not_processed() {
+    let schedules = holds(1, || {
+        let (release, released) = sync_channel::<()>(1);
+        let reads = Arc::new(AtomicUsize::new(0));
+        let counter = Arc::clone(&reads);
+        let input = iter::repeat_with(move || {
+            let _ = released.recv();
+            Number::Ok(counter.fetch_add(1, SeqCst))
+        });
+        let processed = Arc::new(AtomicUsize::new(0));
+        let counter = Arc::clone(&processed);
+        let results = stage(input, 2, 1, move |_| Ok(counter.fetch_add(1, SeqCst)));
+
+        until_others_wait();
+        drop(results);
+        drop(release);
+        until_others_wait();
+        assert_eq!(reads.load(SeqCst), 1);
+        assert_eq!(processed.load(SeqCst), 0);
+    });
+    assert!(schedules > 1, "{schedules}");
+}
+
+#[test]
+fn dropping_the_stage_stops_threads_that_wait_for_capacity() {
+    let schedules = holds(2, || {
+        let alive = Arc::new(());
+        let held = Arc::clone(&alive);
+        let results = stage((0..).map(Number::Ok), 1, 1, move |number| {
+            let _ = &held; // This moves the clone into the closure.
+            Ok(number)
+        });
+
+        drop(results);
+        until_others_wait();
+        assert_eq!(Arc::strong_count(&alive), 1);
+    });
+    assert!(schedules > 10, "{schedules}");
+}
+
+/// A buffer on loan from a pool, to which it returns when it is dropped.
+struct Buffer(SyncSender<()>);
+
+impl Drop for Buffer {
+    fn drop(&mut self) {
+        let _ = self.0.send(());
+    }
+}
+
+#[test]
+fn dropping_the_stage_unblocks_an_input_that_waits_for_a_buffer_in_a_result() {
+    let schedules = holds(1, || {
+        let alive = Arc::new(());
+        let held = Arc::clone(&alive);
+        let (release, available) = sync_channel(1);
+        release.send(()).unwrap();
+        let input = iter::repeat_with(move || {
+            let _ = &held; // This moves the clone into the closure.
+            available.recv().unwrap();
+            Ok::<_, ()>(Buffer(release.clone()))
+        });
+        let (start, started) = sync_channel(1);
+        let results = stage(input, 2, 1, move |buffer| {
+            start.send(()).unwrap();
+            Ok(buffer)
+        });
+
+        // The stage is dropped at any point after the work on the only buffer has started.
+        started.recv().unwrap();
+        drop(results);
+        until_others_wait();
+        assert_eq!(Arc::strong_count(&alive), 1);
+    });
+    assert!(schedules > 10, "{schedules}");
+}
