@@ -1,88 +1,158 @@
-//! A channel holds a place for each thing that may exist, and an idle thing lies in its place.
+//! A resource pool built on two channels: one limits the callers, and one holds idle resources.
 //!
-//! To borrow one is to receive a place. It is sent back in any case, and the thing with it when its work has ended:
-//! what an error, a panic or a caller that left may have broken is dropped.
+//! A caller first reserves one of the `max_size` slots of the first channel, as if to send a token,
+//! and waits while there is none. It then tries to receive an idle resource from the second, and
+//! creates a new one only if that channel is empty. At that moment every other resource belongs to
+//! a caller that also holds a slot, so no more than `max_size` can exist.
+//!
+//! One channel would do if many tasks could wait to receive from it. A tokio channel has only one
+//! receiver, so callers wait on its sending side instead. The second channel is crossbeam's, which
+//! any thread can receive from. It is never waited on, so it does not block the runtime.
+//!
+//! Only `run` returns a resource to the pool, and only after the work has finished. If the work
+//! panics or is cancelled, the resource is dropped, because its state is unknown.
 
 use std::fmt;
 use std::pin::Pin;
 use std::sync::Arc;
 
-use scopeguard::guard;
-use tokio::sync::{Mutex, mpsc};
+use crossbeam_channel::{Receiver, Sender, bounded};
+use tokio::sync::mpsc;
 
-type Later<T> = Pin<Box<dyn Future<Output = T> + Send>>;
-
-/// Lends things, at most so many at once. Clones share them.
-pub struct Pool<T, E>(Arc<Shared<T, E>>);
-
-struct Shared<T, E> {
-    make: Box<dyn Fn() -> Later<Result<T, E>> + Send + Sync>,
-    check: Box<dyn Fn(T) -> Later<Option<T>> + Send + Sync>,
-    breaks: fn(&E) -> bool,
-    back: mpsc::Sender<Option<T>>,
-    places: Mutex<mpsc::Receiver<Option<T>>>,
+/// A pool of at most `max_size` resources of type `T`, whose operations fail with `E`.
+///
+/// Clones share the same resources.
+pub struct Pool<T, E> {
+    shared: Arc<Shared<T, E>>,
 }
 
+struct Shared<T, E> {
+    slots: mpsc::Sender<()>,
+    /// Never read. A channel closes when its receiver is dropped.
+    _slots_receiver: mpsc::Receiver<()>,
+    idle_sender: Sender<Entry<T>>,
+    idle: Receiver<Entry<T>>,
+    /// Every resource holds a clone, so the reference count tells how many exist.
+    counter: Arc<()>,
+    create: Box<dyn Fn() -> BoxFuture<Result<T, E>> + Send + Sync>,
+    check: Box<dyn Fn(T) -> BoxFuture<Option<T>> + Send + Sync>,
+    is_fatal: fn(&E) -> bool,
+}
+
+struct Entry<T> {
+    resource: T,
+    counter: Arc<()>,
+}
+
+type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
+
 impl<T, E> Pool<T, E> {
-    /// `make` makes a new thing. `check` gets one that was idle, and returns it if it can be used again.
-    /// `breaks` says of an error of the work whether the thing may be broken since.
+    /// Creates an empty pool, which grows on demand up to `max_size` resources.
+    ///
+    /// - `create` creates a resource.
+    /// - `check` receives an idle resource before it is reused, and returns it if it still works.
+    /// - `is_fatal` decides whether an error from the work may have broken the resource.
     ///
     /// # Panics
     ///
-    /// If `most` is 0: it could never lend anything.
-    pub fn new<Made, Checked>(
-        most: u16,
-        make: impl Fn() -> Made + Send + Sync + 'static,
+    /// If `max_size` is 0, because every caller would wait forever, or more than `usize::MAX / 8`,
+    /// the largest capacity of a tokio channel.
+    pub fn new<Created, Checked>(
+        max_size: usize,
+        create: impl Fn() -> Created + Send + Sync + 'static,
         check: impl Fn(T) -> Checked + Send + Sync + 'static,
-        breaks: fn(&E) -> bool,
+        is_fatal: fn(&E) -> bool,
     ) -> Self
     where
-        Made: Future<Output = Result<T, E>> + Send + 'static,
+        Created: Future<Output = Result<T, E>> + Send + 'static,
         Checked: Future<Output = Option<T>> + Send + 'static,
     {
-        assert!(most > 0, "a pool of nothing lends nothing");
-        let (back, places) = mpsc::channel(most.into());
-        for _ in 0..most {
-            let _ = back.try_send(None); // there is room for so many
-        }
-        let make = Box::new(move || Box::pin(make()) as _);
-        let check = Box::new(move |thing| Box::pin(check(thing)) as _);
-        Self(Arc::new(Shared { make, check, breaks, back, places: Mutex::new(places) }))
+        assert!(max_size > 0, "a pool needs a `max_size` of at least 1");
+
+        let (slots, slots_receiver) = mpsc::channel(max_size);
+        let (idle_sender, idle) = bounded(max_size);
+        let shared = Shared {
+            slots,
+            _slots_receiver: slots_receiver,
+            idle_sender,
+            idle,
+            counter: Arc::new(()),
+            create: Box::new(move || Box::pin(create())),
+            check: Box::new(move |resource| Box::pin(check(resource))),
+            is_fatal,
+        };
+        Self { shared: Arc::new(shared) }
     }
 
-    /// Lends a thing to `work`. Waits while all are lent: first come, first served.
+    /// Runs `work` with a resource from the pool, waiting while all of them are in use.
+    ///
+    /// Callers are served in order of arrival. The resource returns to the pool afterwards, unless
+    /// `work` panics or fails with a fatal error.
     ///
     /// # Errors
     ///
-    /// Those of `work`, and those of making a new thing.
+    /// The error from `work`, or from `create` if a new resource was needed.
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future while it waits gives up its place in the queue. Dropping it later also
+    /// drops the resource, which the pool replaces on demand. `work` may be left partly done.
     pub async fn run<R>(&self, work: impl AsyncFnOnce(&mut T) -> Result<R, E>) -> Result<R, E> {
-        let Shared { make, check, breaks, back, places } = &*self.0;
-        let place = places.lock().await.recv().await.expect("we have a sender ourselves");
-        let mut place = guard(place, |place| _ = back.try_send(place)); // there is room for it
-        let idle = match place.take() {
-            Some(thing) => check(thing).await,
-            None => None,
+        // Declared first, so that it is released after the resource has been returned or dropped.
+        let _slot = self.shared.slots.reserve().await.expect("the pool keeps the receiver");
+        let mut entry = match self.take_idle().await {
+            Some(entry) => entry,
+            None => self.create().await?,
         };
-        let mut thing = match idle {
-            Some(thing) => thing,
-            None => make().await?,
-        };
-        let result = work(&mut thing).await;
-        if !result.as_ref().is_err_and(breaks) {
-            *place = Some(thing);
+
+        let result = work(&mut entry.resource).await;
+        let is_broken = result.as_ref().is_err_and(self.shared.is_fatal);
+        if !is_broken {
+            self.shared.idle_sender.try_send(entry).expect("the channel can hold every resource");
         }
         result
+    }
+
+    /// Returns the number of resources that exist, whether idle or in use.
+    pub fn size(&self) -> usize {
+        Arc::strong_count(&self.shared.counter) - 1
+    }
+
+    /// Returns the number of resources that are waiting to be reused.
+    pub fn idle(&self) -> usize {
+        self.shared.idle.len()
+    }
+
+    /// Returns the number of resources that callers are using or checking.
+    pub fn in_use(&self) -> usize {
+        // The two counts cannot be read in one step, so the pool may change between them.
+        self.size().saturating_sub(self.idle())
+    }
+
+    /// Takes an idle resource that passes the check. Those that fail it are dropped.
+    async fn take_idle(&self) -> Option<Entry<T>> {
+        loop {
+            let Entry { resource, counter } = self.shared.idle.try_recv().ok()?;
+            if let Some(resource) = (self.shared.check)(resource).await {
+                return Some(Entry { resource, counter });
+            }
+        }
+    }
+
+    async fn create(&self) -> Result<Entry<T>, E> {
+        let resource = (self.shared.create)().await?;
+        Ok(Entry { resource, counter: Arc::clone(&self.shared.counter) })
     }
 }
 
 impl<T, E> Clone for Pool<T, E> {
     fn clone(&self) -> Self {
-        Self(Arc::clone(&self.0))
+        Self { shared: Arc::clone(&self.shared) }
     }
 }
 
 impl<T, E> fmt::Debug for Pool<T, E> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Pool").field("most", &self.0.back.max_capacity()).finish_non_exhaustive()
+        f.debug_struct("Pool").field("size", &self.size()).field("idle", &self.idle()).finish()
     }
 }

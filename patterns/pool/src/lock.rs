@@ -1,7 +1,11 @@
-//! Idle things lie on a stack behind a mutex, and a semaphore has a permit for each that may exist.
+//! A resource pool built on a semaphore and a stack behind a mutex.
 //!
-//! Whoever has a permit takes the top of the stack, or makes a new thing. It is put back when its work has ended,
-//! and by nobody else: what an error, a panic or a caller that left may have broken is dropped.
+//! A caller first acquires one of `max_size` permits. It then pops an idle resource off the stack,
+//! and creates a new one only if the stack is empty. At that moment every other resource belongs
+//! to a caller that also holds a permit, so no more than `max_size` can exist.
+//!
+//! Only `run` returns a resource to the pool, and only after the work has finished. If the work
+//! panics or is cancelled, the resource is dropped, because its state is unknown.
 
 use std::fmt;
 use std::pin::Pin;
@@ -10,81 +14,135 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
-type Later<T> = Pin<Box<dyn Future<Output = T> + Send>>;
-
-/// Lends things, at most so many at once. Clones share them.
-pub struct Pool<T, E>(Arc<Shared<T, E>>);
-
-struct Shared<T, E> {
-    make: Box<dyn Fn() -> Later<Result<T, E>> + Send + Sync>,
-    check: Box<dyn Fn(T) -> Later<Option<T>> + Send + Sync>,
-    breaks: fn(&E) -> bool,
-    permits: Semaphore,
-    idle: Mutex<Vec<T>>,
+/// A pool of at most `max_size` resources of type `T`, whose operations fail with `E`.
+///
+/// Clones share the same resources.
+pub struct Pool<T, E> {
+    shared: Arc<Shared<T, E>>,
 }
 
+struct Shared<T, E> {
+    permits: Semaphore,
+    /// The most recently used resource is on top, since it is the least likely to have timed out.
+    idle: Mutex<Vec<Entry<T>>>,
+    /// Every resource holds a clone, so the reference count tells how many exist.
+    counter: Arc<()>,
+    create: Box<dyn Fn() -> BoxFuture<Result<T, E>> + Send + Sync>,
+    check: Box<dyn Fn(T) -> BoxFuture<Option<T>> + Send + Sync>,
+    is_fatal: fn(&E) -> bool,
+}
+
+struct Entry<T> {
+    resource: T,
+    counter: Arc<()>,
+}
+
+type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
+
 impl<T, E> Pool<T, E> {
-    /// `make` makes a new thing. `check` gets one that was idle, and returns it if it can be used again.
-    /// `breaks` says of an error of the work whether the thing may be broken since.
+    /// Creates an empty pool, which grows on demand up to `max_size` resources.
+    ///
+    /// - `create` creates a resource.
+    /// - `check` receives an idle resource before it is reused, and returns it if it still works.
+    /// - `is_fatal` decides whether an error from the work may have broken the resource.
     ///
     /// # Panics
     ///
-    /// If `most` is 0: it could never lend anything.
-    pub fn new<Made, Checked>(
-        most: u16,
-        make: impl Fn() -> Made + Send + Sync + 'static,
+    /// If `max_size` is 0, because every caller would wait forever, or more than `usize::MAX / 8`,
+    /// the most permits that a tokio semaphore can have.
+    pub fn new<Created, Checked>(
+        max_size: usize,
+        create: impl Fn() -> Created + Send + Sync + 'static,
         check: impl Fn(T) -> Checked + Send + Sync + 'static,
-        breaks: fn(&E) -> bool,
+        is_fatal: fn(&E) -> bool,
     ) -> Self
     where
-        Made: Future<Output = Result<T, E>> + Send + 'static,
+        Created: Future<Output = Result<T, E>> + Send + 'static,
         Checked: Future<Output = Option<T>> + Send + 'static,
     {
-        assert!(most > 0, "a pool of nothing lends nothing");
-        let permits = Semaphore::new(most.into());
-        let make = Box::new(move || Box::pin(make()) as _);
-        let check = Box::new(move |thing| Box::pin(check(thing)) as _);
-        Self(Arc::new(Shared { make, check, breaks, permits, idle: Mutex::default() }))
+        assert!(max_size > 0, "a pool needs a `max_size` of at least 1");
+
+        let shared = Shared {
+            permits: Semaphore::new(max_size),
+            idle: Mutex::new(Vec::new()),
+            counter: Arc::new(()),
+            create: Box::new(move || Box::pin(create())),
+            check: Box::new(move |resource| Box::pin(check(resource))),
+            is_fatal,
+        };
+        Self { shared: Arc::new(shared) }
     }
 
-    /// Lends a thing to `work`. Waits while all are lent: first come, first served.
+    /// Runs `work` with a resource from the pool, waiting while all of them are in use.
+    ///
+    /// Callers are served in order of arrival. The resource returns to the pool afterwards, unless
+    /// `work` panics or fails with a fatal error.
     ///
     /// # Errors
     ///
-    /// Those of `work`, and those of making a new thing.
+    /// The error from `work`, or from `create` if a new resource was needed.
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future while it waits gives up its place in the queue. Dropping it later also
+    /// drops the resource, which the pool replaces on demand. `work` may be left partly done.
     pub async fn run<R>(&self, work: impl AsyncFnOnce(&mut T) -> Result<R, E>) -> Result<R, E> {
-        let _permit = self.0.permits.acquire().await.expect("nobody closes it");
-        let mut thing = match self.take_idle().await {
-            Some(thing) => thing,
-            None => (self.0.make)().await?,
+        // Declared first, so that it is released after the resource has been returned or dropped.
+        let _permit = self.shared.permits.acquire().await.expect("the semaphore is never closed");
+        let mut entry = match self.take_idle().await {
+            Some(entry) => entry,
+            None => self.create().await?,
         };
-        let result = work(&mut thing).await;
-        if !result.as_ref().is_err_and(self.0.breaks) {
-            self.0.idle.lock().push(thing);
+
+        let result = work(&mut entry.resource).await;
+        let is_broken = result.as_ref().is_err_and(self.shared.is_fatal);
+        if !is_broken {
+            self.shared.idle.lock().push(entry);
         }
         result
     }
 
-    /// An idle thing that is well. Those that are not are dropped.
-    async fn take_idle(&self) -> Option<T> {
+    /// Returns the number of resources that exist, whether idle or in use.
+    pub fn size(&self) -> usize {
+        Arc::strong_count(&self.shared.counter) - 1
+    }
+
+    /// Returns the number of resources that are waiting to be reused.
+    pub fn idle(&self) -> usize {
+        self.shared.idle.lock().len()
+    }
+
+    /// Returns the number of resources that callers are using or checking.
+    pub fn in_use(&self) -> usize {
+        // Holding the lock keeps the idle resources in the pool while the size is read.
+        let idle = self.shared.idle.lock();
+        self.size() - idle.len()
+    }
+
+    /// Takes an idle resource that passes the check. Those that fail it are dropped.
+    async fn take_idle(&self) -> Option<Entry<T>> {
         loop {
-            let thing = self.0.idle.lock().pop()?;
-            let checked = (self.0.check)(thing).await;
-            if checked.is_some() {
-                return checked;
+            let Entry { resource, counter } = self.shared.idle.lock().pop()?;
+            if let Some(resource) = (self.shared.check)(resource).await {
+                return Some(Entry { resource, counter });
             }
         }
+    }
+
+    async fn create(&self) -> Result<Entry<T>, E> {
+        let resource = (self.shared.create)().await?;
+        Ok(Entry { resource, counter: Arc::clone(&self.shared.counter) })
     }
 }
 
 impl<T, E> Clone for Pool<T, E> {
     fn clone(&self) -> Self {
-        Self(Arc::clone(&self.0))
+        Self { shared: Arc::clone(&self.shared) }
     }
 }
 
 impl<T, E> fmt::Debug for Pool<T, E> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Pool").field("permits", &self.0.permits).finish_non_exhaustive()
+        f.debug_struct("Pool").field("size", &self.size()).field("idle", &self.idle()).finish()
     }
 }

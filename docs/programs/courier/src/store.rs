@@ -19,7 +19,7 @@ use crate::work::Step;
 /// For an answer.
 const PATIENCE: Duration = Duration::from_secs(10);
 /// So many can read at once.
-const READERS: u16 = 4;
+const READERS: usize = 4;
 
 /// How PostgreSQL says it, and how SQLite does.
 const WORDS: [(&str, &str, &str); 3] = [

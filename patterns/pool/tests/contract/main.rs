@@ -1,18 +1,22 @@
-//! Both forms keep the same promises, and the textbook's pools do not.
+//! Tests of the pool's guarantees.
+//!
+//! Every variant must pass the same tests, so each test file is compiled once per variant and
+//! imports that variant as `super::variant`. (`#[path = "."]` finds the files in this folder.)
 
-#![allow(clippy::disallowed_methods, reason = "the clock stands still while a test works")]
+#![expect(clippy::duplicate_mod, reason = "the same tests run against every variant")]
 
-mod textbook;
-
+#[path = "."]
 mod channel {
-    use pool::channel::Pool;
-    include!("promises.rs");
+    use pool::channel as variant;
+    mod guarantees;
+    mod stress;
 }
 
+#[path = "."]
 mod lock {
-    use pool::lock::Pool;
-    include!("promises.rs");
+    use pool::lock as variant;
+    mod guarantees;
+    mod stress;
 }
 
-#[cfg(rustfmt)]
-mod promises;
+mod mistakes;

@@ -1,0 +1,211 @@
+//! One test per guarantee. `tokio_test::task::spawn` lets a test poll a future by hand, so a call
+//! that waits when it should not fails the test instead of hanging it.
+
+use std::future::{pending, ready};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
+
+use tokio::sync::oneshot;
+use tokio_test::{assert_pending, assert_ready, assert_ready_eq, task::spawn};
+
+use super::variant::Pool;
+
+struct Connection {
+    /// The first connection has the ID 1.
+    id: usize,
+    health: Health,
+}
+
+/// How a connection responds to the check.
+#[derive(Clone, Copy)]
+enum Health {
+    Alive,
+    Dead,
+    Hanging,
+}
+
+#[derive(Debug, PartialEq)]
+enum Error {
+    Reset,
+    DuplicateKey,
+}
+
+type Connections = Pool<Connection, Error>;
+
+fn new_pool(max_size: usize) -> Connections {
+    let next_id = AtomicUsize::new(1);
+    let create = move || {
+        let id = next_id.fetch_add(1, SeqCst);
+        ready(Ok(Connection { id, health: Health::Alive }))
+    };
+    let check = async |connection: Connection| match connection.health {
+        Health::Alive => Some(connection),
+        Health::Dead => None,
+        Health::Hanging => pending().await,
+    };
+    Pool::new(max_size, create, check, |error| *error == Error::Reset)
+}
+
+/// Polls a future that must not have to wait.
+fn now<T>(future: impl Future<Output = T>) -> T {
+    assert_ready!(spawn(future).poll())
+}
+
+/// Returns the ID of the connection that the pool hands out.
+async fn id(pool: &Connections) -> usize {
+    pool.run(async |connection| Ok(connection.id)).await.unwrap()
+}
+
+async fn set_health(pool: &Connections, health: Health) {
+    let work = async |connection: &mut Connection| {
+        connection.health = health;
+        Ok(())
+    };
+    pool.run(work).await.unwrap();
+}
+
+/// Keeps a connection in use until the future is dropped.
+async fn hold(pool: &Connections) {
+    pool.run(async |_| pending::<Result<(), _>>().await).await.unwrap();
+}
+
+#[test]
+fn an_idle_resource_is_reused_instead_of_creating_another() {
+    let pool = new_pool(2);
+    assert_eq!(now(id(&pool)), 1);
+    assert_eq!(now(id(&pool)), 1);
+}
+
+#[test]
+fn a_resource_that_fails_the_check_is_replaced() {
+    let pool = new_pool(1);
+    now(set_health(&pool, Health::Dead));
+    assert_eq!(now(id(&pool)), 2);
+    assert_eq!(pool.size(), 1);
+}
+
+#[test]
+fn a_resource_is_reused_after_an_error_that_is_not_fatal() {
+    let pool = new_pool(1);
+    let result = now(pool.run(async |_| Err::<(), _>(Error::DuplicateKey)));
+    assert_eq!(result, Err(Error::DuplicateKey));
+    assert_eq!(now(id(&pool)), 1);
+}
+
+#[test]
+fn a_resource_is_replaced_after_a_fatal_error() {
+    let pool = new_pool(1);
+    let result = now(pool.run(async |_| Err::<(), _>(Error::Reset)));
+    assert_eq!(result, Err(Error::Reset));
+    assert_eq!(now(id(&pool)), 2);
+}
+
+#[test]
+fn a_resource_is_replaced_after_a_panic() {
+    let pool = new_pool(1);
+    let work = pool.run(async |_| -> Result<(), _> { panic!("halfway through a response") });
+    assert!(catch_unwind(AssertUnwindSafe(|| now(work))).is_err());
+    assert_eq!(now(id(&pool)), 2);
+}
+
+#[test]
+fn a_resource_is_replaced_if_its_work_is_cancelled() {
+    let pool = new_pool(1);
+    assert_pending!(spawn(hold(&pool)).poll());
+    assert_eq!(now(id(&pool)), 2);
+}
+
+#[test]
+fn a_resource_is_replaced_if_its_check_is_cancelled() {
+    let pool = new_pool(1);
+    now(set_health(&pool, Health::Hanging));
+    assert_pending!(spawn(id(&pool)).poll());
+    assert_eq!(pool.size(), 0);
+    assert_eq!(now(id(&pool)), 2);
+}
+
+#[test]
+fn waiters_are_served_in_order_of_arrival() {
+    let pool = new_pool(1);
+    let mut first = spawn(hold(&pool));
+    let mut second = spawn(id(&pool));
+    let mut third = spawn(id(&pool));
+    assert_pending!(first.poll());
+    assert_pending!(second.poll());
+    assert_pending!(third.poll());
+
+    drop(first);
+    assert_pending!(third.poll());
+    assert_ready!(second.poll());
+    assert_ready!(third.poll());
+}
+
+#[test]
+fn a_cancelled_waiter_does_not_block_the_next() {
+    let pool = new_pool(1);
+    let mut holder = spawn(hold(&pool));
+    let mut cancelled = spawn(id(&pool));
+    let mut next = spawn(id(&pool));
+    assert_pending!(holder.poll());
+    assert_pending!(cancelled.poll());
+    assert_pending!(next.poll());
+
+    drop(holder);
+    drop(cancelled);
+    assert!(next.is_woken());
+    assert_ready!(next.poll());
+}
+
+#[test]
+fn a_failure_to_create_is_returned_and_does_not_shrink_the_pool() {
+    let is_down = Arc::new(AtomicBool::new(true));
+    let shared = Arc::clone(&is_down);
+    let create = move || ready(if shared.load(SeqCst) { Err("refused") } else { Ok(7) });
+    let pool = Pool::new(1, create, async |number| Some(number), |_| true);
+
+    assert_eq!(now(pool.run(async |number| Ok(*number))), Err("refused"));
+    assert_eq!(pool.size(), 0);
+
+    is_down.store(false, SeqCst);
+    assert_eq!(now(pool.run(async |number| Ok(*number))), Ok(7));
+}
+
+#[test]
+fn size_idle_and_in_use_count_the_resources() {
+    let pool = new_pool(3);
+    let size_idle_in_use = || [pool.size(), pool.idle(), pool.in_use()];
+    assert_eq!(size_idle_in_use(), [0, 0, 0]);
+
+    let (finish, finished) = oneshot::channel();
+    let mut finishing = spawn(pool.run(async |_| finished.await.unwrap()));
+    let mut cancelled = spawn(hold(&pool));
+    assert_pending!(finishing.poll());
+    assert_pending!(cancelled.poll());
+    assert_eq!(size_idle_in_use(), [2, 0, 2]);
+
+    finish.send(Ok(())).unwrap();
+    assert_ready_eq!(finishing.poll(), Ok(()));
+    assert_eq!(size_idle_in_use(), [2, 1, 1]);
+
+    drop(cancelled);
+    assert_eq!(size_idle_in_use(), [1, 1, 0]);
+}
+
+#[tokio::test]
+async fn a_task_that_never_has_to_wait_still_yields_to_others() {
+    let pool = new_pool(1);
+    let greedy = tokio::spawn(async move {
+        for _ in 0..100_000 {
+            id(&pool).await;
+        }
+    });
+    tokio::task::yield_now().await;
+    assert!(!greedy.is_finished());
+}
+
+#[test]
+#[should_panic(expected = "at least 1")]
+fn a_max_size_of_zero_is_rejected() {
+    new_pool(0);
+}

@@ -1,0 +1,65 @@
+//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions. It
+//! returns the number of schedules, which each test checks to be sure that it explored something.
+
+use std::future::ready;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+use std::thread;
+
+use interleave::{block_on, calls, holds, in_turn};
+
+use super::variant::Pool;
+
+/// A resource that fails the test if another one exists at the same time.
+struct Exclusive {
+    live: Arc<AtomicUsize>,
+}
+
+impl Exclusive {
+    fn new(live: &Arc<AtomicUsize>) -> Self {
+        let others = live.fetch_add(1, SeqCst);
+        assert_eq!(others, 0, "the pool has exceeded its size");
+        Self { live: Arc::clone(live) }
+    }
+}
+
+impl Drop for Exclusive {
+    fn drop(&mut self) {
+        self.live.fetch_sub(1, SeqCst);
+    }
+}
+
+#[test]
+fn a_resource_is_returned_or_dropped_before_the_next_caller_starts() {
+    for result in [Ok(()), Err(())] {
+        let schedules = holds(2, move || {
+            let live = Arc::new(AtomicUsize::new(0));
+            let create = move || ready(Ok(Exclusive::new(&live)));
+            let pool = Pool::new(1, create, async |resource| Some(resource), |()| true);
+
+            let shared = pool.clone();
+            let other = thread::spawn(move || block_on(shared.run(async |_| result)));
+            assert_eq!(block_on(pool.run(async |_| Ok(()))), Ok(()));
+
+            assert_eq!(other.join().unwrap(), result);
+            assert_eq!(pool.in_use(), 0);
+        });
+        assert!(schedules > 10, "{schedules}");
+    }
+}
+
+/// `in_turn` checks that two threads get results that some sequential order of the calls gives.
+#[test]
+fn concurrent_calls_behave_like_sequential_ones() {
+    let schedules = in_turn(
+        || Pool::new(1, async || Ok::<_, ()>(0), async |uses| Some(uses), |()| true),
+        calls![
+            |pool| block_on(pool.run(async |uses| {
+                *uses += 1;
+                Ok(*uses)
+            })),
+            |pool| block_on(pool.run(async |_| Err::<(), _>(()))),
+        ],
+    );
+    assert!(schedules > 50, "{schedules}");
+}
