@@ -61,8 +61,7 @@ impl Semaphore {
     ///
     /// Dropping the future gives up its place in the queue and releases what it has collected.
     pub async fn acquire_many(&self, count: usize) -> Permit {
-        let total = self.slots.max_capacity();
-        assert!(count <= total, "cannot acquire {count} permits out of {total}");
+        self.assert_within_total(count);
 
         let _turn = self.turn.reserve().await.expect("the channel is never closed");
         let mut slots = Vec::with_capacity(count);
@@ -103,7 +102,14 @@ impl Semaphore {
     /// Takes `count` permits if they are available.
     ///
     /// They are taken one at a time, so two callers that race for the last permits can both fail.
+    ///
+    /// # Panics
+    ///
+    /// If `count` is more than the total, because no attempt could ever succeed.
     pub fn try_acquire_many(&self, count: usize) -> Option<Permit> {
+        self.assert_within_total(count);
+
+        // A hopeless attempt would hold slots for a moment and could make another caller fail.
         if count > self.available_permits() {
             return None;
         }
@@ -118,5 +124,10 @@ impl Semaphore {
     /// Returns the number of permits that are neither in use nor collected by a waiter.
     pub fn available_permits(&self) -> usize {
         self.slots.capacity()
+    }
+
+    fn assert_within_total(&self, count: usize) {
+        let total = self.slots.max_capacity();
+        assert!(count <= total, "cannot acquire {count} permits out of {total}");
     }
 }

@@ -106,7 +106,13 @@ impl Semaphore {
     }
 
     /// Takes `count` permits if they are available and no other caller is waiting.
+    ///
+    /// # Panics
+    ///
+    /// If `count` is more than the total, because no attempt could ever succeed.
     pub fn try_acquire_many(&self, count: usize) -> Option<Permit> {
+        self.assert_within_total(count);
+
         let mut state = self.state.lock();
         if state.must_wait(count) {
             return None;
@@ -124,7 +130,7 @@ impl Semaphore {
     ///
     /// The guard exists from the start, so that its `Drop` also cleans up after a cancelled call.
     fn request(&self, count: usize) -> (Permit, oneshot::Receiver<()>) {
-        assert!(count <= self.total, "cannot acquire {count} permits out of {}", self.total);
+        self.assert_within_total(count);
 
         let (wake, granted) = oneshot::channel();
         let mut state = self.state.lock();
@@ -136,6 +142,10 @@ impl Semaphore {
             None
         };
         (Permit { count, ticket, state: Arc::clone(&self.state) }, granted)
+    }
+
+    fn assert_within_total(&self, count: usize) {
+        assert!(count <= self.total, "cannot acquire {count} permits out of {}", self.total);
     }
 }
 

@@ -117,8 +117,9 @@ fn waiting_for_more_than_the_total_panics() {
 }
 
 #[test]
-fn trying_for_more_than_the_total_fails() {
-    assert!(Semaphore::new(2).try_acquire_many(usize::MAX).is_none());
+#[should_panic(expected = "cannot acquire 3 permits out of 2")]
+fn trying_for_more_than_the_total_panics() {
+    Semaphore::new(2).try_acquire_many(3);
 }
 
 #[tokio::test]
