@@ -1,5 +1,5 @@
-//! The hub beside tokio's broadcast channel. A time is for a delivery: one message that reaches one
-//! subscriber, its share of the publishing included.
+//! Compares the hub with tokio's broadcast channel. The time is per delivery: one message that
+//! reaches one subscriber, including its share of the cost of publishing.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -12,121 +12,158 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::sync::{Barrier, broadcast};
 use tokio::task::{JoinSet, yield_now};
 
-/// Of the hub, and more than any burst.
-const ROOM: usize = 128;
+/// The capacity is larger than any burst, so that no subscriber misses a message.
+const CAPACITY: usize = 128;
 
 trait Hub: Send + Sync + 'static {
     type Subscriber: Send + 'static;
     fn new() -> Self;
-    fn subscribe(&self) -> Self::Subscriber;
-    fn publish(&self, number: u64);
+    async fn subscribe(&self) -> Self::Subscriber;
+    fn publish(&self, number: u64) -> impl Future<Output = ()> + Send;
     fn recv(subscriber: &mut Self::Subscriber) -> impl Future<Output = u64> + Send;
 }
 
-macro_rules! ours {
-    ($($form:ident)*) => {$(
-        impl Hub for $form::Hub<u64> {
-            type Subscriber = $form::Subscriber<u64>;
-            fn new() -> Self {
-                Self::new(ROOM)
-            }
-            fn subscribe(&self) -> Self::Subscriber {
-                self.subscribe()
-            }
-            fn publish(&self, number: u64) {
-                self.publish(number);
-            }
-            async fn recv(subscriber: &mut Self::Subscriber) -> u64 {
-                *subscriber.recv().await.expect("the hub is open").1
-            }
-        }
-    )*};
+impl Hub for lock::Hub<u64> {
+    type Subscriber = lock::Subscriber<u64>;
+
+    fn new() -> Self {
+        Self::new(CAPACITY)
+    }
+
+    async fn subscribe(&self) -> Self::Subscriber {
+        self.subscribe()
+    }
+
+    async fn publish(&self, number: u64) {
+        self.publish(number);
+    }
+
+    async fn recv(subscriber: &mut Self::Subscriber) -> u64 {
+        let (_missed, number) = subscriber.recv().await.expect("the hub is open");
+        number
+    }
 }
-ours!(channel lock);
+
+impl Hub for channel::Hub<u64> {
+    type Subscriber = channel::Subscriber<u64>;
+
+    fn new() -> Self {
+        Self::new(CAPACITY)
+    }
+
+    async fn subscribe(&self) -> Self::Subscriber {
+        self.subscribe().await
+    }
+
+    async fn publish(&self, number: u64) {
+        self.publish(number).await;
+    }
+
+    async fn recv(subscriber: &mut Self::Subscriber) -> u64 {
+        let (_missed, number) = subscriber.recv().await.expect("the hub is open");
+        number
+    }
+}
 
 impl Hub for broadcast::Sender<u64> {
     type Subscriber = broadcast::Receiver<u64>;
+
     fn new() -> Self {
-        Self::new(ROOM)
+        Self::new(CAPACITY)
     }
-    fn subscribe(&self) -> Self::Subscriber {
+
+    async fn subscribe(&self) -> Self::Subscriber {
         self.subscribe()
     }
-    fn publish(&self, number: u64) {
-        self.send(number).expect("somebody listens");
+
+    async fn publish(&self, number: u64) {
+        self.send(number).expect("there are subscribers");
     }
+
     async fn recv(subscriber: &mut Self::Subscriber) -> u64 {
-        subscriber.recv().await.expect("nobody lags")
+        subscriber.recv().await.expect("no subscriber lags")
     }
 }
 
-/// Publishes bursts, each when everybody has read the one before.
-async fn deliver<H: Hub>(subscribers: u64, burst: u64, bursts: u64) -> Duration {
-    let (hub, read) = (H::new(), Arc::new(AtomicU64::new(0)));
-    let gate = Arc::new(Barrier::new(subscribers as usize + 1));
+/// Publishes bursts of messages, each after all subscribers have received the previous one.
+async fn deliver<H: Hub>(subscribers: u64, burst_size: u64, bursts: u64) -> Duration {
+    let hub = H::new();
+    let bursts_received = Arc::new(AtomicU64::new(0));
+    let ready = Arc::new(Barrier::new(subscribers as usize + 1));
+    let numbers = move |burst: u64| burst * burst_size..(burst + 1) * burst_size;
+
     let mut readers = JoinSet::new();
     for _ in 0..subscribers {
-        let (gate, read) = (Arc::clone(&gate), Arc::clone(&read));
-        let mut subscriber = hub.subscribe();
+        let ready = Arc::clone(&ready);
+        let bursts_received = Arc::clone(&bursts_received);
+        let mut subscriber = hub.subscribe().await;
         readers.spawn(async move {
-            gate.wait().await;
-            for first in (0..bursts).map(|it| it * burst) {
-                for number in first..first + burst {
+            ready.wait().await;
+            for burst in 0..bursts {
+                for number in numbers(burst) {
                     assert_eq!(H::recv(&mut subscriber).await, number);
                 }
-                read.fetch_add(1, Relaxed);
+                bursts_received.fetch_add(1, Relaxed);
             }
         });
     }
-    gate.wait().await;
+    ready.wait().await;
+
     let publisher = tokio::spawn(async move {
         let start = Instant::now();
-        for turn in 0..bursts {
-            (turn * burst..(turn + 1) * burst).for_each(|number| hub.publish(number));
-            while read.load(Relaxed) < (turn + 1) * subscribers {
+        for burst in 0..bursts {
+            for number in numbers(burst) {
+                hub.publish(number).await;
+            }
+            while bursts_received.load(Relaxed) < (burst + 1) * subscribers {
                 yield_now().await;
             }
         }
         start.elapsed()
     });
-    publisher.await.expect("everybody gets everything")
+    publisher.await.expect("the publisher does not panic")
 }
 
-/// `broadcast-hub/one` by subscribers: a message wakes everyone who waits, each a task on the same
+/// `broadcast-hub/one` by subscribers: each message wakes all subscribers, which are tasks on one
 /// thread.
 fn one(criterion: &mut Criterion) {
-    compare(criterion, "broadcast-hub/one", &Builder::new_current_thread().build().unwrap(), 1);
+    let runtime = Builder::new_current_thread().build().unwrap();
+    compare(criterion, "broadcast-hub/one", &runtime, 1);
 }
 
-/// `broadcast-hub/burst` by subscribers: everyone reads 64 messages at once, each a task on the same
+/// `broadcast-hub/burst` by subscribers: messages are published in bursts of 64, to tasks on one
 /// thread.
 fn burst(criterion: &mut Criterion) {
-    compare(criterion, "broadcast-hub/burst", &Builder::new_current_thread().build().unwrap(), 64);
+    let runtime = Builder::new_current_thread().build().unwrap();
+    compare(criterion, "broadcast-hub/burst", &runtime, 64);
 }
 
-/// `broadcast-hub/cores` by subscribers: the same on two threads.
+/// `broadcast-hub/cores` by subscribers: messages are published in bursts of 64, to tasks on two
+/// threads.
 fn cores(criterion: &mut Criterion) {
     let runtime = Builder::new_multi_thread().worker_threads(2).build().unwrap();
     compare(criterion, "broadcast-hub/cores", &runtime, 64);
 }
 
-fn compare(criterion: &mut Criterion, name: &str, runtime: &Runtime, burst: u64) {
-    fn time<H: Hub>(runtime: &Runtime, subscribers: u64, burst: u64, operations: u64) -> Duration {
-        let bursts = operations.div_ceil(subscribers * burst);
-        let time = runtime.block_on(deliver::<H>(subscribers, burst, bursts));
-        time.mul_f64(operations as f64 / (subscribers * burst * bursts) as f64)
-    }
+fn compare(criterion: &mut Criterion, name: &str, runtime: &Runtime, burst_size: u64) {
     let mut scenario = Scenario::new(criterion, name);
     for count in [1, 10, 100, 1_000] {
-        let lock = move |n| time::<lock::Hub<u64>>(runtime, count, burst, n);
-        let channel = move |n| time::<channel::Hub<u64>>(runtime, count, burst, n);
-        let tokio = move |n| time::<broadcast::Sender<u64>>(runtime, count, burst, n);
         let contenders = vec![
-            Contender::new("lock", lock),
-            Contender::new("channel", channel),
-            Contender::new("tokio", tokio),
+            Contender::new("lock", timer::<lock::Hub<u64>>(runtime, count, burst_size)),
+            Contender::new("channel", timer::<channel::Hub<u64>>(runtime, count, burst_size)),
+            Contender::new("tokio", timer::<broadcast::Sender<u64>>(runtime, count, burst_size)),
         ];
         scenario.compare(count as usize, contenders);
+    }
+}
+
+/// Returns a function that measures the time for a given number of deliveries.
+fn timer<H: Hub>(runtime: &Runtime, subscribers: u64, burst_size: u64) -> impl Fn(u64) -> Duration {
+    move |deliveries| {
+        let per_burst = subscribers * burst_size;
+        let bursts = deliveries.div_ceil(per_burst);
+        let elapsed = runtime.block_on(deliver::<H>(subscribers, burst_size, bursts));
+        elapsed.mul_f64(deliveries as f64 / (per_burst * bursts) as f64)
     }
 }
 

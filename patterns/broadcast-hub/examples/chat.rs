@@ -1,6 +1,6 @@
-//! A chat room: what one says, all hear. Whoever does not listen holds nobody up.
+//! A WebSocket chat room in which a client that stops reading does not delay the others.
 //!
-//! `cargo run -p broadcast-hub --example chat` shows it; with `-- serve` it serves a page.
+//! `cargo run -p broadcast-hub --example chat` runs a demo. Add `-- serve` to chat in a browser.
 
 use std::error::Error;
 use std::net::SocketAddr;
@@ -16,36 +16,40 @@ use futures_util::{SinkExt, StreamExt};
 use tokio::{net::TcpSocket, signal::ctrl_c};
 use tokio_tungstenite::connect_async;
 
-pub(crate) type Room = Arc<Hub<Utf8Bytes>>;
+type Chat = Arc<Hub<Utf8Bytes>>;
 
-pub(crate) fn site(room: Room) -> Router {
+pub(crate) fn router(chat: Chat) -> Router {
     let page = Html(include_str!("chat.html"));
-    Router::new().route("/", get(page)).route("/room", get(enter)).with_state(room)
+    Router::new().route("/", get(page)).route("/room", get(join)).with_state(chat)
 }
 
-async fn enter(State(room): State<Room>, client: WebSocketUpgrade) -> Response {
-    let heard = room.subscribe(); // before the answer: whoever is in misses nothing
-    let client = client.max_message_size(10_000);
-    client.on_upgrade(|client| async { drop(stay(client, heard, room).await) })
+async fn join(State(chat): State<Chat>, upgrade: WebSocketUpgrade) -> Response {
+    // Subscribe before responding, so that a client misses nothing once it is connected.
+    let subscriber = chat.subscribe();
+    upgrade.max_message_size(10_000).on_upgrade(|socket| async {
+        // An error only means that this client is gone.
+        let _ = relay(socket, subscriber, chat).await;
+    })
 }
 
-async fn stay(
-    mut client: WebSocket,
-    mut heard: Subscriber<Utf8Bytes>,
-    room: Room,
+/// Publishes the client's messages and sends it the chat's, until it disconnects.
+async fn relay(
+    mut socket: WebSocket,
+    mut subscriber: Subscriber<Utf8Bytes>,
+    chat: Chat,
 ) -> Result<(), axum::Error> {
     loop {
         tokio::select! {
-            said = client.recv() => match said {
-                Some(Ok(Message::Text(text))) => room.publish(text),
-                Some(Ok(_)) => {}
-                _ => return Ok(()), // it left
+            incoming = socket.recv() => match incoming.transpose()? {
+                Some(Message::Text(text)) => chat.publish(text),
+                Some(_) => {}
+                None => return Ok(()),
             },
-            Some((missed, text)) = heard.recv() => {
+            Some((missed, text)) = subscriber.recv() => {
                 if missed > 0 {
-                    client.send(format!("({missed} messages missed)").into()).await?;
+                    socket.send(format!("Messages missed: {missed}").into()).await?;
                 }
-                client.send(Message::Text(text.clone())).await?;
+                socket.send(Message::Text(text)).await?;
             }
         }
     }
@@ -58,42 +62,52 @@ async fn main() -> Result<(), Box<dyn Error>> {
         eprintln!("usage: chat [serve]");
         std::process::exit(2);
     }
+
     let socket = TcpSocket::new_v4()?;
-    socket.set_send_buffer_size(8 * 1024)?; // else the system keeps much for a slow client
+    // By default the operating system would buffer megabytes for a slow client.
+    socket.set_send_buffer_size(8 * 1024)?;
     socket.bind(([127, 0, 0, 1], 0).into())?;
-    let server = socket.listen(1024)?;
-    let address = server.local_addr()?;
-    let server = server.tap_io(|client| drop(client.set_nodelay(true)));
-    tokio::spawn(async { axum::serve(server, site(Room::new(Hub::new(100)))).await });
+    let listener = socket.listen(1024)?;
+    let address = listener.local_addr()?;
+    let listener = listener.tap_io(|connection| {
+        let _ = connection.set_nodelay(true);
+    });
+    let chat = Arc::new(Hub::new(100));
+    tokio::spawn(async { axum::serve(listener, router(chat)).await });
+
     if arguments.is_empty() {
-        return talk(address).await;
+        return demo(address).await;
     }
-    println!("http://{address} until Ctrl-C");
+    println!("Serving http://{address} until Ctrl-C");
     Ok(ctrl_c().await?)
 }
 
-/// Ann and Bob talk. Eve does not listen: they do not notice, and later she is told.
-async fn talk(address: SocketAddr) -> Result<(), Box<dyn Error>> {
-    let room = format!("ws://{address}/room");
-    let (mut ann, _) = connect_async(&room).await?;
-    let (mut bob, _) = connect_async(&room).await?;
-    let (mut eve, _) = connect_async(&room).await?;
-    for n in 1..=1_000 {
-        let text = format!("Ann: this is number {n} {}", ".".repeat(1_000));
-        ann.send(text.as_str().into()).await?;
-        for client in [&mut ann, &mut bob] {
-            assert_eq!(client.next().await.ok_or("the room is closed")??.to_text()?, text);
+/// Alice sends 1,000 messages. Bob reads them right away, and Eve only at the end.
+async fn demo(address: SocketAddr) -> Result<(), Box<dyn Error>> {
+    let url = format!("ws://{address}/room");
+    let (mut alice, _) = connect_async(&url).await?;
+    let (mut bob, _) = connect_async(&url).await?;
+    let (mut eve, _) = connect_async(&url).await?;
+
+    for number in 1..=1_000 {
+        let text = format!("Alice: this is number {number} {}", ".".repeat(1_000));
+        alice.send(text.as_str().into()).await?;
+        for client in [&mut alice, &mut bob] {
+            let message = client.next().await.ok_or("the server disconnected")??;
+            assert_eq!(message.to_text()?, text);
         }
     }
-    let (mut heard, mut missed) = (0, 0);
-    while heard + missed < 1_000 {
-        let message = eve.next().await.ok_or("the room is closed")??;
-        match message.to_text()?.strip_prefix('(').and_then(|it| it.split(' ').next()) {
-            Some(number) => missed += number.parse::<u32>()?,
-            None => heard += 1,
+
+    let mut received = 0;
+    let mut missed = 0;
+    while received + missed < 1_000 {
+        let message = eve.next().await.ok_or("the server disconnected")??;
+        match message.to_text()?.strip_prefix("Messages missed: ") {
+            Some(count) => missed += count.parse::<u32>()?,
+            None => received += 1,
         }
     }
-    println!("Ann and Bob heard all. Eve heard {heard}, and that she missed {missed}.");
+    println!("Bob received every message. Eve received {received} and missed {missed}.");
     assert!(missed > 0);
     Ok(())
 }

@@ -1,6 +1,6 @@
-//! Prices as server-sent events. A client that lost its connection comes back for what it missed.
+//! Prices as server-sent events. A client that reconnects first gets the prices that it missed.
 //!
-//! `cargo run -p broadcast-hub --example ticker` shows it; with `-- serve` it serves a page.
+//! `cargo run -p broadcast-hub --example ticker` runs a demo. Add `-- serve` to use a browser.
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
@@ -13,47 +13,66 @@ use axum::http::HeaderMap;
 use axum::response::sse::{Event, Sse};
 use axum::response::{Html, IntoResponse};
 use axum::{Router, routing::get};
-use broadcast_hub::Hub;
+use broadcast_hub::{Hub, Subscriber};
 use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;
 use tokio::{net::TcpListener, signal::ctrl_c, time::interval};
 
+const HISTORY_LENGTH: usize = 1_000;
+
+#[derive(Clone, Copy)]
+struct Price {
+    id: u64,
+    value: f64,
+}
+
 pub(crate) struct Ticker {
-    /// Each price has a number, by which a client says what it saw last.
-    prices: Hub<(u64, f64)>,
-    /// For those who come back, the newest first.
-    last: Mutex<VecDeque<(u64, f64)>>,
+    hub: Hub<Price>,
+    /// Recent prices, for clients that reconnect. Publishing and subscribing both hold this lock,
+    /// so a client gets each price either from the history or from the hub, and never from both.
+    history: Mutex<VecDeque<Price>>,
 }
 
 impl Ticker {
-    pub(crate) fn new() -> Arc<Self> {
-        Arc::new(Self { prices: Hub::new(100), last: Mutex::default() })
+    pub(crate) fn new() -> Self {
+        Self { hub: Hub::new(100), history: Mutex::default() }
     }
 
-    pub(crate) fn publish(&self, price: f64) {
-        let mut last = self.last.lock();
-        let price = (last.front().map_or(1, |it| it.0 + 1), price);
-        last.push_front(price);
-        last.truncate(1_000);
-        self.prices.publish(price); // under the lock, so that nobody subscribes in between
+    pub(crate) fn publish(&self, value: f64) {
+        let mut history = self.history.lock();
+        let id = history.back().map_or(1, |last| last.id + 1);
+        if history.len() == HISTORY_LENGTH {
+            history.pop_front();
+        }
+        history.push_back(Price { id, value });
+        self.hub.publish(Price { id, value });
+    }
+
+    /// Returns the stored prices after `last_id`, and a subscriber for those that follow.
+    fn resume(&self, last_id: u64) -> (Vec<Price>, Subscriber<Price>) {
+        let history = self.history.lock();
+        let backlog = history.iter().filter(|price| price.id > last_id).copied().collect();
+        (backlog, self.hub.subscribe())
     }
 }
 
-pub(crate) fn site(ticker: Arc<Ticker>) -> Router {
+pub(crate) fn router(ticker: Arc<Ticker>) -> Router {
     let page = Html(include_str!("ticker.html"));
     Router::new().route("/", get(page)).route("/prices", get(prices)).with_state(ticker)
 }
 
 async fn prices(State(ticker): State<Arc<Ticker>>, headers: HeaderMap) -> impl IntoResponse {
-    let seen = headers.get("last-event-id").and_then(|it| it.to_str().ok()?.parse().ok());
-    let last = ticker.last.lock();
-    let missed: Vec<_> = last.iter().rev().filter(|it| Some(it.0) > seen).copied().collect();
-    let news = stream::unfold(ticker.prices.subscribe(), async |mut news| {
-        // Whoever is too slow is sent away, and comes back for what it missed.
-        if let (0, price) = news.recv().await? { Some((*price, news)) } else { None }
+    let last_id = headers.get("last-event-id").and_then(|id| id.to_str().ok()?.parse().ok());
+    let (backlog, subscriber) = ticker.resume(last_id.unwrap_or(0));
+
+    let live = stream::unfold(subscriber, async |mut subscriber| {
+        let (missed, price) = subscriber.recv().await?;
+        // End the stream at a gap. The client reconnects and catches up from the history.
+        (missed == 0).then_some((price, subscriber))
     });
-    Sse::new(stream::iter(missed).chain(news).map(|(number, price)| {
-        Ok::<_, Infallible>(Event::default().id(number.to_string()).data(format!("{price:.2}")))
+    Sse::new(stream::iter(backlog).chain(live).map(|price| {
+        let event = Event::default().id(price.id.to_string()).data(format!("{:.2}", price.value));
+        Ok::<_, Infallible>(event)
     }))
 }
 
@@ -64,37 +83,53 @@ async fn main() -> Result<(), Box<dyn Error>> {
         eprintln!("usage: ticker [serve]");
         std::process::exit(2);
     }
-    let (server, ticker) = (TcpListener::bind("127.0.0.1:0").await?, Ticker::new());
-    let (url, site) = (format!("http://{}", server.local_addr()?), site(Arc::clone(&ticker)));
-    tokio::spawn(async { axum::serve(server, site).await });
+
+    let ticker = Arc::new(Ticker::new());
+    let listener = TcpListener::bind("127.0.0.1:0").await?;
+    let url = format!("http://{}", listener.local_addr()?);
+    let router = router(Arc::clone(&ticker));
+    tokio::spawn(async { axum::serve(listener, router).await });
+
     if arguments.is_empty() {
-        return show(&url, &ticker).await;
+        return demo(&url, &ticker).await;
     }
-    println!("{url} until Ctrl-C");
+    println!("Serving {url} until Ctrl-C");
     tokio::spawn(async move {
-        let mut second = interval(Duration::from_secs(1));
-        for n in 0.. {
-            second.tick().await;
-            ticker.publish(100.0 + f64::from(n).sin());
+        let mut every_second = interval(Duration::from_secs(1));
+        for second in 0.. {
+            every_second.tick().await;
+            ticker.publish(100.0 + f64::from(second).sin());
         }
     });
     Ok(ctrl_c().await?)
 }
 
-/// A client loses its connection twice, and gets every price once.
-async fn show(url: &str, ticker: &Ticker) -> Result<(), Box<dyn Error>> {
+/// A client connects three times, and three prices are published each time it is away.
+async fn demo(url: &str, ticker: &Ticker) -> Result<(), Box<dyn Error>> {
     let client = reqwest::Client::builder().no_proxy().build()?;
-    for seen in [0, 3, 6] {
-        (0..3).for_each(|n| ticker.publish(f64::from(n))); // while it is away
-        let request = client.get(format!("{url}/prices")).header("Last-Event-ID", seen);
-        let (mut answer, mut text) = (request.send().await?, String::new());
-        while text.matches("\n\n").count() < 3 {
-            text += str::from_utf8(&answer.chunk().await?.ok_or("the stream has ended")?)?;
+    for last_id in [0, 3, 6] {
+        for value in [1.07, 1.08, 1.09] {
+            ticker.publish(value);
         }
-        let ids: Vec<u64> =
-            text.lines().filter_map(|line| line.strip_prefix("id: ")?.parse().ok()).collect();
-        println!("After price {seen} it gets {ids:?}.");
-        assert_eq!(ids, [seen + 1, seen + 2, seen + 3]);
+
+        let request = client.get(format!("{url}/prices")).header("Last-Event-ID", last_id);
+        let ids = read_ids(&mut request.send().await?, 3).await?;
+        println!("After price {last_id} the client receives {ids:?}.");
+        assert_eq!(ids, [last_id + 1, last_id + 2, last_id + 3]);
     }
     Ok(())
+}
+
+/// Returns the IDs of the first `count` events, or of fewer if the stream ends.
+pub(crate) async fn read_ids(
+    response: &mut reqwest::Response,
+    count: usize,
+) -> reqwest::Result<Vec<u64>> {
+    let mut text = String::new();
+    while text.matches("\n\n").count() < count {
+        let Some(chunk) = response.chunk().await? else { break };
+        text += &String::from_utf8_lossy(&chunk);
+    }
+    let ids = text.lines().filter_map(|line| line.strip_prefix("id: ")?.parse().ok());
+    Ok(ids.take(count).collect())
 }

@@ -1,110 +1,103 @@
-//! The last messages in batches, and the wakers of those who wait for more, behind one mutex.
+//! A broadcast hub that keeps the most recent messages in one buffer behind a mutex.
 //!
-//! A subscriber takes a batch and reads it without the mutex. A message is added to the last batch
-//! as long as nobody has taken that. So whoever is further behind gets more at once.
+//! Messages are numbered, and each subscriber remembers the number of the next one it wants. The
+//! hub keeps no list of subscribers, so a slow one cannot delay it. A subscriber whose next message
+//! has left the buffer skips ahead, and the difference is the number of messages it missed.
 
 use std::collections::VecDeque;
-use std::future::poll_fn;
 use std::mem;
-use std::panic::catch_unwind;
 use std::sync::Arc;
-use std::task::{Poll, Waker};
 
 use parking_lot::Mutex;
-use slab::Slab;
+use tokio::sync::Notify;
 use tokio::task::coop::consume_budget;
 
-/// The most messages in a batch, which is kept or dropped as a whole.
-const BATCH: u64 = 16;
-
-/// Every message goes to everyone who has subscribed. To share a hub, put it in an `Arc`; to drop
-/// it closes it.
+/// Sends every message to every subscriber.
+///
+/// To share a hub, put it in an `Arc`. Dropping the hub closes it.
 #[derive(Debug)]
-pub struct Hub<T>(Arc<Mutex<Messages<T>>>);
+pub struct Hub<T> {
+    shared: Arc<Shared<T>>,
+}
 
-/// Gets every message published since it was made.
+/// Receives the messages that are published after it was created. Dropping it unsubscribes.
 #[derive(Debug)]
 pub struct Subscriber<T> {
-    hub: Arc<Mutex<Messages<T>>>,
-    /// Where its waker is, if it waits for the next message.
-    place: Option<usize>,
-    /// How many of the hub's messages are behind it, read or missed: the number of the next.
-    passed: u64,
-    batch: Option<Batch<T>>,
+    shared: Arc<Shared<T>>,
+    /// The number of the next message to receive.
+    next: u64,
 }
 
 #[derive(Debug)]
-struct Messages<T> {
-    /// The last `room` messages are in here.
-    last: VecDeque<Batch<T>>,
-    room: u64,
-    published: u64,
+struct Shared<T> {
+    capacity: usize,
+    state: Mutex<State<T>>,
+    /// Notified when a message is published or the hub is closed.
+    changed: Notify,
+}
+
+#[derive(Debug)]
+struct State<T> {
+    /// The most recent messages. The `Arc` lets a subscriber clone one after releasing the lock.
+    buffer: VecDeque<Arc<T>>,
+    /// The number that the next published message will get.
+    end: u64,
+    subscribers: usize,
     closed: bool,
-    /// Who waits for a change. A subscriber that is dropped takes itself out.
-    waiters: Slab<Waker>,
-}
-
-#[derive(Debug)]
-struct Batch<T> {
-    /// The number of its first message. The hub's first has 0.
-    first: u64,
-    messages: Arc<Vec<T>>,
 }
 
 impl<T> Hub<T> {
-    /// A subscriber may be `room` messages behind before it misses some.
+    /// Creates a hub whose subscribers can fall `capacity` messages behind without missing any.
     ///
     /// # Panics
     ///
-    /// If `room` is 0: nobody would ever get a message.
-    pub fn new(room: usize) -> Self {
-        assert!(room > 0, "a hub without room delivers nothing");
-        Self(Arc::new(Mutex::new(Messages {
-            last: VecDeque::new(),
-            room: room as u64,
-            published: 0,
-            closed: false,
-            waiters: Slab::new(),
-        })))
+    /// If `capacity` is 0, because no message would ever be delivered.
+    pub fn new(capacity: usize) -> Self {
+        assert!(capacity > 0, "a hub needs a capacity of at least 1");
+
+        let state = State { buffer: VecDeque::new(), end: 0, subscribers: 0, closed: false };
+        let shared = Shared { capacity, state: Mutex::new(state), changed: Notify::new() };
+        Self { shared: Arc::new(shared) }
     }
 
+    /// Creates a subscriber that receives the messages published after this call.
     pub fn subscribe(&self) -> Subscriber<T> {
-        let messages = self.0.lock();
-        let (hub, passed) = (Arc::clone(&self.0), messages.published);
-        Subscriber { hub, place: None, passed, batch: None }
+        let mut state = self.shared.state.lock();
+        state.subscribers += 1;
+        Subscriber { shared: Arc::clone(&self.shared), next: state.end }
     }
 
-    /// Never waits for a subscriber. Once the hub is closed, the message reaches nobody.
+    /// Sends a message to all subscribers without waiting for any of them.
+    ///
+    /// The message is dropped if the hub is closed or has no subscribers.
     pub fn publish(&self, message: T) {
-        // What nobody will get is dropped without the lock, because its `drop` may want the hub.
-        drop(self.change(|messages| {
-            let has_subscribers = Arc::strong_count(&self.0) > 1; // each holds one
-            if has_subscribers {
-                (messages.add(message), VecDeque::new())
-            } else {
-                (Err(message), mem::take(&mut messages.last))
-            }
-        }));
-    }
-
-    /// Subscribers read what is left, and then get `None`.
-    pub fn close(&self) {
-        self.change(|messages| messages.closed = true);
-    }
-
-    /// Changes something, and wakes who waits for that.
-    fn change<R>(&self, change: impl FnOnce(&mut Messages<T>) -> R) -> R {
-        let mut messages = self.0.lock();
-        let result = change(&mut messages);
-        let mut waiters = messages.waiters.drain();
-        let first = waiters.next();
-        let others: Vec<_> = waiters.collect(); // of one alone, this asks for no memory
-        drop(messages); // whoever wakes up wants the mutex
-        for waker in first.into_iter().chain(others) {
-            // One that panics keeps nobody else asleep.
-            let _ = catch_unwind(|| waker.wake());
+        // Declared before the guard, so that an early return drops it after unlocking.
+        let message = Arc::new(message);
+        let mut state = self.shared.state.lock();
+        if state.closed || state.subscribers == 0 {
+            return;
         }
-        result
+
+        let is_full = state.buffer.len() == self.shared.capacity;
+        let evicted = if is_full { state.buffer.pop_front() } else { None };
+        state.buffer.push_back(message);
+        state.end += 1;
+        drop(state);
+
+        self.shared.changed.notify_waiters();
+        // A message's destructor is user code, so it runs last and without the lock.
+        drop(evicted);
+    }
+
+    /// Closes the hub. Subscribers receive the messages that are left, and then `None`.
+    pub fn close(&self) {
+        self.shared.state.lock().closed = true;
+        self.shared.changed.notify_waiters();
+    }
+
+    /// Returns the number of subscribers.
+    pub fn subscriber_count(&self) -> usize {
+        self.shared.state.lock().subscribers
     }
 }
 
@@ -114,83 +107,74 @@ impl<T> Drop for Hub<T> {
     }
 }
 
-impl<T> Messages<T> {
-    /// Returns what nobody will get: the message if it comes too late, or the oldest batch.
-    fn add(&mut self, message: T) -> Result<Option<Batch<T>>, T> {
-        if self.closed {
-            return Err(message);
-        }
-        match self.last.back_mut().and_then(|it| Arc::get_mut(&mut it.messages)) {
-            Some(batch) if (batch.len() as u64) < self.room.min(BATCH) => batch.push(message),
-            _ => {
-                let messages = Arc::new(vec![message]);
-                self.last.push_back(Batch { first: self.published, messages });
-            }
-        }
-        self.published += 1;
-        let oldest = self.oldest();
-        Ok(self.last.pop_front_if(|it| it.first + it.messages.len() as u64 <= oldest))
-    }
-
-    /// The number of the oldest message that somebody may still get.
-    fn oldest(&self) -> u64 {
-        self.published.saturating_sub(self.room)
-    }
-}
-
 impl<T> Subscriber<T> {
-    /// The next message, and how many were missed just before it. `None` once the hub is closed and
-    /// all is read. Cancel safe: to stop waiting, drop the future, and no message is lost.
-    pub async fn recv(&mut self) -> Option<(u64, &T)> {
-        consume_budget().await; // or a task that always finds a message would never let another run
-        let mut missed = 0;
-        if self.message(self.passed).is_none() {
-            missed = poll_fn(|context| self.take(context.waker())).await?;
+    /// Waits for the next message and returns `(missed, message)`.
+    ///
+    /// `missed` is the number of messages that were skipped just before this one because the
+    /// subscriber was too slow. Returns `None` once the hub is closed and no message is left.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe. Dropping the future loses no message.
+    pub async fn recv(&mut self) -> Option<(u64, T)>
+    where
+        T: Clone,
+    {
+        // Without this, a task that always finds a message would never let other tasks run.
+        consume_budget().await;
+
+        loop {
+            // Created before the check, so that it also sees a change right after the check.
+            let changed = self.shared.changed.notified();
+            {
+                let state = self.shared.state.lock();
+                let missed = state.start().saturating_sub(self.next);
+                if let Some(message) = state.get(self.next + missed) {
+                    drop(state);
+                    self.next += missed + 1;
+                    return Some((missed, T::clone(&message)));
+                }
+                if state.closed {
+                    return None;
+                }
+            }
+            changed.await;
         }
-        self.passed += 1;
-        Some((missed, self.message(self.passed - 1)?))
     }
 
-    /// The message of this number, if it is in the batch.
-    fn message(&self, number: u64) -> Option<&T> {
-        let batch = self.batch.as_ref()?;
-        batch.messages.get((number - batch.first) as usize)
+    /// Returns the number of messages that are waiting for this subscriber.
+    pub fn len(&self) -> usize {
+        let state = self.shared.state.lock();
+        (state.end - self.next.max(state.start())) as usize
     }
 
-    /// Takes the batch of the next message, and says how many were missed. `None` is the end.
-    fn take(&mut self, waker: &Waker) -> Poll<Option<u64>> {
-        self.batch = None; // before the lock: its `drop` may want the hub
-        let mut messages = self.hub.lock();
-        let next = self.passed.max(messages.oldest());
-        if next < messages.published {
-            let after = messages.last.partition_point(|it| it.first <= next);
-            let batch = &messages.last[after - 1];
-            self.batch = Some(Batch { first: batch.first, messages: Arc::clone(&batch.messages) });
-            let missed = next - self.passed;
-            self.passed = next;
-            self.place = None;
-            return Poll::Ready(Some(missed));
-        }
-        if messages.closed {
-            return Poll::Ready(None);
-        }
-        let mut waker = waker.clone();
-        if let Some(place) = self.place {
-            mem::swap(&mut messages.waiters[place], &mut waker);
-            drop(messages); // before the waker that is replaced, whose `drop` may want the hub too
-        } else {
-            self.place = Some(messages.waiters.insert(waker));
-        }
-        Poll::Pending
+    /// Returns `true` if no message is waiting for this subscriber.
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
     }
 }
 
 impl<T> Drop for Subscriber<T> {
     fn drop(&mut self) {
-        let mut messages = self.hub.lock();
-        let waits = self.passed == messages.published && !messages.closed;
-        let waker = self.place.filter(|_| waits).map(|place| messages.waiters.remove(place));
-        drop(messages);
-        drop(waker);
+        let mut state = self.shared.state.lock();
+        state.subscribers -= 1;
+        if state.subscribers == 0 {
+            // Later subscribers start at `end`, so these messages will never be received.
+            let unneeded = mem::take(&mut state.buffer);
+            drop(state);
+            drop(unneeded);
+        }
+    }
+}
+
+impl<T> State<T> {
+    /// Returns the number of the oldest message in the buffer.
+    fn start(&self) -> u64 {
+        self.end - self.buffer.len() as u64
+    }
+
+    fn get(&self, number: u64) -> Option<Arc<T>> {
+        let index = (number - self.start()) as usize;
+        self.buffer.get(index).cloned()
     }
 }

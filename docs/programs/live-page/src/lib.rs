@@ -89,8 +89,7 @@ impl Server {
             let look = look.clone();
             async move {
                 if let Some(mut changes) = changes {
-                    let Ok(next) = timeout(Duration::from_secs(20), recv(&mut changes)).await
-                    else {
+                    let Ok(next) = timeout(Duration::from_secs(20), changes.recv()).await else {
                         return Some((Bytes::from_static(b":\n\n"), (Some(changes), gone)));
                     };
                     if let (0, change) = next? {
@@ -160,11 +159,6 @@ async fn answer(stream: TcpStream, app: Router, follows: Follows, shutdown: Shut
         connection.as_mut().graceful_shutdown();
         let _ = timeout(LAST_WORDS, connection).await;
     }
-}
-
-async fn recv(changes: &mut Subscriber<Bytes>) -> Option<(u64, Bytes)> {
-    let (missed, change) = changes.recv().await?;
-    Some((missed, change.clone()))
 }
 
 /// As an `EventSource` reads it: a line for each of the text's.

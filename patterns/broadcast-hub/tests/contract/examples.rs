@@ -1,0 +1,106 @@
+//! Runs the examples' servers against real clients.
+
+#[allow(dead_code, reason = "its `main` is not called here")]
+#[path = "../../examples/chat.rs"]
+mod chat;
+#[allow(dead_code, reason = "its `main` is not called here")]
+#[path = "../../examples/ticker.rs"]
+mod ticker;
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
+use std::time::Duration;
+
+use axum::Router;
+use broadcast_hub::Hub;
+use futures_util::{SinkExt, Stream, StreamExt};
+use reqwest::{Client, Response};
+use tokio::net::TcpListener;
+use tokio::task::yield_now;
+use tokio::time::timeout;
+use tokio_tungstenite::connect_async;
+
+use ticker::Ticker;
+
+const TIMEOUT: Duration = Duration::from_mins(1);
+
+/// Starts a server that ends with the test, and returns its address.
+async fn serve(router: Router) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    tokio::spawn(async { axum::serve(listener, router).await });
+    address.to_string()
+}
+
+fn client() -> Client {
+    Client::builder().no_proxy().timeout(TIMEOUT).build().unwrap()
+}
+
+async fn next<T>(socket: &mut (impl Stream<Item = T> + Unpin)) -> Option<T> {
+    timeout(TIMEOUT, socket.next()).await.expect("no message arrived")
+}
+
+async fn request_prices(client: &Client, address: &str, last_id: &str) -> Response {
+    let request = client.get(format!("http://{address}/prices"));
+    request.header("Last-Event-ID", last_id).send().await.unwrap()
+}
+
+#[tokio::test]
+async fn an_oversized_chat_message_disconnects_only_its_sender() {
+    let address = serve(chat::router(Arc::new(Hub::new(100)))).await;
+    let page = client().get(format!("http://{address}")).send().await.unwrap();
+    assert!(page.text().await.unwrap().contains("/room"));
+
+    let url = format!("ws://{address}/room");
+    let (mut alice, _) = connect_async(&url).await.unwrap();
+    let (mut bob, _) = connect_async(&url).await.unwrap();
+    let (mut eve, _) = connect_async(&url).await.unwrap();
+    eve.send("?".repeat(20_000).into()).await.unwrap();
+    while let Some(Ok(_)) = next(&mut eve).await {}
+
+    alice.send("Is she gone?".into()).await.unwrap();
+    for socket in [&mut alice, &mut bob] {
+        assert_eq!(next(socket).await.unwrap().unwrap(), "Is she gone?".into());
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_client_that_keeps_reconnecting_gets_every_price_once() {
+    let ticker = Arc::new(Ticker::new());
+    let address = serve(ticker::router(Arc::clone(&ticker))).await;
+    let last_id = Arc::new(AtomicU64::new(0));
+
+    let progress = Arc::clone(&last_id);
+    tokio::spawn(async move {
+        for published in 0.. {
+            // Stay within the ticker's history, so that the client can always catch up.
+            while published > progress.load(SeqCst) + 500 {
+                yield_now().await;
+            }
+            ticker.publish(1.0);
+        }
+    });
+
+    let client = client();
+    for _ in 0..200 {
+        let header = last_id.load(SeqCst).to_string();
+        let mut response = request_prices(&client, &address, &header).await;
+        for id in ticker::read_ids(&mut response, 5).await.unwrap() {
+            assert_eq!(id, last_id.load(SeqCst) + 1);
+            last_id.store(id, SeqCst);
+        }
+    }
+    assert!(last_id.load(SeqCst) >= 200);
+}
+
+#[tokio::test]
+async fn an_unknown_event_id_does_not_hide_new_prices() {
+    for last_id in ["99", "none", "-1"] {
+        let ticker = Arc::new(Ticker::new());
+        let address = serve(ticker::router(Arc::clone(&ticker))).await;
+        let mut response = request_prices(&client(), &address, last_id).await;
+
+        ticker.publish(1.0);
+        assert_eq!(ticker::read_ids(&mut response, 1).await.unwrap(), [1]);
+    }
+}

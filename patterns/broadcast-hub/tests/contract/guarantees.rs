@@ -1,0 +1,180 @@
+//! One test per guarantee. The clock is paused, and only advances when no task can run.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::{sleep, timeout};
+use tokio_test::{assert_pending, assert_ready, task::spawn};
+
+use super::variant::{Hub, Subscriber};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// Lets the hub's task, if it has one, handle all its commands.
+#[expect(clippy::disallowed_methods, reason = "the clock is paused")]
+async fn settle() {
+    sleep(SECOND).await;
+}
+
+/// Receives until no more messages arrive.
+async fn drain(subscriber: &mut Subscriber<u32>) -> Vec<(u64, u32)> {
+    let mut received = Vec::new();
+    while let Ok(Some(next)) = timeout(SECOND, subscriber.recv()).await {
+        received.push(next);
+    }
+    received
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_message_wakes_every_waiting_subscriber() {
+    let hub = Hub::new(1);
+    let mut subscribers = [hub.subscribe().await, hub.subscribe().await];
+    let mut waiters = subscribers.each_mut().map(|subscriber| spawn(subscriber.recv()));
+    for waiter in &mut waiters {
+        assert_pending!(waiter.poll());
+    }
+
+    hub.publish(1).await;
+    settle().await;
+    for waiter in &mut waiters {
+        assert!(waiter.is_woken());
+        assert_eq!(assert_ready!(waiter.poll()), Some((0, 1)));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_subscriber_receives_only_later_messages() {
+    let hub = Hub::new(4);
+    let mut early = hub.subscribe().await;
+    hub.publish(1).await;
+    let mut late = hub.subscribe().await;
+    hub.publish(2).await;
+
+    assert_eq!(drain(&mut early).await, [(0, 1), (0, 2)]);
+    assert_eq!(drain(&mut late).await, [(0, 2)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_subscriber_delays_no_other_and_learns_how_many_it_missed() {
+    let hub = Hub::new(2);
+    let mut slow = hub.subscribe().await;
+    let mut fast = hub.subscribe().await;
+    for number in 1..=5 {
+        hub.publish(number).await;
+        assert_eq!(drain(&mut fast).await, [(0, number)]);
+    }
+
+    let mut received = drain(&mut slow).await;
+    hub.publish(6).await;
+    received.extend(drain(&mut slow).await);
+    assert_eq!(received.len(), 3);
+    assert_eq!(received.iter().map(|(missed, _)| missed).sum::<u64>(), 3);
+
+    hub.publish(7).await;
+    assert_eq!(drain(&mut slow).await, [(0, 7)], "a gap is reported only once");
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_more_messages_are_kept_than_the_capacity() {
+    let hub = Hub::new(3);
+    let message = Arc::new(());
+    let subscriber = hub.subscribe().await;
+    assert!(subscriber.is_empty());
+
+    for _ in 0..100 {
+        hub.publish(Arc::clone(&message)).await;
+    }
+    settle().await;
+    assert_eq!(subscriber.len(), 3);
+    assert_eq!(Arc::strong_count(&message), 1 + 3);
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_messages_are_kept_without_subscribers() {
+    let hub = Hub::new(10);
+    let message = Arc::new(());
+    let subscriber = hub.subscribe().await;
+    hub.publish(Arc::clone(&message)).await;
+    settle().await;
+
+    drop(subscriber);
+    hub.publish(Arc::clone(&message)).await;
+    settle().await;
+    assert_eq!(Arc::strong_count(&message), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn subscriber_count_follows_subscribing_and_dropping() {
+    let hub = Hub::<u32>::new(1);
+    assert_eq!(hub.subscriber_count().await, 0);
+
+    let first = hub.subscribe().await;
+    let _second = hub.subscribe().await;
+    assert_eq!(hub.subscriber_count().await, 2);
+
+    drop(first);
+    assert_eq!(hub.subscriber_count().await, 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn close_delivers_what_is_left_and_rejects_the_rest() {
+    let hub = Hub::new(2);
+    let mut subscriber = hub.subscribe().await;
+    hub.publish(1).await;
+    hub.close().await;
+    hub.publish(2).await;
+    let mut late = hub.subscribe().await;
+
+    assert_eq!(drain(&mut subscriber).await, [(0, 1)]);
+    assert_eq!(timeout(SECOND, subscriber.recv()).await, Ok(None));
+    assert_eq!(timeout(SECOND, late.recv()).await, Ok(None));
+}
+
+#[tokio::test(start_paused = true)]
+async fn dropping_the_hub_closes_it() {
+    let hub = Hub::new(2);
+    let mut behind = hub.subscribe().await;
+    hub.publish(1).await;
+    let mut up_to_date = hub.subscribe().await;
+    let mut waiter = spawn(up_to_date.recv());
+    assert_pending!(waiter.poll());
+
+    drop(hub);
+    settle().await;
+    assert!(waiter.is_woken());
+    assert_eq!(assert_ready!(waiter.poll()), None);
+    assert_eq!(drain(&mut behind).await, [(0, 1)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_cancelled_recv_loses_no_message() {
+    let hub = Hub::new(2);
+    let mut subscriber = hub.subscribe().await;
+    let mut waiter = spawn(subscriber.recv());
+    assert_pending!(waiter.poll());
+
+    hub.publish(1).await;
+    settle().await;
+    drop(waiter);
+    assert_eq!(drain(&mut subscriber).await, [(0, 1)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_subscriber_with_a_backlog_lets_other_tasks_run() {
+    let hub = Hub::new(1_000);
+    let mut subscriber = hub.subscribe().await;
+    for number in 0..1_000 {
+        hub.publish(number).await;
+    }
+    hub.close().await;
+    settle().await;
+
+    let mut receive_all = spawn(async { while subscriber.recv().await.is_some() {} });
+    assert_pending!(receive_all.poll());
+}
+
+#[tokio::test]
+#[should_panic(expected = "a capacity of at least 1")]
+async fn a_capacity_of_zero_panics() {
+    Hub::<u32>::new(0);
+}

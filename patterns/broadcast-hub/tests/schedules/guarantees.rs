@@ -1,0 +1,94 @@
+//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions. It
+//! returns the number of schedules, which each test checks to be sure that it explored something.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::task::{Context, Waker};
+use std::thread;
+
+use interleave::{block_on, holds};
+
+use super::variant::{Hub, Subscriber};
+
+#[test]
+fn a_waiting_subscriber_is_always_woken() {
+    let schedules = holds(2, || {
+        let hub = Hub::new(1);
+        let mut subscriber = block_on(hub.subscribe());
+        let reader = thread::spawn(move || block_on(subscriber.recv()));
+
+        block_on(hub.publish(1));
+        assert_eq!(reader.join().unwrap(), Some((0, 1)));
+    });
+    assert!(schedules > 3);
+}
+
+#[test]
+fn every_gap_before_a_message_is_counted() {
+    let schedules = holds(2, || {
+        let hub = Hub::new(1);
+        let subscriber = block_on(hub.subscribe());
+        let reader = thread::spawn(move || receive_all(subscriber));
+        for number in 1..=3 {
+            block_on(hub.publish(number));
+        }
+        drop(hub);
+
+        let mut previous = 0;
+        for (missed, number) in reader.join().unwrap() {
+            assert_eq!(number, previous + missed + 1);
+            previous = number;
+        }
+        assert!(previous > 0);
+    });
+    assert!(schedules > 10);
+}
+
+#[test]
+fn a_subscriber_that_races_with_close_still_ends() {
+    let schedules = holds(2, || {
+        let hub = Arc::new(Hub::new(2));
+        let shared = Arc::clone(&hub);
+        let publisher = thread::spawn(move || {
+            block_on(shared.publish(1));
+            block_on(shared.close());
+        });
+
+        let received = receive_all(block_on(hub.subscribe()));
+        assert!([(0, 1)].ends_with(&received));
+        publisher.join().unwrap();
+    });
+    assert!(schedules > 10);
+}
+
+#[test]
+fn a_subscriber_that_leaves_while_waiting_does_not_affect_another() {
+    let schedules = holds(2, || {
+        let hub = Hub::new(1);
+        let mut leaving = block_on(hub.subscribe());
+        let mut staying = block_on(hub.subscribe());
+        let leaver = thread::spawn(move || {
+            let mut waiter = pin!(leaving.recv());
+            let mut context = Context::from_waker(Waker::noop());
+            // The first poll may only yield, before the subscriber has started to wait.
+            let first_poll = waiter.as_mut().poll(&mut context);
+            if first_poll.is_pending() {
+                let _ = waiter.poll(&mut context);
+            }
+        });
+
+        block_on(hub.publish(1));
+        assert_eq!(block_on(staying.recv()), Some((0, 1)));
+        leaver.join().unwrap();
+        assert_eq!(block_on(hub.subscriber_count()), 1);
+    });
+    assert!(schedules > 10);
+}
+
+fn receive_all(mut subscriber: Subscriber<u64>) -> Vec<(u64, u64)> {
+    let mut received = Vec::new();
+    while let Some(next) = block_on(subscriber.recv()) {
+        received.push(next);
+    }
+    received
+}
