@@ -1,6 +1,7 @@
-//! A chat with rooms, over web sockets. Anna and Bert talk in the room `rust`, Cleo is in `go`, and somebody reads all.
+//! A WebSocket chat with one topic per chat room, and a moderator who subscribes to all of them.
 //!
-//! `cargo run -p pub-sub --example rooms`; with `serve` it stays until Ctrl-C, at `ws://127.0.0.1:4001/ROOM`.
+//! `cargo run -p pub-sub --example rooms` runs a demo. Add `-- serve` to keep it running at
+//! `ws://127.0.0.1:4001/NAME`.
 
 use std::env;
 use std::error::Error;
@@ -8,37 +9,51 @@ use std::error::Error;
 use axum::Router;
 use axum::extract::ws::{Message, WebSocket, WebSocketUpgrade};
 use axum::extract::{Path, State};
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use futures_util::{SinkExt, StreamExt};
-use pub_sub::PubSub;
+use pub_sub::{PubSub, Subscriber};
 use tokio::net::TcpListener;
 use tokio::signal::ctrl_c;
 use tokio_tungstenite::connect_async;
 
 type Chat = PubSub<String>;
 
-/// Until the guest leaves.
-async fn guest(mut socket: WebSocket, room: String, chat: Chat) {
-    let mut messages = match chat.subscribe(&room) {
-        Ok(messages) => messages,
-        Err(error) => return drop(socket.send(Message::text(error.to_string())).await),
-    };
-    let (mut write, mut read) = socket.split();
+async fn join(
+    Path(topic): Path<String>,
+    State(chat): State<Chat>,
+    upgrade: WebSocketUpgrade,
+) -> Response {
+    // Subscribe before responding, so that a client misses nothing once it is connected.
+    match chat.subscribe(&topic) {
+        Ok(subscriber) => upgrade.on_upgrade(|socket| async move {
+            // An error only means that this client is gone.
+            let _ = relay(socket, subscriber, &topic, &chat).await;
+        }),
+        Err(error) => (StatusCode::BAD_REQUEST, error.to_string()).into_response(),
+    }
+}
+
+/// Publishes the client's messages and sends it the topic's, until it disconnects.
+async fn relay(
+    mut socket: WebSocket,
+    mut subscriber: Subscriber<String>,
+    topic: &str,
+    chat: &Chat,
+) -> Result<(), axum::Error> {
     loop {
         tokio::select! {
-            said = read.next() => match said {
-                Some(Ok(Message::Text(text))) => chat.publish(&room, text.to_string()),
-                Some(Ok(_)) => {}
-                _ => return,
+            incoming = socket.recv() => match incoming.transpose()? {
+                Some(Message::Text(text)) => chat.publish(topic, text.to_string()),
+                Some(_) => {}
+                None => return Ok(()),
             },
-            Some((missed, message)) = messages.recv() => {
-                let text = format!("{}: {}", message.topic, message.body);
-                let gap = (missed > 0).then(|| format!("({missed} messages missed)"));
-                for line in gap.into_iter().chain([text]) {
-                    if write.send(Message::text(line)).await.is_err() {
-                        return;
-                    }
+            Some((missed, message)) = subscriber.recv() => {
+                if missed > 0 {
+                    socket.send(format!("Messages missed: {missed}").into()).await?;
                 }
+                socket.send(format!("{}: {}", message.topic, message.body).into()).await?;
             }
         }
     }
@@ -46,32 +61,38 @@ async fn guest(mut socket: WebSocket, room: String, chat: Chat) {
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
-    let stays = env::args().nth(1).as_deref() == Some("serve");
-    let enter = |socket: WebSocketUpgrade, Path(room): Path<String>, State(chat): State<Chat>| async {
-        socket.on_upgrade(move |socket| guest(socket, room, chat))
-    };
-    let pages = Router::new().route("/{*room}", get(enter)).with_state(Chat::new(100));
-    let listener = TcpListener::bind(if stays { "127.0.0.1:4001" } else { "127.0.0.1:0" }).await?;
-    let address = format!("ws://{}", listener.local_addr()?);
-    tokio::spawn(async { axum::serve(listener, pages).await });
-    if stays {
-        println!("chat at {address}/ROOM, until Ctrl-C");
-        return Ok(ctrl_c().await?);
-    }
+    let keep_serving = env::args().nth(1).as_deref() == Some("serve");
+    let port = if keep_serving { 4001 } else { 0 };
+    let listener = TcpListener::bind(("127.0.0.1", port)).await?;
+    let url = format!("ws://{}", listener.local_addr()?);
+    let router = Router::new().route("/{*topic}", get(join)).with_state(Chat::new(100));
+    tokio::spawn(async { axum::serve(listener, router).await });
 
-    let (mut all, _) = connect_async(format!("{address}/*")).await?;
-    let (mut anna, _) = connect_async(format!("{address}/rust")).await?;
-    let (mut bert, _) = connect_async(format!("{address}/rust")).await?;
-    let (mut cleo, _) = connect_async(format!("{address}/go")).await?;
-    anna.send("hello, Bert".into()).await?;
-    let heard = bert.next().await.ok_or("the server has gone")??;
-    println!("Bert hears {heard}");
-    cleo.send("is anybody here?".into()).await?;
-    let heard = cleo.next().await.ok_or("the server has gone")??;
-    println!("Cleo hears {heard}");
-    assert_eq!(heard.to_text()?, "go: is anybody here?");
+    if !keep_serving {
+        return demo(&url).await;
+    }
+    println!("Serving {url}/NAME until Ctrl-C");
+    Ok(ctrl_c().await?)
+}
+
+async fn demo(url: &str) -> Result<(), Box<dyn Error>> {
+    let (mut moderator, _) = connect_async(format!("{url}/*")).await?;
+    let (mut alice, _) = connect_async(format!("{url}/rust")).await?;
+    let (mut bob, _) = connect_async(format!("{url}/rust")).await?;
+    let (mut carol, _) = connect_async(format!("{url}/go")).await?;
+
+    alice.send("Hello, Bob".into()).await?;
+    let message = bob.next().await.ok_or("the server disconnected")??;
+    println!("Bob receives           {message}");
+
+    carol.send("Is anyone here?".into()).await?;
+    let message = carol.next().await.ok_or("the server disconnected")??;
+    println!("Carol receives         {message}");
+    assert_eq!(message.to_text()?, "go: Is anyone here?");
+
     for _ in 0..2 {
-        println!("the reader of all hears {}", all.next().await.ok_or("the server has gone")??);
+        let message = moderator.next().await.ok_or("the server disconnected")??;
+        println!("The moderator receives {message}");
     }
     Ok(())
 }

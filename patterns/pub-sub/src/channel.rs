@@ -1,80 +1,103 @@
-//! All messages go through one channel, a broadcast hub. Each subscriber reads everything, and keeps what it has
-//! subscribed to.
+//! Publish/subscribe over a single broadcast channel.
 //!
-//! There is no list of topics: so nothing can change while a message is delivered.
+//! Every subscriber receives every message and skips those that do not match its pattern. There is
+//! no list of topics, so subscribing cannot interfere with a delivery. In exchange, each message
+//! wakes all subscribers, and a busy topic can push a quiet topic's messages out of the channel.
+//!
+//! tokio drops old messages while it holds the channel's lock, so a message's destructor must not
+//! use the `PubSub`.
 
 use std::mem;
 use std::sync::Arc;
 
-use broadcast_hub::channel::{Hub, Subscriber as Listener};
+use tokio::sync::broadcast::{self, error::RecvError};
 
-use super::error::{BadPattern, check};
+use super::topic::{InvalidPattern, Message, validate_pattern};
 
-/// Messages by topic. Topics are words with slashes between them, such as `orders/eu/7`. Clones share them, and with the
-/// last clone they end.
+/// Delivers messages to the subscribers of their topic.
+///
+/// Clones share the same subscribers. Dropping the last clone ends all subscriptions.
 #[derive(Debug)]
-pub struct PubSub<T>(Arc<Hub<Arc<Message<T>>>>);
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Message<T> {
-    pub topic: String,
-    pub body: T,
+pub struct PubSub<T> {
+    sender: broadcast::Sender<Arc<Message<T>>>,
 }
 
-/// Gets what is published from now on.
+/// Receives the messages that match a pattern. Dropping it unsubscribes.
 #[derive(Debug)]
 pub struct Subscriber<T> {
     pattern: String,
-    messages: Listener<Arc<Message<T>>>,
+    receiver: broadcast::Receiver<Arc<Message<T>>>,
+    /// Missed messages that have not been reported yet. The count is kept here so that it survives
+    /// a cancelled `recv`.
     missed: u64,
 }
 
 impl<T> PubSub<T> {
-    /// A subscriber may be `room` messages of all topics behind before it misses some.
+    /// Creates a `PubSub` whose subscribers can fall at least `capacity` messages behind.
+    ///
+    /// Messages of all topics count. tokio rounds the capacity up to a power of two.
     ///
     /// # Panics
     ///
-    /// If `room` is 0: nobody would ever get a message.
-    pub fn new(room: usize) -> Self {
-        Self(Arc::new(Hub::new(room)))
+    /// If `capacity` is 0, because no message would ever be delivered.
+    pub fn new(capacity: usize) -> Self {
+        assert!(capacity > 0, "a `PubSub` needs a capacity of at least 1");
+        Self { sender: broadcast::Sender::new(capacity) }
     }
 
-    /// Listens to a topic; with `orders/*` to all that begin with `orders/`, and with `*` to everything.
+    /// Subscribes to one topic, to all topics with a prefix (`orders/*`), or to all topics (`*`).
     ///
     /// # Errors
     ///
-    /// If the `*` stands elsewhere.
-    pub fn subscribe(&self, pattern: &str) -> Result<Subscriber<T>, BadPattern> {
-        check(pattern)?;
-        Ok(Subscriber { pattern: pattern.to_owned(), messages: self.0.subscribe(), missed: 0 })
+    /// If the pattern has a `*` anywhere else.
+    pub fn subscribe(&self, pattern: &str) -> Result<Subscriber<T>, InvalidPattern> {
+        validate_pattern(pattern)?;
+        Ok(Subscriber { pattern: pattern.to_owned(), receiver: self.sender.subscribe(), missed: 0 })
     }
 
-    /// Never waits for a subscriber.
+    /// Sends a message to the subscribers of `topic` without waiting for any of them.
     pub fn publish(&self, topic: &str, body: T) {
-        self.0.publish(Arc::new(Message { topic: topic.to_owned(), body }));
+        let message = Arc::new(Message { topic: topic.to_owned(), body });
+        // Sending fails if there are no subscribers, in which case the message is not needed.
+        let _ = self.sender.send(message);
+    }
+}
+
+// Deriving `Clone` would require `T: Clone`.
+impl<T> Clone for PubSub<T> {
+    fn clone(&self) -> Self {
+        Self { sender: self.sender.clone() }
     }
 }
 
 impl<T> Subscriber<T> {
-    /// The next message, and how many were missed just before it, of whatever topic. `None` once nobody is left who
-    /// could publish, and all is read. To stop waiting, drop the future: no message is lost by it.
+    /// Waits for the next matching message and returns `(missed, message)`.
+    ///
+    /// `missed` is the number of messages, of any topic, that were lost since the previous call
+    /// because the subscriber was too slow. Returns `None` once the last `PubSub` has been dropped
+    /// and no matching message is left.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe. Dropping the future loses no message.
     pub async fn recv(&mut self) -> Option<(u64, Arc<Message<T>>)> {
         loop {
-            let (missed, message) = self.messages.recv().await?;
-            self.missed += missed;
-            let fits = match self.pattern.strip_suffix('*') {
-                Some(start) => message.topic.starts_with(start),
-                None => message.topic == self.pattern,
-            };
-            if fits {
-                return Some((mem::take(&mut self.missed), Arc::clone(message)));
+            match self.receiver.recv().await {
+                Ok(message) if self.matches(&message.topic) => {
+                    let missed = mem::take(&mut self.missed);
+                    return Some((missed, message));
+                }
+                Ok(_) => {}
+                Err(RecvError::Lagged(missed)) => self.missed += missed,
+                Err(RecvError::Closed) => return None,
             }
         }
     }
-}
 
-impl<T> Clone for PubSub<T> {
-    fn clone(&self) -> Self {
-        Self(Arc::clone(&self.0))
+    fn matches(&self, topic: &str) -> bool {
+        match self.pattern.strip_suffix('*') {
+            Some(prefix) => topic.starts_with(prefix),
+            None => topic == self.pattern,
+        }
     }
 }

@@ -1,11 +1,11 @@
 #![doc = include_str!("../README.md")]
 
 pub mod channel;
-mod error;
 pub mod lock;
 #[cfg(feature = "redis")]
-#[expect(clippy::disallowed_methods, reason = "no Redis tells that it is back")]
+#[expect(clippy::disallowed_methods, reason = "no event announces that Redis is back")]
 pub mod redis;
+mod topic;
 
-pub use error::BadPattern;
-pub use lock::{Message, PubSub, Subscriber};
+pub use lock::{PubSub, Subscriber};
+pub use topic::{InvalidPattern, Message};

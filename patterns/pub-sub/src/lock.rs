@@ -1,85 +1,84 @@
-//! A map behind a mutex has a broadcast hub for each topic, or pattern, that somebody has subscribed to.
+//! Publish/subscribe with a map from patterns to broadcast hubs, behind a mutex.
 //!
-//! To publish is to look up the hubs, and to send when the mutex is free again. So whoever subscribes or leaves
-//! meanwhile disturbs nobody.
+//! A pattern has a hub for as long as it has subscribers. Publishing looks up the few patterns that
+//! can match the topic, releases the lock, and then sends to their hubs. It works on its own list
+//! of hubs, so subscribing and unsubscribing cannot interfere with a delivery.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 
-use broadcast_hub::lock::{Hub, Subscriber as Listener};
+use broadcast_hub::Hub;
 use parking_lot::Mutex;
 
-use super::error::{BadPattern, check};
+use super::topic::{InvalidPattern, Message, validate_pattern};
 
-/// Messages by topic. Topics are words with slashes between them, such as `orders/eu/7`. Clones share them, and with the
-/// last clone they end.
+/// Delivers messages to the subscribers of their topic.
+///
+/// Clones share the same subscribers. Dropping the last clone ends all subscriptions.
 #[derive(Debug)]
 pub struct PubSub<T> {
-    room: usize,
-    topics: Arc<Topics<T>>,
+    capacity: usize,
+    routes: Arc<Routes<T>>,
 }
 
-type Topics<T> = Mutex<HashMap<String, Topic<T>>>;
-
-#[derive(Debug)]
-struct Topic<T> {
-    hub: Arc<Hub<Arc<Message<T>>>>,
-    /// Without any, the topic goes.
-    subscribers: usize,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Message<T> {
-    pub topic: String,
-    pub body: T,
-}
-
-/// Gets what is published from now on.
+/// Receives the messages that match a pattern. Dropping it unsubscribes.
 #[derive(Debug)]
 pub struct Subscriber<T> {
     pattern: String,
-    /// Does not keep them: a hub that is dropped tells its listeners that this was all.
-    topics: Weak<Topics<T>>,
-    messages: Listener<Arc<Message<T>>>,
+    /// A weak reference, so that dropping the last `PubSub` drops the hubs, which closes them.
+    routes: Weak<Routes<T>>,
+    messages: broadcast_hub::Subscriber<Arc<Message<T>>>,
+}
+
+type Routes<T> = Mutex<HashMap<String, Route<T>>>;
+
+#[derive(Debug)]
+struct Route<T> {
+    hub: Arc<Hub<Arc<Message<T>>>>,
+    /// Counted under the map's lock, so that exactly one subscriber sees that it is the last.
+    subscribers: usize,
 }
 
 impl<T> PubSub<T> {
-    /// A subscriber may be `room` messages behind before it misses some.
+    /// Creates a `PubSub` whose subscribers can fall `capacity` matching messages behind.
     ///
     /// # Panics
     ///
-    /// If `room` is 0: nobody would ever get a message.
-    pub fn new(room: usize) -> Self {
-        assert!(room > 0, "without room nothing is delivered");
-        Self { room, topics: Arc::default() }
+    /// If `capacity` is 0, because no message would ever be delivered.
+    pub fn new(capacity: usize) -> Self {
+        assert!(capacity > 0, "a `PubSub` needs a capacity of at least 1");
+        Self { capacity, routes: Arc::default() }
     }
 
-    /// Listens to a topic; with `orders/*` to all that begin with `orders/`, and with `*` to everything.
+    /// Subscribes to one topic, to all topics with a prefix (`orders/*`), or to all topics (`*`).
     ///
     /// # Errors
     ///
-    /// If the `*` stands elsewhere.
-    pub fn subscribe(&self, pattern: &str) -> Result<Subscriber<T>, BadPattern> {
-        check(pattern)?;
-        let mut topics = self.topics.lock();
-        let topic = topics.entry(pattern.to_owned()).or_insert_with(|| {
-            let hub = Arc::new(Hub::new(self.room));
-            Topic { hub, subscribers: 0 }
-        });
-        topic.subscribers += 1;
-        let (pattern, messages) = (pattern.to_owned(), topic.hub.subscribe());
-        Ok(Subscriber { pattern, topics: Arc::downgrade(&self.topics), messages })
+    /// If the pattern has a `*` anywhere else.
+    pub fn subscribe(&self, pattern: &str) -> Result<Subscriber<T>, InvalidPattern> {
+        validate_pattern(pattern)?;
+
+        let mut routes = self.routes.lock();
+        let new_route = || Route { hub: Arc::new(Hub::new(self.capacity)), subscribers: 0 };
+        let route = routes.entry(pattern.to_owned()).or_insert_with(new_route);
+        route.subscribers += 1;
+
+        Ok(Subscriber {
+            pattern: pattern.to_owned(),
+            routes: Arc::downgrade(&self.routes),
+            messages: route.hub.subscribe(),
+        })
     }
 
-    /// Never waits for a subscriber.
+    /// Sends a message to the subscribers of `topic` without waiting for any of them.
     pub fn publish(&self, topic: &str, body: T) {
-        let ends = topic.match_indices('/').map(|(at, _)| at + 1);
-        let patterns = ends.chain([0]).map(|end| format!("{}*", &topic[..end]));
-        let patterns = patterns.filter(|it| it != topic);
-        let topics = self.topics.lock();
-        let hub = |pattern: &str| Some(Arc::clone(&topics.get(pattern)?.hub));
-        let hubs: Vec<_> = patterns.filter_map(|it| hub(&it)).chain(hub(topic)).collect();
-        drop(topics); // whoever wakes up may want it
+        let patterns = matching_patterns(topic);
+
+        let routes = self.routes.lock();
+        let matching = patterns.iter().filter_map(|pattern| routes.get(pattern));
+        let hubs: Vec<_> = matching.map(|route| Arc::clone(&route.hub)).collect();
+        drop(routes);
+
         let message = Arc::new(Message { topic: topic.to_owned(), body });
         for hub in hubs {
             hub.publish(Arc::clone(&message));
@@ -87,28 +86,53 @@ impl<T> PubSub<T> {
     }
 }
 
+// Deriving `Clone` would require `T: Clone`.
+impl<T> Clone for PubSub<T> {
+    fn clone(&self) -> Self {
+        Self { capacity: self.capacity, routes: Arc::clone(&self.routes) }
+    }
+}
+
 impl<T> Subscriber<T> {
-    /// The next message, and how many were missed just before it. `None` once nobody is left who could publish, and all
-    /// is read. To stop waiting, drop the future: no message is lost by it.
+    /// Waits for the next matching message and returns `(missed, message)`.
+    ///
+    /// `missed` is the number of matching messages that were skipped just before this one because
+    /// the subscriber was too slow. Returns `None` once the last `PubSub` has been dropped and no
+    /// message is left.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe. Dropping the future loses no message.
     pub async fn recv(&mut self) -> Option<(u64, Arc<Message<T>>)> {
-        let (missed, message) = self.messages.recv().await?;
-        Some((missed, Arc::clone(message)))
+        self.messages.recv().await
     }
 }
 
 impl<T> Drop for Subscriber<T> {
     fn drop(&mut self) {
-        let Some(all) = self.topics.upgrade() else { return };
-        let mut topics = all.lock();
-        let topic = topics.get_mut(&self.pattern).expect("it stays as long as its subscribers");
-        topic.subscribers -= 1;
-        let _last = if topic.subscribers == 0 { topics.remove(&self.pattern) } else { None };
-        drop(topics); // before the messages, whose `drop` may want it
+        let Some(routes) = self.routes.upgrade() else { return };
+        let mut routes = routes.lock();
+        let route = routes.get_mut(&self.pattern).expect("a route outlives its subscribers");
+        route.subscribers -= 1;
+
+        if route.subscribers == 0 {
+            let unused = routes.remove(&self.pattern);
+            // Closing a hub wakes tasks, so it happens after the lock is released.
+            drop(routes);
+            drop(unused);
+        }
     }
 }
 
-impl<T> Clone for PubSub<T> {
-    fn clone(&self) -> Self {
-        Self { room: self.room, topics: Arc::clone(&self.topics) }
+/// Returns every pattern that matches `topic`. For `a/b` these are `*`, `a/*` and `a/b`.
+fn matching_patterns(topic: &str) -> Vec<String> {
+    let mut patterns = vec!["*".to_owned()];
+    for (slash, _) in topic.match_indices('/') {
+        patterns.push(format!("{}/*", &topic[..slash]));
     }
+    patterns.push(topic.to_owned());
+
+    // A topic such as `a/*` is the same as its last wildcard, and must not be delivered twice.
+    patterns.dedup();
+    patterns
 }

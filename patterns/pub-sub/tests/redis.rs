@@ -1,11 +1,10 @@
-//! Between processes, by a real Redis: `REDIS_URL` says where it is. Each `PubSub` here has connections of its own, as if
-//! it were one.
+//! Tests against the Redis server at `REDIS_URL`. Each `PubSub` has its own connections, so it
+//! behaves like a separate process.
 
-use std::env;
 use std::future::pending;
-use std::process::id;
 use std::sync::Arc;
 use std::time::Duration;
+use std::{env, process};
 
 use pub_sub::redis::{PubSub, Subscriber};
 use tokio::io::copy_bidirectional;
@@ -13,106 +12,148 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
-const WAIT: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
+/// How long to wait for a message that may have been lost, before publishing another.
+const RETRY_INTERVAL: Duration = Duration::from_millis(10);
 
-async fn next<T: Clone>(subscriber: &mut Subscriber<T>) -> (u64, String, T) {
-    let next = timeout(WAIT, subscriber.recv()).await.expect("it comes");
-    let (missed, message) = next.expect("there is more");
-    (missed, message.topic.clone(), message.body.clone())
+/// Returns the body of the next message, which must not follow a gap.
+async fn next(subscriber: &mut Subscriber<u64>) -> u64 {
+    let received = timeout(TIMEOUT, subscriber.recv()).await.expect("no message arrived");
+    let (missed, message) = received.expect("the subscription ended");
+    assert_eq!(missed, 0);
+    message.body
 }
 
+/// The steps share one test because `CLIENT KILL` would disturb tests that run in parallel.
 #[tokio::test]
-async fn every_process_hears_the_others_and_learns_what_it_has_missed() {
+async fn processes_share_topics_and_report_lost_messages() {
     let Ok(url) = env::var("REDIS_URL") else {
-        return println!("SKIP topics in Redis: REDIS_URL says where one is");
+        println!("SKIP topics in Redis: set REDIS_URL to run this test");
+        return;
     };
-    let name = format!("test:{}", id());
+    let name = format!("test:{}", process::id());
     let shop = PubSub::open(&url, &name, 100).await.unwrap();
     let office = PubSub::open(&url, &name, 100).await.unwrap();
-    let mut europe = office.subscribe("orders/eu").unwrap();
-    let mut all = office.subscribe("*").unwrap();
-    let mut own = shop.subscribe("orders/*").unwrap();
-    assert!(office.subscribe("orders*").is_err());
-    for (topic, body) in [("orders/us", 1_u64), ("orders/eu", 2)] {
-        shop.publish(topic, body).await.unwrap();
-    }
-    assert_eq!(next(&mut europe).await, (0, "orders/eu".into(), 2));
-    for subscriber in [&mut all, &mut own] {
-        assert_eq!(next(subscriber).await, (0, "orders/us".into(), 1));
-        assert_eq!(next(subscriber).await, (0, "orders/eu".into(), 2));
-    }
+    let mut admin = redis::Client::open(url).unwrap().get_connection().unwrap();
 
-    // Redis throws all listeners out. What is published until they are back is missed, and counted.
-    let mut redis = redis::Client::open(url).unwrap().get_connection().unwrap();
-    redis::cmd("CLIENT").arg(&["KILL", "TYPE", "pubsub"]).exec(&mut redis).unwrap();
-    let (mut published, mut heard) = (2, None);
-    while heard.is_none() {
-        published += 1;
-        assert!(published < 1_000, "nobody came back");
-        shop.publish("orders/eu", published).await.unwrap();
-        heard = timeout(WAIT / 1_000, all.recv()).await.ok();
-    }
-    let (missed, message) = heard.unwrap().unwrap();
-    assert!(missed > 0, "nobody was thrown out");
-    assert_eq!(message.body, 3 + missed);
-    let mut last = message.body;
-    while last < published {
-        last = next(&mut all).await.2;
-    }
+    messages_reach_every_process(&shop, &office).await;
 
-    // Redis comes back with an old copy, so that later messages have the numbers of those that were missed.
-    redis::cmd("CLIENT").arg(&["KILL", "TYPE", "pubsub"]).exec(&mut redis).unwrap();
-    let mut heard = None;
-    while heard.is_none() {
-        shop.publish("orders/eu", 0).await.unwrap();
-        redis::cmd("DECR").arg(&name).exec(&mut redis).unwrap();
-        heard = timeout(WAIT / 1_000, all.recv()).await.ok();
-    }
-    assert!(heard.unwrap().unwrap().0 > 0, "nobody was told");
+    let mut subscriber = office.subscribe("*").unwrap();
+    a_disconnect_is_reported(&shop, &mut subscriber, &mut admin).await;
+    a_counter_rollback_is_reported(&shop, &mut subscriber, &mut admin, &name).await;
 
     drop(office);
-    while let Some((missed, _)) = timeout(WAIT, all.recv()).await.expect("it ends") {
+    while let Some((missed, _)) = timeout(TIMEOUT, subscriber.recv()).await.unwrap() {
         assert_eq!(missed, 0);
     }
 }
 
-/// Stands before the server. Those who are connected when it hangs hear nothing any more, and are not told so.
-async fn forward(between: TcpListener, server: String, hangs: Arc<Notify>) {
+async fn messages_reach_every_process(shop: &PubSub<u64>, office: &PubSub<u64>) {
+    let mut europe = office.subscribe("orders/eu").unwrap();
+    let mut remote = office.subscribe("*").unwrap();
+    let mut local = shop.subscribe("orders/*").unwrap();
+    assert!(office.subscribe("orders*").is_err());
+
+    shop.publish("orders/us", 1).await.unwrap();
+    shop.publish("orders/eu", 2).await.unwrap();
+
+    assert_eq!(next(&mut europe).await, 2);
+    for subscriber in [&mut remote, &mut local] {
+        assert_eq!(next(subscriber).await, 1);
+        assert_eq!(next(subscriber).await, 2);
+    }
+}
+
+fn disconnect_listeners(admin: &mut redis::Connection) {
+    redis::cmd("CLIENT").arg(&["KILL", "TYPE", "pubsub"]).exec(admin).unwrap();
+}
+
+async fn a_disconnect_is_reported(
+    publisher: &PubSub<u64>,
+    subscriber: &mut Subscriber<u64>,
+    admin: &mut redis::Connection,
+) {
+    disconnect_listeners(admin);
+    for number in 0..1_000 {
+        publisher.publish("orders/eu", number).await.unwrap();
+        let Ok(received) = timeout(RETRY_INTERVAL, subscriber.recv()).await else { continue };
+
+        let (missed, message) = received.unwrap();
+        assert!(missed > 0);
+        assert_eq!(missed, message.body, "all earlier messages were lost");
+        for later in message.body + 1..=number {
+            assert_eq!(next(subscriber).await, later);
+        }
+        return;
+    }
+    panic!("the listener did not reconnect");
+}
+
+/// Simulates a restore from an older copy: new messages reuse the numbers of the lost ones.
+async fn a_counter_rollback_is_reported(
+    publisher: &PubSub<u64>,
+    subscriber: &mut Subscriber<u64>,
+    admin: &mut redis::Connection,
+    name: &str,
+) {
+    disconnect_listeners(admin);
+    for _ in 0..1_000 {
+        publisher.publish("orders/eu", 0).await.unwrap();
+        redis::cmd("DECR").arg(name).exec(admin).unwrap();
+        let Ok(received) = timeout(RETRY_INTERVAL, subscriber.recv()).await else { continue };
+
+        let (missed, _) = received.unwrap();
+        assert!(missed > 0);
+        return;
+    }
+    panic!("the listener did not reconnect");
+}
+
+#[tokio::test]
+async fn stalled_connections_are_replaced() {
+    let Ok(url) = env::var("REDIS_URL") else {
+        println!("SKIP stalled connections: set REDIS_URL to run this test");
+        return;
+    };
+    let (_scheme, rest) = url.split_once("://").unwrap();
+    let without_password = rest.rsplit('@').next().unwrap();
+    let server = without_password.split('/').next().unwrap();
+
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let proxy_url = url.replace(server, &listener.local_addr().unwrap().to_string());
+    let stall = Arc::new(Notify::new());
+    tokio::spawn(run_proxy(listener, server.to_owned(), Arc::clone(&stall)));
+
+    let name = format!("test:stalled:{}", process::id());
+    let shop = PubSub::open(&proxy_url, &name, 100).await.unwrap();
+    let mut subscriber = shop.subscribe("*").unwrap();
+    stall.notify_waiters();
+    assert!(shop.publish("orders", 0).await.is_err());
+
+    let recover = async {
+        loop {
+            shop.publish("orders", 1).await.unwrap();
+            if let Ok(received) = timeout(10 * RETRY_INTERVAL, subscriber.recv()).await {
+                return received.unwrap();
+            }
+        }
+    };
+    let (missed, _) = timeout(3 * TIMEOUT, recover).await.expect("the listener did not reconnect");
+    assert!(missed > 0);
+}
+
+/// Forwards connections to `server`. On `stall`, the open ones go silent without being closed.
+async fn run_proxy(listener: TcpListener, server: String, stall: Arc<Notify>) {
     loop {
-        let (mut client, _) = between.accept().await.unwrap();
-        let (server, hangs) = (server.clone(), Arc::clone(&hangs));
+        let (mut client, _) = listener.accept().await.unwrap();
+        let server = server.clone();
+        let stall = Arc::clone(&stall);
         tokio::spawn(async move {
             let mut server = TcpStream::connect(server).await.unwrap();
             tokio::select! {
                 _ = copy_bidirectional(&mut client, &mut server) => {}
-                () = hangs.notified() => pending().await,
+                () = stall.notified() => pending().await,
             }
         });
     }
-}
-
-#[tokio::test]
-async fn connections_that_hang_are_replaced() {
-    let Ok(url) = env::var("REDIS_URL") else {
-        return println!("SKIP connections that hang: REDIS_URL says where one is");
-    };
-    let server = url.split_once("://").unwrap().1.rsplit('@').next().unwrap();
-    let server = server.split('/').next().unwrap();
-    let between = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let url = url.replace(server, &between.local_addr().unwrap().to_string());
-    let hangs = Arc::new(Notify::new());
-    tokio::spawn(forward(between, server.to_owned(), Arc::clone(&hangs)));
-    let shop = PubSub::open(&url, &format!("test:hangs:{}", id()), 100).await.unwrap();
-    let mut all = shop.subscribe("*").unwrap();
-    hangs.notify_waiters();
-    assert!(shop.publish("orders", 0).await.is_err());
-    let heard = async {
-        loop {
-            shop.publish("orders", 1).await.unwrap();
-            if let Ok(heard) = timeout(WAIT / 100, all.recv()).await {
-                return heard.unwrap().0;
-            }
-        }
-    };
-    assert!(timeout(3 * WAIT, heard).await.expect("it is heard again") > 0);
 }
