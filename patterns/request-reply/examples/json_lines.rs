@@ -1,14 +1,16 @@
-//! A server that answers lines of JSON, and a client that asks it 1,000 questions at once over one connection. Whoever
-//! has `nc` can ask too:
+//! A server, and a client that sends it 1,000 concurrent requests over one connection.
+//!
+//! With `serve`, the server keeps running so that you can talk to it yourself:
 //!
 //! ```text
-//! cargo run -p request-reply --example json_lines serve
+//! cargo run -p request-reply --example json_lines -- serve
 //! echo '{"id": 1, "ask": {"add": [2, 3]}}' | nc -N 127.0.0.1 4000
 //! ```
 
 use std::env;
 use std::error::Error;
-use std::time::{Duration, Instant};
+use std::net::SocketAddr;
+use std::time::Duration;
 
 use request_reply::{Client, serve};
 use serde_json::{Value, json};
@@ -17,58 +19,61 @@ use tokio::signal::ctrl_c;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-async fn answer(ask: Value) -> Value {
-    if let Some(numbers) = ask["add"].as_array() {
-        return json!(numbers.iter().filter_map(Value::as_i64).sum::<i64>());
+async fn handle(request: Value) -> Value {
+    if let Some(numbers) = request["add"].as_array() {
+        json!(numbers.iter().filter_map(Value::as_i64).sum::<i64>())
+    } else if let Some(seconds) = request["wait"].as_u64() {
+        #[expect(clippy::disallowed_methods, reason = "waiting is what the client asked for")]
+        sleep(Duration::from_secs(seconds)).await;
+        json!("done")
+    } else {
+        json!({ "error": r#"expected {"add": [2, 3]} or {"wait": 1}"# })
     }
-    match ask["wait"].as_u64() {
-        Some(seconds) => {
-            #[expect(clippy::disallowed_methods, reason = "the client asked for it")]
-            sleep(Duration::from_secs(seconds)).await;
-            json!("done")
-        }
-        None => json!({ "error": "ask {\"add\": [2, 3]} or {\"wait\": 1}" }),
+}
+
+async fn accept_connections(listener: TcpListener) {
+    while let Ok((connection, peer)) = listener.accept().await {
+        tokio::spawn(async move {
+            if let Err(error) = serve(connection, handle).await {
+                println!("{peer}: {error}");
+            }
+        });
     }
 }
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
-    let stays = env::args().nth(1).as_deref() == Some("serve");
-    let listener = TcpListener::bind(if stays { "127.0.0.1:4000" } else { "127.0.0.1:0" }).await?;
+    let keep_serving = env::args().nth(1).as_deref() == Some("serve");
+    let port = if keep_serving { 4000 } else { 0 };
+    let listener = TcpListener::bind(("127.0.0.1", port)).await?;
     let address = listener.local_addr()?;
-    let server = tokio::spawn(async move {
-        while let Ok((connection, client)) = listener.accept().await {
-            tokio::spawn(async move {
-                if let Err(error) = serve(connection, answer).await {
-                    println!("{client}: {error}");
-                }
-            });
-        }
-    });
-    if stays {
-        println!("answers at {address}, until Ctrl-C");
-        ctrl_c().await?;
-        return Ok(());
-    }
+    tokio::spawn(accept_connections(listener));
 
+    if !keep_serving {
+        return demo(address).await;
+    }
+    println!("Serving {address} until Ctrl-C");
+    Ok(ctrl_c().await?)
+}
+
+async fn demo(address: SocketAddr) -> Result<(), Box<dyn Error>> {
     let client = Client::new(TcpStream::connect(address).await?);
-    let start = Instant::now();
+
+    let slow = timeout(Duration::from_millis(100), client.call(json!({ "wait": 60 }))).await;
+    assert!(slow.is_err());
+    println!("The slow call timed out, and the server is still working on it.");
+
     let mut calls = JoinSet::new();
     for number in 0..1_000 {
         let client = client.clone();
         calls.spawn(async move { client.call(json!({ "add": [number, 1] })).await });
     }
-    let slow = client.call(json!({ "wait": 60 }));
-    let gave_up = timeout(Duration::from_millis(500), slow).await.is_err();
-    let answers = calls.join_all().await.into_iter().collect::<Result<Vec<_>, _>>()?;
-    let sum: i64 = answers.iter().filter_map(Value::as_i64).sum();
-    println!(
-        "{} answers, {} ms, the slow one given up: {gave_up}",
-        answers.len(),
-        start.elapsed().as_millis()
-    );
-    assert!(gave_up && sum == 500_500);
 
-    server.abort();
+    let mut total = 0;
+    for reply in calls.join_all().await {
+        total += reply?.as_i64().ok_or("the reply is not a number")?;
+    }
+    println!("Meanwhile, 1,000 other calls got their replies, which add up to {total}.");
+    assert_eq!(total, 500_500);
     Ok(())
 }

@@ -1,130 +1,166 @@
-//! A task owns the open calls. It gets a call through a channel, writes the question, and finds by an answer's number
-//! whose it is.
+//! A client in which one task owns the map of pending calls.
 //!
-//! When the connection has ended it goes on answering calls, with the reason.
+//! A caller sends the task its request and a oneshot channel for the reply. The task assigns an ID,
+//! writes the request, and passes each reply to the call with the same ID.
+//!
+//! When the connection closes, the task records the reason and drops all the oneshot senders, which
+//! wakes their callers.
 
-use std::collections::HashMap;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
 
-use futures_util::{SinkExt, StreamExt};
-use serde_json::{Value, json};
+use serde_json::Value;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
-use tokio_util::codec::{Framed, LinesCodec};
 
-use super::error::{CallError, Closed};
+use super::protocol::{CallError, Closed, Reader, encode_request, write_lines};
 
-/// A longer question fails, and a longer answer ends the connection.
-const LONGEST: usize = 1 << 20;
-/// So many calls may wait to be written.
-const ROOM: usize = 100;
+/// The number of calls that can be queued for the task before callers have to wait.
+const QUEUE_CAPACITY: usize = 100;
 
-/// One end of a connection. Clones share it, and the last that is dropped ends it.
+/// Makes concurrent calls over one connection.
+///
+/// Clones share the connection. Dropping the last clone closes it.
 #[derive(Clone, Debug)]
 pub struct Client {
     calls: mpsc::Sender<Call>,
-    late: Arc<AtomicU64>,
+    close_reason: Arc<OnceLock<Closed>>,
+    /// Dropping the set aborts the task, even if it is stuck writing.
     _task: Arc<JoinSet<()>>,
 }
 
-type Answer = oneshot::Sender<Result<Value, CallError>>;
-
-#[derive(Debug)]
 struct Call {
-    ask: Value,
-    answer: Answer,
+    request: Value,
+    reply: ReplySender,
 }
 
+type ReplySender = oneshot::Sender<Result<Value, CallError>>;
+
 impl Client {
+    /// Creates a client that uses `connection`.
+    ///
     /// # Panics
     ///
-    /// Outside of a tokio runtime.
+    /// If called outside a tokio runtime.
     pub fn new(connection: impl AsyncRead + AsyncWrite + Send + 'static) -> Self {
-        let (calls, mut waiting) = mpsc::channel(ROOM);
-        let late = Arc::new(AtomicU64::new(0));
-        let theirs = Arc::clone(&late);
+        let (calls, inbox) = mpsc::channel(QUEUE_CAPACITY);
+        let close_reason = Arc::new(OnceLock::new());
+
         let mut task = JoinSet::new();
-        task.spawn(async move {
-            let mut open = HashMap::new();
-            let Err(why) = run(connection, &mut waiting, &mut open, &theirs).await else { return };
-            for (_, answer) in open {
-                let _ = answer.send(Err(why.clone().into()));
-            }
-            while let Some(Call { answer, .. }) = waiting.recv().await {
-                let _ = answer.send(Err(why.clone().into()));
-            }
-        });
-        Self { calls, late, _task: Arc::new(task) }
+        task.spawn(run_connection(connection, inbox, Arc::clone(&close_reason)));
+        Self { calls, close_reason, _task: Arc::new(task) }
     }
 
-    /// Asks, and waits for the answer. To stop waiting, drop the future, for instance by a `timeout`.
+    /// Sends a request and waits for its reply. There is no built-in timeout.
     ///
     /// # Errors
     ///
-    /// If the connection has ended, or does; or if the server cannot answer this question.
-    pub async fn call(&self, ask: Value) -> Result<Value, CallError> {
-        let (answer, answered) = oneshot::channel();
-        let _ = self.calls.send(Call { ask, answer }).await;
-        answered.await.unwrap_or_else(|_| Err(Closed("its task has ended".into()).into()))
+    /// If the connection closes first, or if the server could not handle this request.
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future affects no other call. The server may still handle the request, in which
+    /// case the reply is discarded.
+    pub async fn call(&self, request: Value) -> Result<Value, CallError> {
+        let (sender, reply) = oneshot::channel();
+        // If sending fails, the oneshot sender is dropped and the wait below ends at once.
+        let _ = self.calls.send(Call { request, reply: sender }).await;
+
+        reply.await.unwrap_or_else(|_| match self.close_reason.get() {
+            Some(reason) => Err(reason.clone().into()),
+            None => Err(Closed("the client's task has stopped".into()).into()),
+        })
     }
 
-    /// How many answers came when nobody waited for them any more.
-    pub fn late(&self) -> u64 {
-        self.late.load(Relaxed)
+    /// Returns `true` if the connection is known to be closed, so that every call will fail.
+    pub fn is_closed(&self) -> bool {
+        self.calls.is_closed()
     }
 }
 
-/// Until nobody is left who could ask, or the connection ends.
-async fn run(
+async fn run_connection(
     connection: impl AsyncRead + AsyncWrite,
-    calls: &mut mpsc::Receiver<Call>,
-    open: &mut HashMap<u64, Answer>,
-    late: &AtomicU64,
-) -> Result<(), Closed> {
-    let (mut write, mut read) =
-        Framed::new(connection, LinesCodec::new_with_max_length(LONGEST)).split();
-    let (mut next, mut most) = (1, 2 * ROOM);
+    mut inbox: mpsc::Receiver<Call>,
+    close_reason: Arc<OnceLock<Closed>>,
+) {
+    let (reader, writer) = tokio::io::split(connection);
+    let (outbox, lines) = mpsc::channel(1);
+    let mut pending = PendingCalls::default();
+
+    // Both run at once, because the server may stop reading until we read its replies.
+    let reason = tokio::select! {
+        biased;
+        reason = dispatch(Reader::new(reader), &mut inbox, &outbox, &mut pending) => reason,
+        Err(reason) = write_lines(writer, lines) => reason,
+    };
+
+    // The reason is set first, because callers read it as soon as their sender is dropped.
+    let _ = close_reason.set(reason);
+    inbox.close();
+    drop(pending);
+    while inbox.recv().await.is_some() {}
+}
+
+/// Starts calls and passes replies to them until the connection closes, and returns the reason.
+async fn dispatch(
+    mut reader: Reader<impl AsyncRead + Unpin>,
+    inbox: &mut mpsc::Receiver<Call>,
+    outbox: &mpsc::Sender<String>,
+    pending: &mut PendingCalls,
+) -> Closed {
     loop {
-        // A question is written bit by bit, or the server could not get rid of its answers meanwhile.
-        let call = async {
-            write.flush().await.map_err(|error| Closed(error.to_string()))?;
-            Ok(calls.recv().await)
+        // Reserve space before taking a call, so that a full outbox never stops us from reading.
+        let next_call = async {
+            let slot = outbox.reserve().await.ok()?;
+            let call = inbox.recv().await?;
+            Some((slot, call))
         };
+
         tokio::select! {
-            call = call => {
-                let Some(Call { ask, answer }) = call? else { return Ok(()) };
-                if open.len() == most {
-                    open.retain(|_, answer| !answer.is_closed()); // those who gave up
-                    most = 2 * open.len().max(ROOM);
-                }
-                let line = json!({ "id": next, "ask": ask }).to_string();
-                if line.len() > LONGEST {
-                    let _ = answer.send(Err(CallError::Failed("the question is longer than 1 MiB".into())));
-                    continue;
-                }
-                open.insert(next, answer);
-                write.feed(line).await.map_err(|error| Closed(error.to_string()))?;
-                next += 1;
-            }
-            line = read.next() => {
-                let line = line.ok_or_else(|| Closed("the server has closed it".into()))?;
-                let line = line.map_err(|error| Closed(error.to_string()))?;
-                if line.is_empty() {
-                    continue; // the server works
-                }
-                let answer: Result<Value, _> = serde_json::from_str(&line);
-                let mut answer = answer.map_err(|error| Closed(format!("no valid JSON: {error}")))?;
-                let id = answer["id"].as_u64().ok_or_else(|| Closed(format!("the server says {line}")))?;
-                let result = match answer["error"].as_str() {
-                    Some(why) => Err(CallError::Failed(why.into())),
-                    None => Ok(answer["answer"].take()),
-                };
-                if open.remove(&id).is_none_or(|call| call.send(result).is_err()) {
-                    late.fetch_add(1, Relaxed);
+            biased;
+            reply = reader.next_reply() => match reply {
+                Ok(reply) => pending.finish(reply.id, reply.result),
+                Err(reason) => return reason,
+            },
+            Some((slot, call)) = next_call => {
+                let id = pending.insert(call.reply);
+                match encode_request(id, &call.request) {
+                    Ok(line) => slot.send(line),
+                    Err(error) => pending.finish(id, Err(error)),
                 }
             }
+        }
+    }
+}
+
+#[derive(Default)]
+struct PendingCalls {
+    senders: BTreeMap<u64, ReplySender>,
+    last_id: u64,
+    /// The size of the map at which cancelled calls are removed next.
+    sweep_at: usize,
+}
+
+impl PendingCalls {
+    /// Adds a call and returns its ID.
+    fn insert(&mut self, sender: ReplySender) -> u64 {
+        // A cancelled call cannot remove itself, and its reply may never come. Sweeping each time
+        // the map has doubled keeps the average cost per call constant.
+        if self.senders.len() >= self.sweep_at {
+            self.senders.retain(|_, sender| !sender.is_closed());
+            self.sweep_at = 2 * self.senders.len();
+        }
+
+        self.last_id += 1;
+        self.senders.insert(self.last_id, sender);
+        self.last_id
+    }
+
+    fn finish(&mut self, id: u64, result: Result<Value, CallError>) {
+        // The reply to a cancelled call is discarded.
+        if let Some(sender) = self.senders.remove(&id) {
+            let _ = sender.send(result);
         }
     }
 }

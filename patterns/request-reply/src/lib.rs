@@ -1,10 +1,13 @@
 #![doc = include_str!("../README.md")]
 
 pub mod channel;
-mod error;
 pub mod lock;
+mod protocol;
+pub mod reconnect;
+#[expect(clippy::disallowed_methods, reason = "heartbeats are sent on a timer")]
 pub mod server;
 
-pub use error::{CallError, Closed};
 pub use lock::Client;
+pub use protocol::{CallError, Closed};
+pub use reconnect::ReconnectingClient;
 pub use server::serve;

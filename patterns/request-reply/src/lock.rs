@@ -1,145 +1,154 @@
-//! Open calls wait in a map behind a mutex. A task writes questions and reads answers, and finds by an answer's number
-//! who waits for it.
+//! A client that keeps its pending calls in a map behind a mutex.
 //!
-//! A call takes itself out of the map when it ends, however it does.
+//! A call adds itself to the map under a fresh ID and then queues its request. A background task
+//! writes the requests, reads the replies, and passes each reply to the call with the same ID.
+//!
+//! When the connection closes, the map is replaced by the reason, under the same lock. So a call
+//! either was in the map and is told, or finds the reason there. It cannot be left waiting.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::mem;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicU64, Ordering};
 
-use futures_util::{SinkExt, Stream, StreamExt};
 use parking_lot::Mutex;
-use scopeguard::{defer, guard};
-use serde_json::{Value, json};
+use serde_json::Value;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
-use tokio_util::codec::{Framed, LinesCodec, LinesCodecError};
 
-use super::error::{CallError, Closed};
+use super::protocol::{CallError, Closed, Reader, encode_request, write_lines};
 
-/// A longer question fails, and a longer answer ends the connection.
-const LONGEST: usize = 1 << 20;
-/// So many questions may wait to be written.
-const ROOM: usize = 100;
+/// The number of requests that can be queued for writing before callers have to wait.
+const QUEUE_CAPACITY: usize = 100;
 
-/// One end of a connection. Clones share it, and the last that is dropped ends it.
+/// Makes concurrent calls over one connection.
+///
+/// Clones share the connection. Dropping the last clone closes it.
 #[derive(Clone, Debug)]
 pub struct Client {
-    questions: mpsc::Sender<String>,
-    calls: Arc<Calls>,
+    shared: Arc<Shared>,
+    outbox: mpsc::Sender<String>,
+    /// Dropping the set aborts the task, even if it is stuck writing.
     _task: Arc<JoinSet<()>>,
 }
 
-type Answer = oneshot::Sender<Result<Value, CallError>>;
-
 #[derive(Debug)]
-struct Calls {
-    /// By number; or why there will be no more.
-    open: Mutex<Result<HashMap<u64, Answer>, Closed>>,
-    next: AtomicU64,
-    late: AtomicU64,
+struct Shared {
+    next_id: AtomicU64,
+    state: Mutex<State>,
 }
 
+#[derive(Debug)]
+enum State {
+    Open { pending: BTreeMap<u64, ReplySender> },
+    Closed(Closed),
+}
+
+type ReplySender = oneshot::Sender<Result<Value, CallError>>;
+
 impl Client {
+    /// Creates a client that uses `connection`.
+    ///
     /// # Panics
     ///
-    /// Outside of a tokio runtime.
+    /// If called outside a tokio runtime.
     pub fn new(connection: impl AsyncRead + AsyncWrite + Send + 'static) -> Self {
-        let (mut write, read) =
-            Framed::new(connection, LinesCodec::new_with_max_length(LONGEST)).split();
-        let (questions, mut waiting) = mpsc::channel::<String>(ROOM);
-        let (open, next, late) =
-            (Mutex::new(Ok(HashMap::new())), AtomicU64::new(1), AtomicU64::new(0));
-        let calls = Arc::new(Calls { open, next, late });
-        // However the task ends, also with its runtime, it tells those who wait.
-        let mut end =
-            guard((Arc::clone(&calls), Closed("its task has ended".into())), |(calls, why)| {
-                let open = mem::replace(&mut *calls.open.lock(), Err(why));
-                drop(open); // which wakes them
-            });
+        let state = Mutex::new(State::Open { pending: BTreeMap::new() });
+        let shared = Arc::new(Shared { next_id: AtomicU64::new(1), state });
+        let (outbox, lines) = mpsc::channel(QUEUE_CAPACITY);
+
+        // The guard also fails the calls if the task is dropped because its runtime shuts down.
+        let guard = scopeguard::guard(Arc::clone(&shared), |shared| {
+            shared.close(&Closed("the client's task has stopped".into()));
+        });
         let mut task = JoinSet::new();
         task.spawn(async move {
-            let (calls, why) = &mut *end;
-            let write = async {
-                while let Some(question) = waiting.recv().await {
-                    if let Err(error) = write.send(question).await {
-                        return Closed(error.to_string());
-                    }
-                }
-                Closed("nobody asks any more".into())
+            let (reader, writer) = tokio::io::split(connection);
+            // Both run at once, because the server may stop reading until we read its replies.
+            let reason = tokio::select! {
+                biased;
+                reason = guard.route_replies(Reader::new(reader)) => reason,
+                Err(reason) = write_lines(writer, lines) => reason,
             };
-            // Both at the same time: the server may stop reading until we have read what it says.
-            *why = tokio::select! {
-                why = calls.read(read) => why,
-                why = write => why,
-            };
+            guard.close(&reason);
         });
-        Self { questions, calls, _task: Arc::new(task) }
+
+        Self { shared, outbox, _task: Arc::new(task) }
     }
 
-    /// Asks, and waits for the answer. To stop waiting, drop the future, for instance by a `timeout`.
+    /// Sends a request and waits for its reply. There is no built-in timeout.
     ///
     /// # Errors
     ///
-    /// If the connection has ended, or does; or if the server cannot answer this question.
-    pub async fn call(&self, ask: Value) -> Result<Value, CallError> {
-        let (answer, answered) = oneshot::channel();
-        let id = self.calls.next.fetch_add(1, Relaxed);
-        let question = json!({ "id": id, "ask": ask }).to_string();
-        if question.len() > LONGEST {
-            return Err(CallError::Failed("the question is longer than 1 MiB".into()));
+    /// If the connection closes first, or if the server could not handle this request.
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future affects no other call. The server may still handle the request, in which
+    /// case the reply is discarded.
+    pub async fn call(&self, request: Value) -> Result<Value, CallError> {
+        let id = self.shared.next_id.fetch_add(1, Ordering::Relaxed);
+        let line = encode_request(id, &request)?;
+
+        // Register before sending, or the reply could arrive first and be discarded.
+        let (sender, reply) = oneshot::channel();
+        self.shared.register(id, sender)?;
+        scopeguard::defer! {
+            self.shared.unregister(id);
         }
-        self.calls.open.lock().as_mut().map_err(|why| why.clone())?.insert(id, answer);
-        defer! { self.calls.take(id); }
-        // If nobody writes it, there is no answer either.
-        let _ = self.questions.send(question).await;
-        answered.await.unwrap_or_else(|_| {
-            let why = self.calls.open.lock().as_ref().err().cloned();
-            Err(why.expect("it has ended").into())
-        })
+
+        // Sending fails if the connection is closing, and then the reason arrives as the reply.
+        let _ = self.outbox.send(line).await;
+        reply.await.expect("every registered call gets a reply or an error")
     }
 
-    /// How many answers came when nobody waited for them any more.
-    pub fn late(&self) -> u64 {
-        self.calls.late.load(Relaxed)
+    /// Returns `true` if the connection is known to be closed, so that every call will fail.
+    pub fn is_closed(&self) -> bool {
+        matches!(*self.shared.state.lock(), State::Closed(_))
     }
 }
 
-impl Calls {
-    /// Hands out answers until the connection ends, and says why it did.
-    async fn read(
-        &self,
-        mut lines: impl Stream<Item = Result<String, LinesCodecError>> + Unpin,
-    ) -> Closed {
-        while let Some(line) = lines.next().await {
-            let line = match line {
-                Ok(line) => line,
-                Err(error) => return Closed(error.to_string()),
-            };
-            if line.is_empty() {
-                continue; // the server works
-            }
-            let mut answer: Value = match serde_json::from_str(&line) {
-                Ok(answer) => answer,
-                Err(error) => return Closed(format!("no valid JSON: {error}")),
-            };
-            let Some(id) = answer["id"].as_u64() else {
-                return Closed(format!("the server says {line}"));
-            };
-            let result = match answer["error"].as_str() {
-                Some(why) => Err(CallError::Failed(why.into())),
-                None => Ok(answer["answer"].take()),
-            };
-            if self.take(id).is_none_or(|call| call.send(result).is_err()) {
-                self.late.fetch_add(1, Relaxed);
-            }
-        }
-        Closed("the server has closed it".into())
+impl Shared {
+    fn register(&self, id: u64, sender: ReplySender) -> Result<(), Closed> {
+        match &mut *self.state.lock() {
+            State::Open { pending } => pending.insert(id, sender),
+            State::Closed(reason) => return Err(reason.clone()),
+        };
+        Ok(())
     }
 
-    fn take(&self, id: u64) -> Option<Answer> {
-        self.open.lock().as_mut().ok()?.remove(&id)
+    fn unregister(&self, id: u64) -> Option<ReplySender> {
+        match &mut *self.state.lock() {
+            State::Open { pending } => pending.remove(&id),
+            State::Closed(_) => None,
+        }
+    }
+
+    /// Passes replies to their calls until the connection closes, and returns the reason.
+    async fn route_replies(&self, mut reader: Reader<impl AsyncRead + Unpin>) -> Closed {
+        loop {
+            let reply = match reader.next_reply().await {
+                Ok(reply) => reply,
+                Err(reason) => return reason,
+            };
+            // The reply to a cancelled call is discarded.
+            if let Some(sender) = self.unregister(reply.id) {
+                let _ = sender.send(reply.result);
+            }
+        }
+    }
+
+    /// Fails all pending and future calls. Only the first reason is kept.
+    fn close(&self, reason: &Closed) {
+        let mut state = self.state.lock();
+        let State::Open { pending } = &mut *state else { return };
+        let pending = mem::take(pending);
+        *state = State::Closed(reason.clone());
+        drop(state);
+
+        for sender in pending.into_values() {
+            let _ = sender.send(Err(reason.clone().into()));
+        }
     }
 }

@@ -1,84 +1,98 @@
-//! Answers the questions of one connection, several at once and each when it is ready.
+//! A server that handles the requests of one connection concurrently.
 //!
-//! All of them are worked on by the task that calls this. So when the connection ends, or the task, so do they.
+//! The handlers are futures inside [`serve`], not separate tasks. They can therefore borrow from
+//! the caller, and they are all cancelled when `serve` returns or is dropped.
 
 use std::panic::AssertUnwindSafe;
-use std::pin::pin;
 use std::time::Duration;
 
-use futures_util::{FutureExt, SinkExt, StreamExt, TryStreamExt};
-use serde_json::{Value, json};
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
+use serde_json::Value;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::mpsc;
-use tokio::time::timeout;
-use tokio_util::codec::{Framed, LinesCodec, LinesCodecError};
+use tokio::time::sleep;
 
-use super::error::Closed;
+use super::protocol::{self, Closed, Reader, Request, write_lines};
 
-/// A longer question ends the connection, and a longer answer fails.
-const LONGEST: usize = 1 << 20;
-/// So many questions are worked on at once. Others wait in the connection.
-const AT_ONCE: usize = 100;
-/// Who works for so long writes an empty line. If the client has left it cannot, and all work for it ends.
-const SIGN_OF_LIFE: Duration = Duration::from_secs(1);
+/// Further requests wait in the connection, which gives the client backpressure.
+const MAX_CONCURRENT_REQUESTS: usize = 100;
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Reads lines such as `{"id": 1, "ask": "what time is it?"}`, and writes `{"id": 1, "answer": ..}`, or `"error"` in its
-/// place if the function panics.
+/// Replies to each request on `connection` with the result of `handler`, up to 100 at a time.
+///
+/// Returns once the client has finished sending and all replies are written. If the handler panics,
+/// only that request fails.
+///
+/// The handler can borrow state, as in `|request| handle(&state, request)`. An `async move` closure
+/// that owns state is not accepted; write `move |request| handle(state.clone(), request)` instead.
 ///
 /// # Errors
 ///
-/// When the client breaks the rules, which it is told in a last line, or the connection breaks.
-pub async fn serve(
+/// If the connection breaks, or if the client sends an invalid line. In the second case the client
+/// is sent the reason first.
+///
+/// # Cancel safety
+///
+/// Dropping the future cancels the running handlers and drops the connection.
+pub async fn serve<F: Future<Output = Value>>(
     connection: impl AsyncRead + AsyncWrite,
-    answer: impl AsyncFn(Value) -> Value,
+    handler: impl Fn(Value) -> F,
 ) -> Result<(), Closed> {
-    let (mut write, read) =
-        Framed::new(connection, LinesCodec::new_with_max_length(LONGEST)).split();
-    let (answered, mut lines) = mpsc::channel(1);
-    let works = async move {
-        let (answered, answer) = (&answered, &answer);
-        let answers = read.map(|line| {
-            let (id, ask) = question(line)?;
-            Ok(async move {
-                let mut work = pin!(AssertUnwindSafe(async { answer(ask).await }).catch_unwind());
-                let answer = loop {
-                    match timeout(SIGN_OF_LIFE, &mut work).await {
-                        Ok(answer) => break answer,
-                        Err(_) => drop(answered.try_send(String::new())),
-                    }
-                };
-                let failed = |why| json!({ "id": id, "error": why }).to_string();
-                let line = match answer {
-                    Ok(answer) => json!({ "id": id, "answer": answer }).to_string(),
-                    Err(_) => failed("the server panicked over this question"),
-                };
-                let is_long = line.len() > LONGEST;
-                let line = if is_long { failed("the answer is longer than 1 MiB") } else { line };
-                let _ = answered.send(line).await;
-                Ok(())
-            })
-        });
-        let end = answers.try_buffer_unordered(AT_ONCE).try_collect().await;
-        if let Err(Closed(wrong)) = &end {
-            let _ = answered.send(json!({ "error": wrong }).to_string()).await;
+    let (reader, writer) = tokio::io::split(connection);
+    let (outbox, lines) = mpsc::channel(1);
+
+    let handling = async move {
+        let outcome = handle_requests(Reader::new(reader), &handler, &outbox).await;
+        if let Err(reason) = &outcome {
+            let _ = outbox.send(protocol::encode_closed(reason)).await;
         }
-        Ok(end)
+        // Not an error for `try_join!`, which would cancel the writer before it sends the reason.
+        Ok(outcome)
     };
-    let writes = async {
-        while let Some(line) = lines.recv().await {
-            write.send(line).await.map_err(|error| Closed(error.to_string()))?;
-        }
-        Ok(())
-    };
-    // Both at the same time: a client that does not read must not stop an answer that holds a lock.
-    tokio::try_join!(works, writes)?.0
+
+    // Both run at once, so a client that does not read cannot stall a handler that holds a lock.
+    let (outcome, ()) = tokio::try_join!(handling, write_lines(writer, lines))?;
+    outcome
 }
 
-fn question(line: Result<String, LinesCodecError>) -> Result<(u64, Value), Closed> {
-    let line = line.map_err(|error| Closed(error.to_string()))?;
-    let question: Result<Value, _> = serde_json::from_str(&line);
-    let mut question = question.map_err(|error| Closed(format!("no valid JSON: {error}")))?;
-    let id = question["id"].as_u64();
-    let id = id.ok_or_else(|| Closed("a question has an `id`, which is a number".into()))?;
-    Ok((id, question["ask"].take()))
+async fn handle_requests<F: Future<Output = Value>>(
+    mut reader: Reader<impl AsyncRead + Unpin>,
+    handler: &impl Fn(Value) -> F,
+    outbox: &mpsc::Sender<String>,
+) -> Result<(), Closed> {
+    let mut running = FuturesUnordered::new();
+    let mut is_reading = true;
+
+    while is_reading || !running.is_empty() {
+        let can_accept = is_reading && running.len() < MAX_CONCURRENT_REQUESTS;
+        tokio::select! {
+            request = reader.next_request(), if can_accept => match request? {
+                Some(request) => running.push(respond(request, handler, outbox)),
+                None => is_reading = false,
+            },
+            Some(()) = running.next() => {}
+            // A client that has finished sending may still be waiting for replies. The only way to
+            // find out that it is gone is a write that fails.
+            () = sleep(HEARTBEAT_INTERVAL), if !running.is_empty() => {
+                let _ = outbox.try_send(String::new());
+            }
+        }
+    }
+    Ok(())
+}
+
+async fn respond<F: Future<Output = Value>>(
+    request: Request,
+    handler: &impl Fn(Value) -> F,
+    outbox: &mpsc::Sender<String>,
+) {
+    // The handler is called inside the block, so that a panic before its first poll is caught too.
+    let handling = AssertUnwindSafe(async { handler(request.body).await });
+    let line = match handling.catch_unwind().await {
+        Ok(reply) => protocol::encode_reply(request.id, &reply),
+        Err(_panic) => protocol::encode_failure(request.id, "the server's handler panicked"),
+    };
+    // Sending fails if the connection broke, which the writer reports.
+    let _ = outbox.send(line).await;
 }

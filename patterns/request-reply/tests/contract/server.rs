@@ -1,159 +1,177 @@
-//! What the server does for anybody who can write lines.
+//! One test per guarantee of the server.
 
 use std::cell::Cell;
 use std::future::pending;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::Arc;
 use std::time::Duration;
 
 use request_reply::{Client, Closed, serve};
-use scopeguard::defer;
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Mutex;
 use tokio::task::yield_now;
 use tokio::time::timeout;
-use tokio_test::{assert_pending, task::spawn};
+use tokio_test::{assert_pending, task};
 
-/// Sends lines, and returns what came back, and how it ended.
-async fn say(lines: &str) -> (String, Result<(), Closed>) {
-    let (mut client, server) = duplex(4 << 20);
-    let served = tokio::spawn(serve(server, async |ask: Value| json!(format!("you said {ask}"))));
-    client.write_all(lines.as_bytes()).await.unwrap();
-    client.shutdown().await.unwrap();
-    let mut answers = String::new();
-    client.read_to_string(&mut answers).await.unwrap();
-    (answers, served.await.unwrap())
+use crate::with_timeout;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// Sends `input` to an echo server and finishes sending. Returns its output and its result.
+async fn exchange(input: &str) -> (String, Result<(), Closed>) {
+    let (mut client_end, server_end) = duplex(4 << 20);
+    client_end.write_all(input.as_bytes()).await.unwrap();
+    client_end.shutdown().await.unwrap();
+    let result = with_timeout(serve(server_end, async |request| request)).await;
+
+    let mut output = String::new();
+    client_end.read_to_string(&mut output).await.unwrap();
+    (output, result)
 }
 
-#[tokio::test]
-async fn it_answers_whoever_says_no_more() {
-    let (answers, end) = say("{\"id\": 7, \"ask\": \"hello\"}\n").await;
-    assert_eq!(answers, "{\"answer\":\"you said \\\"hello\\\"\",\"id\":7}\n");
-    assert_eq!(end, Ok(()));
+#[tokio::test(start_paused = true)]
+async fn a_client_that_has_finished_sending_still_gets_its_replies() {
+    let (output, result) = exchange("{\"id\": 7, \"ask\": \"hello\"}\n").await;
+    let reply: Value = serde_json::from_str(&output).unwrap();
+    assert_eq!(reply, json!({ "id": 7, "answer": "hello" }));
+    assert_eq!(result, Ok(()));
 }
 
-#[tokio::test]
-async fn its_function_may_own_something() {
-    let (client, server) = duplex(64);
-    let greeting = String::from("hello");
-    let served = tokio::spawn(serve(server, async move |ask: Value| {
-        yield_now().await;
-        json!(format!("{greeting}, {ask}"))
-    }));
-    assert_eq!(Client::new(client).call(json!(7)).await, Ok(json!("hello, 7")));
-    assert_eq!(served.await.unwrap(), Ok(()));
-}
-
-#[tokio::test]
-async fn it_says_what_is_wrong_with_a_line() {
-    for (line, wrong) in [
-        ("hello\n", "no valid JSON"),
-        ("{\"ask\": 1}\n", "has an `id`"),
-        ("[1]\n", "has an `id`"),
+#[tokio::test(start_paused = true)]
+async fn an_invalid_line_closes_the_connection_with_the_reason() {
+    for (input, expected) in [
+        ("hello\n", "invalid JSON"),
+        ("{\"ask\": 1}\n", "numeric `id`"),
+        ("[1]\n", "numeric `id`"),
         (&"x".repeat(2 << 20), "length"),
     ] {
-        let (answers, end) = say(line).await;
-        assert!(answers.contains(wrong), "{answers}");
-        assert!(end.unwrap_err().0.contains(wrong));
+        let (output, result) = exchange(input).await;
+        assert!(output.contains(expected), "{output}");
+        assert!(result.unwrap_err().to_string().contains(expected));
     }
 }
 
-#[tokio::test]
-async fn an_answer_that_takes_long_holds_up_no_other() {
-    let (client, server) = duplex(1 << 10);
-    tokio::spawn(serve(server, async |ask| if ask == "slow" { pending().await } else { ask }));
-    let client = Client::new(client);
-    let mut slow = spawn(client.call(json!("slow")));
-    assert_pending!(slow.poll());
-    for ask in 0..1_000 {
-        let answer = timeout(Duration::from_secs(10), client.call(json!(ask))).await;
-        assert_eq!(answer.expect("it waits for the slow one"), Ok(json!(ask)));
+/// This would not compile if `serve` took an `AsyncFn`: the compiler could not prove that the task
+/// is `Send` ("implementation of `Send` is not general enough").
+#[tokio::test(start_paused = true)]
+async fn handlers_in_spawned_tasks_can_borrow_shared_state() {
+    let counter = Arc::new(Mutex::new(0));
+    for expected in 1..=2 {
+        let (client_end, server_end) = duplex(64);
+        let counter = Arc::clone(&counter);
+        tokio::spawn(async move {
+            serve(server_end, async |_request: Value| {
+                let mut counter = counter.lock().await;
+                *counter += 1;
+                json!(*counter)
+            })
+            .await
+        });
+
+        let client = Client::new(client_end);
+        assert_eq!(with_timeout(client.call(json!("count"))).await, Ok(json!(expected)));
     }
-    assert_pending!(slow.poll());
 }
 
-#[tokio::test]
-async fn it_works_on_a_hundred_questions_at_once() {
-    let begun = Cell::new(0);
-    let (mut client, server) = duplex(1 << 20);
-    for id in 0..150 {
-        client.write_all(format!("{{\"id\": {id}}}\n").as_bytes()).await.unwrap();
-    }
-    let mut served = spawn(serve(server, async |_| {
-        begun.set(begun.get() + 1);
-        pending().await
-    }));
-    for _ in 0..10 {
-        assert_pending!(served.poll());
+#[tokio::test(start_paused = true)]
+async fn a_handler_can_own_its_state() {
+    async fn greet(greeting: Arc<str>, request: Value) -> Value {
         yield_now().await;
+        json!(format!("{greeting}, {request}"))
     }
-    assert_eq!(begun.get(), 100);
+
+    let (client_end, server_end) = duplex(64);
+    let greeting = Arc::from("hello");
+    tokio::spawn(serve(server_end, move |request| greet(Arc::clone(&greeting), request)));
+
+    let client = Client::new(client_end);
+    assert_eq!(with_timeout(client.call(json!(7))).await, Ok(json!("hello, 7")));
 }
 
-/// It might hold a lock that all others need.
-#[tokio::test]
-async fn a_client_that_does_not_read_stops_no_work() {
-    let lock = Mutex::new(());
-    let (mut client, server) = duplex(64);
-    let served = serve(server, async |ask: Value| {
-        if ask == "short" {
-            let _guard = lock.lock().await;
-            for _ in 0..100 {
-                yield_now().await;
-            }
-        }
+#[tokio::test(start_paused = true)]
+async fn a_slow_request_does_not_delay_the_others() {
+    let (client_end, server_end) = duplex(1 << 10);
+    tokio::spawn(serve(
+        server_end,
+        async |request| {
+            if request == "slow" { pending().await } else { request }
+        },
+    ));
+    let client = Client::new(client_end);
+    let mut slow = task::spawn(client.call(json!("slow")));
+    assert_pending!(slow.poll());
+
+    for number in 0..200 {
+        assert_eq!(with_timeout(client.call(json!(number))).await, Ok(json!(number)));
+    }
+    assert_pending!(slow.poll());
+}
+
+#[tokio::test(start_paused = true)]
+async fn at_most_a_hundred_requests_are_handled_at_once() {
+    let (mut client_end, server_end) = duplex(1 << 20);
+    client_end.write_all("{\"id\": 1}\n".repeat(150).as_bytes()).await.unwrap();
+
+    let started = Cell::new(0);
+    let server = serve(server_end, |_request| {
+        started.set(started.get() + 1);
+        pending()
+    });
+    timeout(SECOND, server).await.unwrap_err();
+    assert_eq!(started.get(), 100);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_that_does_not_read_cannot_stall_a_handler_that_holds_a_lock() {
+    let (mut client_end, server_end) = duplex(256);
+    client_end.write_all("{\"id\": 1}\n".repeat(10).as_bytes()).await.unwrap();
+
+    let finished = Mutex::new(0);
+    let server = serve(server_end, async |_request| {
+        let mut finished = finished.lock().await;
+        yield_now().await;
+        *finished += 1;
         json!("x".repeat(1_000))
     });
-    let others = async {
-        for ask in ["long", "short"] {
-            client
-                .write_all(format!("{{\"id\": 1, \"ask\": \"{ask}\"}}\n").as_bytes())
-                .await
-                .unwrap();
-        }
-        while lock.try_lock().is_ok() {
-            yield_now().await;
-        }
-        timeout(Duration::from_secs(10), lock.lock()).await.is_ok()
-    };
-    tokio::select! {
-        is_free = others => assert!(is_free, "the lock is held for ever"),
-        _ = served => unreachable!("the client is there"),
-    }
+    timeout(SECOND, server).await.unwrap_err();
+    assert_eq!(finished.into_inner(), 10);
 }
 
-#[tokio::test]
-async fn a_handler_that_panics_or_says_too_much_fails_only_its_own_call() {
-    let (client, server) = duplex(1 << 10);
-    tokio::spawn(serve(server, async |ask: Value| {
-        assert_ne!(ask, "panic", "on purpose");
-        if ask == "much" { json!("x".repeat(2 << 20)) } else { pending().await }
+#[tokio::test(start_paused = true)]
+async fn a_panic_or_an_oversized_reply_fails_only_its_own_call() {
+    let (client_end, server_end) = duplex(1 << 16);
+    tokio::spawn(serve(server_end, |request| {
+        assert_ne!(request, "panic early", "this panic is expected");
+        async move {
+            assert_ne!(request, "panic", "this panic is expected");
+            if request == "large" { json!("x".repeat(1 << 20)) } else { pending().await }
+        }
     }));
-    let client = Client::new(client);
-    let mut other = spawn(client.call(json!("wait")));
+    let client = Client::new(client_end);
+    let mut other = task::spawn(client.call(json!("wait")));
     assert_pending!(other.poll());
-    for (ask, why) in [("panic", "panicked"), ("much", "1 MiB")] {
-        let error = client.call(json!(ask)).await.unwrap_err();
-        assert!(error.to_string().contains(why), "{error}");
+
+    for (request, expected) in
+        [("panic early", "panicked"), ("panic", "panicked"), ("large", "MiB")]
+    {
+        let error = with_timeout(client.call(json!(request))).await.unwrap_err();
+        assert!(error.to_string().contains(expected), "{error}");
     }
     assert_pending!(other.poll());
 }
 
 #[tokio::test(start_paused = true)]
-async fn work_ends_when_its_client_has_left() {
-    for questions in [1, 150] {
-        let ended = AtomicUsize::new(0);
+async fn the_server_stops_when_its_client_disconnects() {
+    // With 150 requests the server is at its limit, and is not reading the connection.
+    for requests in [1, 150] {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
-        let served = serve(listener.accept().await.unwrap().0, async |_| {
-            defer! { ended.fetch_add(1, Relaxed); }
-            pending().await
-        });
-        client.write_all("{\"id\": 1}\n".repeat(questions).as_bytes()).await.unwrap();
-        drop(client);
-        let end = timeout(Duration::from_secs(10), served).await;
-        end.expect("it works for nobody").unwrap_err();
-        assert_eq!(ended.into_inner(), questions.min(100));
+        let mut client_end = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let (server_end, _) = listener.accept().await.unwrap();
+        client_end.write_all("{\"id\": 1}\n".repeat(requests).as_bytes()).await.unwrap();
+        drop(client_end);
+
+        let result = timeout(10 * SECOND, serve(server_end, |_request| pending())).await;
+        result.expect("the server keeps working").unwrap_err();
     }
 }

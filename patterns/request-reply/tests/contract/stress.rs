@@ -1,0 +1,60 @@
+//! Random operations on real threads. `STRESS_SECONDS=180` makes the run longer.
+
+use std::env;
+use std::panic::resume_unwind;
+use std::time::{Duration, Instant};
+
+use futures_util::FutureExt;
+use request_reply::{CallError, serve};
+use serde_json::{Value, json};
+use tokio::io::duplex;
+use tokio::task::{AbortHandle, JoinSet, yield_now};
+
+use super::variant::Client;
+use crate::with_timeout;
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn random_operations_never_mix_up_replies_or_leave_a_call_waiting() {
+    let seconds = env::var("STRESS_SECONDS").map_or(0.1, |text| text.parse().unwrap());
+    let end = Instant::now() + Duration::from_secs_f64(seconds);
+
+    // Short rounds, because each connection can be closed only once.
+    while Instant::now() < end {
+        let (client_end, server_end) = duplex(fastrand::usize(16..256));
+        let server = tokio::spawn(serve(server_end, echo));
+        let client = Client::new(client_end);
+
+        let mut callers = JoinSet::new();
+        for _ in 0..4 {
+            callers.spawn(run_operations(client.clone(), server.abort_handle()));
+        }
+        with_timeout(callers.join_all()).await;
+    }
+}
+
+async fn echo(request: Value) -> Value {
+    for _ in 0..fastrand::u8(..3) {
+        yield_now().await;
+    }
+    if request == "panic" {
+        // Unlike `panic!`, this prints nothing.
+        resume_unwind(Box::new(()));
+    }
+    request
+}
+
+async fn run_operations(client: Client, server: AbortHandle) {
+    for _ in 0..30 {
+        let request = json!(fastrand::u64(..));
+        match fastrand::u8(..100) {
+            0 => server.abort(),
+            1..10 => assert!(client.call(json!("panic")).await.is_err()),
+            10..30 => drop(client.call(request).now_or_never()),
+            _ => match client.call(request.clone()).await {
+                Ok(reply) => assert_eq!(reply, request),
+                Err(CallError::Closed(_)) => assert!(client.is_closed()),
+                Err(error) => panic!("unexpected {error:?}"),
+            },
+        }
+    }
+}

@@ -1,0 +1,47 @@
+//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions. It
+//! returns the number of schedules, which each test checks to be sure that it explored something.
+
+use std::thread;
+
+use interleave::{block_on, holds};
+use serde_json::json;
+use tokio::io::{AsyncWriteExt, duplex};
+
+use super::variant::Client;
+use crate::protocol::{CallError, Closed, Reader, encode_reply};
+
+#[test]
+fn a_reply_always_finds_its_call() {
+    let schedules = holds(2, || {
+        let (client_end, mut server_end) = duplex(1 << 10);
+        let client = Client::new(client_end);
+        let caller = thread::spawn(move || block_on(client.call(json!("ping"))));
+
+        block_on(async {
+            let request = Reader::new(&mut server_end).next_request().await.unwrap().unwrap();
+            let line = encode_reply(request.id, &json!("pong")) + "\n";
+            server_end.write_all(line.as_bytes()).await.unwrap();
+        });
+        assert_eq!(caller.join().unwrap(), Ok(json!("pong")));
+    });
+    assert!(schedules > 10);
+}
+
+#[test]
+fn a_call_that_races_with_a_disconnect_fails_with_the_reason() {
+    let schedules = holds(2, || {
+        let (client_end, mut server_end) = duplex(1 << 10);
+        let client = Client::new(client_end);
+        let caller = thread::spawn(move || {
+            let result = block_on(client.call(json!("ping")));
+            assert_eq!(result, Err(CallError::Closed(Closed("the server disconnected".into()))));
+            assert!(client.is_closed());
+        });
+
+        // Real I/O is invisible to the checker, so tell it that other threads may run first.
+        thread::yield_now();
+        block_on(server_end.shutdown()).unwrap();
+        caller.join().unwrap();
+    });
+    assert!(schedules > 10);
+}
