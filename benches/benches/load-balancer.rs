@@ -1,7 +1,7 @@
-//! The load balancer beside tower's: what it costs to choose a server.
+//! Compares the cost of picking a server with tower's balancer.
 
 use std::convert::Infallible;
-use std::future::{Ready, ready};
+use std::future::ready;
 use std::sync::atomic::Ordering::Relaxed;
 use std::task::{Context, Waker};
 use std::time::Duration;
@@ -17,7 +17,8 @@ use tower::discover::ServiceList;
 use tower::load::{CompleteOnResponse, PendingRequests};
 use tower::{Service, service_fn};
 
-/// `load-balancer/servers` by servers: a thread calls the less busy of two, and has its answer at once.
+/// `load-balancer/servers` by servers: one thread picks a server and makes a call that completes
+/// immediately.
 fn servers(criterion: &mut Criterion) {
     let mut scenario = Scenario::new(criterion, "load-balancer/servers");
     for servers in [5, 1_000] {
@@ -25,8 +26,8 @@ fn servers(criterion: &mut Criterion) {
     }
 }
 
-/// `load-balancer/threads` by threads: threads do the same with five servers; tower's balancer stands
-/// behind a mutex, as it serves one caller at a time.
+/// `load-balancer/threads` by threads: several threads pick from five servers, with tower's
+/// balancer behind a mutex because it serves one caller at a time.
 fn threads(criterion: &mut Criterion) {
     let mut scenario = Scenario::new(criterion, "load-balancer/threads");
     for threads in [1, 2] {
@@ -35,10 +36,16 @@ fn threads(criterion: &mut Criterion) {
 }
 
 fn compare(scenario: &mut Scenario<'_>, parameter: usize, threads: usize, servers: usize) {
-    let runtime = Runtime::new().expect("a runtime");
-    let _inside = runtime.enter();
-    let interval = Duration::from_hours(1);
-    let ours = LoadBalancer::new(0..servers, interval, async |_| true);
+    let runtime = Runtime::new().expect("the runtime starts");
+    let _context = runtime.enter();
+
+    let balancer = LoadBalancer::new(0..servers, Duration::from_hours(1), async |_| true);
+    let call_balancer = || {
+        let server = balancer.pick();
+        let response = ready(Ok::<_, Infallible>(())).now_or_never();
+        server.is_ok() && response.is_some()
+    };
+
     let services = (0..servers).map(|_| {
         let service = service_fn(|()| ready(Ok::<_, Infallible>(())));
         PendingRequests::new(service, CompleteOnResponse::default())
@@ -47,28 +54,29 @@ fn compare(scenario: &mut Scenario<'_>, parameter: usize, threads: usize, server
     let call_tower = || {
         let mut tower = tower.lock();
         let is_ready = tower.poll_ready(&mut Context::from_waker(Waker::noop())).is_ready();
-        let answer = tower.call(());
+        let call = tower.call(());
         drop(tower);
-        is_ready && answer.now_or_never().is_some_and(|answer| answer.is_ok())
+        let response = call.now_or_never();
+        is_ready && matches!(response, Some(Ok(())))
     };
-    let call_ours = || {
-        let server = ours.pick();
-        let answer: Ready<Result<(), Infallible>> = ready(Ok(()));
-        answer.now_or_never().is_some() && server.is_ok()
-    };
+
     let contenders = vec![
-        Contender::new("balancer", calls(threads, call_ours)),
-        Contender::new("tower", calls(threads, call_tower)),
+        Contender::new("balancer", timer(threads, call_balancer)),
+        Contender::new("tower", timer(threads, call_tower)),
     ];
     scenario.compare(parameter, contenders);
 }
 
-fn calls(threads: usize, call: impl Fn() -> bool + Sync) -> impl Fn(u64) -> Duration {
+/// Returns a function that measures the time for a given number of calls.
+fn timer(threads: usize, call: impl Fn() -> bool + Sync) -> impl Fn(u64) -> Duration {
     move |operations| {
         let race = race(threads, Duration::from_millis(20), |stop| {
             let mut done = 0;
             while !stop.load(Relaxed) {
-                (0..100).for_each(|_| assert!(call(), "there is a server"));
+                for _ in 0..100 {
+                    let succeeded = call();
+                    assert!(succeeded);
+                }
                 done += 100;
             }
             done

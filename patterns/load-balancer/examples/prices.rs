@@ -1,4 +1,4 @@
-//! Ten clients ask five servers on loopback for prices. One server falls sick, and recovers.
+//! Ten clients request prices from five local servers. One server fails and later recovers.
 //!
 //! `cargo run -p load-balancer --example prices`
 
@@ -9,71 +9,90 @@ use std::time::Duration;
 use axum::http::StatusCode;
 use axum::{Router, routing::get};
 use load_balancer::LoadBalancer;
-use reqwest::{Client, Response};
+use reqwest::Client;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
-const INTERVAL: Duration = Duration::from_millis(100);
+const SERVERS: usize = 5;
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
-static SICK: AtomicBool = AtomicBool::new(false);
+static LAST_SERVER_IS_DOWN: AtomicBool = AtomicBool::new(false);
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
-    let mut servers = Vec::new();
-    for number in 0..5 {
-        let server = TcpListener::bind("127.0.0.1:0").await?;
-        servers.push(format!("http://{}/", server.local_addr()?));
-        let pages = Router::new().route("/", get(async move || answer(number)));
-        tokio::spawn(async { axum::serve(server, pages).await });
+    let mut urls = Vec::new();
+    for number in 0..SERVERS {
+        let listener = TcpListener::bind("127.0.0.1:0").await?;
+        urls.push(format!("http://{}/", listener.local_addr()?));
+        let router = Router::new().route("/", get(async move || respond(number)));
+        tokio::spawn(async { axum::serve(listener, router).await });
     }
 
-    let client = Client::builder().no_proxy().build()?; // there is none on loopback
-    let checks = client.clone();
-    let balancer = LoadBalancer::new(servers, INTERVAL, move |server| {
-        let answer = checks.get(server).send();
-        async { answer.await.is_ok_and(|answer| answer.status().is_success()) }
+    let client = Client::builder().no_proxy().build()?;
+    let check_client = client.clone();
+    let balancer = LoadBalancer::new(urls, CHECK_INTERVAL, move |url| {
+        let client = check_client.clone();
+        async move { fetch(&client, &url).await.is_ok() }
     });
 
-    for (sick, all) in [(false, "all are well"), (true, "one falls sick"), (false, "it is back")] {
-        SICK.store(sick, SeqCst);
-        if !sick {
-            #[expect(clippy::disallowed_methods, reason = "until a check has found all well")]
-            tokio::time::sleep(INTERVAL * 3).await;
-        }
-        let clients: JoinSet<_> = (0..10).map(|_| ask(client.clone(), balancer.clone())).collect();
-        let (mut answers, mut errors) = ([0; 5], 0);
-        for answer in clients.join_all().await.into_iter().flatten() {
-            match answer {
-                Ok(server) => answers[server] += 1,
-                Err(_) => errors += 1,
-            }
-        }
-        println!("{all}: answers of each server {answers:?}, and {errors} errors");
-        assert!(errors < 50 && (errors > 0) == sick);
-    }
+    let errors = run_clients("All servers are up", &client, &balancer).await;
+    assert_eq!(errors, 0);
+
+    LAST_SERVER_IS_DOWN.store(true, SeqCst);
+    let errors = run_clients("One server is down", &client, &balancer).await;
+    assert!(errors < 50);
+
+    LAST_SERVER_IS_DOWN.store(false, SeqCst);
+    #[expect(clippy::disallowed_methods, reason = "the next health check runs on a timer")]
+    tokio::time::sleep(CHECK_INTERVAL * 3).await;
+    let errors = run_clients("It has recovered  ", &client, &balancer).await;
+    assert_eq!(errors, 0);
     Ok(())
 }
 
-/// Sends 100 requests, one after the other. Each answer is the number of the server that gave it.
-async fn ask(client: Client, balancer: LoadBalancer<String>) -> Vec<reqwest::Result<usize>> {
-    let mut answers = Vec::new();
-    for _ in 0..100 {
-        let server = balancer.pick().expect("no more than one is sick");
-        let answer = client.get(&*server).send().await.and_then(Response::error_for_status);
-        answers.push(match answer {
-            Ok(answer) => answer.text().await.map(|number| number.parse().expect("a number")),
-            Err(error) => {
-                server.failed();
-                Err(error)
-            }
-        });
+/// Runs ten clients, prints how their calls were spread, and returns the number of errors.
+async fn run_clients(title: &str, client: &Client, balancer: &LoadBalancer<String>) -> usize {
+    let mut clients = JoinSet::new();
+    for _ in 0..10 {
+        clients.spawn(send_requests(client.clone(), balancer.clone()));
     }
-    answers
+
+    let mut calls = [0; SERVERS];
+    let mut errors = 0;
+    for result in clients.join_all().await.into_iter().flatten() {
+        match result {
+            Ok(server) => calls[server] += 1,
+            Err(_) => errors += 1,
+        }
+    }
+    println!("{title}: responses per server {calls:?}, {errors} errors");
+    errors
 }
 
-/// The last of the servers is the one that falls sick.
-fn answer(number: usize) -> Result<String, StatusCode> {
-    if number == 4 && SICK.load(SeqCst) {
+async fn send_requests(
+    client: Client,
+    balancer: LoadBalancer<String>,
+) -> Vec<reqwest::Result<usize>> {
+    let mut results = Vec::new();
+    for _ in 0..100 {
+        let server = balancer.pick().expect("at most one server is down");
+        let result = fetch(&client, &server).await;
+        if result.is_err() {
+            server.report_failure();
+        }
+        results.push(result);
+    }
+    results
+}
+
+/// Makes one request, and returns the number of the server that responded.
+async fn fetch(client: &Client, url: &str) -> reqwest::Result<usize> {
+    let response = client.get(url).send().await?.error_for_status()?;
+    Ok(response.text().await?.parse().expect("servers respond with their number"))
+}
+
+fn respond(number: usize) -> Result<String, StatusCode> {
+    if number == SERVERS - 1 && LAST_SERVER_IS_DOWN.load(SeqCst) {
         return Err(StatusCode::SERVICE_UNAVAILABLE);
     }
     Ok(number.to_string())

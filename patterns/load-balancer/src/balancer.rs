@@ -1,163 +1,160 @@
-//! A list of the servers to choose from, behind a mutex. A call goes to the less busy of two of them, chosen at
-//! random.
+//! A load balancer that picks two servers at random and uses the less busy one.
 //!
-//! Each call holds the `Arc` of its server, so the count that every `Arc` keeps says how busy it is, and is right
-//! whatever becomes of the call. Who is sick is known from callers and from checks, and the newer word counts.
+//! The list of servers is behind a mutex. Each pick is a guard that counts as one call in flight
+//! until it is dropped, so the count stays right when a call panics or is cancelled.
+//!
+//! Reports about a server's health come from callers and from a task that checks all servers
+//! periodically. They can arrive out of order, so each has a timestamp and the newest one wins.
 
 use std::mem;
 use std::ops::Deref;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use scopeguard::guard;
-use thiserror::Error;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-/// Spreads calls over servers, each an address or whatever else it takes to call one. Clones share them.
+/// Spreads calls over a list of servers. `S` is an address, or any type that can make a call.
+///
+/// Clones share the list. Dropping the last clone stops the health checks.
 #[derive(Clone, Debug)]
 pub struct LoadBalancer<S> {
-    servers: Arc<Servers<S>>,
-    /// A task, which ends when the last clone is dropped.
-    _checks: Arc<JoinSet<()>>,
+    state: Arc<Mutex<State<S>>>,
+    /// Dropping the set aborts the task that runs the health checks.
+    _health_checks: Arc<JoinSet<()>>,
+}
+
+/// The server that was picked for a call. It counts as busy until this guard is dropped.
+#[derive(Debug)]
+#[must_use = "keep the pick until the call has finished"]
+pub struct Pick<S> {
+    server: Arc<Server<S>>,
+    state: Arc<Mutex<State<S>>>,
+}
+
+/// The reason why [`LoadBalancer::pick`] found no server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum NoServer {
+    /// The list of servers is empty.
+    #[error("the list of servers is empty")]
+    EmptyList,
+    /// Callers have reported a failure of every server since its last health check.
+    #[error("all servers have failed; try again after the next health check")]
+    AllFailed,
 }
 
 #[derive(Debug)]
-struct Servers<S> {
-    /// Whoever changes this makes `choice` anew before letting go of it.
-    all: Mutex<Vec<Known<S>>>,
-    /// To look at this is all that a call does.
-    choice: Mutex<Choice<S>>,
+struct State<S> {
+    entries: Vec<Entry<S>>,
+    /// The indices of the entries that may be picked, so that `pick` need not scan the list.
+    candidates: Vec<usize>,
 }
 
-/// Those that get calls, and whether each is well.
-type Choice<S> = Result<Vec<(bool, Arc<S>)>, NoServer>;
+#[derive(Debug)]
+struct Entry<S> {
+    server: Arc<Server<S>>,
+    report: Report,
+}
 
-#[derive(Clone, Debug)]
-struct Known<S> {
-    server: Arc<S>,
+#[derive(Debug)]
+struct Server<S> {
+    address: S,
+    in_flight: AtomicUsize,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Report {
     health: Health,
-    /// When it was so. A check says how things were as it began.
-    at: Instant,
+    /// When the failure was reported, or when the health check started.
+    time: Instant,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Health {
-    Well,
-    /// As the last check says.
-    Sick,
-    /// As a caller says, and no check since.
+    Healthy,
+    /// The last health check did not pass.
+    Unhealthy,
+    /// A caller reported a failure, and no health check has started and finished since.
     Failed,
 }
 
-/// A server to call. It counts as busy with the call until this is dropped.
-#[derive(Debug)]
-#[must_use = "keep it until the call has ended"]
-pub struct Pick<S> {
-    server: Arc<S>,
-    servers: Arc<Servers<S>>,
-}
-
-/// Why there is no server to call.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-pub enum NoServer {
-    #[error("the list of servers is empty")]
-    EmptyList,
-    #[error("all servers have failed; try again after the next check")]
-    AllFailed,
-}
-
-impl<S: Clone + PartialEq + Send + Sync + 'static> LoadBalancer<S> {
-    /// Asks each server once in every such interval whether it is well. No answer within the interval is
-    /// a no, and so is a panic.
+impl<S: Clone + Send + Sync + 'static> LoadBalancer<S> {
+    /// Creates a balancer that calls `is_healthy` for every server once per `interval`.
+    ///
+    /// A check that panics or takes longer than `interval` counts as `false`. Servers are assumed
+    /// to be healthy until their first check has finished.
     ///
     /// # Panics
     ///
-    /// If the interval is zero, or outside of a tokio runtime.
+    /// If `interval` is zero, or if called outside a tokio runtime.
     pub fn new<F: Future<Output = bool> + Send + 'static>(
         servers: impl IntoIterator<Item = S>,
         interval: Duration,
-        is_well: impl Fn(S) -> F + Send + Sync + 'static,
+        is_healthy: impl Fn(S) -> F + Send + Sync + 'static,
     ) -> Self {
-        assert!(!interval.is_zero(), "no server can answer in no time");
-        let all: Vec<_> = servers.into_iter().map(Known::new).collect();
-        let choice = Mutex::new(choose(&all));
-        let servers = Arc::new(Servers { all: Mutex::new(all), choice });
-        let mut checks = JoinSet::new();
-        checks.spawn(check(Arc::clone(&servers), interval, Arc::new(is_well)));
-        Self { servers, _checks: Arc::new(checks) }
-    }
+        assert!(!interval.is_zero(), "the health check interval must be greater than zero");
 
-    /// Replaces the list. Servers that were on it stay as busy, and as sick, as they are; new ones count
-    /// as well until they are asked.
-    pub fn set(&self, servers: impl IntoIterator<Item = S>) {
-        let addresses: Vec<_> = servers.into_iter().collect();
-        let mut all = self.servers.all.lock();
-        let new = addresses.iter().map(|address| {
-            let known = all.iter().find(|known| *known.server == *address);
-            known.cloned().unwrap_or_else(|| Known::new(address.clone()))
-        });
-        let new: Vec<_> = new.collect();
-        let old_choice = mem::replace(&mut *self.servers.choice.lock(), choose(&new));
-        let old = mem::replace(&mut *all, new);
-        drop(all); // first, as the `drop` of an old address may do what it likes
-        drop((old, old_choice));
-    }
-}
+        let servers: Vec<_> = servers.into_iter().map(Server::new).collect();
+        let state = Arc::new(Mutex::new(State::new(&servers, &[])));
 
-/// Asks all servers at the same time, again and again.
-async fn check<S: Clone + Send + Sync + 'static, F: Future<Output = bool> + Send + 'static>(
-    servers: Arc<Servers<S>>,
-    interval: Duration,
-    is_well: Arc<impl Fn(S) -> F + Send + Sync + 'static>,
-) {
-    loop {
-        let mut checks = JoinSet::new();
-        let all = servers.all.lock().clone();
-        for Known { server, .. } in all {
-            let (servers, is_well) = (Arc::clone(&servers), Arc::clone(&is_well));
-            let began = Instant::now();
-            checks.spawn(async move {
-                // Sick, unless the answer comes: it may panic, or be dropped.
-                let mut health = guard(Health::Sick, |it| servers.learn(&server, it, began));
-                if is_well(S::clone(&server)).await {
-                    *health = Health::Well;
-                }
-            });
-        }
-        // Two halves: if the runtime stood still, the answers are only just on their way.
-        for _ in 0..2 {
-            sleep(interval / 2).await;
-        }
-    } // drops the checks that have no answer yet
+        let mut task = JoinSet::new();
+        task.spawn(run_health_checks(Arc::clone(&state), interval, is_healthy));
+        Self { state, _health_checks: Arc::new(task) }
+    }
 }
 
 impl<S> LoadBalancer<S> {
-    /// The less busy of two servers, if possible a well one.
+    /// Picks two servers at random and returns the healthier one, or else the less busy one.
     ///
     /// # Errors
     ///
-    /// If there is none. It does not wait for one.
+    /// If no server is available. It does not wait for one.
     pub fn pick(&self) -> Result<Pick<S>, NoServer> {
-        let choice = self.servers.choice.lock();
-        let choice = choice.as_ref().map_err(|error| *error)?;
-        let one = fastrand::usize(..choice.len());
-        let another = match choice.len() {
-            1 => one,
-            n => (one + fastrand::usize(1..n)) % n,
+        let state = self.state.lock();
+        if state.entries.is_empty() {
+            return Err(NoServer::EmptyList);
+        }
+        if state.candidates.is_empty() {
+            return Err(NoServer::AllFailed);
+        }
+
+        let [first, second] = choose_two(&state.candidates).map(|index| &state.entries[index]);
+        let best = if second.is_better_than(first) { second } else { first };
+        best.server.in_flight.fetch_add(1, Relaxed);
+        Ok(Pick { server: Arc::clone(&best.server), state: Arc::clone(&self.state) })
+    }
+
+    /// Replaces the list of servers without disturbing the calls in flight.
+    ///
+    /// A server that equals one in the current list keeps its health and its count of calls. If two
+    /// threads add the same server at the same time, the second may reset them.
+    pub fn set_servers(&self, addresses: impl IntoIterator<Item = S>)
+    where
+        S: PartialEq,
+    {
+        // Comparing and dropping addresses runs user code, so neither happens under the lock.
+        let known = self.state.lock().servers();
+        let reuse_or_create = |address| {
+            let existing = known.iter().find(|server| server.address == address);
+            existing.cloned().unwrap_or_else(|| Server::new(address))
         };
-        let cost = |(is_well, server): &(bool, _)| (!is_well, Arc::strong_count(server));
-        let (one, another) = (&choice[one], &choice[another]);
-        let (_, server) = if cost(one) <= cost(another) { one } else { another };
-        Ok(Pick { server: Arc::clone(server), servers: Arc::clone(&self.servers) })
+        let servers: Vec<_> = addresses.into_iter().map(reuse_or_create).collect();
+
+        let mut state = self.state.lock();
+        let new_state = State::new(&servers, &state.entries);
+        let old_state = mem::replace(&mut *state, new_state);
+        drop(state);
+        drop(old_state);
     }
 }
 
 impl<S> Pick<S> {
-    /// Ends the call, and has the server left alone until the next check.
-    pub fn failed(self) {
-        self.servers.learn(&self.server, Health::Failed, Instant::now());
+    /// Ends the call, and stops the server from being picked until after its next health check.
+    pub fn report_failure(self) {
+        let report = Report { health: Health::Failed, time: Instant::now() };
+        self.state.lock().record(&self.server, report);
     }
 }
 
@@ -165,40 +162,126 @@ impl<S> Deref for Pick<S> {
     type Target = S;
 
     fn deref(&self) -> &S {
-        &self.server
+        &self.server.address
     }
 }
 
-impl<S> Servers<S> {
-    fn learn(&self, server: &Arc<S>, health: Health, at: Instant) {
-        let mut all = self.all.lock();
-        let mut is_new = false;
-        for known in all.iter_mut().filter(|it| Arc::ptr_eq(&it.server, server) && it.at <= at) {
-            is_new |= known.health != health;
-            (known.health, known.at) = (health, at);
+impl<S> Drop for Pick<S> {
+    fn drop(&mut self) {
+        self.server.in_flight.fetch_sub(1, Relaxed);
+    }
+}
+
+impl<S> State<S> {
+    /// Builds the state for `servers`. Those that are in `previous` keep their health.
+    fn new(servers: &[Arc<Server<S>>], previous: &[Entry<S>]) -> Self {
+        let unchecked = Report { health: Health::Healthy, time: Instant::now() };
+        let mut state = Self { entries: Vec::new(), candidates: Vec::new() };
+        for server in servers {
+            let existing = previous.iter().find(|entry| Arc::ptr_eq(&entry.server, server));
+            let report = existing.map_or(unchecked, |entry| entry.report);
+            state.entries.push(Entry { server: Arc::clone(server), report });
         }
-        if is_new {
-            *self.choice.lock() = choose(&all);
+        state.update_candidates();
+        state
+    }
+
+    fn servers(&self) -> Vec<Arc<Server<S>>> {
+        self.entries.iter().map(|entry| Arc::clone(&entry.server)).collect()
+    }
+
+    /// Stores a report, unless the server has left the list or has a newer one.
+    fn record(&mut self, server: &Arc<Server<S>>, report: Report) {
+        let mut changed = false;
+        for entry in &mut self.entries {
+            if Arc::ptr_eq(&entry.server, server) && entry.report.time <= report.time {
+                changed |= entry.report.health != report.health;
+                entry.report = report;
+            }
+        }
+        if changed {
+            self.update_candidates();
         }
     }
-}
 
-impl<S> Known<S> {
-    fn new(address: S) -> Self {
-        Self { server: Arc::new(address), health: Health::Well, at: Instant::now() }
+    fn update_candidates(&mut self) {
+        // If most servers look unhealthy, the checks may be at fault, and the remaining servers
+        // could not take the whole load anyway.
+        let healthy = self.entries.iter().filter(|entry| entry.is_healthy()).count();
+        let use_unhealthy = healthy * 2 < self.entries.len();
+
+        let is_candidate = |index: &usize| match self.entries[*index].report.health {
+            Health::Healthy => true,
+            Health::Unhealthy => use_unhealthy,
+            Health::Failed => false,
+        };
+        self.candidates = (0..self.entries.len()).filter(is_candidate).collect();
     }
 }
 
-/// The well ones. If those are less than half, it may be the checks that are sick, and in any case the few
-/// could not do the work of all: then whoever has not failed gets calls.
-fn choose<S>(all: &[Known<S>]) -> Choice<S> {
-    if all.is_empty() {
-        return Err(NoServer::EmptyList);
+impl<S> Entry<S> {
+    fn is_healthy(&self) -> bool {
+        self.report.health == Health::Healthy
     }
-    let well = all.iter().filter(|known| known.health == Health::Well).count();
-    let worst = if well * 2 < all.len() { Health::Sick } else { Health::Well };
-    let choice = all.iter().filter(|it| [Health::Well, worst].contains(&it.health));
-    let choice: Vec<_> =
-        choice.map(|it| (it.health == Health::Well, Arc::clone(&it.server))).collect();
-    if choice.is_empty() { Err(NoServer::AllFailed) } else { Ok(choice) }
+
+    fn is_better_than(&self, other: &Self) -> bool {
+        if self.is_healthy() != other.is_healthy() {
+            return self.is_healthy();
+        }
+        self.server.in_flight.load(Relaxed) < other.server.in_flight.load(Relaxed)
+    }
+}
+
+impl<S> Server<S> {
+    fn new(address: S) -> Arc<Self> {
+        Arc::new(Self { address, in_flight: AtomicUsize::new(0) })
+    }
+}
+
+/// Returns two different random elements, or the only element twice.
+fn choose_two(items: &[usize]) -> [usize; 2] {
+    let first = fastrand::usize(..items.len());
+    let distance = if items.len() == 1 { 0 } else { fastrand::usize(1..items.len()) };
+    let second = (first + distance) % items.len();
+    [items[first], items[second]]
+}
+
+/// Checks all servers concurrently, once per `interval`.
+async fn run_health_checks<S, F>(
+    state: Arc<Mutex<State<S>>>,
+    interval: Duration,
+    is_healthy: impl Fn(S) -> F + Send + Sync + 'static,
+) where
+    S: Clone + Send + Sync + 'static,
+    F: Future<Output = bool> + Send + 'static,
+{
+    let is_healthy = Arc::new(is_healthy);
+    loop {
+        let mut checks = JoinSet::new();
+        let servers = state.lock().servers();
+        for server in servers {
+            let state = Arc::clone(&state);
+            let is_healthy = Arc::clone(&is_healthy);
+            let time = Instant::now();
+            checks.spawn(async move {
+                // The guard records the result even if the check panics or is aborted.
+                let mut result = scopeguard::guard(Health::Unhealthy, |health| {
+                    state.lock().record(&server, Report { health, time });
+                });
+                let passed = is_healthy(server.address.clone()).await;
+                if passed {
+                    *result = Health::Healthy;
+                }
+            });
+        }
+
+        // If the whole process is paused, one long sleep would expire before the checks get to read
+        // their responses. With two halves, a pause early in the round leaves them the second half.
+        for _ in 0..2 {
+            sleep(interval / 2).await;
+        }
+
+        // This aborts the checks that have not finished.
+        drop(checks);
+    }
 }

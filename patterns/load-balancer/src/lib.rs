@@ -1,6 +1,6 @@
 #![doc = include_str!("../README.md")]
-#![expect(clippy::disallowed_methods, reason = "what it waits for is the time itself")]
 
+#[expect(clippy::disallowed_methods, reason = "health checks run on a timer")]
 pub mod balancer;
 
 pub use balancer::{LoadBalancer, NoServer, Pick};

@@ -1,6 +1,7 @@
-//! What the load balancer promises, and what the textbook's do instead. Time is tokio's, paused: it moves
-//! on when nothing else can happen.
-#![allow(clippy::disallowed_methods, reason = "the clock stands still while a test works")]
+//! Tests of the load balancer's guarantees, and of well-known wrong versions.
 
-mod promises;
-mod textbook;
+#![expect(clippy::disallowed_methods, reason = "the tests only sleep on tokio's paused clock")]
+
+mod guarantees;
+mod mistakes;
+mod stress;

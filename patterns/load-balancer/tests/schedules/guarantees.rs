@@ -1,0 +1,65 @@
+//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions. It
+//! returns the number of schedules, which each test checks to be sure that it explored something.
+
+use std::future::ready;
+use std::thread;
+use std::time::Duration;
+
+use interleave::{calm, holds};
+
+use crate::balancer::{LoadBalancer, NoServer};
+
+/// Returns a balancer with the server `a`, whose only health check has finished.
+fn checked_balancer() -> LoadBalancer<&'static str> {
+    calm(|| {
+        let balancer = LoadBalancer::new(["a"], Duration::MAX, |_| ready(true));
+        for _ in 0..9 {
+            thread::yield_now();
+        }
+        balancer
+    })
+}
+
+#[test]
+fn a_caller_that_reports_a_failure_does_not_get_that_server_again() {
+    let schedules = holds(2, || {
+        let balancer = checked_balancer();
+        let first = balancer.pick().unwrap();
+        let second = balancer.pick().unwrap();
+        let other = thread::spawn(move || first.report_failure());
+
+        second.report_failure();
+        assert_eq!(balancer.pick().err(), Some(NoServer::AllFailed));
+        other.join().unwrap();
+    });
+    assert!(schedules > 2);
+}
+
+#[test]
+fn a_failure_that_races_with_set_servers_is_not_forgotten() {
+    let schedules = holds(2, || {
+        let balancer = checked_balancer();
+        let shared = balancer.clone();
+        let updater = thread::spawn(move || shared.set_servers(["a"]));
+
+        balancer.pick().unwrap().report_failure();
+        updater.join().unwrap();
+        assert_eq!(balancer.pick().err(), Some(NoServer::AllFailed));
+    });
+    assert!(schedules > 2);
+}
+
+#[test]
+fn concurrent_updates_keep_the_health_of_a_server_that_is_in_both() {
+    let schedules = holds(2, || {
+        let balancer = checked_balancer();
+        balancer.pick().unwrap().report_failure();
+        let shared = balancer.clone();
+        let updater = thread::spawn(move || shared.set_servers(["a", "b"]));
+
+        balancer.set_servers(["a", "c"]);
+        updater.join().unwrap();
+        assert_ne!(*balancer.pick().unwrap(), "a");
+    });
+    assert!(schedules > 2);
+}
