@@ -85,7 +85,7 @@ impl Server {
         };
         follows.store(place.is_some(), Relaxed);
         let gone = scopeguard::guard(place, move |_| follows.store(false, Relaxed));
-        let events = stream::unfold((None, gone), move |(changes, gone)| {
+        let events = stream::unfold((None::<Subscriber<Bytes>>, gone), move |(changes, gone)| {
             let look = look.clone();
             async move {
                 if let Some(mut changes) = changes {
