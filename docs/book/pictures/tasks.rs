@@ -23,7 +23,7 @@ async fn semaphore() {
     let limit = &semaphore::Semaphore::new(3);
     let download = async |n: u64| {
         let name = format!("download {n}");
-        let _permit = during(&name, Waits, limit.acquire(1)).await;
+        let _permit = during(&name, Waits, limit.acquire()).await;
         works(&name, 200 + n * 73 % 190).await;
     };
     join_all((1..=8).map(download)).await;
@@ -32,10 +32,10 @@ async fn semaphore() {
 
 #[tokio::test(start_paused = true)]
 async fn rate_limiter() {
-    let limit = &rate_limiter::RateLimiter::new(10, ms(1000), 3);
-    let call = async |n| {
-        let name = format!("call {n}");
-        during(&name, Waits, limit.acquire()).await;
+    let limiter = &rate_limiter::RateLimiter::new(10, ms(1000), 3);
+    let call = async |number| {
+        let name = format!("call {number}");
+        during(&name, Waits, limiter.acquire()).await;
         shot(&name, Passed, now());
     };
     join_all((1..=8).map(call)).await;
@@ -47,9 +47,10 @@ async fn fan_out() {
     let pages = (1..=6).map(|n| format!("page {n}"));
     lanes(pages.clone().chain(["results".into()]));
     let download = |page: String| async move {
-        let (from, is_bad) = (now(), page == "page 3");
+        let start = now();
+        let is_bad = page == "page 3";
         sleep(ms(150 + u64::from(page.as_bytes()[5]) * 97 % 260)).await;
-        shot(&page, if is_bad { Failed } else { Works }, from);
+        shot(&page, if is_bad { Failed } else { Works }, start);
         assert!(!is_bad, "this page breaks the parser");
     };
     let mut results = fan_out::as_completed(pages, 3, download);
@@ -62,14 +63,16 @@ async fn fan_out() {
 #[tokio::test(start_paused = true)]
 async fn batcher() {
     let limits = batcher::Limits { items: 5, bytes: 1 << 20, age: ms(300) };
+    // Each row is the time at which it was added.
     let (rows, mut batches) = batcher::batcher(limits, |_: &Duration| 1);
-    let comes = async move {
-        for pause in [[50; 10], [110; 10]].concat().into_iter().take(19) {
+    let producer = async move {
+        for row in 0..19 {
             rows.add(now()).await.unwrap();
-            sleep(ms(pause)).await;
+            // The first batches fill up, and the later ones time out.
+            sleep(ms(if row < 10 { 50 } else { 110 })).await;
         }
     };
-    let writes = async {
+    let consumer = async {
         let mut number = 0;
         while let Some(batch) = batches.next().await {
             number += 1;
@@ -80,24 +83,28 @@ async fn batcher() {
             works(&name, 60).await;
         }
     };
-    join!(comes, writes);
+    join!(producer, consumer);
     draw("batcher");
 }
 
 #[tokio::test(start_paused = true)]
 async fn broadcast_hub() {
     let prices = broadcast_hub::Hub::new(3);
-    lanes(["published", "quick", "slow", "it missed"]);
-    let listen = |name, time| {
+    lanes(["published", "fast", "slow", "slow missed"]);
+    let subscribe = |name, time_per_message| {
         let mut subscriber = prices.subscribe();
         async move {
-            while let Some((missed, &number)) = subscriber.recv().await {
-                (number - missed..number).for_each(|it| shot("it missed", Refused, ms(80 * it)));
-                works(name, time).await;
+            while let Some((missed, number)) = subscriber.recv().await {
+                for skipped in number - missed..number {
+                    shot("slow missed", Refused, ms(80 * skipped));
+                }
+                works(name, time_per_message).await;
             }
         }
     };
-    let both = (listen("quick", 30), listen("slow", 210));
+    let fast = subscribe("fast", 30);
+    let slow = subscribe("slow", 210);
+
     let publish = async {
         for number in 0..16_u64 {
             shot("published", Passed, now());
@@ -106,27 +113,26 @@ async fn broadcast_hub() {
         }
         prices.close();
     };
-    join!(publish, both.0, both.1);
+    join!(publish, fast, slow);
     draw("broadcast-hub");
 }
 
 #[tokio::test(start_paused = true)]
 async fn pub_sub() {
     let orders = pub_sub::PubSub::new(10);
-    lanes(["to eu", "hears eu", "to us", "hears us", "hears all"]);
-    for (name, topic) in
-        [("hears eu", "orders/eu"), ("hears us", "orders/us"), ("hears all", "orders/*")]
-    {
-        let mut subscriber = orders.subscribe(topic).unwrap();
+    lanes(["sent to eu", "orders/eu", "sent to us", "orders/us", "orders/*"]);
+    for pattern in ["orders/eu", "orders/us", "orders/*"] {
+        let mut subscriber = orders.subscribe(pattern).unwrap();
         spawn(async move {
             while subscriber.recv().await.is_some() {
-                shot(name, Passed, now());
+                shot(pattern, Passed, now());
             }
         });
     }
-    for to in "eu eu us eu us us eu us eu eu us".split(' ') {
-        shot(format!("to {to}"), Passed, now());
-        orders.publish(&format!("orders/{to}"), "3 apples");
+
+    for region in "eu eu us eu us us eu us eu eu us".split(' ') {
+        shot(format!("sent to {region}"), Passed, now());
+        orders.publish(&format!("orders/{region}"), "3 apples");
         sleep(ms(100)).await;
     }
     draw("pub-sub");
@@ -135,22 +141,29 @@ async fn pub_sub() {
 #[tokio::test(start_paused = true)]
 async fn job_queue() {
     use job_queue::Priority::{High, Normal};
-    let policy = job_queue::Policy { room: 10, tries: 3, pause: ms(200) };
+
+    let policy = job_queue::Policy { capacity: 10, max_attempts: 3, retry_delay: ms(200) };
     let queue = job_queue::JobQueue::new(policy);
+
     let worker = queue.clone();
     spawn(async move {
-        for turn in 0.. {
+        for attempt in 0.. {
             let job = worker.next().await;
             let (name, pushed) = *job;
-            let from = now();
+            let started = now();
             sleep(ms(100)).await;
-            shot(name, if turn == 0 { Failed } else { Works }, from);
-            if turn > 0 {
+
+            // The very first attempt fails, so its job is retried.
+            if attempt == 0 {
+                shot(name, Failed, started);
+            } else {
+                shot(name, Works, started);
                 shot(name, Waits, pushed);
                 job.done();
-            } // else it comes back
+            }
         }
     });
+
     for (priority, name) in [
         (Normal, "letter 1"),
         (Normal, "letter 2"),
@@ -168,40 +181,43 @@ async fn job_queue() {
 
 #[tokio::test(start_paused = true)]
 async fn pool() {
-    static MADE: AtomicU64 = AtomicU64::new(0);
+    static NEXT_ID: AtomicU64 = AtomicU64::new(1);
     let connect = || async {
-        let name = format!("connection {}", MADE.fetch_add(1, Relaxed) + 1);
+        let id = NEXT_ID.fetch_add(1, Relaxed);
+        let name = format!("connection {id}");
         during(&name, Waits, sleep(ms(120))).await;
         Ok(name)
     };
     let pool = &pool::Pool::new(2, connect, |idle| ready(Some(idle)), |()| true);
-    let ask = async |n: u64| {
+
+    let request = async |number: u64| {
+        let fails = number == 7;
         let work = async |name: &mut String| {
-            let from = now();
-            sleep(ms(60 + n * 37 % 90)).await;
-            shot(name, if n == 7 { Failed } else { Works }, from);
-            if n == 7 { Err(()) } else { Ok(()) }
+            let start = now();
+            sleep(ms(60 + number * 37 % 90)).await;
+            shot(name, if fails { Failed } else { Works }, start);
+            if fails { Err(()) } else { Ok(()) }
         };
         pool.run(work).await
     };
-    join_all((1..=18).map(ask)).await;
+    join_all((1..=18).map(request)).await;
     draw("pool");
 }
 
 #[tokio::test(start_paused = true)]
 async fn shutdown() {
     let shutdown = shutdown::Shutdown::new();
-    for (name, pause, time) in [("orders", 60, 90), ("mails", 90, 180), ("report", 60, 420)] {
+    for (name, idle, busy) in [("orders", 60, 90), ("mails", 90, 180), ("report", 60, 420)] {
         let clone = shutdown.clone();
         shutdown.spawn(name, async move {
-            while during(name, Waits, clone.run(sleep(ms(pause)))).await.is_some() {
-                works(name, time).await;
+            while let Some(()) = during(name, Waits, clone.run(sleep(ms(idle)))).await {
+                works(name, busy).await;
             }
         });
     }
+
     sleep(ms(645)).await;
     shot("SIGTERM", Moment, now());
-    shutdown.stop();
     shutdown.finish(ms(5000)).await;
     shot("exit", Moment, now());
     draw("shutdown");
@@ -226,28 +242,33 @@ async fn deadline() {
 #[tokio::test(start_paused = true)]
 async fn retry() {
     fastrand::seed(3);
-    let policy =
-        retry::Policy { retries: 6, first_wait: ms(100), longest_wait: ms(2000), percent: 100 };
-    let retry = &retry::Retry::new(policy);
+    let retry = &retry::Retry::new(retry::Policy {
+        max_retries: 6,
+        initial_backoff: ms(100),
+        max_backoff: ms(2000),
+        budget_percent: 100,
+    });
     let call = async |n| {
         let name = &format!("caller {n}");
         let attempt = || async move {
-            let (from, is_up) = (now(), now() > ms(900));
+            let start = now();
+            let is_up = start > ms(900);
             sleep(ms(40)).await;
-            shot(name, if is_up { Works } else { Failed }, from);
+            shot(name, if is_up { Works } else { Failed }, start);
             is_up
         };
         let next = |is_up: &bool| if *is_up { retry::Next::Return } else { retry::Next::Retry };
         during(name, Waits, retry.run(attempt, next)).await;
     };
     join_all((1..=5).map(call)).await;
-    shot("it is back", Moment, ms(900));
+    shot("recovery", Moment, ms(900));
     draw("retry");
 }
 
 #[tokio::test(start_paused = true)]
 async fn circuit_breaker() {
-    let policy = circuit_breaker::Policy { failures: 3, slow: ms(5000), pause: ms(500) };
+    let policy =
+        circuit_breaker::Policy { failure_threshold: 3, call_timeout: ms(5000), cooldown: ms(500) };
     let breaker = &circuit_breaker::CircuitBreaker::new(policy);
     let service = async {
         works("service", 320).await;
@@ -261,7 +282,7 @@ async fn circuit_breaker() {
             let (from, is_up) = (now(), !(ms(320)..ms(1200)).contains(&now()));
             match breaker.call(sleep(ms(30)), |()| !is_up).await {
                 Ok(()) => shot(name, if is_up { Works } else { Failed }, from),
-                Err(circuit_breaker::Open) => shot(name, Refused, from),
+                Err(_) => shot(name, Refused, from),
             }
             sleep((from + ms(100)).saturating_sub(now())).await;
         }
@@ -273,37 +294,42 @@ async fn circuit_breaker() {
 #[tokio::test(start_paused = true)]
 async fn load_balancer() {
     fastrand::seed(1);
-    let is_sick = |server| server == 2 && (ms(400)..ms(1100)).contains(&now());
+    let is_down = |server| server == 2 && (ms(400)..ms(1100)).contains(&now());
     let servers = [1, 2, 3];
     lanes(servers.map(|server| format!("server {server}")));
-    let check = move |server| async move { !is_sick(server) };
-    let balancer = &load_balancer::LoadBalancer::new(servers, ms(250), check);
-    let call = async |_| {
+    let health_check = move |server| async move { !is_down(server) };
+    let balancer = &load_balancer::LoadBalancer::new(servers, ms(250), health_check);
+
+    let run_client = async || {
         while now() < ms(1600) {
-            let (server, from) = (balancer.pick().unwrap(), now());
+            let server = balancer.pick().unwrap();
             let name = format!("server {}", *server);
+            let start = now();
             sleep(ms(if *server == 3 { 110 } else { 40 })).await;
-            if is_sick(*server) {
-                shot(name, Failed, from);
-                server.failed();
+            if is_down(*server) {
+                shot(name, Failed, start);
+                server.report_failure();
             } else {
-                shot(name, Works, from);
+                shot(name, Works, start);
             }
         }
     };
-    join_all((1..=2).map(call)).await;
+    join_all([run_client(), run_client()]).await;
     draw("load-balancer");
 }
 
 #[tokio::test(start_paused = true)]
 async fn scheduler() {
-    let mut jobs = scheduler::Scheduler::default();
     let minute = 60_000;
-    let two = chrono::DateTime::from_timestamp(7200, 0).unwrap();
+    let two_am = chrono::DateTime::from_timestamp(2 * 60 * 60, 0).unwrap();
+    let clock = move || two_am + now();
+
+    let mut jobs = scheduler::Scheduler::new();
     jobs.every(ms(10 * minute), move || works("clean up", 2 * minute));
-    jobs.cron("30 2 * * *", move || two + now(), move || works("report", 25 * minute)).unwrap();
-    for hour in ["2:00", "2:30"] {
-        shot(hour, Moment, now());
+    jobs.cron("30 2 * * *", clock, move || works("report", 25 * minute)).unwrap();
+
+    for time in ["2:00", "2:30"] {
+        shot(time, Moment, now());
         sleep(ms(30 * minute)).await;
     }
     draw("scheduler");
@@ -314,15 +340,17 @@ async fn supervisor() {
     fastrand::seed(2);
     let shutdown = shutdown::Shutdown::new();
     let supervisor = supervisor::Supervisor::new(&shutdown, |_| ());
-    let policy = supervisor::Policy { pause: ms(60), restarts: 10, within: ms(10_000) };
+    let policy = supervisor::Policy { backoff: ms(60), max_restarts: 10, window: ms(10_000) };
+
+    // The numbers say how long each failing run lasts. The run after those lasts to the end.
     for (name, runs) in [("web", &[][..]), ("mails", &[500]), ("prices", &[200, 0, 0, 0, 0])] {
-        let mut runs = runs.iter();
-        supervisor.keep(name, policy, move |_| {
-            let time = runs.next();
+        let mut runs = runs.iter().copied();
+        supervisor.spawn(name, policy, move |_| {
+            let run_time = runs.next().unwrap_or(1_500 - now().as_millis() as u64);
             async move {
-                works(name, *time.unwrap_or(&(1_500 - now().as_millis() as u64))).await;
+                works(name, run_time).await;
                 during(name, Failed, sleep(ms(30))).await;
-                panic!("and the others go on");
+                panic!("on purpose");
             }
         });
     }
@@ -332,19 +360,20 @@ async fn supervisor() {
 
 #[tokio::test(start_paused = true)]
 async fn request_reply() {
-    let (here, there) = tokio::io::duplex(1 << 10);
-    let client = &request_reply::Client::new(here);
-    spawn(request_reply::serve(there, async |ask| {
-        works(ask["name"].as_str().unwrap(), ask["time"].as_u64().unwrap()).await;
+    let (client_end, server_end) = tokio::io::duplex(1 << 10);
+    let client = &request_reply::Client::new(client_end);
+    spawn(request_reply::serve(server_end, async |request| {
+        works(request["name"].as_str().unwrap(), request["time"].as_u64().unwrap()).await;
         json!("done")
     }));
-    let ask = async |(n, time): (u64, u64)| {
-        sleep(ms(40 * n)).await;
+
+    let call = async |(number, time): (u64, u64)| {
+        sleep(ms(40 * number)).await;
         shot("connection", Passed, now());
-        client.call(json!({ "name": format!("question {n}"), "time": time })).await.unwrap();
+        client.call(json!({ "name": format!("request {number}"), "time": time })).await.unwrap();
         shot("connection", Passed, now());
     };
-    join_all([(1, 420), (2, 90), (3, 230), (4, 60), (5, 150)].map(ask)).await;
+    join_all((1..).zip([420, 90, 230, 60, 150]).map(call)).await;
     draw("request-reply");
 }
 
@@ -353,6 +382,7 @@ async fn metrics() {
     fastrand::seed(1);
     let metrics = &metrics::Metrics::default();
     lanes((1..=4).map(|n| format!("thread {n}")));
+
     let thread = async |n: u64| {
         let requests = metrics.counter("requests_total", &[]);
         while now() < ms(1000) {
@@ -361,6 +391,7 @@ async fn metrics() {
             requests.add(1);
         }
     };
+
     let prometheus = async {
         for _ in 0..4 {
             sleep(ms(250)).await;
@@ -369,6 +400,7 @@ async fn metrics() {
             shot(count, Moment, now());
         }
     };
+
     join!(prometheus, join_all((1..=4).map(thread)));
     draw("metrics");
 }
