@@ -1,4 +1,4 @@
-//! The job queue's forms in memory beside bare channels, which know no room for all, no lease and no second try.
+//! Compares the in-memory job queues with plain channels, which have no leases and no retries.
 
 use std::time::{Duration, Instant};
 
@@ -8,83 +8,87 @@ use job_queue::{channel, lock};
 use tokio::runtime::Runtime;
 use tokio::sync::mpsc;
 
-const ROOM: usize = 1_000;
-const PAUSE: Duration = Duration::from_secs(1);
+const CAPACITY: usize = 1_000;
 
-/// A task adds jobs of all priorities in turn, and another does them.
-async fn run<Add: Future<Output = ()> + Send + 'static>(
+/// Times a spawned producer and a worker that takes `jobs` jobs, each of which is the number 1.
+async fn measure(
     jobs: u64,
-    add: Add,
+    produce: impl Future<Output = ()> + Send + 'static,
     mut take: impl AsyncFnMut() -> u64,
 ) -> Duration {
     let start = Instant::now();
-    let add = tokio::spawn(add);
+    let producer = tokio::spawn(produce);
+
     let mut sum = 0;
     for _ in 0..jobs {
         sum += take().await;
     }
     assert_eq!(sum, jobs);
-    add.await.expect("it does not panic");
+
+    producer.await.expect("the producer does not panic");
     start.elapsed()
 }
 
-/// `job-queue/jobs` by tasks: a task adds jobs of three priorities, and another takes each and is done
-/// with it.
-fn jobs(criterion: &mut Criterion) {
-    let runtime = Runtime::new().expect("a runtime");
-    let mut scenario = Scenario::new(criterion, "job-queue/jobs");
-    macro_rules! ours {
-        ($form:ident) => {
-            |jobs| {
-                use $form::{JobQueue, Policy, Priority};
-                const ALL: [Priority; 3] = [Priority::High, Priority::Normal, Priority::Low];
-                runtime.block_on(async {
-                    let queue = JobQueue::new(Policy { room: ROOM, tries: 3, pause: PAUSE });
-                    let worker = queue.clone();
-                    let add = async move {
-                        for job in 0..jobs {
-                            queue.push(ALL[job as usize % 3], 1).await;
-                        }
-                    };
-                    let take = async || {
-                        let job = worker.next().await;
-                        let number = *job;
-                        job.done();
-                        number
-                    };
-                    run(jobs, add, take).await
-                })
-            }
-        };
-    }
-    let channels = |jobs| {
-        runtime.block_on(async {
-            let [high, normal, low] = [(); 3].map(|()| mpsc::channel(ROOM));
-            let senders = [high.0, normal.0, low.0];
-            let (mut high, mut normal, mut low) = (high.1, normal.1, low.1);
-            let add = async move {
-                for job in 0..jobs {
-                    senders[job as usize % 3].send(1).await.expect("it is taken");
+/// The variants have the same API but no common trait.
+macro_rules! measure_variant {
+    ($variant:ident, $jobs:ident) => {
+        async {
+            use $variant::{JobQueue, Policy, Priority};
+
+            let retry_delay = Duration::from_secs(1);
+            let queue = JobQueue::new(Policy { capacity: CAPACITY, max_attempts: 3, retry_delay });
+            let producer = queue.clone();
+            let produce = async move {
+                let priorities = [Priority::High, Priority::Normal, Priority::Low];
+                for job in 0..$jobs {
+                    producer.push(priorities[job as usize % 3], 1).await;
                 }
             };
             let take = async || {
-                tokio::select! {
-                    biased;
-                    Some(job) = high.recv() => job,
-                    Some(job) = normal.recv() => job,
-                    Some(job) = low.recv() => job,
-                    else => 0,
-                }
+                let job = queue.next().await;
+                let number = *job;
+                job.done();
+                number
             };
-            run(jobs, add, take).await
-        })
+            measure($jobs, produce, take).await
+        }
     };
-    let all = vec![
-        Contender::new("lock", ours!(lock)),
-        Contender::new("channel", ours!(channel)),
-        Contender::new("channels", channels),
+}
+
+async fn measure_plain_channels(jobs: u64) -> Duration {
+    let (high, mut high_jobs) = mpsc::channel(CAPACITY);
+    let (normal, mut normal_jobs) = mpsc::channel(CAPACITY);
+    let (low, mut low_jobs) = mpsc::channel(CAPACITY);
+
+    let produce = async move {
+        let senders = [high, normal, low];
+        for job in 0..jobs {
+            senders[job as usize % 3].send(1).await.expect("the worker takes every job");
+        }
+    };
+    let take = async || {
+        tokio::select! {
+            biased;
+            Some(job) = high_jobs.recv() => job,
+            Some(job) = normal_jobs.recv() => job,
+            Some(job) = low_jobs.recv() => job,
+            else => 0,
+        }
+    };
+    measure(jobs, produce, take).await
+}
+
+/// `job-queue/jobs` by tasks: one task pushes jobs of three priorities, and another finishes them.
+fn jobs(criterion: &mut Criterion) {
+    let runtime = Runtime::new().expect("the runtime starts");
+    let contenders = vec![
+        Contender::new("lock", |jobs| runtime.block_on(measure_variant!(lock, jobs))),
+        Contender::new("channel", |jobs| runtime.block_on(measure_variant!(channel, jobs))),
+        Contender::new("tokio-mpsc", |jobs| runtime.block_on(measure_plain_channels(jobs))),
     ];
-    scenario.compare(1, all);
+
+    let mut scenario = Scenario::new(criterion, "job-queue/jobs");
+    scenario.compare(1, contenders);
 }
 
 criterion_group! { name = all; config = settings(); targets = jobs }

@@ -1,65 +1,79 @@
-//! Sends a newsletter, 20 invoices, and a new password for which somebody waits: the last one first. The process that
-//! sends them dies in the middle, and another goes on.
+//! Sends a newsletter, 20 invoices and an urgent password reset. The first worker process crashes
+//! halfway through, and a second one finishes the work.
 //!
-//! `cargo run -p job-queue -F database --example invoices`
-//!
-//! With the URL of a PostgreSQL behind it, the processes could be on several machines.
+//! Run it with `cargo run -p job-queue -F database --example invoices`. With a PostgreSQL URL in
+//! place of the SQLite file, the workers could be on different machines.
 
 use std::error::Error;
 use std::process::Command;
 use std::time::Duration;
 use std::{env, process};
 
-use job_queue::database::{JobQueue, Options, Policy, Priority};
+use job_queue::database::{self, JobQueue, Options, Policy, Priority};
 use tokio::time::timeout;
 
 const POLICY: Policy = Policy {
-    lease: Duration::from_secs(2), // longer than sending ever takes
-    tries: 5,
-    pause: Duration::from_millis(100),
-    memory: Duration::from_hours(24),
+    // The lease must be longer than sending a mail ever takes.
+    lease: Duration::from_secs(2),
+    max_attempts: 5,
+    retry_delay: Duration::from_millis(100),
+    key_retention: Duration::from_hours(24),
 };
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
+    // The program starts copies of itself as workers, and passes them the URL.
     if let Some(url) = env::args().nth(1) {
-        return send(&url, env::args().nth(2).is_some()).await;
+        let should_crash = env::args().any(|argument| argument == "--crash");
+        return run_worker(&url, should_crash).await;
     }
+
     let folder = tempfile::tempdir()?;
     let url = format!("sqlite:{}", folder.path().join("jobs.db").display());
     let queue = JobQueue::open(&url, POLICY).await?;
-    let add = |priority: Priority, mail: &str| {
-        // With its name as the key, it is sent once, however often somebody asks for it.
-        let options = Options { key: Some(mail.into()), ..priority.into() };
-        queue.push(options, mail.to_owned())
-    };
-    add(Priority::Low, "newsletter").await?;
-    for number in [1, 2, 3, 3, 3].into_iter().chain(4..=20) {
-        add(Priority::Normal, &format!("invoice {number}")).await?;
-    }
-    add(Priority::High, "new password for Anna").await?;
 
-    let worker = || Command::new(env::current_exe().expect("this program"));
-    let died = worker().arg(&url).arg("dies").status()?;
-    println!("the first worker ended: {died}");
-    assert!(worker().arg(&url).status()?.success());
-    assert!(
-        timeout(Duration::from_secs(1), queue.next()).await.is_err()
-            && queue.dead().await?.is_empty()
-    );
+    push_once(&queue, Priority::Low, "newsletter").await?;
+    for number in 1..=20 {
+        push_once(&queue, Priority::Normal, &format!("invoice {number}")).await?;
+    }
+    // This is a duplicate, so the queue ignores it.
+    push_once(&queue, Priority::Normal, "invoice 3").await?;
+    push_once(&queue, Priority::High, "password reset for Anna").await?;
+
+    let program = env::current_exe()?;
+    let first = Command::new(&program).args([&url, "--crash"]).status()?;
+    println!("the first worker ended with {first}");
+    let second = Command::new(&program).arg(&url).status()?;
+    assert!(second.success());
+
+    let leftover = timeout(Duration::from_secs(1), queue.next()).await;
+    assert!(leftover.is_err(), "every mail was sent");
+    assert!(queue.dead_letters().await?.is_empty());
     Ok(())
 }
 
-/// Until there has been nothing to do for a while.
-async fn send(url: &str, dies: bool) -> Result<(), Box<dyn Error>> {
+/// Uses the mail's subject as its idempotency key, so that it is only added once.
+async fn push_once(
+    queue: &JobQueue<String>,
+    priority: Priority,
+    subject: &str,
+) -> database::Result<()> {
+    let options = Options { idempotency_key: Some(subject.to_owned()), ..priority.into() };
+    queue.push(options, subject.to_owned()).await
+}
+
+/// Sends mails until the queue has been empty for longer than a crashed worker's lease.
+async fn run_worker(url: &str, should_crash: bool) -> Result<(), Box<dyn Error>> {
     let queue = JobQueue::<String>::open(url, POLICY).await?;
     let mut sent = 0;
+
     while let Ok(mail) = timeout(2 * POLICY.lease, queue.next()).await {
-        println!("{}", *mail);
-        if dies && sent == 7 {
+        // A crash before `done` sends the mail twice. The receiver can detect that by its ID.
+        println!("sending {} (ID {}, attempt {})", *mail, mail.id(), mail.attempt());
+        if should_crash && sent == 7 {
             process::abort();
         }
-        // Here it is sent. If the process died now, it would be sent again: so the receiver gets `mail.job.id`, too.
+
         mail.done().await?;
         sent += 1;
     }

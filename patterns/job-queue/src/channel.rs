@@ -1,219 +1,321 @@
-//! Jobs come through a channel. Whoever wants one empties it, and sorts them by rank: the order in which they came, and
-//! a handicap for the less urgent.
+//! A job queue whose jobs are owned by one task, the dispatcher, and reached by messages.
 //!
-//! A second channel tells all who wait for a job of a new one, and who waits for room does so in a task of its own. So
-//! none of them can hold up another by not being polled.
+//! The dispatcher sorts jobs by arrival, with an offset for lower priorities, so urgent jobs go
+//! first and no job starves. A worker asks for a job by sending a reply channel and borrows it as
+//! a [`Lease`], whose `Drop` sends the job back unless it was marked as done.
+//!
+//! The dispatcher's inbox is unbounded, because `Drop` cannot wait. Backpressure comes from a
+//! second, bounded channel, in which every job reserves a slot until it is finished.
 
-use std::collections::BTreeMap;
-use std::mem;
+use std::collections::{BTreeMap, VecDeque};
 use std::ops::Deref;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
-use parking_lot::Mutex;
-use scopeguard::guard;
-use tokio::runtime::Handle;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
-use tokio::task::{JoinSet, coop::consume_budget};
-use tokio::time::sleep;
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::{Instant, timeout_at};
 
-/// 34 years. No timer runs longer.
-const LONGEST: Duration = Duration::from_secs(1 << 30);
+const DISPATCHER_GONE: &str = "a job queue must not outlive the runtime that it was created in";
 
-/// So many jobs that come later may go first.
+/// The backoff stops growing at about 30 years, so that adding it to an `Instant` cannot overflow.
+const MAX_DELAY: Duration = Duration::from_hours(30 * 365 * 24);
+
+/// How urgent a job is. A job that has waited long enough goes first whatever its priority.
 #[derive(Clone, Copy, Debug)]
 pub enum Priority {
+    /// No job that is pushed later overtakes this one.
     High = 0,
+    /// At most 100 jobs that are pushed later overtake this one.
     Normal = 100,
+    /// At most 1,000 jobs that are pushed later overtake this one.
     Low = 1_000,
 }
 
+/// The limits of a queue and how it retries failed jobs.
 #[derive(Clone, Copy, Debug)]
 pub struct Policy {
-    /// So many jobs may wait or be worked at, and one at least; whoever adds another one waits.
-    pub room: usize,
-    /// After so many in vain a job is set aside.
-    pub tries: u32,
-    /// Before the second try. Then twice as long, and so on.
-    pub pause: Duration,
+    /// The maximum number of unfinished jobs, including those that are leased or await a retry.
+    pub capacity: usize,
+    /// The number of failed attempts after which a job is moved to the dead-letter queue.
+    pub max_attempts: u32,
+    /// The delay before the first retry. It doubles with every further failure.
+    pub retry_delay: Duration,
 }
 
-/// Clones share the jobs.
+/// A bounded priority queue that retries failed jobs. Clones share the same queue.
 #[derive(Debug)]
-pub struct JobQueue<T>(Arc<Shared<T>>);
-
-#[derive(Debug)]
-struct Shared<T> {
+pub struct JobQueue<T> {
     policy: Policy,
-    room: Arc<Semaphore>,
-    /// How many came so far.
-    count: AtomicU64,
-    add: mpsc::UnboundedSender<Job<T>>,
-    added: watch::Sender<()>,
-    /// Locked for a look, and never while somebody waits.
-    jobs: Mutex<Jobs<T>>,
-    dead: Mutex<Vec<Job<T>>>,
-    runtime: Handle,
+    dispatcher: mpsc::UnboundedSender<Message<T>>,
+    /// Nothing is ever sent on this channel. Jobs only reserve its capacity.
+    slots: mpsc::Sender<()>,
+    dead_letter_sender: crossbeam_channel::Sender<T>,
+    dead_letters: crossbeam_channel::Receiver<T>,
 }
 
+/// A job that a worker is working on. It dereferences to the value that was pushed.
+///
+/// Dropping the lease without calling [`done`](Self::done) counts as a failed attempt.
 #[derive(Debug)]
-struct Jobs<T> {
-    new: mpsc::UnboundedReceiver<Job<T>>,
-    sorted: BTreeMap<Rank, Job<T>>,
-}
-
-/// The handicap is in the first number.
-type Rank = (u64, u64);
-
-#[derive(Debug)]
-struct Job<T> {
-    rank: Rank,
-    body: T,
-    tries: u32,
-    /// None if it was set aside, or was replayed when there was no room.
-    room: Option<OwnedSemaphorePermit>,
-}
-
-/// A job that somebody is at. Unless it is [`done`](Self::done), it comes back.
-#[derive(Debug)]
-pub struct Lease<T: Send + 'static> {
+#[must_use = "dropping a lease counts as a failed attempt"]
+pub struct Lease<T> {
     queue: JobQueue<T>,
-    /// None when it is done.
+    /// `None` only while the lease is ending.
     job: Option<Job<T>>,
 }
 
 impl<T: Send + 'static> JobQueue<T> {
+    /// Creates an empty queue and spawns its dispatcher, which exits when the queue is dropped.
+    ///
     /// # Panics
     ///
-    /// Outside of a tokio runtime.
+    /// If `capacity` or `max_attempts` is 0, if `capacity` exceeds `usize::MAX >> 3`, or if called
+    /// outside a tokio runtime.
     pub fn new(policy: Policy) -> Self {
-        let room = Arc::new(Semaphore::new(policy.room.clamp(1, Semaphore::MAX_PERMITS)));
-        let (add, new) = mpsc::unbounded_channel(); // no more jobs exist than there is room for
-        let jobs = Mutex::new(Jobs { new, sorted: BTreeMap::new() });
-        let (count, (added, _), dead) = (AtomicU64::new(1), watch::channel(()), Mutex::default());
-        let runtime = Handle::current();
-        Self(Arc::new(Shared { policy, room, count, add, added, jobs, dead, runtime }))
+        assert!(policy.capacity > 0, "a job queue needs a capacity of at least 1");
+        assert!(policy.max_attempts > 0, "a job needs at least one attempt");
+
+        let (sender, inbox) = mpsc::unbounded_channel();
+        let (slots, slots_receiver) = mpsc::channel(policy.capacity);
+        let (dead_letter_sender, dead_letters) = crossbeam_channel::unbounded();
+
+        let dispatcher = Dispatcher {
+            inbox,
+            pushed: 0,
+            ready: BTreeMap::new(),
+            delayed: BTreeMap::new(),
+            idle_workers: VecDeque::new(),
+            _slots: slots_receiver,
+        };
+        tokio::spawn(dispatcher.run());
+
+        Self { policy, dispatcher: sender, slots, dead_letter_sender, dead_letters }
     }
 
-    /// Adds a job, and waits for that while there is no room. To stop waiting, drop the future; the job is not added
-    /// then, unless it had just got room.
+    /// Adds a job, waiting while the queue is full.
+    ///
+    /// # Panics
+    ///
+    /// If the runtime that the queue was created in has shut down.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped before it completes, the job is dropped and was not added.
     pub async fn push(&self, priority: Priority, body: T) {
-        consume_budget().await; // or a task that always finds room would never let another run
-        let Err(body) = self.try_push(priority, body) else { return };
-        let shared = Arc::clone(&self.0);
-        let mut waits = JoinSet::new(); // a task of its own, as the caller may forget to poll this one
-        waits.spawn(async move {
-            let room = Arc::clone(&shared.room).acquire_owned().await.expect("nobody closes it");
-            shared.add_new(priority, body, room);
-        });
-        waits.join_next().await;
+        let slot = self.slots.clone().reserve_owned().await.expect(DISPATCHER_GONE);
+        self.dispatcher.send(Message::Push { priority, body, slot }).expect(DISPATCHER_GONE);
     }
 
-    /// Adds a job if there is room.
+    /// Adds a job without waiting.
     ///
     /// # Errors
     ///
-    /// Gives the job back if there is none.
+    /// Returns the job if the queue is full.
+    ///
+    /// # Panics
+    ///
+    /// If the runtime that the queue was created in has shut down.
     pub fn try_push(&self, priority: Priority, body: T) -> Result<(), T> {
-        let Ok(room) = Arc::clone(&self.0.room).try_acquire_owned() else { return Err(body) };
-        self.0.add_new(priority, body, room);
+        let slot = match self.slots.clone().try_reserve_owned() {
+            Ok(slot) => slot,
+            Err(mpsc::error::TrySendError::Full(_)) => return Err(body),
+            Err(mpsc::error::TrySendError::Closed(_)) => panic!("{DISPATCHER_GONE}"),
+        };
+        self.dispatcher.send(Message::Push { priority, body, slot }).expect(DISPATCHER_GONE);
         Ok(())
     }
 
-    /// Waits for a job, and takes the one whose turn it is. To stop waiting, drop the future.
+    /// Leases the next job, waiting until one is ready.
+    ///
+    /// # Panics
+    ///
+    /// If the runtime that the queue was created in has shut down.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe: a job that was already on its way returns to the queue, and no
+    /// attempt is counted. A future that is kept but not polled holds on to that one job.
     pub async fn next(&self) -> Lease<T> {
-        consume_budget().await; // or a task that always finds a job would never let another run
-        let mut added = self.0.added.subscribe();
-        loop {
-            if let Some(job) = self.take() {
-                return Lease { queue: self.clone(), job: Some(job) };
-            }
-            let _ = added.changed().await; // also if it was between the look and this
-        }
+        let (sender, reply) = oneshot::channel();
+        let mut request = PendingRequest { queue: self, reply };
+        self.dispatcher.send(Message::Next(sender)).expect(DISPATCHER_GONE);
+
+        let job = (&mut request.reply).await.expect(DISPATCHER_GONE);
+        Lease { queue: self.clone(), job: Some(job) }
     }
 
-    fn take(&self) -> Option<Job<T>> {
-        let Jobs { new, sorted } = &mut *self.0.jobs.lock();
-        while let Ok(job) = new.try_recv() {
-            sorted.insert(job.rank, job);
-        }
-        Some(sorted.pop_first()?.1)
-    }
-
-    /// What was tried too often. It takes no room from others, but memory.
-    pub fn dead(&self) -> Vec<T>
-    where
-        T: Clone,
-    {
-        self.0.dead.lock().iter().map(|job| job.body.clone()).collect()
-    }
-
-    /// Has all of that tried again, also if there is no room.
-    pub fn replay(&self) {
-        for job in mem::take(&mut *self.0.dead.lock()) {
-            let room = Arc::clone(&self.0.room).try_acquire_owned().ok();
-            self.0.add(Job { tries: 0, room, ..job });
-        }
-    }
-
-    /// Takes all of that out of the queue.
-    pub fn discard(&self) -> Vec<T> {
-        let dead = mem::take(&mut *self.0.dead.lock());
-        dead.into_iter().map(|job| job.body).collect()
-    }
-}
-
-impl<T> Shared<T> {
-    fn add_new(&self, priority: Priority, body: T, room: OwnedSemaphorePermit) {
-        let count = self.count.fetch_add(1, Relaxed);
-        let rank = (count + priority as u64, count);
-        self.add(Job { rank, body, tries: 0, room: Some(room) });
-    }
-
-    fn add(&self, job: Job<T>) {
-        let _ = self.add.send(job); // the other end is in here too
-        self.added.send_replace(());
-    }
-}
-
-impl<T: Send + 'static> Lease<T> {
-    /// It will not come back.
-    pub fn done(mut self) {
-        self.job = None;
-    }
-}
-
-impl<T: Send + 'static> Drop for Lease<T> {
-    fn drop(&mut self) {
-        let Some(mut job) = self.job.take() else { return };
-        let shared = Arc::clone(&self.queue.0);
-        let Policy { tries, pause, .. } = shared.policy;
-        let pause = pause.saturating_mul(2_u32.saturating_pow(job.tries)).min(LONGEST);
-        job.tries += 1;
-        if job.tries >= tries {
-            let _room = job.room.take(); // for others, once it is in the list
-            shared.dead.lock().push(job);
-            return;
-        }
-        let runtime = shared.runtime.clone();
-        let job = guard(job, move |job| shared.add(job)); // also if the runtime ends before
-        runtime.spawn(async move {
-            sleep(pause).await;
-            drop(job);
-        });
-    }
-}
-
-impl<T: Send + 'static> Deref for Lease<T> {
-    type Target = T;
-    fn deref(&self) -> &T {
-        &self.job.as_ref().expect("it is taken when the lease ends").body
+    /// Removes and returns the jobs that used up their attempts. Push them again to retry them.
+    ///
+    /// Dead letters do not count toward the capacity, but stay in memory until they are taken.
+    pub fn take_dead_letters(&self) -> Vec<T> {
+        self.dead_letters.try_iter().collect()
     }
 }
 
 impl<T> Clone for JobQueue<T> {
     fn clone(&self) -> Self {
-        Self(Arc::clone(&self.0))
+        Self {
+            policy: self.policy,
+            dispatcher: self.dispatcher.clone(),
+            slots: self.slots.clone(),
+            dead_letter_sender: self.dead_letter_sender.clone(),
+            dead_letters: self.dead_letters.clone(),
+        }
+    }
+}
+
+impl<T> Lease<T> {
+    /// Marks the job as done, which removes it from the queue for good.
+    pub fn done(mut self) {
+        self.job = None;
+    }
+}
+
+impl<T> Deref for Lease<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        &self.job.as_ref().expect("the job is only taken when the lease ends").body
+    }
+}
+
+impl<T> Drop for Lease<T> {
+    fn drop(&mut self) {
+        let Some(mut job) = self.job.take() else { return };
+        let queue = &self.queue;
+
+        job.failures += 1;
+        if job.failures < queue.policy.max_attempts {
+            let due = Instant::now() + queue.policy.backoff(job.failures);
+            // Sending only fails while the runtime shuts down, which discards all jobs anyway.
+            let _ = queue.dispatcher.send(Message::Requeue { job, due });
+        } else {
+            queue.dead_letter_sender.send(job.body).expect("the queue owns a receiver");
+        }
+    }
+}
+
+/// Makes `next` cancel safe by returning a job that was sent but never received.
+struct PendingRequest<'a, T> {
+    queue: &'a JobQueue<T>,
+    reply: oneshot::Receiver<Job<T>>,
+}
+
+impl<T> Drop for PendingRequest<'_, T> {
+    fn drop(&mut self) {
+        // Closed first, so that the dispatcher cannot send a job right after the check.
+        self.reply.close();
+        if let Ok(job) = self.reply.try_recv() {
+            let _ = self.queue.dispatcher.send(Message::Requeue { job, due: Instant::now() });
+        }
+    }
+}
+
+enum Message<T> {
+    Push { priority: Priority, body: T, slot: mpsc::OwnedPermit<()> },
+    Requeue { job: Job<T>, due: Instant },
+    Next(oneshot::Sender<Job<T>>),
+}
+
+struct Dispatcher<T> {
+    inbox: mpsc::UnboundedReceiver<Message<T>>,
+    /// The number of jobs pushed so far.
+    pushed: u64,
+    ready: BTreeMap<Rank, Job<T>>,
+    /// Jobs that came back, sorted by when their retry is due.
+    delayed: BTreeMap<(Instant, Rank), Job<T>>,
+    idle_workers: VecDeque<oneshot::Sender<Job<T>>>,
+    /// Keeps the channel of slots open.
+    _slots: mpsc::Receiver<()>,
+}
+
+impl<T> Dispatcher<T> {
+    async fn run(mut self) {
+        loop {
+            let next_retry = self.delayed.keys().next().map(|(due, _)| *due);
+            let received = match next_retry {
+                Some(due) => timeout_at(due, self.inbox.recv()).await,
+                None => Ok(self.inbox.recv().await),
+            };
+            match received {
+                Ok(Some(message)) => self.handle(message),
+                Ok(None) => return,
+                Err(_retry_is_due) => {}
+            }
+
+            self.promote_due_retries();
+            self.hand_out_jobs();
+        }
+    }
+
+    fn handle(&mut self, message: Message<T>) {
+        match message {
+            Message::Push { priority, body, slot } => {
+                self.pushed += 1;
+                let rank = Rank::new(priority, self.pushed);
+                self.ready.insert(rank, Job { body, rank, failures: 0, _slot: slot });
+            }
+            Message::Requeue { job, due } => {
+                self.delayed.insert((due, job.rank), job);
+            }
+            Message::Next(worker) => {
+                // Cancelled requests would otherwise pile up while the queue is empty.
+                self.idle_workers.retain(|worker| !worker.is_closed());
+                self.idle_workers.push_back(worker);
+            }
+        }
+    }
+
+    fn promote_due_retries(&mut self) {
+        while let Some(entry) = self.delayed.first_entry() {
+            let (due, rank) = *entry.key();
+            if due > Instant::now() {
+                break;
+            }
+            self.ready.insert(rank, entry.remove());
+        }
+    }
+
+    fn hand_out_jobs(&mut self) {
+        while let Some(entry) = self.ready.first_entry() {
+            let Some(worker) = self.idle_workers.pop_front() else { break };
+
+            // A worker that has stopped waiting refuses the job, which keeps its place.
+            let sent = worker.send(entry.remove());
+            if let Err(job) = sent {
+                self.ready.insert(job.rank, job);
+            }
+        }
+    }
+}
+
+#[derive(Debug)]
+struct Job<T> {
+    body: T,
+    rank: Rank,
+    failures: u32,
+    /// Dropping the job frees its slot.
+    _slot: mpsc::OwnedPermit<()>,
+}
+
+/// A job's place in the queue. The lowest rank goes first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    /// The sequence number plus the priority's offset, as if the job had been pushed that late.
+    turn: u64,
+    /// Breaks ties in favor of the older job.
+    sequence: u64,
+}
+
+impl Rank {
+    fn new(priority: Priority, sequence: u64) -> Self {
+        Self { turn: sequence + priority as u64, sequence }
+    }
+}
+
+impl Policy {
+    /// Returns the delay before the next attempt of a job that has failed at least once.
+    fn backoff(&self, failures: u32) -> Duration {
+        let factor = 2_u32.saturating_pow(failures - 1);
+        self.retry_delay.saturating_mul(factor).min(MAX_DELAY)
     }
 }

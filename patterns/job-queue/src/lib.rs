@@ -1,22 +1,18 @@
 #![doc = include_str!("../README.md")]
 
-#[expect(
-    clippy::disallowed_methods,
-    reason = "room bounds the channel, and pauses are time itself"
-)]
+#[expect(clippy::disallowed_methods, reason = "`Drop` cannot wait for space in a channel")]
 pub mod channel;
 #[cfg(feature = "database")]
-#[expect(clippy::missing_errors_doc, reason = "all fail if the database is away")]
 pub mod database;
 pub mod lock;
 #[cfg(feature = "database")]
-#[expect(clippy::disallowed_methods, reason = "SQLite needs a moment")]
+#[expect(clippy::disallowed_methods, reason = "SQLite does not announce that a file is unlocked")]
 mod sql;
 #[cfg(feature = "database")]
 #[expect(
     clippy::disallowed_methods,
-    reason = "callers wait for their answers, and a database needs a moment"
+    reason = "`Drop` cannot wait for space in a channel, and reconnecting needs a delay"
 )]
-mod table;
+mod writer;
 
 pub use lock::{JobQueue, Lease, Policy, Priority};

@@ -1,249 +1,258 @@
-//! Jobs wait in a map behind a mutex, by rank: the order in which they came, and a handicap for the less urgent.
+//! A job queue built on a sorted map behind a mutex.
 //!
-//! Whoever waits for room has handed its job over, and all who wait for a job are told of a new one. So none of them
-//! holds up another by not being polled.
+//! Jobs are sorted by arrival, with an offset for lower priorities, so urgent jobs go first and no
+//! job starves. A worker borrows a job as a [`Lease`], whose `Drop` puts the job back unless it
+//! was marked as done. Every job holds a semaphore permit, which bounds the queue.
+//!
+//! There is no background task. Idle workers sleep until the next retry is due, and all of them
+//! are woken whenever a job is added. Waking only one would not be enough: it might be cancelled
+//! while it is the only worker that knows about a retry.
 
 use std::collections::BTreeMap;
+use std::mem;
 use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::{Mutex, MutexGuard};
-use scopeguard::defer;
-use tokio::sync::{Notify, oneshot};
+use parking_lot::Mutex;
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 use tokio::task::coop::consume_budget;
 use tokio::time::{Instant, timeout_at};
 
-/// 34 years. With more, the sums could overflow.
-const LONGEST: Duration = Duration::from_secs(1 << 30);
+/// The backoff stops growing at about 30 years, so that adding it to an `Instant` cannot overflow.
+const MAX_DELAY: Duration = Duration::from_hours(30 * 365 * 24);
 
-/// So many jobs that come later may go first.
+/// How urgent a job is. A job that has waited long enough goes first whatever its priority.
 #[derive(Clone, Copy, Debug)]
 pub enum Priority {
+    /// No job that is pushed later overtakes this one.
     High = 0,
+    /// At most 100 jobs that are pushed later overtake this one.
     Normal = 100,
+    /// At most 1,000 jobs that are pushed later overtake this one.
     Low = 1_000,
 }
 
+/// The limits of a queue and how it retries failed jobs.
 #[derive(Clone, Copy, Debug)]
 pub struct Policy {
-    /// So many jobs may wait or be worked at, and one at least; whoever adds another one waits.
-    pub room: usize,
-    /// After so many in vain a job is set aside.
-    pub tries: u32,
-    /// Before the second try. Then twice as long, and so on.
-    pub pause: Duration,
+    /// The maximum number of unfinished jobs, including those that are leased or await a retry.
+    pub capacity: usize,
+    /// The number of failed attempts after which a job is moved to the dead-letter queue.
+    pub max_attempts: u32,
+    /// The delay before the first retry. It doubles with every further failure.
+    pub retry_delay: Duration,
 }
 
-/// Clones share the jobs.
+/// A bounded priority queue that retries failed jobs. Clones share the same queue.
 #[derive(Debug)]
-pub struct JobQueue<T>(Arc<Shared<T>>);
-
-#[derive(Debug)]
-struct Shared<T> {
-    policy: Policy,
-    state: Mutex<State<T>>,
-    /// There is a job more, or a pause.
-    added: Notify,
+pub struct JobQueue<T> {
+    shared: Arc<Shared<T>>,
 }
 
+/// A job that a worker is working on. It dereferences to the value that was pushed.
+///
+/// Dropping the lease without calling [`done`](Self::done) counts as a failed attempt.
 #[derive(Debug)]
-struct State<T> {
-    /// How many came so far.
-    count: u64,
-    /// All that are not done, without those that were set aside or have no room yet.
-    jobs: usize,
-    ready: BTreeMap<Rank, Job<T>>,
-    /// By the end of their pause.
-    pausing: BTreeMap<(Instant, Rank), Job<T>>,
-    dead: BTreeMap<Rank, Job<T>>,
-    /// Empty as long as there is room. Each with its caller, who is told when it gets some.
-    outside: BTreeMap<Rank, (T, oneshot::Sender<()>)>,
-    /// Somebody has found no job since `added` was last told.
-    is_asked: bool,
-}
-
-/// The handicap is in the first number.
-type Rank = (u64, u64);
-
-#[derive(Debug)]
-struct Job<T> {
-    body: T,
-    tries: u32,
-}
-
-/// A job that somebody is at. Unless it is [`done`](Self::done), it comes back.
-#[derive(Debug)]
+#[must_use = "dropping a lease counts as a failed attempt"]
 pub struct Lease<T> {
     queue: JobQueue<T>,
-    rank: Rank,
-    /// None when it is done.
+    /// `None` only while the lease is ending.
     job: Option<Job<T>>,
 }
 
 impl<T> JobQueue<T> {
+    /// Creates an empty queue.
+    ///
+    /// # Panics
+    ///
+    /// If `capacity` or `max_attempts` is 0, or `capacity` exceeds `usize::MAX >> 3`.
     pub fn new(policy: Policy) -> Self {
-        let (ready, pausing, dead, outside) = <_>::default();
-        let state = State { count: 0, jobs: 0, ready, pausing, dead, outside, is_asked: false };
-        Self(Arc::new(Shared { policy, state: Mutex::new(state), added: Notify::new() }))
+        assert!(policy.capacity > 0, "a job queue needs a capacity of at least 1");
+        assert!(policy.max_attempts > 0, "a job needs at least one attempt");
+
+        let state = State {
+            pushed: 0,
+            ready: BTreeMap::new(),
+            delayed: BTreeMap::new(),
+            dead_letters: Vec::new(),
+        };
+        let shared = Shared {
+            policy,
+            slots: Arc::new(Semaphore::new(policy.capacity)),
+            state: Mutex::new(state),
+            job_added: Notify::new(),
+        };
+        Self { shared: Arc::new(shared) }
     }
 
-    /// Adds a job, and waits for that while there is no room. To stop waiting, drop the future; the job is not added
-    /// then, unless it had just got room.
+    /// Adds a job, waiting while the queue is full.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped before it completes, the job is dropped and was not added.
     pub async fn push(&self, priority: Priority, body: T) {
-        consume_budget().await; // or a task that always finds room would never let another run
-        let Err(body) = self.try_push(priority, body) else { return };
-        let (tell, told) = oneshot::channel();
-        let rank = self.0.state.lock().next_rank(priority);
-        self.0.state.lock().outside.insert(rank, (body, tell));
-        self.0.let_in(self.0.state.lock()); // there may be room since the first look
-        defer! { let _given_up = self.0.state.lock().outside.remove(&rank); }
-        let _ = told.await;
+        let slots = Arc::clone(&self.shared.slots);
+        let slot = slots.acquire_owned().await.expect("the semaphore is never closed");
+        self.insert(priority, body, slot);
     }
 
-    /// Adds a job if there is room.
+    /// Adds a job without waiting.
     ///
     /// # Errors
     ///
-    /// Gives the job back if there is none.
+    /// Returns the job if the queue is full.
     pub fn try_push(&self, priority: Priority, body: T) -> Result<(), T> {
-        let mut state = self.0.state.lock();
-        if state.jobs >= self.0.policy.room.max(1) {
-            return Err(body);
-        }
-        let rank = state.next_rank(priority);
-        state.add(rank, body);
-        self.0.tell(state);
+        let slots = Arc::clone(&self.shared.slots);
+        let Ok(slot) = slots.try_acquire_owned() else { return Err(body) };
+        self.insert(priority, body, slot);
         Ok(())
     }
 
-    /// Waits for a job, and takes the one whose turn it is. To stop waiting, drop the future.
+    /// Leases the next job, waiting until one is ready.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe: a job only leaves the queue when the future completes.
     pub async fn next(&self) -> Lease<T> {
-        consume_budget().await; // or a task that always finds a job would never let another run
+        // Without this, a worker that always finds a job would never yield to other tasks.
+        consume_budget().await;
+
         loop {
-            let added = self.0.added.notified(); // also of what comes between the look and the wait
-            match self.take() {
-                Ok((rank, job)) => return Lease { queue: self.clone(), rank, job: Some(job) },
-                Err(None) => added.await,
-                Err(Some(end)) => _ = timeout_at(end, added).await,
+            // Created before the check, so that a job added right after it is not missed.
+            let job_added = self.shared.job_added.notified();
+
+            let next_retry = {
+                let mut state = self.shared.state.lock();
+                state.promote_due_retries();
+                if let Some((_, job)) = state.ready.pop_first() {
+                    return Lease { queue: self.clone(), job: Some(job) };
+                }
+                state.delayed.keys().next().map(|(due, _)| *due)
+            };
+
+            match next_retry {
+                Some(due) => _ = timeout_at(due, job_added).await,
+                None => job_added.await,
             }
         }
     }
 
-    /// The job whose turn it is, or when the next pause ends.
-    fn take(&self) -> Result<(Rank, Job<T>), Option<Instant>> {
-        let State { ready, pausing, is_asked, .. } = &mut *self.0.state.lock();
-        while let Some(first) = pausing.first_entry()
-            && first.key().0 <= Instant::now()
-        {
-            let ((_, rank), job) = first.remove_entry();
-            ready.insert(rank, job);
-        }
-        ready.pop_first().ok_or_else(|| {
-            *is_asked = true;
-            pausing.first_key_value().map(|((end, _), _)| *end)
-        })
+    /// Removes and returns the jobs that used up their attempts. Push them again to retry them.
+    ///
+    /// Dead letters do not count toward the capacity, but stay in memory until they are taken.
+    pub fn take_dead_letters(&self) -> Vec<T> {
+        mem::take(&mut self.shared.state.lock().dead_letters)
     }
 
-    /// What was tried too often. It takes no room from others, but memory.
-    pub fn dead(&self) -> Vec<T>
-    where
-        T: Clone,
-    {
-        self.0.state.lock().dead.values().map(|job| job.body.clone()).collect()
-    }
-
-    /// Has all of that tried again, also if there is no room.
-    pub fn replay(&self) {
-        let mut state = self.0.state.lock();
-        for (rank, job) in std::mem::take(&mut state.dead) {
-            state.add(rank, job.body);
-        }
-        self.0.tell(state);
-    }
-
-    /// Takes all of that out of the queue.
-    pub fn discard(&self) -> Vec<T> {
-        let dead = std::mem::take(&mut self.0.state.lock().dead);
-        dead.into_values().map(|job| job.body).collect()
-    }
-}
-
-impl<T> State<T> {
-    fn next_rank(&mut self, priority: Priority) -> Rank {
-        self.count += 1;
-        (self.count + priority as u64, self.count)
-    }
-
-    fn add(&mut self, rank: Rank, body: T) {
-        self.jobs += 1;
-        self.ready.insert(rank, Job { body, tries: 0 });
-    }
-}
-
-impl<T> Shared<T> {
-    /// Wakes all who wait for a job, as one alone may be kept by somebody who does not poll it.
-    fn tell(&self, mut state: MutexGuard<'_, State<T>>) {
-        let is_asked = std::mem::take(&mut state.is_asked);
+    fn insert(&self, priority: Priority, body: T, slot: OwnedSemaphorePermit) {
+        let mut state = self.shared.state.lock();
+        state.pushed += 1;
+        let rank = Rank::new(priority, state.pushed);
+        state.ready.insert(rank, Job { body, rank, failures: 0, _slot: slot });
         drop(state);
-        if is_asked {
-            self.added.notify_waiters();
-        }
-    }
 
-    /// Adds the first of those outside, if there is room.
-    fn let_in(&self, mut state: MutexGuard<'_, State<T>>) {
-        if state.jobs < self.policy.room.max(1)
-            && let Some((rank, (body, caller))) = state.outside.pop_first()
-        {
-            state.add(rank, body);
-            self.tell(state);
-            let _ = caller.send(()); // it may have given up just now
-        }
+        self.shared.job_added.notify_waiters();
     }
+}
 
-    fn leave(&self, mut state: MutexGuard<'_, State<T>>) {
-        state.jobs -= 1;
-        self.let_in(state);
+impl<T> Clone for JobQueue<T> {
+    fn clone(&self) -> Self {
+        Self { shared: Arc::clone(&self.shared) }
     }
 }
 
 impl<T> Lease<T> {
-    /// It will not come back.
+    /// Marks the job as done, which removes it from the queue for good.
     pub fn done(mut self) {
-        let (job, shared) = (self.job.take(), &*self.queue.0);
-        defer! { shared.leave(shared.state.lock()) } // also if the job panics as it is dropped
-        drop(job);
+        self.job = None;
+    }
+}
+
+impl<T> Deref for Lease<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        &self.job.as_ref().expect("the job is only taken when the lease ends").body
     }
 }
 
 impl<T> Drop for Lease<T> {
     fn drop(&mut self) {
         let Some(mut job) = self.job.take() else { return };
-        let shared = &*self.queue.0;
-        let Policy { tries, pause, .. } = shared.policy;
-        let pause = pause.saturating_mul(2_u32.saturating_pow(job.tries)).min(LONGEST);
-        job.tries += 1;
-        let mut state = shared.state.lock();
-        if job.tries < tries {
-            state.pausing.insert((Instant::now() + pause, self.rank), job);
-            shared.tell(state);
+        let shared = &self.queue.shared;
+
+        job.failures += 1;
+        if job.failures < shared.policy.max_attempts {
+            let due = Instant::now() + shared.policy.backoff(job.failures);
+            shared.state.lock().delayed.insert((due, job.rank), job);
+            shared.job_added.notify_waiters();
         } else {
-            state.dead.insert(self.rank, job);
-            shared.leave(state);
+            shared.state.lock().dead_letters.push(job.body);
         }
     }
 }
 
-impl<T> Deref for Lease<T> {
-    type Target = T;
-    fn deref(&self) -> &T {
-        &self.job.as_ref().expect("it is taken when the lease ends").body
+#[derive(Debug)]
+struct Shared<T> {
+    policy: Policy,
+    /// Has one permit for each job that still fits into the queue.
+    slots: Arc<Semaphore>,
+    state: Mutex<State<T>>,
+    /// Notified when a job is added to `ready` or `delayed`.
+    job_added: Notify,
+}
+
+#[derive(Debug)]
+struct State<T> {
+    /// The number of jobs pushed so far.
+    pushed: u64,
+    ready: BTreeMap<Rank, Job<T>>,
+    /// Failed jobs, sorted by when their retry is due.
+    delayed: BTreeMap<(Instant, Rank), Job<T>>,
+    dead_letters: Vec<T>,
+}
+
+impl<T> State<T> {
+    fn promote_due_retries(&mut self) {
+        while let Some(entry) = self.delayed.first_entry() {
+            let (due, rank) = *entry.key();
+            if due > Instant::now() {
+                break;
+            }
+            self.ready.insert(rank, entry.remove());
+        }
     }
 }
 
-impl<T> Clone for JobQueue<T> {
-    fn clone(&self) -> Self {
-        Self(Arc::clone(&self.0))
+#[derive(Debug)]
+struct Job<T> {
+    body: T,
+    rank: Rank,
+    failures: u32,
+    /// Dropping the job frees its slot.
+    _slot: OwnedSemaphorePermit,
+}
+
+/// A job's place in the queue. The lowest rank goes first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    /// The sequence number plus the priority's offset, as if the job had been pushed that late.
+    turn: u64,
+    /// Breaks ties in favor of the older job.
+    sequence: u64,
+}
+
+impl Rank {
+    fn new(priority: Priority, sequence: u64) -> Self {
+        Self { turn: sequence + priority as u64, sequence }
+    }
+}
+
+impl Policy {
+    /// Returns the delay before the next attempt of a job that has failed at least once.
+    fn backoff(&self, failures: u32) -> Duration {
+        let factor = 2_u32.saturating_pow(failures - 1);
+        self.retry_delay.saturating_mul(factor).min(MAX_DELAY)
     }
 }

@@ -13,7 +13,7 @@ use axum::Router;
 use axum::http::{HeaderMap, StatusCode};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use hmac::{Hmac, KeyInit as _, Mac as _};
-use job_queue_long_tests::{each, run};
+use job_queue_long_tests::{execute, for_each_backend};
 use lapin::options::{BasicPublishOptions, QueueDeclareOptions, QueueDeleteOptions};
 use lapin::types::{AMQPValue, FieldTable};
 use lapin::{BasicProperties, Connection, ConnectionProperties};
@@ -144,7 +144,7 @@ async fn next(told: &mut Receiver<Got>) -> Got {
 #[tokio::test(flavor = "multi_thread")]
 async fn what_was_answered_with_202_arrives_whenever_the_program_is_killed() {
     const COUNT: usize = 200;
-    each("courier_killed", async |url| {
+    for_each_backend("courier_killed", async |url| {
         let folder = tempdir().unwrap();
         let (folder, store) = (folder.path(), url.trim_start_matches("sqlite:"));
         let fails = AtomicUsize::new(0);
@@ -195,7 +195,7 @@ async fn what_was_answered_with_202_arrives_whenever_the_program_is_killed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_dead_receiver_rests_and_holds_up_nobody() {
-    each("courier_dead_receiver", async |url| {
+    for_each_backend("courier_dead_receiver", async |url| {
         let folder = tempdir().unwrap();
         let (folder, store) = (folder.path(), url.trim_start_matches("sqlite:"));
         let up = Arc::new(AtomicBool::new(false));
@@ -238,7 +238,7 @@ async fn a_dead_receiver_rests_and_holds_up_nobody() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn messages_of_a_line_arrive_in_order_though_some_fail() {
-    each("courier_lines", async |url| {
+    for_each_backend("courier_lines", async |url| {
         let folder = tempdir().unwrap();
         let (folder, store) = (folder.path(), url.trim_start_matches("sqlite:"));
         // Each message once, or one might fail at each of its tries.
@@ -286,7 +286,7 @@ fn the_judge_signs_as_the_standards_own_example() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_try_is_shown_and_what_has_failed_can_be_sent_again() {
-    each("courier_again", async |url| {
+    for_each_backend("courier_again", async |url| {
         let folder = tempdir().unwrap();
         let (folder, store) = (folder.path(), url.trim_start_matches("sqlite:"));
         let answer = Arc::new(AtomicUsize::new(500));
@@ -329,13 +329,14 @@ async fn each_try_is_shown_and_what_has_failed_can_be_sent_again() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_others_put_into_the_outbox_is_sent_too() {
-    each("courier_outbox", async |url| {
+    for_each_backend("courier_outbox", async |url| {
         let folder = tempdir().unwrap();
         let (folder, store) = (folder.path(), url.trim_start_matches("sqlite:"));
         let (hook, mut told) = hook(|_| 200).await;
         let receivers = format!("[[receiver]]\nname = 'shop'\nurl = '{hook}'\ntopics = ['order']");
         let program = Program::start(folder, "127.0.0.1:0", store, &receivers);
-        run(&url, "INSERT INTO outbox (topic, body) VALUES ('order', '7'), ('ordre', '8')").await;
+        execute(&url, "INSERT INTO outbox (topic, body) VALUES ('order', '7'), ('ordre', '8')")
+            .await;
         assert_eq!(next(&mut told).await.body, "7");
         program.sees("", "the configuration has no such receiver").await;
     })

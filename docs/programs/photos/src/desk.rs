@@ -65,7 +65,8 @@ impl Desk {
             _ => (&self.store.later, Priority::Low), // there are files of an older plan
         };
         let key = Some(format!("{hash} {}", it.time));
-        Ok(queue.push(Options { key, ..priority.into() }, Job { hash: it.hash }).await?)
+        let options = Options { idempotency_key: key, ..priority.into() };
+        Ok(queue.push(options, Job { hash: it.hash }).await?)
     }
 
     /// What a crash or a new plan has left to do.

@@ -108,8 +108,12 @@ impl Store {
             format!("sqlite:{}", utf8_percent_encode(&path, NON_ALPHANUMERIC))
         };
         // Pauses would double with each worker that dies, and that is not the picture's fault.
-        let (pause, memory) = (Duration::ZERO, Duration::ZERO);
-        let policy = Policy { lease: LEASE, tries: u32::MAX, pause, memory };
+        let policy = Policy {
+            lease: LEASE,
+            max_attempts: u32::MAX,
+            retry_delay: Duration::ZERO,
+            key_retention: Duration::ZERO,
+        };
         let now = JobQueue::open(&url("now.db"), policy).await?;
         let later = JobQueue::open(&url("later.db"), policy).await?;
         let readers = AnyPoolOptions::new().max_connections(4).connect(&url("later.db")).await?;

@@ -24,9 +24,9 @@ use crate::page::lasting;
 /// No news are given up.
 const POLICY: Policy = Policy {
     lease: Duration::from_secs(15), // longer than a receiver may take; after a crash its news wait for as long
-    tries: u32::MAX,
-    pause: PAUSE,
-    memory: Duration::from_hours(24 * 30),
+    max_attempts: u32::MAX,
+    retry_delay: PAUSE,
+    key_retention: Duration::from_hours(24 * 30),
 };
 /// Before the second try. Then twice as long, and so on.
 const PAUSE: Duration = Duration::from_millis(if cfg!(test) { 1 } else { 1_000 });
@@ -129,7 +129,7 @@ impl Alerts {
     pub(crate) async fn tell(self: &Arc<Self>, key: &str, news: &News) {
         let add = self.lines.iter().map(|line| {
             let (key, one) = (Some(key.to_owned()), Some("one after the other".to_owned()));
-            let options = Options { key, line: one, ..High.into() };
+            let options = Options { idempotency_key: key, ordering_key: one, ..High.into() };
             tokio::spawn(Arc::clone(self).add(Arc::clone(line), options, news.clone()))
         });
         let _ = timeout(Duration::from_secs(5), join_all(add)).await; // a disk that hangs stops no check
@@ -152,8 +152,8 @@ impl Alerts {
             if self.is_taken(&line.receiver, job.clone()).await {
                 drop(job.done().await);
             } else {
-                let pause = pause(job.job.tries);
-                job.retry(pause);
+                let pause = pause(job.attempt());
+                job.retry_after(pause);
             }
         }
     }

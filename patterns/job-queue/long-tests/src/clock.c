@@ -1,4 +1,4 @@
-/* Loaded into a process, it shifts its clock by so many seconds. */
+/* Preloaded into a process, this shifts its wall clock by CLOCK_SHIFT_SECONDS. */
 #define _GNU_SOURCE
 #include <stdlib.h>
 #include <sys/syscall.h>
@@ -6,7 +6,7 @@
 #include <time.h>
 #include <unistd.h>
 
-static long shift(void) { return atol(getenv("SHIFT")); }
+static long shift(void) { return atol(getenv("CLOCK_SHIFT_SECONDS")); }
 
 int clock_gettime(clockid_t clock, struct timespec *now) {
     int result = syscall(SYS_clock_gettime, clock, now);

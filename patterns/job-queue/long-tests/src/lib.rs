@@ -1,54 +1,65 @@
-//! Databases that fail, and processes that die, for the tests of what stands on SQLite and PostgreSQL.
+//! Helpers for tests that inject faults: servers that crash, connections that hang, and processes
+//! that are killed, paused or given a wrong clock.
+//!
+//! A helper that needs a missing server prints a line that starts with `SKIP`, which fails CI.
 
-mod engine;
-mod processes;
+mod process;
+mod proxy;
+mod servers;
 
-pub use engine::{Engine, Proxy, Redis};
-pub use processes::{Process, Shift, say};
+pub use process::{ClockShift, Process, report};
+pub use proxy::Proxy;
+pub use servers::{Postgres, Redis};
 
 use std::env;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use sqlx::{
-    AnyConnection, AssertSqlSafe, Connection as _, any::install_default_drivers, query, raw_sql,
-};
+use sqlx::any::install_default_drivers;
+use sqlx::{AnyConnection, AssertSqlSafe, Connection as _, query};
 
-/// Runs the test on a new SQLite file, and in a new schema of the PostgreSQL at `POSTGRES_URL`.
-pub async fn each(name: &str, test: impl AsyncFn(String)) {
+/// Runs a test with the URL of a new SQLite file, and then as [`on_postgres`] does.
+pub async fn for_each_backend(name: &str, test: impl AsyncFn(String)) {
     let folder = tempfile::tempdir().unwrap();
     test(format!("sqlite:{}", folder.path().join("database").display())).await;
-    on_server(name, test).await;
+    on_postgres(name, test).await;
 }
 
-/// Runs the test in a new schema of the PostgreSQL at `POSTGRES_URL`.
-pub async fn on_server(name: &str, test: impl AsyncFn(String)) {
+/// Runs a test with the URL of a new schema on the PostgreSQL server at `POSTGRES_URL`.
+pub async fn on_postgres(name: &str, test: impl AsyncFn(String)) {
     let Ok(server) = env::var("POSTGRES_URL") else {
         eprintln!("SKIP {name} on PostgreSQL: POSTGRES_URL is not set");
         return;
     };
+
     let schema = format!("test_{:x}", fastrand::u64(..));
-    run(&server, &format!("CREATE SCHEMA {schema}")).await;
-    test(within(&server, &schema)).await;
-    run(&server, &format!("DROP SCHEMA {schema} CASCADE")).await;
+    execute(&server, &format!("CREATE SCHEMA {schema}")).await;
+    test(format!("{server}?options[search_path]={schema}")).await;
+    execute(&server, &format!("DROP SCHEMA {schema} CASCADE")).await;
 }
 
-/// That schema of the server.
-pub fn within(server: &str, schema: &str) -> String {
-    format!("{server}?options[search_path]={schema}")
-}
-
-/// As long as this lives, nobody else can write jobs.
-pub async fn lock_jobs(url: &str) -> AnyConnection {
-    let is_file = url.starts_with("sqlite:");
-    let lock = if is_file { "BEGIN EXCLUSIVE" } else { "BEGIN; LOCK TABLE jobs" };
-    let mut connection = AnyConnection::connect(url).await.unwrap();
-    raw_sql(lock).execute(&mut connection).await.unwrap();
-    connection
-}
-
-pub async fn run(url: &str, statement: &str) {
+/// Runs one statement on a new connection.
+pub async fn execute(url: &str, statement: &str) {
     install_default_drivers();
     let url = if url.starts_with("sqlite:") { format!("{url}?mode=rwc") } else { url.to_owned() };
+
     let mut connection = AnyConnection::connect(&url).await.unwrap();
     query(AssertSqlSafe(statement)).execute(&mut connection).await.unwrap();
     connection.close().await.unwrap();
+}
+
+/// Returns how long a chaos test runs. `CHAOS_SECONDS=1800` overrides the default.
+pub fn chaos_duration(default_seconds: u64) -> Duration {
+    let seconds = env::var("CHAOS_SECONDS").map_or(default_seconds, |text| text.parse().unwrap());
+    Duration::from_secs(seconds)
+}
+
+/// Returns the time since 1970, which the processes of one machine can compare.
+pub fn unix_time() -> Duration {
+    SystemTime::now().duration_since(UNIX_EPOCH).unwrap()
+}
+
+/// Lets real time pass, for tests that involve other processes.
+#[expect(clippy::disallowed_methods, reason = "the clock of another process cannot be paused")]
+pub async fn sleep(duration: Duration) {
+    tokio::time::sleep(duration).await;
 }

@@ -1,29 +1,31 @@
-//! Both forms in memory under every schedule with up to two preemptions, in the very files that ship.
-#![allow(unreachable_pub, reason = "what a form exports is private here")]
-#![allow(dead_code, reason = "no schedule needs all of it")]
-#![allow(unfulfilled_lint_expectations, reason = "clippy knows the real `sleep` alone")]
+//! Runs the in-memory variants under every thread schedule with a few preemptions.
+//!
+//! The `extern crate` lines replace the real threads, locks and channels with the checker's, and
+//! the variants are compiled from their source files so that the replacement applies to them.
+//! Every variant must pass the same tests, so `guarantees.rs` is compiled once per variant.
 
+#![expect(clippy::duplicate_mod, reason = "the same tests run against every variant")]
+#![allow(dead_code, unreachable_pub, reason = "the variants' public items are private here")]
+
+extern crate interleave as crossbeam_channel;
 extern crate interleave as parking_lot;
 extern crate interleave as std;
+// This crate plays the part of tokio, with the modules that are imported below.
 extern crate self as tokio;
 
 use interleave::models::time;
-use shuttle_tokio::{runtime, sync, task};
+use shuttle_tokio::{spawn, sync, task};
 
-#[path = "../../src/channel.rs"]
-mod channel;
-#[path = "../../src/lock.rs"]
-mod lock;
-
-mod channel_holds {
-    use super::channel::{JobQueue, Policy, Priority::High};
-    include!("holds.rs");
+#[path = "."]
+mod channel {
+    mod guarantees;
+    #[path = "../../src/channel.rs"]
+    pub mod variant;
 }
 
-mod lock_holds {
-    use super::lock::{JobQueue, Policy, Priority::High};
-    include!("holds.rs");
+#[path = "."]
+mod lock {
+    mod guarantees;
+    #[path = "../../src/lock.rs"]
+    pub mod variant;
 }
-
-#[cfg(rustfmt)]
-mod holds;

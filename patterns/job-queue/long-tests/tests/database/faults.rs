@@ -1,342 +1,385 @@
-//! Processes and engines that die, hang, stand still, or have a clock that is wrong.
+//! Workers and databases that crash, hang, are paused, or have a wrong clock.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::env;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
-use job_queue::database::{Options, Policy, Priority::*};
-use job_queue_long_tests::{Engine, Process, Proxy, Shift, each, lock_jobs, on_server, say};
+use job_queue::database::Priority::{High, Normal};
+use job_queue::database::{Options, Policy};
+use job_queue_long_tests::{
+    ClockShift, Postgres, Process, Proxy, chaos_duration, for_each_backend, on_postgres, report,
+    sleep, unix_time,
+};
 use sqlx::{AnyConnection, Connection as _, query_scalar, raw_sql};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 
-use super::{POLICY, SECOND, is_empty, next, open};
+use super::{POLICY, SECOND, finish_next, is_empty, lease_next, open, with_ordering_key};
 
-/// What workers have said of their jobs.
+/// Pushes the jobs `PUSH_FROM..PUSH_TO` while it runs jobs, and reports every step.
+#[tokio::test]
+#[ignore = "the tests below run this in separate processes"]
+async fn worker() {
+    let setting = |name: &str| env::var(name).map_or(0, |text| text.parse::<u32>().unwrap());
+    let lease = Duration::from_millis(setting("LEASE_MS").into());
+    let work_time = Duration::from_millis(setting("WORK_MS").into());
+    let url = env::var("URL").unwrap();
+    let queue = open(&url, Policy { lease, max_attempts: u32::MAX, ..POLICY }).await;
+    report(&format!("clock {}", unix_time().as_secs()));
+
+    let produce = async {
+        for body in setting("PUSH_FROM")..setting("PUSH_TO") {
+            queue.push(Normal, body).await.unwrap();
+            report(&format!("pushed {body}"));
+        }
+    };
+    let consume = async {
+        // The timeout is long enough for the job of a crashed worker to come back.
+        while let Ok(job) = timeout(3 * lease, queue.next()).await {
+            let body = *job;
+            let attempt = job.attempt();
+            report(&format!("started {body} {attempt}"));
+
+            sleep(work_time).await;
+            match job.done().await {
+                Ok(true) => report(&format!("done {body} {attempt}")),
+                result => report(&format!("lost {body} {result:?}")),
+            }
+        }
+    };
+    tokio::join!(produce, consume);
+}
+
+fn start_worker(variables: &[(&str, &str)]) -> Process {
+    Process::start("faults::worker", variables)
+}
+
+/// What the workers have reported.
 #[derive(Debug, Default)]
-struct Book {
-    added: BTreeSet<u32>,
-    /// At which tries it was begun.
-    begun: BTreeMap<u32, Vec<u32>>,
-    /// At which try it was done.
+struct History {
+    pushed: BTreeSet<u32>,
+    /// The attempts that were started, by job.
+    started: BTreeMap<u32, Vec<u32>>,
+    /// The attempt that succeeded, by job.
     done: BTreeMap<u32, u32>,
 }
 
-impl Book {
-    fn note(&mut self, line: &str) {
-        let mut words = line.split(' ');
-        let what = words.next().unwrap();
-        let mut number = || words.next().and_then(|it| it.parse().ok()).unwrap_or(0);
-        let (job, tries) = (number(), number());
-        match what {
-            "added" => _ = self.added.insert(job),
-            "begins" => self.begun.entry(job).or_default().push(tries),
-            "done" => assert_eq!(self.done.insert(job, tries), None, "{job} was done twice"),
-            _ => {}
-        }
-    }
-
-    /// Until the process ends.
-    async fn read(&mut self, process: &mut Process) {
-        while let Some(line) = process.lines.recv().await {
-            self.note(&line);
-        }
-    }
-
-    /// Each that was added was begun. Each that was done stayed so. Returns how many were begun more than once.
-    fn check(&self) -> usize {
-        for job in &self.added {
-            assert!(self.begun.contains_key(job), "{job} is lost");
-        }
-        for (job, tries) in &self.done {
-            assert!(self.begun[job].iter().all(|it| it <= tries), "{job} was done, and came back");
-        }
-        self.begun.values().filter(|tries| tries.len() > 1).count()
-    }
-}
-
-#[tokio::test]
-#[ignore = "the tests below run it in processes of their own"]
-async fn worker() {
-    let number = |name: &str| env::var(name).ok().map_or(0, |it| it.parse::<u32>().unwrap());
-    let lease = Duration::from_millis(number("LEASE").into());
-    let queue = open(&env::var("URL").unwrap(), Policy { lease, tries: u32::MAX, ..POLICY }).await;
-    say(&format!("clock {}", SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs()));
-    let add = async {
-        for body in number("FIRST")..number("LAST") {
-            queue.push(Normal, body).await.unwrap();
-            say(&format!("added {body}"));
-        }
-    };
-    let work = async {
-        // Until there was nothing to do for longer than somebody who died can have a job.
-        while let Ok(job) = timeout(3 * lease, queue.next()).await {
-            let (body, tries) = (*job, job.job.tries);
-            say(&format!("begins {body} {tries}"));
-            #[expect(clippy::disallowed_methods, reason = "the work")]
-            tokio::time::sleep(Duration::from_millis(number("WORK").into())).await;
-            match job.done().await {
-                Ok(true) => say(&format!("done {body} {tries}")),
-                other => say(&format!("lost {body} {other:?}")),
-            }
-        }
-    };
-    tokio::join!(add, work);
-}
-
-#[tokio::test]
-async fn kill_9_of_workers_loses_nothing_and_repeats_nothing_that_was_done() {
-    each("kill_9_of_workers", async |url| {
-        let mut book = Book::default();
-        for round in 0..=60_u32 {
-            let (first, last) = ((round * 5).to_string(), (round * 5 + 5).to_string());
-            let mut worker = Process::start(
-                "faults::worker",
-                &[("URL", &url), ("LEASE", "1000"), ("FIRST", &first), ("LAST", &last)],
-            );
-            let mut count = 0;
-            while let Some(line) = worker.lines.recv().await {
-                book.note(&line);
-                if round < 60 && count == round * 7 % 17 {
-                    worker.signal("KILL"); // what it has said meanwhile is still read
+impl History {
+    fn record(&mut self, lines: &[String]) {
+        let number = |word: &str| word.parse::<u32>().unwrap();
+        for line in lines {
+            match line.split(' ').collect::<Vec<_>>()[..] {
+                ["pushed", job] => _ = self.pushed.insert(number(job)),
+                ["started", job, attempt] => {
+                    self.started.entry(number(job)).or_default().push(number(attempt));
                 }
-                count += 1;
+                ["done", job, attempt] => {
+                    let earlier = self.done.insert(number(job), number(attempt));
+                    assert_eq!(earlier, None, "job {job} was done twice");
+                }
+                _ => {}
             }
         }
-        assert!(book.added.len() > 60, "{} were added", book.added.len());
-        let repeated = book.check();
-        assert!(repeated > 3, "{repeated} were interrupted: no test");
-        assert!(is_empty(&open(&url, POLICY).await).await, "some are not done");
-    })
-    .await;
-}
-
-/// A process that stood still for longer than its lease goes on, and believes that the job is its own.
-#[tokio::test]
-async fn whoever_stood_still_is_refused() {
-    each("whoever_stood_still", async |url| {
-        let variables = [("URL", &*url), ("LEASE", "1500"), ("WORK", "100")];
-        open(&url, POLICY).await.push(High, 7).await.unwrap();
-        let mut slow = Process::start("faults::worker", &variables);
-        while slow.lines.recv().await.unwrap() != "begins 7 1" {}
-        slow.signal("STOP");
-        let mut other = Process::start("faults::worker", &variables);
-        while timeout(30 * SECOND, other.lines.recv()).await.unwrap().unwrap() != "done 7 2" {}
-        slow.signal("CONT");
-        assert_eq!(slow.lines.recv().await.unwrap(), "lost 7 Ok(false)");
-    })
-    .await;
-}
-
-/// One process looks for the next job of a line, and waits for the row while the other has that one, and is done with it.
-#[tokio::test]
-async fn what_another_process_has_done_of_a_line_stays_done() {
-    on_server("what_another_process_has_done", async |url| {
-    let queue = open(&url, POLICY).await;
-    for body in 1..=3 {
-        queue.push(Options { line: Some("a line".into()), ..High.into() }, body).await.unwrap();
     }
-    let first = timeout(30 * SECOND, queue.next()).await.unwrap();
-    let mut other = AnyConnection::connect(&url).await.unwrap();
-    let done = "BEGIN; UPDATE jobs SET state = 'done', at = 1::BIGINT << 50 WHERE body = '2'";
-    raw_sql(done).execute(&mut other).await.unwrap();
-    assert!(first.done().await.unwrap());
-    let waits =
-        "SELECT count(*) FROM pg_stat_activity WHERE pg_backend_pid() = ANY(pg_blocking_pids(pid))";
-    let is_asked = async {
-        while query_scalar::<_, i64>(waits).fetch_one(&mut other).await.unwrap() == 0 {}
-        raw_sql("COMMIT").execute(&mut other).await.unwrap();
-    };
-    timeout(30 * SECOND, is_asked).await.expect("nobody looks for the next one");
-    assert_eq!(next(&open(&url, POLICY).await).await, 3);
+
+    fn assert_nothing_was_lost_or_revived(&self) {
+        for job in &self.pushed {
+            assert!(self.started.contains_key(job), "job {job} was lost");
+        }
+        for (job, successful_attempt) in &self.done {
+            let last_attempt = self.started[job].iter().max().unwrap();
+            assert!(last_attempt <= successful_attempt, "job {job} ran again after it was done");
+        }
+    }
+
+    fn retried_jobs(&self) -> usize {
+        self.started.values().filter(|attempts| attempts.len() > 1).count()
+    }
+}
+
+#[tokio::test]
+async fn killing_workers_loses_no_job_and_revives_none() {
+    for_each_backend("killing_workers", async |url| {
+        let mut history = History::default();
+        for round in 0..=60 {
+            let mut worker = start_worker(&[
+                ("URL", &url),
+                ("LEASE_MS", "1000"),
+                ("PUSH_FROM", &(round * 5).to_string()),
+                ("PUSH_TO", &(round * 5 + 5).to_string()),
+            ]);
+
+            // Each worker is killed at a different step, except the last, which drains the queue.
+            if round < 60 {
+                for _ in 0..=round * 7 % 17 {
+                    history.record(worker.next_line().await.as_slice());
+                }
+                history.record(&worker.kill().await);
+            } else {
+                history.record(&worker.wait().await);
+            }
+        }
+
+        history.assert_nothing_was_lost_or_revived();
+        assert!(history.pushed.len() > 60, "too few jobs were pushed for a meaningful test");
+        assert!(history.retried_jobs() > 3, "too few jobs were interrupted for a meaningful test");
+        assert!(is_empty(&open(&url, POLICY).await).await);
     })
     .await;
 }
 
-/// On several machines. On one, all have the same.
 #[tokio::test]
-async fn a_clock_that_is_wrong_by_an_hour_harms_nobody() {
-    on_server("a_clock_that_is_wrong", async |url| {
+async fn a_worker_that_was_paused_beyond_its_lease_cannot_finish_the_job() {
+    for_each_backend("a_worker_that_was_paused", async |url| {
+        open(&url, POLICY).await.push(High, 7).await.unwrap();
+        let variables = [("URL", url.as_str()), ("LEASE_MS", "1500"), ("WORK_MS", "100")];
+
+        let mut paused = start_worker(&variables);
+        paused.wait_for("started 7 1").await;
+        paused.pause();
+
+        let mut other = start_worker(&variables);
+        other.wait_for("done 7 2").await;
+
+        paused.resume();
+        assert_eq!(paused.next_line().await.unwrap(), "lost 7 Ok(false)");
+    })
+    .await;
+}
+
+/// One process wants to activate the next job of an ordering key. While it waits for the row lock,
+/// another process finishes that very job.
+#[tokio::test]
+async fn advancing_an_ordering_key_does_not_revive_a_finished_job() {
+    const FINISH_SECOND_JOB: &str =
+        "BEGIN; UPDATE jobs SET state = 'done', at = 1::BIGINT << 50 WHERE body = '2'";
+    const COUNT_BLOCKED: &str =
+        "SELECT count(*) FROM pg_stat_activity WHERE pg_backend_pid() = ANY(pg_blocking_pids(pid))";
+
+    on_postgres("advancing_an_ordering_key", async |url| {
+        let queue = open(&url, POLICY).await;
+        for body in 1..=3 {
+            queue.push(with_ordering_key("a"), body).await.unwrap();
+        }
+        let first = lease_next(&queue).await;
+
+        let mut other = AnyConnection::connect(&url).await.unwrap();
+        raw_sql(FINISH_SECOND_JOB).execute(&mut other).await.unwrap();
+        assert!(first.done().await.unwrap());
+
+        let start = Instant::now();
+        let mut blocked: i64 = 0;
+        while blocked == 0 {
+            assert!(start.elapsed() < 30 * SECOND, "the queue did not advance the key");
+            blocked = query_scalar(COUNT_BLOCKED).fetch_one(&mut other).await.unwrap();
+        }
+        raw_sql("COMMIT").execute(&mut other).await.unwrap();
+
+        let queue = open(&url, POLICY).await;
+        assert_eq!(finish_next(&queue).await, 3);
+    })
+    .await;
+}
+
+/// SQLite is not tested, because all of its processes are on one machine and share a clock.
+#[tokio::test]
+async fn workers_whose_clocks_are_an_hour_off_share_the_jobs_normally() {
+    on_postgres("workers_whose_clocks", async |url| {
+        let shifts = [-3_600, 0, 3_600];
+        let clocks = shifts.map(ClockShift::new);
         let queue = open(&url, POLICY).await;
         for body in 0..300 {
-            queue.push(Options { after: SECOND / 2, ..Normal.into() }, body).await.unwrap();
+            queue.push(Options { delay: SECOND / 2, ..Normal.into() }, body).await.unwrap();
         }
+
         let start = Instant::now();
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs();
-        let mut book = Book::default();
+        let now = unix_time().as_secs();
+        let variables = [("URL", url.as_str()), ("LEASE_MS", "2000"), ("WORK_MS", "5")];
         let mut workers = Vec::new();
-        for seconds in [-3600, 0, 3600] {
-            let shift = Shift::new(seconds);
-            let [library, by] = shift.variables();
-            let variables = [("URL", &*url), ("LEASE", "2000"), ("WORK", "5"), library, by];
-            let worker = Process::start("faults::worker", &variables);
-            workers.push((worker, seconds, shift));
+        for clock in &clocks {
+            workers.push(start_worker(&[&variables[..], &clock.variables()].concat()));
         }
-        for (worker, seconds, _) in &mut workers {
-            let line = worker.lines.recv().await.unwrap();
-            let clock: u64 = line.strip_prefix("clock ").unwrap().parse().unwrap();
-            assert!(clock.abs_diff(now.saturating_add_signed(*seconds)) < 60, "its clock is right");
-            let mut count = 0;
-            while let Some(line) = worker.lines.recv().await {
-                count += usize::from(line.starts_with("done"));
-                book.note(&line);
-            }
-            assert!(count > 20, "it did {count}");
+
+        let mut history = History::default();
+        for (worker, shift) in workers.iter_mut().zip(shifts) {
+            let clock: u64 = worker.wait_for("clock ").await.parse().unwrap();
+            let expected = now.saturating_add_signed(shift);
+            assert!(clock.abs_diff(expected) < 60, "the clock was not shifted");
+
+            let done_before = history.done.len();
+            history.record(&worker.wait().await);
+            assert!(history.done.len() > done_before + 20, "a worker got hardly any jobs");
         }
-        assert_eq!((book.check(), book.done.len()), (0, 300));
+
+        history.assert_nothing_was_lost_or_revived();
+        assert_eq!(history.retried_jobs(), 0);
+        assert_eq!(history.done.len(), 300);
         assert!(start.elapsed() < 60 * SECOND);
     })
     .await;
 }
 
-/// It is killed again and again while jobs are added and done. Nobody here hears of it.
 #[tokio::test]
-async fn kill_9_of_the_engine_loses_nothing() {
-    let Some(mut engine) = Engine::start().await else {
-        eprintln!("SKIP kill_9_of_the_engine: PostgreSQL is not installed");
-        return;
-    };
-    let queue = open(&engine.url(), Policy { lease: 30 * SECOND, ..POLICY }).await;
-    let (tell, mut told) = mpsc::channel(1_000);
+async fn crashes_of_the_database_lose_no_job_and_fail_no_call() {
+    let Some(mut postgres) = Postgres::start("crashes_of_the_database").await else { return };
+    let queue = open(&postgres.url(), Policy { lease: 30 * SECOND, ..POLICY }).await;
+
+    let (sender, mut results) = mpsc::channel(1_000);
     let mut tasks = JoinSet::new();
     for task in 0..50 {
-        let (queue, tell) = (queue.clone(), tell.clone());
+        let queue = queue.clone();
+        let sender = sender.clone();
         tasks.spawn(async move {
-            for turn in 0.. {
-                if turn < 20 {
-                    queue.push(Normal, task * 20 + turn).await.unwrap();
+            for round in 0.. {
+                if round < 20 {
+                    queue.push(Normal, task * 20 + round).await.unwrap();
                 }
                 let job = queue.next().await;
-                let (body, is_done) = (*job, job.done().await.unwrap());
-                tell.send((body, is_done)).await.unwrap();
+                let body = *job;
+                let was_ours = job.done().await.unwrap();
+                sender.send(was_ours.then_some(body)).await.unwrap();
             }
         });
     }
-    let (mut done, mut repeated, mut crashes) = (BTreeSet::new(), 0, 0);
+
+    let mut done = BTreeSet::new();
+    let mut runs = 0;
+    let mut crashes = 0;
     while done.len() < 1_000 {
-        let told = timeout(60 * SECOND, told.recv()).await.expect("no job is lost");
-        let (body, is_done) = told.unwrap();
-        repeated += usize::from(!is_done || !done.insert(body));
+        let result = timeout(60 * SECOND, results.recv()).await.expect("a job was lost");
+        done.extend(result.unwrap());
+        runs += 1;
+
         if done.len() / 200 > crashes {
+            postgres.crash_and_restart().await;
             crashes += 1;
-            engine.crash().await;
         }
     }
-    // What was taken just before a crash may be forgotten, and be taken again.
-    eprintln!("COUNT {repeated} of 1000 jobs were repeated after {crashes} crashes of the engine");
+    eprintln!("COUNT 1000 jobs took {runs} runs during {crashes} crashes of the database");
 }
 
-/// Nobody does it again only because that could not be written.
 #[tokio::test]
-async fn what_was_done_while_the_database_was_away_stays_done() {
-    each("what_was_done_while", async |url| {
+async fn done_outlasts_an_outage_that_fails_other_calls() {
+    for_each_backend("done_outlasts_an_outage", async |url| {
         let queue = open(&url, Policy { lease: SECOND, ..POLICY }).await;
         queue.push(High, 7).await.unwrap();
-        let job = queue.next().await;
-        let lock = lock_jobs(&url).await;
+        let job = lease_next(&queue).await;
+
+        // The table is unavailable until this connection is dropped.
+        let mut blocker = AnyConnection::connect(&url).await.unwrap();
+        let is_sqlite = url.starts_with("sqlite:");
+        let lock = if is_sqlite { "BEGIN EXCLUSIVE" } else { "BEGIN; LOCK TABLE jobs" };
+        raw_sql(lock).execute(&mut blocker).await.unwrap();
+
         let done = tokio::spawn(job.done());
-        assert!(queue.push(High, 8).await.is_err(), "it is away for longer than a push waits");
-        drop(lock);
+        assert!(queue.push(High, 8).await.is_err(), "the push should time out");
+
+        drop(blocker);
         assert!(done.await.unwrap().unwrap());
         assert!(is_empty(&queue).await);
     })
     .await;
 }
 
-/// As when a cable is pulled: nothing comes, and nothing is closed.
 #[tokio::test]
-async fn a_connection_that_hangs_holds_nobody_up_for_long() {
-    let Some(engine) = Engine::start().await else {
-        eprintln!("SKIP a_connection_that_hangs: PostgreSQL is not installed");
-        return;
-    };
-    let proxy = Proxy::start(engine.address()).await;
-    let url = engine.url().replace(&engine.address().to_string(), &proxy.address.to_string());
-    let queue = open(&url, Policy { lease: 6 * SECOND, ..POLICY }).await;
-    let mut done = Vec::new();
+async fn a_connection_that_hangs_is_replaced() {
+    let Some(postgres) = Postgres::start("a_connection_that_hangs").await else { return };
+    let proxy = Proxy::start(&postgres).await;
+    let queue = open(&proxy.url(), Policy { lease: 6 * SECOND, ..POLICY }).await;
+
+    // The connection hangs before `next`, before `done` and before `push`, three times each.
     for body in 0..30 {
         queue.push(Normal, body).await.unwrap();
         if body % 10 == 3 {
-            proxy.hang();
+            proxy.hang_connections();
         }
-        let job = timeout(5 * SECOND, queue.next()).await.expect("there is a new connection");
+
+        let job = timeout(5 * SECOND, queue.next()).await.expect("the queue should reconnect");
+        assert_eq!(*job, body);
         if body % 10 == 6 {
-            proxy.hang();
+            proxy.hang_connections();
         }
-        done.push(*job);
+
         assert!(job.done().await.unwrap());
         if body % 10 == 9 {
-            proxy.hang();
+            proxy.hang_connections();
         }
     }
-    assert!((0..30).eq(done));
-}
-
-/// Four processes are killed or stand still, again and again; so is the engine, if there is one, and connections hang.
-/// `STORM=1800` for half an hour.
-async fn storm(name: &str, url: &str, mut engine: Option<(Engine, Proxy)>) {
-    let seconds = env::var("STORM").map_or(15, |it| it.parse().unwrap());
-    let queue = open(url, Policy { lease: 3 * SECOND, ..POLICY }).await;
-    let start =
-        || Process::start("faults::worker", &[("URL", url), ("LEASE", "3000"), ("WORK", "3")]);
-    let (mut workers, mut book) = ([(); 4].map(|()| start()), Book::default());
-    let (end, mut added, mut faults) = (Instant::now() + seconds * SECOND, 0, 0);
-    while Instant::now() < end {
-        for _ in 0..fastrand::u32(1..40) {
-            let line = (added % 3 == 0).then(|| format!("line {}", added % 7));
-            let after = Duration::from_millis(fastrand::u64(..300));
-            let options = Options { line, after, key: Some(added.to_string()), ..Normal.into() };
-            while queue.push(options.clone(), added).await.is_err() {} // the database was away
-            book.added.insert(added);
-            added += 1;
-        }
-        let chosen = fastrand::usize(..4);
-        match (fastrand::u32(..20), &mut engine) {
-            (0, Some((engine, _))) => engine.crash().await,
-            (1 | 2, Some((_, proxy))) => proxy.hang(),
-            (0..8, _) => {
-                workers[chosen].signal("KILL");
-                book.read(&mut workers[chosen]).await;
-                workers[chosen] = start();
-            }
-            // With SQLite, whoever stands still in the middle of a transaction holds up all others.
-            (8..11, Some(_)) => workers[chosen].signal("STOP"),
-            _ => workers[chosen].signal("CONT"),
-        }
-        faults += 1;
-        for worker in &mut workers {
-            while let Ok(line) = worker.lines.try_recv() {
-                book.note(&line);
-            }
-        }
-    }
-    for worker in &mut workers {
-        worker.signal("CONT");
-    }
-    for worker in &mut workers {
-        book.read(worker).await;
-    }
-    // Those who were killed just after may not have said so.
-    let mut last = start();
-    book.read(&mut last).await;
-    let repeated = book.check();
-    assert!(is_empty(&queue).await && queue.dead().await.unwrap().is_empty());
-    eprintln!(
-        "COUNT {name}: {added} jobs in {faults} faults, {repeated} were begun more than once"
-    );
 }
 
 #[tokio::test]
-async fn no_job_is_lost_in_a_storm() {
+async fn no_job_is_lost_under_chaos() {
     let folder = tempfile::tempdir().unwrap();
     let url = format!("sqlite:{}", folder.path().join("jobs.db").display());
-    storm("storm on SQLite", &url, None).await;
-    let Some(engine) = Engine::start().await else {
-        eprintln!("SKIP no_job_is_lost_in_a_storm: PostgreSQL is not installed");
-        return;
-    };
-    let proxy = Proxy::start(engine.address()).await;
-    let url = engine.url().replace(&engine.address().to_string(), &proxy.address.to_string());
-    storm("storm on PostgreSQL", &url, Some((engine, proxy))).await;
+    run_chaos_test("SQLite", &url, None).await;
+
+    let Some(postgres) = Postgres::start("no_job_is_lost_under_chaos").await else { return };
+    let proxy = Proxy::start(&postgres).await;
+    run_chaos_test("PostgreSQL", &proxy.url(), Some(Server { postgres, proxy })).await;
+}
+
+struct Server {
+    postgres: Postgres,
+    proxy: Proxy,
+}
+
+/// Pushes jobs to four workers and kills them at random. With a server, it also pauses workers,
+/// crashes the server and hangs connections.
+async fn run_chaos_test(backend: &str, url: &str, mut server: Option<Server>) {
+    let queue = open(url, Policy { lease: 3 * SECOND, ..POLICY }).await;
+    let new_worker = || start_worker(&[("URL", url), ("LEASE_MS", "3000"), ("WORK_MS", "3")]);
+    let mut workers = [(); 4].map(|()| new_worker());
+    let mut history = History::default();
+    let mut faults = 0;
+
+    let end = Instant::now() + chaos_duration(15);
+    while Instant::now() < end {
+        for _ in 0..fastrand::u32(1..40) {
+            let body = history.pushed.len() as u32;
+            let options = Options {
+                priority: Normal,
+                delay: Duration::from_millis(fastrand::u64(..300)),
+                idempotency_key: Some(body.to_string()),
+                ordering_key: body.is_multiple_of(3).then(|| (body % 7).to_string()),
+            };
+            while let Err(_outage) = queue.push(options.clone(), body).await {}
+            history.pushed.insert(body);
+        }
+
+        let victim = &mut workers[fastrand::usize(..4)];
+        match (fastrand::u32(..20), &mut server) {
+            (0, Some(server)) => server.postgres.crash_and_restart().await,
+            (1 | 2, Some(server)) => server.proxy.hang_connections(),
+            (0..8, _) => {
+                history.record(&victim.kill().await);
+                *victim = new_worker();
+            }
+            // On SQLite, a worker that is paused during a transaction would block all others.
+            (8..11, Some(_)) => victim.pause(),
+            _ => victim.resume(),
+        }
+        faults += 1;
+
+        for worker in &mut workers {
+            history.record(&worker.take_lines());
+        }
+    }
+
+    for worker in &workers {
+        worker.resume();
+    }
+    for worker in &mut workers {
+        history.record(&worker.wait().await);
+    }
+    // A last worker picks up any job that was still leased when the others exited.
+    history.record(&new_worker().wait().await);
+
+    history.assert_nothing_was_lost_or_revived();
+    assert!(is_empty(&queue).await);
+    assert!(queue.dead_letters().await.unwrap().is_empty());
+
+    let jobs = history.pushed.len();
+    let retried = history.retried_jobs();
+    eprintln!("COUNT {jobs} jobs survived {faults} faults on {backend}, {retried} were retried");
 }

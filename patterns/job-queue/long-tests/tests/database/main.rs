@@ -1,35 +1,53 @@
-//! The job queue on SQLite, and on the PostgreSQL at `POSTGRES_URL`.
+//! Tests of the database variant, on SQLite and on the PostgreSQL server at `POSTGRES_URL`.
 
 mod faults;
-mod promises;
-mod speed;
+mod guarantees;
+mod storage;
+mod throughput;
 
 use std::time::Duration;
 
-use job_queue::database::{JobQueue, Policy};
+use job_queue::database::{JobQueue, Lease, Options, Policy, Priority};
+use sqlx::{AnyConnection, Connection as _, query_scalar};
 use tokio::time::timeout;
 
 const SECOND: Duration = Duration::from_secs(1);
 const POLICY: Policy = Policy {
     lease: Duration::from_mins(1),
-    tries: 3,
-    pause: Duration::ZERO,
-    memory: Duration::from_mins(1),
+    max_attempts: 3,
+    retry_delay: Duration::ZERO,
+    key_retention: Duration::from_mins(1),
 };
 
 async fn open(url: &str, policy: Policy) -> JobQueue<u32> {
     JobQueue::open(url, policy).await.unwrap()
 }
 
-/// The next that is done.
-async fn next(queue: &JobQueue<u32>) -> u32 {
-    let job = timeout(30 * SECOND, queue.next()).await.expect("there is a job");
+fn with_ordering_key(key: &str) -> Options {
+    Options { ordering_key: Some(key.to_owned()), ..Priority::High.into() }
+}
+
+async fn lease_next(queue: &JobQueue<u32>) -> Lease<u32> {
+    timeout(30 * SECOND, queue.next()).await.expect("a job should be ready")
+}
+
+async fn finish_next(queue: &JobQueue<u32>) -> u32 {
+    let job = lease_next(queue).await;
     let body = *job;
     assert!(job.done().await.unwrap());
     body
 }
 
-/// For as long as no other process is needed to see one.
+async fn fail_next(queue: &JobQueue<u32>) {
+    drop(lease_next(queue).await);
+}
+
+/// Waits only briefly, so it can miss a job that another process has just added.
 async fn is_empty(queue: &JobQueue<u32>) -> bool {
     timeout(SECOND / 5, queue.next()).await.is_err()
+}
+
+async fn query_number(url: &str, statement: &'static str) -> i64 {
+    let mut connection = AnyConnection::connect(url).await.unwrap();
+    query_scalar(statement).fetch_one(&mut connection).await.unwrap()
 }

@@ -1,0 +1,94 @@
+//! Chaos tests of the other recipes that several processes share through PostgreSQL or Redis.
+//!
+//! Processes are killed and paused at random, and the server crashes. `CHAOS_SECONDS=1800` runs
+//! each test for half an hour.
+
+mod event_log;
+mod pub_sub;
+mod rate_limiter;
+
+use std::env;
+use std::time::Duration;
+
+use job_queue_long_tests::{Process, sleep};
+
+const SECOND: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_millis(20);
+
+/// Called by a child process to connect to its server, which may be down at the moment.
+async fn open_with_retries<T, E>(open: impl AsyncFn(&str) -> Result<T, E>) -> T {
+    let url = env::var("URL").unwrap();
+    loop {
+        match open(&url).await {
+            Ok(opened) => return opened,
+            Err(_) => sleep(RETRY_DELAY).await,
+        }
+    }
+}
+
+async fn sleep_up_to(millis: u64) {
+    sleep(Duration::from_millis(fastrand::u64(..millis))).await;
+}
+
+/// Processes that all run the same ignored test. One that is killed is replaced.
+struct Group {
+    test: &'static str,
+    url: String,
+    members: Vec<Member>,
+}
+
+struct Member {
+    process: Process,
+    /// The lines that this process and its predecessors have reported.
+    lines: Vec<String>,
+}
+
+impl Group {
+    fn start(test: &'static str, url: String, size: usize) -> Self {
+        let mut members = Vec::new();
+        for _ in 0..size {
+            let process = Process::start(test, &[("URL", &url)]);
+            members.push(Member { process, lines: Vec::new() });
+        }
+        Self { test, url, members }
+    }
+
+    /// Kills, pauses or resumes a random member. The first is never paused, so work continues.
+    async fn inject_fault(&mut self) {
+        let index = fastrand::usize(..self.members.len());
+        let member = &mut self.members[index];
+
+        match fastrand::u32(..4) {
+            0 => {
+                member.lines.extend(member.process.kill().await);
+                let last_line = member.lines.last().map_or("", String::as_str);
+                let variables = [("URL", self.url.as_str()), ("LAST_LINE", last_line)];
+                member.process = Process::start(self.test, &variables);
+            }
+            1 if index > 0 => member.process.pause(),
+            _ => member.process.resume(),
+        }
+    }
+
+    fn collect_lines(&mut self) {
+        for member in &mut self.members {
+            member.lines.extend(member.process.take_lines());
+        }
+    }
+
+    fn all_lines(&self) -> impl Iterator<Item = &String> {
+        self.members.iter().flat_map(|member| &member.lines)
+    }
+
+    fn resume_all(&self) {
+        for member in &self.members {
+            member.process.resume();
+        }
+    }
+
+    async fn kill_all(&mut self) {
+        for member in &mut self.members {
+            member.lines.extend(member.process.kill().await);
+        }
+    }
+}

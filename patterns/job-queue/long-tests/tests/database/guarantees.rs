@@ -1,0 +1,321 @@
+//! One test per guarantee. A queue that is opened twice behaves like two processes.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::SeqCst};
+use std::time::Duration;
+
+use job_queue::database::Priority::{High, Low, Normal};
+use job_queue::database::{JobQueue, Options, Policy};
+use job_queue_long_tests::for_each_backend;
+use tokio::task::{JoinSet, yield_now};
+use tokio::time::{Instant, timeout};
+
+use super::{
+    POLICY, SECOND, fail_next, finish_next, is_empty, lease_next, open, query_number,
+    with_ordering_key,
+};
+
+#[tokio::test]
+async fn jobs_run_by_priority_and_then_in_order_of_arrival() {
+    for_each_backend("jobs_run_by_priority", async |url| {
+        let queue = open(&url, POLICY).await;
+        for (priority, body) in [(Low, 5), (Normal, 3), (High, 1), (Normal, 4), (High, 2)] {
+            queue.push(priority, body).await.unwrap();
+        }
+
+        for body in 1..=5 {
+            assert_eq!(finish_next(&queue).await, body);
+        }
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_failed_job_is_retried_after_a_delay_that_doubles() {
+    for_each_backend("a_failed_job_is_retried", async |url| {
+        let retry_delay = SECOND / 5;
+        let queue = open(&url, Policy { retry_delay, ..POLICY }).await;
+        queue.push(High, 7).await.unwrap();
+        let start = Instant::now();
+
+        fail_next(&queue).await;
+        fail_next(&queue).await;
+        assert!(start.elapsed() >= retry_delay);
+
+        let job = lease_next(&queue).await;
+        assert!(start.elapsed() >= 3 * retry_delay);
+        assert_eq!(*job, 7);
+        assert_eq!(job.attempt(), 3);
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn the_retry_delay_stops_growing_at_an_hour() {
+    for_each_backend("the_retry_delay_stops_growing", async |url| {
+        let queue = open(&url, Policy { retry_delay: SECOND, max_attempts: 99, ..POLICY }).await;
+        queue.push(High, 7).await.unwrap();
+        for _ in 0..14 {
+            lease_next(&queue).await.retry_after(Duration::ZERO);
+        }
+
+        fail_next(&queue).await;
+        // Calls are handled in order, so after this one the failure has been written.
+        queue.dead_letters().await.unwrap();
+        assert_eq!(query_number(&url, "SELECT at - since FROM jobs").await, 3_600_000);
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn dead_letters_can_be_listed_replayed_and_taken() {
+    for_each_backend("dead_letters", async |url| {
+        let queue = open(&url, POLICY).await;
+        for options in [High.into(), with_ordering_key("a")] {
+            queue.push(options, 7).await.unwrap();
+            for _ in 0..POLICY.max_attempts {
+                assert!(queue.dead_letters().await.unwrap().is_empty());
+                fail_next(&queue).await;
+            }
+            assert_eq!(queue.dead_letters().await.unwrap(), ["7"]);
+            assert!(is_empty(&queue).await);
+
+            queue.replay_dead_letters().await.unwrap();
+            assert!(queue.dead_letters().await.unwrap().is_empty());
+            for _ in 0..POLICY.max_attempts {
+                let job = timeout(9 * SECOND, queue.next()).await;
+                drop(job.expect("a replayed job should be ready right away"));
+            }
+
+            assert_eq!(queue.take_dead_letters().await.unwrap(), ["7"]);
+            queue.replay_dead_letters().await.unwrap();
+            assert!(is_empty(&queue).await);
+        }
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_worker_whose_lease_expired_cannot_renew_or_finish_the_job() {
+    for_each_backend("a_worker_whose_lease_expired", async |url| {
+        let queue = open(&url, Policy { lease: SECOND, ..POLICY }).await;
+        queue.push(High, 7).await.unwrap();
+        let expired = lease_next(&queue).await;
+        let current = lease_next(&queue).await;
+        assert_eq!(current.id(), expired.id());
+
+        assert!(!expired.renew().await.unwrap());
+        assert!(!expired.done().await.unwrap());
+        assert!(current.done().await.unwrap());
+        assert!(is_empty(&queue).await);
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn renewing_keeps_the_lease() {
+    for_each_backend("renewing_keeps_the_lease", async |url| {
+        let queue = open(&url, Policy { lease: SECOND, ..POLICY }).await;
+        queue.push(High, 7).await.unwrap();
+        let job = lease_next(&queue).await;
+
+        let start = Instant::now();
+        while start.elapsed() < 2 * SECOND {
+            assert!(is_empty(&queue).await);
+            assert!(job.renew().await.unwrap());
+        }
+        assert!(job.done().await.unwrap());
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn an_idempotency_key_prevents_duplicates_until_it_expires() {
+    for_each_backend("an_idempotency_key", async |url| {
+        let queue = open(&url, Policy { lease: SECOND, key_retention: SECOND, ..POLICY }).await;
+        let options = Options { idempotency_key: Some("invoice 7".into()), ..High.into() };
+        queue.push(options.clone(), 1).await.unwrap();
+        queue.push(options.clone(), 2).await.unwrap();
+        assert_eq!(finish_next(&queue).await, 1);
+
+        queue.push(options.clone(), 3).await.unwrap();
+        assert!(is_empty(&queue).await, "the key of a finished job is remembered");
+
+        let start = Instant::now();
+        while is_empty(&queue).await {
+            assert!(start.elapsed() < 30 * SECOND, "the key never expires");
+            queue.push(options.clone(), 4).await.unwrap();
+        }
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_delayed_job_does_not_run_early() {
+    for_each_backend("a_delayed_job", async |url| {
+        let queue = open(&url, POLICY).await;
+        let start = Instant::now();
+        queue.push(Options { delay: SECOND, ..High.into() }, 2).await.unwrap();
+        queue.push(Low, 1).await.unwrap();
+
+        assert_eq!(finish_next(&queue).await, 1);
+        assert_eq!(finish_next(&queue).await, 2);
+        assert!(start.elapsed() >= SECOND);
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn retry_after_overrides_the_retry_delay() {
+    for_each_backend("retry_after", async |url| {
+        let queue = open(&url, POLICY).await;
+        queue.push(High, 7).await.unwrap();
+        let start = Instant::now();
+
+        lease_next(&queue).await.retry_after(SECOND);
+        assert_eq!(finish_next(&queue).await, 7);
+        assert!(start.elapsed() >= SECOND);
+    })
+    .await;
+}
+
+#[derive(Debug, Default)]
+struct KeyProgress {
+    is_running: AtomicBool,
+    finished: AtomicU32,
+}
+
+/// Job 47 is job number 4 of key 7. A fifth of all attempts fail.
+async fn run_jobs_in_order(queue: JobQueue<u32>, keys: Arc<[KeyProgress; 10]>) {
+    while let Ok(job) = timeout(3 * SECOND, queue.next()).await {
+        let key: usize = job.ordering_key().unwrap().parse().unwrap();
+        let progress = &keys[key];
+        let was_running = progress.is_running.swap(true, SeqCst);
+        assert!(!was_running, "two jobs with the same key ran at once");
+        assert_eq!(progress.finished.load(SeqCst), *job / 10, "a job ran out of order");
+
+        yield_now().await;
+        progress.is_running.store(false, SeqCst);
+        if fastrand::u8(..5) > 0 {
+            progress.finished.fetch_add(1, SeqCst);
+            assert!(job.done().await.unwrap());
+        }
+    }
+}
+
+#[tokio::test]
+async fn jobs_with_the_same_ordering_key_run_one_at_a_time_in_order() {
+    for_each_backend("the_same_ordering_key", async |url| {
+        let policy = Policy { max_attempts: 99, ..POLICY };
+        let queues = [open(&url, policy).await, open(&url, policy).await];
+        for body in 0..100_u32 {
+            queues[0].push(with_ordering_key(&(body % 10).to_string()), body).await.unwrap();
+        }
+
+        let keys = Arc::<[KeyProgress; 10]>::default();
+        let mut workers = JoinSet::new();
+        for worker in 0..20 {
+            workers.spawn(run_jobs_in_order(queues[worker % 2].clone(), Arc::clone(&keys)));
+        }
+        workers.join_all().await;
+
+        assert!(keys.iter().all(|key| key.finished.load(SeqCst) == 10), "{keys:?}");
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_cancelled_next_loses_no_job_and_no_attempt() {
+    for_each_backend("a_cancelled_next", async |url| {
+        let queue = open(&url, Policy { max_attempts: 1, ..POLICY }).await;
+        let mut finished = 0;
+
+        let producer = async {
+            for body in 0..100 {
+                queue.push(High, body).await.unwrap();
+            }
+        };
+        let impatient_worker = async {
+            for round in 0..100 {
+                let limit = Duration::from_micros(round * 37);
+                if let Ok(job) = timeout(limit, queue.next()).await {
+                    assert!(job.done().await.unwrap());
+                    finished += 1;
+                }
+            }
+        };
+        tokio::join!(producer, impatient_worker);
+
+        for _ in finished..100 {
+            finish_next(&queue).await;
+        }
+        assert!(queue.dead_letters().await.unwrap().is_empty());
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn every_job_runs_once_with_many_workers_in_several_processes() {
+    for_each_backend("every_job_runs_once", async |url| {
+        let queues = [open(&url, POLICY).await, open(&url, POLICY).await, open(&url, POLICY).await];
+        let mut tasks = JoinSet::new();
+        for task in 0..30 {
+            let queue = queues[task as usize % 3].clone();
+            tasks.spawn(async move {
+                for body in task * 100..(task + 1) * 100 {
+                    let priority = if body % 2 == 0 { High } else { Low };
+                    queue.push(priority, body).await.unwrap();
+                }
+
+                let mut finished = Vec::new();
+                while let Ok(job) = timeout(3 * SECOND, queue.next()).await {
+                    finished.push(*job);
+                    assert!(job.done().await.unwrap());
+                }
+                finished
+            });
+        }
+
+        let mut finished = tasks.join_all().await.concat();
+        finished.sort_unstable();
+        assert!(finished.into_iter().eq(0..3_000));
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn an_idle_worker_quickly_gets_a_job_from_another_process() {
+    for_each_backend("an_idle_worker", async |url| {
+        let consumer = open(&url, POLICY).await;
+        let producer = open(&url, POLICY).await;
+        let mut latencies = Vec::new();
+
+        for body in 0..9 {
+            let consumer = consumer.clone();
+            let mut worker = tokio::spawn(async move { finish_next(&consumer).await });
+            assert!(timeout(SECOND / 4, &mut worker).await.is_err(), "the worker should be idle");
+
+            producer.push(High, body).await.unwrap();
+            let start = Instant::now();
+            assert_eq!(worker.await.unwrap(), body);
+            latencies.push(start.elapsed());
+        }
+
+        // Without notifications, a worker on PostgreSQL would only poll once per second.
+        latencies.sort();
+        assert!(latencies[4] < SECOND / 4, "the median is too high: {latencies:?}");
+    })
+    .await;
+}
+
+#[tokio::test]
+#[should_panic(expected = "at least one attempt")]
+async fn zero_attempts_panic() {
+    open("sqlite::memory:", Policy { max_attempts: 0, ..POLICY }).await;
+}
+
+#[tokio::test]
+#[should_panic(expected = "the lease must be long enough")]
+async fn a_lease_of_zero_panics() {
+    open("sqlite::memory:", Policy { lease: Duration::ZERO, ..POLICY }).await;
+}

@@ -1,0 +1,133 @@
+//! Common ways to get a job queue wrong. Each test passes by showing the problem.
+
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+use std::time::Duration;
+
+use job_queue::{JobQueue, Policy, Priority};
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+use tokio::time::timeout;
+use tokio_test::{assert_pending, task::spawn};
+
+/// There is one channel per priority, but `select!` picks among the ready channels at random.
+#[tokio::test]
+async fn select_ignores_priorities() {
+    let (high, mut high_jobs) = mpsc::channel(100);
+    let (low, mut low_jobs) = mpsc::channel(100);
+    for _ in 0..100 {
+        high.try_send("high").unwrap();
+        low.try_send("low").unwrap();
+    }
+
+    let mut low_jobs_run = 0;
+    for _ in 0..100 {
+        tokio::select! {
+            _ = high_jobs.recv() => {}
+            _ = low_jobs.recv() => low_jobs_run += 1,
+        }
+    }
+    assert!(low_jobs_run > 10, "low-priority jobs ran while urgent ones were waiting");
+}
+
+/// The worker always checks the urgent channel first, and that channel is never empty.
+#[tokio::test]
+async fn strict_priorities_starve_low_priority_jobs() {
+    let (high, mut high_jobs) = mpsc::channel(1);
+    let (low, mut low_jobs) = mpsc::channel(1);
+    low.try_send("low").unwrap();
+
+    for _ in 0..10_000 {
+        high.try_send("high").unwrap();
+        tokio::select! {
+            biased;
+            _ = high_jobs.recv() => {}
+            _ = low_jobs.recv() => {}
+        }
+    }
+    assert_eq!(low_jobs.len(), 1, "the low-priority job is still waiting");
+}
+
+/// Every message has a priority field, but a channel delivers in order of arrival.
+#[tokio::test]
+async fn a_priority_field_does_not_reorder_a_channel() {
+    let (sender, mut jobs) = mpsc::channel(10);
+    sender.send((Priority::Low, "tidy up")).await.unwrap();
+    sender.send((Priority::High, "put out the fire")).await.unwrap();
+
+    let (_priority, first) = jobs.recv().await.unwrap();
+    assert_eq!(first, "tidy up");
+}
+
+/// Receiving removes the job from the channel, so the worker that fails has the only copy.
+#[tokio::test]
+async fn a_failed_job_is_lost() {
+    let (sender, jobs) = crossbeam_channel::bounded(1);
+    sender.send("pay Anna").unwrap();
+
+    let worker_jobs = jobs.clone();
+    let worker = tokio::spawn(async move {
+        let _job = worker_jobs.try_recv().unwrap();
+        panic!("the bank does not answer");
+    });
+    worker.await.unwrap_err();
+
+    assert!(jobs.is_empty(), "Anna was not paid, and no other worker can retry");
+}
+
+/// The worker checks the flag between jobs, but it is waiting for a job that never comes.
+#[test]
+fn a_stop_flag_does_not_wake_an_idle_worker() {
+    let (_sender, mut jobs) = mpsc::channel::<u32>(1);
+    let stop = AtomicBool::new(false);
+    let mut worker = spawn(async {
+        while !stop.load(SeqCst) {
+            jobs.recv().await;
+        }
+    });
+    assert_pending!(worker.poll());
+
+    stop.store(true, SeqCst);
+    assert!(!worker.is_woken(), "the worker never sees the flag");
+}
+
+/// Workers run jobs in their own task. A job that panics kills one, and is retried by the next.
+#[tokio::test(start_paused = true)]
+async fn a_panicking_job_kills_one_worker_after_another() {
+    let policy = Policy { capacity: 10, max_attempts: 5, retry_delay: Duration::ZERO };
+    let queue = JobQueue::<&str>::new(policy);
+    let mut workers = JoinSet::new();
+    for _ in 0..4 {
+        let queue = queue.clone();
+        workers.spawn(async move {
+            loop {
+                let job = queue.next().await;
+                assert_ne!(*job, "malformed");
+                job.done();
+            }
+        });
+    }
+
+    queue.push(Priority::High, "malformed").await;
+    let mut killed = 0;
+    while let Ok(Some(Err(_panic))) = timeout(Duration::from_mins(1), workers.join_next()).await {
+        killed += 1;
+    }
+    assert_eq!(killed, 4, "one job has killed every worker");
+}
+
+/// The queue is full, and the only worker that could free a slot is waiting for one.
+#[tokio::test(start_paused = true)]
+async fn a_worker_that_pushes_to_a_full_queue_deadlocks() {
+    let policy = Policy { capacity: 2, max_attempts: 5, retry_delay: Duration::ZERO };
+    let queue = JobQueue::new(policy);
+    queue.push(Priority::High, "first").await;
+    queue.push(Priority::High, "second").await;
+
+    let worker = async {
+        let job = queue.next().await;
+        queue.push(Priority::High, "follow-up").await;
+        job.done();
+    };
+    let result = timeout(Duration::from_mins(1), worker).await;
+    assert!(result.is_err(), "the worker never finishes");
+}

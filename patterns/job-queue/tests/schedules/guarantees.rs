@@ -1,0 +1,95 @@
+//! `holds(n, scenario)` runs a scenario under every schedule with up to `n` preemptions, and fails
+//! on a deadlock. It returns the number of schedules, which shows that it explored something.
+//!
+//! The checker treats `consume_budget` in `next` as a yield, so it takes three preemptions to put
+//! another thread between a worker's check and its wait.
+
+use std::pin::pin;
+use std::task::{Context, Poll, Waker};
+use std::thread::{self, JoinHandle};
+use std::time::Duration;
+
+use interleave::{block_on, holds};
+
+use super::variant::Priority::High;
+use super::variant::{JobQueue, Policy};
+
+fn new_queue(capacity: usize, max_attempts: u32) -> JobQueue<u32> {
+    JobQueue::new(Policy { capacity, max_attempts, retry_delay: Duration::ZERO })
+}
+
+fn spawn<R: Send + 'static>(queue: &JobQueue<u32>, run: fn(&JobQueue<u32>) -> R) -> JoinHandle<R> {
+    let queue = queue.clone();
+    thread::spawn(move || run(&queue))
+}
+
+fn finish_next(queue: &JobQueue<u32>) -> u32 {
+    let job = block_on(queue.next());
+    let body = *job;
+    job.done();
+    body
+}
+
+/// Polls a future once and then drops it, which cancels it unless it was ready.
+fn poll_once<F: Future>(future: F) -> Poll<F::Output> {
+    pin!(future).poll(&mut Context::from_waker(Waker::noop()))
+}
+
+#[test]
+fn two_workers_get_one_job_each() {
+    let schedules = holds(2, || {
+        let queue = new_queue(2, 1);
+        let worker = spawn(&queue, finish_next);
+        queue.try_push(High, 1).unwrap();
+        queue.try_push(High, 2).unwrap();
+
+        let ours = finish_next(&queue);
+        let theirs = worker.join().unwrap();
+        assert_eq!(ours + theirs, 3);
+    });
+    assert!(schedules > 1, "{schedules}");
+}
+
+#[test]
+fn a_failed_job_wakes_an_idle_worker() {
+    let schedules = holds(3, || {
+        let queue = new_queue(1, 2);
+        queue.try_push(High, 7).unwrap();
+        let job = block_on(queue.next());
+        let worker = spawn(&queue, finish_next);
+
+        drop(job);
+        assert_eq!(worker.join().unwrap(), 7);
+    });
+    assert!(schedules > 1, "{schedules}");
+}
+
+#[test]
+fn a_cancelled_next_loses_no_job_and_no_attempt() {
+    let schedules = holds(3, || {
+        let queue = new_queue(1, 1);
+        let impatient = spawn(&queue, |queue| poll_once(queue.next()));
+        queue.try_push(High, 7).unwrap();
+
+        if impatient.join().unwrap().is_pending() {
+            assert_eq!(finish_next(&queue), 7);
+        }
+    });
+    assert!(schedules > 1, "{schedules}");
+}
+
+#[test]
+fn a_cancelled_push_loses_no_slot() {
+    let schedules = holds(3, || {
+        let queue = new_queue(1, 1);
+        queue.try_push(High, 1).unwrap();
+        let job = block_on(queue.next());
+        let impatient = spawn(&queue, |queue| poll_once(queue.push(High, 2)));
+
+        job.done();
+        let was_added = impatient.join().unwrap().is_ready();
+        let is_full = queue.try_push(High, 3).is_err();
+        assert_eq!(is_full, was_added);
+    });
+    assert!(schedules > 1, "{schedules}");
+}
