@@ -10,8 +10,6 @@ use super::ms;
 
 #[path = "../../../patterns/byte-queue/src/lock.rs"]
 mod byte_queue;
-#[path = "../../../patterns/byte-queue/src/error.rs"]
-mod error;
 #[path = "../../../patterns/event-log/src/log.rs"]
 mod event_log;
 #[path = "../../../patterns/pipeline/src/lock.rs"]
@@ -34,20 +32,20 @@ fn works(lane: &str, time: u64) {
 #[test]
 fn worker_pool() {
     film(|| {
-        let pool = worker_pool::Pool::new(3, 2);
-        lanes(["caller", "thread 1", "thread 2", "thread 3"]);
-        let jobs = (1..=14).map(|n| {
-            let from = now();
-            let job = pool.submit(move || {
-                let id = format!("{:?}", thread::current().id());
-                let number = id.trim_matches(|it: char| !it.is_ascii_digit());
-                works(&format!("thread {number}"), 100 + n * 53 % 130);
+        let pool = worker_pool::Pool::with_name("worker", 3, 2).unwrap();
+        lanes(["caller", "worker-0", "worker-1", "worker-2"]);
+
+        for number in 1..=14 {
+            let start = now();
+            pool.submit(move || {
+                let worker = thread::current();
+                works(worker.name().unwrap(), 100 + number * 53 % 130);
             });
-            shot("caller", Waits, from);
+            shot("caller", Waits, start);
             shot("caller", Passed, now());
-            job
-        });
-        jobs.collect::<Vec<_>>().into_iter().for_each(|job| job.join().unwrap());
+        }
+
+        drop(pool);
         draw("worker-pool");
     });
 }
@@ -56,51 +54,63 @@ fn worker_pool() {
 fn pipeline() {
     film(|| {
         lanes(["read", "shrink", "upload"]);
-        let photos = pipeline::stage((0..8).map(Ok::<u64, ()>), 1, 1, |n| {
+        let photos = pipeline::stage((0..8).map(Ok::<u64, ()>), 1, 1, |number| {
             works("read", 60);
-            Ok(n)
+            Ok(number)
         });
-        let small = pipeline::stage(photos, 1, 1, |n| {
-            works("shrink", 90 + n * 37 % 50);
-            Ok(n)
+        let thumbnails = pipeline::stage(photos, 1, 1, |number| {
+            works("shrink", 90 + number * 37 % 50);
+            Ok(number)
         });
-        small.for_each(|_| works("upload", 80));
+
+        for _ in thumbnails {
+            works("upload", 80);
+        }
         draw("pipeline");
     });
 }
 
 #[test]
 fn rw_lock() {
+    struct Caller {
+        name: &'static str,
+        starts_at: u64,
+        holds_for: u64,
+    }
+
     film(|| {
-        let stock = Arc::new(rw_lock::RwLock::new(0));
-        let threads = [
-            ("reader 1", 0, 130),
-            ("reader 2", 20, 160),
-            ("reader 3", 50, 90),
-            ("writer", 100, 110),
-            ("reader 4", 150, 120),
-            ("reader 5", 170, 100),
+        let lock = Arc::new(rw_lock::RwLock::new(()));
+        let callers = [
+            Caller { name: "reader 1", starts_at: 0, holds_for: 130 },
+            Caller { name: "reader 2", starts_at: 20, holds_for: 160 },
+            Caller { name: "reader 3", starts_at: 50, holds_for: 90 },
+            Caller { name: "writer", starts_at: 100, holds_for: 110 },
+            Caller { name: "reader 4", starts_at: 150, holds_for: 120 },
+            Caller { name: "reader 5", starts_at: 170, holds_for: 100 },
         ];
-        let threads = threads.map(|(name, begins, time)| {
-            let stock = Arc::clone(&stock);
-            lanes([name]);
-            thread::spawn(move || {
-                thread::sleep(ms(begins));
+
+        let mut threads = Vec::new();
+        for caller in callers {
+            let lock = Arc::clone(&lock);
+            lanes([caller.name]);
+            threads.push(thread::spawn(move || {
+                thread::sleep(ms(caller.starts_at));
                 for _ in 0..2 {
-                    let from = now();
-                    let inside = || {
-                        shot(name, Waits, from);
-                        works(name, time);
+                    let requested_at = now();
+                    let hold = || {
+                        shot(caller.name, Waits, requested_at);
+                        works(caller.name, caller.holds_for);
                     };
-                    if name == "writer" {
-                        stock.write(|_| inside());
+                    if caller.name == "writer" {
+                        lock.write(|()| hold());
                     } else {
-                        stock.read(|_| inside());
+                        lock.read(|()| hold());
                     }
                     thread::sleep(ms(180));
                 }
-            })
-        });
+            }));
+        }
+
         for thread in threads {
             thread.join().unwrap();
         }
@@ -111,21 +121,27 @@ fn rw_lock() {
 #[test]
 fn byte_queue() {
     film(|| {
-        let (mut writer, mut reader) = byte_queue::byte_queue(100);
+        let (mut writer, mut reader) = byte_queue::byte_queue(1024);
         lanes((1..=8).map(|n| format!("packet {n}")));
+
+        // Each packet contains the time at which it arrived.
         let socket = thread::spawn(move || {
             for n in 1..=8 {
-                let mut frame = writer.grant(8).unwrap();
-                frame.as_mut().copy_from_slice(&now().as_secs_f64().to_be_bytes());
-                frame.commit(8).unwrap();
+                let mut grant = writer.grant(8).unwrap();
+                grant.as_mut().copy_from_slice(&now().as_secs_f64().to_be_bytes());
+                grant.commit(8).unwrap();
                 thread::sleep(ms(if n < 6 { 20 } else { 130 }));
             }
         });
+
         for n in 1..=8 {
-            let came = f64::from_be_bytes(reader.read().unwrap()[..].try_into().unwrap());
+            let packet = reader.read().unwrap();
+            let seconds = f64::from_be_bytes(packet.try_into().unwrap());
+            let arrived_at = Duration::from_secs_f64(seconds);
+
             let name = &format!("packet {n}");
-            shot(name, Passed, Duration::from_secs_f64(came));
-            shot(name, Waits, Duration::from_secs_f64(came));
+            shot(name, Passed, arrived_at);
+            shot(name, Waits, arrived_at);
             works(name, 80);
         }
         socket.join().unwrap();
@@ -138,22 +154,23 @@ fn event_log() {
     film(|| {
         let log = Arc::new(event_log::EventLog::open(":memory:").unwrap());
         lanes(["events", "stock", "new view"]);
-        let view = |name: &'static str, begins| {
+        let spawn_view = |name: &'static str, start_delay| {
             let log = Arc::clone(&log);
             thread::spawn(move || {
-                thread::sleep(ms(begins));
+                thread::sleep(ms(start_delay));
                 let mut position = 0;
                 while position < 12 {
-                    for event in log.after(position, Duration::from_secs(1)).unwrap() {
+                    for event in log.read_after(position, Duration::from_secs(1)).unwrap() {
                         works(name, 15);
                         position = event.position;
                     }
                 }
             })
         };
-        let views = [view("stock", 0), view("new view", 620)];
-        for n in 0..12 {
-            assert!(log.append("order 7", n, &["placed"]).unwrap());
+        let views = [spawn_view("stock", 0), spawn_view("new view", 620)];
+
+        for version in 0..12 {
+            assert!(log.append("order 7", version, &["placed"]).unwrap());
             shot("events", Passed, now());
             thread::sleep(ms(90));
         }

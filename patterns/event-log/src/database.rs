@@ -1,166 +1,244 @@
-//! Events are rows of a table, in SQLite or PostgreSQL. One writes at a time, from before it takes a number until all can
-//! see the event: so whoever reads behind the last event that it has seen misses none.
+//! An async event log in a SQLite or PostgreSQL table, which several machines can share.
 //!
-//! Nobody is told of an event that another process has written: each reader looks for one, ten times a second.
+//! A writer holds a database-wide lock from before it takes a position until it commits, so events
+//! become visible in the order of their positions. A reader that continues after the last position
+//! it has seen therefore misses nothing.
+//!
+//! A waiting reader is woken by appends through the same `EventLog`, and polls for all others.
 
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use sqlx::any::{AnyPoolOptions, AnyRow, install_default_drivers};
-use sqlx::{Any, AnyPool, Error, Row as _, Transaction, query};
+use sqlx::{Any, AnyPool, Error, Row as _, Transaction, query, query_scalar, raw_sql};
 use tokio::sync::Notify;
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{self, Instant};
 
-/// 34 years. With more, the sums could overflow.
-const LONGEST: Duration = Duration::from_secs(1 << 30);
+/// How often a waiting reader checks for events that another process has appended.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// How long the database may take to answer a call.
+const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How late an event of another process is seen.
-const LOOK: Duration = Duration::from_millis(100);
-/// The database has so long for each call. A writer that stands still holds up the others for a third of it.
-const PATIENCE: Duration = Duration::from_secs(10);
+const POSTGRES_SCHEMA: &str = "
+    CREATE TABLE IF NOT EXISTS events (
+        position BIGSERIAL PRIMARY KEY,
+        stream TEXT NOT NULL,
+        version BIGINT NOT NULL,
+        time BIGINT NOT NULL DEFAULT (extract(epoch FROM clock_timestamp()) * 1000),
+        body TEXT NOT NULL,
+        UNIQUE (stream, version)
+    )";
+const SQLITE_SCHEMA: &str = "
+    CREATE TABLE IF NOT EXISTS events (
+        position INTEGER PRIMARY KEY AUTOINCREMENT,
+        stream TEXT NOT NULL,
+        version INTEGER NOT NULL,
+        time INTEGER NOT NULL DEFAULT (CAST(1000 * unixepoch('subsec') AS INTEGER)),
+        body TEXT NOT NULL,
+        UNIQUE (stream, version)
+    )";
 
-/// How PostgreSQL says it, and how SQLite does.
-const TABLE: [&str; 2] = [
-    "CREATE TABLE IF NOT EXISTS events (position BIGSERIAL PRIMARY KEY, stream TEXT NOT NULL, version BIGINT NOT NULL,
-     time BIGINT NOT NULL DEFAULT (extract(epoch FROM clock_timestamp()) * 1000), body TEXT NOT NULL,
-     UNIQUE (stream, version))",
-    "CREATE TABLE IF NOT EXISTS events (position INTEGER PRIMARY KEY AUTOINCREMENT, stream TEXT NOT NULL,
-     version INTEGER NOT NULL, time INTEGER NOT NULL DEFAULT (CAST(1000 * unixepoch('subsec') AS INTEGER)),
-     body TEXT NOT NULL, UNIQUE (stream, version))",
-];
-const SETTINGS: [&str; 2] = [
-    "SET statement_timeout = 5000; SET idle_in_transaction_session_timeout = 3000",
-    "PRAGMA synchronous = FULL",
-];
+/// A writer that is paused while it holds the lock is disconnected before the others time out.
+const POSTGRES_SETTINGS: &str =
+    "SET statement_timeout = 5000; SET idle_in_transaction_session_timeout = 3000";
+const SQLITE_SETTINGS: &str = "PRAGMA synchronous = FULL";
 
-const STREAM: &str =
-    "SELECT position, stream, version, time, body FROM events WHERE stream = $1 ORDER BY version";
-const AFTER: &str = "SELECT position, stream, version, time, body FROM events WHERE position > $1
-    ORDER BY position LIMIT 1000";
+const CURRENT_VERSION: &str = "SELECT coalesce(max(version), 0) FROM events WHERE stream = $1";
+const INSERT: &str = "INSERT INTO events (stream, version, body) VALUES ($1, $2, $3)";
+const READ_STREAM: &str = "
+    SELECT position, stream, version, time, body FROM events
+    WHERE stream = $1 ORDER BY version";
+const READ_AFTER: &str = "
+    SELECT position, stream, version, time, body FROM events
+    WHERE position > $1 ORDER BY position LIMIT 1000";
 
-/// Clones share its connections, and so do all who open the same database share the events.
+/// A durable, append-only sequence of events. Clones share a connection pool.
 #[derive(Clone, Debug)]
 pub struct EventLog {
     pool: AnyPool,
-    is_server: bool,
-    written: Arc<Notify>,
+    is_postgres: bool,
+    appended: Arc<Notify>,
 }
 
+/// One entry of the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Event {
-    /// Its place in the log, from 1. They only grow.
+    /// The event's place in the whole log. Positions start at 1 and increase, possibly with gaps.
     pub position: i64,
-    /// What it happened to, such as `order 7`.
+    /// The stream that the event belongs to, such as `order 7`.
     pub stream: String,
-    /// Its number in the stream, from 1.
+    /// The event's number within its stream, starting at 1.
     pub version: i64,
-    /// When it was written, by the clock of the database. If that is set back, later events have earlier times.
+    /// When the event was written. Clocks can jump backwards, so sort events by `position`.
     pub time: SystemTime,
+    /// What happened, in a format of your choice.
     pub body: String,
 }
 
 impl EventLog {
-    /// `sqlite:orders.db`, or `postgres://user:password@host/database`. It makes its table there.
+    /// Opens the log at `sqlite:orders.db` or `postgres://user:password@host/database`.
+    ///
+    /// The table `events` is created if it is missing.
     ///
     /// # Errors
     ///
-    /// If there is no such database.
+    /// If the database is unavailable.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe.
     pub async fn open(url: &str) -> Result<Self, Error> {
-        install_default_drivers();
-        let is_server = url.starts_with("postgres");
-        let is_short = !is_server && !url.contains('?');
-        let url = if is_short { format!("{url}?mode=rwc") } else { url.to_owned() };
-        let settings = SETTINGS[usize::from(!is_server)];
-        let pool = AnyPoolOptions::new().acquire_timeout(PATIENCE).after_connect(move |link, _| {
-            Box::pin(async move { sqlx::raw_sql(settings).execute(link).await.map(drop) })
-        });
-        let log = Self { pool: pool.connect(&url).await?, is_server, written: Arc::default() };
-        if !is_server {
-            // Only so can one read while another writes. It fails if somebody else opens the same new file just now,
-            // and may be left to the next.
-            let _ = query("PRAGMA journal_mode = WAL").execute(&log.pool).await;
-        }
-        let mut change = log.begin().await?;
-        query(TABLE[usize::from(!is_server)]).execute(&mut *change).await?;
-        change.commit().await?;
+        let is_postgres = url.starts_with("postgres");
+        let pool = connect(url, is_postgres).await?;
+        let log = Self { pool, is_postgres, appended: Arc::default() };
+
+        let schema = if is_postgres { POSTGRES_SCHEMA } else { SQLITE_SCHEMA };
+        let mut transaction = log.begin_exclusive().await?;
+        query(schema).execute(&mut *transaction).await?;
+        transaction.commit().await?;
         Ok(log)
     }
-    /// Adds events to a stream that has `version` of them, all or none. Once it has returned true, they survive a
-    /// crash. False: somebody else was faster. Read what is new, and decide again.
+
+    /// Appends events to a stream, provided that it has exactly `expected_version` events so far.
+    ///
+    /// Returns `true` once all the events are on disk. Returns `false`, and writes nothing, if the
+    /// stream has a different version. In that case read the stream and decide again.
     ///
     /// # Errors
     ///
-    /// Those of the database. The events may be there or not: read the stream.
-    pub async fn append(&self, stream: &str, version: i64, bodies: &[&str]) -> Result<bool, Error> {
-        let write = async {
-            let mut change = self.begin().await?;
-            let known = "SELECT coalesce(max(version), 0) FROM events WHERE stream = $1";
-            let known = query(known).bind(stream).fetch_one(&mut *change).await?;
-            if known.try_get::<i64, _>(0)? != version {
-                change.rollback().await?;
-                return Ok(false);
-            }
-            for (version, body) in (version + 1..).zip(bodies) {
-                let add = query("INSERT INTO events (stream, version, body) VALUES ($1, $2, $3)");
-                add.bind(stream).bind(version).bind(*body).execute(&mut *change).await?;
-            }
-            change.commit().await?;
-            Ok(true)
-        };
-        let is_written = within_patience(write).await?;
-        self.written.notify_waiters();
-        Ok(is_written)
+    /// If the database fails or takes more than 10 seconds. The events may have been appended
+    /// anyway, so read the stream to find out.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped, either all of the events are appended or none.
+    pub async fn append(
+        &self,
+        stream: &str,
+        expected_version: i64,
+        bodies: &[&str],
+    ) -> Result<bool, Error> {
+        let was_appended = with_timeout(self.insert(stream, expected_version, bodies)).await?;
+        self.appended.notify_waiters();
+        Ok(was_appended)
     }
 
-    /// The events of a stream, from its first.
+    /// Returns all events of one stream, oldest first.
     ///
     /// # Errors
     ///
-    /// Those of the database.
-    pub async fn stream(&self, stream: &str) -> Result<Vec<Event>, Error> {
-        let rows = query(STREAM).bind(stream).fetch_all(&self.pool);
-        within_patience(rows).await?.iter().map(event).collect()
+    /// If the database fails or takes more than 10 seconds.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe.
+    pub async fn read_stream(&self, stream: &str) -> Result<Vec<Event>, Error> {
+        let rows = with_timeout(query(READ_STREAM).bind(stream).fetch_all(&self.pool)).await?;
+        rows.iter().map(event_from_row).collect()
     }
 
-    /// Up to 1,000 events behind a position. If there is none, waits so long for one, and then returns nothing.
+    /// Returns up to 1,000 events that follow `position`. Pass 0 to start at the beginning.
+    ///
+    /// If there are none, this waits until one is appended. After `timeout` it returns an empty
+    /// list.
     ///
     /// # Errors
     ///
-    /// Those of the database.
-    pub async fn after(&self, position: i64, patience: Duration) -> Result<Vec<Event>, Error> {
-        let end = Instant::now() + patience.min(LONGEST);
+    /// If the database fails or takes more than 10 seconds for one query.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe, because reading does not remove events.
+    pub async fn read_after(&self, position: i64, timeout: Duration) -> Result<Vec<Event>, Error> {
+        let start = Instant::now();
         loop {
-            let written = self.written.notified(); // also what is written while this looks
-            let rows = query(AFTER).bind(position).fetch_all(&self.pool);
-            let rows = within_patience(rows).await?;
-            if !rows.is_empty() || Instant::now() >= end {
-                return rows.iter().map(event).collect();
+            // Created before the query, so that an append during the query is not missed.
+            let appended = self.appended.notified();
+
+            let rows = with_timeout(query(READ_AFTER).bind(position).fetch_all(&self.pool)).await?;
+            let remaining = timeout.saturating_sub(start.elapsed());
+            if !rows.is_empty() || remaining.is_zero() {
+                return rows.iter().map(event_from_row).collect();
             }
-            let _ = timeout_at(end.min(Instant::now() + LOOK), written).await;
+
+            let _ = time::timeout(remaining.min(POLL_INTERVAL), appended).await;
         }
     }
 
-    /// From here to its end nobody else writes.
-    async fn begin(&self) -> Result<Transaction<'static, Any>, Error> {
-        if !self.is_server {
+    async fn insert(
+        &self,
+        stream: &str,
+        expected_version: i64,
+        bodies: &[&str],
+    ) -> Result<bool, Error> {
+        let mut transaction = self.begin_exclusive().await?;
+
+        let current_version: i64 =
+            query_scalar(CURRENT_VERSION).bind(stream).fetch_one(&mut *transaction).await?;
+        if current_version != expected_version {
+            transaction.rollback().await?;
+            return Ok(false);
+        }
+
+        for (version, body) in (expected_version + 1..).zip(bodies) {
+            query(INSERT).bind(stream).bind(version).bind(*body).execute(&mut *transaction).await?;
+        }
+        transaction.commit().await?;
+        Ok(true)
+    }
+
+    /// Starts a transaction that excludes all other writers until it ends.
+    async fn begin_exclusive(&self) -> Result<Transaction<'static, Any>, Error> {
+        if !self.is_postgres {
             return self.pool.begin_with("BEGIN IMMEDIATE").await;
         }
-        let mut change = self.pool.begin().await?;
-        query("SELECT 1 FROM pg_advisory_xact_lock(7881)").execute(&mut *change).await?;
-        Ok(change)
+
+        let mut transaction = self.pool.begin().await?;
+        // The number is arbitrary, but all writers must use the same one.
+        query("SELECT 1 FROM pg_advisory_xact_lock(7881)").execute(&mut *transaction).await?;
+        Ok(transaction)
     }
 }
 
-async fn within_patience<T>(work: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
-    timeout(PATIENCE, work).await.map_err(|late| Error::Io(late.into()))?
+async fn connect(url: &str, is_postgres: bool) -> Result<AnyPool, Error> {
+    install_default_drivers();
+    let mut url = url.to_owned();
+    if !is_postgres && !url.contains('?') {
+        // This makes SQLite create the file if it is missing.
+        url += "?mode=rwc";
+    }
+
+    let settings = if is_postgres { POSTGRES_SETTINGS } else { SQLITE_SETTINGS };
+    let pool = AnyPoolOptions::new()
+        .acquire_timeout(CALL_TIMEOUT)
+        .after_connect(move |connection, _| {
+            Box::pin(async move {
+                raw_sql(settings).execute(connection).await?;
+                Ok(())
+            })
+        })
+        .connect(&url)
+        .await?;
+
+    if !is_postgres {
+        // WAL mode lets readers run during a write. Switching fails if another process is opening
+        // the same new file, but the mode is stored in the file, so one success is enough.
+        let _ = query("PRAGMA journal_mode = WAL").execute(&pool).await;
+    }
+    Ok(pool)
 }
 
-fn event(row: &AnyRow) -> Result<Event, Error> {
+async fn with_timeout<T>(call: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+    time::timeout(CALL_TIMEOUT, call).await.map_err(|elapsed| Error::Io(elapsed.into()))?
+}
+
+fn event_from_row(row: &AnyRow) -> Result<Event, Error> {
+    let millis: i64 = row.try_get("time")?;
     Ok(Event {
-        position: row.try_get(0)?,
-        stream: row.try_get(1)?,
-        version: row.try_get(2)?,
-        time: UNIX_EPOCH + Duration::from_millis(row.try_get::<i64, _>(3)? as u64),
-        body: row.try_get(4)?,
+        position: row.try_get("position")?,
+        stream: row.try_get("stream")?,
+        version: row.try_get("version")?,
+        time: UNIX_EPOCH + Duration::from_millis(millis as u64),
+        body: row.try_get("body")?,
     })
 }

@@ -1,147 +1,171 @@
-//! Events are rows of an SQLite table, in the order in which they were written. SQLite has one writer at a time: so
-//! whoever reads behind the last event that it has seen misses none.
+//! An event log in a SQLite table, for the threads and processes of one machine.
 //!
-//! Readers have a connection of their own, so that none waits while an event is brought to the disk. Who waits for an
-//! event sleeps until somebody has written one, and looks now and then whether another process has.
+//! SQLite allows one writer at a time, so events become visible in the order of their positions.
+//! A reader that continues after the last position it has seen therefore misses nothing.
+//!
+//! Readers use a second connection, so they do not wait while a writer syncs to disk. A reader
+//! that has caught up waits on a condition variable, and polls for events of other processes.
 
 use std::path::Path;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use parking_lot::{Condvar, Mutex, MutexGuard};
-use rusqlite::{Connection, Result, TransactionBehavior, params};
+use parking_lot::{Condvar, Mutex};
+use rusqlite::{Connection, Result, Row, ToSql, TransactionBehavior, params};
 
-/// 34 years. With more, the sums could overflow.
-const LONGEST: Duration = Duration::from_secs(1 << 30);
+/// How often a waiting reader checks for events that another process has appended.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// How long a writer waits for another process to finish its transaction.
+const BUSY_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How late an event of another process is seen.
-const LOOK: Duration = Duration::from_millis(100);
+const SCHEMA: &str = "
+    CREATE TABLE IF NOT EXISTS events (
+        position INTEGER PRIMARY KEY AUTOINCREMENT,
+        stream TEXT NOT NULL,
+        version INTEGER NOT NULL,
+        time INTEGER NOT NULL DEFAULT (CAST(1000 * unixepoch('subsec') AS INTEGER)),
+        body TEXT NOT NULL,
+        UNIQUE (stream, version)
+    )";
+const CURRENT_VERSION: &str = "SELECT coalesce(max(version), 0) FROM events WHERE stream = ?";
+const INSERT: &str = "INSERT INTO events (stream, version, body) VALUES (?, ?, ?)";
+const READ_STREAM: &str = "SELECT * FROM events WHERE stream = ? ORDER BY version";
+const READ_AFTER: &str = "SELECT * FROM events WHERE position > ? ORDER BY position LIMIT 1000";
 
-/// Share it by reference or in an `Arc`. Several processes may use the same file.
+/// A durable, append-only sequence of events. Share it by reference or in an `Arc`.
 #[derive(Debug)]
 pub struct EventLog {
     writer: Mutex<Connection>,
-    /// None if the log is in memory, where a second connection would see nothing.
+    /// `None` for an in-memory database, which a second connection could not see.
     reader: Option<Mutex<Connection>>,
-    /// How often something was written, and who waits for the next time.
-    written: Mutex<u64>,
-    changed: Condvar,
+    /// The number of appends so far, which tells a reader whether it has missed a notification.
+    appends: Mutex<u64>,
+    appended: Condvar,
 }
 
+/// One entry of the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Event {
-    /// Its place in the log, from 1. They only grow.
+    /// The event's place in the whole log. Positions start at 1 and increase, possibly with gaps.
     pub position: i64,
-    /// What it happened to, such as `order 7`.
+    /// The stream that the event belongs to, such as `order 7`.
     pub stream: String,
-    /// Its number in the stream, from 1.
+    /// The event's number within its stream, starting at 1.
     pub version: i64,
-    /// When it was written, by the clock of that machine. If that is set back, later events have earlier times.
+    /// When the event was written. Clocks can jump backwards, so sort events by `position`.
     pub time: SystemTime,
+    /// What happened, in a format of your choice.
     pub body: String,
 }
 
 impl EventLog {
+    /// Opens the log in a file, creating it if needed. Several processes may open the same file.
+    ///
     /// # Errors
     ///
-    /// Those of SQLite.
-    pub fn open(file: impl AsRef<Path>) -> Result<Self> {
-        let connect = || -> Result<_> {
-            let database = Connection::open(&file)?;
-            database.busy_timeout(Duration::from_secs(10))?;
-            Ok(database)
-        };
-        let writer = connect()?;
-        // Only so can one read while another writes. It fails if somebody else opens the same new file just now, and may
-        // be left to the next.
+    /// If the file cannot be opened or is not a SQLite database.
+    pub fn open(path: impl AsRef<Path>) -> Result<Self> {
+        let writer = connect(path.as_ref())?;
+        // WAL mode lets readers run during a write. Switching fails if another process is opening
+        // the same new file, but the mode is stored in the file, so one success is enough.
         let _ = writer.execute_batch("PRAGMA journal_mode = WAL");
-        writer.execute_batch(
-            "PRAGMA synchronous = FULL;
-             CREATE TABLE IF NOT EXISTS events (
-                 position INTEGER PRIMARY KEY AUTOINCREMENT,
-                 stream TEXT NOT NULL,
-                 version INTEGER NOT NULL,
-                 time INTEGER NOT NULL DEFAULT (CAST(1000 * unixepoch('subsec') AS INTEGER)),
-                 body TEXT NOT NULL,
-                 UNIQUE (stream, version)
-             );",
-        )?;
+        writer.execute_batch("PRAGMA synchronous = FULL")?;
+        writer.execute_batch(SCHEMA)?;
+
         let is_file = writer.path().is_some_and(|path| !path.is_empty());
-        let reader = if is_file { Some(Mutex::new(connect()?)) } else { None };
-        let (written, changed) = (Mutex::default(), Condvar::new());
-        Ok(Self { writer: Mutex::new(writer), reader, written, changed })
+        let reader = if is_file { Some(connect(path.as_ref())?) } else { None };
+
+        Ok(Self {
+            writer: Mutex::new(writer),
+            reader: reader.map(Mutex::new),
+            appends: Mutex::new(0),
+            appended: Condvar::new(),
+        })
     }
 
-    /// Adds events to a stream that has `version` of them, all or none. Once it has returned true, they survive a
-    /// crash. False: somebody else was faster. Read what is new, and decide again.
+    /// Appends events to a stream, provided that it has exactly `expected_version` events so far.
+    ///
+    /// Returns `true` once all the events are on disk. Returns `false`, and writes nothing, if the
+    /// stream has a different version. In that case read the stream and decide again.
     ///
     /// # Errors
     ///
-    /// Those of SQLite.
-    pub fn append(&self, stream: &str, version: i64, bodies: &[&str]) -> Result<bool> {
+    /// If SQLite fails, or another process keeps the file locked for 10 seconds.
+    pub fn append(&self, stream: &str, expected_version: i64, bodies: &[&str]) -> Result<bool> {
         let mut writer = self.writer.lock();
-        let transaction = writer.transaction_with_behavior(TransactionBehavior::Immediate)?; // nobody else writes now
-        let known = "SELECT coalesce(max(version), 0) FROM events WHERE stream = ?";
-        let known: i64 =
-            transaction.prepare_cached(known)?.query_row([stream], |row| row.get(0))?;
-        if known != version {
+        // This takes the write lock right away, so the version cannot change after the check.
+        let transaction = writer.transaction_with_behavior(TransactionBehavior::Immediate)?;
+
+        let current_version: i64 =
+            transaction.prepare_cached(CURRENT_VERSION)?.query_row([stream], |row| row.get(0))?;
+        if current_version != expected_version {
             return Ok(false);
         }
-        for (version, body) in (version + 1..).zip(bodies) {
-            let add = "INSERT INTO events (stream, version, body) VALUES (?, ?, ?)";
-            transaction.prepare_cached(add)?.execute(params![stream, version, body])?;
+
+        for (version, body) in (expected_version + 1..).zip(bodies) {
+            transaction.prepare_cached(INSERT)?.execute(params![stream, version, body])?;
         }
         transaction.commit()?;
-        *self.written.lock() += 1;
-        self.changed.notify_all();
+
+        *self.appends.lock() += 1;
+        self.appended.notify_all();
         Ok(true)
     }
 
-    /// The events of a stream, from its first.
+    /// Returns all events of one stream, oldest first.
     ///
     /// # Errors
     ///
-    /// Those of SQLite.
-    pub fn stream(&self, stream: &str) -> Result<Vec<Event>> {
-        read(&self.reader(), "stream = ? ORDER BY version", stream)
+    /// If SQLite fails.
+    pub fn read_stream(&self, stream: &str) -> Result<Vec<Event>> {
+        self.query(READ_STREAM, stream)
     }
 
-    /// Up to 1,000 events behind a position. If there is none, waits so long for one, and then returns nothing.
+    /// Returns up to 1,000 events that follow `position`. Pass 0 to start at the beginning.
+    ///
+    /// If there are none, this blocks until one is appended. After `timeout` it returns an empty
+    /// list.
     ///
     /// # Errors
     ///
-    /// Those of SQLite.
-    pub fn after(&self, position: i64, patience: Duration) -> Result<Vec<Event>> {
-        let end = Instant::now() + patience.min(LONGEST);
+    /// If SQLite fails.
+    pub fn read_after(&self, position: i64, timeout: Duration) -> Result<Vec<Event>> {
+        let start = Instant::now();
         loop {
-            let known = *self.written.lock();
-            let events =
-                read(&self.reader(), "position > ? ORDER BY position LIMIT 1000", position)?;
-            if !events.is_empty() || Instant::now() >= end {
+            let appends_before = *self.appends.lock();
+            let events = self.query(READ_AFTER, position)?;
+            let remaining = timeout.saturating_sub(start.elapsed());
+            if !events.is_empty() || remaining.is_zero() {
                 return Ok(events);
             }
-            let mut written = self.written.lock();
-            if *written == known {
-                self.changed.wait_until(&mut written, end.min(Instant::now() + LOOK));
+
+            // An append during the query has already sent its notification, so do not wait for it.
+            let mut appends = self.appends.lock();
+            if *appends == appends_before {
+                self.appended.wait_for(&mut appends, remaining.min(POLL_INTERVAL));
             }
         }
     }
 
-    fn reader(&self) -> MutexGuard<'_, Connection> {
-        self.reader.as_ref().unwrap_or(&self.writer).lock()
+    fn query(&self, sql: &str, parameter: impl ToSql) -> Result<Vec<Event>> {
+        let connection = self.reader.as_ref().unwrap_or(&self.writer).lock();
+        let mut statement = connection.prepare_cached(sql)?;
+        statement.query_map([parameter], event_from_row)?.collect()
     }
 }
 
-fn read(database: &Connection, which: &str, key: impl rusqlite::ToSql) -> Result<Vec<Event>> {
-    let read = format!("SELECT position, stream, version, time, body FROM events WHERE {which}");
-    let mut read = database.prepare_cached(&read)?;
-    let event = |row: &rusqlite::Row<'_>| {
-        Ok(Event {
-            position: row.get(0)?,
-            stream: row.get(1)?,
-            version: row.get(2)?,
-            time: UNIX_EPOCH + Duration::from_millis(row.get::<_, i64>(3)? as u64),
-            body: row.get(4)?,
-        })
-    };
-    read.query_map([key], event)?.collect()
+fn connect(path: &Path) -> Result<Connection> {
+    let connection = Connection::open(path)?;
+    connection.busy_timeout(BUSY_TIMEOUT)?;
+    Ok(connection)
+}
+
+fn event_from_row(row: &Row<'_>) -> Result<Event> {
+    let millis: i64 = row.get("time")?;
+    Ok(Event {
+        position: row.get("position")?,
+        stream: row.get("stream")?,
+        version: row.get("version")?,
+        time: UNIX_EPOCH + Duration::from_millis(millis as u64),
+        body: row.get("body")?,
+    })
 }

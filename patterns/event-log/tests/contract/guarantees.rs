@@ -1,0 +1,213 @@
+//! One test per guarantee.
+
+use std::sync::Barrier;
+use std::thread;
+use std::time::{Duration, Instant, SystemTime};
+
+use event_log::{Event, EventLog};
+use rusqlite::Connection;
+
+const NO_WAIT: Duration = Duration::ZERO;
+const TIMEOUT: Duration = Duration::from_mins(1);
+
+fn in_memory() -> EventLog {
+    EventLog::open(":memory:").unwrap()
+}
+
+/// Reads from the start of the log until it has seen `count` events.
+fn follow(log: &EventLog, count: usize) -> Vec<Event> {
+    let mut seen = Vec::<Event>::new();
+    while seen.len() < count {
+        let position = seen.last().map_or(0, |event| event.position);
+        let events = log.read_after(position, TIMEOUT).unwrap();
+        assert!(!events.is_empty(), "only {} of {count} events arrived", seen.len());
+        seen.extend(events);
+    }
+    seen
+}
+
+#[test]
+fn a_stream_is_read_in_the_order_it_was_written() {
+    let log = in_memory();
+    assert!(log.append("order 1", 0, &["placed", "paid"]).unwrap());
+    assert!(log.append("order 2", 0, &["placed"]).unwrap());
+    assert!(log.append("order 1", 2, &["shipped"]).unwrap());
+
+    let events = log.read_stream("order 1").unwrap();
+    assert!(events.iter().map(|event| &event.body).eq(["placed", "paid", "shipped"]));
+    assert!(events.iter().map(|event| event.version).eq(1..=3));
+}
+
+#[test]
+fn an_append_with_the_wrong_version_writes_nothing() {
+    let log = in_memory();
+    assert!(log.append("seat 7", 0, &["sold to Anna"]).unwrap());
+
+    for version in [-1, 0, 2, i64::MAX] {
+        assert!(!log.append("seat 7", version, &["sold to Bert", "paid"]).unwrap());
+        assert!(!log.append("seat 7", version, &[]).unwrap());
+    }
+    assert_eq!(log.read_after(0, NO_WAIT).unwrap().len(), 1);
+}
+
+#[test]
+fn an_append_wakes_a_waiting_reader() {
+    let log = &in_memory();
+    let start = Instant::now();
+
+    // Two players take turns, and each waits for the other's event.
+    thread::scope(|scope| {
+        for player in [0, 1] {
+            scope.spawn(move || {
+                for position in 0..100 {
+                    if position % 2 == player {
+                        assert!(log.append("table tennis", position, &["hit"]).unwrap());
+                    } else {
+                        assert_eq!(log.read_after(position, TIMEOUT).unwrap().len(), 1);
+                    }
+                }
+            });
+        }
+    });
+    assert!(start.elapsed() < Duration::from_secs(2), "the readers relied on polling");
+}
+
+#[test]
+fn read_after_returns_nothing_when_it_times_out() {
+    let log = in_memory();
+    let timeout = Duration::from_millis(20);
+    let start = Instant::now();
+
+    assert!(log.read_after(0, timeout).unwrap().is_empty());
+    assert!(start.elapsed() >= timeout);
+}
+
+#[test]
+fn read_after_accepts_the_longest_timeout() {
+    let log = in_memory();
+    assert!(log.append("order 1", 0, &["placed"]).unwrap());
+    assert_eq!(log.read_after(0, Duration::MAX).unwrap().len(), 1);
+}
+
+#[test]
+fn an_event_records_when_it_was_written() {
+    let log = in_memory();
+    // Times are rounded down to milliseconds.
+    let before = SystemTime::now() - Duration::from_millis(1);
+    assert!(log.append("order 1", 0, &["placed", "paid"]).unwrap());
+    let after = SystemTime::now();
+
+    for event in log.read_stream("order 1").unwrap() {
+        assert!((before..=after).contains(&event.time));
+    }
+}
+
+#[test]
+fn readers_do_not_wait_for_a_blocked_writer() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("log");
+    let log = EventLog::open(&path).unwrap();
+    assert!(log.append("order 1", 0, &["placed"]).unwrap());
+
+    // While this transaction is open, `append` blocks.
+    let other_process = Connection::open(&path).unwrap();
+    other_process.execute_batch("BEGIN IMMEDIATE").unwrap();
+
+    let started = Barrier::new(2);
+    thread::scope(|scope| {
+        let writer = scope.spawn(|| {
+            started.wait();
+            log.append("order 1", 1, &["paid"])
+        });
+        started.wait();
+
+        let start = Instant::now();
+        while start.elapsed() < Duration::from_millis(300) {
+            assert_eq!(log.read_after(0, NO_WAIT).unwrap().len(), 1);
+        }
+        assert!(start.elapsed() < Duration::from_secs(5), "a reader waited for the writer");
+
+        other_process.execute_batch("COMMIT").unwrap();
+        assert!(writer.join().unwrap().unwrap());
+    });
+    assert_eq!(log.read_after(0, NO_WAIT).unwrap().len(), 2);
+}
+
+#[test]
+fn logs_that_open_a_new_file_at_once_see_each_others_events() {
+    for _ in 0..30 {
+        let folder = tempfile::tempdir().unwrap();
+        let path = &folder.path().join("log");
+        let start = &Barrier::new(6);
+
+        thread::scope(|scope| {
+            for process in 0..6 {
+                scope.spawn(move || {
+                    start.wait();
+                    let log = EventLog::open(path).unwrap();
+                    assert!(log.append(&format!("process {process}"), 0, &["started"]).unwrap());
+                    assert_eq!(follow(&log, 6).len(), 6);
+                });
+            }
+        });
+    }
+}
+
+#[test]
+fn every_reader_sees_every_event_once_and_in_the_same_order() {
+    let log = &in_memory();
+    let streams = ["a", "b", "c", "d"];
+
+    let [first, second, third] = thread::scope(|scope| {
+        let readers = [(); 3].map(|()| scope.spawn(|| follow(log, 1_000)));
+        for stream in streams {
+            scope.spawn(move || {
+                for version in 0..250 {
+                    assert!(log.append(stream, version, &["written"]).unwrap());
+                }
+            });
+        }
+        readers.map(|reader| reader.join().unwrap())
+    });
+
+    assert!(first == second && second == third);
+    assert!(first.is_sorted_by(|earlier, later| earlier.position < later.position));
+    for stream in streams {
+        let events = first.iter().filter(|event| event.stream == stream);
+        assert!(events.map(|event| event.version).eq(1..=250));
+    }
+}
+
+#[test]
+fn read_after_returns_at_most_a_thousand_events() {
+    let log = in_memory();
+    assert!(log.append("book", 0, &vec!["a line"; 2_500]).unwrap());
+
+    for (position, expected) in [(0, 1_000), (1_000, 1_000), (2_000, 500), (2_500, 0)] {
+        assert_eq!(log.read_after(position, NO_WAIT).unwrap().len(), expected);
+    }
+}
+
+/// Writes 100 MB of events and reads them back. Only Linux reports the peak memory use this way.
+#[test]
+#[cfg(target_os = "linux")]
+fn memory_use_does_not_grow_with_the_log() {
+    let folder = tempfile::tempdir().unwrap();
+    let log = EventLog::open(folder.path().join("log")).unwrap();
+    let body = "x".repeat(1024);
+    let bodies = vec![body.as_str(); 10_000];
+    for version in (0..100_000).step_by(10_000) {
+        assert!(log.append("all", version, &bodies).unwrap());
+    }
+
+    let mut position = 0;
+    while let Some(last) = log.read_after(position, NO_WAIT).unwrap().last() {
+        position = last.position;
+    }
+    assert_eq!(position, 100_000);
+
+    let status = std::fs::read_to_string("/proc/self/status").unwrap();
+    let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap();
+    let peak_kb: u32 = peak.trim().trim_end_matches(" kB").parse().unwrap();
+    assert!(peak_kb < 70_000, "the process used {peak_kb} kB");
+}

@@ -1,0 +1,78 @@
+//! Common ways to get an event log wrong. Each test passes by showing the problem.
+
+use std::sync::Mutex;
+use std::sync::mpsc::sync_channel;
+use std::thread;
+
+/// Two views receive from one channel, so each event reaches only one of them.
+#[test]
+fn views_that_share_a_channel_miss_events() {
+    let (sender, receiver) = sync_channel(100);
+    for event in 0..100 {
+        sender.send(event).unwrap();
+    }
+    drop(sender);
+
+    let receiver = Mutex::new(receiver);
+    let run_view = || {
+        let mut seen = 0;
+        while let Ok(_event) = receiver.lock().unwrap().recv() {
+            seen += 1;
+        }
+        seen
+    };
+    let seen_in_total = thread::scope(|scope| {
+        let first = scope.spawn(run_view);
+        let second = scope.spawn(run_view);
+        first.join().unwrap() + second.join().unwrap()
+    });
+    assert_eq!(seen_in_total, 100, "each of the two views should have seen all 100 events");
+}
+
+/// Workers handle events in parallel, and each saves the position of the event it has finished.
+#[test]
+fn saving_a_later_position_skips_an_unfinished_event() {
+    let mut handled = Vec::new();
+    let mut saved_position = 0;
+    for event in [1, 2, 4] {
+        handled.push(event);
+        saved_position = event;
+    }
+
+    // The process crashes while event 3 is in progress, and resumes after the saved position.
+    handled.extend(saved_position + 1..=5);
+    assert_eq!(handled, [1, 2, 4, 5], "event 3 is lost");
+}
+
+/// Positions come from a counter, such as a PostgreSQL sequence, and the writer with the later
+/// position commits first.
+#[test]
+fn an_event_that_commits_late_is_never_read() {
+    let mut committed = Vec::new();
+    let mut seen = Vec::new();
+
+    for position in [2, 1] {
+        committed.push(position);
+
+        // After each commit, the reader fetches everything after the last position it has seen.
+        let last_seen = seen.last().copied().unwrap_or(0);
+        seen.extend(committed.iter().copied().filter(|position| *position > last_seen));
+    }
+    assert_eq!(seen, [2], "event 1 appeared after the reader had passed its position");
+}
+
+/// Every tenth event saves a copy of the whole state, and old copies are never deleted.
+#[test]
+fn keeping_every_snapshot_takes_quadratic_space() {
+    let mut state = Vec::new();
+    let mut snapshots = Vec::new();
+    for event in 1..=1_000 {
+        state.push(event);
+        if event % 10 == 0 {
+            snapshots.push(state.clone());
+        }
+    }
+
+    let stored: usize = snapshots.iter().map(Vec::len).sum();
+    assert_eq!(stored, 50_500, "the log itself has only 1,000 events");
+}
