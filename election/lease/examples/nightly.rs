@@ -1,8 +1,8 @@
-//! Three machines could make the nightly report. One does, and when that is killed, another: each night has one report.
+//! Three machines could write the nightly report, and a lease picks one of them. When it is killed,
+//! another takes over, so every night gets exactly one report.
 //!
-//! `cargo run -p lease -F database --example nightly`
-//!
-//! Here a machine is a process, and a night comes every 300 ms.
+//! Run it with `cargo run -p lease -F database --example nightly`. Here each machine is a process,
+//! and a night passes every 300 ms.
 
 use std::collections::BTreeMap;
 use std::env;
@@ -11,70 +11,82 @@ use std::process::Command;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use lease::Lease;
-use sqlx::{AnyConnection, Connection as _, Row as _, query};
-use tokio::time::{interval, sleep};
+use sqlx::{AnyConnection, Connection as _, Row as _, query, query_scalar};
+use tokio::time::interval;
 
 const NIGHT: Duration = Duration::from_millis(300);
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
-    if let [_, url, machine] = &*env::args().collect::<Vec<_>>() {
-        return work(url, machine).await;
+    // The program starts copies of itself as machines, and passes them the URL and a name.
+    let arguments: Vec<_> = env::args().collect();
+    if let [_, url, name] = &arguments[..] {
+        return run_machine(url, name).await;
     }
+
     let folder = tempfile::tempdir()?;
     let url = format!("sqlite:{}?mode=rwc", folder.path().join("app.db").display());
     sqlx::any::install_default_drivers();
-    let mut store = AnyConnection::connect(&url).await?;
-    query("CREATE TABLE reports (night BIGINT PRIMARY KEY, machine TEXT, token BIGINT)")
-        .execute(&mut store)
-        .await?;
-    let first = "INSERT INTO reports VALUES ($1, 'nobody', 0)";
-    query(first).bind(tonight()).execute(&mut store).await?;
+    let mut database = AnyConnection::connect(&url).await?;
+    let schema = "CREATE TABLE reports (night BIGINT PRIMARY KEY, machine TEXT, token BIGINT)";
+    query(schema).execute(&mut database).await?;
+    let first_row = "INSERT INTO reports VALUES ($1, 'setup', 0)";
+    query(first_row).bind(tonight()).execute(&mut database).await?;
 
-    let start = |name: &str| Command::new(env::current_exe()?).args([&url, name]).spawn();
     let mut machines = BTreeMap::new();
-    for name in ["anna", "ben", "carl"] {
-        machines.insert(name.to_owned(), start(name)?);
+    for name in ["alpha", "beta", "gamma"] {
+        let process = Command::new(env::current_exe()?).args([&url, name]).spawn()?;
+        machines.insert(name.to_owned(), process);
     }
-    // Whoever has made three of them dies.
+
+    // Each machine is killed once it has written three reports.
+    let mut nights = interval(NIGHT);
     while !machines.is_empty() {
-        #[expect(clippy::disallowed_methods, reason = "the nights go by")]
-        sleep(NIGHT).await;
-        let makers = "SELECT machine FROM reports GROUP BY machine HAVING count(*) > 2";
-        for row in query(makers).fetch_all(&mut store).await? {
-            if let Some(mut machine) = machines.remove(row.get::<&str, _>(0)) {
-                machine.kill()?;
-                machine.wait()?;
+        nights.tick().await;
+        let veterans = "SELECT machine FROM reports GROUP BY machine HAVING count(*) >= 3";
+        let names: Vec<String> = query_scalar(veterans).fetch_all(&mut database).await?;
+        for name in names {
+            if let Some(mut process) = machines.remove(&name) {
+                process.kill()?;
+                process.wait()?;
             }
         }
     }
-    let all = "SELECT night, machine, token FROM reports WHERE token > 0 ORDER BY night";
-    for row in query(all).fetch_all(&mut store).await? {
-        let (night, machine, token): (i64, &str, i64) = (row.get(0), row.get(1), row.get(2));
-        println!("night {night}: made by {machine}, with token {token}");
+
+    let reports = "SELECT night, machine, token FROM reports WHERE token > 0 ORDER BY night";
+    for row in query(reports).fetch_all(&mut database).await? {
+        let night: i64 = row.get("night");
+        let machine: &str = row.get("machine");
+        let token: i64 = row.get("token");
+        println!("night {night}: written by {machine} with fencing token {token}");
     }
     Ok(())
 }
 
-async fn work(url: &str, machine: &str) -> Result<(), Box<dyn Error>> {
+async fn run_machine(url: &str, name: &str) -> Result<(), Box<dyn Error>> {
     let lease = Lease::open(url, "nightly report", 3 * NIGHT).await?;
-    let mut store = AnyConnection::connect(url).await?;
+    let mut database = AnyConnection::connect(url).await?;
     loop {
-        let held = lease.hold().await; // the others wait here
-        held.run(reports(&mut store, machine, held.token)).await.transpose()?;
+        // All machines but one wait here.
+        let guard = lease.acquire().await;
+        let work = write_reports(&mut database, name, guard.fencing_token());
+        if let Some(result) = guard.run(work).await {
+            result?;
+        }
     }
 }
 
-/// Also those that were missed after the last machine had died.
-async fn reports(store: &mut AnyConnection, machine: &str, token: i64) -> sqlx::Result<()> {
-    let next = "INSERT INTO reports SELECT max(night) + 1, $1, $2 FROM reports
-                HAVING max(night) < $3 AND max(token) <= $2";
+/// Writes the oldest missing report every night, so a night without a leader is not skipped.
+async fn write_reports(database: &mut AnyConnection, name: &str, token: i64) -> sqlx::Result<()> {
+    // The check of the token rejects a machine that has lost the lease and does not know it yet.
+    let insert = "
+        INSERT INTO reports SELECT max(night) + 1, $1, $2 FROM reports
+        HAVING max(night) < $3 AND max(token) <= $2";
+
     let mut nights = interval(NIGHT);
     loop {
         nights.tick().await;
-        // The store refuses whoever has lost the name and does not know it yet: its token is smaller.
-        let next = query(next).bind(machine).bind(token).bind(tonight());
-        next.execute(&mut *store).await?;
+        query(insert).bind(name).bind(token).bind(tonight()).execute(&mut *database).await?;
     }
 }
 

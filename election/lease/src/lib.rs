@@ -1,8 +1,8 @@
 #![doc = include_str!("../README.md")]
 
 #[cfg(feature = "database")]
-#[expect(clippy::disallowed_methods, reason = "a lease is time itself")]
+#[expect(clippy::disallowed_methods, reason = "a lease expires by the passing of time")]
 pub mod database;
 
 #[cfg(feature = "database")]
-pub use database::{Held, Lease};
+pub use database::{Lease, LeaseGuard};

@@ -1,184 +1,237 @@
-//! The lease on SQLite, and on the PostgreSQL at `POSTGRES_URL`.
+//! Tests of the lease, on SQLite and on the PostgreSQL server at `POSTGRES_URL`.
 
+use std::collections::BTreeMap;
 use std::env;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
-use job_queue_long_tests::{Engine, Process, Proxy, Shift, each, run, say};
-use lease::{Held, Lease};
+use job_queue_long_tests::{
+    ClockShift, Postgres, Process, Proxy, chaos_duration, execute, for_each_backend, report, sleep,
+    unix_time,
+};
+use lease::{Lease, LeaseGuard};
 use sqlx::{AnyConnection, Connection as _, query};
 use tokio::time::{Instant, timeout};
 
 const SECOND: Duration = Duration::from_secs(1);
 
-async fn open(url: &str, time: Duration) -> Lease {
-    Lease::open(url, "report", time).await.unwrap()
+async fn open(url: &str, duration: Duration) -> Lease {
+    Lease::open(url, "report", duration).await.unwrap()
 }
 
-async fn is_lost(held: &Held) -> bool {
-    timeout(Duration::ZERO, held.lost()).await.is_ok()
+async fn acquire(lease: &Lease) -> LeaseGuard {
+    timeout(30 * SECOND, lease.acquire()).await.expect("the lease should become free")
+}
+
+async fn is_lost_within(guard: &LeaseGuard, time: Duration) -> bool {
+    timeout(time, guard.lost()).await.is_ok()
 }
 
 #[tokio::test]
-async fn one_has_it_and_gives_it_back_and_the_next_has_a_greater_token() {
-    each("one_has_it", async |url| {
-        let (here, there) = (open(&url, 2 * SECOND).await, open(&url, 2 * SECOND).await);
-        let mut last = 0;
+async fn dropping_the_guard_passes_the_lease_on_with_a_higher_token() {
+    for_each_backend("dropping_the_guard", async |url| {
+        let first = open(&url, 2 * SECOND).await;
+        let second = open(&url, 2 * SECOND).await;
+        let mut last_token = 0;
+
         for _ in 0..5 {
-            let held = timeout(9 * SECOND, here.hold()).await.expect("it is free");
-            assert!(timeout(SECOND / 2, there.hold()).await.is_err(), "two have it");
-            assert!(held.token > last && !is_lost(&held).await);
+            let guard = acquire(&first).await;
+            assert!(guard.fencing_token() > last_token);
+            assert!(timeout(SECOND / 2, second.acquire()).await.is_err(), "there are two holders");
+            assert!(!is_lost_within(&guard, Duration::ZERO).await);
+
             let start = Instant::now();
-            drop(held);
-            let held = timeout(9 * SECOND, there.hold()).await.expect("it is free");
-            assert!(start.elapsed() < SECOND, "it was given back: {:?}", start.elapsed());
-            last = held.token;
+            drop(guard);
+            last_token = acquire(&second).await.fencing_token();
+            assert!(start.elapsed() < SECOND, "the lease expired instead of being released");
         }
     })
     .await;
 }
 
 #[tokio::test]
-async fn whoever_lives_keeps_it_and_other_names_are_free() {
-    each("whoever_lives", async |url| {
+async fn a_live_holder_keeps_the_lease() {
+    for_each_backend("a_live_holder", async |url| {
         let lease = open(&url, SECOND).await;
-        let held = lease.hold().await;
-        assert!(timeout(4 * SECOND, lease.hold()).await.is_err(), "two have it");
-        assert!(!is_lost(&held).await);
-        let other = Lease::open(&url, "other", SECOND).await.unwrap();
-        timeout(SECOND, other.hold()).await.expect("it is another name");
+        let guard = acquire(&lease).await;
+
+        assert!(timeout(4 * SECOND, lease.acquire()).await.is_err(), "there are two holders");
+        assert!(!is_lost_within(&guard, Duration::ZERO).await);
     })
     .await;
 }
 
-/// Holds the name, and says when it still did. When it has lost it, it goes on to write as if it had not.
 #[tokio::test]
-#[ignore = "the tests below run it in processes of their own"]
+async fn leases_with_different_names_are_independent() {
+    for_each_backend("different_names", async |url| {
+        let report = open(&url, 9 * SECOND).await;
+        let import = Lease::open(&url, "import", 9 * SECOND).await.unwrap();
+
+        let report_guard = acquire(&report).await;
+        let _import_guard = acquire(&import).await;
+        assert!(!is_lost_within(&report_guard, Duration::ZERO).await);
+    })
+    .await;
+}
+
+#[tokio::test]
+#[should_panic(expected = "a lease must last")]
+async fn a_duration_of_zero_panics() {
+    open("sqlite::memory:", Duration::ZERO).await;
+}
+
+#[tokio::test]
+async fn a_holder_that_is_cut_off_gives_up_before_another_takes_over() {
+    let Some(mut postgres) = Postgres::start("a_holder_that_is_cut_off").await else { return };
+    let proxy = Proxy::start(&postgres).await;
+    let behind_proxy = open(&proxy.url(), 9 * SECOND).await;
+    let direct = open(&postgres.url(), 9 * SECOND).await;
+    let guard = acquire(&behind_proxy).await;
+    let candidate = tokio::spawn(async move { direct.acquire().await });
+
+    proxy.hang_connections();
+    assert!(!is_lost_within(&guard, 12 * SECOND).await, "the holder should have reconnected");
+
+    postgres.crash_and_restart().await;
+    assert!(!is_lost_within(&guard, 12 * SECOND).await, "the database was back in time");
+
+    drop(proxy);
+    assert!(is_lost_within(&guard, 10 * SECOND).await);
+    assert!(!candidate.is_finished(), "the candidate took over before the holder gave up");
+
+    let successor = timeout(30 * SECOND, candidate).await.unwrap().unwrap();
+    assert!(successor.fencing_token() > guard.fencing_token());
+}
+
+/// Creates the storage that `holder` writes to. It remembers the highest token that it has seen.
+async fn create_fenced_table(url: &str) {
+    execute(url, "CREATE TABLE fenced (token BIGINT NOT NULL)").await;
+    execute(url, "INSERT INTO fenced VALUES (0)").await;
+}
+
+/// Holds the lease and keeps writing. It reports `held TOKEN MICROSECONDS` after each write. When
+/// it has lost the lease, it writes once more and reports `lost TOKEN WAS_ACCEPTED`.
+#[tokio::test]
+#[ignore = "the tests below run this in separate processes"]
 async fn holder() {
     let url = env::var("URL").unwrap();
-    let time = env::var("LEASE").unwrap().parse().unwrap();
-    let lease = open(&url, Duration::from_millis(time)).await;
-    let mut store = AnyConnection::connect(&url).await.unwrap();
+    let releases_voluntarily = env::var_os("NEVER_RELEASE").is_none();
+    let lease = open(&url, SECOND).await;
+    let mut storage = AnyConnection::connect(&url).await.unwrap();
+
     loop {
-        let held = lease.hold().await;
-        let end = Instant::now() + Duration::from_millis(fastrand::u64(100..3_000));
+        let guard = lease.acquire().await;
+        let token = guard.fencing_token();
+        let release_at = Instant::now() + Duration::from_millis(fastrand::u64(100..3_000));
+
         loop {
-            let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_micros();
-            let is_lost = is_lost(&held).await;
-            let write = query("UPDATE guarded SET token = $1 WHERE token <= $1").bind(held.token);
-            let is_taken = write.execute(&mut store).await.is_ok_and(|it| it.rows_affected() > 0);
+            // The time is read first, so the lease was still held at the time that is reported.
+            let now = unix_time().as_micros();
+            let is_lost = is_lost_within(&guard, Duration::ZERO).await;
+
+            let write = query("UPDATE fenced SET token = $1 WHERE token <= $1").bind(token);
+            let result = write.execute(&mut storage).await;
             if is_lost {
-                say(&format!("lost {} {is_taken}", held.token));
+                let was_accepted = result.is_ok_and(|result| result.rows_affected() > 0);
+                report(&format!("lost {token} {was_accepted}"));
                 break;
             }
-            say(&format!("held {} {now}", held.token));
-            if env::var_os("PATIENT").is_none() && Instant::now() > end {
+
+            report(&format!("held {token} {now}"));
+            if releases_voluntarily && Instant::now() > release_at {
                 break;
             }
-            #[expect(clippy::disallowed_methods, reason = "the work")]
-            tokio::time::sleep(Duration::from_millis(5)).await;
+            sleep(Duration::from_millis(5)).await;
         }
     }
 }
 
-async fn token(process: &mut Process, what: &str) -> (i64, String) {
-    loop {
-        let line = timeout(30 * SECOND, process.lines.recv()).await.unwrap().unwrap();
-        if let Some(rest) = line.strip_prefix(what) {
-            let (token, rest) = rest.trim().split_once(' ').unwrap();
-            return (token.parse().unwrap(), rest.to_owned());
-        }
-    }
+async fn wait_until_held(holder: &mut Process) -> i64 {
+    let line = holder.wait_for("held ").await;
+    let (token, _time) = line.split_once(' ').unwrap();
+    token.parse().unwrap()
 }
 
-/// It is killed, or stands still and goes on to believe.
 #[tokio::test]
-async fn of_whom_nothing_is_heard_the_name_goes_to_another_and_the_store_refuses_it() {
-    each("of_whom_nothing_is_heard", async |url| {
-        run(&url, "CREATE TABLE guarded (token BIGINT NOT NULL)").await;
-        run(&url, "INSERT INTO guarded VALUES (0)").await;
-        // On another machine, whose clock is wrong by an hour.
-        let shift = Shift::new(3_600);
-        let [library, seconds] = shift.variables();
-        let variables = [("URL", &*url), ("LEASE", "1000"), ("PATIENT", "1"), library, seconds];
-        let mut first = Process::start("holder", &variables);
-        let (old, _) = token(&mut first, "held").await;
-        first.signal("STOP");
-        let mut second = Process::start("holder", &variables[..3]);
-        let (new, _) = token(&mut second, "held").await;
-        assert!(new > old);
-        first.signal("CONT");
-        assert_eq!(token(&mut first, "lost").await, (old, "false".into()), "it has written");
-        second.signal("KILL");
-        assert!(token(&mut first, "held").await.0 > new);
+async fn a_paused_holder_is_replaced_and_fenced_off() {
+    for_each_backend("a_paused_holder", async |url| {
+        create_fenced_table(&url).await;
+        let variables = [("URL", url.as_str()), ("NEVER_RELEASE", "1")];
+
+        // The first holder's clock is an hour ahead, which must make no difference.
+        let clock = ClockShift::new(3_600);
+        let mut first = Process::start("holder", &[variables, clock.variables()].concat());
+        let first_token = wait_until_held(&mut first).await;
+
+        first.pause();
+        let mut second = Process::start("holder", &variables);
+        let second_token = wait_until_held(&mut second).await;
+        assert!(second_token > first_token);
+
+        first.resume();
+        let late_write = first.wait_for("lost ").await;
+        assert_eq!(late_write, format!("{first_token} false"), "the late write was accepted");
+
+        second.kill().await;
+        assert!(wait_until_held(&mut first).await > second_token);
     })
     .await;
 }
 
-#[tokio::test]
-async fn whoever_cannot_reach_the_database_loses_it_before_another_has_it() {
-    let Some(mut engine) = Engine::start().await else {
-        eprintln!("SKIP whoever_cannot_reach_the_database: PostgreSQL is not installed");
-        return;
-    };
-    let proxy = Proxy::start(engine.address()).await;
-    let url = engine.url().replace(&engine.address().to_string(), &proxy.address.to_string());
-    let (here, there) = (open(&url, 9 * SECOND).await, open(&engine.url(), 9 * SECOND).await);
-    let held = here.hold().await;
-    let other = tokio::spawn(async move { there.hold().await });
-    // A connection that hangs is replaced in time, and an engine that is killed starts again.
-    proxy.hang();
-    assert!(timeout(12 * SECOND, held.lost()).await.is_err(), "it had time for a new one");
-    engine.crash().await;
-    assert!(timeout(12 * SECOND, held.lost()).await.is_err(), "it was back in time");
-    drop(proxy); // nothing gets through any more
-    timeout(10 * SECOND, held.lost()).await.expect("it learns that");
-    assert!(!other.is_finished(), "another has it already");
-    let other = timeout(30 * SECOND, other).await.expect("another gets it").unwrap();
-    assert!(other.token > held.token);
+/// The first and last time at which a token's holder reported that it had the lease.
+#[derive(Debug)]
+struct Tenure {
+    first: u128,
+    last: u128,
 }
 
-/// `STORM=1800` for half an hour.
+fn record_tenures(tenures: &mut BTreeMap<i64, Tenure>, lines: Vec<String>) {
+    for line in lines {
+        let Some(line) = line.strip_prefix("held ") else { continue };
+        let (token, time) = line.split_once(' ').unwrap();
+        let token = token.parse().unwrap();
+        let time = time.parse().unwrap();
+
+        let tenure = tenures.entry(token).or_insert(Tenure { first: time, last: time });
+        tenure.first = tenure.first.min(time);
+        tenure.last = tenure.last.max(time);
+    }
+}
+
+/// Four processes compete for the lease while they are killed, paused and resumed at random.
 #[tokio::test]
-async fn there_is_one_holder_at_any_moment() {
-    each("there_is_one_holder", async |url| {
-        run(&url, "CREATE TABLE guarded (token BIGINT NOT NULL)").await;
-        run(&url, "INSERT INTO guarded VALUES (0)").await;
-        let seconds = env::var("STORM").map_or(10, |it| it.parse().unwrap());
-        let start = || Process::start("holder", &[("URL", &*url), ("LEASE", "1000")]);
-        let mut processes = [(); 4].map(|()| start());
-        let end = Instant::now() + seconds * SECOND;
-        // When each token was first and last held.
-        let mut held = std::collections::BTreeMap::<i64, (u128, u128)>::new();
+async fn at_most_one_process_holds_the_lease_under_chaos() {
+    for_each_backend("at_most_one_process", async |url| {
+        create_fenced_table(&url).await;
+        let start_holder = || Process::start("holder", &[("URL", &url)]);
+        let mut holders = [(); 4].map(|()| start_holder());
+        let mut tenures = BTreeMap::new();
         let mut faults = 0;
+
+        let end = Instant::now() + chaos_duration(10);
         while Instant::now() < end {
-            let wait = Instant::now() + Duration::from_millis(fastrand::u64(50..1_500));
-            let chosen = fastrand::usize(..4);
-            let fault = ["KILL", "STOP", "CONT", "CONT"][fastrand::usize(..4)];
-            while Instant::now() < wait {
-                for process in &mut processes {
-                    while let Ok(line) = process.lines.try_recv() {
-                        let Some(rest) = line.strip_prefix("held ") else { continue };
-                        let (token, now) = rest.split_once(' ').unwrap();
-                        let now = now.parse().unwrap();
-                        let span = held.entry(token.parse().unwrap()).or_insert((now, now));
-                        *span = (span.0.min(now), span.1.max(now));
-                    }
-                }
-                #[expect(clippy::disallowed_methods, reason = "the storm takes its time")]
-                tokio::time::sleep(Duration::from_millis(20)).await;
+            sleep(Duration::from_millis(fastrand::u64(50..1_500))).await;
+            for holder in &mut holders {
+                record_tenures(&mut tenures, holder.take_lines());
             }
-            processes[chosen].signal(fault);
-            if fault == "KILL" {
-                processes[chosen] = start();
+
+            let victim = &mut holders[fastrand::usize(..4)];
+            match fastrand::u8(..4) {
+                0 => {
+                    record_tenures(&mut tenures, victim.kill().await);
+                    *victim = start_holder();
+                }
+                1 => victim.pause(),
+                _ => victim.resume(),
             }
             faults += 1;
         }
-        let spans: Vec<_> = held.into_iter().collect();
-        for two in spans.windows(2) {
-            assert!(two[0].1.1 < two[1].1.0, "two had it at once: {two:?}");
+
+        let tenures: Vec<_> = tenures.into_values().collect();
+        for [earlier, later] in tenures.array_windows() {
+            assert!(earlier.last < later.first, "{earlier:?} overlaps {later:?}");
         }
-        assert!(spans.len() > 3, "{spans:?}");
-        eprintln!("COUNT {} holders in {faults} faults, one at a time", spans.len());
+        assert!(tenures.len() > 3, "the lease hardly changed hands: {tenures:?}");
+        eprintln!("COUNT {} holders, one at a time, despite {faults} faults", tenures.len());
     })
     .await;
 }
