@@ -14,6 +14,9 @@ use super::core::{Core, Message, NodeId, Outgoing, Token};
 const INBOX_CAPACITY: usize = 64;
 
 /// A node that takes part in elections until it is dropped.
+///
+/// Dropping it aborts its task but does not wait for that, so [`leader`](Self::leader) keeps its
+/// value a moment longer.
 #[derive(Debug)]
 pub struct Node {
     inbox: mpsc::Sender<Event>,
@@ -69,7 +72,8 @@ impl Node {
 
     /// Subscribes to the token of the leader, as far as this node knows it.
     ///
-    /// The value is `None` during an election and after the node has stopped.
+    /// The value is `None` during an election and after the node has stopped. A stopped node also
+    /// closes the channel, so `while leader.changed().await.is_ok() {}` waits for it to stop.
     pub fn leader(&self) -> watch::Receiver<Option<Token>> {
         self.leader.clone()
     }

@@ -30,7 +30,7 @@ pub type NodeId = u64;
 /// greatest it has seen. Tokens are ordered by epoch and then by id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Token {
-    /// This is greater than every epoch that the leader had seen when it was elected.
+    /// An epoch is a counter. A new leader adds one to the greatest epoch that it has seen.
     pub epoch: u64,
     /// This is the leader's id. It breaks the tie if two leaders choose the same epoch.
     pub id: NodeId,
@@ -91,22 +91,27 @@ enum Role {
 impl Core {
     /// Creates node `id` of `cluster`, which starts an election on its first tick.
     ///
+    /// `cluster` lists the ids of all nodes, and must be the same on every node.
     /// `max_delay` is the longest time that a message may take, including the time to handle it.
     /// `saved_epoch` is the last epoch that this node saved, or 0 on its first start.
     ///
     /// # Panics
     ///
-    /// If `cluster`, which must be the same on every node, does not contain `id`, or if
-    /// `max_delay` is less than a millisecond, which tokio's timers cannot measure.
+    /// - If `cluster` does not contain `id`, or contains any id twice.
+    /// - If `max_delay` is less than a millisecond, which tokio's timers cannot measure.
+    /// - If `saved_epoch` is `u64::MAX`, because there is no greater epoch to lead in.
     pub fn new(
         id: NodeId,
         cluster: impl IntoIterator<Item = NodeId>,
         max_delay: Duration,
         saved_epoch: u64,
     ) -> Self {
-        let cluster: BTreeSet<_> = cluster.into_iter().collect();
+        let cluster: Vec<_> = cluster.into_iter().collect();
+        let distinct: BTreeSet<_> = cluster.iter().collect();
+        assert!(distinct.len() == cluster.len(), "list each node in the cluster only once");
         assert!(cluster.contains(&id), "list every node in the cluster, including node {id}");
         assert!(max_delay >= Duration::from_millis(1), "use a `max_delay` of at least 1 ms");
+        assert!(saved_epoch < u64::MAX, "restore the saved epoch, because u64::MAX is corrupt");
 
         Self {
             id,
@@ -235,7 +240,7 @@ impl Core {
     }
 
     fn start_new_epoch(&mut self, now: Duration) {
-        self.greatest = Token { epoch: self.greatest.epoch + 1, id: self.id };
+        self.greatest = Token { epoch: self.greatest.epoch.strict_add(1), id: self.id };
         self.epoch_to_save = Some(self.greatest.epoch);
         self.role = Role::SavingEpoch;
         self.set_timeout(now, COORDINATOR_TIMEOUT);

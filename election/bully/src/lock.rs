@@ -16,6 +16,9 @@ use tokio::time::{Instant, timeout_at};
 use super::core::{Core, Message, NodeId, Outgoing, Token};
 
 /// A node that takes part in elections until it is dropped.
+///
+/// Dropping it aborts its task but does not wait for that, so [`leader`](Self::leader) keeps its
+/// value a moment longer.
 #[derive(Debug)]
 pub struct Node {
     shared: Arc<Shared>,
@@ -82,7 +85,8 @@ impl Node {
 
     /// Subscribes to the token of the leader, as far as this node knows it.
     ///
-    /// The value is `None` during an election and after the node has stopped.
+    /// The value is `None` during an election and after the node has stopped. A stopped node also
+    /// closes the channel, so `while leader.changed().await.is_ok() {}` waits for it to stop.
     pub fn leader(&self) -> watch::Receiver<Option<Token>> {
         self.leader.clone()
     }

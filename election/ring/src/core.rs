@@ -4,6 +4,7 @@
 //! claim circles the ring twice, and only the highest node gets its own claim back. That node saves
 //! its epoch before it leads, so it never uses a token twice, even after a restart.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// How long a node waits for `Ack`, in multiples of `max_delay`: one round trip plus a margin.
@@ -22,13 +23,13 @@ pub type NodeId = u64;
 /// greatest it has seen. Tokens are ordered by epoch and then by id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Token {
-    /// This is greater than every epoch that the node that started the election had seen.
+    /// An epoch is a counter. To start an election, a node adds one to the greatest it has seen.
     pub epoch: u64,
-    /// This is the id of the leader or candidate.
+    /// This is the id of the leader or candidate. It breaks the tie if two have the same epoch.
     pub id: NodeId,
 }
 
-/// A claim to leadership travels around the ring. Claims are ordered by their fields, top down.
+/// A claim to leadership travels around the ring. Claims are compared field by field, in order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Claim {
     /// The owner of the claim leads, or wants to lead, under this token.
@@ -85,13 +86,15 @@ struct PendingAck {
 impl Core {
     /// Creates node `id` of `ring`, which starts an election on its first tick.
     ///
+    /// `ring` lists the ids of all nodes in ring order, and must be the same on every node.
     /// `max_delay` is the longest time that a message may take, including the time to handle it.
     /// `saved_epoch` is the last epoch that this node saved, or 0 on its first start.
     ///
     /// # Panics
     ///
-    /// If `ring`, which must have the same order on every node, does not contain `id`, or if
-    /// `max_delay` is less than a millisecond, which tokio's timers cannot measure.
+    /// - If `ring` does not contain `id`, or contains any id twice.
+    /// - If `max_delay` is less than a millisecond, which tokio's timers cannot measure.
+    /// - If `saved_epoch` is `u64::MAX`, because there is no greater epoch to lead in.
     pub fn new(
         id: NodeId,
         ring: impl IntoIterator<Item = NodeId>,
@@ -99,7 +102,11 @@ impl Core {
         saved_epoch: u64,
     ) -> Self {
         assert!(max_delay >= Duration::from_millis(1), "use a `max_delay` of at least 1 ms");
+        assert!(saved_epoch < u64::MAX, "restore the saved epoch, because u64::MAX is corrupt");
+
         let mut successors: Vec<_> = ring.into_iter().collect();
+        let distinct: BTreeSet<_> = successors.iter().collect();
+        assert!(distinct.len() == successors.len(), "list each node in the ring only once");
         let Some(position) = successors.iter().position(|&node| node == id) else {
             panic!("list every node in the ring, including node {id}");
         };
@@ -133,7 +140,7 @@ impl Core {
             if self.owns_greatest_claim() {
                 self.send_own_claim(now);
             } else {
-                self.become_candidate(now, self.greatest.token.epoch + 1);
+                self.become_candidate(now, self.greatest.token.epoch.strict_add(1));
             }
         }
     }
@@ -154,7 +161,7 @@ impl Core {
     /// A leader steps down and starts an election, in which it can win a greater token.
     pub fn token_rejected(&mut self, now: Duration, seen: Token) {
         if self.owns_greatest_claim() && seen > self.greatest.token {
-            self.become_candidate(now, seen.epoch + 1);
+            self.become_candidate(now, seen.epoch.strict_add(1));
         }
     }
 

@@ -182,6 +182,18 @@ async fn a_dropped_node_reports_no_leader_and_drops_its_callbacks() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_subscriber_can_wait_until_a_dropped_node_has_stopped() {
+    let node = Node::start(highest_node(), |_, _| (), |_| ready(()));
+    let mut leader = node.leader();
+    wait_for_leader(&node).await.unwrap();
+
+    drop(node);
+    let stopped = async { while leader.changed().await.is_ok() {} };
+    timeout(TIMEOUT, stopped).await.expect("the channel was not closed");
+    assert_eq!(*leader.borrow(), None);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_node_stops_leading_if_save_panics() {
     let (held_by_send, mut closed) = mpsc::channel::<()>(1);
     let save = |epoch| async move { assert!(epoch < 8, "the disk is full") };

@@ -303,3 +303,15 @@ fn a_node_must_be_in_its_cluster() {
 fn a_max_delay_of_zero_is_rejected() {
     Core::new(1, ALL, Duration::ZERO, 0);
 }
+
+#[test]
+#[should_panic(expected = "only once")]
+fn a_duplicate_id_is_rejected() {
+    Core::new(1, [1, 2, 2], MAX_DELAY, 0);
+}
+
+#[test]
+#[should_panic(expected = "restore the saved epoch")]
+fn a_saved_epoch_that_has_no_successor_is_rejected() {
+    Core::new(1, ALL, MAX_DELAY, u64::MAX);
+}

@@ -1,5 +1,9 @@
 //! Well-known bugs in ring elections. Each test passes by showing the wrong outcome.
 
+use ring::Core;
+
+use crate::simulation::{RECOVERY_TIME, ms, new_world};
+
 #[derive(Debug, PartialEq)]
 enum Outcome {
     Elected,
@@ -35,4 +39,16 @@ fn one_crashed_node_breaks_the_ring() {
 #[test]
 fn the_id_of_a_crashed_node_circles_forever() {
     assert_eq!(circulate(9, &[Some(1), Some(2), Some(3)]), Outcome::StillCircling);
+}
+
+/// Node 2 lists the ring in the opposite order, so it passes the claim of node 3 back to node 1.
+/// Every claim is acknowledged, but none returns to node 3. Give every node the same list.
+#[test]
+fn nodes_that_disagree_on_the_order_elect_no_leader() {
+    let mut world = new_world(1, &[1, 2, 3], ms(2));
+    world.start_all();
+    world.call(2, |machine, _, _| machine.core = Core::new(2, [3, 2, 1], ms(2), 0));
+
+    world.run_for(10 * RECOVERY_TIME);
+    assert!(world.nodes().all(|(_, machine)| machine.core.leader().is_none()));
 }
