@@ -209,7 +209,9 @@ impl<C: Clone> Node<C> {
             self.voted_for = None;
             self.role = Role::Follower { leader: None };
         }
-        // [AppendEntries 1, RequestVote 1] The reply tells the sender about the newer term.
+        // [AppendEntries 1, RequestVote 1] The reply tells the sender about the newer term. Stale
+        // replies are rejected too. That cannot loop, because only a node with a still newer term
+        // answers a rejection. At worst, a leader sends some entries a second time.
         if term < self.current_term {
             self.send(from, Body::Rejected { next_index: self.log.len() + 1 });
             return;

@@ -67,8 +67,8 @@ impl<C: Clone + Send + 'static, R: Send + 'static> Node<C, R> {
     /// - `apply` is the state machine. It must be deterministic and start empty, because a
     ///   restarted node applies the whole log again.
     ///
-    /// If `save` or `apply` panics, the node stops. If `send` panics, that peer gets no more
-    /// messages.
+    /// If `save` or `apply` panics, the node stops, and callers that are already waiting in
+    /// `propose` time out. If `send` panics, that peer gets no more messages.
     ///
     /// # Panics
     ///
@@ -109,6 +109,10 @@ impl<C: Clone + Send + 'static, R: Send + 'static> Node<C, R> {
     }
 
     /// Handles a message from a peer, and blocks until any resulting change is saved.
+    ///
+    /// # Panics
+    ///
+    /// If `save` panics during this call.
     pub fn receive(&self, message: Message<C>) {
         self.shared.update(|state| state.raft.receive(message));
     }
@@ -121,6 +125,10 @@ impl<C: Clone + Send + 'static, R: Send + 'static> Node<C, R> {
     ///
     /// [`ProposeError::NotLeader`] if the command will never be applied, and
     /// [`ProposeError::Unknown`] if the timeout expires or the node has stopped.
+    ///
+    /// # Panics
+    ///
+    /// If `save` panics during this call.
     pub fn propose(&self, command: C, timeout: Duration) -> Result<R, ProposeError> {
         let (reply, result) = sync_channel(1);
         // If the node has stopped, `reply` is dropped unused, which ends the wait below.

@@ -124,6 +124,41 @@ fn a_stale_leader_is_rejected_and_steps_down() {
     assert!(!stale_leader.is_leader());
 }
 
+/// A stale reply is rejected like a stale request. That cannot go on forever, because a rejection
+/// is answered only by a node whose term is greater still.
+#[test]
+fn two_nodes_do_not_keep_rejecting_each_other() {
+    let rejection = Body::Rejected { next_index: 2 };
+    let mut first = Server::new(1, 3, &[2]);
+    let mut second = Server::new(2, 3, &[3]);
+
+    assert_eq!(first.receive(2, 1, accepted(0)), vec![rejection.clone()]);
+    assert_eq!(second.receive(1, 2, rejection.clone()), vec![rejection.clone()]);
+    assert_eq!(first.receive(2, 3, rejection), []);
+}
+
+/// The leader cannot tell this rejection from one that answers its latest `AppendEntries`.
+#[test]
+fn the_rejection_of_a_stale_message_only_makes_a_leader_send_entries_again() {
+    let mut leader = Server::new(1, 3, &[1]);
+    let term = leader.win_election([3]);
+    let mut follower = Server::new(2, 3, &[]);
+    follower.receive(1, term, request_vote(START));
+    let rejection = follower.receive(1, term - 1, Body::VoteGranted).remove(0);
+
+    // The rejection is delayed until the follower has stored both entries.
+    leader.node.propose(0).unwrap();
+    leader.flush();
+    let all_entries = append(START, &[1, term], 2);
+    follower.receive(1, term, all_entries.clone());
+    leader.receive(2, term, accepted(2));
+
+    assert_eq!(leader.receive(2, term, rejection), []);
+    assert_eq!(leader.tick().remove(0).body, all_entries);
+    assert_eq!(follower.receive(1, term, all_entries), [accepted(2)]);
+    assert_eq!(follower.saved_log(), [1, term]);
+}
+
 #[test]
 fn a_leader_commits_an_entry_once_a_majority_has_it() {
     for size in 1..=7 {
