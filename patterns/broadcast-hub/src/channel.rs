@@ -4,12 +4,15 @@
 //! subscriber. It handles one command at a time, so all subscribers see the same order, and it only
 //! uses `try_send`, so a slow subscriber cannot delay it.
 //!
-//! A sender cannot take a message back out of a channel. A subscriber whose channel is full
-//! therefore misses the *newest* messages, and finds out with the next one that fits.
+//! When a subscriber's channel is full, the task removes the oldest message. That takes a second
+//! receiver, which crossbeam's channels allow and tokio's do not. A crossbeam channel cannot be
+//! awaited, so each subscriber also has a tokio channel that only wakes it up.
 
 use std::sync::Arc;
 
-use tokio::sync::{mpsc, oneshot};
+use crossbeam_channel::{Receiver, Sender, TrySendError};
+use tokio::sync::mpsc;
+use tokio::task::coop::consume_budget;
 
 /// The number of commands that can be queued before callers wait for the hub's task.
 const COMMAND_CAPACITY: usize = 64;
@@ -17,28 +20,36 @@ const COMMAND_CAPACITY: usize = 64;
 /// Sends every message to every subscriber.
 ///
 /// To share a hub, put it in an `Arc`. Dropping the hub closes it, and so does the end of its task
-/// (when the runtime shuts down, or a message's destructor panics).
+/// (when the runtime shuts down, or a message's destructor panics). A subscriber that is
+/// created at the very moment when the task ends may not see `None` until the hub is dropped.
 #[derive(Debug)]
 pub struct Hub<T> {
     commands: mpsc::Sender<Command<T>>,
     capacity: usize,
+    /// Each subscriber holds a clone, so the reference count says how many there are.
+    token: Arc<()>,
 }
 
 /// Receives the messages that are published after it was created. Dropping it unsubscribes.
 #[derive(Debug)]
 pub struct Subscriber<T> {
-    deliveries: mpsc::Receiver<Delivery<T>>,
+    deliveries: Receiver<Delivery<T>>,
+    wakeups: mpsc::Receiver<()>,
+    /// The number of the next delivery, unless some are missed.
+    next_number: u64,
+    _token: Arc<()>,
 }
 
 enum Command<T> {
-    Subscribe(mpsc::Sender<Delivery<T>>),
+    Subscribe(Subscription<T>),
     Publish(Arc<T>),
-    CountSubscribers(oneshot::Sender<usize>),
     Close,
 }
 
+#[derive(Debug)]
 struct Delivery<T> {
-    missed: u64,
+    /// Each subscriber's deliveries are numbered from 0, so a jump shows how many it missed.
+    number: u64,
     /// The `Arc` leaves cloning to the subscriber, so that it does not slow down the hub's task.
     message: Arc<T>,
 }
@@ -54,7 +65,7 @@ impl<T: Send + Sync + 'static> Hub<T> {
 
         let (commands, inbox) = mpsc::channel(COMMAND_CAPACITY);
         tokio::spawn(run_hub(inbox));
-        Self { commands, capacity }
+        Self { commands, capacity, token: Arc::new(()) }
     }
 
     /// Creates a subscriber that receives the messages published after this call.
@@ -63,9 +74,14 @@ impl<T: Send + Sync + 'static> Hub<T> {
     ///
     /// This method is cancel safe. Dropping the future leaves no subscription behind.
     pub async fn subscribe(&self) -> Subscriber<T> {
-        let (sender, deliveries) = mpsc::channel(self.capacity);
-        self.send(Command::Subscribe(sender)).await;
-        Subscriber { deliveries }
+        let (sender, deliveries) = crossbeam_channel::bounded(self.capacity);
+        let (wake, wakeups) = mpsc::channel(1);
+
+        let receiver = deliveries.clone();
+        let subscription = Subscription { sender, receiver, wakeups: wake, next_number: 0 };
+        self.send(Command::Subscribe(subscription)).await;
+
+        Subscriber { deliveries, wakeups, next_number: 0, _token: Arc::clone(&self.token) }
     }
 
     /// Sends a message to all subscribers. It may wait for the hub's task, but not for them.
@@ -88,15 +104,9 @@ impl<T: Send + Sync + 'static> Hub<T> {
         self.send(Command::Close).await;
     }
 
-    /// Returns the number of subscribers, or 0 if the hub is closed.
-    ///
-    /// # Cancel safety
-    ///
-    /// This method is cancel safe.
-    pub async fn subscriber_count(&self) -> usize {
-        let (reply, count) = oneshot::channel();
-        self.send(Command::CountSubscribers(reply)).await;
-        count.await.unwrap_or(0)
+    /// Returns the number of subscribers.
+    pub fn subscriber_count(&self) -> usize {
+        Arc::strong_count(&self.token) - 1
     }
 
     async fn send(&self, command: Command<T>) {
@@ -118,8 +128,13 @@ impl<T> Subscriber<T> {
     where
         T: Clone,
     {
-        let delivery = self.deliveries.recv().await?;
-        Some((delivery.missed, T::clone(&delivery.message)))
+        // Without this, a task that always finds a message would never let other tasks run.
+        consume_budget().await;
+
+        let delivery = self.next_delivery().await?;
+        let missed = delivery.number - self.next_number;
+        self.next_number = delivery.number + 1;
+        Some((missed, T::clone(&delivery.message)))
     }
 
     /// Returns the number of messages that are waiting for this subscriber.
@@ -131,6 +146,16 @@ impl<T> Subscriber<T> {
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
+
+    async fn next_delivery(&mut self) -> Option<Delivery<T>> {
+        loop {
+            if let Ok(delivery) = self.deliveries.try_recv() {
+                return Some(delivery);
+            }
+            // Every delivery is followed by a wakeup, so none is left once the wakeups have ended.
+            self.wakeups.recv().await?;
+        }
+    }
 }
 
 async fn run_hub<T>(mut inbox: mpsc::Receiver<Command<T>>) {
@@ -138,40 +163,46 @@ async fn run_hub<T>(mut inbox: mpsc::Receiver<Command<T>>) {
 
     while let Some(command) = inbox.recv().await {
         // This is the one place where subscriptions of dropped subscribers end.
-        subscriptions.retain(|subscription| !subscription.sender.is_closed());
+        subscriptions.retain(|subscription| !subscription.wakeups.is_closed());
 
         match command {
-            Command::Subscribe(sender) => subscriptions.push(Subscription { sender, missed: 0 }),
+            Command::Subscribe(subscription) => subscriptions.push(subscription),
             Command::Publish(message) => {
                 for subscription in &mut subscriptions {
                     subscription.deliver(Arc::clone(&message));
                 }
             }
-            Command::CountSubscribers(reply) => {
-                let _ = reply.send(subscriptions.len());
-            }
             Command::Close => break,
         }
     }
 
-    // Dropping its sender ends a subscription. That includes those that are still on their way.
+    // Dropping a subscription ends it. Those that are still in the inbox must be dropped too.
     drop(subscriptions);
     inbox.close();
     while inbox.recv().await.is_some() {}
 }
 
-/// The hub's end of a subscriber's channel.
+/// The hub's end of a subscriber's channels.
 struct Subscription<T> {
-    sender: mpsc::Sender<Delivery<T>>,
-    /// The number of messages that did not fit since the last one that did.
-    missed: u64,
+    sender: Sender<Delivery<T>>,
+    /// A second receiver for the same channel, with which the hub removes the oldest message.
+    receiver: Receiver<Delivery<T>>,
+    wakeups: mpsc::Sender<()>,
+    next_number: u64,
 }
 
 impl<T> Subscription<T> {
     fn deliver(&mut self, message: Arc<T>) {
-        match self.sender.try_send(Delivery { missed: self.missed, message }) {
-            Ok(()) => self.missed = 0,
-            Err(_) => self.missed += 1,
+        let delivery = Delivery { number: self.next_number, message };
+        self.next_number += 1;
+
+        if let Err(TrySendError::Full(delivery)) = self.sender.try_send(delivery) {
+            let _oldest = self.receiver.try_recv();
+            // This is the only sender, so the space that was just freed is still free.
+            let _ = self.sender.try_send(delivery);
         }
+
+        // If this channel is full, the subscriber already has a wakeup waiting.
+        let _ = self.wakeups.try_send(());
     }
 }

@@ -24,7 +24,7 @@ impl<T> Hub<T> {
         self.0.close();
     }
 
-    pub(crate) async fn subscriber_count(&self) -> usize {
+    pub(crate) fn subscriber_count(&self) -> usize {
         self.0.subscriber_count()
     }
 }

@@ -64,14 +64,10 @@ async fn a_slow_subscriber_delays_no_other_and_learns_how_many_it_missed() {
         assert_eq!(drain(&mut fast).await, [(0, number)]);
     }
 
-    let mut received = drain(&mut slow).await;
-    hub.publish(6).await;
-    received.extend(drain(&mut slow).await);
-    assert_eq!(received.len(), 3);
-    assert_eq!(received.iter().map(|(missed, _)| missed).sum::<u64>(), 3);
+    assert_eq!(drain(&mut slow).await, [(3, 4), (0, 5)]);
 
-    hub.publish(7).await;
-    assert_eq!(drain(&mut slow).await, [(0, 7)], "a gap is reported only once");
+    hub.publish(6).await;
+    assert_eq!(drain(&mut slow).await, [(0, 6)], "a gap is reported only once");
 }
 
 #[tokio::test(start_paused = true)]
@@ -106,14 +102,17 @@ async fn no_messages_are_kept_without_subscribers() {
 #[tokio::test(start_paused = true)]
 async fn subscriber_count_follows_subscribing_and_dropping() {
     let hub = Hub::<u32>::new(1);
-    assert_eq!(hub.subscriber_count().await, 0);
+    assert_eq!(hub.subscriber_count(), 0);
 
     let first = hub.subscribe().await;
     let _second = hub.subscribe().await;
-    assert_eq!(hub.subscriber_count().await, 2);
+    assert_eq!(hub.subscriber_count(), 2);
 
     drop(first);
-    assert_eq!(hub.subscriber_count().await, 1);
+    assert_eq!(hub.subscriber_count(), 1);
+
+    hub.close().await;
+    assert_eq!(hub.subscriber_count(), 1);
 }
 
 #[tokio::test(start_paused = true)]

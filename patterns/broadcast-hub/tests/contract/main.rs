@@ -21,6 +21,5 @@ mod lock {
     mod variant;
 }
 
-mod differences;
 mod examples;
 mod mistakes;

@@ -33,7 +33,7 @@ async fn round_with_gaps() {
         tasks.spawn(async move {
             for _ in 0..10 {
                 let subscriber = hub.subscribe().await;
-                assert!(hub.subscriber_count().await <= 3);
+                assert!(hub.subscriber_count() <= 3);
                 check_gaps(subscriber, fastrand::usize(..20)).await;
             }
         });
@@ -47,13 +47,16 @@ async fn round_with_gaps() {
     }
     hub.close().await;
     tasks.join_all().await;
-    assert_eq!(hub.subscriber_count().await, 0);
+    assert_eq!(hub.subscriber_count(), 0);
 }
 
 async fn check_gaps(mut subscriber: Subscriber<u64>, count: usize) {
     let mut previous = None;
     for _ in 0..count {
-        let Some((missed, number)) = recv_with_cancellation(&mut subscriber).await else { return };
+        let Some((missed, number)) = recv_with_cancellation(&mut subscriber).await else {
+            assert!(previous.is_none_or(|last| last == MESSAGES - 1), "the last message is lost");
+            return;
+        };
         if let Some(previous) = previous {
             assert_eq!(number, previous + missed + 1);
         }

@@ -24,7 +24,7 @@ fn a_waiting_subscriber_is_always_woken() {
 }
 
 #[test]
-fn every_gap_before_a_message_is_counted() {
+fn every_message_is_received_or_counted_as_missed() {
     let schedules = holds(2, || {
         let hub = Hub::new(1);
         let subscriber = block_on(hub.subscribe());
@@ -39,7 +39,7 @@ fn every_gap_before_a_message_is_counted() {
             assert_eq!(number, previous + missed + 1);
             previous = number;
         }
-        assert!(previous > 0);
+        assert_eq!(previous, 3);
     });
     assert!(schedules > 10);
 }
@@ -80,7 +80,7 @@ fn a_subscriber_that_leaves_while_waiting_does_not_affect_another() {
         block_on(hub.publish(1));
         assert_eq!(block_on(staying.recv()), Some((0, 1)));
         leaver.join().unwrap();
-        assert_eq!(block_on(hub.subscriber_count()), 1);
+        assert_eq!(hub.subscriber_count(), 1);
     });
     assert!(schedules > 10);
 }
