@@ -19,6 +19,7 @@ use super::topic::{InvalidPattern, Message, validate_pattern};
 /// Clones share the same subscribers. Dropping the last clone ends all subscriptions.
 #[derive(Debug)]
 pub struct PubSub<T> {
+    capacity: usize,
     sender: broadcast::Sender<Arc<Message<T>>>,
 }
 
@@ -26,6 +27,7 @@ pub struct PubSub<T> {
 #[derive(Debug)]
 pub struct Subscriber<T> {
     pattern: String,
+    capacity: usize,
     receiver: broadcast::Receiver<Arc<Message<T>>>,
     /// Missed messages that have not been reported yet. The count is kept here so that it survives
     /// a cancelled `recv`.
@@ -33,16 +35,14 @@ pub struct Subscriber<T> {
 }
 
 impl<T> PubSub<T> {
-    /// Creates a `PubSub` whose subscribers can fall at least `capacity` messages behind.
-    ///
-    /// Messages of all topics count. tokio rounds the capacity up to a power of two.
+    /// Creates a `PubSub` whose subscribers can fall `capacity` messages behind, of any topic.
     ///
     /// # Panics
     ///
     /// If `capacity` is 0, because no message would ever be delivered.
     pub fn new(capacity: usize) -> Self {
         assert!(capacity > 0, "a `PubSub` needs a capacity of at least 1");
-        Self { sender: broadcast::Sender::new(capacity) }
+        Self { capacity, sender: broadcast::Sender::new(capacity) }
     }
 
     /// Subscribes to one topic, to all topics with a prefix (`orders/*`), or to all topics (`*`).
@@ -52,7 +52,12 @@ impl<T> PubSub<T> {
     /// If the pattern has a `*` anywhere else.
     pub fn subscribe(&self, pattern: &str) -> Result<Subscriber<T>, InvalidPattern> {
         validate_pattern(pattern)?;
-        Ok(Subscriber { pattern: pattern.to_owned(), receiver: self.sender.subscribe(), missed: 0 })
+        Ok(Subscriber {
+            pattern: pattern.to_owned(),
+            capacity: self.capacity,
+            receiver: self.sender.subscribe(),
+            missed: 0,
+        })
     }
 
     /// Sends a message to the subscribers of `topic` without waiting for any of them.
@@ -66,7 +71,7 @@ impl<T> PubSub<T> {
 // Deriving `Clone` would require `T: Clone`.
 impl<T> Clone for PubSub<T> {
     fn clone(&self) -> Self {
-        Self { sender: self.sender.clone() }
+        Self { capacity: self.capacity, sender: self.sender.clone() }
     }
 }
 
@@ -83,6 +88,8 @@ impl<T> Subscriber<T> {
     pub async fn recv(&mut self) -> Option<(u64, Arc<Message<T>>)> {
         loop {
             match self.receiver.recv().await {
+                // tokio rounds its capacity up to a power of two, so the exact limit is kept here.
+                Ok(_) if self.receiver.len() >= self.capacity => self.missed += 1,
                 Ok(message) if self.matches(&message.topic) => {
                     let missed = mem::take(&mut self.missed);
                     return Some((missed, message));

@@ -5,6 +5,7 @@
 //! of hubs, so subscribing and unsubscribing cannot interfere with a delivery.
 
 use std::collections::HashMap;
+use std::iter::once;
 use std::sync::{Arc, Weak};
 
 use broadcast_hub::Hub;
@@ -71,11 +72,11 @@ impl<T> PubSub<T> {
     }
 
     /// Sends a message to the subscribers of `topic` without waiting for any of them.
+    ///
+    /// Each `/` in the topic costs one lookup, so limit the length of topics that clients choose.
     pub fn publish(&self, topic: &str, body: T) {
-        let patterns = matching_patterns(topic);
-
         let routes = self.routes.lock();
-        let matching = patterns.iter().filter_map(|pattern| routes.get(pattern));
+        let matching = matching_patterns(topic).filter_map(|pattern| routes.get(&pattern));
         let hubs: Vec<_> = matching.map(|route| Arc::clone(&route.hub)).collect();
         drop(routes);
 
@@ -125,14 +126,12 @@ impl<T> Drop for Subscriber<T> {
 }
 
 /// Returns every pattern that matches `topic`. For `a/b` these are `*`, `a/*` and `a/b`.
-fn matching_patterns(topic: &str) -> Vec<String> {
-    let mut patterns = vec!["*".to_owned()];
-    for (slash, _) in topic.match_indices('/') {
-        patterns.push(format!("{}/*", &topic[..slash]));
-    }
-    patterns.push(topic.to_owned());
+///
+/// They are built one at a time, because together they can be far longer than the topic.
+fn matching_patterns(topic: &str) -> impl Iterator<Item = String> {
+    let prefixes = topic.match_indices('/').map(|(slash, _)| &topic[..=slash]);
+    let wildcards = once("").chain(prefixes).map(|prefix| format!("{prefix}*"));
 
     // A topic such as `a/*` is the same as its last wildcard, and must not be delivered twice.
-    patterns.dedup();
-    patterns
+    wildcards.filter(move |wildcard| wildcard != topic).chain(once(topic.to_owned()))
 }

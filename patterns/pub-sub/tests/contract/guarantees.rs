@@ -92,15 +92,15 @@ fn dropping_the_last_clone_ends_all_subscriptions() {
 
 #[test]
 fn a_slow_subscriber_learns_how_many_messages_it_missed() {
-    let pub_sub = PubSub::new(8);
+    let pub_sub = PubSub::new(10);
     let mut slow = pub_sub.subscribe("news").unwrap();
     for number in 0..100 {
         pub_sub.publish("news", number);
     }
 
     let (missed, message) = slow.recv().now_or_never().flatten().unwrap();
-    assert_eq!(missed, 92);
-    assert_eq!(message.body, 92);
+    assert_eq!(missed, 90);
+    assert_eq!(message.body, 90);
 }
 
 #[test]
