@@ -3,15 +3,16 @@
 //! A caller sends the task its request and a oneshot channel for the reply. The task assigns an ID,
 //! writes the request, and passes each reply to the call with the same ID.
 //!
-//! When the connection closes, the task records the reason and drops all the oneshot senders, which
-//! wakes their callers.
+//! When the connection closes, the task sends the reason on a watch channel that every caller also
+//! waits for. Dropping the oneshot senders would not be enough: a call that is queued just as the
+//! task is dropped stays in the queue, and its caller would wait forever.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use serde_json::Value;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 
 use super::protocol::{CallError, Closed, Reader, encode_request, write_lines};
@@ -25,7 +26,8 @@ const QUEUE_CAPACITY: usize = 100;
 #[derive(Clone, Debug)]
 pub struct Client {
     calls: mpsc::Sender<Call>,
-    close_reason: Arc<OnceLock<Closed>>,
+    /// The connection is closed once this value has changed or its sender is gone.
+    close_reason: watch::Receiver<Closed>,
     /// Dropping the set aborts the task, even if it is stuck writing.
     _task: Arc<JoinSet<()>>,
 }
@@ -45,10 +47,10 @@ impl Client {
     /// If called outside a tokio runtime.
     pub fn new(connection: impl AsyncRead + AsyncWrite + Send + 'static) -> Self {
         let (calls, inbox) = mpsc::channel(QUEUE_CAPACITY);
-        let close_reason = Arc::new(OnceLock::new());
+        let (closed, close_reason) = watch::channel(Closed("the client's task has stopped".into()));
 
         let mut task = JoinSet::new();
-        task.spawn(run_connection(connection, inbox, Arc::clone(&close_reason)));
+        task.spawn(run_connection(connection, inbox, closed));
         Self { calls, close_reason, _task: Arc::new(task) }
     }
 
@@ -63,26 +65,31 @@ impl Client {
     /// Dropping the future affects no other call. The server may still handle the request, in which
     /// case the reply is discarded.
     pub async fn call(&self, request: Value) -> Result<Value, CallError> {
-        let (sender, reply) = oneshot::channel();
-        // If sending fails, the oneshot sender is dropped and the wait below ends at once.
+        let (sender, mut reply) = oneshot::channel();
+        // Sending fails if the task has ended, and then the wait below ends too.
         let _ = self.calls.send(Call { request, reply: sender }).await;
 
-        reply.await.unwrap_or_else(|_| match self.close_reason.get() {
-            Some(reason) => Err(reason.clone().into()),
-            None => Err(Closed("the client's task has stopped".into()).into()),
-        })
+        let mut close_reason = self.close_reason.clone();
+        tokio::select! {
+            biased;
+            _ = close_reason.changed() => {}
+            Ok(result) = &mut reply => return result,
+        }
+
+        // The reply may have arrived just before the connection closed.
+        reply.try_recv().unwrap_or_else(|_| Err(close_reason.borrow().clone().into()))
     }
 
     /// Returns `true` if the connection is known to be closed, so that every call will fail.
     pub fn is_closed(&self) -> bool {
-        self.calls.is_closed()
+        self.close_reason.has_changed().unwrap_or(true)
     }
 }
 
 async fn run_connection(
     connection: impl AsyncRead + AsyncWrite,
     mut inbox: mpsc::Receiver<Call>,
-    close_reason: Arc<OnceLock<Closed>>,
+    closed: watch::Sender<Closed>,
 ) {
     let (reader, writer) = tokio::io::split(connection);
     let (outbox, lines) = mpsc::channel(1);
@@ -94,12 +101,7 @@ async fn run_connection(
         reason = dispatch(Reader::new(reader), &mut inbox, &outbox, &mut pending) => reason,
         Err(reason) = write_lines(writer, lines) => reason,
     };
-
-    // The reason is set first, because callers read it as soon as their sender is dropped.
-    let _ = close_reason.set(reason);
-    inbox.close();
-    drop(pending);
-    while inbox.recv().await.is_some() {}
+    closed.send_replace(reason);
 }
 
 /// Starts calls and passes replies to them until the connection closes, and returns the reason.
@@ -134,9 +136,10 @@ async fn dispatch(
     }
 }
 
+/// The calls that are waiting for a reply, by ID.
 #[derive(Default)]
-struct PendingCalls {
-    senders: BTreeMap<u64, ReplySender>,
+pub(super) struct PendingCalls {
+    pub(super) senders: BTreeMap<u64, ReplySender>,
     last_id: u64,
     /// The size of the map at which cancelled calls are removed next.
     sweep_at: usize,
@@ -144,7 +147,7 @@ struct PendingCalls {
 
 impl PendingCalls {
     /// Adds a call and returns its ID.
-    fn insert(&mut self, sender: ReplySender) -> u64 {
+    pub(super) fn insert(&mut self, sender: ReplySender) -> u64 {
         // A cancelled call cannot remove itself, and its reply may never come. Sweeping each time
         // the map has doubled keeps the average cost per call constant.
         if self.senders.len() >= self.sweep_at {

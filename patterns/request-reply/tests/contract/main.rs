@@ -26,6 +26,7 @@ mod lock {
 mod fake_server;
 mod mistakes;
 mod reconnect;
+mod reconnect_stress;
 mod server;
 
 /// Fails the test if `future` hangs.

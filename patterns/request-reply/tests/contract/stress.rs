@@ -2,12 +2,14 @@
 
 use std::env;
 use std::panic::resume_unwind;
+use std::thread;
 use std::time::{Duration, Instant};
 
 use futures_util::FutureExt;
 use request_reply::{CallError, serve};
 use serde_json::{Value, json};
 use tokio::io::duplex;
+use tokio::runtime::Builder;
 use tokio::task::{AbortHandle, JoinSet, yield_now};
 
 use super::variant::Client;
@@ -55,6 +57,32 @@ async fn run_operations(client: Client, server: AbortHandle) {
                 Err(CallError::Closed(_)) => assert!(client.is_closed()),
                 Err(error) => panic!("unexpected {error:?}"),
             },
+        }
+    }
+}
+
+#[test]
+fn random_operations_leave_no_call_waiting_when_the_runtime_shuts_down() {
+    let seconds = env::var("STRESS_SECONDS").map_or(0.1, |text| text.parse().unwrap());
+    let end = Instant::now() + Duration::from_secs_f64(seconds);
+
+    while Instant::now() < end {
+        let runtime = Builder::new_current_thread().build().unwrap();
+        let (client_end, _server_end) = duplex(64);
+        let client = runtime.block_on(async { Client::new(client_end) });
+
+        let shutdown = thread::spawn(move || drop(runtime));
+        let mut calls = Vec::new();
+        while !shutdown.is_finished() && calls.len() < 100 {
+            let mut call = Box::pin(client.call(Value::Null));
+            if call.as_mut().now_or_never().is_none() {
+                calls.push(call);
+            }
+        }
+        shutdown.join().unwrap();
+
+        for call in calls {
+            assert!(call.now_or_never().is_some(), "a call hangs");
         }
     }
 }

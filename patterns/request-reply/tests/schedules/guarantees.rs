@@ -11,7 +11,7 @@ use super::variant::Client;
 use crate::protocol::{CallError, Closed, Reader, encode_reply};
 
 #[test]
-fn a_reply_always_finds_its_call() {
+fn a_reply_finds_its_call_even_if_the_server_then_disconnects() {
     let schedules = holds(2, || {
         let (client_end, mut server_end) = duplex(1 << 10);
         let client = Client::new(client_end);
@@ -21,6 +21,7 @@ fn a_reply_always_finds_its_call() {
             let request = Reader::new(&mut server_end).next_request().await.unwrap().unwrap();
             let line = encode_reply(request.id, &json!("pong")) + "\n";
             server_end.write_all(line.as_bytes()).await.unwrap();
+            server_end.shutdown().await.unwrap();
         });
         assert_eq!(caller.join().unwrap(), Ok(json!("pong")));
     });

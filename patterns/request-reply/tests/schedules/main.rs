@@ -1,4 +1,4 @@
-//! Runs the clients under every thread schedule with up to two preemptions.
+//! Runs the clients and the server under every thread schedule with up to two preemptions.
 //!
 //! The `extern crate` lines replace the real threads, locks and channels with the checker's, and
 //! the variants are compiled from their source files so that the replacement applies to them.
@@ -13,16 +13,38 @@ extern crate self as tokio;
 extern crate tokio as real_tokio;
 
 // This crate plays the part of tokio, because the checker's model of tokio has no I/O.
-use real_tokio::{io, select};
+use real_tokio::{io, try_join};
 use shuttle_tokio::{sync, task};
+
+/// Polls the branches in order, because the checker cannot repeat a random choice.
+macro_rules! biased_select {
+    (biased; $($branches:tt)*) => { real_tokio::select! { biased; $($branches)* } };
+    ($($branches:tt)*) => { real_tokio::select! { biased; $($branches)* } };
+}
+use biased_select as select;
+
+mod time {
+    /// Never ends, so that no heartbeat can hide a lost wakeup.
+    pub async fn sleep(_: std::time::Duration) {
+        std::future::pending::<()>().await;
+    }
+}
 
 #[path = "../../src/protocol.rs"]
 mod protocol;
+#[path = "../../src/reconnect.rs"]
+mod reconnect;
+#[path = "../../src/server.rs"]
+mod server;
+
+mod reconnecting;
+mod serving;
 
 #[path = "."]
 mod channel {
     use super::protocol;
     mod guarantees;
+    mod sweep;
     #[path = "../../src/channel.rs"]
     pub mod variant;
 }
@@ -33,4 +55,5 @@ mod lock {
     mod guarantees;
     #[path = "../../src/lock.rs"]
     pub mod variant;
+    pub use variant::Client;
 }

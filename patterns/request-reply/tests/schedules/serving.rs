@@ -1,0 +1,39 @@
+//! Schedules of the server.
+
+use std::sync::Arc;
+use std::thread;
+
+use interleave::{block_on, holds};
+use serde_json::json;
+use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
+use tokio::sync::Semaphore;
+
+use crate::server::serve;
+
+#[test]
+fn every_reply_is_written_before_the_server_returns() {
+    let schedules = holds(2, || {
+        let (mut client_end, server_end) = duplex(1 << 10);
+        block_on(client_end.write_all(b"{\"id\": 1}\n{\"id\": 2}\n")).unwrap();
+        block_on(client_end.shutdown()).unwrap();
+
+        // Another thread lets the handlers finish, one at a time and at any moment.
+        let permits = Arc::new(Semaphore::new(0));
+        let shared = Arc::clone(&permits);
+        let releaser = thread::spawn(move || {
+            shared.add_permits(1);
+            shared.add_permits(1);
+        });
+        let server = serve(server_end, async |_request| {
+            permits.acquire().await.unwrap().forget();
+            json!("done")
+        });
+        assert_eq!(block_on(server), Ok(()));
+
+        let mut output = String::new();
+        block_on(client_end.read_to_string(&mut output)).unwrap();
+        assert_eq!(output.matches("done").count(), 2);
+        releaser.join().unwrap();
+    });
+    assert!(schedules > 10);
+}
