@@ -20,6 +20,9 @@ const CHANNEL_CAPACITY: usize = 64;
 ///
 /// The limiter runs a task, which exits when the last clone is dropped. All methods panic if the
 /// runtime of that task has shut down.
+///
+/// A cancelled waiter delays no other caller, but it may occupy memory until it is first in the
+/// queue. Calls that do not wait scan the whole queue, so they are slow while it is long.
 #[derive(Clone, Debug)]
 pub struct RateLimiter {
     rate: Rate,

@@ -9,14 +9,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use super::bucket::{Rate, RateLimited};
 use super::lock::RateLimiter;
 
+/// How often idle keys are removed from a map that is not growing.
+const SWEEP_INTERVAL: Duration = Duration::from_mins(1);
+
 /// A separate [`RateLimiter`] for each key, such as a user or an IP address.
 ///
-/// Idle keys are removed whenever the map has doubled in size. The call that triggers this scans
-/// the whole map while other callers wait, much like a `HashMap` that grows.
+/// A call removes the idle keys if the map has doubled in size, or a minute has passed, since the
+/// last removal. That call scans the whole map and blocks all other callers meanwhile. With
+/// hundreds of thousands of keys the pause is noticeable, so spread them over several `PerKey`s.
 ///
 /// The key's `Hash` and `Eq` run while the map is locked, so they must not use this limiter.
 #[derive(Debug)]
@@ -31,6 +36,7 @@ struct Map<K> {
     limiters: HashMap<K, Arc<RateLimiter>>,
     /// The number of keys at which idle ones are next removed.
     sweep_at: usize,
+    last_sweep: Instant,
 }
 
 impl<K: Eq + Hash> PerKey<K> {
@@ -40,7 +46,7 @@ impl<K: Eq + Hash> PerKey<K> {
     ///
     /// If any argument is zero.
     pub fn new(tokens: u32, period: Duration, burst: u32) -> Self {
-        let map = Map { limiters: HashMap::new(), sweep_at: 0 };
+        let map = Map { limiters: HashMap::new(), sweep_at: 0, last_sweep: Instant::now() };
         Self { rate: Rate::new(tokens, period, burst), map: Mutex::new(map) }
     }
 
@@ -90,16 +96,20 @@ impl<K: Eq + Hash> PerKey<K> {
 
     /// Returns the limiter for `key`, creating it if necessary.
     fn limiter(&self, key: K) -> Arc<RateLimiter> {
-        let mut map = self.map.lock();
-        if let Some(limiter) = map.limiters.get(&key) {
-            return Arc::clone(limiter);
-        }
-
         let Rate { tokens, period, burst } = self.rate;
-        let limiter = Arc::new(RateLimiter::new(tokens, period, burst));
-        map.limiters.insert(key, Arc::clone(&limiter));
+        let now = Instant::now();
 
-        if map.limiters.len() >= map.sweep_at {
+        // `entry` would drop the key while the map is locked.
+        let mut map = self.map.lock();
+        let limiter = if let Some(limiter) = map.limiters.get(&key) {
+            Arc::clone(limiter)
+        } else {
+            let limiter = Arc::new(RateLimiter::new(tokens, period, burst));
+            map.limiters.insert(key, Arc::clone(&limiter));
+            limiter
+        };
+
+        if map.limiters.len() >= map.sweep_at || now >= map.last_sweep + SWEEP_INTERVAL {
             let idle = map.remove_idle(burst);
             // Dropping a key can run arbitrary code, so the lock is released first.
             drop(map);
@@ -111,13 +121,14 @@ impl<K: Eq + Hash> PerKey<K> {
 
 impl<K: Eq + Hash> Map<K> {
     /// Removes the keys whose limiters are full and not in use, and returns them.
-    fn remove_idle(&mut self, burst: u32) -> Vec<K> {
+    fn remove_idle(&mut self, burst: u32) -> Vec<(K, Arc<RateLimiter>)> {
         // A caller needs the lock to clone an `Arc`, so a count of 1 cannot change meanwhile.
         let idle = self.limiters.extract_if(|_, limiter| {
             Arc::strong_count(limiter) == 1 && limiter.available_tokens() == burst
         });
-        let idle = idle.map(|(key, _)| key).collect();
+        let idle = idle.collect();
 
+        self.last_sweep = Instant::now();
         self.sweep_at = 2 * self.limiters.len();
         self.limiters.shrink_to(self.sweep_at);
         idle

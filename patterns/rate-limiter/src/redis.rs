@@ -18,6 +18,9 @@ use tokio::time::{Instant, sleep};
 /// do not lower the rate.
 const TIMER_SLACK: Duration = Duration::from_millis(10);
 
+/// Longer times would lose precision in the script, and eventually overflow.
+const MAX_FILL_TIME: Duration = Duration::from_hours(100 * 365 * 24);
+
 /// How long Redis has to accept a connection or to respond.
 const REDIS_TIMEOUT: Duration = Duration::from_millis(500);
 
@@ -28,18 +31,20 @@ const TAKE_SCRIPT: &str = "
     local count = tonumber(ARGV[3])    -- The number of tokens to take.
     local reserved = tonumber(ARGV[4]) -- The number of tokens to leave for waiters.
     local waited = tonumber(ARGV[5])   -- How long the caller has been waiting.
+    local slack = tonumber(ARGV[6])    -- How late a timer may fire.
 
     local time = redis.call('TIME')
     local now = time[1] * 1000000 + time[2]
     local full_at = tonumber(redis.call('GET', KEYS[1]) or 0)
 
-    -- This is only possible if the clock was set back.
+    -- The clock was set back, or the key was written with a different rate or burst.
     if full_at > now + capacity then
         full_at = 0
     end
 
-    -- A waiter that wakes up late is backdated, by at most one token and at most one second.
-    full_at = math.max(full_at, now - math.min(waited, interval, 1000000))
+    -- A waiter that wakes up late is backdated, by one token or by the slack, whichever is more.
+    local backdate = math.min(waited, math.max(interval, slack), 1000000)
+    full_at = math.max(full_at, now - backdate)
 
     local wait = (full_at - now) + (reserved + count) * interval - capacity
     if wait > 0 then
@@ -83,7 +88,11 @@ impl RateLimiter {
     /// Opens the limiter `name`, which earns `tokens` per `period` and saves up to `burst`.
     ///
     /// The URL looks like `redis://:password@host`. If more than `burst` tokens are earned in
-    /// 10 ms, the bucket holds that many instead.
+    /// 10 ms, the bucket holds that many instead. On top of that, a waiter that wakes up late may
+    /// use one more token, or those earned in 10 ms.
+    ///
+    /// All processes must open `name` with the same rate and burst, or they may exceed both limits.
+    /// To change the limit while processes are running, use a new name.
     ///
     /// # Errors
     ///
@@ -91,7 +100,7 @@ impl RateLimiter {
     ///
     /// # Panics
     ///
-    /// If `tokens`, `period` or `burst` is zero.
+    /// If `tokens`, `period` or `burst` is zero, or if earning the burst takes more than 100 years.
     ///
     /// # Cancel safety
     ///
@@ -107,10 +116,16 @@ impl RateLimiter {
         assert!(!period.is_zero(), "the period must be longer than zero");
         assert!(burst > 0, "the burst must be at least 1 token");
 
+        let interval_micros = micros(period) / f64::from(tokens);
+        assert!(
+            f64::from(burst) * interval_micros <= micros(MAX_FILL_TIME),
+            "the bucket must fill within 100 years: shorten the period or lower the burst"
+        );
+
         Ok(Self {
             server: Arc::new(Server::connect(url).await?),
             name: name.to_owned(),
-            interval_micros: micros(period) / f64::from(tokens),
+            interval_micros,
             burst,
             queue: Arc::default(),
         })
@@ -210,7 +225,8 @@ impl RateLimiter {
     ) -> Result<(), TryAcquireError> {
         let capacity = f64::max(f64::from(self.burst) * self.interval_micros, micros(TIMER_SLACK));
         let mut call = self.server.script.key(&self.name);
-        call.arg(self.interval_micros).arg(capacity).arg(count).arg(reserved).arg(micros(waited));
+        call.arg(self.interval_micros).arg(capacity).arg(count).arg(reserved);
+        call.arg(micros(waited)).arg(micros(TIMER_SLACK));
 
         let mut connection = self.server.connection.lock().clone();
         match call.invoke_async(&mut connection).await {

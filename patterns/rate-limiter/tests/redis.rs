@@ -2,10 +2,10 @@
 
 #![expect(clippy::disallowed_methods, reason = "the server's clock cannot be paused")]
 
-use std::env;
 use std::future::pending;
 use std::process::{self, Child, Command, Stdio};
 use std::time::{Duration, SystemTime};
+use std::{env, thread};
 
 use rate_limiter::redis::{RateLimiter, TryAcquireError};
 use tokio::io::copy_bidirectional;
@@ -109,6 +109,32 @@ async fn many_tokens_are_taken_all_at_once_or_not_at_all() {
     let wait = retry_after(limiter.try_acquire_many(6).await);
     assert!(wait > HOUR && wait <= HOUR * 2, "{wait:?}");
     limiter.try_acquire_many(4).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_late_timer_does_not_lower_a_byte_rate() {
+    const BURST: u32 = 500_000;
+    let Some(url) = redis_url() else { return };
+    let name = unique_name("late");
+    let limiter = RateLimiter::open(&url, &name, 1_000_000, SECOND, BURST).await.unwrap();
+    limiter.acquire_many(BURST).await.unwrap();
+
+    // The waiter is due after 500 ms, but the runtime is blocked until 600 ms.
+    let block_the_runtime = async {
+        sleep(SECOND / 5).await;
+        thread::sleep(SECOND * 2 / 5);
+    };
+    let (result, ()) = tokio::join!(limiter.acquire_many(BURST), block_the_runtime);
+    result.unwrap();
+
+    let wait = retry_after(limiter.try_acquire_many(BURST).await);
+    assert!(wait <= Duration::from_millis(490), "10 ms should be made up for: {wait:?}");
+}
+
+#[tokio::test]
+#[should_panic(expected = "the bucket must fill within 100 years")]
+async fn a_period_too_long_for_redis_panics() {
+    let _ = RateLimiter::open("not a URL", "name", 1, Duration::MAX, 1).await;
 }
 
 #[tokio::test]

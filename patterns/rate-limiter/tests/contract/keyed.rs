@@ -56,6 +56,19 @@ async fn idle_keys_do_not_accumulate() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_keys_of_a_spike_are_removed_even_if_no_new_key_arrives() {
+    let limiter = PerKey::new(1, SECOND, 1);
+    let tracker = Arc::new(());
+    for number in 0..1_000 {
+        limiter.try_acquire((number, Arc::clone(&tracker))).unwrap();
+    }
+
+    sleep(SECOND * 60).await;
+    limiter.try_acquire((0, Arc::clone(&tracker))).unwrap();
+    assert_eq!(Arc::strong_count(&tracker), 1 + 1, "only the key in use is kept");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_key_is_kept_until_its_bucket_is_full() {
     let limiter = PerKey::new(1, SECOND, 2);
     limiter.try_acquire_many(1, 2).unwrap();
