@@ -79,6 +79,9 @@ struct Run<Items, I, Work, F> {
     busy: usize,
     /// The slots to poll next. Only the caller's task uses this list, so it needs no lock.
     to_poll: VecDeque<usize>,
+    /// The slots that have a new item. They wait until `to_poll` is empty, because otherwise items
+    /// that finish at once would keep it from emptying, and woken slots would never be collected.
+    refilled: VecDeque<usize>,
     wakeups: Arc<Mutex<Wakeups>>,
     polls_since_yield: u32,
 }
@@ -129,7 +132,8 @@ where
         let busy = slots.len();
         wakeups.lock().is_woken = vec![false; busy];
         let to_poll = (0..busy).collect();
-        Self { items, work, slots, busy, to_poll, wakeups, polls_since_yield: 0 }
+        let refilled = VecDeque::new();
+        Self { items, work, slots, busy, to_poll, refilled, wakeups, polls_since_yield: 0 }
     }
 
     fn poll_next(
@@ -153,6 +157,7 @@ where
 
         // Returning `Pending` after this is safe: any later wakeup also wakes the task.
         self.collect_wakeups(context.waker());
+        self.to_poll.append(&mut self.refilled);
         self.poll_slots().map(Some)
     }
 
@@ -176,7 +181,7 @@ where
         };
         self.slots[slot].index = index;
         self.slots[slot].item = Some(item);
-        self.to_poll.push_back(slot);
+        self.refilled.push_back(slot);
     }
 
     /// Moves the woken slots to `to_poll`, which must be empty, and registers the task's waker.

@@ -50,13 +50,17 @@ pub fn as_completed<I, F: Future>(
     let run_one = move |(index, item)| {
         let work = Arc::clone(&work);
         async move {
-            // Lets other tasks run now and then, even if the work never waits.
-            consume_budget().await;
-
             // `work` is called inside the async block, so that a panic in the call is caught too.
             let result = AssertUnwindSafe(async { work(item).await }).catch_unwind().await;
             (index, result)
         }
     };
-    stream::iter(items.into_iter().enumerate()).map(run_one).buffer_unordered(limit)
+    let results = stream::iter(items.into_iter().enumerate()).map(run_one).buffer_unordered(limit);
+
+    // Lets other tasks run now and then, even if the work never waits. Inside `run_one` this would
+    // take quadratic time with a large limit, because each yield would poll all unstarted items.
+    Box::pin(results.then(|completed| async {
+        consume_budget().await;
+        completed
+    }))
 }

@@ -1,10 +1,11 @@
 //! Additional guarantees of the variants that run the work in the caller's task.
 
 use std::cell::Cell;
-use std::future::poll_fn;
+use std::future::{pending, poll_fn};
 use std::iter;
 
-use futures_util::StreamExt;
+use futures_util::{FutureExt, StreamExt};
+use tokio::sync::oneshot;
 
 use super::variant::{as_completed, fan_out};
 use crate::{finish, sleep_seconds};
@@ -32,4 +33,33 @@ async fn only_futures_that_were_woken_are_polled() {
 
     finish(fan_out(1..=20, 20, count_polls)).await;
     assert_eq!(polls.get(), 2 * 20, "one poll starts each future and one finishes it");
+}
+
+#[tokio::test(start_paused = true)]
+async fn items_that_never_wait_do_not_starve_one_that_was_woken() {
+    let (sender, receiver) = oneshot::channel();
+    let items = iter::once(Some(receiver)).chain(iter::repeat_with(|| None));
+    let mut results = as_completed(items, 2, async |item: Option<oneshot::Receiver<()>>| {
+        if let Some(receiver) = item {
+            receiver.await.unwrap();
+        }
+    });
+    finish(results.next()).await;
+
+    sender.send(()).unwrap();
+    let indices: Vec<_> = finish(results.map(|(index, _)| index).take(10).collect()).await;
+    assert!(indices.contains(&0), "{indices:?}");
+}
+
+/// If each pass over the futures started only a few of them, the total time would be quadratic.
+#[tokio::test]
+async fn a_large_limit_is_reached_in_one_poll() {
+    let started = Cell::new(0);
+    let work = |_| {
+        started.update(|count| count + 1);
+        pending::<()>()
+    };
+
+    assert!(fan_out(0..1_000, usize::MAX, work).now_or_never().is_none());
+    assert_eq!(started.get(), 1_000);
 }
