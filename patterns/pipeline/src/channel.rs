@@ -18,7 +18,8 @@ use crossbeam_channel::{Receiver, Sender, bounded};
 
 /// An iterator over the results of a stage, in the order of its input.
 ///
-/// Dropping it stops this stage and all earlier ones, without waiting for their threads.
+/// Dropping it does not wait for the stage's threads. They exit once their current calls to `work`
+/// or to the input return. The input is then dropped, which stops an earlier stage in the same way.
 #[derive(Debug)]
 #[must_use = "the stage stops as soon as it is dropped"]
 pub struct Stage<T, E> {
@@ -30,15 +31,17 @@ pub struct Stage<T, E> {
 
 /// Starts `workers` threads that apply `work` to each item of `input`.
 ///
-/// The stage holds at most `workers + capacity` items and results, and stops reading the input
-/// while it is full. The queues for them are allocated up front.
+/// The stage holds at most `workers + capacity` items in total, finished or not, and stops reading
+/// the input while it is full.
 ///
 /// The first error, from `input` or from `work`, is the last result. If either of them panics, the
-/// panic resumes in the call to `next` that would have returned that item's result.
+/// panic resumes in the call to `next` that would have returned that item's result. In both cases,
+/// `work` may already have run on later items, and may still be running.
 ///
 /// # Panics
 ///
-/// If `workers` or `capacity` is 0, or the operating system refuses to start a thread.
+/// If `workers` or `capacity` is 0, or the operating system refuses to start a thread. The queues
+/// are allocated up front, so a huge `capacity` panics too, or runs out of memory.
 pub fn stage<A, B, E>(
     input: impl IntoIterator<Item = Result<A, E>, IntoIter: Send + 'static>,
     workers: usize,

@@ -19,7 +19,8 @@ use parking_lot::{Condvar, Mutex};
 
 /// An iterator over the results of a stage, in the order of its input.
 ///
-/// Dropping it stops this stage and all earlier ones, without waiting for their threads.
+/// Dropping it does not wait for the stage's threads. They exit once their current calls to `work`
+/// or to the input return. The input is then dropped, which stops an earlier stage in the same way.
 #[derive(Debug)]
 #[must_use = "the stage stops as soon as it is dropped"]
 pub struct Stage<T, E> {
@@ -29,11 +30,12 @@ pub struct Stage<T, E> {
 
 /// Starts `workers` threads that apply `work` to each item of `input`.
 ///
-/// The stage holds at most `workers + capacity` items and results, and stops reading the input
-/// while it is full.
+/// The stage holds at most `workers + capacity` items in total, finished or not, and stops reading
+/// the input while it is full.
 ///
 /// The first error, from `input` or from `work`, is the last result. If either of them panics, the
-/// panic resumes in the call to `next` that would have returned that item's result.
+/// panic resumes in the call to `next` that would have returned that item's result. In both cases,
+/// `work` may already have run on later items, and may still be running.
 ///
 /// # Panics
 ///
