@@ -9,8 +9,8 @@ use std::any::Any;
 use std::error::Error;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle, ThreadId};
 use std::{fmt, io};
 
@@ -33,7 +33,8 @@ pub struct Pool {
 ///
 /// Dropping the handle does not cancel the job.
 pub struct Handle<T> {
-    result: oneshot::Receiver<thread::Result<T>>,
+    /// The mutex is never locked. It only makes the handle `Sync`, which the receiver is not.
+    result: Mutex<oneshot::Receiver<thread::Result<T>>>,
     worker_ids: WorkerIds,
 }
 
@@ -43,15 +44,14 @@ pub struct QueueFull<F>(pub F);
 impl Pool {
     /// Starts `workers` threads that share a queue of up to `capacity` waiting jobs.
     ///
-    /// The memory for the whole queue is allocated up front.
-    ///
     /// # Errors
     ///
     /// If the operating system refuses to start a thread.
     ///
     /// # Panics
     ///
-    /// If `workers` or `capacity` is 0.
+    /// If `workers` or `capacity` is 0. The queue is allocated up front, so a huge `capacity`
+    /// panics too, or runs out of memory.
     pub fn new(workers: usize, capacity: usize) -> io::Result<Self> {
         Self::with_name("worker", workers, capacity)
     }
@@ -66,7 +66,7 @@ impl Pool {
     ///
     /// # Panics
     ///
-    /// If `workers` or `capacity` is 0, or `name` contains a null byte.
+    /// In the same cases as [`new`](Self::new), or if `name` contains a null byte.
     pub fn with_name(name: &str, workers: usize, capacity: usize) -> io::Result<Self> {
         assert!(workers > 0, "a pool needs at least one worker");
         assert!(capacity > 0, "a pool needs a capacity of at least one job");
@@ -103,7 +103,7 @@ impl Pool {
         let (sender, receiver) = oneshot::channel();
         let task = Box::new(Task { job, result: sender });
         self.sender().send(task).expect("workers outlive the sender");
-        Handle { result: receiver, worker_ids: self.worker_ids.clone() }
+        Handle { result: Mutex::new(receiver), worker_ids: self.worker_ids.clone() }
     }
 
     /// Queues a job without blocking.
@@ -123,7 +123,7 @@ impl Pool {
             let task = task.downcast::<Task<F, T>>().expect("the channel returns what was sent");
             return Err(QueueFull(task.job));
         }
-        Ok(Handle { result: receiver, worker_ids: self.worker_ids.clone() })
+        Ok(Handle { result: Mutex::new(receiver), worker_ids: self.worker_ids.clone() })
     }
 
     /// Returns the number of jobs that are waiting for a worker.
@@ -168,12 +168,12 @@ impl<T> Handle<T> {
     /// If called from a job of the same pool, because all workers could end up waiting for jobs
     /// that are still queued. For nested parallelism, use rayon.
     pub fn join(self) -> thread::Result<T> {
-        self.assert_not_in_own_pool();
-        self.result.recv().expect("every queued job runs")
+        self.into_receiver().recv().expect("every queued job runs")
     }
 
-    fn assert_not_in_own_pool(&self) {
+    fn into_receiver(self) -> oneshot::Receiver<thread::Result<T>> {
         assert!(!self.worker_ids.contains_current(), "a job must not wait for its own pool");
+        self.result.into_inner().expect("the mutex is never locked")
     }
 }
 
@@ -187,8 +187,8 @@ impl<T: Send + 'static> IntoFuture for Handle<T> {
     ///
     /// Dropping the future discards the result. The job still runs.
     fn into_future(self) -> Self::IntoFuture {
-        self.assert_not_in_own_pool();
-        Box::pin(async move { self.result.await.expect("every queued job runs") })
+        let receiver = self.into_receiver();
+        Box::pin(async move { receiver.await.expect("every queued job runs") })
     }
 }
 
@@ -246,7 +246,7 @@ where
 }
 
 /// The IDs of a pool's threads, by which it recognizes calls from its own jobs.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 struct WorkerIds(Arc<[ThreadId]>);
 
 impl WorkerIds {

@@ -1,5 +1,6 @@
 //! One test per guarantee. Jobs panic with `resume_unwind`, which prints no message.
 
+use std::cell::Cell;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::sync::mpsc::{SyncSender, sync_channel};
@@ -8,7 +9,7 @@ use std::thread;
 
 use tokio_test::{assert_pending, assert_ready, task::spawn};
 
-use super::variant::{Pool, QueueFull};
+use super::variant::{Handle, Pool, QueueFull};
 use crate::with_timeout;
 
 /// Keeps one worker busy until the returned sender is dropped.
@@ -271,4 +272,13 @@ fn zero_workers_are_rejected() {
 #[should_panic(expected = "at least one job")]
 fn zero_capacity_is_rejected() {
     let _ = Pool::new(1, 0);
+}
+
+#[test]
+fn pools_and_handles_can_be_shared_between_threads() {
+    fn assert_send_and_sync<T: Send + Sync>() {}
+
+    assert_send_and_sync::<Pool>();
+    // A `Cell` is not `Sync`, but a shared reference to a handle gives no access to the result.
+    assert_send_and_sync::<Handle<Cell<u32>>>();
 }
