@@ -16,7 +16,7 @@ use std::fmt;
 use std::pin::Pin;
 use std::sync::Arc;
 
-use crossbeam_channel::{Receiver, Sender, bounded};
+use crossbeam_channel::{Receiver, Sender, unbounded};
 use tokio::sync::mpsc;
 
 /// A pool of at most `max_size` resources of type `T`, whose operations fail with `E`.
@@ -70,7 +70,9 @@ impl<T, E> Pool<T, E> {
         assert!(max_size > 0, "a pool needs a `max_size` of at least 1");
 
         let (slots, slots_receiver) = mpsc::channel(max_size);
-        let (idle_sender, idle) = bounded(max_size);
+        // A bounded channel would allocate space for `max_size` resources up front.
+        #[allow(clippy::disallowed_methods, reason = "the slots limit the number of resources")]
+        let (idle_sender, idle) = unbounded();
         let shared = Shared {
             slots,
             _slots_receiver: slots_receiver,
@@ -108,7 +110,7 @@ impl<T, E> Pool<T, E> {
         let result = work(&mut entry.resource).await;
         let is_broken = result.as_ref().is_err_and(self.shared.is_fatal);
         if !is_broken {
-            self.shared.idle_sender.try_send(entry).expect("the channel can hold every resource");
+            self.shared.idle_sender.send(entry).expect("the pool keeps the receiver");
         }
         result
     }

@@ -209,3 +209,9 @@ async fn a_task_that_never_has_to_wait_still_yields_to_others() {
 fn a_max_size_of_zero_is_rejected() {
     new_pool(0);
 }
+
+#[test]
+fn the_largest_max_size_allocates_nothing_up_front() {
+    let pool = new_pool(usize::MAX / 8);
+    assert_eq!(now(id(&pool)), 1);
+}
