@@ -74,7 +74,9 @@ fn make(task: &Offer, picture: Vec<u8>) -> anyhow::Result<(Results, Vec<Vec<u8>>
     let is_on_its_side = matches!(turn, Rotate90 | Rotate270 | Rotate90FlipH | Rotate270FlipH);
     let turned = |(width, height)| if is_on_its_side { (height, width) } else { (width, height) };
     let (width, height) = turned((image.width(), image.height()));
-    let pool = Pool::with_name("encode", available_parallelism()?.get(), 1)?;
+    // An error would mark the picture as bad. After a panic, it is tried again.
+    let pool = Pool::with_name("encode", available_parallelism()?.get(), 1)
+        .expect("the encoder threads cannot be started");
     let mut resizer = Resizer::new();
     let mut resize = |size: (u32, u32)| {
         let (across, down) = turned(size);

@@ -416,3 +416,25 @@ fn a_mistake_gets_one_line() {
     }
     assert!(run(folder.path(), "nowhere").1.contains("nowhere: No such file"));
 }
+
+/// Exit code 3 means that the picture is bad and is never tried again. A panic leads to a retry.
+#[test]
+fn a_thread_that_cannot_start_is_not_blamed_on_the_picture() {
+    let picture = include_bytes!("../small.webp");
+    let plan = json!({ "widths": [1], "avif": 1, "quality": 80, "memory": 1_000, "seconds": 60 });
+    let offer =
+        json!({ "ticket": "", "hash": "", "bytes": picture.len(), "step": "Quick", "plan": plan });
+
+    // The memory limit allows one such stack, which goes to the thread that watches the input.
+    let mut child = Command::new(env!("CARGO_BIN_EXE_photos"))
+        .args(["--one", &offer.to_string()])
+        .env("RUST_MIN_STACK", "600000000")
+        .stdin(Stdio::piped())
+        .stderr(Stdio::null())
+        .spawn()
+        .unwrap();
+    let mut input = child.stdin.take().unwrap();
+    input.write_all(picture).unwrap();
+
+    assert_eq!(child.wait().unwrap().code(), Some(101));
+}
