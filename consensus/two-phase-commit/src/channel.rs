@@ -14,7 +14,7 @@ use crossbeam_channel::{Receiver, Sender, bounded};
 
 use super::dispatch::{AbortReason, Dispatcher, Event, Reply};
 use super::error::{BoxError, CommitError};
-use super::log::{Log, recover_coordinator};
+use super::log::{FusedLog, Log, recover_coordinator};
 use super::participant::{Operations, Participants};
 use super::protocol::{Action, CoordinatorState, Outcome, ParticipantId, Record, TxId};
 
@@ -24,7 +24,8 @@ const INBOX_CAPACITY: usize = 10_000;
 /// Runs transactions that commit on all of their participants or on none.
 ///
 /// Dropping the coordinator closes its log. Outcomes that have not reached a participant by then
-/// are delivered when the log is next opened.
+/// are delivered when the log is next opened. Dropping does not wait for the threads that call the
+/// participants, which exit once they have handled their queued requests.
 #[derive(Debug)]
 pub struct Coordinator {
     inbox: Sender<Message>,
@@ -66,7 +67,7 @@ impl Coordinator {
         let owner = Owner {
             protocol,
             dispatcher,
-            log: Box::new(log),
+            log: FusedLog::new(log),
             clients: BTreeMap::new(),
             commit_records: BTreeMap::new(),
         };
@@ -125,7 +126,7 @@ impl Drop for Coordinator {
 struct Owner {
     protocol: CoordinatorState,
     dispatcher: Dispatcher,
-    log: Box<dyn Log>,
+    log: FusedLog,
     clients: BTreeMap<TxId, Client>,
     /// The records to force at the end of the current batch of messages.
     commit_records: BTreeMap<TxId, Record>,

@@ -4,14 +4,13 @@
 //! blocks. A slow or dead participant therefore delays only the transactions that involve it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded};
 
-use super::error::BoxError;
+use super::error::{BoxError, catch_panic};
 use super::participant::{Operations, Participant, Participants};
 use super::protocol::{Abort, Outcome, ParticipantId, TxId};
 
@@ -242,8 +241,4 @@ fn retract(replies: Vec<Reply>, error: &BoxError) -> Vec<Reply> {
         Reply::Ack(_) => None,
     });
     retracted.collect()
-}
-
-fn catch_panic<T>(call: impl FnOnce() -> Result<T, BoxError>) -> Result<T, BoxError> {
-    catch_unwind(AssertUnwindSafe(call)).unwrap_or_else(|_| Err("it panicked".into()))
 }

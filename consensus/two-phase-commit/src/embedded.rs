@@ -9,7 +9,7 @@ use std::mem;
 use parking_lot::Mutex;
 
 use super::error::BoxError;
-use super::log::Log;
+use super::log::{FusedLog, Log};
 use super::participant::Participant;
 use super::protocol::{Outcome, ParticipantState, Record, Resource, TxId};
 
@@ -23,7 +23,7 @@ const CHECKPOINT_INTERVAL: usize = 10_000;
 pub struct Embedded<R> {
     state: Mutex<State<R>>,
     /// This lock is held throughout `sync`, so that batches reach the log in order.
-    log: Mutex<Box<dyn Log>>,
+    log: Mutex<FusedLog>,
 }
 
 #[derive(Debug)]
@@ -49,7 +49,7 @@ impl<R: Resource> Embedded<R> {
             unwritten: Vec::new(),
             records_since_checkpoint: records.len(),
         };
-        Ok(Self { state: Mutex::new(state), log: Mutex::new(Box::new(log)) })
+        Ok(Self { state: Mutex::new(state), log: Mutex::new(FusedLog::new(log)) })
     }
 
     /// Calls `read` with the resource locked. The closure must not use this participant.
@@ -99,16 +99,7 @@ impl<R: Resource> Participant for Embedded<R> {
     fn sync(&self) -> Result<(), BoxError> {
         let log = self.log.lock();
         let batch = self.state.lock().take_batch();
-        if batch.is_empty() {
-            return Ok(());
-        }
-
-        let forced = log.force(&batch);
-        if forced.is_err() {
-            // Put the batch back, or the next `sync` would find nothing to do and report success.
-            self.state.lock().unwritten.splice(..0, batch);
-        }
-        forced
+        log.force(&batch)
     }
 
     fn threads(&self) -> usize {
@@ -119,13 +110,16 @@ impl<R: Resource> Participant for Embedded<R> {
 impl<R: Resource> State<R> {
     /// Takes the unwritten records, or a checkpoint that covers them if one is due.
     fn take_batch(&mut self) -> Vec<Record> {
-        let records = mem::take(&mut self.unwritten);
-        self.records_since_checkpoint += records.len();
-        if self.records_since_checkpoint < CHECKPOINT_INTERVAL {
-            return records;
+        let total = self.records_since_checkpoint + self.unwritten.len();
+        if total < CHECKPOINT_INTERVAL {
+            self.records_since_checkpoint = total;
+            return mem::take(&mut self.unwritten);
         }
 
+        // This comes first so that no record is lost if the resource panics.
+        let checkpoint = self.protocol.checkpoint();
+        self.unwritten.clear();
         self.records_since_checkpoint = 0;
-        self.protocol.checkpoint()
+        checkpoint
     }
 }

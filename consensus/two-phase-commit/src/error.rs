@@ -1,6 +1,7 @@
 //! The error types of this crate.
 
 use std::error::Error;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 
 /// An error from a log, a participant or a resource.
 pub type BoxError = Box<dyn Error + Send + Sync>;
@@ -13,8 +14,8 @@ pub enum CommitError {
     Aborted(String),
     /// The coordinator's log failed, so the transaction may or may not have committed.
     ///
-    /// Prepared participants stay in doubt until the coordinator is reopened. Recovery then sends
-    /// all of them the same outcome.
+    /// Prepared participants stay in doubt until you drop the coordinator and open it again.
+    /// Recovery then sends all of them the same outcome. The cause is reported through `tracing`.
     #[error("the log failed, so the outcome is unknown: reopen the coordinator to recover")]
     LogFailed,
 }
@@ -23,3 +24,8 @@ pub enum CommitError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("not a valid transaction ID, outcome or log record")]
 pub struct ParseError;
+
+/// Calls user code, and turns a panic into an error.
+pub(crate) fn catch_panic<T>(call: impl FnOnce() -> Result<T, BoxError>) -> Result<T, BoxError> {
+    catch_unwind(AssertUnwindSafe(call)).unwrap_or_else(|_| Err("it panicked".into()))
+}

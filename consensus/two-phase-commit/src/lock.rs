@@ -15,17 +15,18 @@ use parking_lot::Mutex;
 
 use super::dispatch::{AbortReason, Dispatcher, Event, Reply};
 use super::error::{BoxError, CommitError};
-use super::log::{Log, recover_coordinator};
+use super::log::{FusedLog, Log, recover_coordinator};
 use super::participant::{Operations, Participants};
 use super::protocol::{Action, CoordinatorState, Outcome, ParticipantId, Record, TxId};
 
 /// Runs transactions that commit on all of their participants or on none.
 ///
 /// Dropping the coordinator closes its log. Outcomes that have not reached a participant by then
-/// are delivered when the log is next opened.
+/// are delivered when the log is next opened. Dropping does not wait for the threads that call the
+/// participants, which exit once they have handled their queued requests.
 #[derive(Debug)]
 pub struct Coordinator {
-    log: Box<dyn Log>,
+    log: FusedLog,
     shared: Arc<Shared>,
 }
 
@@ -42,9 +43,10 @@ struct State {
     next_tx: TxId,
     /// The clients that are waiting for the voting to end.
     clients: BTreeMap<TxId, Sender<VoteResult>>,
-    /// End records are not urgent, so they wait here until a client next writes to the log.
+    /// End records are not urgent, so they wait here until the next commit or the drop. Each
+    /// commit empties the list and adds at most one record later, so the list cannot keep growing.
+    /// If a crash loses it, recovery sends those commits again, which the participants ignore.
     end_records: Vec<Record>,
-    log_failed: bool,
 }
 
 /// The commit record if every participant voted yes, or else the error for the client.
@@ -71,7 +73,6 @@ impl Coordinator {
             protocol,
             clients: BTreeMap::new(),
             end_records: Vec::new(),
-            log_failed: false,
         };
         let shared = Arc::new(Shared { state: Mutex::new(state), dispatcher });
 
@@ -82,7 +83,7 @@ impl Coordinator {
                 shared.handle(event);
             }
         });
-        Ok(Self { log: Box::new(log), shared })
+        Ok(Self { log: FusedLog::new(log), shared })
     }
 
     /// Runs a transaction, which commits on all of its participants or on none.
@@ -96,11 +97,14 @@ impl Coordinator {
     /// or if `operations` is empty, repeats a participant or names an unknown one.
     /// [`CommitError::LogFailed`] if the log has failed, in which case the outcome is unknown.
     pub fn commit(&self, operations: Operations, timeout: Duration) -> Result<(), CommitError> {
+        if self.log.has_failed() {
+            return Err(CommitError::LogFailed);
+        }
         let shared = &self.shared;
 
         // Phase 1: ask the participants to prepare, and wait for their votes.
         let (client, votes) = bounded(1);
-        let tx = shared.begin(&operations, client)?;
+        let tx = shared.begin(&operations, client);
         let sent = shared.dispatcher.send_prepares(tx, operations);
         if let Err(message) = sent {
             shared.abort(tx, AbortReason::NotSent(message));
@@ -117,7 +121,6 @@ impl Coordinator {
         self.append_end_records();
         let forced = self.log.force(&[commit_record]);
         if forced.is_err() {
-            shared.state.lock().log_failed = true;
             return Err(CommitError::LogFailed);
         }
 
@@ -142,22 +145,15 @@ impl Drop for Coordinator {
 }
 
 impl Shared {
-    fn begin(
-        &self,
-        operations: &Operations,
-        client: Sender<VoteResult>,
-    ) -> Result<TxId, CommitError> {
+    fn begin(&self, operations: &Operations, client: Sender<VoteResult>) -> TxId {
         let participants = operations.iter().map(|(id, _)| *id).collect();
 
         let mut state = self.state.lock();
-        if state.log_failed {
-            return Err(CommitError::LogFailed);
-        }
         let tx = state.next_tx;
         state.next_tx.number += 1;
         state.protocol.begin(tx, participants);
         state.clients.insert(tx, client);
-        Ok(tx)
+        tx
     }
 
     fn handle(&self, event: Event) {

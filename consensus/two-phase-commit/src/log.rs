@@ -3,16 +3,18 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::hash::{BuildHasher, RandomState};
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::{fmt, mem, slice};
 
 use parking_lot::Mutex;
 use wal::Wal;
 
-use super::error::{BoxError, ParseError};
+use super::error::{BoxError, ParseError, catch_panic};
 use super::protocol::{CoordinatorState, Record, TxId};
 
 /// Stores records so that they survive a crash.
+///
+/// A panic in `force` or `append` counts as a failed write.
 pub trait Log: Send + Sync + fmt::Debug {
     /// Returns the stored records, oldest first. This is called once, before anything is written.
     ///
@@ -33,6 +35,52 @@ pub trait Log: Send + Sync + fmt::Debug {
     /// If the write fails, the next `force` reports the error.
     fn append(&self, record: &Record) {
         let _ = self.force(slice::from_ref(record));
+    }
+}
+
+/// A log that fails for good at its first error or panic.
+///
+/// After either, it is unknown which records were stored. A later write must not succeed, because
+/// success would mean that all earlier records are durable too.
+#[derive(Debug)]
+pub(crate) struct FusedLog {
+    log: Box<dyn Log>,
+    first_error: OnceLock<String>,
+}
+
+impl FusedLog {
+    pub(crate) fn new(log: impl Log + 'static) -> Self {
+        Self { log: Box::new(log), first_error: OnceLock::new() }
+    }
+
+    pub(crate) fn has_failed(&self) -> bool {
+        self.first_error.get().is_some()
+    }
+
+    /// Forces the records. Without records, this only reports an earlier failure.
+    pub(crate) fn force(&self, records: &[Record]) -> Result<(), BoxError> {
+        self.write(|| if records.is_empty() { Ok(()) } else { self.log.force(records) })
+    }
+
+    pub(crate) fn append(&self, record: &Record) {
+        // The next `force` reports the error.
+        let _ = self.write(|| {
+            self.log.append(record);
+            Ok(())
+        });
+    }
+
+    fn write(&self, call: impl FnOnce() -> Result<(), BoxError>) -> Result<(), BoxError> {
+        if let Some(message) = self.first_error.get() {
+            return Err(message.as_str().into());
+        }
+
+        let result = catch_panic(call);
+        if let Err(error) = &result {
+            tracing::error!(%error, "the log failed");
+            let _ = self.first_error.set(error.to_string());
+        }
+        result
     }
 }
 

@@ -26,4 +26,5 @@ mod account;
 mod crashes;
 mod logs;
 mod mistakes;
+mod participants;
 mod support;

@@ -9,8 +9,8 @@ use two_phase_commit::{CommitError, Embedded, Outcome, Participant, Record, TxId
 use super::variant::Coordinator;
 use crate::account::Account;
 use crate::support::{
-    Bank, Fail, FailingLog, LossyBank, TIMEOUT, abort_reason, final_balances, new_bank, open_bank,
-    participants, transfer, wait_until,
+    Bank, Fail, FailingLog, LossyBank, PanickingLog, TIMEOUT, abort_reason, final_balances,
+    new_bank, open_bank, participants, transfer, wait_until,
 };
 
 const TX: TxId = TxId { coordinator: 1, epoch: 1, number: 1 };
@@ -56,6 +56,41 @@ fn recovery_ends_a_transaction_that_every_participant_had_already_committed() {
     coordinator.commit(vec![(1, "1".into())], TIMEOUT).unwrap();
 
     assert!(!log.records().unwrap().contains(&commit_record));
+}
+
+#[test]
+fn a_commit_whose_end_record_was_lost_is_not_applied_twice() {
+    let one = new_bank();
+    let two = new_bank();
+    let log = MemoryLog::default();
+    let crashing = PanickingLog::new(&log, |record| matches!(record, Record::Ended(_)));
+    let coordinator = Coordinator::open(crashing, participants(&one, &two)).unwrap();
+    coordinator.commit(transfer(70), TIMEOUT).unwrap();
+
+    // The banks acknowledge the transfer before they vote again, so its end record comes first.
+    assert_eq!(coordinator.commit(transfer(1), TIMEOUT), Err(CommitError::LogFailed));
+    drop(coordinator);
+
+    let coordinator = Coordinator::open(log, participants(&one, &two)).unwrap();
+    coordinator.commit(transfer(5), TIMEOUT).unwrap();
+    assert_eq!(final_balances([&one, &two]), [25, 175]);
+}
+
+#[test]
+fn a_log_that_panics_has_failed_for_good() {
+    let one = new_bank();
+    let two = new_bank();
+    let log = MemoryLog::default();
+    let panicking = PanickingLog::new(&log, |record| matches!(record, Record::Committed(..)));
+    let coordinator = Coordinator::open(panicking, participants(&one, &two)).unwrap();
+
+    for _ in 0..2 {
+        assert_eq!(coordinator.commit(transfer(1), TIMEOUT), Err(CommitError::LogFailed));
+    }
+    drop(coordinator);
+
+    let _coordinator = Coordinator::open(log, participants(&one, &two)).unwrap();
+    assert_eq!(final_balances([&one, &two]), [100, 100]);
 }
 
 #[test]

@@ -176,3 +176,31 @@ impl Log for FailingLog {
         Err("the disk failed".into())
     }
 }
+
+/// A log that panics once, at the first record that `panics_at` selects, and then works again.
+#[derive(Debug)]
+pub(crate) struct PanickingLog {
+    log: MemoryLog,
+    panics_at: fn(&Record) -> bool,
+    has_panicked: AtomicBool,
+}
+
+impl PanickingLog {
+    pub(crate) fn new(log: &MemoryLog, panics_at: fn(&Record) -> bool) -> Self {
+        Self { log: log.clone(), panics_at, has_panicked: AtomicBool::new(false) }
+    }
+}
+
+impl Log for PanickingLog {
+    fn records(&self) -> Result<Vec<Record>, BoxError> {
+        self.log.records()
+    }
+
+    fn force(&self, records: &[Record]) -> Result<(), BoxError> {
+        if records.iter().any(self.panics_at) {
+            let has_panicked = self.has_panicked.swap(true, SeqCst);
+            assert!(has_panicked, "on purpose");
+        }
+        self.log.force(records)
+    }
+}

@@ -85,6 +85,7 @@ fn each_client_gets_the_result_of_its_own_transaction() {
 #[derive(Debug)]
 struct FailingLog {
     about_to_fail: Sender<()>,
+    panics: bool,
 }
 
 impl Log for FailingLog {
@@ -98,6 +99,7 @@ impl Log for FailingLog {
         }
         self.about_to_fail.send(())?;
         thread::yield_now();
+        assert!(!self.panics, "on purpose");
         Err("the disk failed".into())
     }
 }
@@ -106,7 +108,7 @@ impl Log for FailingLog {
 fn the_log_is_closed_by_the_time_the_coordinator_is_dropped() {
     let schedules = holds(1, || {
         let (about_to_fail, receiver) = bounded(1);
-        let log = FailingLog { about_to_fail };
+        let log = FailingLog { about_to_fail, panics: false };
         let coordinator = calm(|| Coordinator::open(log, vec![(1, new_bank())]).unwrap());
         thread::yield_now();
 
@@ -117,10 +119,10 @@ fn the_log_is_closed_by_the_time_the_coordinator_is_dropped() {
 }
 
 #[test]
-fn a_client_that_arrives_while_the_log_is_failing_gets_an_error() {
-    fn scenario() {
+fn a_client_that_arrives_while_the_log_is_failing_or_panicking_gets_an_error() {
+    fn scenario(panics: bool) {
         let (about_to_fail, failing) = bounded(1);
-        let log = FailingLog { about_to_fail };
+        let log = FailingLog { about_to_fail, panics };
         let coordinator = Arc::new(Coordinator::open(log, vec![(1, new_bank())]).unwrap());
 
         let shared = Arc::clone(&coordinator);
@@ -135,5 +137,6 @@ fn a_client_that_arrives_while_the_log_is_failing_gets_an_error() {
     }
 
     // One schedule is enough, because the log's message forces the order that matters.
-    holds(0, || calm(scenario));
+    holds(0, || calm(|| scenario(false)));
+    holds(0, || calm(|| scenario(true)));
 }

@@ -1,0 +1,60 @@
+//! An embedded participant must not report a sync as successful after a panic has lost records.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use two_phase_commit::log::MemoryLog;
+use two_phase_commit::{BoxError, Embedded, Outcome, Participant, Record, Resource, TxId};
+
+use crate::support::{PanickingLog, open_bank};
+
+const TX: TxId = TxId { coordinator: 1, epoch: 1, number: 1 };
+
+/// Treats a panic as a failure, as the coordinator does.
+fn syncs(participant: &impl Participant) -> bool {
+    let result = catch_unwind(AssertUnwindSafe(|| participant.sync()));
+    matches!(result, Ok(Ok(())))
+}
+
+#[test]
+fn a_commit_is_not_acknowledged_after_the_log_panicked_on_it() {
+    let is_decision = |record: &Record| matches!(record, Record::Decided(..));
+    let bank = open_bank(PanickingLog::new(&MemoryLog::default(), is_decision));
+    bank.prepare(TX, "1").unwrap();
+    assert!(syncs(&*bank));
+
+    // The coordinator repeats the commit until a sync succeeds, and then forgets the transaction.
+    for _ in 0..2 {
+        bank.decide(TX, Outcome::Committed).unwrap();
+        assert!(!syncs(&*bank));
+    }
+}
+
+struct PanicsInSnapshot;
+
+impl Resource for PanicsInSnapshot {
+    fn prepare(&mut self, _: &str) -> Result<(), BoxError> {
+        Ok(())
+    }
+
+    fn commit(&mut self, _: &str) {}
+
+    fn abort(&mut self, _: &str) {}
+
+    fn snapshot(&self) -> String {
+        panic!("on purpose")
+    }
+
+    fn restore(&mut self, _: &str) {}
+}
+
+#[test]
+fn a_snapshot_that_panics_loses_no_records() {
+    let participant = Embedded::open(MemoryLog::default(), PanicsInSnapshot).unwrap();
+
+    // This many records make a checkpoint due.
+    for number in 0..10_000 {
+        participant.prepare(TxId { number, ..TX }, "").unwrap();
+    }
+    assert!(!syncs(&participant));
+    assert!(!syncs(&participant), "the records are still not in the log");
+}
