@@ -134,14 +134,18 @@ impl<C: Clone> Node<C> {
         Ok(())
     }
 
-    /// Adds a replica, which will receive the whole log.
+    /// Adds a replica, which will receive the whole log. The primary's own ID is ignored.
+    ///
+    /// Until the new replica has caught up, it lacks writes that all other replicas have.
     ///
     /// # Errors
     ///
     /// If this node is not the primary.
     pub fn add_replica(&mut self, replica: NodeId) -> Result<(), NotPrimary> {
         let Role::Primary { acked } = &mut self.role else { return Err(NotPrimary) };
-        acked.entry(replica).or_insert(0);
+        if replica != self.id {
+            acked.entry(replica).or_insert(0);
+        }
         self.heartbeat();
         Ok(())
     }

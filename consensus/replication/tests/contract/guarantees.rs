@@ -78,6 +78,16 @@ fn the_primary_counts_the_replicas_that_have_a_write() {
 }
 
 #[test]
+fn the_primary_does_not_count_itself_as_a_replica() {
+    let mut cluster = Cluster::new();
+    cluster.node(1).add_replica(1).unwrap();
+
+    let position = cluster.node(1).write("a").unwrap();
+    cluster.deliver_except(&[2, 3]);
+    assert_eq!(cluster.node(1).ack_count(position), 0);
+}
+
+#[test]
 fn a_replica_rejects_writes_and_new_replicas() {
     let mut cluster = Cluster::new();
     assert_eq!(cluster.node(2).write("a"), Err(NotPrimary));
