@@ -5,24 +5,22 @@
 //! the two belong to the reader, and all others to the writer. A side hands bytes over by storing
 //! its counter with `Release`, and takes them over by loading the other counter with `Acquire`.
 //!
-//! Two tricks make this fast:
+//! Each side caches the other's counter and reloads it only when it runs out of frames or space, so
+//! the counters' cache lines rarely move between cores.
 //!
-//! - Each side caches the other's counter and reloads it only when it runs out of frames or space,
-//!   so the counters' cache lines rarely move between cores.
-//! - After storing its counter, a side checks whether the other is parked, but without the `SeqCst`
-//!   fence that would make the check reliable. It can miss a thread that is just about to park. To
-//!   recover from that lost wakeup, threads park with a timeout, which starts at a millisecond.
+//! The mutex is only used when a side has to block. That side sets its `waiting` flag and then
+//! checks the other's counter. The other side stores its counter and then checks the flag. Both put
+//! a `SeqCst` fence between the two steps, so at least one of them sees the other's store. Without
+//! the fences, both could load a stale value, and the wakeup would be lost.
 //!
-//! In production, use `rtrb` or `bbqueue`.
+//! In production, use `rtrb` or `bbqueue` instead of this file.
 #![expect(unsafe_code, reason = "two threads access different parts of the same buffer")]
 
 use std::cell::UnsafeCell;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release, SeqCst};
-use std::sync::atomic::{AtomicBool, AtomicU64};
-use std::sync::{Arc, Mutex};
-use std::thread::{self, Thread};
-use std::time::Duration;
-use std::{fmt, mem, slice};
+use std::sync::atomic::{AtomicBool, AtomicU64, fence};
+use std::sync::{Arc, Condvar, Mutex};
+use std::{fmt, mem, slice, thread};
 
 /// The size of the header in front of each frame.
 const HEADER: usize = size_of::<usize>();
@@ -30,10 +28,8 @@ const HEADER: usize = size_of::<usize>();
 /// A header with this length tells the reader that the next frame is at the start of the ring.
 const WRAP: usize = 0;
 
-/// How often a waiting thread yields before it parks. Waking it costs more than many frames do.
+/// How often a waiting thread yields before it blocks. Waking it costs more than many frames do.
 const YIELDS: usize = 10;
-const MIN_PARK: Duration = Duration::from_millis(1);
-const MAX_PARK: Duration = Duration::from_secs(1);
 
 /// The writing end of a byte queue.
 #[derive(Debug)]
@@ -92,11 +88,12 @@ pub fn byte_queue(capacity: usize) -> (Writer, Reader) {
 impl Writer {
     /// Reserves space for a frame of up to `len` bytes, blocking until enough is free.
     ///
-    /// The initial contents of the space are unspecified.
+    /// The space is not zeroed: it may contain bytes of earlier frames.
     ///
     /// # Errors
     ///
-    /// If there is not enough space and the reader has been dropped.
+    /// If there is not enough space and the reader has been dropped. While there is space, only
+    /// [`Grant::commit`] reports a dropped reader.
     ///
     /// # Panics
     ///
@@ -182,7 +179,8 @@ impl Reader {
         }
 
         self.borrowed = slot_size(len);
-        // SAFETY: The writer published the frame together with its header. It belongs to the reader
+        // SAFETY: The writer published the frame together with its header, which is not a second
+        // `WRAP` because every frame fits at the start of the ring. The frame belongs to the reader
         // until the next call to `read`, which cannot happen while the slice is borrowed.
         Some(unsafe { self.ring.slice(self.freed.offset + HEADER, len) })
     }
@@ -295,9 +293,10 @@ struct Side {
     /// The total of this side's [`Cursor`].
     counter: CacheAligned<AtomicU64>,
     dropped: AtomicBool,
-    wants_wakeup: AtomicBool,
-    /// The thread that last parked on this side.
-    thread: Mutex<Option<Thread>>,
+    /// Whether this side has asked for a wakeup. It only changes while `mutex` is held.
+    waiting: AtomicBool,
+    mutex: Mutex<()>,
+    wakeup: Condvar,
 }
 
 /// Gives a value its own cache line, or rather two, because CPUs may fetch lines in pairs.
@@ -316,18 +315,14 @@ impl Side {
             thread::yield_now();
         }
 
-        *self.thread.lock().unwrap() = Some(thread::current());
-        let mut timeout = MIN_PARK;
+        let mut guard = self.mutex.lock().unwrap();
         loop {
-            // The other side can only miss a flag that was set a moment ago. The longer the flag
-            // stays set, the longer it is safe to park.
-            let was_set = self.wants_wakeup.swap(true, SeqCst);
-            timeout = if was_set { MAX_PARK.min(2 * timeout) } else { MIN_PARK };
-
+            self.waiting.store(true, Relaxed);
+            fence(SeqCst);
             if let Some(counter) = other.poll(needed)? {
                 return Ok(counter);
             }
-            thread::park_timeout(timeout);
+            guard = self.wakeup.wait(guard).unwrap();
         }
     }
 
@@ -346,14 +341,17 @@ impl Side {
         }
     }
 
-    /// Unparks this side's thread if it has asked for that.
+    /// Wakes this side if it is waiting. The other side calls this after each of its stores.
     fn wake(&self) {
-        if !self.wants_wakeup.load(Relaxed) {
+        fence(SeqCst);
+        if !self.waiting.load(Relaxed) {
             return;
         }
-        self.wants_wakeup.swap(false, SeqCst);
-        if let Some(thread) = &*self.thread.lock().unwrap() {
-            thread.unpark();
-        }
+
+        // The waiter holds the mutex from setting the flag until it blocks, so this notification
+        // cannot come too early.
+        let _guard = self.mutex.lock().unwrap();
+        self.waiting.store(false, Relaxed);
+        self.wakeup.notify_one();
     }
 }

@@ -85,11 +85,12 @@ pub fn byte_queue(capacity: usize) -> (Writer, Reader) {
 impl Writer {
     /// Reserves space for a frame of up to `len` bytes, blocking until enough is free.
     ///
-    /// The initial contents of the space are unspecified.
+    /// The space is not zeroed: it may contain bytes of earlier frames.
     ///
     /// # Errors
     ///
-    /// If there is not enough space and the reader has been dropped.
+    /// If there is not enough space and the reader has been dropped. While there is space, only
+    /// [`Grant::commit`] reports a dropped reader.
     ///
     /// # Panics
     ///

@@ -4,7 +4,7 @@
 
 pub use std::*;
 
-/// Loom's atomics and mutex.
+/// Loom's atomics, mutex and condition variable.
 pub mod sync {
     pub use loom::sync::*;
 }
@@ -13,8 +13,6 @@ pub mod sync {
 pub mod thread {
     pub use loom::thread::*;
 
-    /// Lets other threads run and then times out, because loom has no clock.
-    pub fn park_timeout(_: std::time::Duration) {
-        yield_now();
-    }
+    /// Does nothing. Loom's version lets the other thread run, which would hide a lost wakeup.
+    pub fn yield_now() {}
 }

@@ -1,8 +1,7 @@
 //! Checks the memory orderings of `fast.rs` with loom.
 //!
-//! Loom cannot observe the bytes of the ring. So each slot has a loom `Cell` as a proxy, which
-//! the writer and the reader access exactly while they own the slot. The cell panics if two such
-//! accesses lack a happens-before relationship.
+//! Unlike the `interleave` checker, loom lets a load return a stale value wherever the orderings
+//! allow that. It reports a lost wakeup as a deadlock.
 
 extern crate byte_queue_long_tests as std;
 
@@ -13,45 +12,97 @@ mod fast;
 // This is the real atomic, because the number of runs is not part of the model.
 use core::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
-use fast::byte_queue;
+use fast::{Disconnected, Writer, byte_queue};
 use loom::cell::Cell;
 use loom::sync::Arc;
 use loom::thread;
 
-#[test]
-fn a_slot_has_one_owner_at_a_time() {
+/// Runs `scenario` under every schedule with up to two preemptions.
+fn explore(scenario: fn()) {
     let runs: &AtomicUsize = Box::leak(Box::default());
 
     let mut model = loom::model::Builder::new();
     model.preemption_bound = Some(2);
-    model.max_branches = 100_000;
     model.check(move || {
         runs.fetch_add(1, Relaxed);
-        send_three_frames_through_two_slots();
+        scenario();
     });
 
     let runs = runs.load(Relaxed);
-    assert!(runs > 100, "only {runs} schedules were explored");
+    assert!(runs > 10, "only {runs} schedules were explored");
 }
 
-fn send_three_frames_through_two_slots() {
-    let (mut writer, mut reader) = byte_queue(1);
-    let slots = Arc::new([Cell::new(0), Cell::new(0)]);
+fn write(writer: &mut Writer, byte: u8) -> Result<(), Disconnected> {
+    let mut grant = writer.grant(1)?;
+    grant.as_mut()[0] = byte;
+    grant.commit(1)
+}
 
-    let writers_slots = Arc::clone(&slots);
-    let writing = thread::spawn(move || {
-        for number in 1..=3_u8 {
-            let mut grant = writer.grant(1).unwrap();
-            grant.as_mut()[0] = number;
-            writers_slots[usize::from(number % 2)].set(number);
-            grant.commit(1).unwrap();
-        }
+/// Loom cannot observe the bytes of the ring, so a loom `Cell` represents them in this test and the
+/// next. The cell panics if two accesses lack a happens-before relationship.
+#[test]
+fn a_commit_wakes_the_reader_and_hands_the_bytes_over() {
+    explore(|| {
+        let (mut writer, mut reader) = byte_queue(1);
+        let slot = Arc::new(Cell::new(0));
+
+        let readers_slot = Arc::clone(&slot);
+        let reading = thread::spawn(move || {
+            assert_eq!(reader.read().unwrap(), [1]);
+            assert_eq!(readers_slot.get(), 1);
+        });
+
+        slot.set(1);
+        write(&mut writer, 1).unwrap();
+        reading.join().unwrap();
     });
+}
 
-    for number in 1..=3_u8 {
-        assert_eq!(reader.read().unwrap(), [number]);
-        assert_eq!(slots[usize::from(number % 2)].get(), number);
-    }
-    assert_eq!(reader.read(), None);
-    writing.join().unwrap();
+#[test]
+fn freeing_a_frame_wakes_the_writer_and_hands_the_bytes_back() {
+    explore(|| {
+        let (mut writer, mut reader) = byte_queue(1);
+        let slot = Arc::new(Cell::new(1));
+        write(&mut writer, 1).unwrap();
+        write(&mut writer, 2).unwrap();
+        reader.read();
+
+        let writers_slot = Arc::clone(&slot);
+        let writing = thread::spawn(move || {
+            let _grant = writer.grant(1).unwrap();
+            writers_slot.set(3);
+        });
+
+        assert_eq!(slot.get(), 1);
+        reader.read();
+        writing.join().unwrap();
+    });
+}
+
+#[test]
+fn dropping_the_writer_wakes_the_reader_and_loses_no_frame() {
+    explore(|| {
+        let (mut writer, mut reader) = byte_queue(1);
+        let reading = thread::spawn(move || {
+            assert_eq!(reader.read().unwrap(), [1]);
+            assert_eq!(reader.read(), None);
+        });
+
+        write(&mut writer, 1).unwrap();
+        drop(writer);
+        reading.join().unwrap();
+    });
+}
+
+#[test]
+fn dropping_the_reader_wakes_the_writer() {
+    explore(|| {
+        let (mut writer, reader) = byte_queue(1);
+        write(&mut writer, 1).unwrap();
+        write(&mut writer, 2).unwrap();
+        let writing = thread::spawn(move || write(&mut writer, 3));
+
+        drop(reader);
+        assert_eq!(writing.join().unwrap(), Err(Disconnected));
+    });
 }

@@ -10,19 +10,14 @@
 extern crate interleave as parking_lot;
 extern crate self as std;
 
-// This crate serves as `std`, so that it can replace two functions in `std::thread`.
-use interleave::{cell, collections, error, fmt, mem, slice, sync, time};
+// This crate serves as `std`, so that it can replace a function in `std::thread`.
+use interleave::{cell, collections, error, fmt, mem, slice, sync};
 
-/// `fast.rs` yields before it parks and parks with a timeout, and both would hide a lost wakeup.
-/// The checker is sequentially consistent, so here the variant must work without either.
+/// `fast.rs` yields before it blocks. If that let the other thread run, it would rarely block.
 mod thread {
     pub use interleave::thread::*;
 
     pub fn yield_now() {}
-
-    pub fn park_timeout(_: std::time::Duration) {
-        park();
-    }
 }
 
 #[path = "."]
