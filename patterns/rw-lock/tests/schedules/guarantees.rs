@@ -101,3 +101,23 @@ fn writers_run_in_order_of_arrival() {
     });
     assert!(schedules > 20);
 }
+
+#[test]
+fn a_writer_that_writes_again_at_once_does_not_overtake_the_waiters() {
+    let schedules = holds(2, || {
+        let lock = Arc::new(RwLock::new(String::new()));
+        let (reader, writer) = lock.write(|_| {
+            let reader = enqueue(|| spawn_reader(&lock));
+            let writer = enqueue(|| spawn_writer(&lock, 'a'));
+            (reader, writer)
+        });
+        lock.write(|letters| {
+            assert_eq!(letters, "a", "the waiting writer was overtaken");
+            letters.push('b');
+        });
+
+        assert_eq!(reader.join().unwrap(), "", "the waiting reader was overtaken");
+        writer.join().unwrap();
+    });
+    assert!(schedules > 20);
+}

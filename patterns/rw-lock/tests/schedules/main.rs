@@ -4,19 +4,41 @@
 //! the variants are compiled from their source files so that the replacement applies to them.
 //! Every variant must pass the same tests, so `guarantees.rs` is compiled once per variant.
 //!
-//! `fast.rs` depends on weak memory orderings, which this checker does not model. It is checked
-//! with loom in `long-tests`.
+//! This checker does not model weak memory orderings. Loom checks those of `fast.rs` in
+//! `long-tests`.
 
 #![expect(clippy::duplicate_mod, reason = "the same tests run against every variant")]
 #![allow(unreachable_pub, reason = "the variants' public items are private here")]
 
-extern crate interleave as parking_lot;
 extern crate interleave as std;
+extern crate self as parking_lot;
+
+// This crate serves as `parking_lot`, because the checker has no model of its fair `RwLock`.
+use fair_lock::{RwLock, RwLockWriteGuard};
+use interleave::{Condvar, Mutex};
+
+mod fair_lock;
 
 #[path = "."]
 mod channel {
     mod guarantees;
     #[path = "../../src/channel.rs"]
+    pub mod variant;
+}
+
+#[path = "."]
+mod fast {
+    /// Replaces the thread-local in `fast.rs`, whose static counter would differ between runs.
+    macro_rules! thread_local {
+        ($($replaced:tt)*) => {
+            std::thread_local! {
+                static SHARD: usize = 0;
+            }
+        };
+    }
+
+    mod guarantees;
+    #[path = "../../src/fast.rs"]
     pub mod variant;
 }
 
