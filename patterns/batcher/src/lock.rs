@@ -5,14 +5,19 @@
 //!
 //! Each side waits on a [`Notify`]. A waiter registers with it *before* checking the state, so a
 //! change that happens right after the check still wakes it.
+//!
+//! Producers that find the batch full line up at a semaphore, which lets them through in order of
+//! arrival. The first slot of each batch is reserved for the producer at the front, so none of them
+//! starves. The other slots are open to all. Reserving those too would keep busy producers in the
+//! line forever, at the cost of a task switch for every item.
 
 use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::sync::Notify;
 use tokio::sync::mpsc::error::{SendError, TrySendError};
+use tokio::sync::{Notify, Semaphore};
 use tokio::task::coop::consume_budget;
 use tokio::time::{Instant, timeout};
 
@@ -55,6 +60,7 @@ pub fn batcher<T>(limits: Limits, size: fn(&T) -> usize) -> (Batcher<T>, Batches
         state: Mutex::new(state),
         wake_consumer: Notify::new(),
         wake_producers: Notify::new(),
+        turn: Semaphore::new(1),
     });
     (Batcher { shared: Arc::clone(&shared) }, Batches { shared })
 }
@@ -62,7 +68,9 @@ pub fn batcher<T>(limits: Limits, size: fn(&T) -> usize) -> (Batcher<T>, Batches
 impl<T> Batcher<T> {
     /// Adds an item, waiting while the batch is full.
     ///
-    /// Producers that wait are not served in any particular order.
+    /// Producers that wait are served in the order in which they arrived, and the first of them
+    /// starts the next batch. A waiting future that is neither polled nor dropped therefore holds
+    /// up the other producers.
     ///
     /// # Errors
     ///
@@ -75,14 +83,20 @@ impl<T> Batcher<T> {
         // Yield now and then, or a producer that never has to wait would starve other tasks.
         consume_budget().await;
 
+        let mut turn = None;
         loop {
             let batch_taken = self.shared.wake_producers.notified();
-            match self.try_add(item) {
+            match self.push(item, turn.is_some()) {
                 Ok(()) => return Ok(()),
                 Err(TrySendError::Closed(rejected)) => return Err(SendError(rejected)),
                 Err(TrySendError::Full(rejected)) => item = rejected,
             }
-            batch_taken.await;
+
+            if turn.is_some() {
+                batch_taken.await;
+            } else {
+                turn = Some(self.shared.turn.acquire().await.expect("it is never closed"));
+            }
         }
     }
 
@@ -90,19 +104,31 @@ impl<T> Batcher<T> {
     ///
     /// # Errors
     ///
-    /// Returns the item if the batch is full or [`Batches`] has been dropped.
+    /// Returns the item if the batch is full, if a waiting producer is about to start the next
+    /// batch, or if [`Batches`] has been dropped.
     pub fn try_add(&self, item: T) -> Result<(), TrySendError<T>> {
+        self.push(item, false)
+    }
+
+    /// Returns the number of items that have been added but not yet handed to the consumer.
+    pub fn queued(&self) -> usize {
+        self.shared.state.lock().batch.items.len()
+    }
+
+    fn push(&self, item: T, has_turn: bool) -> Result<(), TrySendError<T>> {
         let size = (self.shared.size)(&item);
 
         let mut state = self.shared.state.lock();
         if !state.has_consumer {
             return Err(TrySendError::Closed(item));
         }
-        if state.batch.is_full {
+
+        let is_first = state.batch.items.is_empty();
+        let is_reserved = is_first && !has_turn && self.shared.turn.available_permits() == 0;
+        if state.batch.is_full || is_reserved {
             return Err(TrySendError::Full(item));
         }
 
-        let is_first = state.batch.items.is_empty();
         let result = state.batch.push(item, size, self.shared.limits);
         let is_full = state.batch.is_full;
         drop(state);
@@ -112,11 +138,6 @@ impl<T> Batcher<T> {
             self.shared.wake_consumer.notify_one();
         }
         result
-    }
-
-    /// Returns the number of items that have been added but not yet handed to the consumer.
-    pub fn queued(&self) -> usize {
-        self.shared.state.lock().batch.items.len()
     }
 }
 
@@ -191,6 +212,8 @@ struct Shared<T> {
     wake_consumer: Notify,
     /// Notified when the batch is taken or the consumer is dropped.
     wake_producers: Notify,
+    /// Has one permit, which is held by the producer that has waited longest.
+    turn: Semaphore,
 }
 
 #[derive(Debug)]

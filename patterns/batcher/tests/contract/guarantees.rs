@@ -190,6 +190,43 @@ async fn one_more_batch_fills_during_a_write_and_then_producers_wait() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn waiting_producers_are_served_in_order_and_do_not_starve() {
+    let (batcher, mut batches) = with_limits(1, NO_LIMIT);
+    batcher.try_add(1).unwrap();
+    let mut first = spawn(batcher.add(2));
+    let mut second = spawn(batcher.add(3));
+    assert_pending!(first.poll());
+    assert_pending!(second.poll());
+
+    assert_eq!(next(&mut batches).await, Some(vec![1]));
+    assert_eq!(batcher.try_add(9), Err(TrySendError::Full(9)));
+    assert_pending!(spawn(batcher.add(9)).poll());
+    assert_pending!(second.poll());
+    assert_ready_eq!(first.poll(), Ok(()));
+
+    assert_eq!(next(&mut batches).await, Some(vec![2]));
+    assert_ready_eq!(second.poll(), Ok(()));
+}
+
+/// Otherwise busy producers would keep queuing behind each other, with a task switch per item.
+#[tokio::test(start_paused = true)]
+async fn capacity_that_the_waiters_do_not_need_is_free_for_others() {
+    let (batcher, mut batches) = with_limits(3, NO_LIMIT);
+    for item in 1..=3 {
+        batcher.try_add(item).unwrap();
+    }
+    let mut first = spawn(batcher.add(4));
+    let mut second = spawn(batcher.add(6));
+    assert_pending!(first.poll());
+    assert_pending!(second.poll());
+
+    assert_eq!(next(&mut batches).await, Some(vec![1, 2, 3]));
+    assert_ready_eq!(first.poll(), Ok(()));
+    assert_eq!(batcher.try_add(5), Ok(()));
+    assert_ready_eq!(second.poll(), Ok(()));
+}
+
+#[tokio::test(start_paused = true)]
 async fn queued_counts_items_until_the_consumer_gets_them() {
     let (batcher, mut batches) = with_limits(3, NO_LIMIT);
     assert_eq!(batcher.queued(), 0);

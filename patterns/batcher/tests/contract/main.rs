@@ -9,8 +9,6 @@
 use std::time::Duration;
 
 use tokio::sync::mpsc::error::TrySendError;
-use tokio_test::task::spawn;
-use tokio_test::{assert_pending, assert_ready_eq};
 
 #[path = "."]
 mod channel {
@@ -36,16 +34,4 @@ fn the_lock_variant_limits_the_queued_bytes() {
 
     assert_eq!(batcher.try_add(7), Err(TrySendError::Full(7)));
     assert_eq!(batcher.try_add(1), Err(TrySendError::Full(1)), "it would overtake the larger item");
-}
-
-#[tokio::test(start_paused = true)]
-async fn the_channel_variant_serves_waiting_producers_first() {
-    let limits = batcher::channel::Limits { items: 1, bytes: 10, age: Duration::MAX };
-    let (batcher, mut batches) = batcher::channel::batcher(limits, |_| 1);
-    batcher.try_add(1).unwrap();
-    let mut waiter = spawn(batcher.add(2));
-    assert_pending!(waiter.poll());
-
-    assert_ready_eq!(spawn(batches.next()).poll(), Some(vec![1]));
-    assert_eq!(batcher.try_add(3), Err(TrySendError::Full(3)));
 }
