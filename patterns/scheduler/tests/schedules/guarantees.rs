@@ -1,7 +1,7 @@
 //! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions. It
 //! returns the number of schedules, which each test checks to be sure that it explored something.
 
-use std::future::ready;
+use std::future::{pending, ready};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::time::Duration;
@@ -40,7 +40,8 @@ fn stop_waits_for_the_run_in_progress() {
 fn a_job_that_is_added_while_another_starts_is_not_missed() {
     let schedules = holds(2, || {
         let mut jobs = Scheduler::new();
-        jobs.every(HOUR, || ready(()));
+        // This run never ends, so it cannot cause a later wakeup that would hide a lost one.
+        jobs.every(HOUR, pending);
 
         let (sender, has_run) = oneshot::channel();
         let mut sender = Some(sender);
@@ -50,5 +51,5 @@ fn a_job_that_is_added_while_another_starts_is_not_missed() {
         });
         block_on(has_run).unwrap();
     });
-    assert!((100..50_000).contains(&schedules), "{schedules}");
+    assert!((10..50_000).contains(&schedules), "{schedules}");
 }
