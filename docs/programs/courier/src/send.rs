@@ -96,7 +96,9 @@ impl Receiver {
         // Not all at the same time, as only one may try.
         let answer = answer.map_err(|_| self.config.rest().mul_f64(0.5 + fastrand::f64() / 2.0))?;
         if let Verdict::Down(pause) = answer.verdict {
-            *self.free_from.lock() = Instant::now() + pause;
+            // Requests overlap, so a late failure must not shorten another one's `Retry-After`.
+            let mut free_from = self.free_from.lock();
+            *free_from = free_from.max(Instant::now() + pause);
         }
         Ok(answer)
     }
@@ -183,4 +185,95 @@ fn sign(keys: &[Key], id: &str, at: i64, body: &str) -> String {
 pub(crate) fn cause(error: &dyn Error) -> String {
     let own = || error.to_string().split(" (os error").next().unwrap_or_default().to_owned();
     error.source().map_or_else(own, cause)
+}
+
+/// With a `rest` that is shorter than the request timeout, the breaker's probes can overlap.
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use axum::Router;
+    use axum::response::{IntoResponse, Response};
+    use tokio::net::TcpListener;
+    use tokio::sync::{mpsc, oneshot};
+    use tokio::task::{JoinHandle, yield_now};
+
+    use super::*;
+
+    /// A receiver with an open circuit, whose requests the test answers by hand.
+    struct DeadReceiver {
+        receiver: Arc<Receiver>,
+        requests: mpsc::Receiver<oneshot::Sender<Response>>,
+    }
+
+    struct Request {
+        reply: oneshot::Sender<Response>,
+        delivery: JoinHandle<()>,
+    }
+
+    impl DeadReceiver {
+        async fn new() -> Self {
+            let (arrived, requests) = mpsc::channel(1);
+            let app = Router::new().fallback(async move || {
+                let (reply, response) = oneshot::channel::<Response>();
+                arrived.send(reply).await.unwrap();
+                response.await.unwrap()
+            });
+            let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let address = listener.local_addr().unwrap();
+            tokio::spawn(async { axum::serve(listener, app).await });
+
+            let config = format!("name = 'shop'\nurl = 'http://{address}'\nrest = 0.01");
+            let client = Client::builder().no_proxy().build().unwrap();
+            let receiver = Receiver::new(toml::from_str(&config).unwrap(), client).unwrap();
+            let mut dead = Self { receiver: Arc::new(receiver), requests };
+            for _ in 0..FAILURES {
+                dead.request().await.answer(StatusCode::BAD_GATEWAY).await;
+            }
+            assert!(dead.receiver.is_down());
+            dead
+        }
+
+        /// Tries to deliver a message until the breaker lets it through.
+        async fn request(&mut self) -> Request {
+            let receiver = Arc::clone(&self.receiver);
+            let delivery = tokio::spawn(async move {
+                while receiver.deliver(&Delivery::default()).await.is_err() {
+                    yield_now().await;
+                }
+            });
+            let reply = timeout(TURN, self.requests.recv()).await.expect("no request arrived");
+            Request { reply: reply.unwrap(), delivery }
+        }
+    }
+
+    impl Request {
+        async fn answer(self, response: impl IntoResponse) {
+            self.reply.send(response.into_response()).unwrap();
+            self.delivery.await.unwrap();
+        }
+    }
+
+    #[tokio::test]
+    async fn a_hanging_probe_neither_delays_nor_undoes_the_recovery() {
+        let mut dead = DeadReceiver::new().await;
+        let hanging = dead.request().await;
+        dead.request().await.answer(StatusCode::OK).await;
+        assert!(!dead.receiver.is_down());
+
+        hanging.answer(StatusCode::BAD_GATEWAY).await;
+        assert!(!dead.receiver.is_down());
+    }
+
+    #[tokio::test]
+    async fn a_late_failure_does_not_cancel_retry_after() {
+        let mut dead = DeadReceiver::new().await;
+        let hanging = dead.request().await;
+        let busy = (StatusCode::TOO_MANY_REQUESTS, [(header::RETRY_AFTER, "3600")]);
+        dead.request().await.answer(busy).await;
+        hanging.answer(StatusCode::BAD_GATEWAY).await;
+
+        let pause = dead.receiver.deliver(&Delivery::default()).await.err();
+        assert!(pause > Some(Duration::from_mins(59)), "the pause is {pause:?}");
+    }
 }
