@@ -34,7 +34,8 @@ fn app() -> Router {
     });
 
     // The last layer sees a request first. The breaker is innermost, so that neither overload nor
-    // a client's short deadline counts as a failure of the handlers' backend.
+    // a client's short deadline counts as a failure of the handlers' backend. The price is that
+    // only requests whose deadline is later than `call_timeout` can reveal a backend that hangs.
     Router::new()
         .route("/ok", get(async || "hello"))
         .route("/hangs", get(pending::<()>))
@@ -73,6 +74,7 @@ async fn limit_concurrency(
 
 /// Cancels the request at the client's deadline, or at the server's own if that is earlier.
 async fn enforce_deadline(mut request: Request, next: Next) -> Result<Response, StatusCode> {
+    // Longer than the breaker's `call_timeout`, or the breaker would never count a hanging call.
     let mut deadline = Deadline::after(Duration::from_secs(5));
     if let Some(header) = request.headers().get("grpc-timeout") {
         let requested = Deadline::from_header(header).map_err(|_| StatusCode::BAD_REQUEST)?;

@@ -31,8 +31,13 @@ pub struct Policy {
     /// busy service does not open it.
     pub failure_threshold: u32,
     /// How long a call may take before it is cancelled and counted as a failure.
+    ///
+    /// `Duration::MAX` turns the timeout off, for calls that have their own.
     pub call_timeout: Duration,
     /// How long an open circuit rejects calls before it lets a probe through.
+    ///
+    /// It is also the time between probes. If it is shorter than `call_timeout`, a probe can start
+    /// while an earlier one is still running, and the first to finish decides.
     pub cooldown: Duration,
 }
 
@@ -43,7 +48,8 @@ pub enum State {
     Closed,
     /// Calls are rejected until the cooldown is over.
     Open,
-    /// A probe has been let through, and other calls are rejected until it reports back.
+    /// A probe has been let through, and other calls are rejected until it finishes. If it has not
+    /// finished after another cooldown, the next call becomes a probe too.
     HalfOpen,
 }
 

@@ -55,8 +55,8 @@ impl Deadline {
     ///
     /// # Errors
     ///
-    /// If the deadline passes, in which case `future` is dropped. If it had already passed, `future`
-    /// is never polled, whereas tokio's `timeout_at` would poll it once.
+    /// If the deadline passes, in which case `future` is dropped. If it had already passed,
+    /// `future` is never polled, whereas tokio's `timeout_at` would poll it once.
     ///
     /// # Panics
     ///

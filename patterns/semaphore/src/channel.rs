@@ -53,6 +53,8 @@ impl Semaphore {
 
     /// Waits for `count` permits. Callers that arrive later wait too, even if they want fewer.
     ///
+    /// This takes time and memory in proportion to `count`, so do not use one permit per byte.
+    ///
     /// # Panics
     ///
     /// If `count` is more than the total, because the call would wait forever.

@@ -170,6 +170,24 @@ async fn a_probe_that_takes_longer_than_the_cooldown_still_closes_the_circuit() 
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_first_of_two_overlapping_probes_to_finish_decides() {
+    for (is_up, expected) in [(true, State::Closed), (false, State::Open)] {
+        let breaker = CircuitBreaker::new(NO_TIMEOUT);
+        open(&breaker).await;
+        sleep(COOLDOWN).await;
+
+        let mut slow_probe = spawn(call(&breaker, !is_up, COOLDOWN * 2));
+        assert_pending!(slow_probe.poll());
+        sleep(COOLDOWN).await;
+        assert_eq!(call(&breaker, is_up, SECOND).await, Ok(is_up));
+        assert_eq!(breaker.state(), expected);
+
+        assert_eq!(slow_probe.await, Ok(!is_up));
+        assert_eq!(breaker.state(), expected);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_result_from_before_the_last_state_change_is_ignored() {
     for is_up in [true, false] {
         let breaker = CircuitBreaker::new(NO_TIMEOUT);

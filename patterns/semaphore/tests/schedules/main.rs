@@ -26,3 +26,20 @@ mod lock {
 }
 
 mod mistakes;
+
+use interleave::{calls, in_turn};
+
+/// `in_turn` checks that two threads get results that some sequential order of the calls gives.
+/// The channel variant does not guarantee that, because it takes permits one at a time.
+#[test]
+fn every_call_is_atomic_in_the_lock_variant() {
+    let schedules = in_turn(
+        || lock::variant::Semaphore::new(2),
+        calls![
+            |semaphore| semaphore.try_acquire(),
+            |semaphore| semaphore.try_acquire_many(2),
+            |semaphore| semaphore.acquire_many_blocking(2),
+        ],
+    );
+    assert!(schedules > 50);
+}

@@ -8,7 +8,8 @@ use std::thread;
 use interleave::{fails, note};
 use tokio::sync::oneshot;
 
-use crate::lock::variant::Semaphore;
+// Both variants deadlock in the same way. This one gives the shorter trace.
+use crate::channel::variant::Semaphore;
 
 /// Two callers each need both permits of a semaphore, and acquire them one at a time.
 ///
