@@ -66,6 +66,8 @@ pub struct Lease<T> {
 impl<T: Send + 'static> JobQueue<T> {
     /// Creates an empty queue and spawns its dispatcher, which exits when the queue is dropped.
     ///
+    /// The current runtime must have timers enabled, as it does with `#[tokio::main]`.
+    ///
     /// # Panics
     ///
     /// If `capacity` or `max_attempts` is 0, if `capacity` exceeds `usize::MAX >> 3`, or if called
@@ -93,13 +95,16 @@ impl<T: Send + 'static> JobQueue<T> {
 
     /// Adds a job, waiting while the queue is full.
     ///
+    /// Callers that have to wait are admitted in order of arrival, whatever their priority.
+    ///
     /// # Panics
     ///
     /// If the runtime that the queue was created in has shut down.
     ///
     /// # Cancel safety
     ///
-    /// If the future is dropped before it completes, the job is dropped and was not added.
+    /// If the future is dropped before it completes, the job is dropped and was not added. A future
+    /// that is kept but not polled holds on to the slot that becomes free for it.
     pub async fn push(&self, priority: Priority, body: T) {
         let slot = self.slots.clone().reserve_owned().await.expect(DISPATCHER_GONE);
         self.dispatcher.send(Message::Push { priority, body, slot }).expect(DISPATCHER_GONE);

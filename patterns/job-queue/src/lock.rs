@@ -88,9 +88,12 @@ impl<T> JobQueue<T> {
 
     /// Adds a job, waiting while the queue is full.
     ///
+    /// Callers that have to wait are admitted in order of arrival, whatever their priority.
+    ///
     /// # Cancel safety
     ///
-    /// If the future is dropped before it completes, the job is dropped and was not added.
+    /// If the future is dropped before it completes, the job is dropped and was not added. A future
+    /// that is kept but not polled holds on to the slot that becomes free for it.
     pub async fn push(&self, priority: Priority, body: T) {
         let slots = Arc::clone(&self.shared.slots);
         let slot = slots.acquire_owned().await.expect("the semaphore is never closed");

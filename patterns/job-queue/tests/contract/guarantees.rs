@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::task::yield_now;
 use tokio::time::{Instant, advance, timeout};
-use tokio_test::{assert_pending, task::spawn};
+use tokio_test::{assert_pending, assert_ready, task::spawn};
 
 use super::variant::Priority::{High, Low, Normal};
 use super::variant::{JobQueue, Lease, Policy};
@@ -167,6 +167,20 @@ async fn try_push_does_not_overtake_a_waiting_push() {
 
     finish_next(&queue).await;
     assert_eq!(queue.try_push(High, 3), Err(3));
+}
+
+#[tokio::test(start_paused = true)]
+async fn waiting_pushes_are_admitted_in_order_of_arrival() {
+    let queue = with_capacity(1);
+    queue.push(Low, 1).await;
+    let mut first = spawn(queue.push(Low, 2));
+    let mut second = spawn(queue.push(High, 3));
+    assert_pending!(first.poll());
+    assert_pending!(second.poll());
+
+    finish_next(&queue).await;
+    assert_pending!(second.poll(), "the free slot is reserved for the first caller");
+    assert_ready!(first.poll());
 }
 
 #[tokio::test(start_paused = true)]

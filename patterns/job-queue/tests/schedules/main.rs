@@ -14,7 +14,13 @@ extern crate interleave as std;
 extern crate self as tokio;
 
 use interleave::models::time;
-use shuttle_tokio::{spawn, sync, task};
+use shuttle_tokio::{spawn, task};
+
+#[path = "."]
+mod sync {
+    pub use shuttle_tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc};
+    pub mod oneshot;
+}
 
 #[path = "."]
 mod channel {
