@@ -3,16 +3,17 @@
 use std::time::{Duration, Instant};
 
 use batcher::{channel, lock};
-use benches::{Contender, Scenario, settings};
-use criterion::{Criterion, criterion_group, criterion_main};
+use benches::{Contender, Scenario};
+use criterion::Criterion;
 use tokio::runtime::Runtime;
-use tokio::sync::mpsc;
-use tokio_stream::StreamExt;
-use tokio_stream::wrappers::ReceiverStream;
 
 const ITEMS: usize = 1_000;
 const BYTES: usize = 1 << 20;
 const AGE: Duration = Duration::from_secs(1);
+
+pub(crate) fn run(criterion: &mut Criterion) {
+    items(criterion);
+}
 
 /// `batcher/items` by tasks: tasks add numbers as fast as they can, and another takes them in
 /// batches of up to 1,000.
@@ -23,8 +24,10 @@ fn items(criterion: &mut Criterion) {
         let contenders = vec![
             contender("lock", &runtime, tasks, with_lock),
             contender("channel", &runtime, tasks, with_channel),
-            contender("chunks_timeout", &runtime, tasks, with_chunks_timeout),
-            contender("recv_many", &runtime, tasks, with_recv_many),
+            #[cfg(feature = "competitors")]
+            contender("chunks_timeout", &runtime, tasks, competitors::with_chunks_timeout),
+            #[cfg(feature = "competitors")]
+            contender("recv_many", &runtime, tasks, competitors::with_recv_many),
         ];
         scenario.compare(tasks, contenders);
     }
@@ -88,42 +91,48 @@ async fn with_channel(load: Load) -> usize {
     received
 }
 
-async fn with_chunks_timeout(load: Load) -> usize {
-    let items = ReceiverStream::new(spawn_senders(load));
-    let mut batches = Box::pin(items.chunks_timeout(ITEMS, AGE));
+#[cfg(feature = "competitors")]
+mod competitors {
+    use tokio::sync::mpsc;
+    use tokio_stream::StreamExt;
+    use tokio_stream::wrappers::ReceiverStream;
 
-    let mut received = 0;
-    while let Some(batch) = batches.next().await {
-        received += batch.len();
+    use super::{AGE, ITEMS, Load};
+
+    pub(super) async fn with_chunks_timeout(load: Load) -> usize {
+        let items = ReceiverStream::new(spawn_senders(load));
+        let mut batches = Box::pin(items.chunks_timeout(ITEMS, AGE));
+
+        let mut received = 0;
+        while let Some(batch) = batches.next().await {
+            received += batch.len();
+        }
+        received
     }
-    received
-}
 
-async fn with_recv_many(load: Load) -> usize {
-    let mut items = spawn_senders(load);
-    let mut batch = Vec::with_capacity(ITEMS);
+    pub(super) async fn with_recv_many(load: Load) -> usize {
+        let mut items = spawn_senders(load);
+        let mut batch = Vec::with_capacity(ITEMS);
 
-    let mut received = 0;
-    loop {
-        batch.clear();
-        match items.recv_many(&mut batch, ITEMS).await {
-            0 => return received,
-            count => received += count,
+        let mut received = 0;
+        loop {
+            batch.clear();
+            match items.recv_many(&mut batch, ITEMS).await {
+                0 => return received,
+                count => received += count,
+            }
         }
     }
-}
 
-fn spawn_senders(load: Load) -> mpsc::Receiver<usize> {
-    let (sender, receiver) = mpsc::channel(ITEMS);
-    for sender in vec![sender; load.tasks] {
-        tokio::spawn(async move {
-            for item in 0..load.items_per_task {
-                sender.send(item).await.expect("the consumer is running");
-            }
-        });
+    fn spawn_senders(load: Load) -> mpsc::Receiver<usize> {
+        let (sender, receiver) = mpsc::channel(ITEMS);
+        for sender in vec![sender; load.tasks] {
+            tokio::spawn(async move {
+                for item in 0..load.items_per_task {
+                    sender.send(item).await.expect("the consumer is running");
+                }
+            });
+        }
+        receiver
     }
-    receiver
 }
-
-criterion_group! { name = group; config = settings(); targets = items }
-criterion_main!(group);

@@ -3,19 +3,26 @@
 use std::future::ready;
 use std::time::{Duration, Instant};
 
-use benches::{Contender, Scenario, settings};
-use criterion::{Criterion, criterion_group, criterion_main};
+use benches::{Contender, Scenario};
+use criterion::Criterion;
 use deadline::Deadline;
 use tokio::runtime::Builder;
 use tokio::task::yield_now;
+#[cfg(feature = "competitors")]
 use tokio::time::timeout;
 
 const HOUR: Duration = Duration::from_hours(1);
+
+pub(crate) fn run(criterion: &mut Criterion) {
+    already_ready(criterion);
+    waits(criterion);
+}
 
 /// `deadline/ready` by tasks: a task runs a future that is ready at once.
 fn already_ready(criterion: &mut Criterion) {
     let contenders = vec![
         contender("deadline", async |deadline| deadline.run(ready(())).await.is_ok()),
+        #[cfg(feature = "competitors")]
         contender("tokio", async |_| timeout(HOUR, ready(())).await.is_ok()),
     ];
     Scenario::new(criterion, "deadline/ready").compare(1, contenders);
@@ -25,6 +32,7 @@ fn already_ready(criterion: &mut Criterion) {
 fn waits(criterion: &mut Criterion) {
     let contenders = vec![
         contender("deadline", async |deadline| deadline.run(yield_now()).await.is_ok()),
+        #[cfg(feature = "competitors")]
         contender("tokio", async |_| timeout(HOUR, yield_now()).await.is_ok()),
     ];
     Scenario::new(criterion, "deadline/waits").compare(1, contenders);
@@ -43,6 +51,3 @@ fn contender<'a>(name: &'static str, run: impl AsyncFn(Deadline) -> bool + 'a) -
         })
     })
 }
-
-criterion_group! { name = group; config = settings(); targets = already_ready, waits }
-criterion_main!(group);

@@ -1,25 +1,36 @@
 //! Compares the metrics variants with other crates, and measures the cost of false sharing.
 
 use std::hint::black_box;
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
-use benches::{Contender, Scenario, race, settings};
-use criterion::{Criterion, criterion_group, criterion_main};
+use benches::{Contender, Scenario, race};
+use criterion::Criterion;
 use metrics::{SECONDS, channel, fast, lock};
-use metrics_exporter_prometheus::PrometheusBuilder;
-use prometheus_client::metrics::counter::Counter;
-use prometheus_client::metrics::family::Family;
-use prometheus_client::metrics::histogram::Histogram;
+#[cfg(feature = "competitors")]
+use prometheus_client::metrics::{counter::Counter, family::Family, histogram::Histogram};
 
 const PATHS: [&str; 4] = ["/", "/users", "/orders", "/orders/items"];
+
+pub(crate) fn run(criterion: &mut Criterion) {
+    #[cfg(feature = "competitors")]
+    install_recorder();
+
+    count(criterion);
+    labels(criterion);
+    observe(criterion);
+    #[cfg(feature = "competitors")]
+    lines(criterion);
+}
 
 /// `metrics/count` by threads: all threads add to one counter through a handle.
 fn count(criterion: &mut Criterion) {
     let lock = lock::Metrics::default().counter("hits_total", &[]);
     let fast = fast::Metrics::default().counter("hits_total", &[]);
     let channel = channel::Metrics::default().counter("hits_total", &[]);
+    #[cfg(feature = "competitors")]
     let metrics_rs = metrics_rs::counter!("hits_total");
+    #[cfg(feature = "competitors")]
     let client = Counter::<u64>::default();
 
     let mut scenario = Scenario::new(criterion, "metrics/count");
@@ -28,7 +39,9 @@ fn count(criterion: &mut Criterion) {
             contender("lock", threads, |_| lock.add(1)),
             contender("fast", threads, |_| fast.add(1)),
             contender("channel", threads, |_| channel.add(1)),
+            #[cfg(feature = "competitors")]
             contender("metrics-rs", threads, |_| metrics_rs.increment(1)),
+            #[cfg(feature = "competitors")]
             contender("prometheus-client", threads, |_| {
                 client.inc();
             }),
@@ -42,6 +55,7 @@ fn labels(criterion: &mut Criterion) {
     let lock = lock::Metrics::default();
     let fast = fast::Metrics::default();
     let channel = channel::Metrics::default();
+    #[cfg(feature = "competitors")]
     let family = Family::<[(&str, String); 2], Counter>::default();
 
     let mut scenario = Scenario::new(criterion, "metrics/labels");
@@ -56,11 +70,13 @@ fn labels(criterion: &mut Criterion) {
             contender("channel", threads, |n| {
                 channel.counter("requests_total", &[("path", path(n)), ("status", "200")]).add(1);
             }),
+            #[cfg(feature = "competitors")]
             contender("metrics-rs", threads, |n| {
                 let path = path(n).to_owned();
                 metrics_rs::counter!("requests_total", "path" => path, "status" => "200")
                     .increment(1);
             }),
+            #[cfg(feature = "competitors")]
             contender("prometheus-client", threads, |n| {
                 let labels = [("path", path(n).to_owned()), ("status", "200".to_owned())];
                 family.get_or_create(&labels).inc();
@@ -79,6 +95,7 @@ fn path(n: u64) -> &'static str {
 fn observe(criterion: &mut Criterion) {
     let lock = lock::Metrics::default().histogram("request_seconds", &[], &SECONDS);
     let channel = channel::Metrics::default().histogram("request_seconds", &[], &SECONDS);
+    #[cfg(feature = "competitors")]
     let client = Histogram::new(SECONDS);
 
     let mut scenario = Scenario::new(criterion, "metrics/observe");
@@ -86,6 +103,7 @@ fn observe(criterion: &mut Criterion) {
         let contenders = vec![
             contender("lock", threads, |n| lock.observe(n as f64 / 100.0)),
             contender("channel", threads, |n| channel.observe(n as f64 / 100.0)),
+            #[cfg(feature = "competitors")]
             contender("prometheus-client", threads, |n| client.observe(n as f64 / 100.0)),
         ];
         scenario.compare(threads, contenders);
@@ -93,7 +111,10 @@ fn observe(criterion: &mut Criterion) {
 }
 
 /// `metrics/lines` by bytes: two threads update separate counters that are this far apart.
+#[cfg(feature = "competitors")]
 fn lines(criterion: &mut Criterion) {
+    use std::sync::atomic::{AtomicU64, AtomicUsize};
+
     #[repr(align(128))]
     struct Counters([AtomicU64; 32]);
     let counters = Counters([const { AtomicU64::new(0) }; 32]);
@@ -138,14 +159,8 @@ fn count_until(stop: &AtomicBool, count: impl Fn(u64)) -> u64 {
 }
 
 /// Installs the global recorder that the `metrics` crate from crates.io reports to.
-fn install(_: &mut Criterion) {
-    let recorder = PrometheusBuilder::new().build_recorder();
+#[cfg(feature = "competitors")]
+fn install_recorder() {
+    let recorder = metrics_exporter_prometheus::PrometheusBuilder::new().build_recorder();
     metrics_rs::set_global_recorder(recorder).expect("no recorder is installed yet");
 }
-
-criterion_group! {
-    name = all;
-    config = settings();
-    targets = install, count, labels, observe, lines
-}
-criterion_main!(all);

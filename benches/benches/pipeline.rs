@@ -1,16 +1,19 @@
 //! Compares the pipeline's variants with stages built by hand on the channels of other crates.
 
-use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
-use std::{iter, thread};
 
-use benches::{Contender, Scenario, settings};
-use criterion::{Criterion, criterion_group, criterion_main};
+use benches::{Contender, Scenario};
+use criterion::Criterion;
 
 type Numbers = Box<dyn Iterator<Item = u64> + Send>;
 
 /// The number of results that each stage can buffer.
 const CAPACITY: usize = 1_024;
+
+pub(crate) fn run(criterion: &mut Criterion) {
+    handoff(criterion);
+    work(criterion);
+}
 
 /// `pipeline/handoff` by stages: time per number that passes through single-threaded stages, each
 /// of which adds one to it.
@@ -31,8 +34,10 @@ fn handoff(criterion: &mut Criterion) {
             vec![
                 contender("lock", |input| lock(input, 1, add_one)),
                 contender("channel", |input| channel(input, 1, add_one)),
-                contender("crossfire", crossfire_add_one),
-                contender("crossbeam", crossbeam_add_one),
+                #[cfg(feature = "competitors")]
+                contender("crossfire", competitors::crossfire_add_one),
+                #[cfg(feature = "competitors")]
+                contender("crossbeam", competitors::crossbeam_add_one),
             ],
         );
     }
@@ -54,7 +59,8 @@ fn work(criterion: &mut Criterion) {
             vec![
                 contender("lock", |input, workers| lock(input, workers, compute)),
                 contender("channel", |input, workers| channel(input, workers, compute)),
-                contender("crossbeam", crossbeam_compute),
+                #[cfg(feature = "competitors")]
+                contender("crossbeam", competitors::crossbeam_compute),
             ],
         );
     }
@@ -70,58 +76,6 @@ fn channel(input: Numbers, workers: usize, work: fn(u64) -> u64) -> Numbers {
     let work = move |number| Ok::<_, ()>(work(number));
     let results = pipeline::channel::stage(input.map(Ok), workers, CAPACITY, work);
     Box::new(results.map(Result::unwrap))
-}
-
-fn crossfire_add_one(input: Numbers) -> Numbers {
-    let (sender, receiver) = crossfire::spsc::bounded_blocking(CAPACITY);
-    thread::spawn(move || {
-        for number in input {
-            sender.send(add_one(number)).unwrap();
-        }
-    });
-    Box::new(iter::from_fn(move || receiver.recv().ok()))
-}
-
-fn crossbeam_add_one(input: Numbers) -> Numbers {
-    let (sender, receiver) = crossbeam_channel::bounded(CAPACITY);
-    thread::spawn(move || {
-        for number in input {
-            sender.send(add_one(number)).unwrap();
-        }
-    });
-    Box::new(receiver.into_iter())
-}
-
-/// Puts the workers between two channels, and lets the consumer restore the order.
-fn crossbeam_compute(input: Numbers, workers: usize) -> Numbers {
-    let (job_sender, jobs) = crossbeam_channel::bounded(CAPACITY);
-    let (result_sender, results) = crossbeam_channel::bounded(CAPACITY);
-    thread::spawn(move || {
-        for job in input.enumerate() {
-            job_sender.send(job).unwrap();
-        }
-    });
-    for _ in 0..workers {
-        let jobs = jobs.clone();
-        let result_sender = result_sender.clone();
-        thread::spawn(move || {
-            for (index, number) in jobs {
-                result_sender.send((index, compute(number))).unwrap();
-            }
-        });
-    }
-
-    let mut out_of_order = BTreeMap::new();
-    let mut next_index = 0;
-    Box::new(iter::from_fn(move || {
-        while !out_of_order.contains_key(&next_index) {
-            let (index, result) = results.recv().ok()?;
-            out_of_order.insert(index, result);
-        }
-        let result = out_of_order.remove(&next_index);
-        next_index += 1;
-        result
-    }))
 }
 
 fn add_one(number: u64) -> u64 {
@@ -155,5 +109,62 @@ fn measure(mut results: Numbers, count: u64, expected: impl Fn(u64) -> u64) -> D
     elapsed
 }
 
-criterion_group! { name = pipeline; config = settings(); targets = handoff, work }
-criterion_main!(pipeline);
+#[cfg(feature = "competitors")]
+mod competitors {
+    use std::collections::BTreeMap;
+    use std::{iter, thread};
+
+    use super::{CAPACITY, Numbers, add_one, compute};
+
+    pub(super) fn crossfire_add_one(input: Numbers) -> Numbers {
+        let (sender, receiver) = crossfire::spsc::bounded_blocking(CAPACITY);
+        thread::spawn(move || {
+            for number in input {
+                sender.send(add_one(number)).unwrap();
+            }
+        });
+        Box::new(iter::from_fn(move || receiver.recv().ok()))
+    }
+
+    pub(super) fn crossbeam_add_one(input: Numbers) -> Numbers {
+        let (sender, receiver) = crossbeam_channel::bounded(CAPACITY);
+        thread::spawn(move || {
+            for number in input {
+                sender.send(add_one(number)).unwrap();
+            }
+        });
+        Box::new(receiver.into_iter())
+    }
+
+    /// Puts the workers between two channels, and lets the consumer restore the order.
+    pub(super) fn crossbeam_compute(input: Numbers, workers: usize) -> Numbers {
+        let (job_sender, jobs) = crossbeam_channel::bounded(CAPACITY);
+        let (result_sender, results) = crossbeam_channel::bounded(CAPACITY);
+        thread::spawn(move || {
+            for job in input.enumerate() {
+                job_sender.send(job).unwrap();
+            }
+        });
+        for _ in 0..workers {
+            let jobs = jobs.clone();
+            let result_sender = result_sender.clone();
+            thread::spawn(move || {
+                for (index, number) in jobs {
+                    result_sender.send((index, compute(number))).unwrap();
+                }
+            });
+        }
+
+        let mut out_of_order = BTreeMap::new();
+        let mut next_index = 0;
+        Box::new(iter::from_fn(move || {
+            while !out_of_order.contains_key(&next_index) {
+                let (index, result) = results.recv().ok()?;
+                out_of_order.insert(index, result);
+            }
+            let result = out_of_order.remove(&next_index);
+            next_index += 1;
+            result
+        }))
+    }
+}

@@ -4,14 +4,18 @@ use std::convert::Infallible;
 use std::hint::black_box;
 use std::time::{Duration, Instant};
 
-use benches::{Contender, Scenario, settings};
-use criterion::{Criterion, criterion_group, criterion_main};
-use deadpool::managed::{self, Manager, Metrics, RecycleResult};
+use benches::{Contender, Scenario};
+use criterion::Criterion;
 use pool::{channel, lock};
 use tokio::runtime::Runtime;
 use tokio::task::{JoinSet, yield_now};
 
 const MAX_SIZE: usize = 4;
+
+pub(crate) fn run(criterion: &mut Criterion) {
+    borrow(criterion);
+    buffers(criterion);
+}
 
 /// Measures one of this recipe's variants. They have the same methods but no trait in common.
 macro_rules! measure_variant {
@@ -38,7 +42,8 @@ fn borrow(criterion: &mut Criterion) {
         let contenders = vec![
             Contender::new("lock", measure_variant!(lock, &runtime, tasks)),
             Contender::new("channel", measure_variant!(channel, &runtime, tasks)),
-            Contender::new("deadpool", measure_deadpool(&runtime, tasks)),
+            #[cfg(feature = "competitors")]
+            Contender::new("deadpool", competitors::measure_deadpool(&runtime, tasks)),
         ];
         scenario.compare(tasks as usize, contenders);
     }
@@ -64,16 +69,11 @@ fn buffers(criterion: &mut Criterion) {
             }
         });
 
-        let allocated = measure(&runtime, 1, move |iterations| async move {
-            for _ in 0..iterations {
-                let mut buffer = Vec::with_capacity(kib * 1024);
-                buffer.push(1_u8);
-                black_box(buffer);
-            }
-        });
-
-        let contenders =
-            vec![Contender::new("lock", pooled), Contender::new("with_capacity", allocated)];
+        let contenders = vec![
+            Contender::new("lock", pooled),
+            #[cfg(feature = "competitors")]
+            Contender::new("with_capacity", competitors::measure_allocator(&runtime, kib)),
+        ];
         scenario.compare(kib, contenders);
     }
 }
@@ -104,34 +104,53 @@ fn measure<Task: Future<Output = ()> + Send + 'static>(
     }
 }
 
-fn measure_deadpool(runtime: &Runtime, tasks: u64) -> impl Fn(u64) -> Duration {
-    let builder = managed::Pool::<Numbers>::builder(Numbers).max_size(MAX_SIZE);
-    let pool = builder.build().expect("the configuration is valid");
-    measure(runtime, tasks, move |iterations| {
-        let pool = pool.clone();
-        async move {
+#[cfg(feature = "competitors")]
+mod competitors {
+    use std::convert::Infallible;
+    use std::hint::black_box;
+    use std::time::Duration;
+
+    use deadpool::managed::{self, Manager, Metrics, RecycleResult};
+    use tokio::runtime::Runtime;
+
+    use super::{MAX_SIZE, measure, work};
+
+    pub(super) fn measure_allocator(runtime: &Runtime, kib: usize) -> impl Fn(u64) -> Duration {
+        measure(runtime, 1, move |iterations| async move {
             for _ in 0..iterations {
-                let mut number = pool.get().await.expect("nothing fails");
-                work(&mut number).await.expect("nothing fails");
+                let mut buffer = Vec::with_capacity(kib * 1024);
+                buffer.push(1_u8);
+                black_box(buffer);
             }
+        })
+    }
+
+    pub(super) fn measure_deadpool(runtime: &Runtime, tasks: u64) -> impl Fn(u64) -> Duration {
+        let builder = managed::Pool::<Numbers>::builder(Numbers).max_size(MAX_SIZE);
+        let pool = builder.build().expect("the configuration is valid");
+        measure(runtime, tasks, move |iterations| {
+            let pool = pool.clone();
+            async move {
+                for _ in 0..iterations {
+                    let mut number = pool.get().await.expect("nothing fails");
+                    work(&mut number).await.expect("nothing fails");
+                }
+            }
+        })
+    }
+
+    struct Numbers;
+
+    impl Manager for Numbers {
+        type Type = u64;
+        type Error = Infallible;
+
+        async fn create(&self) -> Result<u64, Infallible> {
+            Ok(0)
         }
-    })
-}
 
-struct Numbers;
-
-impl Manager for Numbers {
-    type Type = u64;
-    type Error = Infallible;
-
-    async fn create(&self) -> Result<u64, Infallible> {
-        Ok(0)
-    }
-
-    async fn recycle(&self, _: &mut u64, _: &Metrics) -> RecycleResult<Infallible> {
-        Ok(())
+        async fn recycle(&self, _: &mut u64, _: &Metrics) -> RecycleResult<Infallible> {
+            Ok(())
+        }
     }
 }
-
-criterion_group! { name = all; config = settings(); targets = borrow, buffers }
-criterion_main!(all);

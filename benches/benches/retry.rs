@@ -5,9 +5,10 @@ use std::future::{Ready, ready};
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
+#[cfg(feature = "competitors")]
 use backon::{ExponentialBuilder, Retryable};
-use benches::{Contender, Scenario, race, settings};
-use criterion::{Criterion, criterion_group, criterion_main};
+use benches::{Contender, Scenario, race};
+use criterion::Criterion;
 use futures_util::FutureExt;
 use futures_util::future::join_all;
 use retry::{Next, Policy, Retry};
@@ -23,6 +24,11 @@ const POLICY: Policy = Policy {
     budget_percent: 400,
 };
 
+pub(crate) fn run(criterion: &mut Criterion) {
+    succeeds(criterion);
+    recovers(criterion);
+}
+
 /// `retry/succeeds` by threads: threads make calls that succeed immediately; backon has no budget
 /// for them to share.
 fn succeeds(criterion: &mut Criterion) {
@@ -33,6 +39,7 @@ fn succeeds(criterion: &mut Criterion) {
     for threads in [1, 2] {
         let contenders = vec![
             on_threads("retry", threads, || retry.run(succeed, classify).now_or_never()),
+            #[cfg(feature = "competitors")]
             on_threads("backon", threads, || succeed.retry(backon_policy()).now_or_never()),
         ];
         scenario.compare(threads, contenders);
@@ -45,11 +52,13 @@ fn recovers(criterion: &mut Criterion) {
     let retry = Retry::new(POLICY);
     let contenders = vec![
         in_tasks("retry", async |service| retry.run(|| service.call(), classify).await),
+        #[cfg(feature = "competitors")]
         in_tasks("backon", async |service| (|| service.call()).retry(backon_policy()).await),
     ];
     Scenario::new(criterion, "retry/recovers").compare(TASKS as usize, contenders);
 }
 
+#[cfg(feature = "competitors")]
 fn backon_policy() -> ExponentialBuilder {
     ExponentialBuilder::default().with_min_delay(MILLISECOND / 2).with_jitter().with_max_times(4)
 }
@@ -111,10 +120,3 @@ impl Service {
         ready(if was_called { Ok(()) } else { Err(()) })
     }
 }
-
-criterion_group! {
-    name = all;
-    config = settings();
-    targets = succeeds, recovers
-}
-criterion_main!(all);

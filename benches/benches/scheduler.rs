@@ -6,19 +6,21 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
-use benches::{Contender, Scenario, settings};
+use benches::{Contender, Scenario};
 use chrono::Utc;
-use criterion::{Criterion, criterion_group, criterion_main};
+use criterion::Criterion;
 use scheduler::{channel, lock};
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::{Notify, mpsc};
-use tokio::task::JoinSet;
-use tokio::time::{MissedTickBehavior, interval};
-use tokio_cron_scheduler::{Job, JobScheduler};
 
 const MILLISECOND: Duration = Duration::from_millis(1);
 const JOBS: usize = 10_000;
 const EVERY_SECOND: &str = "* * * * * *";
+
+pub(crate) fn run(criterion: &mut Criterion) {
+    runs(criterion);
+    late(criterion);
+}
 
 /// `scheduler/runs` by jobs: the time per run when more jobs are due than one thread can run.
 fn runs(criterion: &mut Criterion) {
@@ -39,21 +41,8 @@ fn runs(criterion: &mut Criterion) {
             }
             jobs
         }),
-        time_per_run("tokio interval", |counter| {
-            let mut jobs = JoinSet::new();
-            for _ in 0..JOBS {
-                let counter = Arc::clone(counter);
-                jobs.spawn(async move {
-                    let mut ticks = interval(MILLISECOND);
-                    ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
-                    loop {
-                        ticks.tick().await;
-                        counter.count_run().await;
-                    }
-                });
-            }
-            jobs
-        }),
+        #[cfg(feature = "competitors")]
+        time_per_run("tokio interval", competitors::start_intervals),
     ];
     Scenario::new(criterion, "scheduler/runs").compare(JOBS, contenders);
 }
@@ -115,14 +104,8 @@ fn late(criterion: &mut Criterion) {
             jobs.cron(EVERY_SECOND, Utc::now, work).expect("the expression is valid");
             jobs
         }),
-        lateness("tokio-cron-scheduler", async |sender| {
-            let jobs = JobScheduler::new().await.expect("failed to create the scheduler");
-            let job =
-                Job::new_async(EVERY_SECOND, move |_, _| Box::pin(send_lateness(sender.clone())));
-            jobs.add(job.expect("the expression is valid")).await.expect("failed to add the job");
-            jobs.start().await.expect("failed to start the scheduler");
-            jobs
-        }),
+        #[cfg(feature = "competitors")]
+        lateness("tokio-cron-scheduler", competitors::start_cron_job),
     ];
     Scenario::new(criterion, "scheduler/late").compare(1, contenders);
 }
@@ -151,5 +134,39 @@ fn lateness<'a, Jobs>(
     })
 }
 
-criterion_group! { name = group; config = settings().sample_size(10); targets = runs, late }
-criterion_main!(group);
+#[cfg(feature = "competitors")]
+mod competitors {
+    use std::sync::Arc;
+    use std::time::Duration;
+
+    use tokio::sync::mpsc;
+    use tokio::task::JoinSet;
+    use tokio::time::{MissedTickBehavior, interval};
+    use tokio_cron_scheduler::{Job, JobScheduler};
+
+    use super::{Counter, EVERY_SECOND, JOBS, MILLISECOND, send_lateness};
+
+    pub(super) fn start_intervals(counter: &Arc<Counter>) -> JoinSet<()> {
+        let mut jobs = JoinSet::new();
+        for _ in 0..JOBS {
+            let counter = Arc::clone(counter);
+            jobs.spawn(async move {
+                let mut ticks = interval(MILLISECOND);
+                ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
+                loop {
+                    ticks.tick().await;
+                    counter.count_run().await;
+                }
+            });
+        }
+        jobs
+    }
+
+    pub(super) async fn start_cron_job(sender: mpsc::Sender<Duration>) -> JobScheduler {
+        let jobs = JobScheduler::new().await.expect("failed to create the scheduler");
+        let job = Job::new_async(EVERY_SECOND, move |_, _| Box::pin(send_lateness(sender.clone())));
+        jobs.add(job.expect("the expression is valid")).await.expect("failed to add the job");
+        jobs.start().await.expect("failed to start the scheduler");
+        jobs
+    }
+}

@@ -1,11 +1,12 @@
 //! Compares the semaphore's variants with tokio and async-lock.
 
+#[cfg(feature = "competitors")]
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
-use benches::{Contender, Scenario, race, settings};
-use criterion::{Criterion, criterion_group, criterion_main};
+use benches::{Contender, Scenario, race};
+use criterion::Criterion;
 use futures_util::FutureExt;
 use semaphore::{channel, lock};
 use tokio::runtime::{Builder, Runtime};
@@ -13,16 +14,26 @@ use tokio::task::{LocalSet, yield_now};
 
 const TASKS: u64 = 64;
 
+pub(crate) fn run(criterion: &mut Criterion) {
+    free(criterion);
+    tasks(criterion);
+    threads(criterion);
+}
+
 /// `semaphore/free` by tasks: one task acquires an available permit and releases it.
 fn free(criterion: &mut Criterion) {
     let lock = lock::Semaphore::new(4);
     let channel = channel::Semaphore::new(4);
+    #[cfg(feature = "competitors")]
     let tokio = Arc::new(tokio::sync::Semaphore::new(4));
+    #[cfg(feature = "competitors")]
     let async_lock = Arc::new(async_lock::Semaphore::new(4));
     let contenders = vec![
         one_task("lock", async || lock.acquire().await),
         one_task("channel", async || channel.acquire().await),
+        #[cfg(feature = "competitors")]
         one_task("tokio", async || Arc::clone(&tokio).acquire_owned().await.unwrap()),
+        #[cfg(feature = "competitors")]
         one_task("async-lock", async || async_lock.acquire_arc().await),
     ];
     Scenario::new(criterion, "semaphore/free").compare(1, contenders);
@@ -33,12 +44,16 @@ fn free(criterion: &mut Criterion) {
 fn tasks(criterion: &mut Criterion) {
     let lock = lock::Semaphore::new(4);
     let channel = channel::Semaphore::new(4);
+    #[cfg(feature = "competitors")]
     let tokio = Arc::new(tokio::sync::Semaphore::new(4));
+    #[cfg(feature = "competitors")]
     let async_lock = Arc::new(async_lock::Semaphore::new(4));
     let contenders = vec![
         many_tasks("lock", async move || lock.acquire().await),
         many_tasks("channel", async move || channel.acquire().await),
+        #[cfg(feature = "competitors")]
         many_tasks("tokio", async move || Arc::clone(&tokio).acquire_owned().await.unwrap()),
+        #[cfg(feature = "competitors")]
         many_tasks("async-lock", async move || async_lock.acquire_arc().await),
     ];
     Scenario::new(criterion, "semaphore/tasks").compare(TASKS as usize, contenders);
@@ -48,13 +63,18 @@ fn tasks(criterion: &mut Criterion) {
 fn threads(criterion: &mut Criterion) {
     let lock = lock::Semaphore::new(1);
     let channel = channel::Semaphore::new(1);
+    #[cfg(feature = "competitors")]
     let tokio = tokio::sync::Semaphore::new(1);
+    #[cfg(feature = "competitors")]
     let async_lock = async_lock::Semaphore::new(1);
+    #[cfg(feature = "competitors")]
     let runtime = runtime();
     let contenders = vec![
         many_threads("lock", || lock.acquire_blocking()),
         many_threads("channel", || channel.acquire_blocking()),
+        #[cfg(feature = "competitors")]
         many_threads("tokio", || runtime.handle().block_on(tokio.acquire())),
+        #[cfg(feature = "competitors")]
         many_threads("async-lock", || async_lock.acquire_blocking()),
     ];
     Scenario::new(criterion, "semaphore/threads").compare(4, contenders);
@@ -117,6 +137,3 @@ fn many_threads<'a, P>(name: &'static str, acquire: impl Fn() -> P + Sync + 'a) 
         run.time_of(operations)
     })
 }
-
-criterion_group! { name = group; config = settings(); targets = free, tasks, threads }
-criterion_main!(group);

@@ -4,18 +4,25 @@ use std::hint::black_box;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
-use benches::{Contender, Scenario, race, settings};
-use criterion::{Criterion, criterion_group, criterion_main};
+use benches::{Contender, Scenario, race};
+use criterion::Criterion;
 use shutdown::{channel, lock};
 use tokio::runtime::Builder;
 use tokio::task::yield_now;
-use tokio_util::sync::CancellationToken;
-use tokio_util::task::TaskTracker;
+#[cfg(feature = "competitors")]
+use tokio_util::{sync::CancellationToken, task::TaskTracker};
+
+pub(crate) fn run(criterion: &mut Criterion) {
+    check(criterion);
+    run_until_stopped(criterion);
+    spawn(criterion);
+}
 
 /// `shutdown/check` by threads: threads check whether it is time to stop, and it is not.
 fn check(criterion: &mut Criterion) {
     let lock = lock::Shutdown::new();
     let channel = channel::Shutdown::new();
+    #[cfg(feature = "competitors")]
     let token = CancellationToken::new();
 
     let mut scenario = Scenario::new(criterion, "shutdown/check");
@@ -23,6 +30,7 @@ fn check(criterion: &mut Criterion) {
         let contenders = vec![
             on_threads("lock", threads, || lock.is_stopping()),
             on_threads("channel", threads, || channel.is_stopping()),
+            #[cfg(feature = "competitors")]
             on_threads("tokio-util", threads, || token.is_cancelled()),
         ];
         scenario.compare(threads, contenders);
@@ -51,14 +59,16 @@ fn on_threads<'a>(
 }
 
 /// `shutdown/run` by tasks: a task yields once while it also waits for the stop signal.
-fn run(criterion: &mut Criterion) {
+fn run_until_stopped(criterion: &mut Criterion) {
     let lock = lock::Shutdown::new();
     let channel = channel::Shutdown::new();
+    #[cfg(feature = "competitors")]
     let token = CancellationToken::new();
 
     let contenders = vec![
         in_one_task("lock", async || lock.run(yield_now()).await),
         in_one_task("channel", async || channel.run(yield_now()).await),
+        #[cfg(feature = "competitors")]
         in_one_task("tokio-util", async || token.run_until_cancelled(yield_now()).await),
     ];
     Scenario::new(criterion, "shutdown/run").compare(1, contenders);
@@ -68,11 +78,13 @@ fn run(criterion: &mut Criterion) {
 fn spawn(criterion: &mut Criterion) {
     let lock = lock::Shutdown::new();
     let channel = channel::Shutdown::new();
+    #[cfg(feature = "competitors")]
     let tracker = TaskTracker::new();
 
     let contenders = vec![
         in_one_task("lock", async || lock.spawn("task", async {}).await.ok()),
         in_one_task("channel", async || channel.spawn("task", async {}).await.ok()),
+        #[cfg(feature = "competitors")]
         in_one_task("tokio-util", async || tracker.spawn(async {}).await.ok()),
     ];
     Scenario::new(criterion, "shutdown/spawn").compare(1, contenders);
@@ -94,6 +106,3 @@ fn in_one_task<'a>(
         })
     })
 }
-
-criterion_group! { name = group; config = settings(); targets = check, run, spawn }
-criterion_main!(group);

@@ -24,7 +24,7 @@ const FIRST: [&str; 4] = [
     "docs/book/src/symptoms.md",
     "docs/book/src/from-go.md",
 ];
-const LAST: [&str; 24] = [
+const LAST: [&str; 25] = [
     "docs/book/src/scheduler.md",
     "docs/book/src/lab.md",
     "docs/book/src/channels.md",
@@ -35,6 +35,7 @@ const LAST: [&str; 24] = [
     "docs/programs/engines/README.md",
     "docs/book/src/faults.md",
     "docs/book/src/found.md",
+    "benches/README.md",
     "docs/book/src/measured.md",
     "docs/programs/uptime/README.md",
     "docs/programs/courier/README.md",

@@ -20,17 +20,35 @@ pub(crate) fn run(root: &Path, recipes: &[&str]) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Where a recipe's benchmark is, and how to run it.
+struct Benchmark {
+    /// The arguments that select its package and features.
+    package: &'static [&'static str],
+    target: String,
+    source: String,
+}
+
+impl Benchmark {
+    fn find(root: &Path, recipe: &str) -> anyhow::Result<Self> {
+        let module = root.join(format!("benches/benches/{}.rs", recipe.replace('-', "_")));
+        if let Ok(source) = fs::read_to_string(module) {
+            let package = &["--package=benches", "--features=competitors"];
+            return Ok(Self { package, target: "recipes".to_owned(), source });
+        }
+
+        let program = root.join(format!("benches/consensus/benches/{recipe}.rs"));
+        let Ok(source) = fs::read_to_string(program) else { bail!("it has no benchmark") };
+        Ok(Self { package: &["--package=benches-consensus"], target: recipe.to_owned(), source })
+    }
+}
+
 fn measure(root: &Path, recipe: &str) -> anyhow::Result<()> {
-    let packages = [("benches", "benches"), ("benches-consensus", "benches/consensus")];
-    let file = |folder: &str| root.join(folder).join("benches").join(recipe).with_extension("rs");
-    let Some((package, folder)) = packages.into_iter().find(|(_, it)| file(it).is_file()) else {
-        bail!("it has no benchmark");
-    };
-    let source = fs::read_to_string(file(folder))?;
+    let benchmark = Benchmark::find(root, recipe)?;
+    let source = &benchmark.source;
     let mut points: Vec<Point> = Vec::new();
     for round in 0..ROUNDS {
         eprintln!("{recipe}: round {} of {ROUNDS}", round + 1);
-        for new in bench(root, package, recipe, round)? {
+        for new in bench(root, &benchmark, recipe, round)? {
             match points.iter_mut().find(|it| it.id() == new.id()) {
                 Some(point) => point.rounds.extend(new.rounds),
                 None => points.push(new),
@@ -41,14 +59,15 @@ fn measure(root: &Path, recipe: &str) -> anyhow::Result<()> {
     let place = |text: &str| source.find(text).unwrap_or(usize::MAX);
     points.sort_by_cached_key(|it| {
         let scenario = place(&format!("/// `{recipe}/{}` by", it.scenario));
-        (scenario, it.parameter, place(&format!("\"{}\"", it.contender)))
+        let is_competitor = !is_ours(root, recipe, &it.contender);
+        (scenario, it.parameter, is_competitor, place(&format!("\"{}\"", it.contender)))
     });
-    let scenarios = scenarios(&source, recipe);
+    let scenarios = scenarios(source, recipe);
     let is_known = |it: &Point| scenarios.iter().any(|scenario| scenario.name == it.scenario);
     points.retain(is_known);
     ensure!(!points.is_empty(), "it does not say what it measures, as those beside it do");
     let (date, machine) = (said(root, "date", &["-u", "+%F"])?.trim().to_owned(), machine());
-    let head = Head { date, machine, versions: versions(root, package, &source)?, scenarios };
+    let head = Head { date, machine, versions: versions(root, &benchmark)?, scenarios };
     let record = Record { head, points };
     record.save(root, recipe)?;
     let is_ours = |name: &str| is_ours(root, recipe, name);
@@ -59,12 +78,18 @@ fn measure(root: &Path, recipe: &str) -> anyhow::Result<()> {
 }
 
 /// Runs all of it once, in this round's order, and reads the medians.
-fn bench(root: &Path, package: &str, recipe: &str, round: usize) -> anyhow::Result<Vec<Point>> {
+fn bench(
+    root: &Path,
+    benchmark: &Benchmark,
+    recipe: &str,
+    round: usize,
+) -> anyhow::Result<Vec<Point>> {
     let results = tempfile::tempdir()?;
     let mut cargo = cargo(root);
-    cargo.args(["bench", "--package", package, "--bench", recipe, "--", "--quiet", "--noplot"]);
+    cargo.arg("bench").args(benchmark.package).args(["--bench", &benchmark.target]);
+    cargo.args(["--", recipe, "--quiet", "--noplot"]);
     cargo.env("COOKBOOK_ROUND", round.to_string()).env("CRITERION_HOME", results.path());
-    ensure!(cargo.status()?.success(), "`cargo bench -p {package} --bench {recipe}` failed");
+    ensure!(cargo.status()?.success(), "its benchmark failed");
     let files = book::files(results.path())?.into_iter();
     let found = files.filter(|it| it.ends_with("new/estimates.json")).map(|file| {
         let json = |file| anyhow::Ok(serde_json::from_str::<Value>(&fs::read_to_string(file)?)?);
@@ -103,14 +128,16 @@ fn machine() -> String {
 }
 
 /// The compiler, and those dependencies of the benchmark that its source names.
-fn versions(root: &Path, package: &str, source: &str) -> anyhow::Result<Vec<String>> {
+fn versions(root: &Path, benchmark: &Benchmark) -> anyhow::Result<Vec<String>> {
     let rustc = said(root, "rustc", &["--version"])?;
     let mut versions: Vec<_> = rustc.split(" (").take(1).map(str::to_owned).collect();
     let mut tree = cargo(root);
-    tree.args(["tree", "--package", package, "--depth=1", "--edges=dev", "--prefix=none"]);
+    tree.arg("tree").args(benchmark.package);
+    tree.args(["--depth=1", "--edges=normal,dev", "--prefix=none"]);
     let tree = String::from_utf8(tree.output()?.stdout)?;
     for line in tree.lines().skip(1).filter(|line| !line.contains('(')) {
-        let is_named = |name: &str| source.contains(&format!("{}::", name.replace('-', "_")));
+        let is_named =
+            |name: &str| benchmark.source.contains(&format!("{}::", name.replace('-', "_")));
         if line.split(' ').next().is_some_and(is_named) {
             versions.push(line.trim().replace(" v", " "));
         }

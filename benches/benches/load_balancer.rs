@@ -3,19 +3,18 @@
 use std::convert::Infallible;
 use std::future::ready;
 use std::sync::atomic::Ordering::Relaxed;
-use std::task::{Context, Waker};
 use std::time::Duration;
 
-use benches::{Contender, Scenario, race, settings};
-use criterion::{Criterion, criterion_group, criterion_main};
+use benches::{Contender, Scenario, race};
+use criterion::Criterion;
 use futures_util::FutureExt;
 use load_balancer::LoadBalancer;
-use parking_lot::Mutex;
 use tokio::runtime::Runtime;
-use tower::balance::p2c::Balance;
-use tower::discover::ServiceList;
-use tower::load::{CompleteOnResponse, PendingRequests};
-use tower::{Service, service_fn};
+
+pub(crate) fn run(criterion: &mut Criterion) {
+    servers(criterion);
+    threads(criterion);
+}
 
 /// `load-balancer/servers` by servers: one thread picks a server and makes a call that completes
 /// immediately.
@@ -46,23 +45,10 @@ fn compare(scenario: &mut Scenario<'_>, parameter: usize, threads: usize, server
         server.is_ok() && response.is_some()
     };
 
-    let services = (0..servers).map(|_| {
-        let service = service_fn(|()| ready(Ok::<_, Infallible>(())));
-        PendingRequests::new(service, CompleteOnResponse::default())
-    });
-    let tower = Mutex::new(Balance::new(ServiceList::new(services)));
-    let call_tower = || {
-        let mut tower = tower.lock();
-        let is_ready = tower.poll_ready(&mut Context::from_waker(Waker::noop())).is_ready();
-        let call = tower.call(());
-        drop(tower);
-        let response = call.now_or_never();
-        is_ready && matches!(response, Some(Ok(())))
-    };
-
     let contenders = vec![
         Contender::new("balancer", timer(threads, call_balancer)),
-        Contender::new("tower", timer(threads, call_tower)),
+        #[cfg(feature = "competitors")]
+        Contender::new("tower", timer(threads, competitors::tower(servers))),
     ];
     scenario.compare(parameter, contenders);
 }
@@ -85,5 +71,33 @@ fn timer(threads: usize, call: impl Fn() -> bool + Sync) -> impl Fn(u64) -> Dura
     }
 }
 
-criterion_group! { name = all; config = settings(); targets = servers, threads }
-criterion_main!(all);
+#[cfg(feature = "competitors")]
+mod competitors {
+    use std::convert::Infallible;
+    use std::future::ready;
+    use std::task::{Context, Waker};
+
+    use futures_util::FutureExt;
+    use parking_lot::Mutex;
+    use tower::balance::p2c::Balance;
+    use tower::discover::ServiceList;
+    use tower::load::{CompleteOnResponse, PendingRequests};
+    use tower::{Service, service_fn};
+
+    /// Returns a function that makes one call through tower's balancer.
+    pub(super) fn tower(servers: usize) -> impl Fn() -> bool + Sync {
+        let services = (0..servers).map(|_| {
+            let service = service_fn(|()| ready(Ok::<_, Infallible>(())));
+            PendingRequests::new(service, CompleteOnResponse::default())
+        });
+        let tower = Mutex::new(Balance::new(ServiceList::new(services)));
+        move || {
+            let mut tower = tower.lock();
+            let is_ready = tower.poll_ready(&mut Context::from_waker(Waker::noop())).is_ready();
+            let call = tower.call(());
+            drop(tower);
+            let response = call.now_or_never();
+            is_ready && matches!(response, Some(Ok(())))
+        }
+    }
+}

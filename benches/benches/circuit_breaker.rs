@@ -4,16 +4,18 @@ use std::future::ready;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use benches::{Contender, Scenario, race, settings};
+use benches::{Contender, Scenario, race};
 use circuit_breaker::{CircuitBreaker, Policy};
-use criterion::{Criterion, criterion_group, criterion_main};
-use failsafe::futures::CircuitBreaker as _;
-use failsafe::{Config, backoff, failure_policy};
+use criterion::Criterion;
 use futures_util::FutureExt;
-use recloser::{AsyncRecloser, Recloser};
 use tokio::runtime::Builder;
 
 const HOUR: Duration = Duration::from_hours(1);
+
+pub(crate) fn run(criterion: &mut Criterion) {
+    closed(criterion);
+    open(criterion);
+}
 
 /// `circuit-breaker/closed` by threads: threads make calls that succeed at once; only this recipe
 /// applies a timeout to them.
@@ -27,24 +29,24 @@ fn open(criterion: &mut Criterion) {
 }
 
 fn calls(criterion: &mut Criterion, name: &str, result: Result<(), ()>) {
-    let policy = Policy { failure_threshold: 5, call_timeout: HOUR, cooldown: HOUR };
-    let ours = CircuitBreaker::new(policy);
-    let policy = failure_policy::consecutive_failures(5, backoff::constant(HOUR));
-    let failsafe = Config::new().failure_policy(policy).build();
-    let recloser: AsyncRecloser = Recloser::custom().closed_len(5).open_wait(HOUR).build().into();
-
-    let ours = async || ours.call(ready(result), Result::is_err).await == Ok(Ok(()));
-    let failsafe = async || failsafe.call(ready(result)).await.is_ok();
-    let recloser = async || recloser.call(ready(result)).await.is_ok();
     let mut scenario = Scenario::new(criterion, name);
     for threads in [1, 2] {
         let all = vec![
-            contender("breaker", threads, result.is_ok(), ours),
-            contender("failsafe", threads, result.is_ok(), failsafe),
-            contender("recloser", threads, result.is_ok(), recloser),
+            contender("breaker", threads, result.is_ok(), breaker(result)),
+            #[cfg(feature = "competitors")]
+            contender("failsafe", threads, result.is_ok(), competitors::failsafe(result)),
+            #[cfg(feature = "competitors")]
+            contender("recloser", threads, result.is_ok(), competitors::recloser(result)),
         ];
         scenario.compare(threads, all);
     }
+}
+
+/// Returns a function that makes a call with this `result`, and reports whether it succeeded.
+fn breaker(result: Result<(), ()>) -> impl AsyncFn() -> bool + Sync {
+    let policy = Policy { failure_threshold: 5, call_timeout: HOUR, cooldown: HOUR };
+    let breaker = CircuitBreaker::new(policy);
+    async move || breaker.call(ready(result), Result::is_err).await == Ok(Ok(()))
 }
 
 fn contender<'a>(
@@ -73,5 +75,25 @@ fn contender<'a>(
     })
 }
 
-criterion_group! { name = all; config = settings(); targets = closed, open }
-criterion_main!(all);
+#[cfg(feature = "competitors")]
+mod competitors {
+    use std::future::ready;
+
+    use failsafe::futures::CircuitBreaker as _;
+    use failsafe::{Config, backoff, failure_policy};
+    use recloser::{AsyncRecloser, Recloser};
+
+    use super::HOUR;
+
+    pub(super) fn failsafe(result: Result<(), ()>) -> impl AsyncFn() -> bool + Sync {
+        let policy = failure_policy::consecutive_failures(5, backoff::constant(HOUR));
+        let breaker = Config::new().failure_policy(policy).build();
+        async move || breaker.call(ready(result)).await.is_ok()
+    }
+
+    pub(super) fn recloser(result: Result<(), ()>) -> impl AsyncFn() -> bool + Sync {
+        let breaker: AsyncRecloser =
+            Recloser::custom().closed_len(5).open_wait(HOUR).build().into();
+        async move || breaker.call(ready(result)).await.is_ok()
+    }
+}

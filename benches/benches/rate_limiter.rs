@@ -1,14 +1,16 @@
 //! Compares the rate limiter's variants with governor: the cost of a check, and the achieved rate.
 
-use std::num::NonZeroU32;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::future::ready;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use benches::{Contender, Scenario, race, settings};
-use criterion::{Criterion, criterion_group, criterion_main};
+use benches::{Contender, Scenario};
+use criterion::Criterion;
+#[cfg(feature = "competitors")]
 use governor::{DefaultDirectRateLimiter as Governor, DefaultKeyedRateLimiter, Quota};
 use rate_limiter::{PerKey, channel, lock};
-use tokio::runtime::Runtime;
+use tokio::runtime::{Builder, Runtime};
+use tokio::task::JoinSet;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -25,38 +27,53 @@ const GENEROUS: Limit = Limit { tokens: 1_000_000_000, period: SECOND, burst: u3
 /// A limit so low that every check but the first is refused.
 const STRICT: Limit = Limit { tokens: 1, period: Duration::from_hours(1), burst: 1 };
 
-/// `rate-limiter/passes` by threads: threads call `try_acquire` on one limiter, and every call
+pub(crate) fn run(criterion: &mut Criterion) {
+    passes(criterion);
+    refused(criterion);
+    keys(criterion);
+    waits(criterion);
+}
+
+/// `rate-limiter/passes` by tasks: tasks call `try_acquire` on one limiter, and every call
 /// passes.
 fn passes(criterion: &mut Criterion) {
     compare_checks(criterion, "rate-limiter/passes", GENEROUS, true);
 }
 
-/// `rate-limiter/refused` by threads: threads call `try_acquire` on one limiter, and every call is
+/// `rate-limiter/refused` by tasks: tasks call `try_acquire` on one limiter, and every call is
 /// refused.
 fn refused(criterion: &mut Criterion) {
     compare_checks(criterion, "rate-limiter/refused", STRICT, false);
 }
 
-/// `rate-limiter/keys` by threads: threads call `try_acquire` for 1,000 keys in turn, and every
+/// `rate-limiter/keys` by tasks: tasks call `try_acquire` for 1,000 keys in turn, and every
 /// call passes.
 fn keys(criterion: &mut Criterion) {
+    let runtime = Runtime::new().unwrap();
+
     let mut scenario = Scenario::new(criterion, "rate-limiter/keys");
-    for threads in [1, 2] {
+    for tasks in [1, 2] {
         let keyed = PerKey::new(GENEROUS.tokens, GENEROUS.period, GENEROUS.burst);
+        #[cfg(feature = "competitors")]
         let governor = DefaultKeyedRateLimiter::keyed(quota(GENEROUS));
 
         let contenders = vec![
-            checks("keyed", threads, true, |key| keyed.try_acquire(key).is_ok()),
-            checks("governor", threads, true, |key| governor.check_key(&key).is_ok()),
+            checks("keyed", &runtime, tasks, true, move |key| {
+                ready(keyed.try_acquire(key).is_ok())
+            }),
+            #[cfg(feature = "competitors")]
+            checks("governor", &runtime, tasks, true, move |key| {
+                ready(governor.check_key(&key).is_ok())
+            }),
         ];
-        scenario.compare(threads, contenders);
+        scenario.compare(tasks, contenders);
     }
 }
 
 /// `rate-limiter/waits` by calls per second: one task waits for a token before each call, so the
 /// ideal time per call is one second divided by the rate.
 fn waits(criterion: &mut Criterion) {
-    let runtime = Runtime::new().unwrap();
+    let runtime = Builder::new_current_thread().enable_time().build().unwrap();
     let _context = runtime.enter();
 
     let mut scenario = Scenario::new(criterion, "rate-limiter/waits");
@@ -64,11 +81,13 @@ fn waits(criterion: &mut Criterion) {
         let burst = tokens / 100;
         let lock = lock::RateLimiter::new(tokens, SECOND, burst);
         let channel = channel::RateLimiter::new(tokens, SECOND, burst);
+        #[cfg(feature = "competitors")]
         let governor = Governor::direct(quota(Limit { tokens, period: SECOND, burst }));
 
         let contenders = vec![
             acquires("lock", &runtime, burst, async || lock.acquire().await),
             acquires("channel", &runtime, burst, async || channel.acquire().await),
+            #[cfg(feature = "competitors")]
             acquires("governor", &runtime, burst, async || governor.until_ready().await),
         ];
         scenario.compare(tokens as usize, contenders);
@@ -80,51 +99,61 @@ fn compare_checks(criterion: &mut Criterion, name: &str, limit: Limit, expected:
     let _context = runtime.enter();
 
     let mut scenario = Scenario::new(criterion, name);
-    for threads in [1, 2] {
+    for tasks in [1, 2] {
         let lock = lock::RateLimiter::new(limit.tokens, limit.period, limit.burst);
         let channel = channel::RateLimiter::new(limit.tokens, limit.period, limit.burst);
+        #[cfg(feature = "competitors")]
         let governor = Governor::direct(quota(limit));
 
         // The first check passes under either limit.
         lock.try_acquire().unwrap();
         runtime.block_on(channel.try_acquire()).unwrap();
+        #[cfg(feature = "competitors")]
         governor.check().unwrap();
 
-        let ask_channel = |_| runtime.block_on(channel.try_acquire()).is_ok();
+        let ask_channel = move |_| {
+            let channel = channel.clone();
+            async move { channel.try_acquire().await.is_ok() }
+        };
         let contenders = vec![
-            checks("lock", threads, expected, |_| lock.try_acquire().is_ok()),
-            checks("channel", threads, expected, ask_channel),
-            checks("governor", threads, expected, |_| governor.check().is_ok()),
+            checks("lock", &runtime, tasks, expected, move |_| ready(lock.try_acquire().is_ok())),
+            checks("channel", &runtime, tasks, expected, ask_channel),
+            #[cfg(feature = "competitors")]
+            checks("governor", &runtime, tasks, expected, move |_| ready(governor.check().is_ok())),
         ];
-        scenario.compare(threads, contenders);
+        scenario.compare(tasks, contenders);
     }
 }
 
-/// Times threads that call `check` with the keys 0 to 999 in turn. It must return `expected`.
-fn checks<'a>(
+/// Times tasks that call `check` with the keys 0 to 999 in turn. It must return `expected`.
+///
+/// The callers are tasks, as in a server. Threads outside the runtime would have to wake one of its
+/// workers for every call to the channel variant.
+fn checks<'a, F: Future<Output = bool> + Send>(
     name: &'static str,
-    threads: usize,
+    runtime: &'a Runtime,
+    tasks: usize,
     expected: bool,
-    check: impl Fn(u32) -> bool + Sync + 'a,
+    check: impl Fn(u32) -> F + Send + Sync + 'static,
 ) -> Contender<'a> {
+    let check = Arc::new(check);
     Contender::new(name, move |operations| {
-        let is_wrong = AtomicBool::new(false);
-        let race = race(threads, SECOND / 50, |stop| {
-            let mut done = 0;
-            while !stop.load(Relaxed) {
-                for key in 0..1_000 {
-                    let passed = check(key);
-                    if passed != expected {
-                        is_wrong.store(true, Relaxed);
-                    }
-                }
-                done += 1_000;
-            }
-            done
-        });
+        let share = operations.div_ceil(tasks as u64);
+        let mut callers = JoinSet::new();
 
-        assert!(!is_wrong.into_inner(), "a check did not return {expected}");
-        race.time_of(operations)
+        let start = Instant::now();
+        for _ in 0..tasks {
+            let check = Arc::clone(&check);
+            let caller = async move {
+                for call in 0..share {
+                    let passed = check((call % 1_000) as u32).await;
+                    assert_eq!(passed, expected);
+                }
+            };
+            callers.spawn_on(caller, runtime.handle());
+        }
+        runtime.block_on(callers.join_all());
+        start.elapsed().mul_f64(operations as f64 / (share * tasks as u64) as f64)
     })
 }
 
@@ -142,23 +171,19 @@ fn acquires<'a>(
                 acquire().await;
             }
 
+            // A few calls could all be served by the tokens from a single tick of the timer.
+            let calls = 10 * burst;
             let start = Instant::now();
-            for _ in 0..operations {
+            for _ in 0..calls {
                 acquire().await;
             }
-            start.elapsed()
+            start.elapsed().mul_f64(operations as f64 / f64::from(calls))
         })
     })
 }
 
+#[cfg(feature = "competitors")]
 fn quota(limit: Limit) -> Quota {
-    let burst = NonZeroU32::new(limit.burst).unwrap();
+    let burst = std::num::NonZeroU32::new(limit.burst).unwrap();
     Quota::with_period(limit.period / limit.tokens).unwrap().allow_burst(burst)
 }
-
-criterion_group! {
-    name = all;
-    config = settings();
-    targets = passes, refused, keys, waits
-}
-criterion_main!(all);

@@ -5,15 +5,23 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
-use benches::{Contender, Scenario, settings};
+use benches::{Contender, Scenario};
 use broadcast_hub::{channel, lock};
-use criterion::{Criterion, criterion_group, criterion_main};
+use criterion::Criterion;
 use tokio::runtime::{Builder, Runtime};
-use tokio::sync::{Barrier, broadcast};
+use tokio::sync::Barrier;
+#[cfg(feature = "competitors")]
+use tokio::sync::broadcast;
 use tokio::task::{JoinSet, yield_now};
 
 /// The capacity is larger than any burst, so that no subscriber misses a message.
 const CAPACITY: usize = 128;
+
+pub(crate) fn run(criterion: &mut Criterion) {
+    one(criterion);
+    burst(criterion);
+    cores(criterion);
+}
 
 trait Hub: Send + Sync + 'static {
     type Subscriber: Send + 'static;
@@ -65,6 +73,7 @@ impl Hub for channel::Hub<u64> {
     }
 }
 
+#[cfg(feature = "competitors")]
 impl Hub for broadcast::Sender<u64> {
     type Subscriber = broadcast::Receiver<u64>;
 
@@ -151,6 +160,7 @@ fn compare(criterion: &mut Criterion, name: &str, runtime: &Runtime, burst_size:
         let contenders = vec![
             Contender::new("lock", timer::<lock::Hub<u64>>(runtime, count, burst_size)),
             Contender::new("channel", timer::<channel::Hub<u64>>(runtime, count, burst_size)),
+            #[cfg(feature = "competitors")]
             Contender::new("tokio", timer::<broadcast::Sender<u64>>(runtime, count, burst_size)),
         ];
         scenario.compare(count as usize, contenders);
@@ -166,10 +176,3 @@ fn timer<H: Hub>(runtime: &Runtime, subscribers: u64, burst_size: u64) -> impl F
         elapsed.mul_f64(deliveries as f64 / (per_burst * bursts) as f64)
     }
 }
-
-criterion_group! {
-    name = benches;
-    config = settings();
-    targets = one, burst, cores
-}
-criterion_main!(benches);

@@ -7,14 +7,19 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 use std::{fs, process};
 
-use benches::{Contender, Scenario, race, settings};
-use criterion::{Criterion, criterion_group, criterion_main};
+use benches::{Contender, Scenario, race};
+use criterion::Criterion;
 use two_phase_commit::log::{DiskLog, Log, MemoryLog};
-use two_phase_commit::{
-    BoxError, Embedded, Operations, Participants, Record, Resource, TxId, channel, lock,
-};
+use two_phase_commit::{BoxError, Embedded, Operations, Participants, Resource, channel, lock};
+#[cfg(feature = "competitors")]
+use two_phase_commit::{Record, TxId};
 
 const TIMEOUT: Duration = Duration::from_mins(1);
+
+pub(crate) fn run(criterion: &mut Criterion) {
+    durable(criterion);
+    memory(criterion);
+}
 
 /// An account that may be overdrawn, so that it always votes yes.
 #[derive(Debug)]
@@ -103,12 +108,15 @@ fn compare<L: Log + 'static>(criterion: &mut Criterion, name: &str, open: impl F
         let participants = banks([log("channel-1"), log("channel-2")]);
         let channel = channel::Coordinator::open(log("channel"), participants).expect("a new log");
 
+        #[cfg(feature = "competitors")]
         let baseline = log("baseline");
+        #[cfg(feature = "competitors")]
         let tx = TxId { coordinator: 1, epoch: 1, number: 1 };
 
         let contenders = vec![
             Contender::new("lock", clients(count, || lock.commit(transfer(), TIMEOUT))),
             Contender::new("channel", clients(count, || channel.commit(transfer(), TIMEOUT))),
+            #[cfg(feature = "competitors")]
             Contender::new("one write", clients(count, || baseline.force(&[Record::Ended(tx)]))),
         ];
         scenario.compare(count, contenders);
@@ -126,10 +134,3 @@ fn durable(criterion: &mut Criterion) {
 fn memory(criterion: &mut Criterion) {
     compare(criterion, "two-phase-commit/memory", |_| MemoryLog::default());
 }
-
-criterion_group! {
-    name = all;
-    config = settings();
-    targets = durable, memory
-}
-criterion_main!(all);

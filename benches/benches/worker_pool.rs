@@ -6,13 +6,17 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::thread;
 use std::time::Instant;
 
-use benches::{Contender, Scenario, settings};
-use criterion::{Criterion, criterion_group, criterion_main};
-use crossbeam_channel::{Sender, bounded};
+use benches::{Contender, Scenario};
+use criterion::Criterion;
 use worker_pool::{channel, lock};
 
 /// The capacity of the bounded queues, and the number of results that are requested at once.
 const CAPACITY: usize = 1_000;
+
+pub(crate) fn run(criterion: &mut Criterion) {
+    jobs(criterion);
+    results(criterion);
+}
 
 /// Instantiates a generic benchmark function for every pool.
 macro_rules! contenders {
@@ -20,8 +24,11 @@ macro_rules! contenders {
         vec![
             $benchmark::<channel::Pool>("channel", $workers),
             $benchmark::<lock::Pool>("lock", $workers),
-            $benchmark::<Sender<Job>>("crossbeam", $workers),
+            #[cfg(feature = "competitors")]
+            $benchmark::<competitors::BareWorkers>("crossbeam", $workers),
+            #[cfg(feature = "competitors")]
             $benchmark::<threadpool::ThreadPool>("threadpool", $workers),
+            #[cfg(feature = "competitors")]
             $benchmark::<rayon::ThreadPool>("rayon", $workers),
         ]
     };
@@ -98,7 +105,7 @@ trait Pool {
 
     /// Queues a job, and returns a function that waits for its result.
     fn run_with_result(&self, job: impl FnOnce() -> u64 + Send + 'static) -> impl FnOnce() -> u64 {
-        let (sender, receiver) = bounded(1);
+        let (sender, receiver) = crossbeam_channel::bounded(1);
         self.run(move || sender.send(job()).expect("the caller waits for the result"));
         move || receiver.recv().expect("the job sends its result")
     }
@@ -129,47 +136,55 @@ macro_rules! impl_pool_for_variant {
 impl_pool_for_variant!(channel::Pool);
 impl_pool_for_variant!(lock::Pool);
 
-type Job = Box<dyn FnOnce() + Send>;
+#[cfg(feature = "competitors")]
+mod competitors {
+    use std::thread;
 
-/// The sketch from the recipe's page: workers that receive from one channel until it is closed.
-impl Pool for Sender<Job> {
-    fn start(workers: usize) -> Self {
-        let (sender, receiver) = bounded::<Job>(CAPACITY);
-        for _ in 0..workers {
-            let jobs = receiver.clone();
-            thread::spawn(move || {
-                for job in jobs {
-                    job();
-                }
-            });
+    use crossbeam_channel::{Sender, bounded};
+
+    use super::{CAPACITY, Pool};
+
+    type Job = Box<dyn FnOnce() + Send>;
+
+    /// The sketch from the recipe's page: workers that receive from one channel until it is closed.
+    pub(super) type BareWorkers = Sender<Job>;
+
+    impl Pool for BareWorkers {
+        fn start(workers: usize) -> Self {
+            let (sender, receiver) = bounded::<Job>(CAPACITY);
+            for _ in 0..workers {
+                let jobs = receiver.clone();
+                thread::spawn(move || {
+                    for job in jobs {
+                        job();
+                    }
+                });
+            }
+            sender
         }
-        sender
+
+        fn run(&self, job: impl FnOnce() + Send + 'static) {
+            self.send(Box::new(job)).expect("workers outlive the sender");
+        }
     }
 
-    fn run(&self, job: impl FnOnce() + Send + 'static) {
-        self.send(Box::new(job)).expect("workers outlive the sender");
+    impl Pool for threadpool::ThreadPool {
+        fn start(workers: usize) -> Self {
+            Self::new(workers)
+        }
+
+        fn run(&self, job: impl FnOnce() + Send + 'static) {
+            self.execute(job);
+        }
+    }
+
+    impl Pool for rayon::ThreadPool {
+        fn start(workers: usize) -> Self {
+            rayon::ThreadPoolBuilder::new().num_threads(workers).build().expect("the threads start")
+        }
+
+        fn run(&self, job: impl FnOnce() + Send + 'static) {
+            self.spawn(job);
+        }
     }
 }
-
-impl Pool for threadpool::ThreadPool {
-    fn start(workers: usize) -> Self {
-        Self::new(workers)
-    }
-
-    fn run(&self, job: impl FnOnce() + Send + 'static) {
-        self.execute(job);
-    }
-}
-
-impl Pool for rayon::ThreadPool {
-    fn start(workers: usize) -> Self {
-        rayon::ThreadPoolBuilder::new().num_threads(workers).build().expect("the threads start")
-    }
-
-    fn run(&self, job: impl FnOnce() + Send + 'static) {
-        self.spawn(job);
-    }
-}
-
-criterion_group! { name = group; config = settings(); targets = jobs, results }
-criterion_main!(group);

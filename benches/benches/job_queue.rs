@@ -2,13 +2,18 @@
 
 use std::time::{Duration, Instant};
 
-use benches::{Contender, Scenario, settings};
-use criterion::{Criterion, criterion_group, criterion_main};
+use benches::{Contender, Scenario};
+use criterion::Criterion;
 use job_queue::{channel, lock};
 use tokio::runtime::Runtime;
+#[cfg(feature = "competitors")]
 use tokio::sync::mpsc;
 
 const CAPACITY: usize = 1_000;
+
+pub(crate) fn run(criterion: &mut Criterion) {
+    jobs(criterion);
+}
 
 /// Times a spawned producer and a worker that takes `jobs` jobs, each of which is the number 1.
 async fn measure(
@@ -32,7 +37,7 @@ async fn measure(
 /// The variants have the same API but no common trait.
 macro_rules! measure_variant {
     ($variant:ident, $jobs:ident) => {
-        async {
+        async move {
             use $variant::{JobQueue, Policy, Priority};
 
             let retry_delay = Duration::from_secs(1);
@@ -44,7 +49,7 @@ macro_rules! measure_variant {
                     producer.push(priorities[job as usize % 3], 1).await;
                 }
             };
-            let take = async || {
+            let take = async move || {
                 let job = queue.next().await;
                 let number = *job;
                 job.done();
@@ -55,6 +60,7 @@ macro_rules! measure_variant {
     };
 }
 
+#[cfg(feature = "competitors")]
 async fn measure_plain_channels(jobs: u64) -> Duration {
     let (high, mut high_jobs) = mpsc::channel(CAPACITY);
     let (normal, mut normal_jobs) = mpsc::channel(CAPACITY);
@@ -66,7 +72,7 @@ async fn measure_plain_channels(jobs: u64) -> Duration {
             senders[job as usize % 3].send(1).await.expect("the worker takes every job");
         }
     };
-    let take = async || {
+    let take = async move || {
         tokio::select! {
             biased;
             Some(job) = high_jobs.recv() => job,
@@ -78,18 +84,21 @@ async fn measure_plain_channels(jobs: u64) -> Duration {
     measure(jobs, produce, take).await
 }
 
+/// Runs the worker as a task. Outside the runtime, each of its calls would wake another thread.
+fn in_task(runtime: &Runtime, run: impl Future<Output = Duration> + Send + 'static) -> Duration {
+    runtime.block_on(runtime.spawn(run)).expect("the worker does not panic")
+}
+
 /// `job-queue/jobs` by tasks: one task pushes jobs of three priorities, and another finishes them.
 fn jobs(criterion: &mut Criterion) {
     let runtime = Runtime::new().expect("the runtime starts");
     let contenders = vec![
-        Contender::new("lock", |jobs| runtime.block_on(measure_variant!(lock, jobs))),
-        Contender::new("channel", |jobs| runtime.block_on(measure_variant!(channel, jobs))),
-        Contender::new("tokio-mpsc", |jobs| runtime.block_on(measure_plain_channels(jobs))),
+        Contender::new("lock", |jobs| in_task(&runtime, measure_variant!(lock, jobs))),
+        Contender::new("channel", |jobs| in_task(&runtime, measure_variant!(channel, jobs))),
+        #[cfg(feature = "competitors")]
+        Contender::new("tokio-mpsc", |jobs| in_task(&runtime, measure_plain_channels(jobs))),
     ];
 
     let mut scenario = Scenario::new(criterion, "job-queue/jobs");
     scenario.compare(1, contenders);
 }
-
-criterion_group! { name = all; config = settings(); targets = jobs }
-criterion_main!(all);

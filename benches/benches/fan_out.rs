@@ -2,19 +2,20 @@
 
 use std::future::poll_fn;
 use std::hint::black_box;
-use std::num::NonZeroUsize;
 use std::task::Poll;
 use std::thread;
 use std::time::Instant;
 
-use benches::{Contender, Scenario, settings};
-use criterion::{Criterion, criterion_group, criterion_main};
+use benches::{Contender, Scenario};
+use criterion::Criterion;
 use fan_out::{channel, fast, joined, lock};
-use futures_concurrency::prelude::*;
-use futures_util::{StreamExt as _, stream};
-use rayon::prelude::*;
 use tokio::runtime::Builder;
-use tokio::task::JoinSet;
+
+pub(crate) fn run(criterion: &mut Criterion) {
+    eight_at_once(criterion);
+    all_at_once(criterion);
+    computing(criterion);
+}
 
 /// `fan-out/eight-at-once` by items: each item yields once, and eight run at a time.
 fn eight_at_once(criterion: &mut Criterion) {
@@ -29,13 +30,13 @@ fn all_at_once(criterion: &mut Criterion) {
 /// `fan-out/computing` by items: each item computes for about ten microseconds and never waits.
 fn computing(criterion: &mut Criterion) {
     let lock = || async { values(lock::fan_out(0..256, 2, async |item| compute(item)).await) };
-    let rayon = || async { (0..256).into_par_iter().map(compute).collect() };
-    let sequential = || async { (0..256).map(compute).collect() };
 
     let contenders = vec![
         contender("lock", 256, lock),
-        contender("rayon", 256, rayon),
-        contender("sequential", 256, sequential),
+        #[cfg(feature = "competitors")]
+        contender("rayon", 256, || async { competitors::with_rayon(256) }),
+        #[cfg(feature = "competitors")]
+        contender("sequential", 256, || async { (0..256).map(compute).collect() }),
     ];
     Scenario::new(criterion, "fan-out/computing").compare(256, contenders);
 }
@@ -54,37 +55,17 @@ fn contenders(items: u64, limit: usize) -> Vec<Contender<'static>> {
         contender("fast", items, move || async move {
             values(fast::fan_out(0..items, limit, yield_once).await)
         }),
-        contender("futures-concurrency", items, move || with_futures_concurrency(items, limit)),
-        contender("JoinSet", items, move || with_join_set(items, limit)),
-        contender("buffer_unordered", items, move || async move {
-            let results = stream::iter(0..items).map(indexed).buffer_unordered(limit);
-            in_item_order(results.collect().await)
+        #[cfg(feature = "competitors")]
+        contender("futures-concurrency", items, move || {
+            competitors::with_futures_concurrency(items, limit)
+        }),
+        #[cfg(feature = "competitors")]
+        contender("JoinSet", items, move || competitors::with_join_set(items, limit)),
+        #[cfg(feature = "competitors")]
+        contender("buffer_unordered", items, move || {
+            competitors::with_buffer_unordered(items, limit)
         }),
     ]
-}
-
-async fn with_futures_concurrency(items: u64, limit: usize) -> Vec<u64> {
-    if limit as u64 >= items {
-        let futures: Vec<_> = (0..items).map(yield_once).collect();
-        return futures.join().await;
-    }
-    let items: Vec<_> = (0..items).collect();
-    let results = items.into_co_stream().limit(NonZeroUsize::new(limit)).map(indexed);
-    in_item_order(results.collect().await)
-}
-
-async fn with_join_set(items: u64, limit: usize) -> Vec<u64> {
-    let mut waiting = (0..items).map(indexed);
-    let mut running: JoinSet<_> = waiting.by_ref().take(limit).collect();
-
-    let mut results = Vec::new();
-    while let Some(result) = running.join_next().await {
-        results.push(result.unwrap());
-        if let Some(future) = waiting.next() {
-            running.spawn(future);
-        }
-    }
-    in_item_order(results)
 }
 
 /// Times `gather`, which returns the results for `0..items`, on a runtime with two threads.
@@ -120,15 +101,6 @@ fn values(results: Vec<thread::Result<u64>>) -> Vec<u64> {
     results.into_iter().map(Result::unwrap).collect()
 }
 
-fn in_item_order(mut results: Vec<(u64, u64)>) -> Vec<u64> {
-    results.sort_unstable();
-    results.into_iter().map(|(_, result)| result).collect()
-}
-
-async fn indexed(item: u64) -> (u64, u64) {
-    (item, yield_once(item).await)
-}
-
 /// Yields once. Unlike tokio's `yield_now`, it wakes itself the same way under every contender.
 async fn yield_once(item: u64) -> u64 {
     let mut has_yielded = false;
@@ -147,9 +119,56 @@ fn compute(item: u64) -> u64 {
     (0..6_000).fold(item, |value, step| black_box(value ^ step) ^ step)
 }
 
-criterion_group! {
-    name = benches;
-    config = settings();
-    targets = eight_at_once, all_at_once, computing
+#[cfg(feature = "competitors")]
+mod competitors {
+    use std::num::NonZeroUsize;
+
+    use futures_concurrency::prelude::*;
+    use futures_util::{StreamExt as _, stream};
+    use rayon::prelude::*;
+    use tokio::task::JoinSet;
+
+    use super::{compute, yield_once};
+
+    pub(super) fn with_rayon(items: u64) -> Vec<u64> {
+        (0..items).into_par_iter().map(compute).collect()
+    }
+
+    pub(super) async fn with_futures_concurrency(items: u64, limit: usize) -> Vec<u64> {
+        if limit as u64 >= items {
+            let futures: Vec<_> = (0..items).map(yield_once).collect();
+            return futures.join().await;
+        }
+        let items: Vec<_> = (0..items).collect();
+        let results = items.into_co_stream().limit(NonZeroUsize::new(limit)).map(indexed);
+        in_item_order(results.collect().await)
+    }
+
+    pub(super) async fn with_join_set(items: u64, limit: usize) -> Vec<u64> {
+        let mut waiting = (0..items).map(indexed);
+        let mut running: JoinSet<_> = waiting.by_ref().take(limit).collect();
+
+        let mut results = Vec::new();
+        while let Some(result) = running.join_next().await {
+            results.push(result.unwrap());
+            if let Some(future) = waiting.next() {
+                running.spawn(future);
+            }
+        }
+        in_item_order(results)
+    }
+
+    pub(super) async fn with_buffer_unordered(items: u64, limit: usize) -> Vec<u64> {
+        let results = stream::iter(0..items).map(indexed).buffer_unordered(limit);
+        in_item_order(results.collect().await)
+    }
+
+    fn in_item_order(mut results: Vec<(u64, u64)>) -> Vec<u64> {
+        results.sort_unstable();
+        results.into_iter().map(|(_, result)| result).collect()
+    }
+
+    async fn indexed(item: u64) -> (u64, u64) {
+        (item, yield_once(item).await)
+    }
 }
-criterion_main!(benches);

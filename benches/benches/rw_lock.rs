@@ -4,10 +4,15 @@ use std::hint::black_box;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
-use benches::{Contender, Scenario, race, settings};
-use criterion::{Criterion, criterion_group, criterion_main};
-use crossbeam_utils::sync::ShardedLock;
+use benches::{Contender, Scenario, race};
+use criterion::Criterion;
 use rw_lock::{channel, fast, lock};
+
+pub(crate) fn run(criterion: &mut Criterion) {
+    readers(criterion);
+    short(criterion);
+    long(criterion);
+}
 
 /// `rw-lock/readers` by threads: every call reads two numbers, and there are no writes.
 fn readers(criterion: &mut Criterion) {
@@ -58,18 +63,21 @@ fn contenders(workload: Workload) -> Vec<Contender<'static>> {
             move |lock| lock.read(read),
             move |lock| lock.write(write),
         ),
+        #[cfg(feature = "competitors")]
         workload.contender(
             "crossbeam",
-            ShardedLock::new(Pair::default()),
+            crossbeam_utils::sync::ShardedLock::new(Pair::default()),
             move |lock| read(&lock.read().unwrap()),
             move |lock| write(&mut lock.write().unwrap()),
         ),
+        #[cfg(feature = "competitors")]
         workload.contender(
             "parking_lot",
             parking_lot::RwLock::new(Pair::default()),
             move |lock| read(&lock.read()),
             move |lock| write(&mut lock.write()),
         ),
+        #[cfg(feature = "competitors")]
         workload.contender(
             "mutex",
             parking_lot::Mutex::new(Pair::default()),
@@ -149,10 +157,3 @@ impl Workload {
         })
     }
 }
-
-criterion_group! {
-    name = benches;
-    config = settings();
-    targets = readers, short, long
-}
-criterion_main!(benches);

@@ -1,39 +1,63 @@
 //! Compares both variants with raft-rs. Each runs three nodes in one process, with logs in memory.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use benches::{Contender, Scenario, race, settings};
-use criterion::{Criterion, criterion_group, criterion_main};
+use benches::{Contender, Scenario, race};
+use criterion::Criterion;
+use parking_lot::RwLock;
 
-#[path = "../peers/raft_rs.rs"]
+#[cfg(feature = "competitors")]
+#[path = "../consensus/peers/raft_rs.rs"]
 mod raft_rs;
 
 type Command = [u8; 64];
 
-/// Starts three nodes that run until the process exits, and returns a closure that commits one
-/// command. This is a macro because the variants share no trait.
+pub(crate) fn run(criterion: &mut Criterion) {
+    agree(criterion);
+}
+
+/// Three nodes that stop when the cluster is dropped.
+struct Cluster<N> {
+    nodes: Arc<[RwLock<Option<N>>; 3]>,
+}
+
+impl<N> Drop for Cluster<N> {
+    fn drop(&mut self) {
+        // Every node holds a clone of the `Arc`, so dropping ours would stop none of them.
+        for slot in self.nodes.iter() {
+            // Dropping a node joins its threads, so the lock is released first.
+            let node = slot.write().take();
+            drop(node);
+        }
+    }
+}
+
+/// Starts a cluster, and returns a closure that owns it and commits one command. This is a macro
+/// because the variants share no trait.
 macro_rules! start_cluster {
     ($variant:ident) => {{
         use raft::$variant::Node;
 
-        let nodes = Arc::new([const { OnceLock::<Node<Command, ()>>::new() }; 3]);
+        let cluster = Cluster::<Node<Command, ()>> { nodes: Arc::default() };
         for id in 0..3 {
-            let peers = Arc::clone(&nodes);
+            let peers = Arc::clone(&cluster.nodes);
             let send = move |message: raft::Message<Command>| {
-                if let Some(peer) = peers[message.to as usize].get() {
+                if let Some(peer) = &*peers[message.to as usize].read() {
                     peer.receive(message);
                 }
             };
             let node = Node::start(id, &[0, 1, 2], Vec::new(), drop, send, drop);
-            nodes[id as usize].set(node).unwrap();
+            *cluster.nodes[id as usize].write() = Some(node);
         }
 
         let likely_leader = AtomicUsize::new(0);
         move || loop {
             let id = likely_leader.load(Relaxed);
-            let result = nodes[id].wait().propose([7; 64], Duration::from_secs(1));
+            let slot = cluster.nodes[id].read();
+            let node = slot.as_ref().expect("the node is running");
+            let result = node.propose([7; 64], Duration::from_secs(1));
             if result.is_ok() {
                 return;
             }
@@ -61,6 +85,8 @@ fn clients(count: usize, commit: impl Fn() + Sync) -> impl Fn(u64) -> Duration {
 fn agree(criterion: &mut Criterion) {
     let channel = start_cluster!(channel);
     let lock = start_cluster!(lock);
+    // These nodes cannot be stopped. They have no timer, so they block once the proposals end.
+    #[cfg(feature = "competitors")]
     let propose_to_raft_rs = raft_rs::start(|_| |_: &[u8]| ());
 
     let mut scenario = Scenario::new(criterion, "raft/agree");
@@ -68,11 +94,9 @@ fn agree(criterion: &mut Criterion) {
         let contenders = vec![
             Contender::new("channel", clients(count, &channel)),
             Contender::new("lock", clients(count, &lock)),
+            #[cfg(feature = "competitors")]
             Contender::new("raft_rs", clients(count, || propose_to_raft_rs().recv().unwrap())),
         ];
         scenario.compare(count, contenders);
     }
 }
-
-criterion_group! { name = benches; config = settings(); targets = agree }
-criterion_main!(benches);

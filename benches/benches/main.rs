@@ -1,0 +1,107 @@
+//! The program behind `cargo bench`. It runs the benchmarks of one or more recipes, and ends with a
+//! table that compares their channel and lock variants. `benches/README.md` explains how to read it.
+
+mod batcher;
+mod broadcast_hub;
+mod bully;
+mod byte_queue;
+#[cfg(feature = "competitors")]
+mod channels;
+mod circuit_breaker;
+mod deadline;
+mod fan_out;
+mod job_queue;
+mod load_balancer;
+mod metrics;
+mod pipeline;
+mod pool;
+mod pub_sub;
+mod raft;
+mod rate_limiter;
+mod request_reply;
+mod retry;
+mod ring;
+mod rw_lock;
+mod scheduler;
+mod semaphore;
+mod shutdown;
+mod two_phase_commit;
+mod worker_pool;
+
+use std::env;
+use std::time::Instant;
+
+use benches::{is_test, settings, summary};
+use criterion::Criterion;
+
+/// The name of a recipe, and the function that runs its benchmarks.
+type Recipe = (&'static str, fn(&mut Criterion));
+
+/// The recipes that run unless one is named on the command line.
+const CORE: &[Recipe] = &[
+    ("fan-out", fan_out::run),
+    ("pipeline", pipeline::run),
+    ("worker-pool", worker_pool::run),
+    ("rate-limiter", rate_limiter::run),
+    ("broadcast-hub", broadcast_hub::run),
+    ("semaphore", semaphore::run),
+    ("rw-lock", rw_lock::run),
+    ("two-phase-commit", two_phase_commit::run),
+    ("raft", raft::run),
+    ("bully", bully::run),
+    ("ring", ring::run),
+];
+
+const OTHERS: &[Recipe] = &[
+    ("batcher", batcher::run),
+    ("byte-queue", byte_queue::run),
+    #[cfg(feature = "competitors")]
+    ("channels", channels::run),
+    ("circuit-breaker", circuit_breaker::run),
+    ("deadline", deadline::run),
+    ("job-queue", job_queue::run),
+    ("load-balancer", load_balancer::run),
+    ("metrics", metrics::run),
+    ("pool", pool::run),
+    ("pub-sub", pub_sub::run),
+    ("request-reply", request_reply::run),
+    ("retry", retry::run),
+    ("scheduler", scheduler::run),
+    ("shutdown", shutdown::run),
+];
+
+fn main() {
+    let mut criterion = settings().configure_from_args();
+    let recipes = selected_recipes();
+    let start = Instant::now();
+
+    for (index, (name, run)) in recipes.iter().enumerate() {
+        let seconds = start.elapsed().as_secs();
+        eprintln!("\n=== {name} ({} of {}, {seconds} s so far)\n", index + 1, recipes.len());
+        run(&mut criterion);
+    }
+    if recipes.iter().any(|(name, _)| *name == "bully") {
+        bully::count_messages();
+    }
+    criterion.final_summary();
+
+    if let Some(table) = summary::table() {
+        println!("\n{table}");
+    }
+    let names: Vec<_> = CORE.iter().chain(OTHERS).map(|(name, _)| *name).collect();
+    eprintln!("To run one recipe, use `cargo bench NAME`: {}.", names.join(", "));
+}
+
+/// An argument such as `semaphore` or `semaphore/tasks` selects one recipe.
+///
+/// Criterion applies the same argument as a filter, so this only decides what is set up at all.
+fn selected_recipes() -> Vec<Recipe> {
+    let all = [CORE, OTHERS].concat();
+    for argument in env::args().skip(1) {
+        let prefix = argument.split('/').next();
+        if let Some(recipe) = all.iter().find(|(name, _)| Some(*name) == prefix) {
+            return vec![*recipe];
+        }
+    }
+    if is_test() { all } else { CORE.to_vec() }
+}
