@@ -92,7 +92,8 @@ fn verdict(row: &Row) -> String {
     } else if lowest < 1.0 {
         winner = "unclear";
     }
-    format!("{winner:7} {ratio:5.1}x ({lowest:.1} to {highest:.1})")
+    let digits = if ratio < 10.0 { 2 } else { 0 };
+    format!("{winner:7} {ratio:4.digits$}x ({lowest:.digits$} to {highest:.digits$})")
 }
 
 /// Reads what the parameter counts from the scenario's comment: `` `recipe/scenario` by tasks: ``.
@@ -127,10 +128,10 @@ mod tests {
     #[test]
     fn a_variant_wins_only_by_a_clear_margin_and_in_every_round() {
         for (channel, expected) in [
-            ([20.0, 30.0, 40.0], "lock      3.0x (2.0 to 4.0)"),
-            ([2.0, 5.0, 4.0], "channel   2.5x (2.0 to 5.0)"),
-            ([11.0, 11.0, 12.0], "tie       1.1x (1.1 to 1.2)"),
-            ([5.0, 20.0, 30.0], "unclear   2.0x (0.5 to 3.0)"),
+            ([20.0, 30.0, 40.0], "lock    3.00x (2.00 to 4.00)"),
+            ([2.0, 5.0, 4.0], "channel 2.50x (2.00 to 5.00)"),
+            ([11.0, 11.0, 12.0], "tie     1.10x (1.10 to 1.20)"),
+            ([5.0, 20.0, 30.0], "unclear 2.00x (0.50 to 3.00)"),
         ] {
             let row = Row {
                 recipe: String::new(),
