@@ -109,8 +109,12 @@ impl Record {
     }
 }
 
-/// Whether a contender is a form of this recipe, or another recipe.
+/// Whether a contender is a variant of this recipe, or another recipe.
 pub(crate) fn is_ours(root: &Path, recipe: &str, contender: &str) -> bool {
+    // The ring has no files of these names, because it shares Bully's.
+    if matches!(contender, "channel" | "lock") {
+        return true;
+    }
     ["patterns", "consensus", "election"].map(|group| root.join(group)).iter().any(|group| {
         group.join(recipe).join("src").join(contender).with_extension("rs").is_file()
             || group.join(contender).is_dir()
