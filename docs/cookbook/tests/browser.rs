@@ -96,10 +96,10 @@ async fn touch(client: &Client, what: &str, width: u32) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// From "See it" on a recipe's page to the line that each step is.
+/// From "See the failing schedule" on a recipe's page to the line that each step is.
 async fn read_a_story(client: &Client, book: &str, width: u32) -> anyhow::Result<()> {
     client.goto(&format!("{book}/patterns/semaphore/README.html")).await?;
-    let link = "main a[href$='a_permit_from_nowhere.html']";
+    let link = "main a[href$='waking_one_waiter_per_permit_raises_the_limit.html']";
     client.find(Locator::Css(link)).await?.click().await?;
     for step in ["thread::spawn", "let mut state", "runs with 1"] {
         let is_on = format!("//li[contains(@class, 'is-on') and contains(., '{step}')]");
