@@ -1,7 +1,7 @@
 //! `tickets.rs` has two ways to sell a seat. With real threads both may pass a thousand tests. Here the
 //! file is explored as it stands, and one of them sells a seat twice.
 //!
-//! `cargo run -p interleave --example find_the_schedule`
+//! `cargo run -p interleave-checker --example find_the_schedule`
 
 extern crate interleave as std;
 

@@ -26,7 +26,7 @@ impl Packages {
         for (name, library) in [("locks", locks), ("atomics", atomics), ("channels", channels)] {
             let manifest = format!(
                 "[package]\nname = {name:?}\nedition = \"2024\"\n\n[lib]\npath = \"lib.rs\"\n\n\
-                 [dependencies]\ninterleave.path = {:?}\n\
+                 [dependencies]\ninterleave-checker.path = {:?}\n\
                  shuttle-parking_lot = {{ version = \"*\", features = [\"shuttle\"] }}\n",
                 self.explorer()?
             );
@@ -38,7 +38,7 @@ impl Packages {
     }
 
     fn explorer(&self) -> anyhow::Result<&Path> {
-        let is_it = |it: &&Name| text(&self.about[*it], "name") == "interleave";
+        let is_it = |it: &&Name| text(&self.about[*it], "name") == "interleave-checker";
         let explorer = self.parts(&self.root).find(is_it).context("interleave is not there")?;
         Ok(self.folder(explorer))
     }
@@ -87,7 +87,8 @@ impl Packages {
         let about = format!("{about}{library}\n[features]\n{}", self.features(package));
         let explorer = self.explorer()?;
         let manifest = self.manifest(package, &about, "..", copies);
-        let manifest = format!("{manifest}\n[dependencies.interleave]\npath = {explorer:?}\n");
+        let manifest =
+            format!("{manifest}\n[dependencies.interleave-checker]\npath = {explorer:?}\n");
         fs::write(to.join("Cargo.toml"), manifest)?;
         Ok(())
     }

@@ -120,7 +120,7 @@ impl Packages {
     pub(crate) fn wanted(&self) -> Vec<Name> {
         let ours = |it: &&Name| {
             let name = text(&self.about[*it], "name");
-            name != "interleave" && !MODELS.iter().any(|model| model.1 == name)
+            name != "interleave-checker" && !MODELS.iter().any(|model| model.1 == name)
         };
         self.parts(&self.root).filter(ours).cloned().collect()
     }

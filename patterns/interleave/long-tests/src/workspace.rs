@@ -22,7 +22,7 @@ debug = "line-tables-only"
 [profile.dev.package."*"]
 debug = false
 
-[profile.dev.package.interleave]
+[profile.dev.package.interleave-checker]
 opt-level = 1
 
 [profile.dev.package.shuttle-engine]
@@ -70,7 +70,8 @@ pub fn prepare(folder: &Path, wanted: &[&str], build: Build) -> anyhow::Result<W
     let target = root().join("target/explore/build");
     fs::write(folder.join(".cargo/config.toml"), format!("[build]\ntarget-dir = {target:?}\n"))?;
     fs::copy(root().join("Cargo.lock"), folder.join("Cargo.lock"))?;
-    let interleave = format!("interleave.path = {:?}\n", root().join("patterns/interleave"));
+    let interleave =
+        format!("interleave-checker.path = {:?}\n", root().join("patterns/interleave"));
     let models =
         MODELS.map(|(_, it)| format!("{it} = {{ version = \"*\", features = [\"shuttle\"] }}\n"));
     let manifest =

@@ -242,8 +242,11 @@ fn a_stored_schedule_is_compared_and_rewritten_if_asked() {
     };
     fs::write(file, "main panics: old\n").unwrap();
     let said = run("0").unwrap_err();
-    let parts =
-        ["main panics: old", "main panics: new", "INTERLEAVE_ACCEPT=1 cargo test -p interleave"];
+    let parts = [
+        "main panics: old",
+        "main panics: new",
+        "INTERLEAVE_ACCEPT=1 cargo test -p interleave-checker",
+    ];
     assert!(parts.iter().all(|part| said.contains(part)), "{said}");
     run("1").unwrap();
     assert!(fs::read_to_string(file).unwrap().ends_with("main panics: new\n"));
