@@ -1,0 +1,23 @@
+use std::pin::pin;
+use std::thread;
+
+use futures_executor::block_on;
+
+use crate::let_others_block;
+
+/// A completed `recv` future stays on the wait list until it is dropped.
+#[test]
+fn a_completed_recv_does_not_take_the_next_wakeup() {
+    let (sender, receiver) = async_channel::unbounded();
+    let first_sender = sender.clone();
+    let producer = thread::spawn(move || first_sender.try_send(1).unwrap());
+    let mut completed = pin!(receiver.recv());
+    assert_eq!(block_on(completed.as_mut()), Ok(1));
+    producer.join().unwrap();
+
+    let second_receiver = receiver.clone();
+    let consumer = thread::spawn(move || second_receiver.recv_blocking());
+    let_others_block();
+    sender.try_send(2).unwrap();
+    assert_eq!(consumer.join().unwrap(), Ok(2));
+}
