@@ -45,7 +45,8 @@ fn every_example_that_a_page_names_can_be_run() {
             let command = command.split(['`', '\n']).next().unwrap();
             let after = |option| command.split_once(option)?.1.split(' ').next();
             let (Some(name), Some(example)) = (after("-p "), after("--example ")) else { continue };
-            let package = packages.iter().find(|package| package.ends_with(name));
+            let folder = name.trim_end_matches("-checker"); // `interleave` was taken in the registry.
+            let package = packages.iter().find(|package| package.ends_with(folder));
             let package = package.unwrap_or_else(|| panic!("{}: {command}", page.display()));
             assert!(package.join(format!("examples/{example}.rs")).is_file(), "{command}");
             let manifest = std::fs::read_to_string(package.join("Cargo.toml")).unwrap();
