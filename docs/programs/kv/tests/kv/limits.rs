@@ -52,7 +52,9 @@ fn begin(node: SocketAddr, head: &str, body: &[u8]) -> Option<TcpStream> {
 #[test]
 fn thousands_of_slow_connections_hold_nobody_up() {
     let cluster = Cluster::start();
-    let (node, value) = (cluster.http[cluster.leader()], vec![b'v'; MIB]);
+    let leader = cluster.leader();
+    let node = cluster.http[leader];
+    let value = vec![b'v'; MIB];
     let head = |line: &str, length| {
         format!("{line} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {length}\r\n\r\n")
     };
@@ -64,6 +66,9 @@ fn thousands_of_slow_connections_hold_nobody_up() {
     });
     let slow: Vec<_> = slow.collect(); // as many as this process may have
     assert!(slow.len() > 900, "only {} connections", slow.len());
+    // The node may still be accepting them. While its backlog is full, the kernel drops a new
+    // connection's first packet and the client waits a second, which is not what this test is about.
+    cluster.ask(leader, "GET /status", "");
     let member = format!("{{\"id\": 1, \"raft\": \"{}\"}}", cluster.raft[0]);
     for (line, body, wanted) in [
         ("PUT /kv/among", &b"1"[..], 204),
