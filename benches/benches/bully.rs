@@ -11,7 +11,7 @@ use benches::{Contender, Scenario, figure, figures};
 use bully::Message;
 use criterion::{BenchmarkId, Criterion, SamplingMode};
 use parking_lot::Mutex;
-use tokio::runtime::Runtime;
+use tokio::runtime::{Builder, Runtime};
 use tokio::sync::mpsc;
 
 const MAX_DELAY: Duration = Duration::from_millis(2);
@@ -91,7 +91,9 @@ fn crash(criterion: &mut Criterion) {
 macro_rules! round_trips {
     ($variant:ident) => {
         |requests| {
-            Runtime::new().expect("a runtime").block_on(async {
+            // With a second thread, nearly all of the time would go into waking it.
+            let runtime = Builder::new_current_thread().enable_time().build().expect("a runtime");
+            runtime.block_on(async {
                 let (network, mut sent) = mpsc::channel(8);
                 let send = move |_, message| _ = network.try_send(message);
                 // The node waits hours for node 3, so no timeout fires during the measurement.

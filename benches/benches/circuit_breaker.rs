@@ -1,7 +1,6 @@
 //! Compares the circuit breaker with failsafe and recloser, which have no call timeout.
 
 use std::future::ready;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use benches::{Contender, Scenario, race};
@@ -57,19 +56,16 @@ fn contender<'a>(
 ) -> Contender<'a> {
     let runtime = Builder::new_current_thread().enable_time().build().expect("a runtime");
     Contender::new(name, move |operations| {
-        let race = race(threads, Duration::from_millis(20), |stop| {
+        let race = race(threads, Duration::from_millis(20), |caller| {
             let _context = runtime.enter();
-            let mut done = 0;
-            while !stop.load(Relaxed) {
+            while caller.next_calls(1_000) {
                 let calls = async {
                     for _ in 0..1_000 {
                         assert_eq!(call().await, succeeds);
                     }
                 };
                 calls.now_or_never().expect("no call waits");
-                done += 1_000;
             }
-            done
         });
         race.time_of(operations)
     })

@@ -2,7 +2,6 @@
 
 use std::convert::Infallible;
 use std::future::ready;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use benches::{Contender, Scenario, race};
@@ -56,16 +55,13 @@ fn compare(scenario: &mut Scenario<'_>, parameter: usize, threads: usize, server
 /// Returns a function that measures the time for a given number of calls.
 fn timer(threads: usize, call: impl Fn() -> bool + Sync) -> impl Fn(u64) -> Duration {
     move |operations| {
-        let race = race(threads, Duration::from_millis(20), |stop| {
-            let mut done = 0;
-            while !stop.load(Relaxed) {
+        let race = race(threads, Duration::from_millis(20), |caller| {
+            while caller.next_calls(100) {
                 for _ in 0..100 {
                     let succeeded = call();
                     assert!(succeeded);
                 }
-                done += 100;
             }
-            done
         });
         race.time_of(operations)
     }

@@ -31,7 +31,7 @@ mod worker_pool;
 use std::env;
 use std::time::Instant;
 
-use benches::{is_test, settings, summary};
+use benches::{is_test, record_path, settings, summary};
 use criterion::Criterion;
 
 /// The name of a recipe, and the function that runs its benchmarks.
@@ -103,5 +103,5 @@ fn selected_recipes() -> Vec<Recipe> {
             return vec![*recipe];
         }
     }
-    if is_test() { all } else { CORE.to_vec() }
+    if is_test() || record_path().is_some() { all } else { CORE.to_vec() }
 }

@@ -1,10 +1,9 @@
 //! Compares the metrics variants with other crates, and measures the cost of false sharing.
 
 use std::hint::black_box;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
-use benches::{Contender, Scenario, race};
+use benches::{Caller, Contender, Scenario, race};
 use criterion::Criterion;
 use metrics::{SECONDS, channel, fast, lock};
 #[cfg(feature = "competitors")]
@@ -113,7 +112,7 @@ fn observe(criterion: &mut Criterion) {
 /// `metrics/lines` by bytes: two threads update separate counters that are this far apart.
 #[cfg(feature = "competitors")]
 fn lines(criterion: &mut Criterion) {
-    use std::sync::atomic::{AtomicU64, AtomicUsize};
+    use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 
     #[repr(align(128))]
     struct Counters([AtomicU64; 32]);
@@ -123,12 +122,12 @@ fn lines(criterion: &mut Criterion) {
     for bytes in [8, 64, 128] {
         let threads_started = AtomicUsize::new(0);
         let time = |operations| {
-            let result = race(2, Duration::from_millis(20), |stop| {
+            let result = race(2, Duration::from_millis(20), |caller| {
                 let thread = threads_started.fetch_add(1, Relaxed) % 2;
                 let counter = &counters.0[thread * bytes / size_of::<AtomicU64>()];
-                count_until(stop, |_| {
+                count_in_batches(caller, |_| {
                     counter.fetch_add(1, Relaxed);
-                })
+                });
             });
             result.time_of(operations)
         };
@@ -142,20 +141,17 @@ fn contender<'a>(
     count: impl Fn(u64) + Sync + 'a,
 ) -> Contender<'a> {
     Contender::new(name, move |operations| {
-        race(threads, Duration::from_millis(20), |stop| count_until(stop, &count))
+        race(threads, Duration::from_millis(20), |caller| count_in_batches(caller, &count))
             .time_of(operations)
     })
 }
 
-fn count_until(stop: &AtomicBool, count: impl Fn(u64)) -> u64 {
-    let mut done = 0;
-    while !stop.load(Relaxed) {
+fn count_in_batches(caller: &mut Caller, count: impl Fn(u64)) {
+    while caller.next_calls(100) {
         for n in 0..100 {
             count(n);
         }
-        done += 100;
     }
-    done
 }
 
 /// Installs the global recorder that the `metrics` crate from crates.io reports to.

@@ -1,10 +1,10 @@
 //! Compares both variants with raft-rs. Each runs three nodes in one process, with logs in memory.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
-use benches::{Contender, Scenario, race};
+use benches::{Caller, Contender, Scenario, race};
 use criterion::Criterion;
 use parking_lot::RwLock;
 
@@ -69,13 +69,10 @@ macro_rules! start_cluster {
 /// Measures `count` threads that each commit one command after another.
 fn clients(count: usize, commit: impl Fn() + Sync) -> impl Fn(u64) -> Duration {
     move |commands| {
-        let client = |stop: &AtomicBool| {
-            let mut committed = 0;
-            while !stop.load(Relaxed) {
+        let client = |caller: &mut Caller| {
+            while caller.next_call() {
                 commit();
-                committed += 1;
             }
-            committed
         };
         race(count, Duration::from_millis(100), client).time_of(commands)
     }

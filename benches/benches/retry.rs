@@ -2,7 +2,6 @@
 
 use std::cell::Cell;
 use std::future::{Ready, ready};
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 #[cfg(feature = "competitors")]
@@ -74,15 +73,12 @@ fn on_threads<'a>(
     call: impl Fn() -> Option<Result<(), ()>> + Sync + 'a,
 ) -> Contender<'a> {
     Contender::new(name, move |operations| {
-        let race = race(threads, MILLISECOND * 20, |stop| {
-            let mut done = 0;
-            while !stop.load(Relaxed) {
+        let race = race(threads, MILLISECOND * 20, |caller| {
+            while caller.next_calls(1_000) {
                 for _ in 0..1_000 {
                     assert_eq!(call(), Some(Ok(())));
                 }
-                done += 1_000;
             }
-            done
         });
         race.time_of(operations)
     })

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use benches::{Contender, Scenario};
 use criterion::Criterion;
 use ring::{Core, Token};
-use tokio::runtime::Runtime;
+use tokio::runtime::Builder;
 use tokio::time::timeout;
 
 /// This is so long that no node sends a heartbeat or skips its successor during a measurement.
@@ -26,14 +26,14 @@ macro_rules! elections {
         |elections| {
             use ring::$variant::Node;
 
-            let runtime = Runtime::new().expect("a runtime");
+            // With a second thread, much of the time would go into waking it.
+            let runtime = Builder::new_current_thread().enable_time().build().expect("a runtime");
             let _context = runtime.enter();
 
             let network = Arc::new(OnceLock::<Vec<Node>>::new());
             let mut nodes = Vec::new();
             for id in 0..$size {
                 let peers = Arc::clone(&network);
-                // The first message waits until all nodes exist, because a lost one is not resent.
                 let send = move |to, message| peers.wait()[to as usize].receive(id, message);
                 nodes.push(Node::start(Core::new(id, 0..$size, MAX_DELAY, 0), send, |_| ready(())));
             }

@@ -1,10 +1,10 @@
 //! Compares the RW lock's variants with crossbeam's and `parking_lot`'s locks and with a mutex.
 
 use std::hint::black_box;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
-use benches::{Contender, Scenario, race};
+use benches::{Caller, Contender, Scenario, is_in_percent, race};
 use criterion::Criterion;
 use rw_lock::{channel, fast, lock};
 
@@ -131,24 +131,18 @@ impl Workload {
     ) -> Contender<'static> {
         let total_writes = AtomicU64::new(0);
         Contender::new(name, move |operations| {
-            let run_thread = |stop: &AtomicBool| {
-                let mut calls = 0;
+            let run_thread = |caller: &mut Caller| {
                 let mut writes = 0;
-                while !stop.load(Relaxed) {
-                    for call in 0..100 {
-                        // 37 and 100 are coprime, so this spreads the writes over the 100 calls.
-                        if call * 37 % 100 < self.writes_in_100 {
-                            write(&lock);
-                            writes += 1;
-                        } else {
-                            let pair = read(&lock);
-                            assert!(pair.first == pair.second, "a read saw a partial write");
-                        }
+                while caller.next_call() {
+                    if is_in_percent(caller.calls(), self.writes_in_100) {
+                        write(&lock);
+                        writes += 1;
+                    } else {
+                        let pair = read(&lock);
+                        assert!(pair.first == pair.second, "a read saw a partial write");
                     }
-                    calls += 100;
                 }
                 total_writes.fetch_add(writes, Relaxed);
-                calls
             };
 
             let result = race(self.threads, Duration::from_millis(25), run_thread);

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
-use benches::{Contender, Scenario};
+use benches::{Contender, Scenario, record_path};
 use chrono::Utc;
 use criterion::Criterion;
 use scheduler::{channel, lock};
@@ -19,7 +19,10 @@ const EVERY_SECOND: &str = "* * * * * *";
 
 pub(crate) fn run(criterion: &mut Criterion) {
     runs(criterion);
-    late(criterion);
+    // Lateness is not a cost per operation, so it has no place in the chapter "Channel or lock?".
+    if record_path().is_none() {
+        late(criterion);
+    }
 }
 
 /// `scheduler/runs` by jobs: the time per run when more jobs are due than one thread can run.

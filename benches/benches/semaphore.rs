@@ -2,7 +2,6 @@
 
 #[cfg(feature = "competitors")]
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 use benches::{Contender, Scenario, race};
@@ -126,13 +125,10 @@ fn many_threads<'a, P>(name: &'static str, acquire: impl Fn() -> P + Sync + 'a) 
     Contender::new(name, move |operations| {
         // Long enough for the threads to contend, however few operations criterion asks for.
         let limit = Duration::from_micros(100 * operations.min(250));
-        let run = race(4, limit, |stop| {
-            let mut done = 0;
-            while !stop.load(Relaxed) {
+        let run = race(4, limit, |caller| {
+            while caller.next_call() {
                 drop(acquire());
-                done += 1;
             }
-            done
         });
         run.time_of(operations)
     })

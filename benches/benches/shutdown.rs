@@ -1,7 +1,6 @@
 //! Compares the shutdown's variants with tokio-util's `CancellationToken` and `TaskTracker`.
 
 use std::hint::black_box;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 use benches::{Contender, Scenario, race};
@@ -44,15 +43,12 @@ fn on_threads<'a>(
     is_stopping: impl Fn() -> bool + Sync + 'a,
 ) -> Contender<'a> {
     Contender::new(name, move |operations| {
-        let race = race(threads, Duration::from_millis(20), |stop| {
-            let mut checks = 0;
-            while !stop.load(Relaxed) {
+        let race = race(threads, Duration::from_millis(20), |caller| {
+            while caller.next_calls(1_000) {
                 for _ in 0..1_000 {
                     assert!(!black_box(is_stopping()));
                 }
-                checks += 1_000;
             }
-            checks
         });
         race.time_of(operations)
     })

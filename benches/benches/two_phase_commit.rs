@@ -3,11 +3,11 @@
 use std::fmt::Debug;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 use std::{fs, process};
 
-use benches::{Contender, Scenario, race};
+use benches::{Caller, Contender, Scenario, race};
 use criterion::Criterion;
 use two_phase_commit::log::{DiskLog, Log, MemoryLog};
 use two_phase_commit::{BoxError, Embedded, Operations, Participants, Resource, channel, lock};
@@ -84,13 +84,10 @@ fn clients<E: Debug>(
     operation: impl Fn() -> Result<(), E> + Sync,
 ) -> impl Fn(u64) -> Duration {
     move |operations| {
-        let work = |stop: &AtomicBool| {
-            let mut completed = 0;
-            while !stop.load(Relaxed) {
+        let work = |caller: &mut Caller| {
+            while caller.next_call() {
                 operation().expect("every operation succeeds");
-                completed += 1;
             }
-            completed
         };
         race(count, Duration::from_millis(100), work).time_of(operations)
     }

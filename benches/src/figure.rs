@@ -1,5 +1,5 @@
-//! Figures that are no times: each is taken once, and criterion is handed it as it hands out
-//! everything else, with a filter, a terminal line and a file.
+//! Measurements that are not times, such as a number of messages. Each is taken once and passed to
+//! criterion, which filters, prints and stores it like any other result.
 
 use std::cell::OnceCell;
 use std::env;
@@ -19,7 +19,7 @@ impl Measurement for Figure {
     fn start(&self) {}
 
     fn end(&self, (): ()) -> f64 {
-        f64::NAN // a figure cannot be clocked
+        f64::NAN // only `iter_custom` is used
     }
 
     fn add(&self, one: &f64, other: &f64) -> f64 {
@@ -53,14 +53,14 @@ impl ValueFormatter for Figure {
     }
 }
 
-/// Criterion for figures, which asks for each but once.
+/// Returns criterion set up for figures in this unit.
 pub fn figures(unit: &'static str) -> Criterion<Figure> {
     let criterion = Criterion::default().sample_size(10).nresamples(1_001);
     let criterion = criterion.warm_up_time(Duration::from_nanos(1)).without_plots();
     criterion.measurement_time(Duration::from_mins(1)).with_measurement(Figure(unit))
 }
 
-/// Whether this is a test, which leaves no results: then a figure need not be good.
+/// Returns whether the benchmarks are only being run once, as a test.
 pub fn is_test() -> bool {
     let asked = |flag: &str| env::args().any(|arg| arg == flag);
     !asked("--bench") || asked("--test")

@@ -3,56 +3,77 @@
 //!
 //! `cargo run --release -- report NAME` runs a benchmark several times and passes the number of the
 //! round in `COOKBOOK_ROUND`. Samples are then shorter, and the order of the contenders rotates.
+//! `report channel-or-lock` and `report study` name a file in `COOKBOOK_RECORD`, to which each
+//! comparison is appended.
 
 use std::cell::Cell;
 use std::env;
+use std::ffi::OsString;
 use std::time::Duration;
 
 use criterion::measurement::WallTime;
 use criterion::{BenchmarkGroup, BenchmarkId, Criterion, SamplingMode};
 
+mod compare;
 mod figure;
 mod race;
+pub mod results;
 pub mod summary;
+mod usage;
 
+pub use compare::compare;
 pub use figure::{Figure, figure, figures, is_test};
-pub use race::{Race, race};
+pub use race::{Caller, Race, race, race_tasks};
 
 /// One variant or crate that is measured in a scenario.
 #[expect(missing_debug_implementations, reason = "it holds a closure")]
 pub struct Contender<'a> {
     name: &'static str,
     time: Box<dyn Fn(u64) -> Duration + 'a>,
-    /// The number of operations in criterion's last sample. It stays 0 if a filter skips this one.
-    sample_size: Cell<u64>,
+    /// The number of operations in criterion's last sample, unless a filter skipped this contender.
+    sample_size: Cell<Option<u64>>,
 }
 
 impl<'a> Contender<'a> {
     /// `time` performs a number of operations, checks their result and returns how long they took.
     pub fn new(name: &'static str, time: impl Fn(u64) -> Duration + 'a) -> Self {
-        Self { name, time: Box::new(time), sample_size: Cell::new(0) }
+        Self { name, time: Box::new(time), sample_size: Cell::new(None) }
     }
 
     fn sample(&self, operations: u64) -> Duration {
-        self.sample_size.set(operations);
+        self.sample_size.set(Some(operations));
         (self.time)(operations)
     }
 
     /// Takes one more sample of the size that criterion chose.
     fn nanoseconds_per_operation(&self) -> f64 {
-        let operations = self.sample_size.get();
-        self.sample(operations).as_nanos() as f64 / operations as f64
+        // The study runs without criterion. Its contenders are races, which only scale their time.
+        let operations = self.sample_size.get().unwrap_or(1_000);
+        (self.time)(operations).as_nanos() as f64 / operations as f64
     }
+}
+
+/// Returns `true` for `percent` of every hundred consecutive calls, spread out among them.
+#[inline]
+pub fn is_in_percent(call: u64, percent: usize) -> bool {
+    // 37 and 100 are coprime, so a hundred consecutive calls give each remainder once.
+    call * 37 % 100 < percent as u64
 }
 
 /// Returns criterion with short samples.
 pub fn settings() -> Criterion {
     let criterion = Criterion::default().nresamples(2_000);
     let ms = Duration::from_millis;
-    match round() {
-        Some(_) => criterion.sample_size(10).warm_up_time(ms(100)).measurement_time(ms(300)),
-        None => criterion.sample_size(20).warm_up_time(ms(300)).measurement_time(ms(1000)),
+    if round().is_some() || record_path().is_some() {
+        criterion.sample_size(10).warm_up_time(ms(100)).measurement_time(ms(300))
+    } else {
+        criterion.sample_size(20).warm_up_time(ms(300)).measurement_time(ms(1000))
     }
+}
+
+/// Returns the file to which comparisons are appended, if they are being recorded for the book.
+pub fn record_path() -> Option<OsString> {
+    env::var_os("COOKBOOK_RECORD")
 }
 
 fn round() -> Option<usize> {
@@ -79,6 +100,12 @@ impl<'c> Scenario<'c> {
     ///
     /// If two of them are named `channel` and `lock`, this also adds a row to the [`summary`].
     pub fn compare(&mut self, parameter: usize, mut contenders: Vec<Contender<'_>>) {
+        if record_path().is_some() {
+            contenders.retain(|contender| matches!(contender.name, "channel" | "lock"));
+            if contenders.len() < 2 {
+                return;
+            }
+        }
         let shift = round().unwrap_or(0) % contenders.len();
         contenders.rotate_left(shift);
         for contender in &contenders {
@@ -90,17 +117,12 @@ impl<'c> Scenario<'c> {
         if is_test() || round().is_some() {
             return;
         }
-        contenders.retain(|contender| contender.sample_size.get() > 0);
+        contenders.retain(|contender| contender.sample_size.get().is_some());
         let named = |name| contenders.iter().find(|contender| contender.name == name);
         if let Some(channel) = named("channel")
             && let Some(lock) = named("lock")
         {
-            summary::add_row(
-                &self.id,
-                parameter,
-                || channel.nanoseconds_per_operation(),
-                || lock.nanoseconds_per_operation(),
-            );
+            summary::add_row(&self.id, parameter, lock, channel);
         }
     }
 }

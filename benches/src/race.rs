@@ -1,45 +1,164 @@
-//! Threads that compete for a while.
+//! Threads or tasks that compete for a fixed time.
+//!
+//! A fixed number of calls would be over before the last thread has started, and would measure
+//! threads that never met.
 
-use std::sync::Barrier;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, Barrier, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// What threads did side by side.
+use tokio::runtime::Runtime;
+
+/// Reading the clock can cost more than the call itself, so this is normally off.
+static TIME_EACH_CALL: AtomicBool = AtomicBool::new(false);
+
+/// What the latest race observed, for [`observe`].
+static CONTENTION: Mutex<Option<Contention>> = Mutex::new(None);
+
+/// How the callers of a race were treated.
 #[derive(Debug)]
-pub struct Race {
-    pub operations: u64,
-    /// From the first start to the last end.
-    pub time: Duration,
+pub(crate) struct Contention {
+    /// The calls of the slowest caller, as a fraction of an equal share.
+    pub(crate) slowest_share: f64,
+    /// The 99th percentile of a call's duration in nanoseconds, if each call was timed.
+    pub(crate) p99: Option<f64>,
 }
 
-impl Race {
-    /// The time that so many operations take at this pace.
-    pub fn time_of(&self, operations: u64) -> Duration {
-        self.time.mul_f64(operations as f64 / self.operations.max(1) as f64)
+/// Runs `sample`. If that runs a race of several callers, this also returns how they were treated.
+pub(crate) fn observe<T>(
+    time_each_call: bool,
+    sample: impl FnOnce() -> T,
+) -> (T, Option<Contention>) {
+    *CONTENTION.lock().unwrap() = None;
+    TIME_EACH_CALL.store(time_each_call, Relaxed);
+    let result = sample();
+    TIME_EACH_CALL.store(false, Relaxed);
+    (result, CONTENTION.lock().unwrap().take())
+}
+
+/// One thread or task of a race. It counts its calls and knows when to stop.
+#[derive(Debug)]
+#[repr(align(128))] // Two callers must not share a cache line.
+pub struct Caller {
+    stop: Arc<AtomicBool>,
+    calls: u64,
+    /// When each call started, if calls are timed.
+    call_starts: Option<Vec<Instant>>,
+}
+
+impl Caller {
+    fn new(stop: &Arc<AtomicBool>) -> Self {
+        let call_starts = TIME_EACH_CALL.load(Relaxed).then(Vec::new);
+        Self { stop: Arc::clone(stop), calls: 0, call_starts }
+    }
+
+    /// Returns whether to make another call, and counts it.
+    #[inline]
+    pub fn next_call(&mut self) -> bool {
+        if let Some(starts) = &mut self.call_starts {
+            starts.push(Instant::now());
+        }
+        self.next_calls(1)
+    }
+
+    /// Returns whether to make `count` more calls, which are too short to be timed one by one.
+    #[inline]
+    pub fn next_calls(&mut self, count: u64) -> bool {
+        if self.stop.load(Relaxed) {
+            return false;
+        }
+        self.calls += count;
+        true
+    }
+
+    /// Returns the number of calls so far, including the current one.
+    #[inline]
+    pub fn calls(&self) -> u64 {
+        self.calls
     }
 }
 
-/// Has threads compete until `limit` is over: each starts with the others, works until `stop` is
-/// raised, and says how much it did. A number of operations instead would end before the last
-/// threads are awake, and measure threads that never met.
-pub fn race(threads: usize, limit: Duration, work: impl Fn(&AtomicBool) -> u64 + Sync) -> Race {
-    let (gate, stop) = (Barrier::new(threads + 1), AtomicBool::new(false));
+/// The result of a race.
+#[derive(Debug)]
+pub struct Race {
+    pub calls: u64,
+    time: Duration,
+}
+
+impl Race {
+    /// Returns the time that this number of calls takes at the pace of the race.
+    pub fn time_of(&self, calls: u64) -> Duration {
+        self.time.mul_f64(calls as f64 / self.calls.max(1) as f64)
+    }
+
+    fn finish(callers: &[Caller], time: Duration) -> Self {
+        let calls: u64 = callers.iter().map(Caller::calls).sum();
+        if callers.len() > 1 {
+            let fewest = callers.iter().map(Caller::calls).min().unwrap_or(0);
+            let slowest_share = fewest as f64 * callers.len() as f64 / calls.max(1) as f64;
+            *CONTENTION.lock().unwrap() = Some(Contention { slowest_share, p99: p99(callers) });
+        }
+        Self { calls, time }
+    }
+}
+
+fn p99(callers: &[Caller]) -> Option<f64> {
+    let starts = callers.iter().filter_map(|caller| caller.call_starts.as_ref());
+    let pairs = starts.flat_map(|starts| starts.windows(2));
+    let mut durations: Vec<_> = pairs.map(|pair| pair[1] - pair[0]).collect();
+    durations.sort_unstable();
+    let p99 = durations.get(durations.len() * 99 / 100)?;
+    Some(p99.as_nanos() as f64)
+}
+
+/// Runs `work` on several threads that start together, and tells them to stop after `limit`.
+pub fn race(threads: usize, limit: Duration, work: impl Fn(&mut Caller) + Sync) -> Race {
+    let ready = Barrier::new(threads + 1);
+    let stop = Arc::default();
+    let start = Mutex::new(None);
     let run = || {
-        gate.wait();
-        let start = Instant::now();
-        let done = work(&stop);
-        (start, Instant::now(), done)
+        let mut caller = Caller::new(&stop);
+        ready.wait();
+        start.lock().unwrap().get_or_insert_with(Instant::now);
+        work(&mut caller);
+        (caller, Instant::now())
     };
-    let spans: Vec<_> = thread::scope(|scope| {
-        let started: Vec<_> = (0..threads).map(|_| scope.spawn(run)).collect();
-        gate.wait();
-        #[expect(clippy::disallowed_methods, reason = "what is waited for is the time itself")]
-        thread::sleep(limit);
-        stop.store(true, Ordering::Relaxed);
-        started.into_iter().map(|thread| thread.join().expect("the work does not panic")).collect()
+
+    let (callers, ends): (Vec<_>, Vec<_>) = thread::scope(|scope| {
+        let handles: Vec<_> = (0..threads).map(|_| scope.spawn(run)).collect();
+        ready.wait();
+        stop_after(limit, &stop);
+        handles.into_iter().map(|handle| handle.join().expect("the work does not panic")).unzip()
     });
-    let start = spans.iter().map(|span| span.0).min().expect("at least one thread");
-    let end = spans.iter().map(|span| span.1).max().expect("at least one thread");
-    Race { operations: spans.iter().map(|span| span.2).sum(), time: end - start }
+
+    let start = start.into_inner().unwrap().expect("there is at least one thread");
+    let end = ends.into_iter().max().unwrap_or(start);
+    Race::finish(&callers, end - start)
+}
+
+/// Runs `work` in several tasks, and tells them to stop after `limit`. Each returns its caller.
+pub fn race_tasks<F>(
+    runtime: &Runtime,
+    tasks: usize,
+    limit: Duration,
+    work: impl Fn(Caller) -> F,
+) -> Race
+where
+    F: Future<Output = Caller> + Send + 'static,
+{
+    let stop = Arc::default();
+    let start = Instant::now();
+    let handles: Vec<_> = (0..tasks).map(|_| runtime.spawn(work(Caller::new(&stop)))).collect();
+    stop_after(limit, &stop);
+
+    let join = |handle| runtime.block_on(handle);
+    let callers: Result<Vec<Caller>, _> = handles.into_iter().map(join).collect();
+    Race::finish(&callers.expect("the work does not panic"), start.elapsed())
+}
+
+#[expect(clippy::disallowed_methods, reason = "the length of the race is the point")]
+fn stop_after(limit: Duration, stop: &AtomicBool) {
+    thread::sleep(limit);
+    stop.store(true, Relaxed);
 }

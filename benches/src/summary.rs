@@ -1,59 +1,62 @@
-//! The table at the end of `cargo bench`, which compares the channel and lock variants.
-//!
-//! Criterion measures one contender after the other, so a machine that slows down in between would
-//! distort their ratio. For this table the two variants are measured again in alternating rounds.
+//! The tables that the benchmarks print, and the record that the book is made from.
 
-use std::fs;
+use std::fs::{self, File};
+use std::io::Write as _;
 use std::path::Path;
 use std::sync::Mutex;
 
-/// An odd number, so that the median is one of the rounds.
-const ROUNDS: usize = 9;
+use crate::compare::{ROUNDS, compare};
+use crate::results::{Comparison, Measured, TIE, Verdict, format_time};
+use crate::{Contender, record_path};
 
-/// The variants are tied unless one takes this many times as long as the other.
-const TIE: f64 = 1.2;
+/// A cost other than time is pointed out if the faster variant's is this many times the other's.
+const NOTABLE: f64 = 1.5;
 
-static ROWS: Mutex<Vec<Row>> = Mutex::new(Vec::new());
+static ROWS: Mutex<Vec<Comparison>> = Mutex::new(Vec::new());
 
-/// One scenario at one parameter, with the nanoseconds per operation of each round.
-struct Row {
-    recipe: String,
-    scenario: String,
-    channel: Vec<f64>,
-    lock: Vec<f64>,
-}
-
-/// Adds a row for `id`, which is `recipe/scenario`. Each closure measures one round of its variant.
-pub(crate) fn add_row(
-    id: &str,
-    parameter: usize,
-    channel: impl Fn() -> f64,
-    lock: impl Fn() -> f64,
-) {
+/// Compares the two variants in the scenario `id`, which has the form `recipe/scenario`.
+pub(crate) fn add_row(id: &str, parameter: usize, lock: &Contender<'_>, channel: &Contender<'_>) {
     let (recipe, scenario) = id.split_once('/').expect("a scenario is named `recipe/scenario`");
-    let mut row = Row {
-        recipe: recipe.to_owned(),
-        scenario: format!("{scenario}, {} = {parameter}", parameter_name(recipe, id)),
-        channel: Vec::new(),
-        lock: Vec::new(),
+    let comparison = Comparison {
+        group: recipe.to_owned(),
+        scenario: scenario.to_owned(),
+        by: parameter_name(recipe, id),
+        parameter,
+        contenders: compare(&[lock, channel]),
     };
-    for round in 0..ROUNDS {
-        if round % 2 == 0 {
-            row.channel.push(channel());
-            row.lock.push(lock());
-        } else {
-            row.lock.push(lock());
-            row.channel.push(channel());
-        }
-    }
-    ROWS.lock().unwrap().push(row);
+    report(&comparison);
+    ROWS.lock().unwrap().push(comparison);
 }
 
-/// Returns the table, or `None` if no scenario with both variants was measured.
+/// Prints everything that was measured in a comparison, and appends it to the record if there is one.
+pub fn report(comparison: &Comparison) {
+    let Comparison { group, scenario, by, parameter, contenders } = comparison;
+    let print_line = |name: &str, cells: [String; 7]| {
+        let widths = Measured::COLUMNS.map(|column| column.len().max(7) + 2);
+        let cells = cells.iter().zip(widths).map(|(cell, width)| format!("{cell:>width$}"));
+        println!("  {name:18}{}", cells.collect::<String>());
+    };
+
+    println!("{group}/{scenario}, {by} = {parameter}");
+    print_line("per operation", Measured::COLUMNS.map(str::to_owned));
+    for contender in contenders {
+        print_line(&contender.name, contender.cells());
+    }
+    println!();
+
+    if let Some(path) = record_path() {
+        let line = serde_json::to_string(comparison).expect("the results are plain data");
+        let mut file = File::options().append(true).open(path).expect("the record exists");
+        writeln!(file, "{line}").expect("the record can be written");
+    }
+}
+
+/// Returns the table of winners, or `None` if no scenario with both variants was measured.
 pub fn table() -> Option<String> {
     let rows = ROWS.lock().unwrap();
-    let recipe_width = rows.iter().map(|row| row.recipe.len()).max()?.max("pattern".len());
-    let scenario_width = rows.iter().map(|row| row.scenario.len()).max()?;
+    let label = |row: &Comparison| format!("{}, {} = {}", row.scenario, row.by, row.parameter);
+    let recipe_width = rows.iter().map(|row| row.group.len()).max()?.max("pattern".len());
+    let scenario_width = rows.iter().map(|row| label(row).len()).max()?;
     let line = |recipe: &str, scenario: &str, channel: &str, lock: &str, faster: &str| {
         format!(
             "{recipe:recipe_width$}  {scenario:scenario_width$}  {channel:>8}  {lock:>8}  {faster}\n"
@@ -63,37 +66,49 @@ pub fn table() -> Option<String> {
     let mut table = String::from("Channel or lock? Time per operation on this machine:\n\n");
     table += &line("pattern", "scenario", "channel", "lock", "faster");
     for row in rows.iter() {
-        let channel = format_time(median(&row.channel));
-        let lock = format_time(median(&row.lock));
-        table += &line(&row.recipe, &row.scenario, &channel, &lock, &verdict(row));
+        let [lock, channel] = &row.contenders[..] else { unreachable!("a row has two variants") };
+        let channel_time = format_time(channel.time);
+        let lock_time = format_time(lock.time);
+        table += &line(&row.group, &label(row), &channel_time, &lock_time, &winner(lock, channel));
     }
     table += &format!(
         "\nEach ratio is the median of {ROUNDS} alternating rounds, followed by the lowest and \
-         highest.\nBelow {TIE}x, or if the variants swap places between rounds, there is no winner.\n"
+         highest.\nBelow {TIE}x, or if the variants swap places between rounds, there is no winner.\n\
+         CPU time, p99 latency and fairness are printed above, after each scenario.\n"
     );
     Some(table)
 }
 
-/// Names the faster variant, and says how many times as fast it is.
-fn verdict(row: &Row) -> String {
-    let rounds = row.channel.iter().zip(&row.lock);
-    let mut ratios: Vec<_> = rounds.map(|(channel, lock)| channel / lock).collect();
-    let mut winner = "lock";
-    if median(&ratios) < 1.0 {
-        winner = "channel";
-        ratios = ratios.iter().map(|ratio| ratio.recip()).collect();
+/// Names the faster variant, and says how many times as fast it is and what that costs.
+fn winner(lock: &Measured, channel: &Measured) -> String {
+    let (name, drawbacks) = match channel.ratio.verdict() {
+        Verdict::Faster => ("channel", drawbacks(channel, lock)),
+        Verdict::Slower => ("lock", drawbacks(lock, channel)),
+        Verdict::Tie => ("tie", Vec::new()),
+        Verdict::Unclear => ("unclear", Vec::new()),
+    };
+    let mut text = format!("{name:7} {}", channel.ratio.magnitude());
+    if !drawbacks.is_empty() {
+        text += &format!(", but {}", drawbacks.join(", "));
     }
+    text
+}
 
-    let ratio = median(&ratios);
-    let lowest = ratios.iter().copied().fold(f64::INFINITY, f64::min);
-    let highest = ratios.iter().copied().fold(0.0, f64::max);
-    if ratio < TIE {
-        winner = "tie";
-    } else if lowest < 1.0 {
-        winner = "unclear";
+fn drawbacks(faster: &Measured, slower: &Measured) -> Vec<&'static str> {
+    let exceeds = |one: Option<f64>, other: Option<f64>| {
+        one.zip(other).is_some_and(|(one, other)| one > other * NOTABLE)
+    };
+    let mut drawbacks = Vec::new();
+    if exceeds(faster.costs.cpu, slower.costs.cpu) {
+        drawbacks.push("more CPU");
     }
-    let digits = if ratio < 10.0 { 2 } else { 0 };
-    format!("{winner:7} {ratio:4.digits$}x ({lowest:.digits$} to {highest:.digits$})")
+    if exceeds(faster.costs.p99, slower.costs.p99) {
+        drawbacks.push("worse p99");
+    }
+    if exceeds(slower.costs.slowest_share, faster.costs.slowest_share) {
+        drawbacks.push("less fair");
+    }
+    drawbacks
 }
 
 /// Reads what the parameter counts from the scenario's comment: `` `recipe/scenario` by tasks: ``.
@@ -107,39 +122,34 @@ fn parameter_name(recipe: &str, id: &str) -> String {
     name.unwrap_or("n").to_owned()
 }
 
-fn median(values: &[f64]) -> f64 {
-    let mut sorted = values.to_vec();
-    sorted.sort_by(f64::total_cmp);
-    sorted[sorted.len() / 2]
-}
-
-fn format_time(nanoseconds: f64) -> String {
-    match nanoseconds {
-        ..1e3 => format!("{nanoseconds:.0} ns"),
-        ..1e6 => format!("{:.1} us", nanoseconds / 1e3),
-        _ => format!("{:.1} ms", nanoseconds / 1e6),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::results::{Costs, Ratio};
+
+    fn measured(ratios: &[f64], costs: Costs) -> Measured {
+        Measured { name: String::new(), time: 1.0, ratio: Ratio::of(ratios), costs }
+    }
 
     #[test]
     fn a_variant_wins_only_by_a_clear_margin_and_in_every_round() {
-        for (channel, expected) in [
-            ([20.0, 30.0, 40.0], "lock    3.00x (2.00 to 4.00)"),
-            ([2.0, 5.0, 4.0], "channel 2.50x (2.00 to 5.00)"),
-            ([11.0, 11.0, 12.0], "tie     1.10x (1.10 to 1.20)"),
-            ([5.0, 20.0, 30.0], "unclear 2.00x (0.50 to 3.00)"),
+        let lock = measured(&[1.0], Costs::default());
+        for (ratios, expected) in [
+            ([2.0, 3.0, 4.0], "lock    3.00x (2.00 to 4.00)"),
+            ([0.2, 0.5, 0.4], "channel 2.50x (2.00 to 5.00)"),
+            ([1.1, 1.1, 1.2], "tie     1.10x (1.10 to 1.20)"),
+            ([0.5, 2.0, 3.0], "unclear 2.00x (0.50 to 3.00)"),
         ] {
-            let row = Row {
-                recipe: String::new(),
-                scenario: String::new(),
-                channel: channel.to_vec(),
-                lock: vec![10.0; 3],
-            };
-            assert_eq!(verdict(&row), expected);
+            assert_eq!(winner(&lock, &measured(&ratios, Costs::default())), expected);
         }
+    }
+
+    #[test]
+    fn the_winner_is_named_with_its_drawbacks() {
+        let costs = |cpu, p99, slowest_share| Costs { cpu, p99, slowest_share, ..Costs::default() };
+        let lock = measured(&[1.0], costs(Some(10.0), Some(10.0), Some(0.1)));
+        let channel = measured(&[2.0], costs(Some(5.0), Some(50.0), Some(0.9)));
+
+        assert!(winner(&lock, &channel).ends_with("), but more CPU, less fair"));
     }
 }

@@ -4,7 +4,6 @@ use std::fs::File;
 use std::io::{self, Seek, SeekFrom, Write};
 use std::path::Path;
 use std::sync::Mutex;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use benches::{Contender, Scenario, race, settings};
@@ -62,13 +61,10 @@ fn write_and_sync((file, end): &mut (File, u64), record: &[u8]) -> io::Result<()
 /// Each thread makes one record after the other safe, for a while.
 fn forces(threads: usize, force: impl Fn(&[u8]) + Sync) -> impl Fn(u64) -> Duration {
     move |operations| {
-        let race = race(threads, Duration::from_millis(60), |stop| {
-            let mut done = 0;
-            while !stop.load(Relaxed) {
+        let race = race(threads, Duration::from_millis(60), |caller| {
+            while caller.next_call() {
                 force(&[7; 64]);
-                done += 1;
             }
-            done
         });
         race.time_of(operations)
     }

@@ -1,0 +1,141 @@
+//! Measures contenders in rotating rounds, and counts what an operation costs besides time.
+//!
+//! Criterion measures one contender after the other, so a machine that slows down in between would
+//! distort their ratio. Here each ratio is taken within one round.
+
+use std::time::Instant;
+
+use crate::Contender;
+use crate::race::observe;
+use crate::results::{Costs, Measured, Ratio, median};
+use crate::usage::{Usage, count_allocations};
+
+/// An odd number, so that the median is one of the rounds.
+pub(crate) const ROUNDS: usize = 9;
+
+/// The number of extra rounds in which each call is timed.
+const LATENCY_ROUNDS: usize = 3;
+
+/// Measures the contenders. Their ratios are relative to the first one.
+pub fn compare(contenders: &[&Contender<'_>]) -> Vec<Measured> {
+    let mut samples: Vec<Vec<Sample>> = contenders.iter().map(|_| Vec::new()).collect();
+    for round in 0..ROUNDS {
+        for offset in 0..contenders.len() {
+            let index = (round + offset) % contenders.len();
+            samples[index].push(Sample::take(contenders[index]));
+        }
+    }
+
+    let summarize = |(contender, own): (&&Contender<'_>, &Vec<Sample>)| {
+        let rounds = own.iter().zip(&samples[0]);
+        let ratios: Vec<_> = rounds.map(|(own, first)| own.time / first.time).collect();
+        let times: Vec<_> = own.iter().map(|sample| sample.time).collect();
+        Measured {
+            name: contender.name.to_owned(),
+            time: median(&times),
+            ratio: Ratio::of(&ratios),
+            costs: costs(contender, own),
+        }
+    };
+    contenders.iter().zip(&samples).map(summarize).collect()
+}
+
+fn costs(contender: &Contender<'_>, samples: &[Sample]) -> Costs {
+    let usage = |field: fn(Usage) -> f64| {
+        median_of(samples.iter().map(|sample| Some(field(sample.usage?) / sample.operations)))
+    };
+    let slowest_share = median_of(samples.iter().map(|sample| sample.slowest_share));
+
+    let (sample, allocations) = count_allocations(|| Sample::take(contender));
+
+    let time_each_call = |_| observe(true, || contender.nanoseconds_per_operation()).1?.p99;
+    let p99 = slowest_share.and_then(|_| median_of((0..LATENCY_ROUNDS).map(time_each_call)));
+
+    Costs {
+        cpu: usage(|usage| usage.cpu_nanoseconds),
+        switches: usage(|usage| usage.switches),
+        wakeups: usage(|usage| usage.wakeups),
+        allocations: allocations as f64 / sample.operations,
+        p99,
+        slowest_share,
+    }
+}
+
+fn median_of(values: impl Iterator<Item = Option<f64>>) -> Option<f64> {
+    let values: Vec<_> = values.collect::<Option<_>>()?;
+    Some(median(&values))
+}
+
+/// One round of one contender.
+struct Sample {
+    /// Nanoseconds per operation.
+    time: f64,
+    /// How many operations fit into the whole round. A scenario may run for a fixed time or warm up
+    /// first, so this can differ from the number that it was asked for.
+    operations: f64,
+    usage: Option<Usage>,
+    slowest_share: Option<f64>,
+}
+
+impl Sample {
+    fn take(contender: &Contender<'_>) -> Self {
+        let before = Usage::now();
+        let start = Instant::now();
+        let (time, contention) = observe(false, || contender.nanoseconds_per_operation());
+        let elapsed = start.elapsed();
+        let after = Usage::now();
+
+        Self {
+            time,
+            operations: elapsed.as_nanos() as f64 / time,
+            usage: after.zip(before).map(|(after, before)| after.since(before)),
+            slowest_share: contention.map(|contention| contention.slowest_share),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::hint::black_box;
+    use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+    use std::thread;
+    use std::time::Duration;
+
+    use super::*;
+    use crate::race;
+
+    /// The counters belong to the process, so this is a single test, with wide margins.
+    #[test]
+    #[expect(clippy::disallowed_methods, reason = "a sleep is a call of known cost")]
+    fn the_costs_of_known_calls_are_counted() {
+        let allocate_and_block = Contender::new("blocks", |calls| {
+            let result = race(2, Duration::from_millis(30), |caller| {
+                while caller.next_call() {
+                    black_box([(); 10].map(|()| Box::new(1)));
+                    thread::sleep(Duration::from_millis(1));
+                }
+            });
+            result.time_of(calls)
+        });
+        let starve_one = Contender::new("starves", |calls| {
+            let is_taken = AtomicBool::new(false);
+            let result = race(2, Duration::from_millis(10), |caller| {
+                let is_first = !is_taken.swap(true, Relaxed);
+                while is_first && caller.next_call() {}
+            });
+            result.time_of(calls)
+        });
+
+        let [blocks, starves] = &compare(&[&allocate_and_block, &starve_one])[..] else { panic!() };
+
+        assert!((2.0..20.0).contains(&blocks.costs.allocations), "{blocks:?}");
+        assert!(blocks.costs.p99 >= Some(1e6), "{blocks:?}");
+        assert!(blocks.costs.slowest_share > Some(0.3), "{blocks:?}");
+        assert_eq!(starves.costs.slowest_share, Some(0.0));
+        assert!(starves.ratio.median < 0.5, "{starves:?}");
+        if cfg!(target_os = "linux") {
+            assert!((0.3..3.0).contains(&blocks.costs.wakeups.unwrap()), "{blocks:?}");
+            assert!(blocks.costs.cpu < Some(blocks.time), "{blocks:?}");
+        }
+    }
+}

@@ -1,0 +1,154 @@
+//! The results of a comparison, and how they are put into words.
+//!
+//! The program in `docs/cookbook` includes this file too, to read the results and draw them.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+/// Two contenders are tied unless one takes this many times as long as the other.
+pub const TIE: f64 = 1.2;
+
+/// One scenario at one parameter.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Comparison {
+    /// The recipe, or in the study the kind of caller.
+    pub group: String,
+    pub scenario: String,
+    /// What the parameter counts, such as `threads`.
+    pub by: String,
+    pub parameter: usize,
+    /// The first contender is a lock, and the others are compared with it.
+    pub contenders: Vec<Measured>,
+}
+
+/// One contender in a comparison.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Measured {
+    pub name: String,
+    /// Nanoseconds per operation, the median of the rounds.
+    pub time: f64,
+    /// Its time divided by that of the first contender.
+    pub ratio: Ratio,
+    pub costs: Costs,
+}
+
+/// What an operation costs besides elapsed time. Times are in nanoseconds.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct Costs {
+    pub cpu: Option<f64>,
+    pub switches: Option<f64>,
+    pub wakeups: Option<f64>,
+    pub allocations: f64,
+    /// This and the share exist only for scenarios in which several callers compete.
+    pub p99: Option<f64>,
+    /// The calls of the slowest caller, as a fraction of an equal share.
+    pub slowest_share: Option<f64>,
+}
+
+impl Measured {
+    pub const COLUMNS: [&str; 7] =
+        ["time", "CPU time", "switches", "wakeups", "allocations", "p99", "slowest share"];
+
+    /// Returns the text for each of the [`COLUMNS`](Self::COLUMNS).
+    pub fn cells(&self) -> [String; 7] {
+        let cell = |value: Option<f64>, format: fn(f64) -> String| value.map_or("-".into(), format);
+        [
+            format_time(self.time),
+            cell(self.costs.cpu, format_time),
+            cell(self.costs.switches, format_count),
+            cell(self.costs.wakeups, format_count),
+            format_count(self.costs.allocations),
+            cell(self.costs.p99, format_time),
+            cell(self.costs.slowest_share, |share| format!("{:.0}%", share * 100.0)),
+        ]
+    }
+}
+
+/// The ratios of several rounds.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct Ratio {
+    pub median: f64,
+    pub lowest: f64,
+    pub highest: f64,
+}
+
+/// How a contender did against the first one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    Faster,
+    Slower,
+    Tie,
+    /// The medians differ, but the two swapped places between rounds.
+    Unclear,
+}
+
+impl Ratio {
+    pub fn of(rounds: &[f64]) -> Self {
+        Self {
+            median: median(rounds),
+            lowest: rounds.iter().copied().fold(f64::INFINITY, f64::min),
+            highest: rounds.iter().copied().fold(0.0, f64::max),
+        }
+    }
+
+    pub fn verdict(self) -> Verdict {
+        if self.magnitude().median < TIE {
+            Verdict::Tie
+        } else if self.magnitude().lowest < 1.0 {
+            Verdict::Unclear
+        } else if self.median < 1.0 {
+            Verdict::Faster
+        } else {
+            Verdict::Slower
+        }
+    }
+
+    /// Returns how many times as fast the faster of the two is.
+    #[must_use]
+    pub fn magnitude(self) -> Self {
+        if self.median >= 1.0 {
+            return self;
+        }
+        Self {
+            median: self.median.recip(),
+            lowest: self.highest.recip(),
+            highest: self.lowest.recip(),
+        }
+    }
+}
+
+impl fmt::Display for Ratio {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { median, lowest, highest } = self;
+        let digits = if *median < 10.0 { 2 } else { 0 };
+        f.pad(&format!("{median:.digits$}x ({lowest:.digits$} to {highest:.digits$})"))
+    }
+}
+
+pub fn median(values: &[f64]) -> f64 {
+    let mut sorted = values.to_vec();
+    sorted.sort_by(f64::total_cmp);
+    sorted.get(sorted.len() / 2).copied().unwrap_or(f64::NAN)
+}
+
+/// Formats nanoseconds with three digits: `4.06 ns`, `187 ns`, `15.2 us`.
+pub fn format_time(nanoseconds: f64) -> String {
+    let (value, unit) = match nanoseconds {
+        ..1e3 => (nanoseconds, "ns"),
+        ..1e6 => (nanoseconds / 1e3, "us"),
+        _ => (nanoseconds / 1e6, "ms"),
+    };
+    let digits = if value < 9.995 { 2 } else { usize::from(value < 99.95) };
+    format!("{value:.digits$} {unit}")
+}
+
+/// Formats a number of events per operation.
+pub fn format_count(count: f64) -> String {
+    match count {
+        ..0.005 => "0".to_owned(),
+        ..0.995 => format!("{count:.2}"),
+        ..9.95 => format!("{count:.1}"),
+        _ => format!("{count:.0}"),
+    }
+}
