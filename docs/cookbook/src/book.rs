@@ -24,12 +24,13 @@ const FIRST: [&str; 4] = [
     "docs/book/src/symptoms.md",
     "docs/book/src/from-go.md",
 ];
-const LAST: [&str; 25] = [
+const LAST: [&str; 26] = [
     "docs/book/src/scheduler.md",
     "docs/book/src/lab.md",
     "docs/book/src/channels.md",
     "docs/book/src/orderings.md",
     "docs/book/src/async.md",
+    "docs/book/src/cancel-safety.md",
     "docs/book/src/hangs.md",
     "docs/book/src/speed.md",
     "docs/programs/engines/README.md",

@@ -1,0 +1,87 @@
+//! Turns call stacks into the chain of awaits at which a future is waiting.
+
+use std::fs;
+
+/// The return addresses of a call stack, innermost first.
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+pub(crate) struct Stack(Vec<usize>);
+
+/// One line of a trace.
+#[derive(Debug, PartialEq)]
+pub(crate) struct Line {
+    pub(crate) location: String,
+    pub(crate) text: String,
+}
+
+impl Stack {
+    pub(crate) fn capture() -> Self {
+        let mut addresses = Vec::new();
+        backtrace::trace(|frame| {
+            addresses.push(frame.ip() as usize);
+            true
+        });
+        Self(addresses)
+    }
+
+    /// Returns the source lines that are worth showing, outermost first.
+    fn lines(&self) -> Vec<Line> {
+        let mut lines = Vec::new();
+        for &address in &self.0 {
+            backtrace::resolve(address as *mut _, |symbol| {
+                if let (Some(file), Some(number)) = (symbol.filename(), symbol.lineno()) {
+                    lines.extend(source_line(&file.to_string_lossy(), number));
+                }
+            });
+        }
+        lines.dedup();
+        lines.reverse();
+        lines
+    }
+}
+
+/// Returns the awaits at which a poll ended, given the stacks at which it used its waker.
+///
+/// The last use counts, because an earlier one may belong to an await that has finished. The
+/// exception is the timer of a `timeout` or `select!`, whose chain is a prefix of the one before.
+pub(crate) fn await_chain(stacks: &[Stack]) -> Vec<Line> {
+    let chains = stacks.iter().map(Stack::lines);
+    let chain = chains.reduce(|before, next| if before.starts_with(&next) { before } else { next });
+    chain.unwrap_or_default()
+}
+
+/// Formats a location as `bank.rs:42`, or as `bb8-0.9.1/src/api.rs:42` in a dependency.
+pub(crate) fn location(file: &str, number: u32) -> String {
+    let file = file.replace('\\', "/");
+    let name = file.rsplit('/').next().unwrap_or(&file);
+    format!("{}:{number}", path_in_dependency(&file).unwrap_or(name))
+}
+
+/// Keeps all of the user's lines and the awaits of dependencies, except for tokio's.
+fn source_line(file: &str, number: u32) -> Option<Line> {
+    let file = file.replace('\\', "/");
+    let this_crate = concat!(env!("CARGO_MANIFEST_DIR"), "/src/").replace('\\', "/");
+    let hidden = ["/rustc/", "/rustlib/", "/tokio-1.", "/tokio/src/", &this_crate];
+    let is_rust = file.rsplit('.').next() == Some("rs");
+    if !is_rust || hidden.iter().any(|part| file.contains(part)) {
+        return None;
+    }
+
+    let source = fs::read_to_string(&file).unwrap_or_default();
+    let text = method_chain(&source, number);
+    let is_shown = path_in_dependency(&file).is_none() || text.contains(".await");
+    is_shown.then(|| Line { location: location(&file, number), text })
+}
+
+/// Returns a line. If it continues a method chain, as `.await` often does, returns the whole chain.
+fn method_chain(source: &str, number: u32) -> String {
+    let lines: Vec<_> = source.lines().take(number as usize).map(str::trim).collect();
+    let start = lines.iter().rposition(|line| !line.starts_with('.')).unwrap_or(0);
+    lines[start..].concat()
+}
+
+fn path_in_dependency(file: &str) -> Option<&str> {
+    if let Some((_, in_registries)) = file.split_once("/registry/src/") {
+        return in_registries.split_once('/').map(|(_registry, path)| path);
+    }
+    file.split_once("/git/checkouts/").map(|(_, path)| path)
+}

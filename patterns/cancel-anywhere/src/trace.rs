@@ -1,0 +1,98 @@
+//! Writes the trace of a failed run.
+
+use crate::plan::Moment;
+use crate::run::{Action, Event, Problem, Record};
+use crate::stack::{Line, await_chain};
+
+pub(crate) const NO_LINE_TABLES: &str = "\
+Source lines are missing because this build has no line tables. In Cargo.toml, set
+`debug = \"line-tables-only\"` and `strip = false` for the profile that you test with.";
+
+const FORCED_YIELD: &str = "\
+A forced yield can happen in production too: once a task has used up its cooperative
+budget, tokio makes it yield at the next await, even if that is ready.";
+
+const STALLED: &str = "\
+A stalled future is still alive, but is no longer polled. It keeps its locks and its place
+in any queue, as it does after another branch of a `select!` has won against `&mut future`.";
+
+const PAUSED_CLOCK: &str = "\
+The clock is paused. If the test was waiting for a socket or for another thread, this is
+a false alarm: use `Checker::new().real_clock()`.";
+
+/// Returns the stops and the problem in two columns, followed by notes that explain them.
+pub(crate) fn render(record: &Record) -> String {
+    let mut lines = Vec::new();
+    let mut notes = Vec::new();
+    for event in &record.events {
+        let chain = await_chain(&event.stacks);
+        if chain.is_empty() && !event.stacks.is_empty() {
+            notes.push(NO_LINE_TABLES);
+        }
+        if event.stop.budget.is_some() {
+            notes.push(FORCED_YIELD);
+        }
+        if matches!(event.action, Some(Action::Stall)) {
+            notes.push(STALLED);
+        }
+        lines.extend(chain);
+        lines.push(remark(&describe(event)));
+    }
+
+    match &record.problem {
+        Some(Problem::Panic { location, message }) => {
+            lines.push(Line { location: location.clone(), text: format!("panicked: {message}") });
+        }
+        Some(Problem::Idle) => {
+            lines.extend(await_chain(&record.waiting_at));
+            lines.push(remark("hangs here"));
+            notes.push(PAUSED_CLOCK);
+        }
+        Some(Problem::Timeout(timeout)) => {
+            lines.extend(await_chain(&record.waiting_at));
+            lines.push(remark(&format!("hangs here (timed out after {timeout:?})")));
+        }
+        Some(Problem::BlockedThread(timeout)) => {
+            lines.push(remark(&format!("blocks its thread (timed out after {timeout:?})")));
+        }
+        None => {}
+    }
+
+    let mut text = columns(&lines);
+    notes.sort_unstable();
+    notes.dedup();
+    for note in notes {
+        text += &format!("\n{note}\n");
+    }
+    text
+}
+
+fn describe(event: &Event) -> String {
+    let forced = if event.stop.budget.is_some() { " (forced yield)" } else { "" };
+    let action = match event.action {
+        Some(Action::Cancel) => "cancelled",
+        Some(Action::Stall) => "stalled",
+        None => return format!("still waiting here{forced}"),
+    };
+    let moment = match event.stop.moment {
+        Moment::BeforeFirstPoll => "before its first poll",
+        Moment::Pending => "here",
+        Moment::Woken => "here, just after it was woken",
+        Moment::Late => "here, after it was woken and other tasks ran",
+    };
+    format!("{action} {moment}{forced}")
+}
+
+fn remark(text: &str) -> Line {
+    Line { location: String::new(), text: format!("---- {text} ----") }
+}
+
+fn columns(lines: &[Line]) -> String {
+    let width = lines.iter().map(|line| line.location.len()).max().unwrap_or(0);
+    let mut text = String::new();
+    for line in lines {
+        let indented = line.text.replace('\n', &format!("\n{:width$}  ", ""));
+        text += &format!("{:width$}  {indented}\n", line.location);
+    }
+    text
+}

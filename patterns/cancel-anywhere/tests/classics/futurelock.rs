@@ -1,0 +1,48 @@
+//! A future that is no longer polled is handed a lock, and never releases it.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cancel_anywhere::{Checker, stall_anywhere};
+use tokio::sync::Mutex;
+use tokio::time::sleep;
+
+async fn increment(total: Arc<Mutex<u32>>) {
+    *total.lock().await += 1;
+}
+
+async fn increment_twice(total: Arc<Mutex<u32>>) {
+    let mut first = pin!(increment(total.clone()));
+    stall_anywhere(&mut first).await;
+    increment(total).await;
+}
+
+async fn increment_twice_fixed(total: Arc<Mutex<u32>>) {
+    let mut first = tokio::spawn(increment(total.clone()));
+    stall_anywhere(&mut first).await;
+    increment(total).await;
+}
+
+/// Returns a mutex that another task holds for a moment.
+fn busy_mutex() -> Arc<Mutex<u32>> {
+    let total = Arc::new(Mutex::new(0));
+    let guard = total.clone().try_lock_owned().unwrap();
+    tokio::spawn(async move {
+        sleep(Duration::from_millis(5)).await;
+        drop(guard);
+    });
+    total
+}
+
+#[test]
+fn the_bug_is_found() {
+    let test = async || increment_twice(busy_mutex()).await;
+    crate::assert_found(Checker::new().run(test));
+}
+
+#[test]
+fn the_fix_passes() {
+    let test = async || increment_twice_fixed(busy_mutex()).await;
+    Checker::new().run(test).unwrap();
+}

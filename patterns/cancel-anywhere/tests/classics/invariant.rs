@@ -1,0 +1,45 @@
+//! A cancelled future unlocks a mutex while the data is half updated.
+
+use cancel_anywhere::{Checker, Coverage, Failure, cancel_anywhere};
+use tokio::sync::Mutex;
+
+struct Bank {
+    accounts: Mutex<[u32; 2]>,
+    audit: Mutex<Vec<u32>>,
+}
+
+impl Bank {
+    async fn transfer(&self, amount: u32) {
+        let mut accounts = self.accounts.lock().await;
+        accounts[0] -= amount;
+        self.audit.lock().await.push(amount);
+        accounts[1] += amount;
+    }
+
+    async fn transfer_fixed(&self, amount: u32) {
+        let mut accounts = self.accounts.lock().await;
+        let mut audit = self.audit.lock().await;
+        accounts[0] -= amount;
+        audit.push(amount);
+        accounts[1] += amount;
+    }
+}
+
+fn check(transfer: impl AsyncFn(&Bank, u32) + Send + Sync + 'static) -> Result<Coverage, Failure> {
+    Checker::new().run(async move || {
+        let bank = Bank { accounts: Mutex::new([50, 50]), audit: Mutex::default() };
+        cancel_anywhere(transfer(&bank, 10)).await;
+        let total: u32 = bank.accounts.lock().await.iter().sum();
+        assert!(total == 100, "only {total} of 100 is left");
+    })
+}
+
+#[test]
+fn the_bug_is_found() {
+    crate::assert_found(check(Bank::transfer));
+}
+
+#[test]
+fn the_fix_passes() {
+    check(Bank::transfer_fixed).unwrap();
+}

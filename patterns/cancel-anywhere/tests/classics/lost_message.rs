@@ -1,0 +1,42 @@
+//! A cancelled `send` drops its message.
+
+use cancel_anywhere::{Checker, Coverage, Failure, cancel_anywhere};
+use tokio::sync::mpsc::{self, Receiver, Sender};
+
+async fn forward(input: &mut Receiver<u8>, output: &Sender<u8>) {
+    while let Some(message) = input.recv().await {
+        output.send(message).await.unwrap();
+    }
+}
+
+async fn forward_fixed(input: &mut Receiver<u8>, output: &Sender<u8>) {
+    loop {
+        let slot = output.reserve().await.unwrap();
+        let Some(message) = input.recv().await else { return };
+        slot.send(message);
+    }
+}
+
+fn check(
+    forward: impl AsyncFn(&mut Receiver<u8>, &Sender<u8>) + Send + Sync + 'static,
+) -> Result<Coverage, Failure> {
+    Checker::new().run(async move || {
+        let (source, mut input) = mpsc::channel(8);
+        let (output, mut sink) = mpsc::channel(8);
+        source.send(7).await.unwrap();
+        drop(source);
+
+        while cancel_anywhere(forward(&mut input, &output)).await.is_none() {}
+        assert!(sink.try_recv() == Ok(7), "the message is lost");
+    })
+}
+
+#[test]
+fn the_bug_is_found() {
+    crate::assert_found(check(forward));
+}
+
+#[test]
+fn the_fix_passes() {
+    check(forward_fixed).unwrap();
+}

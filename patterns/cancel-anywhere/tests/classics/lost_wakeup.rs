@@ -1,0 +1,80 @@
+//! A waiter is cancelled after it was chosen to be woken, so the next waiter is never woken.
+
+use std::collections::VecDeque;
+use std::sync::Mutex;
+
+use cancel_anywhere::{Checker, Coverage, Failure, cancel_anywhere};
+use tokio::sync::{Notify, oneshot};
+use tokio::task::yield_now;
+
+#[derive(Default)]
+struct Signal {
+    waiters: Mutex<VecDeque<oneshot::Sender<()>>>,
+}
+
+impl Signal {
+    async fn wait(&self) {
+        let (wake, woken) = oneshot::channel();
+        self.waiters.lock().unwrap().push_back(wake);
+        woken.await.unwrap();
+    }
+
+    fn wake_one(&self) {
+        let mut waiters = self.waiters.lock().unwrap();
+        while let Some(waiter) = waiters.pop_front() {
+            // This fails if the waiter has been cancelled. Then the next one is woken.
+            let sent = waiter.send(());
+            if sent.is_ok() {
+                return;
+            }
+        }
+    }
+}
+
+#[derive(Default)]
+struct FixedSignal {
+    notify: Notify,
+}
+
+impl FixedSignal {
+    async fn wait(&self) {
+        self.notify.notified().await;
+    }
+
+    fn wake_one(&self) {
+        self.notify.notify_one();
+    }
+}
+
+fn check<S: Default + 'static>(
+    wait: impl AsyncFn(&S) + Send + Sync + 'static,
+    wake_one: fn(&S),
+) -> Result<Coverage, Failure> {
+    Checker::new().run(async move || {
+        let signal = S::default();
+        let first = async {
+            let woken = cancel_anywhere(wait(&signal)).await;
+            if woken.is_some() {
+                wake_one(&signal);
+            }
+        };
+        let second = async {
+            wait(&signal).await;
+        };
+        let producer = async {
+            yield_now().await;
+            wake_one(&signal);
+        };
+        tokio::join!(biased; first, second, producer);
+    })
+}
+
+#[test]
+fn the_bug_is_found() {
+    crate::assert_found(check(Signal::wait, Signal::wake_one));
+}
+
+#[test]
+fn the_fix_passes() {
+    check(FixedSignal::wait, FixedSignal::wake_one).unwrap();
+}

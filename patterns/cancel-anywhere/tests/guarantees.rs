@@ -1,0 +1,394 @@
+//! What the checker guarantees, and the limits that its page admits.
+
+#![expect(clippy::disallowed_methods, reason = "sleeping is what these futures do")]
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
+use std::future::{pending, poll_fn};
+use std::pin::pin;
+use std::process::Command;
+use std::sync::{Arc, Barrier, Mutex};
+use std::task::Poll;
+use std::time::Duration;
+use std::{env, panic, thread};
+
+use cancel_anywhere::{ByteByByte, Checker, cancel_anywhere, holds, stall_anywhere};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::oneshot;
+use tokio::task::coop::{consume_budget, unconstrained};
+use tokio::task::yield_now;
+use tokio::time::{Instant, sleep, timeout};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+#[track_caller]
+fn failure_of(test: impl AsyncFn() + Send + Sync + 'static) -> String {
+    Checker::new().run(test).unwrap_err().to_string()
+}
+
+#[track_caller]
+fn assert_contains(text: &str, part: &str) {
+    assert!(text.contains(part), "{part:?} is missing from:\n{text}");
+}
+
+/// Returns every value that the test returned in some run.
+fn outcomes<T: Ord + Send + 'static>(
+    bound: usize,
+    test: impl AsyncFn() -> T + Send + Sync + 'static,
+) -> Vec<T> {
+    let seen = Arc::new(Mutex::new(BTreeSet::new()));
+    let shared = Arc::clone(&seen);
+    Checker::new().bound(bound).holds(async move || {
+        let outcome = test().await;
+        shared.lock().unwrap().insert(outcome);
+    });
+    std::mem::take(&mut *seen.lock().unwrap()).into_iter().collect()
+}
+
+/// Returns the numbers of steps that a future had completed when it ended.
+fn progress(step: impl AsyncFn() + Send + Sync + 'static) -> Vec<u32> {
+    outcomes(1, async move || {
+        let completed = Cell::new(0);
+        let work = async {
+            for _ in 0..3 {
+                step().await;
+                completed.set(completed.get() + 1);
+            }
+        };
+        cancel_anywhere(work).await;
+        completed.get()
+    })
+}
+
+struct OnDrop<F: FnMut()>(F);
+
+impl<F: FnMut()> Drop for OnDrop<F> {
+    fn drop(&mut self) {
+        (self.0)();
+    }
+}
+
+#[test]
+fn a_future_is_dropped_before_its_first_poll() {
+    let trace = failure_of(async || cancel_anywhere(async {}).await.unwrap());
+    assert_contains(&trace, "---- cancelled before its first poll ----");
+}
+
+#[test]
+fn a_future_is_dropped_at_every_await_that_waits() {
+    assert_eq!(progress(async || yield_now().await), [0, 1, 2, 3]);
+}
+
+#[test]
+fn a_future_is_dropped_at_every_ready_await_of_tokio() {
+    assert_eq!(progress(async || drop(tokio::sync::Mutex::new(()).lock().await)), [0, 1, 2, 3]);
+}
+
+#[test]
+fn ready_awaits_outside_of_the_budget_are_missed() {
+    assert_eq!(progress(async || std::future::ready(()).await), [0, 3]);
+    assert_eq!(progress(async || unconstrained(consume_budget()).await), [0, 3]);
+}
+
+#[test]
+fn a_future_is_dropped_while_pending_when_woken_and_after_other_tasks_ran() {
+    let stages = outcomes(1, async || {
+        let stage = Arc::new(Mutex::new("not polled"));
+        let (wake, woken) = oneshot::channel();
+        let shared = Arc::clone(&stage);
+        tokio::spawn(async move {
+            sleep(SECOND).await;
+            let _ = wake.send(());
+            *shared.lock().unwrap() = "woken";
+            for _ in 0..3 {
+                yield_now().await;
+            }
+            *shared.lock().unwrap() = "others ran";
+        });
+
+        let wait = async {
+            *stage.lock().unwrap() = "pending";
+            unconstrained(woken).await
+        };
+        let result = cancel_anywhere(wait).await;
+        if result.is_some() { "finished" } else { *stage.lock().unwrap() }
+    });
+    assert_eq!(stages, ["finished", "not polled", "others ran", "pending", "woken"]);
+}
+
+#[test]
+fn the_checker_does_not_move_the_clock() {
+    let elapsed = outcomes(1, async || {
+        let start = Instant::now();
+        cancel_anywhere(sleep(SECOND)).await;
+        start.elapsed()
+    });
+    assert_eq!(elapsed, [Duration::ZERO, SECOND]);
+}
+
+#[test]
+fn the_bound_limits_the_cancellations_in_one_run() {
+    let count_retries = async || {
+        let mut retries = 0;
+        while cancel_anywhere(consume_budget()).await.is_none() {
+            retries += 1;
+        }
+        retries
+    };
+    assert_eq!(outcomes(1, count_retries), [0, 1]);
+    assert_eq!(outcomes(3, count_retries), [0, 1, 2, 3]);
+}
+
+#[test]
+fn a_trace_has_as_few_cancellations_as_possible() {
+    let result = Checker::new().bound(3).run(async || {
+        cancel_anywhere(yield_now()).await;
+        cancel_anywhere(yield_now()).await.unwrap();
+    });
+    assert_eq!(result.unwrap_err().to_string().matches("---- cancelled").count(), 1);
+}
+
+#[test]
+fn futures_can_be_marked_in_several_tasks() {
+    let finished = outcomes(2, async || {
+        let first = tokio::spawn(cancel_anywhere(sleep(SECOND)));
+        let second = tokio::spawn(cancel_anywhere(sleep(SECOND)));
+        [first.await.unwrap().is_some(), second.await.unwrap().is_some()]
+    });
+    assert_eq!(finished, [[false, false], [false, true], [true, false], [true, true]]);
+}
+
+#[test]
+fn marks_can_be_nested() {
+    let results = outcomes(2, async || cancel_anywhere(cancel_anywhere(sleep(SECOND))).await);
+    assert_eq!(results, [None, Some(None), Some(Some(()))]);
+}
+
+#[test]
+fn a_stalled_future_stays_alive_and_can_be_resumed() {
+    holds(async || {
+        let is_dropped = Cell::new(false);
+        let guard = OnDrop(|| is_dropped.set(true));
+        let mut work = pin!(async move {
+            sleep(SECOND).await;
+            drop(guard);
+        });
+        while stall_anywhere(&mut work).await.is_none() {
+            assert!(!is_dropped.get());
+        }
+        assert!(is_dropped.get());
+    });
+}
+
+#[test]
+fn a_stall_is_not_reported_as_a_cancellation() {
+    let trace = failure_of(async || stall_anywhere(&mut pin!(yield_now())).await.unwrap());
+    assert_contains(&trace, "---- stalled before its first poll ----");
+    assert!(!trace.contains("cancelled"), "{trace}");
+}
+
+#[test]
+fn a_panic_in_a_detached_task_fails_the_check() {
+    let trace = failure_of(async || {
+        tokio::spawn(async { cancel_anywhere(yield_now()).await.expect("in a task") });
+        sleep(SECOND).await;
+    });
+    assert_contains(&trace, "panicked: in a task");
+}
+
+#[test]
+fn a_panic_in_the_destructor_of_a_cancelled_future_fails_the_check() {
+    let trace = failure_of(async || {
+        let work = async {
+            let guard = OnDrop(|| panic!("in a destructor"));
+            yield_now().await;
+            std::mem::forget(guard);
+        };
+        cancel_anywhere(work).await;
+    });
+    assert_contains(&trace, "---- cancelled here ----");
+    assert_contains(&trace, "panicked: in a destructor");
+}
+
+#[test]
+fn a_panic_that_bypasses_the_hook_fails_the_check() {
+    let trace = failure_of(async || panic::resume_unwind(Box::new("resumed")));
+    assert_contains(&trace, "panicked: resumed");
+}
+
+#[test]
+fn a_failure_without_a_cancellation_says_so() {
+    let trace = failure_of(async || cancel_anywhere(pending()).await.unwrap());
+    assert_contains(&trace, "Run 1 failed, before any future was stopped");
+    assert_contains(&trace, "---- hangs here ----");
+}
+
+#[test]
+fn a_lost_wakeup_is_a_hang_even_if_another_poll_would_finish() {
+    let trace = failure_of(async || {
+        let mut poll = Poll::Pending;
+        cancel_anywhere(poll_fn(|_| std::mem::replace(&mut poll, Poll::Ready(())))).await;
+    });
+    assert_contains(&trace, "hangs");
+}
+
+#[test]
+fn a_long_sleep_is_not_a_hang() {
+    holds(async || {
+        cancel_anywhere(sleep(Duration::from_hours(30 * 24))).await;
+    });
+}
+
+#[test]
+fn a_busy_loop_times_out() {
+    let result = Checker::new().timeout(SECOND / 2).run(async || {
+        loop {
+            yield_now().await;
+        }
+    });
+    assert_contains(&result.unwrap_err().to_string(), "hangs here (timed out after 500ms)");
+}
+
+#[test]
+fn a_blocked_thread_times_out() {
+    let release = Arc::new(Barrier::new(2));
+    let shared = Arc::clone(&release);
+    let result = Checker::new().timeout(SECOND / 10).run(async move || {
+        shared.wait();
+    });
+    release.wait();
+    assert_contains(&result.unwrap_err().to_string(), "blocks its thread");
+}
+
+#[test]
+fn a_check_fails_if_no_marked_future_ran() {
+    let trace = failure_of(async || drop(cancel_anywhere(yield_now())));
+    assert_contains(&trace, "no marked future ran");
+}
+
+#[tokio::test]
+#[should_panic = "must run inside `holds`"]
+async fn a_mark_outside_of_a_check_panics() {
+    cancel_anywhere(yield_now()).await;
+}
+
+#[tokio::test]
+async fn a_check_can_be_started_from_async_code() {
+    assert_eq!(progress(async || yield_now().await), [0, 1, 2, 3]);
+}
+
+#[test]
+fn coverage_names_each_await_once() {
+    let first_line = line!() + 2;
+    let work = async || {
+        sleep(SECOND).await;
+        consume_budget().await;
+    };
+    let result = Checker::new().bound(1).run(async move || {
+        cancel_anywhere(work()).await;
+        cancel_anywhere(work()).await;
+    });
+
+    let expected = [first_line, first_line + 1].map(|line| format!("guarantees.rs:{line}"));
+    let coverage = result.unwrap();
+    assert_eq!(coverage.await_points, Some(expected.into()));
+    assert_contains(&coverage.to_string(), "runs passed, covering 2 await points");
+}
+
+#[test]
+fn a_trace_names_the_await_inside_a_timeout() {
+    let trace = failure_of(async || {
+        let log = RefCell::new(Vec::new());
+        let inner = async {
+            log.borrow_mut().push("begin");
+            sleep(SECOND).await;
+            log.borrow_mut().push("end");
+        };
+        cancel_anywhere(timeout(2 * SECOND, inner)).await;
+        assert_ne!(*log.borrow(), ["begin"]);
+    });
+    assert_contains(&trace, "sleep(SECOND).await;");
+}
+
+/// Starts itself in a child process, with the variable that the failure printed.
+#[test]
+fn the_printed_command_replays_only_the_failing_run() {
+    let result = Checker::new().bound(2).run(async || {
+        let first = cancel_anywhere(consume_budget()).await;
+        let start = Instant::now();
+        let second = cancel_anywhere(sleep(SECOND)).await;
+        assert!(first.is_some() || second.is_some() || start.elapsed().is_zero());
+    });
+    let failure = result.unwrap_err().to_string();
+    if env::var("CANCEL_ANYWHERE_REPLAY").is_ok() {
+        return println!("{failure}");
+    }
+
+    let (setting, command) = failure.lines().last().unwrap().split_once(' ').unwrap();
+    let (name, value) = setting.split_once('=').unwrap();
+    let arguments = command.strip_prefix("cargo test -p cancel-anywhere -- ").unwrap();
+    let mut child = Command::new(env::current_exe().unwrap());
+    let output = child.env(name, value).args(arguments.split(' ')).arg("--nocapture").output();
+
+    let (_, trace) = failure.split_once('\n').unwrap();
+    let replayed = String::from_utf8(output.unwrap().stdout).unwrap();
+    assert_contains(&replayed, &format!("Run 1 failed:\n{trace}"));
+}
+
+#[test]
+fn a_partial_write_is_missed_without_byte_by_byte() {
+    let lengths = outcomes(1, async || {
+        let (mut writer, mut reader) = tokio::io::duplex(64);
+        cancel_anywhere(writer.write_all(b"abc")).await;
+        drop(writer);
+        reader.read_to_end(&mut Vec::new()).await.unwrap()
+    });
+    assert_eq!(lengths, [0, 3]);
+}
+
+#[test]
+fn byte_by_byte_stops_between_any_two_bytes() {
+    let written = outcomes(1, async || {
+        let mut writer = ByteByByte(Vec::new());
+        cancel_anywhere(writer.write_all(b"abc")).await;
+        String::from_utf8(writer.0).unwrap()
+    });
+    assert_eq!(written, ["", "a", "ab", "abc"]);
+
+    let read = outcomes(1, async || {
+        let mut bytes = Vec::new();
+        cancel_anywhere(ByteByByte(&b"abc"[..]).read_to_end(&mut bytes)).await;
+        String::from_utf8(bytes).unwrap()
+    });
+    assert_eq!(read, ["", "a", "ab", "abc"]);
+}
+
+#[test]
+fn a_bug_is_found_on_a_real_socket() {
+    let result = Checker::new().real_clock().run(async || {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let (server, _) = listener.accept().await.unwrap();
+        client.write_all(b"ab").await.unwrap();
+        drop(client);
+        server.readable().await.unwrap();
+
+        let mut server = ByteByByte(server);
+        let mut bytes = [0; 2];
+        while cancel_anywhere(server.read_exact(&mut bytes)).await.transpose().unwrap().is_none() {}
+    });
+    assert_contains(&result.unwrap_err().to_string(), "UnexpectedEof");
+}
+
+#[test]
+fn waiting_for_a_thread_is_not_a_hang_on_the_real_clock() {
+    Checker::new().real_clock().holds(async || {
+        let (reply, replied) = oneshot::channel();
+        thread::spawn(move || {
+            thread::sleep(SECOND / 100); // The runtime has to become idle first.
+            reply.send(())
+        });
+        cancel_anywhere(replied).await;
+    });
+}
