@@ -7,8 +7,10 @@ use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use tokio::task::yield_now;
+use tokio::time::{Instant, sleep};
 
 use crate::budget;
 use crate::plan::{Moment, Stop};
@@ -22,7 +24,8 @@ const LATE_YIELDS: usize = 10;
 /// Awaits the future, or drops it part of the way through and returns `None`.
 ///
 /// The first run of a test cancels nothing, so the future must be able to finish. A test can mark
-/// any number of futures, in any of its tasks.
+/// any number of futures, in any of its tasks. Pass the future by value, because dropping a
+/// `&mut future` cancels nothing. That case is what [`stall_anywhere`] checks.
 ///
 /// # Panics
 ///
@@ -59,6 +62,12 @@ enum Outcome<T> {
     Stopped(Stop, Arc<Observer>),
 }
 
+#[derive(Clone, Copy)]
+struct LastPoll {
+    step: usize,
+    time: Instant,
+}
+
 async fn drive<F: Future>(mut future: Pin<&mut F>, action: Action) -> Option<F::Output> {
     let run = Run::current().expect(
         "a marked future must run inside `holds` or `Checker::run`, and not on another thread",
@@ -72,28 +81,66 @@ async fn drive<F: Future>(mut future: Pin<&mut F>, action: Action) -> Option<F::
     }
     run.offer(start);
 
-    let (stop, observer) = match poll_fn(|cx| poll_step(&run, future.as_mut(), cx)).await {
+    let mut last_poll = None;
+    let outcome = poll_fn(|cx| {
+        let step = run.next_step();
+        let previous = last_poll.replace(LastPoll { step, time: Instant::now() });
+        if let Some(previous) = previous {
+            offer_while_waiting(&run, previous);
+        }
+        poll_step(&run, step, future.as_mut(), cx)
+    });
+    let (stop, observer) = match outcome.await {
         Outcome::Finished(output) => return Some(output),
         Outcome::Stopped(stop, observer) => (stop, observer),
     };
-    if stop.moment != Moment::Pending {
-        observer.woken().await;
-    }
-    if stop.moment == Moment::Late {
-        for _ in 0..LATE_YIELDS {
-            yield_now().await;
-        }
-    }
+    wait_for(stop.moment, &observer).await;
     run.finish_stop(stop, action);
     None
 }
 
+async fn wait_for(moment: Moment, observer: &Observer) {
+    match moment {
+        Moment::BeforeFirstPoll | Moment::Pending => {}
+        Moment::Waiting(time) => {
+            if !time.is_zero() {
+                #[expect(clippy::disallowed_methods, reason = "the plan names a time")]
+                sleep(time).await;
+            }
+            yield_now().await;
+        }
+        Moment::Woken => observer.woken().await,
+        Moment::Late => {
+            observer.woken().await;
+            for _ in 0..LATE_YIELDS {
+                yield_now().await;
+            }
+        }
+    }
+}
+
+/// Offers stops early and late in the wait that has just ended.
+///
+/// By then other callers may be queued behind the future, and it has not been given its turn yet.
+fn offer_while_waiting(run: &Run, poll: LastPoll) {
+    let offer = |time| {
+        run.offer(Stop { step: poll.step, moment: Moment::Waiting(time), budget: None });
+    };
+    offer(Duration::ZERO);
+
+    // tokio's timers count whole milliseconds.
+    let waited = poll.time.elapsed().as_millis() as u64;
+    if waited > 1 {
+        offer(Duration::from_millis(waited - 1));
+    }
+}
+
 fn poll_step<F: Future>(
     run: &Run,
+    step: usize,
     future: Pin<&mut F>,
     cx: &mut Context<'_>,
 ) -> Poll<Outcome<F::Output>> {
-    let step = run.next_step();
     let Some(stop) = run.planned(step).filter(|stop| stop.moment != Moment::BeforeFirstPoll) else {
         return poll_and_offer(run, step, future, cx).map(Outcome::Finished);
     };

@@ -1,6 +1,7 @@
 //! A plan says where one run stops its marked futures. Its text form is the replay code.
 
 use std::fmt;
+use std::time::Duration;
 
 /// One place at which a marked future is stopped.
 #[derive(Clone, Copy, Debug)]
@@ -17,23 +18,12 @@ pub(crate) enum Moment {
     BeforeFirstPoll,
     /// As soon as the poll has returned `Pending`.
     Pending,
+    /// When this time has passed since the poll, and the other tasks have had a turn.
+    Waiting(Duration),
     /// When the future has been woken, instead of its next poll.
     Woken,
     /// When the future has been woken and the other tasks have run.
     Late,
-}
-
-impl Moment {
-    const ALL: [Self; 4] = [Self::BeforeFirstPoll, Self::Pending, Self::Woken, Self::Late];
-
-    fn name(self) -> &'static str {
-        match self {
-            Self::BeforeFirstPoll => "start",
-            Self::Pending => "pending",
-            Self::Woken => "woken",
-            Self::Late => "late",
-        }
-    }
 }
 
 /// The stops of one run, in ascending order of their steps.
@@ -47,7 +37,7 @@ impl Plan {
         is_later.then(|| Self([self.0.as_slice(), &[stop]].concat()))
     }
 
-    /// Parses what `Display` writes, such as `1-pending-0,4-woken`.
+    /// Parses what `Display` writes, such as `2-pending-0,4-woken,7-10ms`.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         if text == "none" {
             return Some(Self::default());
@@ -59,8 +49,13 @@ impl Plan {
 fn parse_stop(text: &str) -> Option<Stop> {
     let mut parts = text.splitn(3, '-');
     let step = parts.next()?.parse().ok()?;
-    let name = parts.next()?;
-    let moment = Moment::ALL.into_iter().find(|moment| moment.name() == name)?;
+    let moment = match parts.next()? {
+        "start" => Moment::BeforeFirstPoll,
+        "pending" => Moment::Pending,
+        "woken" => Moment::Woken,
+        "late" => Moment::Late,
+        time => Moment::Waiting(Duration::from_millis(time.strip_suffix("ms")?.parse().ok()?)),
+    };
     let budget = parts.next().map(str::parse).transpose().ok()?;
     Some(Stop { step, moment, budget })
 }
@@ -72,7 +67,14 @@ impl fmt::Display for Plan {
         }
         for (index, stop) in self.0.iter().enumerate() {
             let separator = if index == 0 { "" } else { "," };
-            write!(f, "{separator}{}-{}", stop.step, stop.moment.name())?;
+            write!(f, "{separator}{}-", stop.step)?;
+            match stop.moment {
+                Moment::BeforeFirstPoll => f.write_str("start")?,
+                Moment::Pending => f.write_str("pending")?,
+                Moment::Waiting(time) => write!(f, "{}ms", time.as_millis())?,
+                Moment::Woken => f.write_str("woken")?,
+                Moment::Late => f.write_str("late")?,
+            }
             if let Some(budget) = stop.budget {
                 write!(f, "-{budget}")?;
             }

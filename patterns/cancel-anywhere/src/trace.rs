@@ -1,8 +1,10 @@
 //! Writes the trace of a failed run.
 
+use std::time::Duration;
+
 use crate::plan::Moment;
 use crate::run::{Action, Event, Problem, Record};
-use crate::stack::{Line, await_chain};
+use crate::stack::{Line, Stack, await_chain};
 
 pub(crate) const NO_LINE_TABLES: &str = "\
 Source lines are missing because this build has no line tables. In Cargo.toml, set
@@ -25,17 +27,13 @@ pub(crate) fn render(record: &Record) -> String {
     let mut lines = Vec::new();
     let mut notes = Vec::new();
     for event in &record.events {
-        let chain = await_chain(&event.stacks);
-        if chain.is_empty() && !event.stacks.is_empty() {
-            notes.push(NO_LINE_TABLES);
-        }
+        lines.extend(chain_or_note(&event.stacks, &mut notes));
         if event.stop.budget.is_some() {
             notes.push(FORCED_YIELD);
         }
         if matches!(event.action, Some(Action::Stall)) {
             notes.push(STALLED);
         }
-        lines.extend(chain);
         lines.push(remark(&describe(event)));
     }
 
@@ -44,12 +42,12 @@ pub(crate) fn render(record: &Record) -> String {
             lines.push(Line { location: location.clone(), text: format!("panicked: {message}") });
         }
         Some(Problem::Idle) => {
-            lines.extend(await_chain(&record.waiting_at));
+            lines.extend(chain_or_note(&record.waiting_at, &mut notes));
             lines.push(remark("hangs here"));
             notes.push(PAUSED_CLOCK);
         }
         Some(Problem::Timeout(timeout)) => {
-            lines.extend(await_chain(&record.waiting_at));
+            lines.extend(chain_or_note(&record.waiting_at, &mut notes));
             lines.push(remark(&format!("hangs here (timed out after {timeout:?})")));
         }
         Some(Problem::BlockedThread(timeout)) => {
@@ -67,6 +65,14 @@ pub(crate) fn render(record: &Record) -> String {
     text
 }
 
+fn chain_or_note(stacks: &[Stack], notes: &mut Vec<&str>) -> Vec<Line> {
+    let chain = await_chain(stacks);
+    if chain.is_empty() && !stacks.is_empty() {
+        notes.push(NO_LINE_TABLES);
+    }
+    chain
+}
+
 fn describe(event: &Event) -> String {
     let forced = if event.stop.budget.is_some() { " (forced yield)" } else { "" };
     let action = match event.action {
@@ -77,6 +83,8 @@ fn describe(event: &Event) -> String {
     let moment = match event.stop.moment {
         Moment::BeforeFirstPoll => "before its first poll",
         Moment::Pending => "here",
+        Moment::Waiting(Duration::ZERO) => "here, after other tasks ran",
+        Moment::Waiting(time) => &format!("here, after waiting for {time:?}"),
         Moment::Woken => "here, just after it was woken",
         Moment::Late => "here, after it was woken and other tasks ran",
     };

@@ -118,13 +118,40 @@ fn a_future_is_dropped_while_pending_when_woken_and_after_other_tasks_ran() {
 }
 
 #[test]
-fn the_checker_does_not_move_the_clock() {
+fn a_future_is_dropped_at_the_start_and_at_the_end_of_a_wait() {
     let elapsed = outcomes(1, async || {
         let start = Instant::now();
         cancel_anywhere(sleep(SECOND)).await;
         start.elapsed()
     });
-    assert_eq!(elapsed, [Duration::ZERO, SECOND]);
+    assert_eq!(elapsed, [Duration::ZERO, Duration::from_millis(999), SECOND]);
+}
+
+/// Many bugs in a queue of waiters need a cancellation before the waiter's turn has come.
+#[test]
+fn a_waiter_is_dropped_after_another_has_queued_behind_it() {
+    for arrival in [Duration::ZERO, SECOND] {
+        let stages = outcomes(1, async move || {
+            let stage = Arc::new(Mutex::new("alone"));
+            let (wake, woken) = oneshot::channel();
+            let shared = Arc::clone(&stage);
+            tokio::spawn(async move {
+                sleep(arrival).await;
+                *shared.lock().unwrap() = "another has queued";
+                if arrival.is_zero() {
+                    yield_now().await;
+                    yield_now().await;
+                } else {
+                    sleep(SECOND).await;
+                }
+                *shared.lock().unwrap() = "its turn";
+                let _ = wake.send(());
+            });
+            cancel_anywhere(unconstrained(woken)).await;
+            *stage.lock().unwrap()
+        });
+        assert_eq!(stages, ["alone", "another has queued", "its turn"]);
+    }
 }
 
 #[test]
@@ -315,10 +342,16 @@ fn a_trace_names_the_await_inside_a_timeout() {
 #[test]
 fn the_printed_command_replays_only_the_failing_run() {
     let result = Checker::new().bound(2).run(async || {
-        let first = cancel_anywhere(consume_budget()).await;
+        let mut is_halfway = false;
+        let work = async {
+            is_halfway = true;
+            consume_budget().await;
+            is_halfway = false;
+        };
+        cancel_anywhere(work).await;
         let start = Instant::now();
-        let second = cancel_anywhere(sleep(SECOND)).await;
-        assert!(first.is_some() || second.is_some() || start.elapsed().is_zero());
+        cancel_anywhere(sleep(SECOND)).await;
+        assert!(!is_halfway || start.elapsed().subsec_millis() == 0);
     });
     let failure = result.unwrap_err().to_string();
     if env::var("CANCEL_ANYWHERE_REPLAY").is_ok() {
@@ -327,6 +360,7 @@ fn the_printed_command_replays_only_the_failing_run() {
 
     let (setting, command) = failure.lines().last().unwrap().split_once(' ').unwrap();
     let (name, value) = setting.split_once('=').unwrap();
+    assert_eq!(value, "2-pending-0,5-999ms");
     let arguments = command.strip_prefix("cargo test -p cancel-anywhere -- ").unwrap();
     let mut child = Command::new(env::current_exe().unwrap());
     let output = child.env(name, value).args(arguments.split(' ')).arg("--nocapture").output();
