@@ -11,6 +11,7 @@ mod circuit_breaker;
 mod deadline;
 mod fan_out;
 mod job_queue;
+mod keyed_queue;
 mod load_balancer;
 mod metrics;
 mod pipeline;
@@ -25,6 +26,7 @@ mod rw_lock;
 mod scheduler;
 mod semaphore;
 mod shutdown;
+mod single_flight;
 mod two_phase_commit;
 mod worker_pool;
 
@@ -60,6 +62,7 @@ const OTHERS: &[Recipe] = &[
     ("circuit-breaker", circuit_breaker::run),
     ("deadline", deadline::run),
     ("job-queue", job_queue::run),
+    ("keyed-queue", keyed_queue::run),
     ("load-balancer", load_balancer::run),
     ("metrics", metrics::run),
     ("pool", pool::run),
@@ -68,6 +71,7 @@ const OTHERS: &[Recipe] = &[
     ("retry", retry::run),
     ("scheduler", scheduler::run),
     ("shutdown", shutdown::run),
+    ("single-flight", single_flight::run),
 ];
 
 fn main() {

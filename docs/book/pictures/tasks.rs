@@ -1,13 +1,14 @@
 //! Recipes whose callers are tasks.
 
 use core::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::cell::Cell;
 use std::future::ready;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::future::join_all;
 use serde_json::json;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 use tokio::{join, spawn};
 
 use super::film::Sign::{Failed, Moment, Passed, Refused, Waits, Works};
@@ -85,6 +86,60 @@ async fn batcher() {
     };
     join!(producer, consumer);
     draw("batcher");
+}
+
+#[tokio::test(start_paused = true)]
+async fn keyed_queue() {
+    let limits = keyed_queue::Limits { total: 20, per_key: 10 };
+    let queue = keyed_queue::KeyedQueue::<u64>::new(limits);
+    lanes(["slow key", "busy key", "key a", "key b", "key c"]);
+    // Each job is the time that it takes.
+    let worker = async |_| {
+        while let Some(job) = queue.next().await {
+            works(job.key(), *job).await;
+        }
+    };
+    let producer = async {
+        for (key, jobs, time) in [("slow key", 2, 480), ("busy key", 8, 110)] {
+            for _ in 0..jobs {
+                queue.push(key, time).await.unwrap();
+            }
+        }
+        for key in ["key a", "key b", "key c", "key a", "key c"] {
+            sleep(ms(150)).await;
+            queue.push(key, 90).await.unwrap();
+        }
+        queue.close();
+    };
+    join!(producer, join_all((0..3).map(worker)));
+    draw("keyed-queue");
+}
+
+#[tokio::test(start_paused = true)]
+async fn single_flight() {
+    let queries = &single_flight::SingleFlight::new();
+    let call = async |(number, arrival, limit): (u32, u64, u64)| {
+        sleep(ms(arrival)).await;
+        let name = format!("caller {number}");
+        let started = Cell::new(None);
+        let query = || {
+            shot(&name, Waits, ms(arrival));
+            started.set(Some(now()));
+            sleep(ms(300))
+        };
+        let result = timeout(ms(limit), queries.run("key", query)).await;
+        match started.get() {
+            Some(start) => shot(&name, if result.is_ok() { Works } else { Failed }, start),
+            None => shot(&name, Waits, ms(arrival)),
+        }
+        shot(&name, if result.is_ok() { Passed } else { Refused }, now());
+    };
+    lanes((1..=6).map(|number| format!("caller {number}")));
+    // Caller 4 times out while it runs the second query.
+    let first_wave = [(1, 0, 1000), (2, 70, 1000), (3, 160, 1000)];
+    let second_wave = [(4, 420, 200), (5, 480, 1000), (6, 550, 1000)];
+    join_all(first_wave.into_iter().chain(second_wave).map(call)).await;
+    draw("single-flight");
 }
 
 #[tokio::test(start_paused = true)]

@@ -169,6 +169,8 @@ async fn read(client: &Client, book: &str, width: u32) -> anyhow::Result<Vec<Str
         ("future cannot be sent between threads", "future cannot"),
         ("token bucket", "rate limiter"),
         ("dead letter", "job queue"),
+        ("in order per key", "keyed queue"),
+        ("request coalescing", "single-flight"),
         ("SPSC ring buffer", "byte queue"),
         ("which channel", "which channel"),
         ("which memory ordering", "which memory ordering"),

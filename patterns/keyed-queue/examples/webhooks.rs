@@ -1,0 +1,75 @@
+//! Delivers events to 20 customers, in order for each customer. One customer's endpoint is slow and
+//! gets a flood of events, and the others do not have to wait for it.
+//!
+//! `cargo run -p keyed-queue --example webhooks`
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use keyed_queue::{KeyedQueue, Limits, PushError};
+use tokio::task::JoinSet;
+
+const SLOW_CUSTOMER: &str = "customer-00";
+
+struct Delivery {
+    customer: String,
+    event: u32,
+    time: Instant,
+}
+
+#[tokio::main]
+async fn main() {
+    let start = Instant::now();
+    let queue = KeyedQueue::new(Limits { total: 200, per_key: 10 });
+    let mut workers = JoinSet::new();
+    for _ in 0..4 {
+        workers.spawn(deliver_events(queue.clone()));
+    }
+
+    // The flood comes first, so a plain queue would deliver all of it before anything else.
+    let mut rejected = 0;
+    for customer in 0..20 {
+        let customer = format!("customer-{customer:02}");
+        let events = if customer == SLOW_CUSTOMER { 1000 } else { 5 };
+        for event in 0..events {
+            match queue.push(&customer, event).await {
+                Ok(()) => {}
+                // A real service would answer "429 Too Many Requests".
+                Err(PushError::KeyFull(_)) => rejected += 1,
+                Err(PushError::Closed(_)) => unreachable!("the queue is closed below"),
+            }
+        }
+    }
+    queue.close();
+
+    let mut deliveries: Vec<_> = workers.join_all().await.into_iter().flatten().collect();
+    deliveries.sort_by_key(|delivery| delivery.time);
+    let mut by_customer: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for delivery in &deliveries {
+        by_customer.entry(&delivery.customer).or_default().push(delivery);
+    }
+
+    for (customer, deliveries) in by_customer {
+        let events: Vec<_> = deliveries.iter().map(|delivery| delivery.event).collect();
+        let done = deliveries[deliveries.len() - 1].time - start;
+        println!("{customer}: done after {:4} ms, events {events:?}", done.as_millis());
+        assert!(events.is_sorted());
+    }
+    println!("{rejected} events were rejected");
+}
+
+async fn deliver_events(queue: KeyedQueue<u32>) -> Vec<Delivery> {
+    let mut deliveries = Vec::new();
+    while let Some(job) = queue.next().await {
+        let customer = job.key().to_owned();
+        post(&customer).await;
+        deliveries.push(Delivery { customer, event: *job, time: Instant::now() });
+    }
+    deliveries
+}
+
+async fn post(customer: &str) {
+    let milliseconds = if customer == SLOW_CUSTOMER { 100 } else { 2 };
+    #[expect(clippy::disallowed_methods, reason = "simulates an HTTP request")]
+    tokio::time::sleep(Duration::from_millis(milliseconds)).await;
+}

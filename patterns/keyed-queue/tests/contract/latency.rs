@@ -1,0 +1,75 @@
+//! Measures how much a slow and a flooded key delay the others, on a paused clock.
+
+use std::time::Duration;
+
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::variant::{KeyedQueue, Limits, PushError};
+
+const WORKERS: usize = 32;
+const NORMAL_KEYS: u32 = 1_000;
+const NORMAL_JOBS: usize = 3_000;
+
+struct Work {
+    duration: Duration,
+    pushed: Instant,
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_and_a_flooded_key_hardly_delay_a_thousand_others() {
+    let hour = Duration::from_hours(1);
+    let alone = timeout(hour, p99_of_normal_keys(false)).await.unwrap();
+    let disturbed = timeout(hour, p99_of_normal_keys(true)).await.unwrap();
+
+    println!("p99: {alone:?} alone, {disturbed:?} next to a slow and a flooded key");
+    assert!(disturbed < alone.mul_f64(1.2));
+}
+
+/// Returns the 99th percentile of the time from pushing a job to finishing it.
+///
+/// On average two normal jobs arrive per millisecond and take 10 ms, which keeps 20 workers busy.
+async fn p99_of_normal_keys(with_bad_keys: bool) -> Duration {
+    let queue = KeyedQueue::new(Limits { total: 1_000, per_key: 100 });
+    let mut workers = JoinSet::new();
+    for _ in 0..WORKERS {
+        workers.spawn(run_worker(queue.clone()));
+    }
+    let push = async |key: &str, milliseconds| {
+        let work = Work { duration: Duration::from_millis(milliseconds), pushed: Instant::now() };
+        queue.push(key, work).await
+    };
+
+    let mut random = fastrand::Rng::with_seed(1);
+    let mut rejected = 0;
+    for _ in 0..NORMAL_JOBS {
+        let key = format!("normal {}", random.u32(..NORMAL_KEYS));
+        push(&key, random.u64(5..=15)).await.unwrap();
+        if with_bad_keys {
+            for result in [push("slow", 5_000).await, push("flooded", 10).await] {
+                rejected += usize::from(matches!(result, Err(PushError::KeyFull(_))));
+            }
+        }
+        if random.bool() {
+            sleep(Duration::from_millis(1)).await;
+        }
+    }
+    queue.close();
+    assert_eq!(rejected > 0, with_bad_keys);
+
+    let mut latencies = workers.join_all().await.concat();
+    assert_eq!(latencies.len(), NORMAL_JOBS);
+    latencies.sort();
+    latencies[NORMAL_JOBS * 99 / 100]
+}
+
+async fn run_worker(queue: KeyedQueue<Work>) -> Vec<Duration> {
+    let mut latencies = Vec::new();
+    while let Some(job) = queue.next().await {
+        sleep(job.duration).await;
+        if job.key().starts_with("normal") {
+            latencies.push(job.pushed.elapsed());
+        }
+    }
+    latencies
+}

@@ -1,0 +1,91 @@
+//! Random operations on real threads. `STRESS_SECONDS=180` makes the run longer.
+
+use std::env;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use tokio::task::{JoinSet, yield_now};
+use tokio::time::timeout;
+
+use super::variant::{KeyedQueue, Limits};
+
+/// Each producer has its own keys, so it knows the order in which their jobs must run.
+const KEYS: [[&str; 2]; 2] = [["a", "b"], ["c", "d"]];
+
+#[derive(Clone, Debug, PartialEq)]
+enum Event {
+    Started(u32),
+    Finished(u32),
+}
+
+type Log = Arc<Mutex<Vec<(String, Event)>>>;
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn random_operations_run_each_accepted_job_once_and_in_order() {
+    let seconds = env::var("STRESS_SECONDS").map_or(0.1, |text| text.parse().unwrap());
+    let end = Instant::now() + Duration::from_secs_f64(seconds);
+
+    // Short rounds, because a lost wakeup only shows once the other tasks have stopped.
+    while Instant::now() < end {
+        timeout(Duration::from_mins(1), run_round()).await.expect("a task hangs");
+    }
+}
+
+async fn run_round() {
+    let total = fastrand::usize(1..6);
+    let queue = KeyedQueue::new(Limits { total, per_key: fastrand::usize(1..=total) });
+    let log = Log::default();
+    let mut workers = JoinSet::new();
+    for _ in 0..3 {
+        workers.spawn(work(queue.clone(), Arc::clone(&log)));
+    }
+    let mut producers = JoinSet::new();
+    for keys in KEYS {
+        producers.spawn(produce(queue.clone(), keys));
+    }
+
+    let expected = producers.join_all().await.concat();
+    workers.join_all().await;
+
+    let log = log.lock();
+    for key in KEYS.concat() {
+        let actual = log.iter().filter(|entry| entry.0 == key);
+        let expected = expected.iter().filter(|entry| entry.0 == key);
+        assert_eq!(actual.collect::<Vec<_>>(), expected.collect::<Vec<_>>());
+    }
+}
+
+/// Returns the events that the accepted jobs must cause. The first producer to end closes the queue.
+async fn produce(queue: KeyedQueue<u32>, keys: [&str; 2]) -> Vec<(String, Event)> {
+    let mut expected = Vec::new();
+    for number in 0..50 {
+        let key = keys[fastrand::usize(..2)];
+        let result = queue.push(key, number).await;
+        if result.is_ok() {
+            expected.push((key.to_owned(), Event::Started(number)));
+            expected.push((key.to_owned(), Event::Finished(number)));
+        }
+        if fastrand::bool() {
+            yield_now().await;
+        }
+    }
+    queue.close();
+    expected
+}
+
+async fn work(queue: KeyedQueue<u32>, log: Log) {
+    loop {
+        let next = tokio::select! {
+            next = queue.next() => next,
+            () = yield_now(), if fastrand::bool() => continue,
+        };
+        let Some(job) = next else { return };
+
+        log.lock().push((job.key().to_owned(), Event::Started(*job)));
+        if fastrand::bool() {
+            yield_now().await;
+        }
+        log.lock().push((job.key().to_owned(), Event::Finished(*job)));
+    }
+}

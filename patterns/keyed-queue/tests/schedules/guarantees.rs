@@ -1,0 +1,98 @@
+//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions. It
+//! returns the number of schedules, which each test checks to be sure that it explored something.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+use std::task::{Context, Poll, Waker};
+use std::thread;
+
+use interleave::{block_on, calm, holds};
+
+use super::variant::{Job, KeyedQueue, Limits};
+
+/// Creates a queue in which job 1 of key "a" is running.
+fn queue_with_running_job(total: usize) -> (KeyedQueue<u32>, Job<u32>) {
+    calm(|| {
+        let queue = KeyedQueue::new(Limits { total, per_key: total });
+        block_on(queue.push("a", 1)).unwrap();
+        let running = block_on(queue.next()).unwrap();
+        (queue, running)
+    })
+}
+
+#[test]
+fn a_job_that_arrives_while_its_key_becomes_idle_runs_after_the_previous_one() {
+    let schedules = holds(2, || {
+        let (queue, running) = queue_with_running_job(2);
+        let finished = Arc::new(AtomicBool::new(false));
+        let flag = Arc::clone(&finished);
+        let worker = thread::spawn(move || {
+            flag.store(true, SeqCst);
+            drop(running);
+        });
+
+        block_on(queue.push("a", 2)).unwrap();
+        let second = block_on(queue.next()).unwrap();
+        assert_eq!(*second, 2);
+        assert!(finished.load(SeqCst));
+        worker.join().unwrap();
+    });
+    assert!(schedules > 10);
+}
+
+#[test]
+fn a_key_is_never_full_if_its_limit_equals_the_total() {
+    let schedules = holds(2, || {
+        let (queue, running) = queue_with_running_job(1);
+        let worker = thread::spawn(move || drop(running));
+        block_on(queue.push("a", 2)).unwrap();
+        worker.join().unwrap();
+    });
+    assert!(schedules > 3);
+}
+
+#[test]
+fn a_push_that_races_with_close_is_either_rejected_or_runs() {
+    let schedules = holds(2, || {
+        let queue = KeyedQueue::new(Limits { total: 1, per_key: 1 });
+        let shared = queue.clone();
+        let producer = thread::spawn(move || block_on(shared.push("a", 1)).is_ok());
+
+        queue.close();
+        let ran = block_on(queue.next()).is_some();
+        let accepted = producer.join().unwrap();
+        assert_eq!(ran, accepted);
+    });
+    assert!(schedules > 10);
+}
+
+#[test]
+fn a_worker_stops_when_close_races_with_the_last_job() {
+    let schedules = holds(2, || {
+        let (queue, running) = queue_with_running_job(1);
+        let worker = thread::spawn(move || drop(running));
+        queue.close();
+        assert!(block_on(queue.next()).is_none());
+        worker.join().unwrap();
+    });
+    assert!(schedules > 10);
+}
+
+#[test]
+fn a_cancelled_worker_leaves_the_job_to_another() {
+    let schedules = holds(2, || {
+        let (queue, running) = queue_with_running_job(2);
+        calm(|| block_on(queue.push("a", 2))).unwrap();
+        let worker = thread::spawn(move || drop(running));
+
+        let first_attempt = pin!(queue.next()).poll(&mut Context::from_waker(Waker::noop()));
+        let job = match first_attempt {
+            Poll::Ready(job) => job,
+            Poll::Pending => block_on(queue.next()),
+        };
+        assert_eq!(*job.unwrap(), 2);
+        worker.join().unwrap();
+    });
+    assert!(schedules > 10);
+}
