@@ -18,6 +18,10 @@ use crate::trace;
 const BOUND_VARIABLE: &str = "CANCEL_ANYWHERE_BOUND";
 const REPLAY_VARIABLE: &str = "CANCEL_ANYWHERE_REPLAY";
 
+/// On the real clock, a fast reply can make an await ready in one run although it waits in most.
+/// So the first run is made this often, and so is a run whose future did not wait as planned.
+const REAL_CLOCK_ATTEMPTS: usize = 5;
+
 /// Runs the test once for every point at which a marked future can stop, on a paused clock.
 ///
 /// This is short for `Checker::new().holds(test)`.
@@ -84,6 +88,7 @@ impl Checker {
     /// Uses the real clock, for a test that waits for sockets or for other threads.
     ///
     /// A paused clock jumps ahead whenever all tasks are waiting, so such a test would seem to hang.
+    /// Whether an await waits now depends on timing, so some runs are made several times.
     pub fn real_clock(self) -> Self {
         Self { paused: false, ..self }
     }
@@ -126,11 +131,13 @@ impl Checker {
         let test = Arc::new(test);
         let replay = plan_to_replay();
         let bound = if replay.is_some() { 0 } else { self.bound };
+        let attempts = if self.paused { 1 } else { REAL_CLOCK_ATTEMPTS };
 
-        let mut plans = VecDeque::from([replay.unwrap_or_default()]);
+        let mut plans = VecDeque::from([(replay.unwrap_or_default(), 1)]);
+        let mut known_plans = HashSet::new();
         let mut stops = HashSet::new();
         let mut runs = 0;
-        while let Some(plan) = plans.pop_front() {
+        while let Some((plan, attempt)) = plans.pop_front() {
             let record = run::execute(Arc::clone(&test), plan.clone(), self.paused, self.timeout);
             runs += 1;
             if record.problem.is_some() {
@@ -143,8 +150,20 @@ impl Checker {
             // If the future finished instead of stopping, this run repeated an earlier one.
             let followed_plan = record.events.len() == plan.0.len();
             if followed_plan && plan.0.len() < bound {
-                plans.extend(record.offered.iter().filter_map(|&stop| plan.followed_by(stop)));
+                for next in record.offered.iter().filter_map(|&stop| plan.followed_by(stop)) {
+                    let is_new = known_plans.insert(next.clone());
+                    if is_new {
+                        plans.push_back((next, 1));
+                    }
+                }
             }
+
+            // Many forced yields are offered where there is no await, so those are not repeated.
+            let repeats = plan.0.last().is_none_or(|stop| !followed_plan && stop.budget.is_none());
+            if repeats && attempt < attempts {
+                plans.push_front((plan, attempt + 1));
+            }
+
             for event in record.events {
                 if event.stop.moment != Moment::BeforeFirstPoll && !event.stacks.is_empty() {
                     stops.insert(event.stacks);

@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 /// One place at which a marked future is stopped.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub(crate) struct Stop {
     /// Counts the starts and the polls of all marked futures in the run.
     pub(crate) step: usize,
@@ -13,7 +13,7 @@ pub(crate) struct Stop {
     pub(crate) budget: Option<usize>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub(crate) enum Moment {
     BeforeFirstPoll,
     /// As soon as the poll has returned `Pending`.
@@ -27,7 +27,7 @@ pub(crate) enum Moment {
 }
 
 /// The stops of one run, in ascending order of their steps.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub(crate) struct Plan(pub(crate) Vec<Stop>);
 
 impl Plan {

@@ -20,7 +20,7 @@ use tokio::sync::Notify;
 use crate::plan::{Plan, Stop};
 use crate::stack::{self, Stack};
 use crate::trace;
-use crate::waker::observe;
+use crate::waker::{Observer, observe};
 
 /// A paused clock jumps to this deadline as soon as no task can run and no other timer is set.
 const IDLE_DEADLINE: Duration = Duration::from_hours(365 * 24);
@@ -43,6 +43,7 @@ pub(crate) struct Run {
 #[derive(Clone, Default)]
 pub(crate) struct Record {
     steps: usize,
+    pub(crate) paused: bool,
     /// The stops that this run could have made.
     pub(crate) offered: Vec<Stop>,
     /// The stops that it made.
@@ -82,7 +83,8 @@ pub(crate) fn execute(
     timeout: Duration,
 ) -> Record {
     install_panic_hook();
-    let run = Arc::new(Run { plan, record: Mutex::default(), failed: Notify::new() });
+    let record = Mutex::new(Record { paused, ..Record::default() });
+    let run = Arc::new(Run { plan, record, failed: Notify::new() });
 
     // Nothing is sent. The channel disconnects when the thread is done.
     let (running, done) = mpsc::sync_channel::<()>(0);
@@ -148,6 +150,7 @@ impl Run {
             let mut failed = pin!(self.failed.notified());
             #[expect(clippy::disallowed_methods, reason = "detects that the runtime is idle")]
             let mut idle = pin!(tokio::time::sleep(IDLE_DEADLINE));
+            let mut last_observer: Option<Arc<Observer>> = None;
 
             // `timeout` would poll the test once more at the deadline, which hides a lost wakeup.
             poll_fn(|cx| {
@@ -157,7 +160,12 @@ impl Run {
                 if failed.as_mut().poll(cx).is_ready() {
                     return Poll::Ready(());
                 }
-                let observed = observe(test.as_mut(), cx.waker());
+                let mut poll = || observe(test.as_mut(), cx.waker());
+                let observed = match &last_observer {
+                    Some(observer) => observer.while_replaced(poll),
+                    None => poll(),
+                };
+                last_observer = Some(observed.observer);
                 self.update(|record| record.waiting_at = observed.stacks);
                 observed.poll
             })

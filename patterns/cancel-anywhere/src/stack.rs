@@ -67,16 +67,32 @@ fn source_line(file: &str, number: u32) -> Option<Line> {
     }
 
     let source = fs::read_to_string(&file).unwrap_or_default();
-    let text = method_chain(&source, number);
+    let text = expression(&source, number);
     let is_shown = path_in_dependency(&file).is_none() || text.contains(".await");
     is_shown.then(|| Line { location: location(&file, number), text })
 }
 
-/// Returns a line. If it continues a method chain, as `.await` often does, returns the whole chain.
-fn method_chain(source: &str, number: u32) -> String {
-    let lines: Vec<_> = source.lines().take(number as usize).map(str::trim).collect();
-    let start = lines.iter().rposition(|line| !line.starts_with('.')).unwrap_or(0);
-    lines[start..].concat()
+/// Returns a line together with the start of its expression, because `.await` often comes last.
+///
+/// A method chain is joined, and arguments that span several lines are abbreviated as `..`.
+fn expression(source: &str, number: u32) -> String {
+    let indentation = |line: &str| line.find(|letter: char| !letter.is_whitespace());
+    let lines: Vec<_> = source.lines().take(number as usize).collect();
+    let mut above = lines.into_iter().rev();
+    let mut text = String::new();
+    let mut next = above.next();
+    while let Some(line) = next {
+        text.insert_str(0, line.trim());
+        next = if text.starts_with('.') {
+            above.next()
+        } else if text.starts_with([')', ']', '}']) {
+            text.insert_str(0, "..");
+            above.find(|opening| indentation(opening) == indentation(line))
+        } else {
+            None
+        };
+    }
+    text
 }
 
 fn path_in_dependency(file: &str) -> Option<&str> {

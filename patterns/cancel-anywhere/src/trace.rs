@@ -40,6 +40,10 @@ pub(crate) fn render(record: &Record) -> String {
     match &record.problem {
         Some(Problem::Panic { location, message }) => {
             lines.push(Line { location: location.clone(), text: format!("panicked: {message}") });
+            // On a paused clock, a timeout around real I/O expires at once.
+            if record.paused && record.events.is_empty() {
+                notes.push(PAUSED_CLOCK);
+            }
         }
         Some(Problem::Idle) => {
             lines.extend(chain_or_note(&record.waiting_at, &mut notes));

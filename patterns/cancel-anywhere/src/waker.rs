@@ -7,6 +7,7 @@
 
 use std::mem::ManuallyDrop;
 use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, RawWaker, RawWakerVTable, Waker};
 use std::thread::{self, ThreadId};
@@ -30,6 +31,7 @@ pub(crate) struct Observer {
     /// `None` once the poll is over.
     stacks: Mutex<Option<Vec<Stack>>>,
     woken: Notify,
+    is_being_replaced: AtomicBool,
 }
 
 /// Polls the future with a new waker, so that it cannot rely on a clone from an earlier poll.
@@ -39,6 +41,7 @@ pub(crate) fn observe<F: Future>(future: Pin<&mut F>, task: &Waker) -> Observed<
         thread: thread::current().id(),
         stacks: Mutex::new(Some(Vec::new())),
         woken: Notify::new(),
+        is_being_replaced: AtomicBool::new(false),
     });
     // SAFETY: the functions of `VTABLE` treat the pointer as the `Arc<Observer>` that it is, and
     // `Observer` is `Send` and `Sync`.
@@ -55,6 +58,17 @@ impl Observer {
         self.woken.notified().await;
     }
 
+    /// Makes the next poll, and ignores it if that poll wakes this older waker.
+    ///
+    /// Some futures wake the waker that they replace. With a new waker for every poll, they would
+    /// be polled forever.
+    pub(crate) fn while_replaced<T>(&self, poll: impl FnOnce() -> T) -> T {
+        self.is_being_replaced.store(true, Relaxed);
+        let result = poll();
+        self.is_being_replaced.store(false, Relaxed);
+        result
+    }
+
     fn record_stack(&self) {
         if thread::current().id() == self.thread
             && let Some(stacks) = self.stacks.lock().unwrap().as_mut()
@@ -64,6 +78,9 @@ impl Observer {
     }
 
     fn wake(&self) {
+        if thread::current().id() == self.thread && self.is_being_replaced.load(Relaxed) {
+            return;
+        }
         self.record_stack();
         self.woken.notify_one();
         self.task.wake_by_ref();

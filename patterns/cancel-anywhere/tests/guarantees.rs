@@ -7,8 +7,9 @@ use std::collections::BTreeSet;
 use std::future::{pending, poll_fn};
 use std::pin::pin;
 use std::process::Command;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Barrier, Mutex};
-use std::task::Poll;
+use std::task::{Poll, Waker};
 use std::time::Duration;
 use std::{env, panic, thread};
 
@@ -260,6 +261,21 @@ fn a_lost_wakeup_is_a_hang_even_if_another_poll_would_finish() {
     assert_contains(&trace, "hangs");
 }
 
+/// hyper's client does this while it waits for its connection.
+#[test]
+fn a_future_that_wakes_the_waker_that_it_replaces_is_not_a_hang() {
+    holds(async || {
+        let mut stored = Waker::noop().clone();
+        let never = poll_fn(|cx| {
+            if !stored.will_wake(cx.waker()) {
+                std::mem::replace(&mut stored, cx.waker().clone()).wake();
+            }
+            Poll::<()>::Pending
+        });
+        cancel_anywhere(timeout(SECOND, never)).await;
+    });
+}
+
 #[test]
 fn a_long_sleep_is_not_a_hang() {
     holds(async || {
@@ -338,6 +354,21 @@ fn a_trace_names_the_await_inside_a_timeout() {
     assert_contains(&trace, "sleep(SECOND).await;");
 }
 
+#[test]
+fn a_trace_shows_the_start_of_an_expression_that_spans_lines() {
+    let trace = failure_of(async || {
+        let mut is_halfway = false;
+        cancel_anywhere(async {
+            is_halfway = true;
+            yield_now().await;
+            is_halfway = false;
+        })
+        .await;
+        assert!(!is_halfway);
+    });
+    assert_contains(&trace, "  cancel_anywhere(async {..}).await;\n");
+}
+
 /// Starts itself in a child process, with the variable that the failure printed.
 #[test]
 fn the_printed_command_replays_only_the_failing_run() {
@@ -413,6 +444,25 @@ fn a_bug_is_found_on_a_real_socket() {
         while cancel_anywhere(server.read_exact(&mut bytes)).await.transpose().unwrap().is_none() {}
     });
     assert_contains(&result.unwrap_err().to_string(), "UnexpectedEof");
+}
+
+#[test]
+fn on_the_real_clock_an_await_that_only_sometimes_waits_is_found() {
+    let runs = AtomicUsize::new(0);
+    let result = Checker::new().real_clock().run(async move || {
+        let waits = runs.fetch_add(1, Relaxed) % 5 == 4;
+        let mut is_halfway = false;
+        let work = async {
+            is_halfway = true;
+            if waits {
+                yield_now().await;
+            }
+            is_halfway = false;
+        };
+        cancel_anywhere(work).await;
+        assert!(!is_halfway);
+    });
+    assert_contains(&result.unwrap_err().to_string(), "---- cancelled here ----");
 }
 
 #[test]
