@@ -48,7 +48,7 @@ pub struct Costs {
 
 impl Measured {
     pub const COLUMNS: [&str; 7] =
-        ["time", "CPU time", "switches", "wakeups", "allocations", "p99", "slowest share"];
+        ["time", "CPU time", "switches", "wakeups", "allocs", "p99", "slowest share"];
 
     /// Returns the text for each of the [`COLUMNS`](Self::COLUMNS).
     pub fn cells(&self) -> [String; 7] {

@@ -12,19 +12,20 @@ use mdbook_renderer::config::Config;
 use mdbook_renderer::{RenderContext, Renderer as _};
 
 use crate::story::{self, Page};
-use crate::{front, lab, line_links, links, mistake, record, source};
+use crate::{comparisons, front, lab, line_links, links, mistake, record, source};
 
 /// Every file of the finished book, by its path.
 pub(crate) type Site = BTreeMap<String, Vec<u8>>;
 
 /// What stands before the recipes, and behind them.
-const FIRST: [&str; 4] = [
+const FIRST: &[&str] = &[
     "README.md",
     "docs/book/src/choose.md",
+    comparisons::CHAPTER,
     "docs/book/src/symptoms.md",
     "docs/book/src/from-go.md",
 ];
-const LAST: [&str; 26] = [
+const LAST: &[&str] = &[
     "docs/book/src/scheduler.md",
     "docs/book/src/lab.md",
     "docs/book/src/channels.md",
@@ -37,6 +38,7 @@ const LAST: [&str; 26] = [
     "docs/book/src/faults.md",
     "docs/book/src/found.md",
     "benches/README.md",
+    "docs/book/src/costs.md",
     "docs/book/src/measured.md",
     "docs/programs/uptime/README.md",
     "docs/programs/courier/README.md",
@@ -62,8 +64,9 @@ pub(crate) fn render(root: &Path) -> anyhow::Result<Site> {
     // The recipes come first, so that their files stand below them.
     let patterns = contents.part("Patterns", &recipes(root, &["patterns"]))?;
     let machines = contents.part("Several machines", &recipes(root, &["consensus", "election"]))?;
-    let first = contents.part("", &FIRST.map(PathBuf::from))?;
-    let last = contents.part("More", &LAST.map(PathBuf::from))?;
+    let paths = |pages: &[&str]| pages.iter().map(PathBuf::from).collect::<Vec<_>>();
+    let first = contents.part("", &paths(FIRST))?;
+    let last = contents.part("More", &paths(LAST))?;
     let items = [&first[1..], &patterns, &machines, &last].concat();
     // Whoever searches has a problem, and looks for a page.
     let silent = BTreeMap::from([("enable", false)]);
@@ -141,6 +144,7 @@ impl Contents<'_> {
         let title = text.lines().find_map(|line| line.strip_prefix("# ")).unwrap_or("Untitled");
         let folder = path.parent().unwrap_or(Path::new(""));
         let content = text.replace("<!-- measured -->", &record::tables(self.root)?);
+        let content = content.replace("<!-- costs -->", &comparisons::all_costs(self.root)?);
         let content = content.replace("<!-- mistakes -->", &mistakes(self.root)?);
         let is_front = path == Path::new(FIRST[0]);
         let content = if is_front { front::cards(self.root, &content) } else { content };

@@ -1,49 +1,68 @@
-//! A recipe's measurements as horizontal bars, 360 wide so that a phone shows them in their own size.
+//! A recipe's measurements as horizontal bars, and what all charts share.
 
-use crate::record::{Point, Record, median, time};
+use crate::record::{Point, Record};
+use crate::results::{format_time, median};
 
-/// For readers outside the book, which has colours of its own.
+/// A phone shows a chart of this width without shrinking it.
+pub(crate) const WIDTH: f64 = 360.0;
+
+/// For readers outside the book, which has its own colours.
 const STYLE: &str = "\
 <style>
-svg { --cb-ink: #1f2328; --cb-muted: #8c959f; --cb-c1: #0969da }
-@media (prefers-color-scheme: dark) { svg { --cb-ink: #e6edf3; --cb-muted: #6e7681; --cb-c1: #4493f8 } }
-.cb-ink { fill: var(--cb-ink) } .cb-muted { fill: var(--cb-muted) } .cb-c1 { fill: var(--cb-c1) }
+svg { --ink: #1f2328; --soft: #59636e; --muted: #8c959f; --grid: #d1d9e0; --c1: #0969da; --c2: #bc4c00; --c3: #1a7f37; --c4: #8250df }
+@media (prefers-color-scheme: dark) { svg { --ink: #e6edf3; --soft: #9aa5b1; --muted: #6e7681; --grid: #4a525c; --c1: #4493f8; --c2: #f0883e; --c3: #3fb950; --c4: #d2a8ff } }
+.cb-ink { fill: var(--ink) } .cb-soft { fill: var(--soft) } .cb-muted { fill: var(--muted) } .cb-c1 { fill: var(--c1) } .cb-c2 { fill: var(--c2) }
+.cb-s-ink { stroke: var(--ink) } .cb-s-grid { stroke: var(--grid) } .cb-s-c1 { stroke: var(--c1) } .cb-s-c2 { stroke: var(--c2) } .cb-s-c3 { stroke: var(--c3) } .cb-s-c4 { stroke: var(--c4) }
 </style>
 ";
 
-const ROW: usize = 18;
-/// The longest bar, between the names and the times.
+const ROW: f64 = 18.0;
+
+/// The length of the longest bar, which lies between the names and the times.
 const BAR: f64 = 170.0;
 
-/// Each row of the record with a bar for each contender; `is_ours` gives the recipe's own their colour.
+/// Draws a bar for each contender in each row of the record. Other crates are grey.
 pub(crate) fn svg(recipe: &str, record: &Record, is_ours: impl Fn(&str) -> bool) -> String {
-    let (mut bars, mut y) = (String::new(), 26);
+    let mut bars = String::new();
+    let mut y = 26.0;
     for (name, row) in record.rows() {
-        y += ROW + 4;
-        let look = "font-weight=\"bold\" class=\"cb-ink\"";
-        bars += &format!("<text x=\"4\" y=\"{y}\" {look}>{name}</text>\n");
+        y += ROW + 4.0;
+        let heading = format!("<tspan font-weight=\"bold\">{name}</tspan>");
+        bars += &text(4.0, y, "start", "cb-ink", &heading);
+
         let time_of = |point: &Point| median(&point.rounds);
         let slowest = row.iter().map(time_of).fold(0.0, f64::max);
         for point in row {
             y += ROW;
-            let (contender, ns) = (&point.contender, time_of(point));
-            let colour = if is_ours(contender) { "cb-c1" } else { "cb-muted" };
+            let colour = match point.contender.as_str() {
+                "channel" => "cb-c2",
+                contender if is_ours(contender) => "cb-c1",
+                _ => "cb-muted",
+            };
+            bars += &text(4.0, y, "start", "cb-ink", &point.contender);
             bars += &format!(
-                "<text x=\"4\" y=\"{y}\" class=\"cb-ink\">{contender}</text>\
-                 <rect x=\"122\" y=\"{}\" width=\"{:.1}\" height=\"10\" class=\"{colour}\"/>\
-                 <text x=\"356\" y=\"{y}\" text-anchor=\"end\" class=\"cb-ink\">{}</text>\n",
-                y - 10,
-                (ns / slowest * BAR).max(1.0),
-                time(ns),
+                "<rect x=\"122\" y=\"{}\" width=\"{:.1}\" height=\"10\" class=\"{colour}\"/>\n",
+                y - 10.0,
+                (time_of(point) / slowest * BAR).max(1.0),
             );
+            bars += &text(WIDTH - 4.0, y, "end", "cb-ink", &format_time(time_of(point)));
         }
     }
+    document(&format!("{recipe}: time per operation"), y + 10.0, &bars)
+}
+
+pub(crate) fn text(x: f64, y: f64, anchor: &str, class: &str, content: &str) -> String {
+    let position = format!("x=\"{x:.0}\" y=\"{y:.0}\" text-anchor=\"{anchor}\"");
+    format!("<text {position} class=\"{class}\">{content}</text>\n")
+}
+
+/// Wraps the elements of a chart, and puts its title at the top.
+pub(crate) fn document(title: &str, height: f64, elements: &str) -> String {
     format!(
-        "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 360 {}\" role=\"img\">\n\
-         <title>{recipe}: time per operation</title>\n{STYLE}\
+        "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {WIDTH} {height}\" role=\"img\">\n\
+         <title>{title}</title>\n{STYLE}\
          <g font-family=\"sans-serif\" font-size=\"12\">\n\
-         <text x=\"4\" y=\"18\" font-size=\"14\" class=\"cb-ink\">{recipe}: time per operation</text>\n\
-         {bars}</g>\n</svg>\n",
-        y + 10
+         <text x=\"4\" y=\"18\" font-size=\"14\" class=\"cb-ink\">{title}</text>\n\
+         {elements}</g>\n</svg>\n"
     )
 }

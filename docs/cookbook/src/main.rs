@@ -2,13 +2,18 @@
 
 mod book;
 mod chart;
+mod comparisons;
 mod front;
 mod lab;
 mod line_links;
 mod links;
 mod mistake;
+mod plot;
 mod record;
 mod report;
+#[path = "../../../benches/src/results.rs"]
+#[expect(unreachable_pub, reason = "the file is also a public module of `benches`")]
+mod results;
 mod serve;
 mod source;
 mod story;
@@ -27,6 +32,9 @@ cargo run --release -- --port 8000        on another port
 cargo run --release -- build FOLDER       writes the book into a folder, for a web server
 cargo run --release -- report RECIPE..    measures recipes beside other crates, some minutes each,
                                           and draws their charts
+cargo run --release -- report channel-or-lock study
+                                          measures what the chapter \"Channel or lock?\" shows
+cargo run --release -- redraw             updates the charts and that chapter without measuring
 cargo run --release -- links              updates the line numbers in links to Rust items
 ";
 
@@ -50,6 +58,7 @@ fn run(arguments: &[&str]) -> anyhow::Result<()> {
             serve::run(port.parse().with_context(|| format!("`{port}` is no port"))?)?;
         }
         ["build", folder] => build(Path::new(folder))?,
+        ["redraw"] => report::redraw(&root()?)?,
         ["links"] => update_links()?,
         ["report", recipes @ ..] if !recipes.is_empty() => report::run(&root()?, recipes)?,
         _ => bail!("`{}` is no command; --help shows all", arguments.join(" ")),

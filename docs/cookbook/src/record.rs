@@ -8,6 +8,7 @@ use anyhow::{Context as _, ensure};
 use serde::{Deserialize, Serialize};
 
 use crate::book::recipes;
+use crate::results::{Ratio, format_time, median};
 
 #[derive(Debug)]
 pub(crate) struct Record {
@@ -53,7 +54,7 @@ fn file(root: &Path, recipe: &str) -> PathBuf {
 }
 
 impl Record {
-    fn read(root: &Path, recipe: &str) -> anyhow::Result<Option<Self>> {
+    pub(crate) fn read(root: &Path, recipe: &str) -> anyhow::Result<Option<Self>> {
         let Ok(text) = fs::read_to_string(file(root, recipe)) else { return Ok(None) };
         let mut lines = text.lines();
         let head = serde_json::from_str(lines.next().unwrap_or_default())?;
@@ -101,7 +102,7 @@ impl Record {
             let others = others.into_iter().filter(|it| it.contender != "limit");
             let best = others.min_by(|a, b| median(&a.rounds).total_cmp(&median(&b.rounds)));
             let best = best.map_or(String::new(), |best| {
-                format!("{} {}, {}", best.contender, time_of(best), beside(best, &row[0]))
+                format!("{} {}, {}", best.contender, time_of(best), ratio(best, &row[0]))
             });
             table += &format!("| {name} | {} | {best} |\n", times.collect::<Vec<_>>().join(" | "));
         }
@@ -122,32 +123,13 @@ pub(crate) fn is_ours(root: &Path, recipe: &str, contender: &str) -> bool {
 }
 
 fn time_of(point: &Point) -> String {
-    time(median(&point.rounds))
+    format_time(median(&point.rounds))
 }
 
 /// How many times the time of `base` a contender takes, with the lowest and the highest round.
-fn beside(point: &Point, base: &Point) -> String {
-    let mut ratios: Vec<_> = point.rounds.iter().zip(&base.rounds).map(|(a, b)| a / b).collect();
-    ratios.sort_by(f64::total_cmp);
-    let (low, high) = (ratios.first().unwrap_or(&f64::NAN), ratios.last().unwrap_or(&f64::NAN));
-    format!("{:.2}x ({low:.2} to {high:.2})", median(&ratios))
-}
-
-pub(crate) fn median(values: &[f64]) -> f64 {
-    let mut values = values.to_vec();
-    values.sort_by(f64::total_cmp);
-    values.get(values.len() / 2).copied().unwrap_or(f64::NAN)
-}
-
-/// With three digits: `4.06 ns`, `187 ns`, `15.2 us`.
-pub(crate) fn time(ns: f64) -> String {
-    let (value, unit) = match ns {
-        _ if ns < 1e3 => (ns, "ns"),
-        _ if ns < 1e6 => (ns / 1e3, "us"),
-        _ => (ns / 1e6, "ms"),
-    };
-    let digits = if value < 9.995 { 2 } else { usize::from(value < 99.95) };
-    format!("{value:.digits$} {unit}")
+fn ratio(point: &Point, base: &Point) -> Ratio {
+    let ratios: Vec<_> = point.rounds.iter().zip(&base.rounds).map(|(a, b)| a / b).collect();
+    Ratio::of(&ratios)
 }
 
 /// A table for each recipe that was measured.

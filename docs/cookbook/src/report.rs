@@ -1,22 +1,82 @@
 //! Measures recipes: runs a benchmark in rounds and keeps what criterion found.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{env, fs};
 
 use anyhow::{Context as _, bail, ensure};
 use serde_json::Value;
 
+use crate::comparisons::{self, CHAPTER, Comparisons, Origin};
 use crate::record::{Head, Point, Record, Scenario, is_ours};
-use crate::{book, chart};
+use crate::{book, chart, plot};
 
 /// Enough for a median that one bad round cannot move.
 const ROUNDS: usize = 5;
 
 pub(crate) fn run(root: &Path, recipes: &[&str]) -> anyhow::Result<()> {
     for recipe in recipes {
-        measure(root, recipe).with_context(|| format!("cannot measure {recipe}"))?;
+        let result = match *recipe {
+            "channel-or-lock" => record_comparisons(root, recipe, "recipes"),
+            "study" => record_comparisons(root, recipe, "study"),
+            _ => measure(root, recipe),
+        };
+        result.with_context(|| format!("cannot measure {recipe}"))?;
     }
+    redraw(root)
+}
+
+/// Updates everything that is generated from the records.
+pub(crate) fn redraw(root: &Path) -> anyhow::Result<()> {
+    for (path, text) in outdated_files(root)? {
+        fs::write(root.join(&path), text)?;
+        println!("updated {}", path.display());
+    }
+    Ok(())
+}
+
+/// Returns the generated files that no longer match the records, each with its new text.
+fn outdated_files(root: &Path) -> anyhow::Result<Vec<(PathBuf, String)>> {
+    let chart_path = |name: &str| PathBuf::from(format!("docs/book/charts/{name}.svg"));
+    let variants = Comparisons::read(root, "channel-or-lock")?;
+    let study = Comparisons::read(root, "study")?;
+
+    let mut files = vec![
+        (CHAPTER.into(), comparisons::chapter(root, &variants, &study)?),
+        (chart_path("channel-or-lock"), plot::overview(&variants)),
+    ];
+    for rows in study.sweeps() {
+        let name = format!("study/{}-{}", rows[0].group, rows[0].scenario);
+        files.push((chart_path(&name), plot::sweep(rows)));
+    }
+    for path in book::files(&root.join("benches/record"))? {
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        let Some(recipe) = name.strip_suffix(".jsonl") else { continue };
+        if !matches!(recipe, "channel-or-lock" | "study")
+            && let Some(record) = Record::read(root, recipe)?
+        {
+            let is_ours = |name: &str| is_ours(root, recipe, name);
+            files.push((chart_path(recipe), chart::svg(recipe, &record, is_ours)));
+        }
+    }
+
+    files.retain(|(path, text)| fs::read_to_string(root.join(path)).ok().as_ref() != Some(text));
+    Ok(files)
+}
+
+/// Runs a bench `target` that appends its comparisons to a file, and keeps that as the record `name`.
+fn record_comparisons(root: &Path, name: &str, target: &str) -> anyhow::Result<()> {
+    let folder = tempfile::tempdir()?;
+    let record = folder.path().join("record");
+    let origin = Origin::new(today(root)?, machine());
+    fs::write(&record, serde_json::to_string(&origin)? + "\n")?;
+
+    let mut cargo = cargo(root);
+    cargo.args(["bench", "--package=benches", "--bench", target, "--", "--quiet", "--noplot"]);
+    cargo.env("COOKBOOK_RECORD", &record).env("CRITERION_HOME", folder.path());
+    ensure!(cargo.status()?.success(), "its benchmark failed");
+
+    fs::copy(record, Comparisons::path(root, name))?;
     Ok(())
 }
 
@@ -66,15 +126,9 @@ fn measure(root: &Path, recipe: &str) -> anyhow::Result<()> {
     let is_known = |it: &Point| scenarios.iter().any(|scenario| scenario.name == it.scenario);
     points.retain(is_known);
     ensure!(!points.is_empty(), "it does not say what it measures, as those beside it do");
-    let (date, machine) = (said(root, "date", &["-u", "+%F"])?.trim().to_owned(), machine());
-    let head = Head { date, machine, versions: versions(root, &benchmark)?, scenarios };
-    let record = Record { head, points };
-    record.save(root, recipe)?;
-    let is_ours = |name: &str| is_ours(root, recipe, name);
-    let chart = root.join(format!("docs/book/charts/{recipe}.svg"));
-    fs::write(&chart, chart::svg(recipe, &record, is_ours))?;
-    println!("drew {}; the figures are on the book's page `Measured`", chart.display());
-    Ok(())
+    let versions = versions(root, &benchmark)?;
+    let head = Head { date: today(root)?, machine: machine(), versions, scenarios };
+    Record { head, points }.save(root, recipe)
 }
 
 /// Runs all of it once, in this round's order, and reads the medians.
@@ -120,6 +174,10 @@ fn scenarios(source: &str, recipe: &str) -> Vec<Scenario> {
     comments.filter_map(scenario).collect()
 }
 
+fn today(root: &Path) -> anyhow::Result<String> {
+    Ok(said(root, "date", &["-u", "+%F"])?.trim().to_owned())
+}
+
 fn machine() -> String {
     let cpu = fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
     let model = cpu.lines().find_map(|line| line.strip_prefix("model name")?.split_once(": "));
@@ -154,4 +212,19 @@ fn cargo(root: &Path) -> Command {
     let mut cargo = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     cargo.current_dir(root);
     cargo
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_charts_and_the_chapter_match_the_records() {
+        let root = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."));
+
+        let outdated: Vec<_> =
+            outdated_files(root).unwrap().into_iter().map(|(path, _)| path).collect();
+
+        assert!(outdated.is_empty(), "run `cargo run --release -- redraw` to update {outdated:?}");
+    }
 }

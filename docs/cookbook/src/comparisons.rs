@@ -1,0 +1,222 @@
+//! The records behind the chapter "Channel or lock?", and the text that is generated from them.
+//!
+//! `benches/record/channel-or-lock.jsonl` compares the variants of each recipe, and `study.jsonl`
+//! holds the study. The first line of each says where it was measured, and every other line is one
+//! comparison.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, bail, ensure};
+use serde::{Deserialize, Serialize};
+
+use crate::book::recipes;
+use crate::results::{Comparison, Measured, Verdict};
+
+pub(crate) const CHAPTER: &str = "docs/book/src/channel-or-lock.md";
+
+const FORMAT: u32 = 1;
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Origin {
+    format: u32,
+    date: String,
+    machine: String,
+}
+
+impl Origin {
+    pub(crate) fn new(date: String, machine: String) -> Self {
+        Self { format: FORMAT, date, machine }
+    }
+}
+
+pub(crate) struct Comparisons {
+    origin: Origin,
+    pub(crate) rows: Vec<Comparison>,
+}
+
+impl Comparisons {
+    pub(crate) fn path(root: &Path, name: &str) -> PathBuf {
+        root.join(format!("benches/record/{name}.jsonl"))
+    }
+
+    pub(crate) fn read(root: &Path, name: &str) -> anyhow::Result<Self> {
+        let path = Self::path(root, name);
+        let text = fs::read_to_string(&path);
+        let comparisons = text.map_err(anyhow::Error::from).and_then(|text| Self::parse(&text));
+        comparisons.with_context(|| format!("cannot read {}", path.display()))
+    }
+
+    fn parse(text: &str) -> anyhow::Result<Self> {
+        let mut lines = text.lines();
+        let origin: Origin = serde_json::from_str(lines.next().unwrap_or_default())?;
+        ensure!(origin.format == FORMAT, "it has the unknown format {}", origin.format);
+        let rows = lines.map(serde_json::from_str).collect::<Result<_, _>>()?;
+        Ok(Self { origin, rows })
+    }
+
+    /// Returns the comparisons of each recipe.
+    pub(crate) fn groups(&self) -> impl Iterator<Item = &[Comparison]> {
+        self.rows.chunk_by(|one, next| one.group == next.group)
+    }
+
+    /// Returns the comparisons of each scenario.
+    pub(crate) fn sweeps(&self) -> impl Iterator<Item = &[Comparison]> {
+        self.rows.chunk_by(|one, next| one.group == next.group && one.scenario == next.scenario)
+    }
+
+    fn origin(&self) -> String {
+        format!("Measured on {} ({}).\n", self.origin.date, self.origin.machine)
+    }
+}
+
+/// Returns the chapter with fresh text between each `<!-- generated: WHAT -->` and `<!-- end -->`.
+///
+/// The text is stored in the file, so that it can also be read outside the book.
+pub(crate) fn chapter(
+    root: &Path,
+    variants: &Comparisons,
+    study: &Comparisons,
+) -> anyhow::Result<String> {
+    let old = fs::read_to_string(root.join(CHAPTER))?;
+    let mut parts = old.split("<!-- generated: ");
+    let mut new = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let (what, rest) = part.split_once(" -->").context("a comment is not closed")?;
+        let (_, rest) = rest.split_once("<!-- end -->").context("`<!-- end -->` is missing")?;
+        let text = match what {
+            "patterns" => patterns(root, variants)?,
+            "study's origin" => study.origin(),
+            _ => study_costs(study, what)?,
+        };
+        new += &format!("<!-- generated: {what} -->\n\n{text}\n<!-- end -->{rest}");
+    }
+    Ok(new)
+}
+
+/// Returns the table with one row for each pattern.
+fn patterns(root: &Path, variants: &Comparisons) -> anyhow::Result<String> {
+    let pages = recipes(root, &["patterns", "consensus", "election"]);
+    let mut table =
+        String::from("| Pattern | Faster (in how many scenarios) | Why |\n|---|---|---|\n");
+    for rows in variants.groups() {
+        let recipe = &rows[0].group;
+        let page = pages.iter().find(|page| page.ends_with(format!("{recipe}/README.md")));
+        let page = page.with_context(|| format!("there is no recipe {recipe}"))?;
+        let text = fs::read_to_string(root.join(page))?;
+        let why = why(&text).with_context(|| {
+            format!("{} needs two sentences below its chart: who wins, and why", page.display())
+        })?;
+        let link = format!("[{recipe}](../../../{}#benchmarks)", page.display());
+        table += &format!("| {link} | {} | {why} |\n", winners(rows));
+    }
+    Ok(format!("{table}\n{}", variants.origin()))
+}
+
+/// Returns the second sentence below the chart in a page's section "Benchmarks".
+fn why(page: &str) -> Option<String> {
+    let (_, section) = page.split_once("\n## Benchmarks\n")?;
+    let mut paragraphs = section.trim().split("\n\n");
+    let paragraph = paragraphs.find(|paragraph| !paragraph.starts_with("!["))?.replace('\n', " ");
+    let sentence = paragraph.split_inclusive(". ").nth(1)?;
+    Some(sentence.trim().to_owned())
+}
+
+/// Says how often each variant wins and by how much, as in `**lock** 1.4x to 2.7x (3), neither (1)`.
+fn winners(rows: &[Comparison]) -> String {
+    let ratios = rows.iter().map(|row| row.contenders[1].ratio);
+    let mut parts = Vec::new();
+    let mut undecided = rows.len();
+    for (name, verdict) in [("channel", Verdict::Faster), ("lock", Verdict::Slower)] {
+        let wins = ratios.clone().filter(|ratio| ratio.verdict() == verdict);
+        let mut factors: Vec<_> = wins.map(|ratio| ratio.magnitude().median).collect();
+        factors.sort_by(f64::total_cmp);
+        let (Some(&lowest), Some(&highest)) = (factors.first(), factors.last()) else { continue };
+
+        let mut range = vec![format_factor(lowest), format_factor(highest)];
+        range.dedup();
+        parts.push(format!("**{name}** {} ({})", range.join(" to "), factors.len()));
+        undecided -= factors.len();
+    }
+    if undecided > 0 {
+        parts.push(format!("neither ({undecided})"));
+    }
+    parts.join(", ")
+}
+
+fn format_factor(factor: f64) -> String {
+    let digits = usize::from(factor < 9.95);
+    format!("{factor:.digits$}x")
+}
+
+/// Returns the costs at one point of the study, which `what` names as in `threads/reply 100`.
+fn study_costs(study: &Comparisons, what: &str) -> anyhow::Result<String> {
+    let name = |row: &Comparison| format!("{}/{} {}", row.group, row.scenario, row.parameter);
+    let Some(row) = study.rows.iter().find(|row| name(row) == what) else {
+        bail!("the study has no point `{what}`");
+    };
+    let lines = row.contenders.iter().map(|contender| costs_line(&contender.name, contender));
+    Ok(costs_header() + &lines.collect::<String>())
+}
+
+/// Returns a table for each recipe with everything that was counted in both variants.
+pub(crate) fn all_costs(root: &Path) -> anyhow::Result<String> {
+    let variants = Comparisons::read(root, "channel-or-lock")?;
+    let mut text = variants.origin();
+    for rows in variants.groups() {
+        text += &format!("\n## {}\n\n{}", rows[0].group, costs_header());
+        for Comparison { scenario, by, parameter, contenders, .. } in rows {
+            for contender in contenders {
+                let label = format!("{scenario}, {by} = {parameter}: **{}**", contender.name);
+                text += &costs_line(&label, contender);
+            }
+        }
+    }
+    Ok(text)
+}
+
+fn costs_header() -> String {
+    let columns = Measured::COLUMNS;
+    format!("| | {} |\n|---|{}\n", columns.join(" | "), "--:|".repeat(columns.len()))
+}
+
+fn costs_line(label: &str, contender: &Measured) -> String {
+    let cells = contender.cells().map(|cell| cell.replace(' ', "&nbsp;"));
+    format!("| {label} | {} |\n", cells.join(" | "))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::results::{Costs, Ratio};
+
+    fn row(ratios: &[f64]) -> Comparison {
+        let measured = |ratios| Measured {
+            name: String::new(),
+            time: 1.0,
+            ratio: Ratio::of(ratios),
+            costs: Costs::default(),
+        };
+        Comparison {
+            group: String::new(),
+            scenario: String::new(),
+            by: String::new(),
+            parameter: 1,
+            contenders: vec![measured(&[1.0]), measured(ratios)],
+        }
+    }
+
+    #[test]
+    fn a_pattern_is_summarized_over_all_of_its_scenarios() {
+        let rows = [row(&[30.0]), row(&[0.5]), row(&[1.5]), row(&[1.1]), row(&[0.9, 2.0, 3.0])];
+
+        assert_eq!(winners(&rows), "**channel** 2.0x (1), **lock** 1.5x to 30x (2), neither (2)");
+    }
+
+    #[test]
+    fn a_record_in_an_unknown_format_is_rejected() {
+        let error = Comparisons::parse(r#"{"format":2,"date":"","machine":""}"#).err().unwrap();
+
+        assert!(error.to_string().contains("unknown format 2"));
+    }
+}

@@ -1,0 +1,232 @@
+//! The charts of the chapter "Channel or lock?". Both kinds show ratios on a logarithmic axis, with
+//! a grey band for ties. Locks are blue.
+
+use crate::chart::{WIDTH, document, text};
+use crate::comparisons::Comparisons;
+use crate::results::{Comparison, TIE, Verdict, format_time};
+
+/// Maps values to coordinates on a logarithmic axis.
+#[derive(Clone, Copy)]
+struct Axis {
+    lowest: f64,
+    highest: f64,
+    start: f64,
+    end: f64,
+}
+
+impl Axis {
+    fn at(self, value: f64) -> f64 {
+        let fraction = (value / self.lowest).ln() / (self.highest / self.lowest).ln();
+        self.start + fraction * (self.end - self.start)
+    }
+
+    /// Returns the round ratios on the axis, with their labels.
+    fn ticks(self) -> impl Iterator<Item = (f64, String)> {
+        let factors: &[u32] = match self.highest / self.lowest {
+            ..12.0 => &[2, 3, 5],
+            ..400.0 => &[3, 10, 30, 100],
+            _ => &[3, 10, 100, 1_000],
+        };
+        let both_ways = |&factor: &u32| {
+            [f64::from(factor), f64::from(factor).recip()]
+                .map(|ratio| (ratio, format!("{factor}x")))
+        };
+        let ticks = factors.iter().flat_map(both_ways).chain([(1.0, "same".to_owned())]);
+        ticks.filter(move |(ratio, _)| (self.lowest..=self.highest).contains(ratio))
+    }
+}
+
+/// Returns an axis that holds the tie band and all the ratios.
+fn ratio_axis(rows: &[Comparison], start: f64, end: f64) -> Axis {
+    let contenders = rows.iter().flat_map(|row| &row.contenders);
+    let ratios = contenders.map(|contender| contender.ratio.median);
+    let lowest = ratios.clone().fold(0.5, f64::min) / 1.15;
+    let highest = ratios.fold(2.0, f64::max) * 1.15;
+    Axis { lowest, highest, start, end }
+}
+
+fn line(from: (f64, f64), to: (f64, f64), attributes: &str) -> String {
+    format!("<path d=\"M{:.1} {:.1}L{:.1} {:.1}\" {attributes}/>\n", from.0, from.1, to.0, to.1)
+}
+
+fn band(left: f64, top: f64, right: f64, bottom: f64) -> String {
+    let path = format!("M{left:.1} {top:.1}H{right:.1}V{bottom:.1}H{left:.1}z");
+    format!("<path d=\"{path}\" class=\"cb-muted\" opacity=\"0.25\"/>\n")
+}
+
+const GRID: &str = "class=\"cb-s-grid\" stroke-width=\"0.5\"";
+
+/// Draws a line for each pattern, with a dot for each of its scenarios.
+pub(crate) fn overview(variants: &Comparisons) -> String {
+    const ROW: f64 = 17.0;
+    let axis = ratio_axis(&variants.rows, 114.0, WIDTH - 8.0);
+    let top = 66.0;
+    let bottom = top + ROW * variants.groups().count() as f64;
+
+    let mut svg = band(axis.at(1.0 / TIE), top, axis.at(TIE), bottom);
+    svg += &text(axis.at(1.0) - 8.0, 42.0, "end", "cb-c2", "&#8592; channel is faster");
+    svg += &text(axis.at(1.0) + 8.0, 42.0, "start", "cb-c1", "lock is faster &#8594;");
+    for (ratio, label) in axis.ticks() {
+        svg += &line((axis.at(ratio), top), (axis.at(ratio), bottom), GRID);
+        svg += &text(axis.at(ratio), top - 6.0, "middle", "cb-soft", &label);
+    }
+
+    let mut y = top + ROW / 2.0;
+    for rows in variants.groups() {
+        svg += &text(4.0, y + 4.0, "start", "cb-ink", &rows[0].group);
+        svg += &line((axis.start, y), (axis.end, y), GRID);
+        for Comparison { scenario, by, parameter, contenders, .. } in rows {
+            let ratio = contenders[1].ratio;
+            let class = match ratio.verdict() {
+                Verdict::Faster => "cb-c2",
+                Verdict::Slower => "cb-c1",
+                Verdict::Tie | Verdict::Unclear => "cb-soft",
+            };
+            svg += &format!(
+                "<circle cx=\"{:.1}\" cy=\"{y:.1}\" r=\"3.5\" class=\"{class}\" opacity=\"0.8\">\
+                 <title>{scenario}, {by} = {parameter}: {}</title></circle>\n",
+                axis.at(ratio.median),
+                ratio.magnitude(),
+            );
+        }
+        y += ROW;
+    }
+    svg += &text(
+        4.0,
+        bottom + 16.0,
+        "start",
+        "cb-soft",
+        "Each dot is a scenario. Grey dots have no winner.",
+    );
+    document("Channel or lock, pattern by pattern", bottom + 24.0, &svg)
+}
+
+/// Returns the attributes of a contender's line.
+fn stroke(contender: &str, is_baseline: bool) -> String {
+    let (class, dashes) = match contender {
+        _ if is_baseline => ("cb-s-c1", "none"),
+        "RwLock" => ("cb-s-c1", "7 4"),
+        "tokio Mutex" | "AtomicU64" => ("cb-s-c1", "1 4"),
+        "std channel" | "owner" => ("cb-s-c2", "none"),
+        "crossbeam" | "owner, batching" => ("cb-s-c3", "none"),
+        "flume" => ("cb-s-c4", "none"),
+        _ => ("cb-s-ink", "none"),
+    };
+    format!(
+        "class=\"{class}\" stroke-dasharray=\"{dashes}\" stroke-width=\"2\" \
+         stroke-linecap=\"round\" stroke-linejoin=\"round\" fill=\"none\""
+    )
+}
+
+/// Draws one sweep of the study: each contender's time relative to the first, by parameter.
+pub(crate) fn sweep(rows: &[Comparison]) -> String {
+    let Comparison { group, scenario, by, contenders, .. } = &rows[0];
+    let baseline = &contenders[0].name;
+    let (left, right) = (50.0, WIDTH - 26.0);
+    let top = 70.0 + 17.0 * ((contenders.len() - 1) / 3) as f64;
+    let bottom = top + 180.0;
+    let axis = ratio_axis(rows, bottom, top);
+    // The parameters are equally spaced.
+    let x = |index: f64| left + (right - left) * index / (rows.len() - 1).max(1) as f64;
+
+    let mut svg = band(left, axis.at(TIE), right, axis.at(1.0 / TIE));
+    for (ratio, label) in axis.ticks() {
+        svg += &line((left, axis.at(ratio)), (right, axis.at(ratio)), GRID);
+        svg += &text(left - 8.0, axis.at(ratio) + 4.0, "end", "cb-soft", &label);
+    }
+    svg += &text(4.0, top - 7.0, "start", "cb-soft", "&#8593; slower");
+    svg += &text(4.0, bottom + 13.0, "start", "cb-soft", "&#8595; faster");
+
+    let parameter = match by.as_str() {
+        "ns" => "length of the critical section".to_owned(),
+        "percent reads" => "share of reads".to_owned(),
+        callers => format!("number of {callers}"),
+    };
+    let middle = left.midpoint(right);
+    svg += &text(middle, bottom + 60.0, "middle", "cb-ink", &parameter);
+    svg += &text(middle, bottom + 75.0, "middle", "cb-c1", &format!("time per call of {baseline}"));
+
+    let step = rows.len().div_ceil(5);
+    for (index, row) in rows.iter().enumerate().step_by(step) {
+        let x = x(index as f64);
+        svg += &line((x, top), (x, bottom), GRID);
+        svg += &text(x, bottom + 28.0, "middle", "cb-ink", &format_parameter(row));
+        svg += &text(x, bottom + 43.0, "middle", "cb-c1", &format_time(row.contenders[0].time));
+    }
+
+    let mut marks = String::new();
+    for (index, contender) in contenders.iter().enumerate() {
+        let stroke = stroke(&contender.name, index == 0);
+        let legend = (6.0 + 116.0 * (index % 3) as f64, 36.0 + 17.0 * (index / 3) as f64);
+        svg += &line(legend, (legend.0 + 18.0, legend.1), &stroke);
+        svg += &text(legend.0 + 24.0, legend.1 + 4.0, "start", "cb-ink", &contender.name);
+
+        let ratios: Vec<_> = rows.iter().map(|row| row.contenders[index].ratio.median).collect();
+        let point = |(index, &ratio)| format!("{:.1},{:.1}", x(index as f64), axis.at(ratio));
+        let points: Vec<_> = ratios.iter().enumerate().map(point).collect();
+        svg += &format!("<polyline points=\"{}\" {stroke}/>\n", points.join(" "));
+
+        if let Some(Crossing { position, ratio }) = crossing(&ratios) {
+            let center = format!("cx=\"{:.1}\" cy=\"{:.1}\"", x(position), axis.at(ratio));
+            let solid = stroke.replace("dasharray", "dashoffset");
+            marks += &format!("<circle {center} r=\"4.5\" {solid}/>\n");
+        }
+    }
+    document(&title(group, scenario), bottom + 82.0, &(svg + &marks))
+}
+
+fn title(callers: &str, scenario: &str) -> String {
+    match scenario {
+        "reply" => format!("Time per call: {callers} that wait for a reply"),
+        "no-reply" => format!("Time per call: {callers} that need no reply"),
+        "one-sender" => "Time per call: one thread with work of its own".to_owned(),
+        "callers" => format!("Time per call: more and more {callers}"),
+        _ => format!("Time per call: {callers}, {}", scenario.replace('-', " ")),
+    }
+}
+
+fn format_parameter(row: &Comparison) -> String {
+    match (row.by.as_str(), row.parameter) {
+        ("ns", nanoseconds @ ..1_000) => format!("{nanoseconds} ns"),
+        ("ns", nanoseconds) => format!("{} us", nanoseconds / 1_000),
+        ("percent reads", percent) => format!("{percent}%"),
+        (_, count) => count.to_string(),
+    }
+}
+
+struct Crossing {
+    /// An index into the ratios. Its fractional part says how far it is towards the next one.
+    position: f64,
+    ratio: f64,
+}
+
+/// Finds where a line becomes clearly faster for good, or else where it stops being clearly slower.
+///
+/// These are the edges of the tie band. Inside it, lines cross the baseline at random.
+fn crossing(ratios: &[f64]) -> Option<Crossing> {
+    let falls_below = |ratio: f64| {
+        let last_above = ratios.iter().rposition(|&other| other > ratio)?;
+        let before = ratios[last_above];
+        let after = *ratios.get(last_above + 1)?;
+        let fraction = (before / ratio).ln() / (before / after).ln();
+        (ratios[0] > ratio).then_some(Crossing { position: last_above as f64 + fraction, ratio })
+    };
+    falls_below(1.0 / TIE).or_else(|| falls_below(TIE))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_line_is_marked_where_its_verdict_changes_for_the_last_time() {
+        let mark = |ratios: &[f64]| {
+            crossing(ratios).map(|crossing| (crossing.position.floor(), crossing.ratio))
+        };
+
+        assert_eq!(mark(&[9.0, 1.1, 2.0, 1.1, 0.9]), Some((2.0, TIE)));
+        assert_eq!(mark(&[9.0, 1.0, 0.5]), Some((1.0, 1.0 / TIE)));
+        assert_eq!(mark(&[9.0, 1.0, 3.0]), None);
+        assert_eq!(mark(&[1.0, 1.3, 1.0]), None);
+    }
+}
