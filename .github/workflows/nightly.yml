@@ -14,7 +14,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [stress]
+        part: [stress, cancel-crates]
     steps:
       - uses: actions/checkout@v5
       - run: bash .ci/nightly ${{ matrix.part }}

@@ -1,0 +1,55 @@
+use std::convert::Infallible;
+
+use cancel_anywhere::holds;
+use cancel_anywhere_found::{compete, hold, work};
+use deadpool::managed::{self, Metrics, RecycleResult};
+use deadpool::unmanaged;
+use tower::{ServiceBuilder, ServiceExt};
+
+struct Manager;
+
+impl managed::Manager for Manager {
+    type Type = ();
+    type Error = Infallible;
+
+    async fn create(&self) -> Result<(), Infallible> {
+        work().await;
+        Ok(())
+    }
+
+    async fn recycle(&self, _: &mut (), _: &Metrics) -> RecycleResult<Infallible> {
+        work().await;
+        Ok(())
+    }
+}
+
+#[test]
+fn deadpool_managed() {
+    holds(async || {
+        let pool = managed::Pool::<Manager>::builder(Manager).max_size(1).build().unwrap();
+        let pool = compete(pool, async |pool| hold(pool.get().await.unwrap()).await).await;
+        let status = pool.status();
+        assert_eq!((status.size, status.available, status.waiting), (1, 1, 0));
+    });
+}
+
+#[test]
+fn deadpool_unmanaged() {
+    holds(async || {
+        let pool = unmanaged::Pool::from([()]);
+        let pool = compete(pool, async |pool| hold(pool.get().await.unwrap()).await).await;
+        let status = pool.status();
+        assert_eq!((status.size, status.available, status.waiting), (1, 1, 0));
+    });
+}
+
+#[test]
+fn tower_buffer_and_concurrency_limit() {
+    holds(async || {
+        let service = ServiceBuilder::new().buffer(1).concurrency_limit(1).service_fn(|()| async {
+            work().await;
+            Ok::<_, Infallible>(())
+        });
+        compete(service, async |service| service.clone().oneshot(()).await.unwrap()).await;
+    });
+}
