@@ -1,6 +1,7 @@
 //! The program behind `cargo bench`. It runs the benchmarks of one or more recipes, and ends with a
 //! table that compares their channel and lock variants. `benches/README.md` explains how to read it.
 
+mod actor;
 mod batcher;
 mod broadcast_hub;
 mod bully;
@@ -10,6 +11,7 @@ mod channels;
 mod circuit_breaker;
 mod deadline;
 mod fan_out;
+mod fork_join;
 mod job_queue;
 mod keyed_queue;
 mod load_balancer;
@@ -55,12 +57,14 @@ const CORE: &[Recipe] = &[
 ];
 
 const OTHERS: &[Recipe] = &[
+    ("actor", actor::run),
     ("batcher", batcher::run),
     ("byte-queue", byte_queue::run),
     #[cfg(feature = "competitors")]
     ("channels", channels::run),
     ("circuit-breaker", circuit_breaker::run),
     ("deadline", deadline::run),
+    ("fork-join", fork_join::run),
     ("job-queue", job_queue::run),
     ("keyed-queue", keyed_queue::run),
     ("load-balancer", load_balancer::run),

@@ -8,7 +8,8 @@ use std::time::Duration;
 use futures_util::StreamExt as _;
 use futures_util::future::join_all;
 use serde_json::json;
-use tokio::time::{sleep, timeout};
+use tokio::sync::oneshot;
+use tokio::time::{advance, sleep, timeout};
 use tokio::{join, spawn};
 
 use super::film::Sign::{Failed, Moment, Passed, Refused, Waits, Works};
@@ -59,6 +60,64 @@ async fn fan_out() {
         shot("results", if result.is_ok() { Passed } else { Refused }, now());
     }
     draw("fan-out");
+}
+
+#[tokio::test(start_paused = true)]
+async fn fork_join() {
+    let pool = fork_join::CpuPool::new(1, 1).unwrap();
+    lanes(["in a task", "on the pool", "heartbeat"]);
+    let heartbeat = async {
+        while now() < ms(1000) {
+            let due = now() + ms(50);
+            sleep(ms(50)).await;
+            shot("heartbeat", Waits, due);
+            shot("heartbeat", Passed, now());
+        }
+    };
+    let requests = async {
+        sleep(ms(120)).await;
+        // Like a computation, `advance` lets time pass while no other task can run.
+        during("in a task", Works, advance(ms(300))).await;
+        sleep(ms(170)).await;
+
+        // This job occupies its thread until the paused clock has moved on just as far.
+        let (finish, finished) = oneshot::channel::<()>();
+        let clock = async {
+            works("on the pool", 300).await;
+            drop(finish);
+        };
+        let _ = join!(pool.run(|| finished.blocking_recv()), clock);
+    };
+    join!(heartbeat, requests);
+    draw("fork-join");
+}
+
+#[tokio::test(start_paused = true)]
+async fn actor() {
+    struct Connection;
+
+    impl actor::Actor for Connection {
+        type Message = u64;
+        type Reply = ();
+
+        async fn handle(&mut self, time: u64) {
+            works("actor", time).await;
+        }
+    }
+
+    let (connection, _) = actor::spawn(Connection, 8);
+    lanes(["caller 1", "caller 2", "caller 3", "actor"]);
+    let caller = async |number: u64| {
+        let name = format!("caller {number}");
+        sleep(ms(40 * (number - 1))).await;
+        for _ in 0..2 {
+            during(&name, Waits, connection.call(80 + 20 * number)).await.unwrap();
+            shot(&name, Passed, now());
+            sleep(ms(330)).await;
+        }
+    };
+    join_all((1..=3).map(caller)).await;
+    draw("actor");
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,0 +1,213 @@
+//! Compares the actor's variants with a hand-written loop, a plain mutex and kameo.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use actor::{channel, lock};
+use benches::{Contender, Scenario};
+use criterion::Criterion;
+use tokio::runtime::Builder;
+use tokio::sync::{Mutex, mpsc, oneshot};
+use tokio::task::JoinSet;
+
+const CAPACITY: usize = 64;
+
+pub(crate) fn run(criterion: &mut Criterion) {
+    call(criterion);
+    send(criterion);
+}
+
+/// `actor/call` by tasks: tasks on two threads increment a counter and wait for each reply; the
+/// plain mutex does not protect a change from cancellation.
+fn call(criterion: &mut Criterion) {
+    let mut scenario = Scenario::new(criterion, "actor/call");
+    for tasks in [1, 64] {
+        let contenders = vec![
+            contender::<channel::Handle<Counter>>("channel", tasks, Mode::Call),
+            contender::<lock::Handle<Counter>>("lock", tasks, Mode::Call),
+            contender::<HandWritten>("hand-written", tasks, Mode::Call),
+            contender::<Arc<Mutex<u64>>>("plain mutex", tasks, Mode::Call),
+            #[cfg(feature = "competitors")]
+            contender::<kameo::actor::ActorRef<Counter>>("kameo", tasks, Mode::Call),
+        ];
+        scenario.compare(tasks as usize, contenders);
+    }
+}
+
+/// `actor/send` by tasks: tasks on two threads increment a counter without waiting for replies.
+fn send(criterion: &mut Criterion) {
+    let contenders = vec![
+        contender::<channel::Handle<Counter>>("channel", 4, Mode::Send),
+        contender::<lock::Handle<Counter>>("lock", 4, Mode::Send),
+        contender::<HandWritten>("hand-written", 4, Mode::Send),
+        #[cfg(feature = "competitors")]
+        contender::<kameo::actor::ActorRef<Counter>>("kameo", 4, Mode::Send),
+    ];
+    Scenario::new(criterion, "actor/send").compare(4, contenders);
+}
+
+#[derive(Clone, Copy)]
+enum Mode {
+    Call,
+    Send,
+}
+
+fn contender<C: SharedCounter>(name: &'static str, tasks: u64, mode: Mode) -> Contender<'static> {
+    let runtime = Builder::new_multi_thread().worker_threads(2).enable_time().build().unwrap();
+    Contender::new(name, move |operations| {
+        let share = operations.div_ceil(tasks);
+        runtime.block_on(async {
+            let counter = C::start();
+            let start = Instant::now();
+            let mut callers = JoinSet::new();
+            for _ in 0..tasks {
+                callers.spawn(increment(counter.clone(), share, mode));
+            }
+            callers.join_all().await;
+            let total = counter.add(0).await;
+            let elapsed = start.elapsed();
+
+            assert_eq!(total, share * tasks);
+            elapsed.mul_f64(operations as f64 / total as f64)
+        })
+    })
+}
+
+async fn increment(counter: impl SharedCounter, times: u64, mode: Mode) {
+    for _ in 0..times {
+        match mode {
+            Mode::Call => _ = counter.add(1).await,
+            Mode::Send => counter.add_without_reply(1).await,
+        }
+    }
+}
+
+trait SharedCounter: Clone + Send + Sync + 'static {
+    fn start() -> Self;
+    /// Returns the new total.
+    fn add(&self, amount: u64) -> impl Future<Output = u64> + Send;
+    fn add_without_reply(&self, amount: u64) -> impl Future<Output = ()> + Send;
+}
+
+struct Counter(u64);
+
+macro_rules! impl_for_variant {
+    ($variant:ident, $spawn:expr) => {
+        impl $variant::Actor for Counter {
+            type Message = u64;
+            type Reply = u64;
+
+            async fn handle(&mut self, amount: u64) -> u64 {
+                self.0 += amount;
+                self.0
+            }
+        }
+
+        impl SharedCounter for $variant::Handle<Counter> {
+            fn start() -> Self {
+                $spawn.0
+            }
+
+            async fn add(&self, amount: u64) -> u64 {
+                self.call(amount).await.unwrap()
+            }
+
+            async fn add_without_reply(&self, amount: u64) {
+                self.send(amount).await.unwrap();
+            }
+        }
+    };
+}
+
+impl_for_variant!(channel, channel::spawn(Counter(0), CAPACITY));
+impl_for_variant!(lock, lock::spawn(Counter(0)));
+
+#[derive(Clone)]
+struct HandWritten(mpsc::Sender<Request>);
+
+struct Request {
+    amount: u64,
+    reply_to: Option<oneshot::Sender<u64>>,
+}
+
+impl SharedCounter for HandWritten {
+    fn start() -> Self {
+        let (sender, mut mailbox) = mpsc::channel::<Request>(CAPACITY);
+        tokio::spawn(async move {
+            let mut total = 0;
+            while let Some(request) = mailbox.recv().await {
+                total += request.amount;
+                if let Some(reply_to) = request.reply_to {
+                    let _ = reply_to.send(total);
+                }
+            }
+        });
+        Self(sender)
+    }
+
+    async fn add(&self, amount: u64) -> u64 {
+        let (reply_to, reply) = oneshot::channel();
+        self.0.send(Request { amount, reply_to: Some(reply_to) }).await.unwrap();
+        reply.await.unwrap()
+    }
+
+    async fn add_without_reply(&self, amount: u64) {
+        self.0.send(Request { amount, reply_to: None }).await.unwrap();
+    }
+}
+
+impl SharedCounter for Arc<Mutex<u64>> {
+    fn start() -> Self {
+        Self::default()
+    }
+
+    async fn add(&self, amount: u64) -> u64 {
+        let mut total = self.lock().await;
+        *total += amount;
+        *total
+    }
+
+    async fn add_without_reply(&self, amount: u64) {
+        *self.lock().await += amount;
+    }
+}
+
+#[cfg(feature = "competitors")]
+mod competitors {
+    use kameo::error::Infallible;
+    use kameo::prelude::{Actor, ActorRef, Context, Message, Spawn, mailbox};
+
+    use super::{CAPACITY, Counter, SharedCounter};
+
+    impl Actor for Counter {
+        type Args = Self;
+        type Error = Infallible;
+
+        async fn on_start(counter: Self, _: ActorRef<Self>) -> Result<Self, Infallible> {
+            Ok(counter)
+        }
+    }
+
+    impl Message<u64> for Counter {
+        type Reply = u64;
+
+        async fn handle(&mut self, amount: u64, _: &mut Context<Self, u64>) -> u64 {
+            self.0 += amount;
+            self.0
+        }
+    }
+
+    impl SharedCounter for ActorRef<Counter> {
+        fn start() -> Self {
+            Counter::spawn_with_mailbox(Counter(0), mailbox::bounded(CAPACITY))
+        }
+
+        async fn add(&self, amount: u64) -> u64 {
+            self.ask(amount).await.unwrap()
+        }
+
+        async fn add_without_reply(&self, amount: u64) {
+            self.tell(amount).await.unwrap();
+        }
+    }
+}

@@ -1,0 +1,56 @@
+//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions. It
+//! returns the number of schedules, which each test checks to be sure that it explored something.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+use std::task::{Context, Waker};
+use std::thread;
+
+use interleave::{block_on, holds};
+
+use crate::cpu_pool::CpuPool;
+
+/// Returns a job that fails if another one with the same flag is running.
+fn exclusive_job(is_running: &Arc<AtomicBool>, result: u32) -> impl FnOnce() -> u32 + use<> {
+    let is_running = Arc::clone(is_running);
+    move || {
+        let overlaps = is_running.swap(true, SeqCst);
+        assert!(!overlaps, "two jobs run at once");
+        is_running.store(false, SeqCst);
+        result
+    }
+}
+
+#[test]
+fn two_callers_stay_within_the_limit_and_get_their_own_results() {
+    let schedules = holds(2, || {
+        let pool = CpuPool::new(2, 1).unwrap();
+        let is_running = Arc::default();
+        let shared = pool.clone();
+        let job = exclusive_job(&is_running, 1);
+        let other = thread::spawn(move || assert_eq!(block_on(shared.run(job)), 1));
+
+        assert_eq!(block_on(pool.run(exclusive_job(&is_running, 2))), 2);
+        other.join().unwrap();
+    });
+    assert!(schedules > 50);
+}
+
+#[test]
+fn a_cancelled_caller_neither_raises_nor_lowers_the_limit() {
+    let schedules = holds(2, || {
+        let pool = CpuPool::new(2, 1).unwrap();
+        let is_running = Arc::default();
+        let shared = pool.clone();
+        let job = exclusive_job(&is_running, 1);
+        let cancelled = thread::spawn(move || {
+            let call = pin!(shared.run(job));
+            let _ = call.poll(&mut Context::from_waker(Waker::noop()));
+        });
+
+        assert_eq!(block_on(pool.run(exclusive_job(&is_running, 2))), 2);
+        cancelled.join().unwrap();
+    });
+    assert!(schedules > 50);
+}
