@@ -1,14 +1,13 @@
 //! Compares the actor's variants with a hand-written loop, a plain mutex and kameo.
 
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::Duration;
 
 use actor::{channel, lock};
-use benches::{Contender, Scenario};
+use benches::{Contender, Scenario, race_tasks};
 use criterion::Criterion;
 use tokio::runtime::Builder;
 use tokio::sync::{Mutex, mpsc, oneshot};
-use tokio::task::JoinSet;
 
 const CAPACITY: usize = 64;
 
@@ -30,7 +29,7 @@ fn call(criterion: &mut Criterion) {
             #[cfg(feature = "competitors")]
             contender::<kameo::actor::ActorRef<Counter>>("kameo", tasks, Mode::Call),
         ];
-        scenario.compare(tasks as usize, contenders);
+        scenario.compare(tasks, contenders);
     }
 }
 
@@ -52,34 +51,28 @@ enum Mode {
     Send,
 }
 
-fn contender<C: SharedCounter>(name: &'static str, tasks: u64, mode: Mode) -> Contender<'static> {
+fn contender<C: SharedCounter>(name: &'static str, tasks: usize, mode: Mode) -> Contender<'static> {
     let runtime = Builder::new_multi_thread().worker_threads(2).enable_time().build().unwrap();
     Contender::new(name, move |operations| {
-        let share = operations.div_ceil(tasks);
-        runtime.block_on(async {
-            let counter = C::start();
-            let start = Instant::now();
-            let mut callers = JoinSet::new();
-            for _ in 0..tasks {
-                callers.spawn(increment(counter.clone(), share, mode));
+        let counter = runtime.block_on(async { C::start() });
+        // Long enough for the tasks to contend, however few operations criterion asks for.
+        let limit = Duration::from_micros(100 * operations.min(250));
+        let race = race_tasks(&runtime, tasks, limit, |mut caller| {
+            let counter = counter.clone();
+            async move {
+                while caller.next_call() {
+                    match mode {
+                        Mode::Call => _ = counter.add(1).await,
+                        Mode::Send => counter.add_without_reply(1).await,
+                    }
+                }
+                caller
             }
-            callers.join_all().await;
-            let total = counter.add(0).await;
-            let elapsed = start.elapsed();
+        });
 
-            assert_eq!(total, share * tasks);
-            elapsed.mul_f64(operations as f64 / total as f64)
-        })
+        assert_eq!(runtime.block_on(counter.add(0)), race.calls);
+        race.time_of(operations)
     })
-}
-
-async fn increment(counter: impl SharedCounter, times: u64, mode: Mode) {
-    for _ in 0..times {
-        match mode {
-            Mode::Call => _ = counter.add(1).await,
-            Mode::Send => counter.add_without_reply(1).await,
-        }
-    }
 }
 
 trait SharedCounter: Clone + Send + Sync + 'static {

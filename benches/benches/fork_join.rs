@@ -81,21 +81,23 @@ fn chunks(criterion: &mut Criterion) {
 /// `fork-join/heartbeat` by requests: the time is the longest gap between the beats of a 1 ms
 /// heartbeat, while a burst of requests on the same runtime thread count primes.
 fn heartbeat(criterion: &mut Criterion) {
-    const REQUESTS: usize = 32;
-
     let job = || count_primes(0..black_box(30_000));
     let pool = CpuPool::new(cores(), cores()).unwrap();
-    let contenders = vec![
-        longest_gap("cpu_pool", REQUESTS, move || {
-            let pool = pool.clone();
-            async move { pool.run(job).await }
-        }),
-        longest_gap("in the task", REQUESTS, move || async move { job() }),
-        longest_gap("spawn_blocking", REQUESTS, move || async move {
-            spawn_blocking(job).await.unwrap()
-        }),
-    ];
-    Scenario::new(criterion, "fork-join/heartbeat").compare(REQUESTS, contenders);
+    let mut scenario = Scenario::new(criterion, "fork-join/heartbeat");
+    for requests in [4, 32] {
+        let pool = pool.clone();
+        let contenders = vec![
+            longest_gap("cpu_pool", requests, move || {
+                let pool = pool.clone();
+                async move { pool.run(job).await }
+            }),
+            longest_gap("in the task", requests, move || async move { job() }),
+            longest_gap("spawn_blocking", requests, move || async move {
+                spawn_blocking(job).await.unwrap()
+            }),
+        ];
+        scenario.compare(requests, contenders);
+    }
 }
 
 fn repeat<'a>(

@@ -73,6 +73,9 @@ impl<A: Actor> Handle<A> {
     ///
     /// The message is either handled completely or not at all, and the caller cannot tell which.
     /// Once the caller has the lock, dropping the future only discards the reply.
+    ///
+    /// Do not keep the future without polling it. It can still be handed the lock, and then blocks
+    /// all other callers. The same applies to [`send`](Self::send).
     pub async fn call(&self, message: A::Message) -> Result<A::Reply, Stopped> {
         let handler = self.start_handler(message).await?;
         handler.await.map_err(|_| Stopped)

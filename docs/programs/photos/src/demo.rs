@@ -1,9 +1,10 @@
 //! A few pictures of our own, so that there is something to see: hills behind hills, each paler than the one before it.
 
-use std::{f32::consts::TAU, io::Write as _};
+use std::{f32::consts::TAU, io::Write as _, thread::available_parallelism};
 
-use image::{Rgb, RgbImage};
-use jpeg_encoder::{ColorType, Encoder};
+use fork_join::CpuPool;
+use jpeg_encoder::{ColorType, Encoder, EncodingError};
+use rayon::prelude::*;
 use tokio::task::block_in_place;
 
 use crate::{desk::Desk, store::New};
@@ -14,19 +15,27 @@ type Colour = [f32; 3];
 type Scene = (String, (u16, u16), [Colour; 3], [f32; 3], usize, f32);
 
 pub(crate) async fn send(desk: &Desk) -> anyhow::Result<()> {
+    let pool = CpuPool::new(available_parallelism()?.get(), 1)?;
     for scene in serde_json::from_str::<Vec<Scene>>(include_str!("../scenes.json"))? {
-        let (mut photo, mut picture) = (Vec::new(), New::begin(&desk.store.originals)?);
-        block_in_place(|| {
-            let encoder = Encoder::new(&mut photo, 92);
-            encoder.encode(&paint(&scene), scene.1.0, scene.1.1, ColorType::Rgb)?;
-            anyhow::Ok(picture.write_all(&photo)?)
-        })?;
-        desk.take_in(picture, &format!("{}.jpg", scene.0)).await?;
+        let name = format!("{}.jpg", scene.0);
+        let photo = pool.run(move || to_jpeg(&scene)).await?;
+
+        let mut picture = New::begin(&desk.store.originals)?;
+        block_in_place(|| picture.write_all(&photo))?;
+        desk.take_in(picture, &name).await?;
     }
     Ok(())
 }
 
-fn paint(&(_, (width, height), [above, horizon, nearest], sun, hills, rough): &Scene) -> RgbImage {
+fn to_jpeg(scene: &Scene) -> Result<Vec<u8>, EncodingError> {
+    let (width, height) = scene.1;
+    let mut jpeg = Vec::new();
+    Encoder::new(&mut jpeg, 92).encode(&paint(scene), width, height, ColorType::Rgb)?;
+    Ok(jpeg)
+}
+
+/// Returns the RGB bytes of the scene, whose rows are painted in parallel.
+fn paint(&(_, (width, height), [above, horizon, nearest], sun, hills, rough): &Scene) -> Vec<u8> {
     let high = f32::from(height);
     let near = |hill: usize| (hill + 1) as f32 / hills as f32;
     // How far down a hill begins.
@@ -43,7 +52,7 @@ fn paint(&(_, (width, height), [above, horizon, nearest], sun, hills, rough): &S
     };
     let ridges = |x: u16| (0..hills).map(|hill| ridge(f32::from(x) / high, hill)).collect();
     let ridges: Vec<Vec<_>> = (0..width).map(ridges).collect();
-    RgbImage::from_fn(width.into(), height.into(), |x, y| {
+    let pixel = |x: u32, y: u32| {
         let (down, ridges) = (y as f32 / high, &ridges[x as usize]);
         let away = (x as f32 / high - sun[0]).hypot(down - sun[1]);
         let glow = (-away * 4.5).exp() * 0.55;
@@ -57,8 +66,10 @@ fn paint(&(_, (width, height), [above, horizon, nearest], sun, hills, rough): &S
         };
         // Without a little noise one would see stripes in the sky.
         let noise = ((x * 7_919) ^ (y * 104_729)).wrapping_mul(0x9e37_79b1) >> 30;
-        Rgb(colour.map(|it| (it + noise as f32 - 1.5).clamp(0.0, 255.0) as u8))
-    })
+        colour.map(|it| (it + noise as f32 - 1.5).clamp(0.0, 255.0) as u8)
+    };
+    let row = |y| (0..u32::from(width)).flat_map(move |x| pixel(x, y));
+    (0..u32::from(height)).into_par_iter().flat_map_iter(row).collect()
 }
 
 fn mix(one: Colour, other: Colour, part: f32) -> Colour {

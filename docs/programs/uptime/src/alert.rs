@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use actor::Actor;
 use anyhow::Context as _;
 use futures_util::future::join_all;
 use job_queue::database::{JobQueue, Options, Policy, Priority::High};
@@ -13,7 +14,6 @@ use reqwest::{Client, StatusCode, Url};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use shutdown::Shutdown;
-use tokio::sync::Mutex;
 use tokio::time::timeout;
 
 use crate::board::now;
@@ -33,6 +33,8 @@ const PAUSE: Duration = Duration::from_millis(if cfg!(test) { 1 } else { 1_000 }
 const LONGEST_PAUSE: Duration = Duration::from_mins(1);
 /// News that are older say so.
 const LATE: i64 = 5 * 60_000;
+/// The capacity of the mailbox for news that could not be saved. Further news wait in their tasks.
+const MAILBOX: usize = 64;
 
 /// Who is told, and what they understand.
 #[derive(Clone, Debug, Deserialize)]
@@ -85,17 +87,23 @@ pub(crate) struct News {
 #[derive(Debug)]
 pub(crate) struct Alerts {
     lines: Vec<Arc<Line>>,
-    client: Client,
-    shutdown: Shutdown,
 }
 
 #[derive(Debug)]
 struct Line {
-    receiver: Receiver,
+    messenger: Messenger,
     /// In a file of its own, so that whoever takes news from it knows the receiver.
     queue: JobQueue<News>,
-    /// For what the disk does not take: one after the other.
-    unsaved: Mutex<()>,
+    /// Delivers, in order, the news that could not be written to the queue.
+    unsaved: actor::Handle<Messenger>,
+}
+
+/// Sends news to one receiver.
+#[derive(Clone, Debug)]
+struct Messenger {
+    receiver: Receiver,
+    client: Client,
+    shutdown: Shutdown,
 }
 
 impl Alerts {
@@ -115,41 +123,42 @@ impl Alerts {
                 _ => format!("{store}.{number:08x}.news"),
             };
             let queue = JobQueue::open(&format!("sqlite:{file}"), POLICY).await.context(file)?;
-            lines.push(Arc::new(Line { receiver, queue, unsaved: Mutex::default() }));
+            let messenger =
+                Messenger { receiver, client: client.clone(), shutdown: shutdown.clone() };
+            let (unsaved, _) = actor::spawn(messenger.clone(), MAILBOX);
+            lines.push(Arc::new(Line { messenger, queue, unsaved }));
         }
-        let (client, shutdown) = (client.clone(), shutdown.clone());
-        let alerts = Arc::new(Self { lines, client, shutdown });
-        for line in &alerts.lines {
-            alerts.shutdown.spawn("the news", Arc::clone(&alerts).work(Arc::clone(line)));
+        for line in &lines {
+            shutdown.spawn("the news", Arc::clone(line).work());
         }
-        Ok(alerts)
+        Ok(Arc::new(Self { lines }))
     }
 
     /// Puts it in each line. What has the same key as other news of this month is not told again.
-    pub(crate) async fn tell(self: &Arc<Self>, key: &str, news: &News) {
+    pub(crate) async fn tell(&self, key: &str, news: &News) {
         let add = self.lines.iter().map(|line| {
             let (key, one) = (Some(key.to_owned()), Some("one after the other".to_owned()));
             let options = Options { idempotency_key: key, ordering_key: one, ..High.into() };
-            tokio::spawn(Arc::clone(self).add(Arc::clone(line), options, news.clone()))
+            tokio::spawn(Arc::clone(line).add(options, news.clone()))
         });
         let _ = timeout(Duration::from_secs(5), join_all(add)).await; // a disk that hangs stops no check
     }
+}
 
-    async fn add(self: Arc<Self>, line: Arc<Line>, options: Options, news: News) {
-        let Err(error) = line.queue.push(options, news.clone()).await else { return };
-        eprintln!("news for {} are only in memory: {error}", line.receiver.host());
-        let (_turn, mut tries) = (line.unsaved.lock().await, 1);
-        while !self.is_taken(&line.receiver, news.clone()).await
-            && timeout(pause(tries), self.shutdown.stopped()).await.is_err()
-        {
-            tries += 1;
+impl Line {
+    async fn add(self: Arc<Self>, options: Options, news: News) {
+        let Err(error) = self.queue.push(options, news.clone()).await else { return };
+        let host = self.messenger.receiver.host();
+        eprintln!("news for {host} are only in memory: {error}");
+        if let Err(error) = self.unsaved.send(news).await {
+            eprintln!("news for {host} are lost: {error}");
         }
     }
 
     /// Until the program stops.
-    async fn work(self: Arc<Self>, line: Arc<Line>) {
-        while let Some(job) = self.shutdown.run(line.queue.next()).await {
-            if self.is_taken(&line.receiver, job.clone()).await {
+    async fn work(self: Arc<Self>) {
+        while let Some(job) = self.messenger.shutdown.run(self.queue.next()).await {
+            if self.messenger.is_taken(job.clone()).await {
                 drop(job.done().await);
             } else {
                 let pause = pause(job.attempt());
@@ -157,15 +166,32 @@ impl Alerts {
             }
         }
     }
+}
 
+impl Actor for Messenger {
+    type Message = News;
+    type Reply = ();
+
+    /// Retries until the receiver accepts the news or the program stops.
+    async fn handle(&mut self, news: News) {
+        let mut tries = 1;
+        while !self.is_taken(news.clone()).await
+            && timeout(pause(tries), self.shutdown.stopped()).await.is_err()
+        {
+            tries += 1;
+        }
+    }
+}
+
+impl Messenger {
     /// If not, it is worth another try.
-    async fn is_taken(&self, receiver: &Receiver, mut news: News) -> bool {
+    async fn is_taken(&self, mut news: News) -> bool {
         let late = now() - news.at;
         if late > LATE {
             news.text += &format!(" ({} ago)", lasting(late));
         }
-        let answer = self.shutdown.run(receiver.request(&self.client, &news)).await;
-        let (host, Some(answer)) = (receiver.host(), answer) else { return false };
+        let answer = self.shutdown.run(self.receiver.request(&self.client, &news)).await;
+        let (host, Some(answer)) = (self.receiver.host(), answer) else { return false };
         let problem = match answer {
             Ok(status) if status.is_success() => return true,
             Ok(StatusCode::BAD_REQUEST | StatusCode::PAYLOAD_TOO_LARGE) => {
