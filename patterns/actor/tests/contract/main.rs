@@ -17,6 +17,7 @@ mod channel {
         variant::spawn(actor, CAPACITY)
     }
 
+    mod cancellation;
     mod guarantees;
     mod stress;
 }
@@ -28,6 +29,7 @@ mod lock {
     /// This variant has no mailbox.
     const CAPACITY: usize = 0;
 
+    mod cancellation;
     mod guarantees;
     mod stress;
 }

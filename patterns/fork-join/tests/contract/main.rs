@@ -1,5 +1,6 @@
 //! Tests of the pool's guarantees, on real threads.
 
+mod cancellation;
 mod guarantees;
 mod mistakes;
 mod stress;
