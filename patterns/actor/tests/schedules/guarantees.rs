@@ -52,8 +52,7 @@ fn sent_messages_are_handled_in_order_before_the_actor_stops() {
         drop(recorder);
         assert_eq!(block_on(finished).unwrap().0, [1, 1, 2, 2]);
     });
-    println!("N {schedules}");
-    assert!(schedules > 1);
+    assert!(schedules > 3);
 }
 
 #[test]
@@ -72,6 +71,5 @@ fn a_cancelled_call_is_handled_completely_or_not_at_all() {
         let record = block_on(finished).unwrap().0;
         assert!(matches!(record[..], [2, 2] | [1, 1, 2, 2] | [2, 2, 1, 1]), "{record:?}");
     });
-    println!("N {schedules}");
     assert!(schedules > 10);
 }
