@@ -9,3 +9,5 @@ CREATE TABLE IF NOT EXISTS deliveries (
   time BIGINT NOT NULL, log TEXT NOT NULL DEFAULT '', UNIQUE (id, receiver));
 CREATE INDEX IF NOT EXISTS deliveries_open ON deliveries (state, number, receiver) WHERE state <> 'done';
 CREATE INDEX IF NOT EXISTS deliveries_ended ON deliveries (time) WHERE state <> 'waiting';
+CREATE INDEX IF NOT EXISTS deliveries_lines ON deliveries (receiver, line, number)
+  WHERE state = 'waiting' AND line IS NOT NULL;

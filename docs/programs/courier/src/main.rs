@@ -27,7 +27,7 @@ use tokio::time::timeout;
 use config::Config;
 use send::Receiver;
 use store::Store;
-use work::{Courier, LINES, QUEUE};
+use work::{Courier, LANES, QUEUE};
 
 /// A broker may be away for long.
 const FOR_EVER: Policy = Policy { max_restarts: usize::MAX, ..TASKS };
@@ -98,7 +98,7 @@ fn work(courier: &Arc<Courier>, rabbit: Option<config::Rabbit>) {
         supervisor.spawn("alarms", TASKS, with(courier, move |it| it.watch(name.clone())));
     }
     // So many that each receiver can have its share, and some for those whose pause is over.
-    for _ in 0..LINES * (courier.receivers.len() + 1) {
+    for _ in 0..LANES * (courier.receivers.len() + 1) {
         supervisor.spawn("a worker", TASKS, with(courier, Courier::work));
     }
 }

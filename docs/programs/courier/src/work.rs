@@ -1,10 +1,14 @@
 //! The way of a message: from the outbox to all who want it, and there again and again until it has arrived.
 //!
 //! The queue knows what to do next, and the store what came of it. After a crash a step may be done again: its key is
-//! known then. So that nobody waits for another, each receiver has a few lines of its own, and only the first of a line
-//! is with a worker. What failed leaves its line for a pause, unless its sender wants order.
+//! known then.
+//!
+//! Two rules prevent head-of-line blocking. Each receiver has a fixed number of *lanes*, which are ordering keys of the
+//! queue, so it cannot occupy more workers than that. A message that fails leaves its lane until it is retried. And of a
+//! *line*, the messages that a sender wants delivered in order, only the oldest waiting one is in the queue. The others
+//! stay in the store, where they occupy neither a lane nor a worker.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::pending;
 use std::pin::pin;
 use std::sync::Arc;
@@ -29,7 +33,7 @@ use crate::send::{Answer, Receiver, Verdict};
 use crate::store::{ADDRESS, AGAIN, Delivery, FORGET, NOTE, State, Store, TAKE_IN, TAKE_OUT};
 use crate::web::{Refused, later};
 
-/// After a crash a line goes on when the lease of its first message is over. How often to try is no matter of the queue.
+/// After a crash a lane goes on when the lease of its first message is over. How often to try is no matter of the queue.
 pub(crate) const QUEUE: Policy = Policy {
     lease: Duration::from_secs(5),
     max_attempts: u32::MAX,
@@ -39,8 +43,8 @@ pub(crate) const QUEUE: Policy = Policy {
 const SECOND: Duration = Duration::from_secs(1);
 /// So often it looks for what others have put into the outbox.
 const LOOK: Duration = Duration::from_millis(500);
-/// So many lines has each receiver for those who want no order. Most of the time they wait for the store, and not for it.
-pub(crate) const LINES: usize = 32;
+/// The number of lanes per receiver. They spend more time waiting for the store than for the receiver.
+pub(crate) const LANES: usize = 32;
 /// For a try that is under way when the program stops.
 const GRACE: Duration = Duration::from_secs(4);
 
@@ -78,7 +82,7 @@ pub(crate) struct Step {
     id: String,
     receiver: String,
     tries: i64,
-    /// It is not in a line yet, and gets there when its pause is over.
+    /// It is not in a lane yet, and gets there when its pause is over.
     pauses: bool,
 }
 
@@ -144,26 +148,51 @@ impl Courier {
             all.extend(names.into_iter().map(|receiver| Delivery { receiver, ..it.clone() }));
         }
         self.store.write_all(ADDRESS, all.iter().map(|it| json!(it)).collect()).await?;
-        try_join_all(all.iter().map(|it| self.push(it, 0, Duration::ZERO))).await?;
+
+        let mut startable = Vec::new();
+        let mut lines = BTreeSet::new();
+        for delivery in all {
+            if let Some(line) = delivery.line {
+                lines.insert((delivery.receiver, line));
+            } else {
+                startable.push(delivery);
+            }
+        }
+        for (receiver, line) in lines {
+            startable.extend(self.next_in_line(&receiver, &line).await?);
+        }
+        try_join_all(startable.iter().map(|delivery| self.push(delivery, 0, Duration::ZERO)))
+            .await?;
+
         let count = taken.len();
         self.store.write_all(TAKE_OUT, taken).await?;
         Ok(count)
     }
 
-    /// Puts the next try into a line, after a pause if there is one.
+    /// Returns the oldest waiting message of a line, unless it has been tried and so has a job already.
+    ///
+    /// This is called after adding a message and after finishing one. Both callers write before they read, so if they
+    /// race, at least one finds the new message. If both push it, the idempotency key makes that one job.
+    async fn next_in_line(&self, receiver: &str, line: &str) -> anyhow::Result<Option<Delivery>> {
+        let oldest = "state = 'waiting' AND receiver = $1 AND line = $2 ORDER BY number LIMIT 1";
+        let oldest = self.store.find(oldest, &[receiver, line]).await?.pop();
+        Ok(oldest.filter(|delivery| delivery.tries == 0))
+    }
+
+    /// Puts the next try into a lane, after a pause if there is one.
     async fn push(&self, it: &Delivery, tries: i64, pause: Duration) -> anyhow::Result<()> {
         let (id, receiver, pauses) = (it.id.clone(), it.receiver.clone(), !pause.is_zero());
-        let line = match &it.line {
-            Some(line) => format!("{receiver}={}", hash(line)),
-            None => format!("{receiver}/{}", fastrand::usize(..LINES)),
+        let lane = match &it.line {
+            // Always the same lane, so that failed messages that are sent again start in order.
+            Some(line) => usize::from(Sha256::digest(line)[0]) % LANES,
+            None => fastrand::usize(..LANES),
         };
         let key = Some(format!("{id}/{receiver}/{tries}{}", if pauses { "/pause" } else { "" }));
-        let line = (!pauses).then_some(line);
         let options = Options {
             priority: Priority::Normal,
             delay: pause,
             idempotency_key: key,
-            ordering_key: line,
+            ordering_key: (!pauses).then(|| format!("{receiver}/{lane}")),
         };
         Ok(self.queue.push(options, Step { id, receiver, tries, pauses }).await?)
     }
@@ -196,15 +225,14 @@ impl Courier {
         let names = [&*step.id, &*step.receiver];
         let found = self.store.find("id = $1 AND receiver = $2", &names).await?.pop();
         let Some(mut it) = found else { return Ok(None) };
-        let is_waiting = it.state == State::Waiting;
         if step.pauses {
-            if is_waiting {
+            if it.state == State::Waiting {
                 self.push(&it, step.tries, Duration::ZERO).await?;
             }
             return Ok(None);
         }
         // Else this try was made and noted, and then something went wrong.
-        if it.tries == step.tries || is_waiting && it.line.is_some() {
+        if it.tries == step.tries {
             let late = async {
                 self.shutdown.stopped().await;
                 let _ = timeout(GRACE, pending::<()>()).await;
@@ -214,12 +242,16 @@ impl Courier {
                 () = late => return Ok(Some(Duration::ZERO)),
             }
         }
-        let pause = Duration::from_millis((it.time - now()).max(0) as u64);
-        match (it.state, &it.line) {
-            (State::Waiting, Some(_)) => Ok(Some(pause)),
-            (State::Waiting, None) => self.push(&it, it.tries, pause).await.map(|()| None),
-            _ => Ok(None),
+
+        if it.state == State::Waiting {
+            let pause = Duration::from_millis((it.time - now()).max(0) as u64);
+            self.push(&it, it.tries, pause).await?;
+        } else if let Some(line) = &it.line
+            && let Some(next) = self.next_in_line(&it.receiver, line).await?
+        {
+            self.push(&next, 0, Duration::ZERO).await?;
         }
+        Ok(None)
     }
 
     /// Returns after how long to come again, if it could not be tried now.
@@ -249,7 +281,12 @@ impl Courier {
         it.log = json!([at, ms, state == State::Done, words]).to_string() + "\n";
         it.body.clear(); // it stays as it is
         // If the store is away, it is remembered here, or the receiver would get it once more.
-        while self.store.write(NOTE, json!(it)).await.is_err() && !self.shutdown.is_stopping() {}
+        while self.store.write(NOTE, json!(it)).await.is_err() {
+            if self.shutdown.is_stopping() {
+                // The job must stay in the queue, because the store still has the message as waiting.
+                return Some(Duration::ZERO);
+            }
+        }
         it.tries += 1;
         let labels =
             [("ok", if state == State::Done { "1" } else { "0" }), ("receiver", &it.receiver)];
@@ -259,6 +296,10 @@ impl Courier {
 
     /// Has it tried now, and then after all its pauses.
     pub(crate) async fn again(&self, it: Delivery) -> anyhow::Result<()> {
+        if it.tries == 0 {
+            // It is in the queue already, or it must wait for the earlier messages of its line.
+            return Ok(());
+        }
         // In this order a crash in between loses nothing.
         self.push(&it, it.tries, Duration::ZERO).await?;
         let row = json!({ "number": it.number, "tries": it.tries, "time": now() });
@@ -311,13 +352,8 @@ pub(crate) fn new_key() -> String {
 }
 
 fn id(topic: &str, key: &str) -> String {
-    format!("msg_{}", hash(&format!("{topic}\0{key}")))
-}
-
-/// A name of any length is one that the queue takes.
-fn hash(name: &str) -> String {
-    let hash = Sha256::digest(name);
-    format!("{:032x}", u128::from_be_bytes(*hash.first_chunk().expect("it has 32 bytes")))
+    let hash = Sha256::digest(format!("{topic}\0{key}"));
+    format!("msg_{:032x}", u128::from_be_bytes(*hash.first_chunk().expect("it has 32 bytes")))
 }
 
 pub(crate) fn now() -> i64 {

@@ -270,6 +270,52 @@ async fn messages_of_a_line_arrive_in_order_though_some_fail() {
     .await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn many_lines_of_a_rate_limited_receiver_do_not_delay_another_receiver() {
+    for_each_backend("courier_many_lines", async |url| {
+        let folder = tempdir().unwrap();
+        let store = url.trim_start_matches("sqlite:");
+        let (slow_url, slow) = hook(|_| 200).await;
+        let (fast_url, mut fast) = hook(|_| 200).await;
+        let receivers = format!(
+            "[[receiver]]\nname = 'slow'\nurl = '{slow_url}'\ntopics = ['slow']\nlimit = 1
+             [[receiver]]\nname = 'fast'\nurl = '{fast_url}'\ntopics = ['fast']"
+        );
+        let program = Program::start(folder.path(), "127.0.0.1:0", store, &receivers);
+        let rows: Vec<_> = (0..200).map(|line| format!("('slow', '0', '{line}')")).collect();
+        let insert = format!("INSERT INTO outbox (topic, body, line) VALUES {}", rows.join(", "));
+        execute(&url, &insert).await;
+        assert_eq!(send(&program.url, "fast", "1", &[]).await.unwrap(), 202);
+
+        // If every line could occupy one of the 96 workers, over 100 messages would go first.
+        next(&mut fast).await;
+        assert!(slow.len() < 100);
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn send_now_ends_the_pause_of_an_ordered_message_and_keeps_the_order() {
+    for_each_backend("courier_send_now", async |url| {
+        let folder = tempdir().unwrap();
+        let store = url.trim_start_matches("sqlite:");
+        let has_failed = Arc::new(AtomicBool::new(false));
+        let (hook, mut told) =
+            hook(move |_| if has_failed.swap(true, SeqCst) { 200 } else { 500 }).await;
+        let receivers = format!("[[receiver]]\nname = 'shop'\nurl = '{hook}'\npauses = [3600]");
+        let program = Program::start(folder.path(), "127.0.0.1:0", store, &receivers);
+        let rows = "('order', '1', 'Anna'), ('order', '2', 'Anna')";
+        execute(&url, &format!("INSERT INTO outbox (topic, body, line) VALUES {rows}")).await;
+        program.sees("", "500 Internal Server Error").await;
+
+        program.ask(Method::POST, "again/2").await;
+        program.ask(Method::POST, "again/1").await;
+        assert_eq!(next(&mut told).await.body, "1");
+        assert_eq!(next(&mut told).await.body, "2");
+    })
+    .await;
+}
+
 /// As Standard Webhooks says, with the key of its own example.
 fn sign(id: &str, at: &str, body: &str) -> String {
     let key = BASE64_STANDARD.decode("MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw").unwrap();
