@@ -1,5 +1,7 @@
-//! Calls that write their own test: whatever two threads get must be what some order gives in which the
-//! calls are made one after the other. The type itself says what that is.
+//! Checks that the methods of a type are atomic, without assertions written by hand.
+//!
+//! Two threads call the methods concurrently. Their results must equal those of some sequential
+//! order of the same calls, which the checker obtains by running the type itself.
 
 use std::collections::BTreeSet;
 use std::fmt::Debug;
@@ -8,140 +10,160 @@ use std::sync::{Arc, Mutex};
 
 use shuttle::future::batch_semaphore::{BatchSemaphore, Fairness};
 
+use crate::check::{bound, check};
 use crate::models::calm::calm;
-use crate::models::panics::text_of;
-use crate::models::turns::{leave, until_others_wait};
-use crate::{bound, holds, note};
+use crate::models::panics::message_of;
+use crate::models::turns::{end_run, until_others_wait};
+use crate::record::note;
 
-/// What [`calls!`](crate::calls!) lists.
+/// The result of a call that has not returned.
+const BLOCKED: &str = "blocks forever";
+
+/// The number of permits that a thread needs in order to end. It exceeds the number of calls.
+const PERMITS_TO_END: usize = 9;
+
+/// In a longer result, the text after the first brace is ignored.
+const MAX_RESULT_LENGTH: usize = 40;
+
+/// The calls that [`calls!`](crate::calls!) lists, each with its source text.
 pub type Calls<T> = Vec<(&'static str, Call<T>)>;
 
 type Call<T> = Box<dyn for<'a> Fn(&'a T) -> Box<dyn Debug + 'a> + Send + Sync>;
 
-/// Calls for [`in_turn`]: `calls![|hall| hall.sell(), |hall| hall.give_back()]`.
+/// Lists the calls for [`in_turn`]: `calls![|hall| hall.sell(), |hall| hall.give_back()]`.
 #[macro_export]
 macro_rules! calls {
-    ($(|$it:ident| $call:expr),+ $(,)?) => {
+    ($(|$value:ident| $call:expr),+ $(,)?) => {
         |calls| { $(calls.push((
             ::std::stringify!($call),
-            ::std::boxed::Box::new(|$it| ::std::boxed::Box::new($call)),
+            ::std::boxed::Box::new(|$value| ::std::boxed::Box::new($call)),
         ));)+ }
     };
 }
 
-/// Two threads make all lists of one or two of these calls on a new value, under every schedule with up to
-/// two preemptions, or one if they make more than two calls. What they get must be what some order gives in
-/// which one call is made after the other. Returns how many schedules there were.
+/// Checks that concurrent calls return what they would return if the threads took turns, and returns
+/// the number of schedules that were tried.
 ///
-/// Each must be one call, whose answer rests on nothing that goes on by itself. Two steps in one expression, a
-/// time-out, or a thread of the type's own give answers that no order gives.
+/// Two threads make every combination of one or two of the calls on a new value. Each combination
+/// runs under every schedule with up to two preemptions, or one if it has more than two calls.
 ///
-/// A call may wait, also for ever, where it does so in such an order. What it returns is kept until all
-/// calls are made, so that a guard guards. Of an answer with more than 40 characters, what follows the
-/// first brace does not count.
+/// Each closure must make a single call, whose result depends on no timeout and no background
+/// thread. A call may block, even forever, if it also does so in a sequential order. Results are kept
+/// until all calls have been made, so a returned guard keeps its lock. They are compared by their
+/// `Debug` text, but if that exceeds 40 characters, the part after the first brace is ignored.
 ///
 /// # Panics
-/// If no order gives what they get: with the schedule, as [`holds`].
+///
+/// Panics with a trace, like [`holds`](crate::holds), if no sequential order gives the same results.
 #[track_caller]
 pub fn in_turn<T: Send + Sync + 'static>(
     new: impl Fn() -> T + Send + Sync + 'static,
-    calls: impl FnOnce(&mut Calls<T>),
+    list_calls: impl FnOnce(&mut Calls<T>),
 ) -> usize {
-    let mut list = Calls::new();
-    calls(&mut list);
-    let count = list.len();
-    // They stay until the test program ends, so that no run counts who has a share of them.
-    let (new, calls) = (&*Box::leak(Box::new(new)), &*Box::leak(Box::new(list)));
-    let one = (0..count).map(|call| vec![call]);
-    let two = (0..count * count).map(|both| vec![both / count, both % count]);
-    let lists: Vec<_> = one.chain(two).collect();
-    let mut tried = 0;
-    for (at, other) in lists.iter().enumerate() {
-        for one in &lists[..=at] {
-            let lists = [one.clone(), other.clone()];
-            let bound = bound(if lists.concat().len() > 2 { 1 } else { 2 });
+    let mut calls = Calls::new();
+    list_calls(&mut calls);
+    let count = calls.len();
+    // These are leaked, because a run that ends with blocked threads never drops its references.
+    let new = &*Box::leak(Box::new(new));
+    let calls = &*Box::leak(Box::new(calls));
+
+    let singles = (0..count).map(|call| vec![call]);
+    let pairs = (0..count * count).map(|pair| vec![pair / count, pair % count]);
+    let lists: Vec<_> = singles.chain(pairs).collect();
+    let mut schedules = 0;
+    for (index, second) in lists.iter().enumerate() {
+        for first in &lists[..=index] {
+            let bound = bound(if first.len() + second.len() > 2 { 1 } else { 2 });
+            let lists = [first.clone(), second.clone()];
             let test = &*Box::leak(Box::new(Test { new, calls, lists, allowed: Mutex::default() }));
-            holds(0, || test.run(true));
-            tried += holds(bound, || test.run(false));
+            check(0, false, Arc::new(|| test.run(Order::Sequential)));
+            schedules += check(bound, false, Arc::new(|| test.run(Order::Concurrent)));
         }
     }
-    tried
+    schedules
 }
 
+#[derive(Clone, Copy, PartialEq)]
+enum Order {
+    Sequential,
+    Concurrent,
+}
+
+/// One combination of calls. Its mutexes are std's, which add no switch points.
 struct Test<T: 'static, N: 'static> {
     new: &'static N,
     calls: &'static Calls<T>,
-    /// By number, for each thread.
+    /// The indices of the calls that each thread makes.
     lists: [Vec<usize>; 2],
-    /// What the orders give. It is looked at in one step, so a plain mutex guards it.
+    /// The results of all sequential orders.
     allowed: Mutex<BTreeSet<String>>,
 }
 
-/// The answer of a call that has not returned.
-const WAITS: &str = "waits for ever";
-
-/// With so many permits a thread may end.
-const END: usize = 9;
-
 impl<T: Send + Sync + 'static, N: Fn() -> T + Send + Sync + 'static> Test<T, N> {
-    /// Both threads make their calls: one after the other, in every order, or as it comes.
-    fn run(&'static self, in_turn: bool) {
-        // Each call waits for a permit if they take turns, and all threads for some to end.
-        let turns = Arc::new(BatchSemaphore::new(0, Fairness::Unfair));
-        let answers = [(); 2].map(|()| Arc::new(Mutex::new(Vec::new())));
+    fn run(&'static self, order: Order) {
+        // In sequential order, each call waits for a permit.
+        let permits = Arc::new(BatchSemaphore::new(0, Fairness::Unfair));
+        let results = [(); 2].map(|()| Arc::new(Mutex::new(Vec::new())));
         calm(|| {
-            let it = Arc::new((self.new)());
-            for (list, answers) in self.lists.iter().zip(answers.clone()) {
-                let (it, turns) = (Arc::clone(&it), Arc::clone(&turns));
+            let value = Arc::new((self.new)());
+            for (list, results) in self.lists.iter().zip(results.clone()) {
+                let value = Arc::clone(&value);
+                let permits = Arc::clone(&permits);
                 shuttle::thread::spawn(move || {
                     let mut kept = Vec::new();
                     for call in list {
-                        if in_turn {
-                            turns.acquire_blocking(1).expect("it is never closed");
+                        if order == Order::Sequential {
+                            permits.acquire_blocking(1).expect("it is never closed");
                         }
-                        kept.push(self.call(*call, &it, &answers));
+                        kept.push(self.call(*call, &value, &results));
                     }
-                    turns.acquire_blocking(END).expect("it is never closed");
+                    permits.acquire_blocking(PERMITS_TO_END).expect("it is never closed");
                 });
             }
         });
-        for _ in 0..if in_turn { self.lists.concat().len() } else { 0 } {
-            turns.release(1);
-            until_others_wait();
+        if order == Order::Sequential {
+            for _ in self.lists.iter().flatten() {
+                permits.release(1);
+                until_others_wait();
+            }
         }
         until_others_wait();
-        let answers = answers.map(|it| it.lock().unwrap().join(", then ")).join(", the other ");
-        let is_over = !answers.contains(WAITS);
-        if in_turn {
-            self.allowed.lock().unwrap().insert(answers);
-        } else {
-            let allowed = self.allowed.lock().unwrap().clone();
-            let is_allowed = allowed.contains(&answers);
-            let allowed = allowed.into_iter().collect::<Vec<_>>().join("; or one ");
-            assert!(
-                is_allowed,
-                "one thread gets {answers}. If they take turns, one gets {allowed}"
-            );
+
+        let results = results.map(|results| results.lock().unwrap().join(", then "));
+        let results = results.join(", the other ");
+        let is_blocked = results.contains(BLOCKED);
+        match order {
+            Order::Sequential => _ = self.allowed.lock().unwrap().insert(results),
+            Order::Concurrent => self.assert_allowed(&results),
         }
-        turns.release(2 * END);
-        if is_over { calm(until_others_wait) } else { leave() }
+        permits.release(2 * PERMITS_TO_END);
+        if is_blocked { end_run() } else { calm(until_others_wait) }
     }
 
-    /// Makes a call, and writes down what it gives.
-    fn call<'a>(&self, call: usize, it: &'a T, answers: &Mutex<Vec<String>>) -> impl Sized + 'a {
-        answers.lock().unwrap().push(WAITS.to_owned());
-        let (name, call) = &self.calls[call];
-        let answer = catch_unwind(AssertUnwindSafe(|| call(it)));
-        let mut text = match &answer {
-            Ok(answer) => format!("{answer:?}"),
-            Err(panic) => format!("a panic: {}", text_of(&**panic)),
+    fn assert_allowed(&self, results: &str) {
+        let allowed = self.allowed.lock().unwrap().clone();
+        assert!(
+            allowed.contains(results),
+            "one thread gets {results}. If they take turns, one gets {}",
+            Vec::from_iter(allowed).join("; or one ")
+        );
+    }
+
+    /// Makes a call, appends its result to `results` as text, and returns the result itself.
+    fn call<'a>(&self, call: usize, value: &'a T, results: &Mutex<Vec<String>>) -> impl Sized + 'a {
+        results.lock().unwrap().push(BLOCKED.to_owned());
+        let (source, call) = &self.calls[call];
+        let result = catch_unwind(AssertUnwindSafe(|| call(value)));
+        let mut text = match &result {
+            Ok(result) => format!("{result:?}"),
+            Err(payload) => format!("a panic: {}", message_of(&**payload)),
         };
-        // What a long answer says in braces may well be the state that others change.
-        if let Some((start, _)) = text.split_once('{').filter(|_| text.len() > 40) {
+        // The fields of a long result, such as a guard, often show state that other threads change.
+        if let Some((start, _)) = text.split_once('{').filter(|_| text.len() > MAX_RESULT_LENGTH) {
             text = format!("{start}{{..}}");
         }
-        note!("{name} -> {text}");
-        *answers.lock().unwrap().last_mut().expect("it has begun") = text;
-        answer
+        note(format_args!("{source} -> {text}"));
+        *results.lock().unwrap().last_mut().expect("the call has an entry") = text;
+        result
     }
 }

@@ -1,17 +1,22 @@
 #![doc = include_str!("../README.md")]
-#![allow(clippy::test_attr_in_doctest, reason = "the page shows a test, and stories.rs runs it")]
+#![allow(clippy::test_attr_in_doctest, reason = "the page shows a test, and traces.rs runs it")]
 
 mod calls;
-mod explore;
+mod check;
+mod environment;
+mod executor;
 pub mod models;
+mod plan;
+mod priorities;
 mod record;
 mod schedule;
 mod scheduler;
+pub mod search;
 mod source;
-mod story;
+pub mod trace;
 
 pub use calls::{Calls, in_turn};
-pub use explore::{bound, fails, holds};
+pub use check::{bound, fails, holds};
 pub use models::{calm::calm, panics::threads_may_panic, turns::until_others_wait};
 pub use record::note;
 pub use schedule::Schedule;
@@ -27,9 +32,10 @@ pub use shuttle::{hint, thread_local};
 pub use std::*;
 pub mod sync {
     pub use crate::models::condvar::Condvar;
-    pub use crate::models::locks::{Mutex, MutexGuard, RwLock};
+    pub use crate::models::locks::{Mutex, MutexGuard};
     pub use crate::models::mpsc;
     pub use crate::models::once::{LazyLock, OnceLock};
+    pub use crate::models::rwlock::{RwLock, RwLockReadGuard, RwLockWriteGuard};
     pub use crate::models::sync::WaitTimeoutResult;
     pub use shuttle::sync::*;
 

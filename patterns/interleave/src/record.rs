@@ -1,73 +1,130 @@
-//! What happens in a run that is told: every step, each panic and each [`note`].
+//! The log of a run, from which its trace is built.
 //!
-//! The record belongs to the OS thread of the exploration: shuttle runs all tasks of a scenario on
-//! the one thread that started it, so that explorations side by side never share a record.
+//! A search records nothing. The one failing schedule is run again with recording switched on, and
+//! every entry then has a backtrace. All threads of a scenario run on one OS thread, so the log is a
+//! thread-local, and searches that run in parallel do not share it.
 
 use std::cell::{Cell, RefCell};
 use std::fmt::Display;
 
-use backtrace::Backtrace;
+use borsh::{BorshDeserialize, BorshSerialize};
 
 /// Return addresses, innermost first.
 pub(crate) type Stack = Vec<usize>;
 
-#[derive(Clone, Debug)]
-pub(crate) struct Event {
-    pub(crate) task: usize,
+#[derive(Clone, Debug, BorshSerialize, BorshDeserialize)]
+pub(crate) struct Entry {
+    pub(crate) thread: usize,
     pub(crate) stack: Stack,
-    pub(crate) what: What,
+    pub(crate) action: Action,
 }
 
-/// What a task does.
-#[derive(Clone, Debug)]
-pub(crate) enum What {
-    /// It comes to an operation, and this one goes on: itself or another.
-    Stops(usize),
-    /// It comes to an operation that is not told, or to a wait: for the lock at this address, if it is one.
-    Waits(Option<usize>),
-    /// A preemption: what it is to the reader.
-    Is(&'static str),
-    /// It has the lock at this address.
-    Takes(usize),
-    Says(String),
-    /// Somebody may catch it.
+#[derive(Clone, Debug, BorshSerialize, BorshDeserialize)]
+pub(crate) enum Action {
+    /// The thread reaches a switch point, and `next` runs, which may be the same thread.
+    Stops {
+        next: usize,
+        state: State,
+    },
+    /// The thread enters an operation that may block, or a switch point that the trace leaves out.
+    Waits,
+    /// The thread tries to acquire the lock at this address.
+    WaitsForLock(usize),
+    Locks(usize),
+    Unlocks(usize),
+    Preemption(Preemption),
+    Note(String),
+    /// The thread panics. The panic may still be caught.
     Panics(String),
 }
 
+/// The state of a thread at a switch point.
+#[derive(Clone, Copy, Debug, PartialEq, BorshSerialize, BorshDeserialize)]
+pub(crate) enum State {
+    Runnable,
+    /// It is blocked, or has ended.
+    Blocked,
+    WaitsWithTimeout,
+}
+
+/// The scheduling decisions that count as a preemption.
+#[derive(Clone, Copy, Debug, BorshSerialize, BorshDeserialize)]
+pub(crate) enum Preemption {
+    Preempted,
+    TimeoutExpires,
+    SpuriousWakeup,
+    OutOfTurn,
+}
+
+/// What an OS thread is doing.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(crate) enum Mode {
+    /// It runs no scenario.
+    Outside,
+    #[default]
+    Searching,
+    Recording,
+    /// It records a schedule that the user asked for, and prints its panics as usual.
+    Replaying,
+}
+
 thread_local! {
-    /// Whether the run is told; `None` on every thread that is not exploring.
-    pub(crate) static IS_TOLD: Cell<Option<bool>> = const { Cell::new(None) };
-    pub(crate) static EVENTS: RefCell<Vec<Event>> = const { RefCell::new(Vec::new()) };
+    static MODE: Cell<Mode> = const { Cell::new(Mode::Outside) };
+    static LOG: RefCell<Vec<Entry>> = const { RefCell::new(Vec::new()) };
 }
 
-/// What the macro [`note!`](crate::note!) calls.
-#[doc(hidden)]
-pub fn note(line: impl Display) {
-    tell(What::Says(line.to_string()));
+pub(crate) fn mode() -> Mode {
+    MODE.get()
 }
 
-/// Writes a line into the story of a schedule that fails: `note!("acquired {n}")`.
+pub(crate) fn set_mode(mode: Mode) {
+    MODE.set(mode);
+}
+
+pub(crate) fn is_recording() -> bool {
+    matches!(mode(), Mode::Recording | Mode::Replaying)
+}
+
+pub(crate) fn take_log() -> Vec<Entry> {
+    LOG.take()
+}
+
+/// Adds a line to the trace of a failing schedule: `note!("acquired {n}")`.
 ///
-/// Elsewhere it does nothing.
+/// Outside a scenario it does nothing.
 #[macro_export]
 macro_rules! note {
     ($($line:tt)*) => { $crate::note(::std::format_args!($($line)*)) };
 }
 
-/// What the current task does, in a run that is told.
-pub(crate) fn tell(what: What) {
-    if let Some(task) = shuttle::current::try_get_current_task() {
-        tell_of(task.into(), what);
+/// The function behind [`note!`](crate::note!).
+#[doc(hidden)]
+pub fn note(line: impl Display) {
+    // Formatting may lock, so it has to happen in every run for the runs to be the same.
+    record(Action::Note(line.to_string()));
+}
+
+/// Records an action of the current thread.
+pub(crate) fn record(action: Action) {
+    if is_recording()
+        && let Some(thread) = shuttle::current::try_get_current_task()
+    {
+        record_for(thread.into(), action);
     }
 }
 
-/// For the scheduler, who is asked on the stack of the task that stops.
-pub(crate) fn tell_of(task: usize, what: What) {
-    if IS_TOLD.get() == Some(true) {
-        EVENTS.with_borrow_mut(|events| events.push(Event { task, stack: stack(), what }));
+/// Records an action for the scheduler, which is called on the stack of the thread that stops.
+pub(crate) fn record_for(thread: usize, action: Action) {
+    if is_recording() {
+        LOG.with_borrow_mut(|log| log.push(Entry { thread, stack: stack(), action }));
     }
 }
 
 pub(crate) fn stack() -> Stack {
-    Backtrace::new_unresolved().frames().iter().map(|frame| frame.ip() as usize).collect()
+    let mut stack = Stack::new();
+    backtrace::trace(|frame| {
+        stack.push(frame.ip().addr());
+        true
+    });
+    stack
 }

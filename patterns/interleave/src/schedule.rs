@@ -1,179 +1,247 @@
-//! A failing schedule: how it prints, and how it is compared with the one stored beside the test.
+//! A failing schedule: why it fails, how it is printed, and how it is compared with a stored trace.
 
-use std::collections::BTreeSet;
-use std::fmt::{self, Display, Formatter};
-use std::io::{self, Write};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::{env, fs};
+use std::{env, fmt, fs};
 
-use crate::explore::{STEPS, command};
-use crate::record::{Event, What};
-use crate::scheduler::Search;
-use crate::source::Place;
-use crate::story::{self, Line};
+use crate::environment;
+use crate::executor::MAX_STEPS;
+use crate::record::{Action, Entry};
+use crate::scheduler::{Ending, Run};
+use crate::source::Sources;
+use crate::trace::{self, Event, Location, Step, text};
 
 /// A schedule under which a scenario fails.
 ///
-/// It displays the lines of code that each task ran, and where it was interrupted. Task 0, which runs
-/// the scenario itself, is `main`; the tasks it spawns are `T1`, `T2` and so on.
+/// It displays as a trace: the lines of code that each thread ran, and where it was preempted. The
+/// thread that runs the scenario is called `main`. The others have the names that `thread::Builder`
+/// gave them, or else `T1`, `T2` and so on.
 #[derive(Clone, Debug)]
-#[must_use = "compare it with the one you expect: `assert_eq!(schedule.notes(), ..)`"]
+#[must_use = "compare it with the expected trace: `schedule.matches(..)`"]
 pub struct Schedule {
+    id: String,
     index: usize,
     preemptions: usize,
-    /// Up to the failure.
-    events: Vec<Event>,
-    /// The task that failed; `None` for a deadlock and for a run that does not end.
-    task: Option<usize>,
-    /// Who waits for ever.
-    blocked: Vec<usize>,
+    /// The log up to the failure.
+    log: Vec<Entry>,
+    threads: Vec<String>,
+    failure: Failure,
     message: String,
-    /// What runs it alone.
-    command: String,
+    /// The shell command that replays the schedule.
+    pub(crate) command: Option<String>,
+}
+
+#[derive(Clone, Debug)]
+enum Failure {
+    Panic {
+        thread: usize,
+    },
+    Deadlock {
+        blocked: Vec<usize>,
+    },
+    /// The run did not end, or its process died.
+    Other,
 }
 
 impl Schedule {
-    /// From a run that was told, of the search with this number.
-    pub(crate) fn new(index: usize, run: Search, search: usize) -> Self {
-        let command = command(search, &run.picks);
-        let (mut events, message) = (run.events, run.failure.unwrap_or_default());
-        let fails = |event: &Event| matches!(&event.what, What::Panics(said) if *said == message);
-        let last = events.iter().rposition(fails);
-        let task = last.map(|last| events[last].task);
-        events.truncate(last.map_or(usize::MAX, |last| last + 1));
-        // Shuttle's verdict, where each is "name (task Name(7))".
-        let verdict = message.strip_prefix("deadlock! blocked tasks: ").unwrap_or_default();
-        let blocked: Vec<usize> = verdict.split(['(', ')']).flat_map(str::parse).collect();
-        let message = if !blocked.is_empty() {
-            let names: Vec<_> = blocked.iter().map(|task| name(*task)).collect();
-            format!("deadlock: {} blocked for ever", names.join(", "))
-        } else if message.starts_with("exceeded max_steps bound") {
-            format!("no end after {STEPS} steps: a loop that spins without yielding?")
-        } else {
-            message
+    /// Returns the schedule of a recorded run, if that run failed.
+    pub(crate) fn of(run: Run, index: usize) -> Option<Self> {
+        let Ending::Failed(message) = run.ending else { return None };
+        let mut schedule = Self {
+            id: run.plan.to_string(),
+            index,
+            preemptions: run.preemptions,
+            log: run.log,
+            threads: thread_names(run.threads, &run.names),
+            failure: Failure::Other,
+            message,
+            command: None,
         };
-        Self { index, preemptions: run.preemptions, events, task, blocked, message, command }
+        schedule.classify();
+        Some(schedule)
     }
 
-    /// How many schedules were tried, this one included.
+    /// Works out the kind of failure from the panic that ended the run, and rewords shuttle's messages.
+    fn classify(&mut self) {
+        let is_fatal =
+            |entry: &Entry| matches!(&entry.action, Action::Panics(text) if *text == self.message);
+        if let Some(list) = self.message.strip_prefix("deadlock! blocked tasks: ") {
+            // Each element looks like `worker (task worker(7), detached)`.
+            let ids = list.split(" (task ").skip(1).filter_map(|task| {
+                task.split(['(', ')']).skip(1).find_map(|number| number.parse().ok())
+            });
+            let blocked: Vec<usize> = ids.collect();
+            let names: Vec<_> = blocked.iter().map(|thread| &*self.threads[*thread]).collect();
+            self.message = format!("deadlock: {} blocked forever", names.join(", "));
+            self.failure = Failure::Deadlock { blocked };
+        } else if self.message.starts_with("exceeded max_steps bound") {
+            self.message =
+                format!("no end after {MAX_STEPS} steps: does a loop spin without yielding?");
+        } else if let Some(position) = self.log.iter().rposition(is_fatal) {
+            let thread = self.log[position].thread;
+            if self.message.starts_with("deadlock! task ") {
+                let name = &self.threads[thread];
+                self.message = format!("deadlock: {name} locks a mutex that it already holds");
+                self.failure = Failure::Deadlock { blocked: vec![thread] };
+                self.log.truncate(position);
+            } else {
+                self.failure = Failure::Panic { thread };
+                self.log.truncate(position + 1);
+            }
+        }
+    }
+
+    /// Returns the text with which [`replay`](crate::search::replay) runs this schedule again.
+    pub fn id(&self) -> String {
+        self.id.clone()
+    }
+
+    /// Returns how many schedules were tried until a failure was found, including that one.
     pub fn index(&self) -> usize {
         self.index
     }
 
-    /// How many preemptions it holds: interruptions of a task that could have gone on.
+    /// Returns how often the schedule stops a thread that could have continued. A spurious wakeup
+    /// and a timeout that expires while other threads can run also count.
     pub fn preemptions(&self) -> usize {
         self.preemptions
     }
 
-    /// What went wrong: the message of the panic, or which tasks are deadlocked.
+    /// Returns what went wrong: the message of the panic, or which threads are deadlocked.
     pub fn message(&self) -> &str {
         &self.message
     }
 
-    /// Only what the tasks said by [`note!`](crate::note!), a column for each, and what went wrong: to
-    /// compare it in a test that other edits of the code do not break.
+    /// Returns the names of all threads of the run. [`Step::thread`] is an index into them.
+    pub fn threads(&self) -> &[String] {
+        &self.threads
+    }
+
+    /// Returns all steps of the trace. Their locations need debug information and the source files.
+    pub fn steps(&self) -> Vec<Step> {
+        self.steps_from(Sources::default())
+    }
+
+    /// Returns the places in the source at which a thread was preempted.
+    pub fn preemption_points(&self) -> Vec<Location> {
+        let preempted = self.steps().into_iter().filter(|step| step.event == Event::Preempted);
+        preempted.filter_map(|step| step.location).collect()
+    }
+
+    /// Returns the trace as text, with a column for each thread and the failure in the last line.
+    /// Of a long trace it keeps the beginning, the end and the steps around each preemption.
+    pub fn trace(&self) -> String {
+        text::render(&self.steps(), Location::to_string) + &self.last_line()
+    }
+
+    /// Returns only the lines written with [`note!`](crate::note!) and the failure. A test that
+    /// compares these is not affected by other edits of the code.
     pub fn notes(&self) -> String {
-        let notes = self.events.iter().filter_map(|event| match &event.what {
-            What::Says(text) => Some((event.task, text)),
+        let notes = self.log.iter().filter_map(|entry| match &entry.action {
+            Action::Note(note) => Some((entry.thread, note)),
             _ => None,
         });
-        let lane = columns(notes.clone().map(|note| note.0).chain(self.task));
-        let last = notes.clone().next_back().map(|note| note.0);
-        let lines = notes.map(|(task, text)| format!("{} {text}\n", lane(task)));
-        let (story, reason) = (lines.collect::<String>(), one_line(&self.message));
-        match self.task {
-            Some(_) if last == self.task => format!("{}      <- {reason}", story.trim_end()),
-            Some(task) => format!("{story}{} <- {reason}", lane(task)),
-            None => format!("{story}<- {reason}"),
+        let notes: Vec<_> = notes.collect();
+        let panicked = match self.failure {
+            Failure::Panic { thread } => Some(thread),
+            _ => None,
+        };
+        let columns = text::Columns::new(notes.iter().map(|(thread, _)| *thread).chain(panicked));
+        let label = |thread: usize| columns.indent(thread) + &self.threads[thread];
+
+        let mut lines = String::new();
+        for (thread, note) in &notes {
+            lines += &format!("{} {note}\n", label(*thread));
+        }
+        let message = text::one_line(&self.message);
+        match panicked {
+            Some(thread) if notes.last().is_some_and(|(last, _)| *last == thread) => {
+                format!("{}      <- {message}", lines.trim_end())
+            }
+            Some(thread) => format!("{lines}{} <- {message}", label(thread)),
+            None => format!("{lines}<- {message}"),
         }
     }
 
-    /// Compares the schedule with the one stored in `file`, a path relative to the package.
+    /// Compares the trace with the one stored in `file`, a path relative to the package.
     ///
-    /// There the lines have the names of their functions instead of numbers, which every edit changes. Of the
-    /// package's `src` only the calls are told: a fault in there is mended, and not stored.
-    ///
-    /// With `INTERLEAVE_ACCEPT=1` in the environment it writes the file instead.
+    /// A stored trace has function names instead of line numbers, which every edit would change. It
+    /// shows calls into the package's `src` but not the steps inside them. If `INTERLEAVE_ACCEPT=1`
+    /// is set, the file is written instead.
     ///
     /// # Panics
-    /// If they differ, with both texts and the command that accepts the new one.
+    ///
+    /// Panics if the traces differ, with both of them and the command that accepts the new one.
     pub fn matches(&self, file: impl AsRef<Path>) {
         let root = env::var_os("CARGO_MANIFEST_DIR").map(PathBuf::from).unwrap_or_default();
-        let found = self.story(Some(root.join("src")), |place| place.function.clone()) + "\n";
+        let steps = self.steps_from(Sources::hiding(root.join("src")));
+        let lines = text::render(&steps, |location| location.function.clone());
+        let found = format!("{lines}{}\n", self.last_line());
+
         let path = root.join(file.as_ref());
         let stored = fs::read_to_string(&path).unwrap_or_default();
         if stored == found {
             return;
         }
-        if number("INTERLEAVE_ACCEPT", 0) > 0 {
-            let _ = fs::create_dir_all(path.parent().unwrap_or(&root));
-            return fs::write(&path, found).expect("the schedule can be stored");
-        }
-        panic!(
-            "the failing schedule is not the one stored in {}\n\nstored:\n{stored}\nfound:\n{found}\n\
-             If the new one is right, accept it: INTERLEAVE_ACCEPT=1 cargo test{}\n",
+        assert!(
+            environment::number("INTERLEAVE_ACCEPT", 0) > 0,
+            "the trace differs from the one stored in {}\n\nstored:\n{stored}\nfound:\n{found}\n\
+             If the new one is right, accept it: INTERLEAVE_ACCEPT=1 {}\n",
             file.as_ref().display(),
-            package(),
+            environment::cargo_test(),
         );
+        fs::create_dir_all(path.parent().unwrap_or(&root)).expect("the folder can be created");
+        fs::write(&path, found).expect("the trace can be stored");
     }
 
-    /// A column for each task, with the place of each line in front.
-    fn story(&self, closed: Option<PathBuf>, place: impl Fn(&Place) -> String) -> String {
-        let lines = story::tell(&self.events, &self.blocked, closed);
-        let lane = columns(lines.iter().filter_map(|line| line.task));
-        let places = lines.iter().filter_map(|line| line.place.as_ref());
-        let width = places.map(|at| place(at).len()).max().unwrap_or(0);
-        let mut story = String::new();
-        for Line { task, place: at, text } in &lines {
-            let lane = task.map(&lane).map(|it| format!("{it:<0$} ", it.len().next_multiple_of(4)));
-            let code = at.as_ref().map_or("", |at| &at.text);
-            let space = if code.is_empty() || text.is_empty() { "" } else { "  " };
-            let at = at.as_ref().map(&place).unwrap_or_default();
-            story += &format!("{at:width$}  {}{code}{space}{text}\n", lane.unwrap_or_default());
+    fn steps_from(&self, sources: Sources) -> Vec<Step> {
+        let mut builder = trace::builder::Builder::new(&self.threads, sources);
+        for entry in &self.log {
+            builder.add(entry);
         }
-        let message = one_line(&self.message);
-        match self.task {
-            Some(task) => format!("{story}{} panics: {message}", name(task)),
-            None => story + &message,
+        match &self.failure {
+            Failure::Deadlock { blocked } => builder.finish(blocked),
+            _ => builder.finish(&[]),
         }
     }
-}
 
-impl Display for Schedule {
-    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        let Self { index, preemptions, command, .. } = self;
-        let story = self.story(None, |place| place.at.clone());
-        writeln!(f, "fails under schedule {index}, interruptions: {preemptions}\n\n{story}\n")?;
-        write!(f, "To run this schedule alone, for `dbg!` or a debugger:\n{command}\n")
+    fn last_line(&self) -> String {
+        let message = text::one_line(&self.message);
+        match self.failure {
+            Failure::Panic { thread } => format!("{} panicked: {message}", self.threads[thread]),
+            _ => message,
+        }
     }
 }
 
-/// What a schedule calls a task.
-pub(crate) fn name(task: usize) -> String {
-    if task == 0 { "main".to_owned() } else { format!("T{task}") }
+impl fmt::Display for Schedule {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { index, preemptions, .. } = self;
+        let plural = if *preemptions == 1 { "" } else { "s" };
+        writeln!(f, "schedule {index} fails, with {preemptions} preemption{plural}\n")?;
+        writeln!(f, "{}", self.trace())?;
+        if let Some(command) = &self.command {
+            writeln!(f, "\nTo replay this schedule, for `dbg!` or a debugger:\n{command}")?;
+        }
+        Ok(())
+    }
 }
 
-/// The name of a task, as far to the right as there are tasks before it.
-fn columns(tasks: impl Iterator<Item = usize>) -> impl Fn(usize) -> String {
-    let tasks: BTreeSet<usize> = tasks.collect();
-    move |task| format!("{:1$}{2}", "", 4 * tasks.range(..task).count(), name(task))
-}
-
-fn one_line(message: &str) -> String {
-    message.lines().map(str::trim).collect::<Vec<_>>().join(", ")
-}
-
-/// Which package cargo tests.
-pub(crate) fn package() -> String {
-    env::var("CARGO_PKG_NAME").map(|name| format!(" -p {name}")).unwrap_or_default()
-}
-
-/// The number in an environment variable.
-pub(crate) fn number(variable: &str, otherwise: usize) -> usize {
-    env::var(variable).ok().and_then(|it| it.parse().ok()).unwrap_or(otherwise)
-}
-
-/// On the terminal, also where the output of tests is kept back.
-pub(crate) fn say(line: &str) {
-    let _ = writeln!(io::stderr(), "interleave: {line}");
+/// Gives every thread a name that is one word. Threads that share a name, as in a pool, are numbered.
+fn thread_names(count: usize, given: &BTreeMap<usize, String>) -> Vec<String> {
+    let name = |thread: usize| match given.get(&thread) {
+        _ if thread == 0 => "main".to_owned(),
+        Some(name) if !name.trim().is_empty() => name.replace(char::is_whitespace, "-"),
+        _ => format!("T{thread}"),
+    };
+    let names: Vec<String> = (0..count).map(name).collect();
+    let unique = |(thread, name): (usize, &String)| {
+        let count = |names: &[String]| names.iter().filter(|other| *other == name).count();
+        if count(&names) > 1 {
+            format!("{name}#{}", count(&names[..=thread]))
+        } else {
+            name.clone()
+        }
+    };
+    names.iter().enumerate().map(unique).collect()
 }

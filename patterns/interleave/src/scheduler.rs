@@ -1,178 +1,258 @@
-//! Which task runs next, under every schedule with at most `bound` preemptions.
-//!
-//! A schedule is known by its picks: the few steps in which it does not take the first alternative. Whoever
-//! runs it finds the next ones, which have one pick more, after the last.
+//! Chooses the next thread at every switch point of one run.
 
-use std::cell::RefCell;
-use std::cmp::Reverse;
-use std::collections::BTreeSet;
-use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash, Hasher};
-use std::rc::Rc;
-use std::time::Instant;
+use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::time::{Duration, Instant};
 
-use shuttle::scheduler::{Schedule, Scheduler, Task, TaskId};
+use borsh::{BorshDeserialize, BorshSerialize};
+use shuttle::scheduler::Task;
 
-use crate::models::{self, calm, locks, turns};
-use crate::record::{self, Event, What};
-use crate::schedule::{number, say};
-use crate::source::Sources;
+use crate::models::turns::{self, Candidates};
+use crate::models::{self, calm, locks};
+use crate::plan::{Plan, Switch};
+use crate::priorities::{Priorities, Rng};
+use crate::record::{self, Action, Entry, Mode, Stack};
 
-/// A step, and which alternative it takes. Of two schedules the one that differs later comes first.
-pub(crate) type Pick = (Reverse<usize>, usize);
+/// Reading the real clock at every step would slow the search down.
+const STEPS_PER_TIMEOUT_CHECK: usize = 256;
 
-/// Known after the first run in which somebody tries a lock. Then all begins anew, with this before the first step.
-const LOCKS_ARE_TRIED: Pick = (Reverse(0), 1);
+/// The settings that all runs of a search share. [`Config`](crate::search::Config) explains them.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Rules {
+    pub(crate) is_adversarial: bool,
+    pub(crate) timeout: Option<Duration>,
+}
 
-#[derive(Debug, Default)]
-pub(crate) struct Search {
-    /// Preemptions in a schedule, at most.
-    bound: usize,
-    /// Stop after so many schedules.
-    budget: usize,
-    pub(crate) is_told: bool,
-    /// How many schedules are finished.
-    pub(crate) tried: usize,
-    /// How many tasks could meet at once, at most.
-    pub(crate) tasks: usize,
-    /// The schedules to try: their preemptions, their picks, and what there is to choose from up to the last.
-    todo: BTreeSet<(usize, Vec<Pick>, Option<u64>)>,
-    /// Of the current schedule, as all below.
-    pub(crate) picks: Vec<Pick>,
-    expected: Option<u64>,
+/// A run that a search asks for.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Request {
+    pub(crate) plan: Plan,
+    pub(crate) mode: Mode,
+    /// Up to here the run must repeat an earlier one.
+    pub(crate) prefix: Option<Prefix>,
+    /// Asks for the branches after the prefix that have at most this number of preemptions.
+    pub(crate) bound: Option<usize>,
+}
+
+/// The first steps of a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, BorshSerialize, BorshDeserialize)]
+pub(crate) struct Prefix {
+    pub(crate) steps: usize,
+    /// A hash of the candidates at all of these steps.
+    fingerprint: u64,
+}
+
+/// A choice that a run could have made instead.
+#[derive(Debug, BorshSerialize, BorshDeserialize)]
+pub(crate) struct Branch {
+    pub(crate) prefix: Prefix,
+    pub(crate) switch: Switch,
+    /// The number of preemptions up to and including this choice.
     pub(crate) preemptions: usize,
-    step: usize,
-    /// What there was to choose from.
-    seen: DefaultHasher,
-    /// How many random numbers were drawn; the same come in every schedule.
-    drawn: u64,
-    /// When it began, or last said how far it is.
-    since: Option<Instant>,
-    /// What went wrong in the last schedule, and what happened in it if it is told.
-    pub(crate) failure: Option<String>,
-    pub(crate) events: Vec<Event>,
 }
 
-impl Search {
-    /// Every schedule, until the budget is spent.
-    pub(crate) fn new(bound: usize, budget: usize) -> Self {
-        Self { bound, budget, todo: BTreeSet::from([Default::default()]), ..Self::default() }
-    }
-
-    /// This schedule alone, and it is told.
-    pub(crate) fn only(picks: Vec<Pick>) -> Self {
-        let todo = BTreeSet::from([(0, picks, None)]);
-        Self { bound: usize::MAX, budget: 1, todo, is_told: true, ..Self::default() }
-    }
-
-    /// Begins the next schedule; false if there is none.
-    fn begin(&mut self) -> bool {
-        if let Some(since) = self.since {
-            self.tried += 1;
-            if self.picks.last().is_some_and(|last| last.0.0 > self.step) {
-                is_another();
-            }
-            if self.tried >= self.budget {
-                return false;
-            }
-            if locks::are_tried() && self.picks.first() != Some(&LOCKS_ARE_TRIED) {
-                self.tried = 0;
-                self.todo = BTreeSet::from([(0, vec![LOCKS_ARE_TRIED], None)]);
-            }
-            if since.elapsed().as_secs() as usize >= number("INTERLEAVE_PATIENCE", 10) {
-                self.since = None;
-                let (tried, left) = (self.tried, self.todo.len());
-                say(&format!("{tried} schedules hold, {left} or more are left"));
-            }
-        }
-        self.since.get_or_insert_with(Instant::now);
-        let Some((_, picks, expected)) = self.todo.pop_first() else { return false };
-        models::start(picks.first() == Some(&LOCKS_ARE_TRIED));
-        (self.picks, self.expected, self.seen) = (picks, expected, DefaultHasher::new());
-        (self.step, self.preemptions, self.drawn) = (0, 0, 0);
-        true
-    }
-
-    /// Which task goes on. It costs a preemption to take the processor away, to wake a parked task for no
-    /// reason, and to let time pass while others can go on.
-    fn next(&mut self, tasks: &[&Task], current: Option<usize>, yields: bool) -> usize {
-        self.step += 1;
-        let mut alternatives = turns::free(tasks, current, yields);
-        let free = alternatives.len();
-        if calm::is_calm() {
-            alternatives.truncate(1);
-        } else {
-            self.tasks = self.tasks.max(tasks.len());
-            for task in tasks.iter().map(|task| task.id().into()) {
-                let is_other = !alternatives[..free].contains(&task) && !turns::is_last(task);
-                alternatives.extend((is_other && self.preemptions < self.bound).then_some(task));
-            }
-        }
-        let taken = self.choose(&alternatives, free);
-        let next = alternatives[taken];
-        if let Some(current) = current {
-            if taken >= free {
-                let (task, mark) = turns::mark(next, current);
-                record::tell_of(task, What::Is(mark));
-            }
-            let what = if calm::is_calm() { What::Waits(None) } else { What::Stops(next) };
-            record::tell_of(current, what);
-        }
-        self.preemptions += usize::from(taken >= free);
-        turns::runs(next);
-        next
-    }
-
-    /// The alternative that is picked here, or the first. Behind the last pick, the others are for later schedules.
-    fn choose(&mut self, alternatives: &[usize], free: usize) -> usize {
-        alternatives.hash(&mut self.seen);
-        let seen = Some(self.seen.finish());
-        let last = self.picks.last().map_or(0, |last| last.0.0);
-        for taken in 1..if last < self.step { alternatives.len() } else { 0 } {
-            let picks = [&self.picks[..], &[(Reverse(self.step), taken)]].concat();
-            self.todo.insert((self.preemptions + usize::from(taken >= free), picks, seen));
-            if self.todo.len() > self.budget - self.tried {
-                self.todo.pop_last();
-            }
-        }
-        let pick = self.picks.iter().find(|pick| pick.0.0 == self.step);
-        let taken = pick.map_or(0, |pick| pick.1);
-        let is_known = last != self.step || self.expected.is_none() || self.expected == seen;
-        if !is_known || taken >= alternatives.len() {
-            is_another();
-        }
-        taken
-    }
+/// The result of a run.
+#[derive(Debug, Default, BorshSerialize, BorshDeserialize)]
+pub(crate) struct Run {
+    pub(crate) ending: Ending,
+    /// The switches that were really taken. This plan repeats the run.
+    pub(crate) plan: Plan,
+    pub(crate) preemptions: usize,
+    /// The number of steps at which several threads were ready.
+    pub(crate) choices: usize,
+    /// The number of threads that were started, including the main thread.
+    pub(crate) threads: usize,
+    /// Whether the scheduler had several threads to consider outside of `calm`.
+    pub(crate) is_concurrent: bool,
+    /// A hash of the candidates at all steps.
+    pub(crate) fingerprint: u64,
+    pub(crate) has_tried_lock: bool,
+    pub(crate) branches: Vec<Branch>,
+    /// Whether a branch was left out because it exceeds the bound.
+    pub(crate) is_bounded: bool,
+    /// The log and the names that threads were given are empty unless the run was recorded.
+    pub(crate) log: Vec<Entry>,
+    pub(crate) names: BTreeMap<usize, String>,
 }
 
-/// The same choices have led to another state.
-fn is_another() -> ! {
-    let place = Sources::default().step(&record::stack()).map(|it| it.0.at);
-    let place = place.as_deref().unwrap_or("a line that is not yours");
-    panic!("at {place} it can do other things than before")
+#[derive(Debug, Default, PartialEq, BorshSerialize, BorshDeserialize)]
+pub(crate) enum Ending {
+    #[default]
+    Passed,
+    Failed(String),
+    TimedOut,
+    /// The run did not repeat its prefix. The stack shows where that was noticed.
+    Diverged(Stack),
 }
 
-/// Shuttle owns its scheduler, and this one is looked at when the search is over.
 #[derive(Debug)]
-pub(crate) struct Shared(pub(crate) Rc<RefCell<Search>>);
+pub(crate) struct Scheduler {
+    request: Request,
+    deadline: Option<Instant>,
+    priorities: Option<Priorities>,
+    step: usize,
+    /// How many switch points each thread has reached.
+    points: Vec<usize>,
+    hasher: DefaultHasher,
+    /// The source of the scenario's random numbers, which are the same in every run.
+    rng: Rng,
+    run: Run,
+}
 
-impl Scheduler for Shared {
-    fn new_execution(&mut self) -> Option<Schedule> {
-        self.0.borrow_mut().begin().then(|| Schedule::new(0))
+impl Scheduler {
+    /// Starts a run on the current OS thread.
+    pub(crate) fn start(mut request: Request, rules: Rules) -> Self {
+        record::set_mode(request.mode);
+        let preempts_unlock = request.plan.preempts_unlock;
+        models::reset(rules.is_adversarial, preempts_unlock);
+        request.plan.switches.sort_unstable();
+        Self {
+            deadline: rules.timeout.and_then(|timeout| Instant::now().checked_add(timeout)),
+            priorities: request.plan.random.map(Priorities::new),
+            request,
+            step: 0,
+            points: Vec::new(),
+            hasher: DefaultHasher::new(),
+            rng: Rng::default(),
+            run: Run { plan: Plan { preempts_unlock, ..Plan::default() }, ..Run::default() },
+        }
     }
 
-    fn next_task(
+    /// Ends the run. `failure` is the message of the panic that ended it.
+    pub(crate) fn finish(self, failure: Option<String>) -> Run {
+        let mut run = self.run;
+        if run.ending == Ending::Passed {
+            if self.request.prefix.is_some_and(|prefix| self.step < prefix.steps) {
+                run.ending = Ending::Diverged(Stack::new());
+            } else if let Some(message) = failure {
+                run.ending = Ending::Failed(message);
+            }
+        }
+        run.fingerprint = self.hasher.finish();
+        run.has_tried_lock = locks::preempts_unlock();
+        run.log = record::take_log();
+        run
+    }
+
+    pub(crate) fn random_number(&mut self) -> u64 {
+        self.rng.next()
+    }
+
+    /// Returns the thread that runs next, or `None` to end the run.
+    pub(crate) fn next(
         &mut self,
-        candidates: &[&Task],
-        current: Option<TaskId>,
-        yielding: bool,
-    ) -> Option<TaskId> {
-        let next = || self.0.borrow_mut().next(candidates, current.map(usize::from), yielding);
-        (!turns::is_over()).then(next).map(TaskId::from)
+        tasks: &[&Task],
+        current: Option<usize>,
+        is_yielding: bool,
+    ) -> Option<usize> {
+        self.observe(tasks);
+        if turns::is_over() {
+            return None;
+        }
+        self.step += 1;
+        if self.is_past_deadline() {
+            self.run.ending = Ending::TimedOut;
+            return None;
+        }
+        let mut candidates = turns::candidates(tasks, current, is_yielding);
+        if calm::is_calm() {
+            candidates.keep_default();
+        }
+        let Some(current) = current else {
+            turns::resume(candidates.threads[0], false);
+            return Some(candidates.threads[0]);
+        };
+
+        let next = self.choose(&candidates, current)?;
+        let is_preemption = candidates.is_preemption(next);
+        if is_preemption {
+            self.run.preemptions += 1;
+        }
+        if record::is_recording() {
+            record_switch(tasks, current, next, is_preemption);
+        }
+        turns::resume(next, is_preemption);
+        Some(next)
     }
 
-    fn next_u64(&mut self) -> u64 {
-        let mut search = self.0.borrow_mut();
-        search.drawn += 1;
-        BuildHasherDefault::<DefaultHasher>::default().hash_one(search.drawn)
+    fn observe(&mut self, tasks: &[&Task]) {
+        self.run.is_concurrent |= tasks.len() > 1 && !calm::is_calm();
+        for task in tasks {
+            let thread = usize::from(task.id());
+            self.run.threads = self.run.threads.max(thread + 1);
+            if record::is_recording()
+                && let Some(name) = task.name()
+            {
+                self.run.names.insert(thread, name);
+            }
+        }
+        self.points.resize(self.run.threads, 0);
     }
+
+    fn is_past_deadline(&self) -> bool {
+        self.step.is_multiple_of(STEPS_PER_TIMEOUT_CHECK)
+            && self.deadline.is_some_and(|deadline| deadline <= Instant::now())
+    }
+
+    /// Picks one of the candidates according to the plan. Returns `None` if the run has diverged.
+    fn choose(&mut self, candidates: &Candidates, from: usize) -> Option<usize> {
+        let nth = self.points[from];
+        self.points[from] += 1;
+
+        candidates.threads.hash(&mut self.hasher);
+        let prefix = Prefix { steps: self.step, fingerprint: self.hasher.finish() };
+        match self.request.prefix {
+            Some(expected) if self.step < expected.steps => {}
+            Some(expected) if self.step == expected.steps => {
+                if prefix != expected {
+                    self.run.ending = Ending::Diverged(record::stack());
+                    return None;
+                }
+            }
+            _ => self.add_branches(candidates, prefix, from, nth),
+        }
+
+        let default = candidates.threads[0];
+        let to = if let Some(priorities) = &mut self.priorities {
+            priorities.choose(self.run.choices, candidates.ready(), from, candidates.is_yielding)
+        } else {
+            let switches = &self.request.plan.switches;
+            let found = switches.binary_search_by_key(&(from, nth), |at| (at.from, at.nth));
+            let planned = found.ok().map(|index| switches[index].to);
+            planned.filter(|to| candidates.threads.contains(to)).unwrap_or(default)
+        };
+        if candidates.ready().len() > 1 {
+            self.run.choices += 1;
+        }
+        if to != default {
+            self.run.plan.switches.push(Switch { from, nth, to });
+        }
+        Some(to)
+    }
+
+    fn add_branches(&mut self, candidates: &Candidates, prefix: Prefix, from: usize, nth: usize) {
+        let Some(bound) = self.request.bound else { return };
+        for &to in &candidates.threads[1..] {
+            let preemptions = self.run.preemptions + usize::from(candidates.is_preemption(to));
+            if preemptions <= bound {
+                let switch = Switch { from, nth, to };
+                self.run.branches.push(Branch { prefix, switch, preemptions });
+            } else {
+                self.run.is_bounded = true;
+            }
+        }
+    }
+}
+
+fn record_switch(tasks: &[&Task], current: usize, next: usize, is_preemption: bool) {
+    if calm::is_calm() {
+        record::record_for(current, Action::Waits);
+        return;
+    }
+    if is_preemption {
+        let (thread, preemption) = turns::explain_preemption(current, next);
+        record::record_for(thread, Action::Preemption(preemption));
+    }
+    let state = turns::state(tasks, current);
+    record::record_for(current, Action::Stops { next, state });
 }

@@ -1,12 +1,12 @@
-//! The line of code that a task is at.
+//! Finds the line of the user's code that a stack belongs to, from debug information.
 
-use std::collections::HashMap;
-use std::fs;
+use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
+use std::{fmt, fs};
 
-use crate::record::Stack;
+use crate::record::{Action, Entry, Stack};
 
-/// Lines that are nobody's own: of Rust, of dependencies, and of this crate.
+/// The folders that do not contain the user's code: std, dependencies and this crate.
 const FOREIGN: [&str; 5] = [
     "/rustc/",
     "/rustlib/",
@@ -15,133 +15,237 @@ const FOREIGN: [&str; 5] = [
     concat!(env!("CARGO_MANIFEST_DIR"), "/src/"),
 ];
 
-/// A line of somebody's code.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Place {
-    /// File and line, without the folder.
-    pub(crate) at: String,
-    pub(crate) function: String,
-    /// The statement up to here; of a closure, its body.
-    pub(crate) text: String,
+/// A statement that spans several lines is cut off once it is longer than this.
+const MAX_STATEMENT_LENGTH: usize = 90;
+
+/// A place in the user's code. It displays as the file's name and the line: `lib.rs:12`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Location {
+    /// The path of the file, as the compiler recorded it.
+    pub file: PathBuf,
+    /// The line, counted from 1.
+    pub line: usize,
+    /// The column, counted from 1.
+    pub column: usize,
+    /// The name of the function, without its path. It may be empty in a closure or an async block.
+    pub function: String,
+    /// The statement as one line. In a one-line closure or async block, it is only the body.
+    pub code: String,
 }
 
-/// A line, and the functions that it calls, innermost first.
-pub(crate) type Step = (Place, Vec<String>);
+impl Location {
+    pub(crate) fn is_same_line(&self, other: &Self) -> bool {
+        self.line == other.line && self.file == other.file && self.code == other.code
+    }
+}
 
-/// File, line and column.
-type Spot = (String, usize, usize);
+impl fmt::Display for Location {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}", self.file.file_name().unwrap_or_default().display(), self.line)
+    }
+}
 
+/// The most informative line of the user's code in a stack.
+#[derive(Clone, Debug)]
+pub(crate) struct Site {
+    pub(crate) location: Location,
+    /// The index of the line's frame in the stack.
+    pub(crate) depth: usize,
+    /// The functions that the line is calling, innermost first.
+    pub(crate) calls: Vec<String>,
+    /// Whether the line is a closing brace at which a value, such as a guard, is dropped.
+    pub(crate) is_end_of_block: bool,
+    /// Whether the line is acquiring or releasing one of tokio's locks.
+    pub(crate) is_async_lock: bool,
+}
+
+impl Site {
+    /// Returns the function that the line calls directly.
+    pub(crate) fn call(&self) -> &str {
+        self.calls.last().map_or("", String::as_str)
+    }
+}
+
+/// Looks up sites, and caches them.
 #[derive(Debug, Default)]
 pub(crate) struct Sources {
-    /// What happens in this folder is told by who calls it.
-    pub(crate) closed: Option<PathBuf>,
-    steps: HashMap<Stack, Option<Step>>,
+    /// Code in this folder is treated like a dependency.
+    hidden: Option<PathBuf>,
+    sites: HashMap<Stack, Option<Site>>,
 }
 
 impl Sources {
-    /// The line of the reader's code that tells most.
-    pub(crate) fn step(&mut self, stack: &Stack) -> Option<Step> {
-        let step = || find(stack, self.closed.as_deref());
-        self.steps.entry(stack.clone()).or_insert_with(step).clone()
+    pub(crate) fn hiding(folder: PathBuf) -> Self {
+        Self { hidden: Some(folder), sites: HashMap::new() }
+    }
+
+    pub(crate) fn site(&mut self, stack: &Stack) -> Option<Site> {
+        if let Some(site) = self.sites.get(stack) {
+            return site.clone();
+        }
+        let site = self.find(stack);
+        self.sites.insert(stack.clone(), site.clone());
+        site
+    }
+
+    fn find(&self, stack: &Stack) -> Option<Site> {
+        let mut calls: Vec<String> = Vec::new();
+        let mut has_reached_user = false;
+        let mut is_async_lock = false;
+        for (depth, address) in stack.iter().enumerate() {
+            for mut location in resolve(*address) {
+                if !self.is_visible(&location.file) {
+                    if !has_reached_user {
+                        is_async_lock |= is_tokio_lock(&location.file);
+                        calls.push(location.function);
+                    }
+                    continue;
+                }
+                has_reached_user = true;
+                location.code = statement(&location.file, location.line, location.column);
+                if location.code.contains("block_on(") && location.code.ends_with('{') {
+                    return None; // The line says nothing about where the async block is.
+                }
+                let is_trivial = is_trivial(&location.code);
+                if !is_trivial || calls.last().is_some_and(|call| call == "drop") {
+                    return Some(Site {
+                        location,
+                        depth,
+                        calls,
+                        is_end_of_block: is_trivial,
+                        is_async_lock,
+                    });
+                }
+            }
+        }
+        None
+    }
+
+    fn is_visible(&self, file: &Path) -> bool {
+        let path = file.to_string_lossy().replace('\\', "/");
+        if path.is_empty() || FOREIGN.iter().any(|folder| path.contains(folder)) {
+            return false;
+        }
+        let is_in = |folder| file.canonicalize().is_ok_and(|file| file.starts_with(folder));
+        !self.hidden.as_ref().is_some_and(is_in)
     }
 }
 
-fn find(stack: &Stack, closed: Option<&Path>) -> Option<Step> {
-    let is_closed = |file: &str| {
-        let file = Path::new(file).canonicalize().unwrap_or_default();
-        closed.is_some_and(|closed| file.starts_with(closed))
-    };
-    let mut calls = Vec::new();
-    let mut is_own = false;
-    for (function, place) in stack.iter().flat_map(|address| symbols(*address)) {
-        let Some((file, line, column)) = place.filter(|place| !is_closed(&place.0)) else {
-            calls.extend((!is_own).then_some(function));
-            continue;
-        };
-        let text = statement(&file, line, column);
-        if !says_little(&text) {
-            let at = format!("{}:{line}", file.rsplit('/').next().unwrap_or_default());
-            return Some((Place { at, function, text }, calls));
+/// Describes the line at which a run has the most switch points.
+pub(crate) fn busiest_line(log: &[Entry]) -> Option<String> {
+    let mut sources = Sources::default();
+    let mut counts: BTreeMap<String, usize> = BTreeMap::new();
+    let mut total = 0;
+    for entry in log.iter().filter(|entry| matches!(entry.action, Action::Stops { .. })) {
+        total += 1;
+        if let Some(Site { location, .. }) = sources.site(&entry.stack) {
+            *counts.entry(format!("{location}: `{}`", location.code)).or_default() += 1;
         }
-        if calls.last().is_some_and(|call| call == "drop") {
-            return None; // a lock ends with its block
-        }
-        is_own = true;
     }
-    None
+    let (line, count) = counts.into_iter().max_by_key(|(_, count)| *count)?;
+    Some(format!("{count} of {total} steps are at {line}"))
 }
 
-/// The statement that this line belongs to, in one.
-fn statement(file: &str, line: usize, column: usize) -> String {
+/// Returns the functions at a return address, innermost first. There are several if some were
+/// inlined. The file is empty without debug information, and the code is not filled in.
+fn resolve(address: usize) -> Vec<Location> {
+    let mut locations = Vec::new();
+    backtrace::resolve(address as *mut _, |symbol| {
+        let name = symbol.name().map(|name| format!("{name:#}")).unwrap_or_default();
+        locations.push(Location {
+            file: symbol.filename().map(Path::to_owned).unwrap_or_default(),
+            line: symbol.lineno().unwrap_or(1).max(1) as usize,
+            column: symbol.colno().unwrap_or(1) as usize,
+            function: short_name(&name),
+            code: String::new(),
+        });
+    });
+    locations
+}
+
+/// Turns `<main::Hall<T> as Sells>::sell::<u32>::{{closure}}` into `sell`.
+fn short_name(function: &str) -> String {
+    let mut path = function.to_owned();
+    while let Some(end) = path.find('>')
+        && let Some(start) = path[..end].rfind('<')
+    {
+        path.replace_range(start..=end, "");
+    }
+    let name = path.rsplit("::").find(|name| !name.is_empty() && !name.starts_with('{'));
+    name.unwrap_or_default().replace("drop_in_place", "drop")
+}
+
+fn is_tokio_lock(file: &Path) -> bool {
+    let is_lock = file.ends_with("src/sync/mutex.rs") || file.ends_with("src/sync/rwlock.rs");
+    is_lock && file.to_string_lossy().contains("tokio")
+}
+
+/// Returns whether the code is only a brace, or the body of a helper that does nothing but lock.
+fn is_trivial(code: &str) -> bool {
+    let call = code.trim_end_matches(".unwrap()");
+    let is_lock = [".lock()", ".read()", ".write()"].iter().any(|lock| call.ends_with(lock));
+    !code.contains(char::is_alphanumeric) || is_lock && !code.contains(' ')
+}
+
+/// Returns the statement that contains a position, joined into one line and without comments.
+fn statement(file: &Path, line: usize, column: usize) -> String {
     let source = fs::read_to_string(file).unwrap_or_default();
-    let code = source.lines().map(|line| line.split(" // ").next().unwrap_or_default());
-    let lines: Vec<&str> = code.collect();
-    let is_start = |line: &str| !line.trim_start().starts_with(['.', '?']);
-    let body = lines.get(line - 1).and_then(|line| body(line, column));
-    let first = lines.iter().take(line).rposition(|line| is_start(line)).unwrap_or(0);
-    let (first, body) = body.map_or((first, 0), |body| (line - 1, body));
-    let mut text = String::new();
-    for (at, next) in lines.iter().enumerate().skip(first) {
-        let is_open = text.matches('(').count() > text.matches(')').count();
-        if at >= line && (!is_open || text.ends_with('{') || text.len() > 90) {
+    let lines: Vec<&str> =
+        source.lines().map(|line| line.split(" // ").next().unwrap_or_default()).collect();
+    let is_chained = |line: &str| line.trim_start().starts_with(['.', '?']);
+
+    let body = lines
+        .get(line - 1)
+        .and_then(|text| closure_body(text, column).max(async_body(text, column)));
+    let first = match body {
+        Some(_) => line - 1,
+        None => lines.iter().take(line).rposition(|text| !is_chained(text)).unwrap_or(0),
+    };
+    let mut code = String::new();
+    for (index, text) in lines.iter().enumerate().skip(first) {
+        let is_complete = !has_open_parenthesis(&code) || code.ends_with('{');
+        if index >= line && (is_complete || code.len() > MAX_STATEMENT_LENGTH) {
             break;
         }
-        let is_joined = text.is_empty() || text.ends_with('(') || !is_start(next);
-        text += if is_joined { "" } else { " " };
-        text += if at == first { &next[body..] } else { next }.trim();
+        if !code.is_empty() && !code.ends_with('(') && !is_chained(text) {
+            code.push(' ');
+        }
+        let start = if index == first { body.unwrap_or(0) } else { 0 };
+        code += text[start..].trim();
     }
+    // A body ends at the first closing bracket that has no opening one.
+    let [opening, closing] = if body.is_some() { ["({", ")}"] } else { ["(", ")"] };
     let mut depth = 0;
-    let ends = |it| {
-        depth += i32::from(it == '(') - i32::from(it == ')');
-        depth < 0
-    };
-    text.truncate(text.find(ends).unwrap_or(text.len()));
-    text
+    for (index, character) in code.char_indices() {
+        depth += i32::from(opening.contains(character));
+        depth -= i32::from(closing.contains(character));
+        if depth < 0 {
+            return code[..index].trim_end().to_owned();
+        }
+    }
+    code
 }
 
-/// Where the body of the innermost closure begins that this column is in.
-fn body(line: &str, column: usize) -> Option<usize> {
+fn has_open_parenthesis(code: &str) -> bool {
+    code.matches('(').count() > code.matches(')').count()
+}
+
+/// Returns where the body of an async block around a column starts in its line.
+fn async_body(line: &str, column: usize) -> Option<usize> {
     let before = line.get(..column)?;
-    let mut starts =
-        before.rmatch_indices("| ").map(|(end, _)| (before[..end].rfind('|'), end + 2));
-    starts.find_map(|(head, body)| {
-        let head = head?;
-        let is_closure = ["(", "move ", "= ", ", "].iter().any(|it| before[..head].ends_with(it));
-        let inside = &before[body..];
-        let is_open = inside.matches('(').count() >= inside.matches(')').count();
+    let starts = ["async { ", "async move { "].map(|head| Some(before.rfind(head)? + head.len()));
+    starts.into_iter().flatten().max().filter(|body| !before[*body..].contains('}'))
+}
+
+/// Returns where the body of the innermost closure around a column starts in its line.
+fn closure_body(line: &str, column: usize) -> Option<usize> {
+    let before = line.get(..column)?;
+    before.rmatch_indices("| ").find_map(|(second_bar, _)| {
+        let first_bar = before[..second_bar].rfind('|')?;
+        let is_closure =
+            ["(", "move ", "= ", ", "].iter().any(|text| before[..first_bar].ends_with(text));
+        let body = second_bar + 2;
+        let is_open = before[body..].matches('(').count() >= before[body..].matches(')').count();
         (is_closure && is_open).then_some(body)
     })
-}
-
-/// The functions at a return address, innermost first, as some are inlined; and where they are, if that is
-/// code of whoever reads this.
-fn symbols(address: usize) -> Vec<(String, Option<Spot>)> {
-    let mut symbols = Vec::new();
-    backtrace::resolve(address as *mut _, |symbol| {
-        let function = symbol.name().map(|name| short(&format!("{name:#}"))).unwrap_or_default();
-        let file = symbol.filename().map(|file| file.to_string_lossy().replace('\\', "/"));
-        let file = file.filter(|file| !FOREIGN.iter().any(|folder| file.contains(folder)));
-        let [line, column] = [symbol.lineno(), symbol.colno()].map(|it| it.unwrap_or(1) as usize);
-        symbols.push((function, file.map(|file| (file, line, column))));
-    });
-    symbols
-}
-
-/// Whether a line is a mere brace, or a helper that does nothing but lock.
-fn says_little(text: &str) -> bool {
-    let locks = [".lock()", ".read()", ".write()"];
-    let is_lock = locks.iter().any(|lock| text.trim_end_matches(".unwrap()").ends_with(lock));
-    !text.contains(char::is_alphanumeric) || is_lock && !text.contains(' ')
-}
-
-/// `sell` of `<main::Hall<T> as Sells>::sell::<u32>::{{closure}}`.
-fn short(function: &str) -> String {
-    let mut plain = function.to_owned();
-    while let Some(end) = plain.find('>')
-        && let Some(start) = plain[..end].rfind('<')
-    {
-        plain.replace_range(start..=end, "");
-    }
-    let name = plain.rsplit("::").find(|name| !name.is_empty() && !name.starts_with('{'));
-    name.unwrap_or_default().replace("drop_in_place", "drop")
 }

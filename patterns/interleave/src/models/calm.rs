@@ -3,46 +3,46 @@
 use std::cell::Cell;
 
 thread_local! {
-    /// Of the OS thread of the exploration, on which all tasks of a scenario run.
-    static CALM: Cell<bool> = const { Cell::new(false) };
+    /// All threads of a scenario run on one OS thread, so they share this flag.
+    static IS_CALM: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Runs a part of a scenario under one schedule alone: whoever runs goes on for as long as it can, and
-/// no choice is made. For what must be set up with threads of its own before it becomes interesting.
+/// Runs a part of a scenario under the default schedule only, in which a thread runs until it blocks.
+///
+/// Use it for setup that starts threads of its own, and that would multiply the schedules.
 ///
 /// ```
-/// use shuttle::{sync::Mutex, thread};
+/// use interleave::{sync::Mutex, thread};
 /// use std::sync::Arc;
 ///
 /// let race = || {
-///     let shared = Arc::new(Mutex::new(0));
-///     let other = shared.clone();
-///     let thread = thread::spawn(move || *other.lock().unwrap() += 1);
-///     *shared.lock().unwrap() += 1;
+///     let counter = Arc::new(Mutex::new(0));
+///     let shared = Arc::clone(&counter);
+///     let thread = thread::spawn(move || *shared.lock().unwrap() += 1);
+///     *counter.lock().unwrap() += 1;
 ///     thread.join().unwrap();
 /// };
 /// assert!(interleave::holds(2, race) > 1);
 /// assert_eq!(interleave::holds(2, move || interleave::calm(race)), 1);
 /// ```
 pub fn calm<R>(setup: impl FnOnce() -> R) -> R {
-    let _end = End(CALM.replace(true));
+    let _restore = Restore(IS_CALM.replace(true));
     setup()
 }
 
-/// Also when it panics.
-struct End(bool);
+/// Restores the flag, even if the setup panics.
+struct Restore(bool);
 
-impl Drop for End {
+impl Drop for Restore {
     fn drop(&mut self) {
-        CALM.set(self.0);
+        IS_CALM.set(self.0);
     }
 }
 
 pub(crate) fn is_calm() -> bool {
-    CALM.get()
+    IS_CALM.get()
 }
 
-/// A run begins.
-pub(crate) fn end() {
-    CALM.set(false);
+pub(super) fn reset() {
+    IS_CALM.set(false);
 }

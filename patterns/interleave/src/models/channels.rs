@@ -1,7 +1,7 @@
-//! Channels that the explorer can look into, with the methods of crossbeam's and flume's.
+//! Channels with the API of crossbeam and flume.
 //!
-//! One without room, whose sender meets its receiver, is here for its end alone: code that waits for
-//! the end of all senders needs no more, and nothing can be sent through it.
+//! Nothing can be sent through a channel with a capacity of zero. It can only be used to wait until
+//! all senders are gone.
 
 use std::collections::VecDeque;
 use std::future::poll_fn;
@@ -14,90 +14,91 @@ pub use crossbeam_channel::{RecvError, RecvTimeoutError, SendError, TryRecvError
 use shuttle::future::block_on;
 
 use super::clock::Instant;
-use super::{Iter, Receives, others_may_come_in, unparks_this_thread};
+use super::iter::{Iter, Receives};
+use super::turns::switch_point;
 
 struct State<T> {
     values: VecDeque<T>,
-    room: usize,
-    /// How many there are: receivers, senders.
+    capacity: usize,
+    /// The numbers of receivers and of senders.
     ends: [usize; 2],
-    /// To wake at the next change. They look again, so one too many does no harm.
-    asleep: Vec<Waker>,
+    /// The wakers to wake at the next change. Waking too many is harmless, because they check again.
+    wakers: Vec<Waker>,
 }
 
-/// An end of a channel. Each change of what it shares is one step, so a plain mutex guards it.
+/// One end of a channel. Every operation on it is a single step.
 pub struct End<T, const SENDS: bool>(Arc<Mutex<State<T>>>);
 
-/// The end into which values go.
+/// The sending end of a channel.
 pub type Sender<T> = End<T, true>;
 
-/// The end from which they come.
+/// The receiving end of a channel.
 pub type Receiver<T> = End<T, false>;
 
-/// A channel with room for so many values.
-pub fn bounded<T>(room: usize) -> (Sender<T>, Receiver<T>) {
-    let (values, asleep) = (VecDeque::new(), Vec::new());
-    let state = Arc::new(Mutex::new(State { values, room, ends: [1, 1], asleep }));
+/// Creates a channel that holds up to `capacity` messages.
+pub fn bounded<T>(capacity: usize) -> (Sender<T>, Receiver<T>) {
+    let state = State { values: VecDeque::new(), capacity, ends: [1, 1], wakers: Vec::new() };
+    let state = Arc::new(Mutex::new(state));
     (End(Arc::clone(&state)), End(state))
 }
 
-/// A channel that is never full.
+/// Creates a channel that is never full.
 pub fn unbounded<T>() -> (Sender<T>, Receiver<T>) {
     bounded(usize::MAX)
 }
 
-/// Ends a change.
+/// Unlocks the state after a change, and wakes all waiters.
 fn wake<T>(mut state: MutexGuard<'_, State<T>>) {
-    let asleep = mem::take(&mut state.asleep);
+    let wakers = mem::take(&mut state.wakers);
     drop(state);
-    asleep.into_iter().for_each(Waker::wake);
+    wakers.into_iter().for_each(Waker::wake);
 }
 
 impl<T, const SENDS: bool> End<T, SENDS> {
-    /// How many values wait for a receiver.
+    /// Returns the number of queued messages.
     pub fn len(&self) -> usize {
         self.state().values.len()
     }
 
-    /// Whether none does.
+    /// Returns whether no message is queued.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
     fn state(&self) -> MutexGuard<'_, State<T>> {
-        others_may_come_in();
+        switch_point();
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl<T> Sender<T> {
-    /// Does not wait.
+    /// Sends without blocking.
     ///
     /// # Errors
     ///
-    /// When there is no room, and when no receiver is left.
+    /// Fails if the channel is full or all receivers are gone.
     pub fn try_send(&self, value: T) -> Result<(), TrySendError<T>> {
         self.offer(value, None)
     }
 
-    /// Waits while it is full.
+    /// Sends a message, and blocks while the channel is full.
     ///
     /// # Errors
     ///
-    /// When no receiver is left.
+    /// Fails if all receivers are gone.
     pub fn send(&self, value: T) -> Result<(), SendError<T>> {
         block_on(self.send_async(value))
     }
 
-    /// [`send`](Self::send) for a task.
+    /// The async version of [`send`](Self::send).
     ///
     /// # Errors
     ///
-    /// When no receiver is left.
+    /// Fails if all receivers are gone.
     pub async fn send_async(&self, value: T) -> Result<(), SendError<T>> {
         let mut waiting = Some(value);
         poll_fn(|context| {
-            let value = waiting.take().expect("nobody polls it once it has ended");
+            let value = waiting.take().expect("it is not polled after completion");
             match self.offer(value, Some(context.waker())) {
                 Ok(()) => Poll::Ready(Ok(())),
                 Err(TrySendError::Disconnected(value)) => Poll::Ready(Err(SendError(value))),
@@ -110,15 +111,15 @@ impl<T> Sender<T> {
         .await
     }
 
-    /// If it is full, `waker` is woken when another try is worth it.
+    /// Tries to send. If the channel is full, `waker` is woken at its next change.
     fn offer(&self, value: T, waker: Option<&Waker>) -> Result<(), TrySendError<T>> {
         let mut state = self.state();
         if state.ends[0] == 0 {
             return Err(TrySendError::Disconnected(value));
         }
-        assert!(state.room > 0, "a model without room hands nothing over; give it room");
-        if state.values.len() >= state.room {
-            state.asleep.extend(waker.cloned());
+        assert!(state.capacity > 0, "the checker cannot send with a capacity of zero; use one");
+        if state.values.len() >= state.capacity {
+            state.wakers.extend(waker.cloned());
             return Err(TrySendError::Full(value));
         }
         state.values.push_back(value);
@@ -128,74 +129,72 @@ impl<T> Sender<T> {
 }
 
 impl<T> Receiver<T> {
-    /// Does not wait.
+    /// Receives without blocking.
     ///
     /// # Errors
     ///
-    /// When there is no value now, and when there will be none.
+    /// Fails if the channel is empty.
     pub fn try_recv(&self) -> Result<T, TryRecvError> {
-        let received = self.look(None).ok_or(TryRecvError::Empty)?;
+        let received = self.take(None).ok_or(TryRecvError::Empty)?;
         received.map_err(|_| TryRecvError::Disconnected)
     }
 
-    /// Waits for a value.
+    /// Blocks until a message arrives.
     ///
     /// # Errors
     ///
-    /// When there is none, and no sender is left.
+    /// Fails if the channel is empty and all senders are gone.
     pub fn recv(&self) -> Result<T, RecvError> {
         block_on(self.recv_async())
     }
 
-    /// [`recv`](Self::recv) for a task.
+    /// The async version of [`recv`](Self::recv).
     ///
     /// # Errors
     ///
-    /// When there is none, and no sender is left.
+    /// Fails if the channel is empty and all senders are gone.
     pub async fn recv_async(&self) -> Result<T, RecvError> {
-        poll_fn(|context| self.look(Some(context.waker())).map_or(Poll::Pending, Poll::Ready)).await
+        poll_fn(|context| self.take(Some(context.waker())).map_or(Poll::Pending, Poll::Ready)).await
     }
 
-    /// Waits for a value until the clock was advanced by so much.
+    /// Blocks until a message arrives or the timeout expires. The timeout does not move the clock, so
+    /// the scenario has to [`advance`](super::clock::advance) it.
     ///
     /// # Errors
     ///
-    /// When no sender is left, and when the time is up.
+    /// Fails if the timeout expires, or if the channel is empty and all senders are gone.
     pub fn recv_timeout(&self, timeout: Duration) -> Result<T, RecvTimeoutError> {
         let deadline = Instant::now().checked_add(timeout);
-        block_on(poll_fn(|context| match self.look(Some(context.waker())) {
+        block_on(poll_fn(|context| match self.take(Some(context.waker())) {
             Some(received) => Poll::Ready(received.map_err(|_| RecvTimeoutError::Disconnected)),
-            None if deadline.is_some_and(|it| it.is_due_or(context.waker().clone())) => {
+            None if deadline
+                .is_some_and(|deadline| deadline.is_due_or(context.waker().clone())) =>
+            {
                 Poll::Ready(Err(RecvTimeoutError::Timeout))
             }
             None => Poll::Pending,
         }))
     }
 
-    /// Waits for each value, until no sender is left.
+    /// Returns an iterator that blocks for each message, until all senders are gone.
     pub fn iter(&self) -> Iter<&Self> {
         Iter(self)
     }
 
-    /// Those that are there, until there are none.
+    /// Returns an iterator that ends when the channel is empty.
     pub fn try_iter(&self) -> impl Iterator<Item = T> + '_ {
         iter::from_fn(|| self.try_recv().ok())
     }
 
-    /// A value, or that there will be none, or the caller is unparked to look again: for a select.
-    pub fn look_or_wakes(&self) -> Option<Result<T, RecvError>> {
-        self.look(Some(&unparks_this_thread()))
-    }
-
-    /// The same for whoever has a waker.
-    fn look(&self, waker: Option<&Waker>) -> Option<Result<T, RecvError>> {
+    /// Returns `None` if the channel is empty, and then wakes `waker` at its next change.
+    fn take(&self, waker: Option<&Waker>) -> Option<Result<T, RecvError>> {
         let mut state = self.state();
-        let never = (state.ends[1] == 0).then_some(Err(RecvError));
-        let received = state.values.pop_front().map(Ok).or(never);
+        let disconnected = (state.ends[1] == 0).then_some(Err(RecvError));
+        let received = state.values.pop_front().map(Ok).or(disconnected);
         if received.is_some() {
             wake(state);
         } else {
-            state.asleep.extend(waker.cloned());
+            state.wakers.extend(waker.cloned());
         }
         received
     }
@@ -234,7 +233,7 @@ impl<T, const SENDS: bool> Clone for End<T, SENDS> {
     }
 }
 
-/// Values stay until both ends are gone. The real ones drop them sooner, which nobody promises.
+/// Queued messages stay until both ends are gone. The real channels may drop them sooner.
 impl<T, const SENDS: bool> Drop for End<T, SENDS> {
     fn drop(&mut self) {
         let mut state = self.state();

@@ -1,122 +1,161 @@
-//! A clock that moves when a scenario says so.
+//! The simulated clock. It jumps to the next deadline when all threads are waiting.
 
 use std::mem;
 use std::ops::{Add, AddAssign, Sub, SubAssign};
-use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
-use std::task::Waker;
+use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
+use std::task::{Wake, Waker};
 use std::time::Duration;
 
 use shuttle::current::context_switches;
 
-use super::{turns, unparks_this_thread};
+use super::turns;
+
+/// The time at the start of a scenario. It is not zero, because some code subtracts from `now()`.
+const START: Duration = Duration::from_secs(1 << 25);
 
 struct Clock {
     now: Duration,
-    /// Who is to be woken, and when; never a moment that has come.
-    asleep: Vec<(Duration, Waker)>,
-    /// The step in which a sleeper last let time pass.
-    moved: usize,
+    /// The wakers to wake, with their deadlines. All of those are in the future.
+    timers: Vec<(Duration, Waker)>,
+    /// The step in which a waiting thread last advanced the clock.
+    advanced_in: usize,
+    is_paused: bool,
 }
 
-/// A scenario begins so long after the first moment, because some look back from its beginning.
-const BEGIN: Duration = Duration::from_secs(1 << 25);
-
 shuttle::lazy_static! {
-    // It is looked at in one step, so a plain mutex guards it.
-    static ref CLOCK: Mutex<Clock> = Mutex::new(Clock { now: BEGIN, asleep: Vec::new(), moved: 0 });
+    // This is std's mutex, so reading the clock is not a switch point.
+    static ref CLOCK: Mutex<Clock> =
+        Mutex::new(Clock { now: START, timers: Vec::new(), advanced_in: 0, is_paused: false });
 }
 
 fn clock() -> MutexGuard<'static, Clock> {
     CLOCK.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Time passes, and wakes whoever waited for it.
+/// Advances the clock, and wakes the threads and tasks whose deadlines have come.
 pub fn advance(by: Duration) {
     let mut clock = clock();
     clock.now += by;
     let now = clock.now;
-    let due: Vec<_> = clock.asleep.extract_if(.., |(until, _)| *until <= now).collect();
+    let due: Vec<_> = clock.timers.extract_if(.., |(deadline, _)| *deadline <= now).collect();
     drop(clock);
-    turns::is_now(Instant(now));
+    turns::expire(now);
     for (_, waker) in due {
         waker.wake();
     }
 }
 
-/// Time passes up to the next moment that somebody waits for, and no further than `until`. Only once in a
-/// step: a task may sleep in several ways, and the first that is over must see it.
-pub(super) fn advance_towards(until: Instant) {
+/// Makes the timeouts of `parking_lot`'s `Condvar` expire only through [`advance`], for the rest of
+/// the run. This keeps a thread that wakes periodically from multiplying the schedules.
+pub fn pause() {
+    clock().is_paused = true;
+}
+
+pub(super) fn is_paused() -> bool {
+    clock().is_paused
+}
+
+/// Blocks until `is_done` returns true or the deadline has come, and returns whether it is done.
+///
+/// Time passes when all other threads are waiting too. Under adversarial rules it can pass sooner,
+/// which counts as a preemption.
+pub(crate) fn wait_until(deadline: Instant, mut is_done: impl FnMut() -> bool) -> bool {
+    let mut done = is_done();
+    while !done && Instant::now() < deadline {
+        let may_advance = turns::wait(Some(deadline.0));
+        done = is_done();
+        if !done && may_advance {
+            advance_towards(deadline);
+        }
+    }
+    turns::stop_checking();
+    done
+}
+
+/// Advances the clock to the next deadline of any thread, but not beyond `limit`.
+///
+/// It does so at most once per step. A task may poll several timers in one step, and has to notice
+/// the first before the second expires.
+pub(super) fn advance_towards(limit: Instant) {
     let mut clock = clock();
     let step = context_switches();
-    if mem::replace(&mut clock.moved, step) == step {
+    let previous_step = mem::replace(&mut clock.advanced_in, step);
+    if previous_step == step {
         return;
     }
-    let moments = clock.asleep.iter().map(|(moment, _)| *moment);
-    let until = turns::next_deadline().map_or(until, |next| next.min(until));
-    let next = moments.fold(until.0, Duration::min);
+    let deadlines = clock.timers.iter().map(|(deadline, _)| *deadline);
+    let next = deadlines.chain(turns::next_deadline()).fold(limit.0, Duration::min);
     let by = next.saturating_sub(clock.now);
     drop(clock);
     advance(by);
 }
 
-/// A moment, in the place of std's.
+/// Returns a waker that unparks the current thread.
+pub(super) fn unparker() -> Waker {
+    struct Unparker(shuttle::thread::Thread);
+
+    impl Wake for Unparker {
+        fn wake(self: Arc<Self>) {
+            self.0.unpark();
+        }
+    }
+
+    Waker::from(Arc::new(Unparker(shuttle::thread::current())))
+}
+
+/// A point in simulated time, which replaces [`std::time::Instant`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Instant(Duration);
 
 impl Instant {
-    /// What a time-out of `Duration::MAX` leads to.
+    /// The deadline for a timeout of `Duration::MAX`.
     pub(super) const NEVER: Self = Self(Duration::MAX);
 
-    /// This moment. Outside a scenario it is the real one.
+    /// Returns the current time. Outside a scenario it follows the real clock.
     pub fn now() -> Self {
-        static START: LazyLock<std::time::Instant> = LazyLock::new(std::time::Instant::now);
+        static FIRST_CALL: LazyLock<std::time::Instant> = LazyLock::new(std::time::Instant::now);
         if shuttle::current::try_get_current_task().is_none() {
-            return Self(BEGIN + START.elapsed());
+            return Self(START + FIRST_CALL.elapsed());
         }
         Self(clock().now)
     }
 
-    /// The time since then.
+    /// Returns the time that has passed since this instant.
     pub fn elapsed(&self) -> Duration {
         Self::now().saturating_duration_since(*self)
     }
 
-    /// The time from then to this moment; none if it is the later one.
-    pub fn saturating_duration_since(self, then: Self) -> Duration {
-        self.0.saturating_sub(then.0)
+    /// Returns the time from `earlier` to this instant, or zero if that is negative.
+    pub fn saturating_duration_since(&self, earlier: Self) -> Duration {
+        self.0.saturating_sub(earlier.0)
     }
 
-    /// The same, as with the real ones.
-    pub fn duration_since(self, then: Self) -> Duration {
-        self.saturating_duration_since(then)
+    /// Returns the same as [`saturating_duration_since`](Self::saturating_duration_since).
+    pub fn duration_since(&self, earlier: Self) -> Duration {
+        self.saturating_duration_since(earlier)
     }
 
-    /// A later moment, if time goes so far.
-    pub fn checked_add(self, time: Duration) -> Option<Self> {
-        self.0.checked_add(time).map(Self)
+    /// Returns the time from `earlier` to this instant, or `None` if that is negative.
+    pub fn checked_duration_since(&self, earlier: Self) -> Option<Duration> {
+        self.0.checked_sub(earlier.0)
     }
 
-    /// An earlier moment, if there was one.
-    pub fn checked_sub(self, time: Duration) -> Option<Self> {
-        self.0.checked_sub(time).map(Self)
+    /// Returns a later instant, or `None` on overflow.
+    pub fn checked_add(&self, duration: Duration) -> Option<Self> {
+        self.0.checked_add(duration).map(Self)
     }
 
-    /// The time from then to this moment, unless it is the later one.
-    pub fn checked_duration_since(self, then: Self) -> Option<Duration> {
-        self.0.checked_sub(then.0)
+    /// Returns an earlier instant, or `None` on overflow.
+    pub fn checked_sub(&self, duration: Duration) -> Option<Self> {
+        self.0.checked_sub(duration).map(Self)
     }
 
-    /// Whether it has come; if not, the caller is unparked when it comes.
-    pub fn is_due_or_wakes(self) -> bool {
-        self.is_due_or(unparks_this_thread())
-    }
-
-    /// Whether it has come; if not, this is woken when it comes.
-    pub(super) fn is_due_or(self, wakes: Waker) -> bool {
+    /// Returns whether this instant has come. If not, `waker` is woken when it does.
+    pub(super) fn is_due_or(self, waker: Waker) -> bool {
         let mut clock = clock();
         let is_due = self.0 <= clock.now;
         if !is_due {
-            clock.asleep.push((self.0, wakes));
+            clock.timers.push((self.0, waker));
         }
         is_due
     }
@@ -125,35 +164,35 @@ impl Instant {
 impl Add<Duration> for Instant {
     type Output = Self;
 
-    fn add(self, time: Duration) -> Self {
-        Self(self.0.saturating_add(time))
+    fn add(self, duration: Duration) -> Self {
+        Self(self.0.saturating_add(duration))
     }
 }
 
 impl AddAssign<Duration> for Instant {
-    fn add_assign(&mut self, time: Duration) {
-        *self = *self + time;
+    fn add_assign(&mut self, duration: Duration) {
+        *self = *self + duration;
     }
 }
 
 impl Sub<Duration> for Instant {
     type Output = Self;
 
-    fn sub(self, time: Duration) -> Self {
-        self.checked_sub(time).expect("there was such a moment")
+    fn sub(self, duration: Duration) -> Self {
+        self.checked_sub(duration).expect("overflow when subtracting duration from instant")
     }
 }
 
 impl SubAssign<Duration> for Instant {
-    fn sub_assign(&mut self, time: Duration) {
-        *self = *self - time;
+    fn sub_assign(&mut self, duration: Duration) {
+        *self = *self - duration;
     }
 }
 
 impl Sub for Instant {
     type Output = Duration;
 
-    fn sub(self, then: Self) -> Duration {
-        self.saturating_duration_since(then)
+    fn sub(self, earlier: Self) -> Duration {
+        self.saturating_duration_since(earlier)
     }
 }

@@ -1,53 +1,57 @@
-//! `std::sync::Condvar`, whose waits may time out.
+//! `std::sync::Condvar`, with timeouts that use the simulated clock.
 
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, LockResult, PoisonError};
+use std::mem;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::{LockResult, PoisonError};
 use std::time::Duration;
 
 use shuttle::sync as checker;
 
-use super::clock::Instant;
+use super::clock::{Instant, wait_until};
 use super::locks::MutexGuard;
 use super::sync::WaitTimeoutResult;
 use super::thread::idle;
-use super::turns::wait_until;
+use super::turns;
+use crate::record::{Action, record};
 
-/// As `std::sync::Condvar`. Shuttle's serves those who wait without a time-out, and is woken first.
+/// The checker's [`std::sync::Condvar`]. `notify_one` prefers a thread that waits without a timeout.
 #[derive(Debug, Default)]
 pub struct Condvar {
-    patient: checker::Condvar,
-    /// How many of them nobody has woken.
-    asleep: AtomicUsize,
-    /// Those with a time-out: whether they were woken. Each change is one step, so a plain mutex guards it.
-    timed: std::sync::Mutex<Vec<Arc<AtomicBool>>>,
+    untimed: checker::Condvar,
+    /// The number of threads that wait on `untimed` and have not been notified.
+    untimed_count: AtomicUsize,
+    /// The threads that wait with a timeout and have not been notified. This is std's mutex, which
+    /// adds no switch points.
+    timed: std::sync::Mutex<Vec<usize>>,
 }
 
 impl Condvar {
-    /// Nobody waits.
+    /// Creates a condition variable.
     #[track_caller]
     pub const fn new() -> Self {
         let timed = std::sync::Mutex::new(Vec::new());
-        Self { patient: checker::Condvar::new(), asleep: AtomicUsize::new(0), timed }
+        Self { untimed: checker::Condvar::new(), untimed_count: AtomicUsize::new(0), timed }
     }
 
-    /// Waits until it is woken.
+    /// Blocks until the thread is notified.
     ///
     /// # Errors
     ///
-    /// When the mutex is poisoned.
+    /// Fails if the mutex is poisoned.
     pub fn wait<'a, T>(&self, mut guard: MutexGuard<'a, T>) -> LockResult<MutexGuard<'a, T>> {
         let mutex = guard.mutex;
         let inner = guard.guard.take().expect("it is locked");
-        self.asleep.fetch_add(1, Relaxed);
-        let inner = idle(|| self.patient.wait(inner));
+        self.untimed_count.fetch_add(1, Relaxed);
+        record(Action::Unlocks(mutex.address()));
+        let inner = idle(|| self.untimed.wait(inner));
         mutex.guard(inner.unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Waits while the condition holds.
+    /// Blocks while the condition is true.
     ///
     /// # Errors
     ///
-    /// When the mutex is poisoned.
+    /// Fails if the mutex is poisoned.
     pub fn wait_while<'a, T>(
         &self,
         mut guard: MutexGuard<'a, T>,
@@ -59,22 +63,23 @@ impl Condvar {
         Ok(guard)
     }
 
-    /// Waits until it is woken, or the time is up.
+    /// Blocks until the thread is notified or the timeout has expired.
     ///
     /// # Errors
     ///
-    /// When the mutex is poisoned.
+    /// Fails if the mutex is poisoned.
     pub fn wait_timeout<'a, T>(
         &self,
         mut guard: MutexGuard<'a, T>,
-        time: Duration,
+        timeout: Duration,
     ) -> LockResult<(MutexGuard<'a, T>, WaitTimeoutResult)> {
-        let deadline = Instant::now() + time;
-        let (mutex, is_woken) = (guard.mutex, Arc::new(AtomicBool::new(false)));
-        self.timed().push(Arc::clone(&is_woken));
+        let deadline = Instant::now() + timeout;
+        let mutex = guard.mutex;
+        let me = usize::from(shuttle::current::me());
+        self.timed().push(me);
         guard.unlock();
-        let was_woken = idle(|| wait_until(deadline, || is_woken.load(Relaxed)));
-        self.timed().retain(|other| !Arc::ptr_eq(other, &is_woken));
+        let was_woken = idle(|| wait_until(deadline, || !self.timed().contains(&me)));
+        self.timed().retain(|thread| *thread != me);
         let result = WaitTimeoutResult(!was_woken);
         match mutex.lock() {
             Ok(guard) => Ok((guard, result)),
@@ -82,18 +87,18 @@ impl Condvar {
         }
     }
 
-    /// Waits while the condition holds, and no longer than this.
+    /// Blocks while the condition is true, until the timeout has expired.
     ///
     /// # Errors
     ///
-    /// When the mutex is poisoned.
+    /// Fails if the mutex is poisoned.
     pub fn wait_timeout_while<'a, T>(
         &self,
         mut guard: MutexGuard<'a, T>,
-        time: Duration,
+        timeout: Duration,
         mut condition: impl FnMut(&mut T) -> bool,
     ) -> LockResult<(MutexGuard<'a, T>, WaitTimeoutResult)> {
-        let deadline = Instant::now() + time;
+        let deadline = Instant::now() + timeout;
         loop {
             if !condition(&mut guard) {
                 return Ok((guard, WaitTimeoutResult(false)));
@@ -106,25 +111,25 @@ impl Condvar {
         }
     }
 
-    fn timed(&self) -> std::sync::MutexGuard<'_, Vec<Arc<AtomicBool>>> {
+    fn timed(&self) -> std::sync::MutexGuard<'_, Vec<usize>> {
         self.timed.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Wakes one who waits.
+    /// Wakes one waiting thread.
     pub fn notify_one(&self) {
-        self.patient.notify_one();
-        if self.asleep.fetch_update(Relaxed, Relaxed, |count| count.checked_sub(1)).is_ok() {
-            return;
-        }
-        if let Some(is_woken) = self.timed().iter().find(|is_woken| !is_woken.load(Relaxed)) {
-            is_woken.store(true, Relaxed);
+        self.untimed.notify_one();
+        let mut timed = self.timed();
+        if self.untimed_count.load(Relaxed) > 0 {
+            self.untimed_count.fetch_sub(1, Relaxed);
+        } else if !timed.is_empty() {
+            turns::wake(timed.remove(0));
         }
     }
 
-    /// Wakes all who wait.
+    /// Wakes all waiting threads.
     pub fn notify_all(&self) {
-        self.patient.notify_all();
-        self.asleep.store(0, Relaxed);
-        self.timed().iter().for_each(|is_woken| is_woken.store(true, Relaxed));
+        self.untimed.notify_all();
+        self.untimed_count.store(0, Relaxed);
+        mem::take(&mut *self.timed()).into_iter().for_each(turns::wake);
     }
 }

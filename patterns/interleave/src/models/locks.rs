@@ -1,5 +1,5 @@
-//! `std::sync::Mutex`: shuttle's, where only its own thread poisons it, and others may come in after an
-//! unlock.
+//! `std::sync::Mutex`. It wraps shuttle's, so that only a panic of the thread that holds it poisons
+//! it, and so that there is a switch point after an unlock.
 
 use std::cell::Cell;
 use std::fmt;
@@ -11,53 +11,52 @@ use std::sync::{LockResult, PoisonError, TryLockError, TryLockResult};
 use shuttle::sync as checker;
 
 use super::calm::calm;
-use super::others_may_come_in;
 use super::panics::panicking;
-use crate::record::{self, What};
+use super::turns::switch_point;
+use crate::record::{Action, record};
 
 thread_local! {
-    /// Whether somebody tries a lock, now or later in the run. Who only waits for one cannot tell whether it
-    /// came before an unlock or after it.
-    static ARE_TRIED: Cell<bool> = const { Cell::new(false) };
+    /// Whether there is also a switch point before an unlock. Only `try_lock` can observe it, so the
+    /// first call of that sets the flag, and the search then starts again with it.
+    static PREEMPTS_UNLOCK: Cell<bool> = const { Cell::new(false) };
 }
 
-/// A run begins, in which locks are tried as far as is known.
-pub(crate) fn start(are_tried: bool) {
-    ARE_TRIED.set(are_tried);
+pub(super) fn reset(preempts_unlock: bool) {
+    PREEMPTS_UNLOCK.set(preempts_unlock);
 }
 
-pub(crate) fn are_tried() -> bool {
-    ARE_TRIED.get()
+pub(crate) fn preempts_unlock() -> bool {
+    PREEMPTS_UNLOCK.get()
 }
 
-/// As `std::sync::Mutex`.
+/// The checker's [`std::sync::Mutex`].
 #[derive(Default)]
 pub struct Mutex<T: ?Sized> {
     is_poisoned: AtomicBool,
     inner: checker::Mutex<T>,
 }
 
-/// Unlocks when it is dropped.
+/// The checker's [`std::sync::MutexGuard`].
 #[must_use]
 pub struct MutexGuard<'a, T: ?Sized> {
     pub(super) mutex: &'a Mutex<T>,
     was_panicking: bool,
-    /// None while its condition is waited for.
+    /// This is `None` while the thread waits on a `Condvar`.
     pub(super) guard: Option<checker::MutexGuard<'a, T>>,
 }
 
 impl<T> Mutex<T> {
-    /// Unlocked.
+    /// Creates an unlocked mutex.
     #[track_caller]
     pub const fn new(value: T) -> Self {
         Self { is_poisoned: AtomicBool::new(false), inner: checker::Mutex::new(value) }
     }
 
-    /// What it guarded.
+    /// Returns the value.
     ///
     /// # Errors
     ///
-    /// When it is poisoned.
+    /// Fails if the mutex is poisoned.
     pub fn into_inner(self) -> LockResult<T> {
         let value = self.inner.into_inner().unwrap_or_else(PoisonError::into_inner);
         if self.is_poisoned.into_inner() { Err(PoisonError::new(value)) } else { Ok(value) }
@@ -65,23 +64,23 @@ impl<T> Mutex<T> {
 }
 
 impl<T: ?Sized> Mutex<T> {
-    /// Waits for the lock.
+    /// Blocks until it has the lock.
     ///
     /// # Errors
     ///
-    /// When it is poisoned: a thread panicked while it had the lock.
+    /// Fails if the mutex is poisoned.
     pub fn lock(&self) -> LockResult<MutexGuard<'_, T>> {
-        record::tell(What::Waits(Some(self.address())));
+        record(Action::WaitsForLock(self.address()));
         self.guard(self.inner.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Does not wait.
+    /// Locks the mutex without blocking.
     ///
     /// # Errors
     ///
-    /// When it is locked, or poisoned.
+    /// Fails if the mutex is locked or poisoned.
     pub fn try_lock(&self) -> TryLockResult<MutexGuard<'_, T>> {
-        ARE_TRIED.set(true);
+        PREEMPTS_UNLOCK.set(true);
         let guard = match self.inner.try_lock() {
             Ok(guard) => guard,
             Err(TryLockError::Poisoned(poison)) => poison.into_inner(),
@@ -94,31 +93,31 @@ impl<T: ?Sized> Mutex<T> {
         &'a self,
         guard: checker::MutexGuard<'a, T>,
     ) -> LockResult<MutexGuard<'a, T>> {
-        record::tell(What::Takes(self.address()));
+        record(Action::Locks(self.address()));
         let guard = MutexGuard { mutex: self, was_panicking: panicking(), guard: Some(guard) };
         if self.is_poisoned() { Err(PoisonError::new(guard)) } else { Ok(guard) }
     }
 
-    /// Its name in a story.
-    fn address(&self) -> usize {
+    /// Identifies the mutex in the log.
+    pub(super) fn address(&self) -> usize {
         ptr::from_ref(&self.is_poisoned).addr()
     }
 
-    /// Whether a thread panicked while it had the lock.
+    /// Returns whether a thread has panicked while it held the lock.
     pub fn is_poisoned(&self) -> bool {
         self.is_poisoned.load(Relaxed)
     }
 
-    /// Forgets that.
+    /// Marks the mutex as not poisoned.
     pub fn clear_poison(&self) {
         self.is_poisoned.store(false, Relaxed);
     }
 
-    /// Nobody else can have it.
+    /// Returns the value without locking.
     ///
     /// # Errors
     ///
-    /// When it is poisoned.
+    /// Fails if the mutex is poisoned.
     pub fn get_mut(&mut self) -> LockResult<&mut T> {
         let value = self.inner.get_mut().unwrap_or_else(PoisonError::into_inner);
         if *self.is_poisoned.get_mut() { Err(PoisonError::new(value)) } else { Ok(value) }
@@ -138,16 +137,18 @@ impl<T: ?Sized + fmt::Debug> fmt::Debug for Mutex<T> {
 }
 
 impl<T: ?Sized> MutexGuard<'_, T> {
-    /// Unlocks, for whoever lets others come in by waiting.
+    /// Unlocks without a switch point afterwards, for a caller that is about to block.
     pub(super) fn unlock(&mut self) {
         if let Some(guard) = self.guard.take() {
             if !self.was_panicking && panicking() {
                 self.mutex.is_poisoned.store(true, Relaxed);
             }
-            if are_tried() {
-                return drop(guard); // shuttle lets others come in before it unlocks
+            if preempts_unlock() {
+                drop(guard); // Shuttle has a switch point before it unlocks.
+            } else {
+                calm(|| drop(guard));
             }
-            calm(|| drop(guard));
+            record(Action::Unlocks(self.mutex.address()));
         }
     }
 }
@@ -156,7 +157,7 @@ impl<T: ?Sized> Drop for MutexGuard<'_, T> {
     fn drop(&mut self) {
         if self.guard.is_some() {
             self.unlock();
-            others_may_come_in();
+            switch_point();
         }
     }
 }
@@ -184,52 +185,5 @@ impl<T: ?Sized + fmt::Debug> fmt::Debug for MutexGuard<'_, T> {
 impl<T: ?Sized + fmt::Display> fmt::Display for MutexGuard<'_, T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(&**self, f)
-    }
-}
-
-/// Shuttle's lock for many readers or one writer, with the surface of std's or of `parking_lot`'s.
-#[derive(Debug, Default)]
-pub struct Shared<T: ?Sized, const HAS_POISON: bool>(pub(super) checker::RwLock<T>);
-
-/// As `std::sync::RwLock`, with the one method that shuttle's lacks.
-pub type RwLock<T> = Shared<T, true>;
-
-impl<T, const HAS_POISON: bool> Shared<T, HAS_POISON> {
-    /// Unlocked.
-    #[track_caller]
-    pub const fn new(value: T) -> Self {
-        Self(checker::RwLock::new(value))
-    }
-}
-
-impl<T> RwLock<T> {
-    /// What it guarded.
-    ///
-    /// # Errors
-    ///
-    /// When it is poisoned.
-    pub fn into_inner(self) -> LockResult<T> {
-        self.0.into_inner()
-    }
-}
-
-impl<T: ?Sized> RwLock<T> {
-    /// Whether a thread panicked while it wrote. Of a lock that somebody has this is not known, and no.
-    pub fn is_poisoned(&self) -> bool {
-        calm(|| matches!(self.0.try_read(), Err(TryLockError::Poisoned(_))))
-    }
-}
-
-impl<T: ?Sized> Deref for RwLock<T> {
-    type Target = checker::RwLock<T>;
-
-    fn deref(&self) -> &Self::Target {
-        &self.0
-    }
-}
-
-impl<T: ?Sized> DerefMut for RwLock<T> {
-    fn deref_mut(&mut self) -> &mut Self::Target {
-        &mut self.0
     }
 }

@@ -8,10 +8,9 @@ pub use std::sync::mpsc::{RecvError, RecvTimeoutError, SendError, TryRecvError, 
 
 use shuttle::sync::mpsc;
 
-use super::clock::Instant;
+use super::clock::{Instant, wait_until};
+use super::iter::{Iter, Receives};
 use super::thread::idle;
-use super::turns::wait_until;
-use super::{Iter, Receives};
 
 /// A channel that is never full.
 pub fn channel<T>() -> (Sender<T>, Receiver<T>) {

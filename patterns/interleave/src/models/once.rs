@@ -5,7 +5,7 @@ use std::sync::{Mutex, PoisonError};
 
 use shuttle::sync::Once;
 
-use super::others_may_come_in;
+use super::turns::switch_point;
 
 /// As `std::sync::OnceLock`.
 #[derive(Debug)]
@@ -23,7 +23,7 @@ impl<T> OnceLock<T> {
 
     /// What is in it.
     pub fn get(&self) -> Option<&T> {
-        others_may_come_in();
+        switch_point();
         self.value.get()
     }
 

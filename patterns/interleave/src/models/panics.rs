@@ -1,27 +1,31 @@
-//! Panics belong to threads. All threads of a scenario share one of the system's, and so what std knows of
-//! panics is not enough.
+//! Tracks which thread of a scenario has panicked. They all share one OS thread, so std cannot tell.
 
 use std::any::Any;
 use std::cell::{Cell, RefCell};
-use std::io::{Write, stderr};
+use std::panic;
 use std::sync::Once;
-use std::{env, panic};
 
-use crate::explore::VARIABLE;
-use crate::record::{self, What};
+use crate::environment;
+use crate::record::{self, Action, Mode};
+
+/// The messages of the panics with which std aborts the process.
+const ABORTS: [&str; 2] =
+    ["panic in a destructor during cleanup", "panic in a function that cannot unwind"];
+
+struct Panic {
+    thread: Option<usize>,
+    message: String,
+}
 
 thread_local! {
     static ARE_ALLOWED: Cell<bool> = const { Cell::new(false) };
-    /// Who panicked, with the message.
-    static PANICKED: RefCell<Vec<(Option<usize>, String)>> = const { RefCell::new(Vec::new()) };
+    /// The panics of the current run.
+    static PANICS: RefCell<Vec<Panic>> = const { RefCell::new(Vec::new()) };
 }
 
-/// What ends the whole program.
-const ENDS: [&str; 2] =
-    ["panic in a destructor during cleanup", "panic in a function that cannot unwind"];
-
-/// From here on, a panic ends its thread and not the scenario, as in std: `join` returns it. Without this it
-/// is a failure, because a test whose threads panic unseen proves little.
+/// Makes a panic end only its own thread for the rest of the run, so that `join` returns it as in std.
+///
+/// By default a panic in any thread fails the scenario, because it might otherwise go unnoticed.
 ///
 /// ```
 /// extern crate interleave as std;
@@ -36,68 +40,66 @@ pub fn threads_may_panic() {
     ARE_ALLOWED.set(true);
 }
 
+/// Returns whether the current thread is unwinding, as [`std::thread::panicking`] does.
+pub fn panicking() -> bool {
+    std::thread::panicking()
+        && PANICS.with_borrow(|panics| panics.iter().any(|panic| panic.thread == current_thread()))
+}
+
 pub(super) fn are_allowed() -> bool {
     ARE_ALLOWED.get()
 }
 
-/// A run begins.
-pub(super) fn start() {
+pub(super) fn reset() {
     ARE_ALLOWED.set(false);
-    PANICKED.take();
+    PANICS.take();
 }
 
-fn task() -> Option<usize> {
-    shuttle::current::try_get_current_task().map(usize::from)
-}
-
-/// Whether this thread unwinds, and not another.
-pub fn panicking() -> bool {
-    std::thread::panicking()
-        && PANICKED.with_borrow(|panicked| panicked.iter().any(|it| it.0 == task()))
-}
-
-/// Keeps the panics of explorations off the terminal, and leaves all others as they were.
+/// Installs a panic hook that keeps the panics of a search off the terminal, and prints all others.
 ///
-/// Shuttle puts a hook in front of the process's own at its first run, which announces every panic
-/// as a failed task. So let it, once, and put ours in its place.
-pub(crate) fn quieten() {
+/// In its first run shuttle installs a hook of its own, which reports every panic as a failure. So
+/// this triggers that first, and then replaces the hook.
+pub(crate) fn install_hook() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
-        let before = panic::take_hook();
+        let original = panic::take_hook();
         shuttle::check_dfs(|| (), None);
         panic::set_hook(Box::new(move |info| {
-            let is_told = record::IS_TOLD.get();
-            if is_told.is_some() {
-                panics(text_of(info.payload()));
+            let mode = record::mode();
+            if mode != Mode::Outside {
+                remember(message_of(info.payload()));
             }
-            // Who asks for one schedule wants to hear it.
-            if is_told.is_none_or(|it| it && env::var_os(VARIABLE).is_some()) {
-                before(info);
+            if matches!(mode, Mode::Outside | Mode::Replaying) {
+                original(info);
             }
         }));
     });
 }
 
-/// If it is a panic that ends the whole program, this is the time to say why.
-fn panics(message: String) {
-    record::tell(What::Panics(message.clone()));
-    PANICKED.with_borrow_mut(|panicked| {
-        if ENDS.contains(&&*message) {
-            let messages: Vec<_> = panicked.iter().map(|it| format!("`{}`", it.1)).collect();
-            let told = format!(
-                "\nThe scenario ends this program, as it would end yours: {message}. The panics were: {}\n",
-                messages.join(", then ")
-            );
-            let _ = stderr().write_all(told.as_bytes()); // what is printed otherwise is lost
-        }
-        panicked.push((task(), message));
-    });
+/// Returns the message in the payload of a panic.
+pub(crate) fn message_of(payload: &(dyn Any + Send)) -> String {
+    let owned = payload.downcast_ref::<String>().map(String::as_str);
+    let text = owned.or_else(|| payload.downcast_ref::<&str>().copied());
+    text.unwrap_or("a panic whose payload is not text").to_owned()
 }
 
-/// The message of a panic, whatever it was raised with.
-pub(crate) fn text_of(payload: &(dyn Any + Send)) -> String {
-    let text = payload.downcast_ref::<String>().map(String::as_str);
-    text.or_else(|| payload.downcast_ref::<&str>().copied())
-        .unwrap_or("a panic whose payload is not text")
-        .to_owned()
+fn current_thread() -> Option<usize> {
+    shuttle::current::try_get_current_task().map(usize::from)
+}
+
+fn remember(message: String) {
+    record::record(Action::Panics(message.clone()));
+    PANICS.with_borrow_mut(|panics| {
+        // This is the last chance to explain an abort, because the earlier panics were not printed.
+        if ABORTS.contains(&message.as_str()) {
+            let earlier: Vec<_> =
+                panics.iter().map(|panic| format!("`{}`", panic.message)).collect();
+            environment::print(&format!(
+                "the scenario aborts the process, as it would without the checker: {message}. \
+                 The panics were: {}",
+                earlier.join(", then ")
+            ));
+        }
+        panics.push(Panic { thread: current_thread(), message });
+    });
 }

@@ -1,137 +1,191 @@
-//! Locks with the surface of `parking_lot`'s.
+//! Locks with the API of `parking_lot`.
 //!
-//! One thing is as in std and not as in `parking_lot`: a wait may end for no reason, at the price of a
-//! preemption. Whoever waits in a loop, as one should, is right in both.
+//! Unlike in `parking_lot`, a wait without a timeout may wake spuriously, which counts as a
+//! preemption. Code that waits in a loop is correct either way.
 
 use std::mem;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
-use std::sync::{PoisonError, TryLockError};
+use std::sync::{PoisonError, TryLockError, TryLockResult};
 use std::time::Duration;
 
-pub use shuttle::sync::{RwLockReadGuard, RwLockWriteGuard};
 use shuttle::thread::{Thread, ThreadId, current, park};
 
-use super::clock::Instant;
-use super::locks;
+use super::clock::{self, Instant};
 pub use super::locks::MutexGuard;
+pub use super::rwlock::{RwLockReadGuard, RwLockWriteGuard};
+use super::thread::idle;
+use super::{locks, rwlock, turns};
 
-/// A mutex without poison.
+/// A mutex without poisoning.
 #[derive(Debug, Default)]
 pub struct Mutex<T: ?Sized>(locks::Mutex<T>);
 
 impl<T> Mutex<T> {
-    /// Unlocked.
+    /// Creates an unlocked mutex.
     #[track_caller]
     pub const fn new(value: T) -> Self {
         Self(locks::Mutex::new(value))
     }
 
-    /// What it guarded.
+    /// Returns the value.
     pub fn into_inner(self) -> T {
         self.0.into_inner().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl<T: ?Sized> Mutex<T> {
-    /// Waits for the lock.
+    /// Blocks until it has the lock.
     pub fn lock(&self) -> MutexGuard<'_, T> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Does not wait.
+    /// Returns `None` instead of blocking.
     pub fn try_lock(&self) -> Option<MutexGuard<'_, T>> {
-        match self.0.try_lock() {
-            Ok(guard) => Some(guard),
-            Err(TryLockError::Poisoned(poison)) => Some(poison.into_inner()),
-            Err(TryLockError::WouldBlock) => None,
-        }
+        ignore_poison(self.0.try_lock())
     }
 
-    /// Nobody else can have it.
+    /// Returns the value without locking.
     pub fn get_mut(&mut self) -> &mut T {
         self.0.get_mut().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl<T> MutexGuard<'_, T> {
-    /// Does something while the lock is free.
-    pub fn unlocked<R>(this: &mut Self, meanwhile: impl FnOnce() -> R) -> R {
+    /// Unlocks the mutex, calls `work`, and locks it again.
+    pub fn unlocked<R>(this: &mut Self, work: impl FnOnce() -> R) -> R {
         this.unlock();
-        let result = catch_unwind(AssertUnwindSafe(meanwhile));
+        let result = catch_unwind(AssertUnwindSafe(work));
         *this = this.mutex.lock().unwrap_or_else(PoisonError::into_inner);
-        result.unwrap_or_else(|panic| resume_unwind(panic))
+        result.unwrap_or_else(|payload| resume_unwind(payload))
     }
 }
 
-/// A lock for many readers or one writer, without poison.
-pub type RwLock<T> = locks::Shared<T, false>;
+/// A lock for many readers or one writer, without poisoning.
+#[derive(Debug, Default)]
+pub struct RwLock<T: ?Sized>(rwlock::RwLock<T>);
+
+impl<T> RwLock<T> {
+    /// Creates an unlocked lock.
+    #[track_caller]
+    pub const fn new(value: T) -> Self {
+        Self(rwlock::RwLock::new(value))
+    }
+
+    /// Returns the value.
+    pub fn into_inner(self) -> T {
+        self.0.into_inner().unwrap_or_else(PoisonError::into_inner)
+    }
+}
 
 impl<T: ?Sized> RwLock<T> {
-    /// Waits until nobody writes.
+    /// Blocks until no thread writes or is waiting to write.
     pub fn read(&self) -> RwLockReadGuard<'_, T> {
         self.0.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Waits until it is alone.
+    /// Blocks until no other thread reads or writes.
     pub fn write(&self) -> RwLockWriteGuard<'_, T> {
         self.0.write().unwrap_or_else(PoisonError::into_inner)
     }
+
+    /// Returns `None` if [`read`](Self::read) would block.
+    pub fn try_read(&self) -> Option<RwLockReadGuard<'_, T>> {
+        ignore_poison(self.0.try_read())
+    }
+
+    /// Returns `None` if [`write`](Self::write) would block.
+    pub fn try_write(&self) -> Option<RwLockWriteGuard<'_, T>> {
+        ignore_poison(self.0.try_write())
+    }
+
+    /// Returns the value without locking.
+    pub fn get_mut(&mut self) -> &mut T {
+        self.0.get_mut().unwrap_or_else(PoisonError::into_inner)
+    }
 }
 
-/// Threads that wait for a change of what a mutex guards.
-#[derive(Debug, Default)]
-// Its list is looked at in one step, so a plain mutex guards it.
-pub struct Condvar(std::sync::Mutex<Vec<Thread>>);
+fn ignore_poison<G>(result: TryLockResult<G>) -> Option<G> {
+    match result {
+        Ok(guard) => Some(guard),
+        Err(TryLockError::Poisoned(poison)) => Some(poison.into_inner()),
+        Err(TryLockError::WouldBlock) => None,
+    }
+}
 
-/// How a wait with a time-out ended.
+/// Says whether a wait ended because of its timeout.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct WaitTimeoutResult(pub(super) bool);
 
 impl WaitTimeoutResult {
-    /// Whether nobody woke it before the time was up.
+    /// Returns whether the timeout expired before the thread was notified.
     pub fn timed_out(self) -> bool {
         self.0
     }
 }
 
+/// A condition variable.
+#[derive(Debug, Default)]
+pub struct Condvar {
+    /// The threads that have not been notified. This is std's mutex, which adds no switch points.
+    waiters: std::sync::Mutex<Vec<Waiter>>,
+}
+
+#[derive(Debug)]
+enum Waiter {
+    Parked(Thread),
+    /// The thread is in [`clock::wait_until`].
+    Timed(ThreadId),
+}
+
+impl Waiter {
+    fn id(&self) -> ThreadId {
+        match self {
+            Self::Parked(thread) => thread.id(),
+            Self::Timed(id) => *id,
+        }
+    }
+
+    fn wake(&self) {
+        match self {
+            Self::Parked(thread) => thread.unpark(),
+            Self::Timed(id) => turns::wake(usize::from(*id)),
+        }
+    }
+}
+
 impl Condvar {
-    /// Nobody waits.
-    pub fn new() -> Self {
-        Self::default()
+    /// Creates a condition variable.
+    pub const fn new() -> Self {
+        Self { waiters: std::sync::Mutex::new(Vec::new()) }
     }
 
-    fn asleep(&self) -> std::sync::MutexGuard<'_, Vec<Thread>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Whether it was woken by name, and not by the time.
-    fn sleep<T>(&self, guard: &mut MutexGuard<'_, T>, wait: fn()) -> bool {
-        let me: ThreadId = current().id();
-        self.asleep().push(current());
-        MutexGuard::unlocked(guard, wait);
-        let mut asleep = self.asleep();
-        let before = asleep.len();
-        asleep.retain(|thread| thread.id() != me);
-        asleep.len() == before
-    }
-
-    /// Waits until it is woken.
+    /// Blocks until the thread is notified.
     pub fn wait<T>(&self, guard: &mut MutexGuard<'_, T>) {
-        self.sleep(guard, park);
+        self.wait_as(Waiter::Parked(current()), guard, park);
     }
 
-    /// Waits until it is woken, or the clock was advanced so far.
+    /// Blocks until the thread is notified or the deadline has come.
     pub fn wait_until<T>(
         &self,
         guard: &mut MutexGuard<'_, T>,
         deadline: Instant,
     ) -> WaitTimeoutResult {
-        // Even if the time is up, others may come in.
-        let wait: fn() = if deadline.is_due_or_wakes() { || () } else { park };
-        WaitTimeoutResult(!self.sleep(guard, wait) && deadline <= Instant::now())
+        let me = current();
+        let id = me.id();
+        let was_notified = if deadline <= Instant::now() {
+            // Other threads can still take the lock in between.
+            self.wait_as(Waiter::Timed(id), guard, || ())
+        } else if clock::is_paused() {
+            deadline.is_due_or(clock::unparker());
+            self.wait_as(Waiter::Parked(me), guard, park)
+        } else {
+            let block = || _ = idle(|| clock::wait_until(deadline, || !self.is_waiting(id)));
+            self.wait_as(Waiter::Timed(id), guard, block)
+        };
+        WaitTimeoutResult(!was_notified && deadline <= Instant::now())
     }
 
-    /// Waits until it is woken, or the clock was advanced by so much.
+    /// Blocks until the thread is notified or the timeout has expired.
     pub fn wait_for<T>(
         &self,
         guard: &mut MutexGuard<'_, T>,
@@ -144,18 +198,45 @@ impl Condvar {
         WaitTimeoutResult(false)
     }
 
-    /// Wakes who has waited longest; says whether somebody did.
+    /// Wakes the thread that has waited longest, and returns whether there was one.
     pub fn notify_one(&self) -> bool {
-        let mut asleep = self.asleep();
-        let first = (!asleep.is_empty()).then(|| asleep.remove(0));
-        drop(asleep);
-        first.inspect(Thread::unpark).is_some()
+        let mut waiters = self.waiters();
+        if waiters.is_empty() {
+            return false;
+        }
+        let first = waiters.remove(0);
+        drop(waiters);
+        first.wake();
+        true
     }
 
-    /// Wakes all who wait; says how many.
+    /// Wakes all waiting threads, and returns their number.
     pub fn notify_all(&self) -> usize {
-        let all = mem::take(&mut *self.asleep());
-        all.iter().for_each(Thread::unpark);
-        all.len()
+        let waiters = mem::take(&mut *self.waiters());
+        waiters.iter().for_each(Waiter::wake);
+        waiters.len()
+    }
+
+    fn waiters(&self) -> std::sync::MutexGuard<'_, Vec<Waiter>> {
+        self.waiters.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn is_waiting(&self, id: ThreadId) -> bool {
+        self.waiters().iter().any(|waiter| waiter.id() == id)
+    }
+
+    /// Calls `block` with the mutex unlocked, and returns whether the thread was notified.
+    fn wait_as<T>(
+        &self,
+        waiter: Waiter,
+        guard: &mut MutexGuard<'_, T>,
+        block: impl FnOnce(),
+    ) -> bool {
+        let id = waiter.id();
+        self.waiters().push(waiter);
+        MutexGuard::unlocked(guard, block);
+        let was_notified = !self.is_waiting(id);
+        self.waiters().retain(|waiter| waiter.id() != id);
+        was_notified
     }
 }

@@ -1,4 +1,4 @@
-//! `std::thread`, whose time-outs use the [clock](super::clock) of the models.
+//! `std::thread`, with timeouts that use the simulated [clock](super::clock).
 
 use std::cell::{Cell, RefCell};
 use std::io;
@@ -14,38 +14,36 @@ pub use std::thread::{Result, available_parallelism};
 
 pub use super::panics::panicking;
 
-use super::clock::Instant;
-use super::others_may_come_in;
+use super::clock::{Instant, wait_until};
 use super::panics;
-use super::turns::{leave, until_others_wait, wait_until};
-
-use crate::record::{self, What};
+use super::turns::{self, end_run, switch_point, until_others_wait};
+use crate::record::{Action, record};
 
 thread_local! {
-    /// Who was unparked, and has not noticed yet.
+    /// The threads that were unparked and have not noticed yet.
     static UNPARKED: RefCell<Vec<usize>> = const { RefCell::new(Vec::new()) };
-    /// Threads that have not ended.
+    /// The number of spawned threads that have not ended.
     static THREADS: Cell<usize> = const { Cell::new(0) };
-    /// Those of them that wait for work: parked, at a condition, at a channel.
+    /// How many of them wait for work: parked, on a `Condvar` or on a channel.
     static IDLE: Cell<usize> = const { Cell::new(0) };
 }
 
-/// A run begins.
-pub(crate) fn start() {
-    panics::start();
+pub(super) fn reset() {
     UNPARKED.take();
     THREADS.set(0);
     IDLE.set(0);
 }
 
-/// The scenario has returned. Threads that wait for work are left there, as at the end of a program; one
-/// that waits for a lock is a deadlock still.
-pub(crate) fn end() {
-    if THREADS.get() > 0 {
+/// Ends a run whose scenario has returned.
+///
+/// Under adversarial rules the other threads run on. Those that end up waiting for work are left
+/// there, but one that waits for a lock is a deadlock. Otherwise the run ends as a process would.
+pub(crate) fn end_scenario() {
+    if THREADS.get() > 0 && turns::is_adversarial() {
         until_others_wait();
     }
-    if THREADS.get() > 0 && THREADS.get() == IDLE.get() {
-        leave();
+    if THREADS.get() > 0 && (THREADS.get() == IDLE.get() || !turns::is_adversarial()) {
+        end_run();
     }
 }
 
@@ -53,7 +51,7 @@ fn me() -> usize {
     shuttle::current::me().into()
 }
 
-/// Waits for work meanwhile.
+/// Counts the current thread as waiting for work while it calls `wait`.
 pub(super) fn idle<R>(wait: impl FnOnce() -> R) -> R {
     struct End;
     impl Drop for End {
@@ -61,7 +59,7 @@ pub(super) fn idle<R>(wait: impl FnOnce() -> R) -> R {
             IDLE.set(IDLE.get() - 1);
         }
     }
-    record::tell(What::Waits(None));
+    record(Action::Waits);
     IDLE.set(IDLE.get() + 1);
     let _end = End;
     wait()
@@ -72,49 +70,50 @@ pub(super) fn idle<R>(wait: impl FnOnce() -> R) -> R {
 pub struct Thread(shuttle::thread::Thread);
 
 impl Thread {
-    /// Its number in the run.
+    /// Returns the thread's ID, which is unique in the run.
     pub fn id(&self) -> ThreadId {
         self.0.id()
     }
 
-    /// As the builder was told.
+    /// Returns the name that the [`Builder`] gave the thread.
     pub fn name(&self) -> Option<&str> {
         self.0.name()
     }
 
-    /// Ends its `park`, this one or the next.
+    /// Makes the thread's current or next `park` return.
     pub fn unpark(&self) {
         self.0.unpark();
         let task = self.id().into();
         UNPARKED.with_borrow_mut(|unparked| unparked.push(task));
+        turns::wake(task);
     }
 }
 
-/// This thread.
+/// Returns a handle to the current thread.
 pub fn current() -> Thread {
     Thread(shuttle::thread::current())
 }
 
-/// Waits until somebody unparks it, or for no reason.
+/// Blocks until the thread is unparked, or wakes spuriously.
 pub fn park() {
     idle(shuttle::thread::park);
     UNPARKED.with_borrow_mut(|unparked| unparked.retain(|task| *task != me()));
 }
 
-/// The same, and no longer than this.
+/// Blocks until the thread is unparked or the timeout has expired.
 pub fn park_timeout(time: Duration) {
     let is_unparked = || UNPARKED.with_borrow(|unparked| unparked.contains(&me()));
     if idle(|| wait_until(Instant::now() + time, is_unparked)) {
-        park(); // and does not wait
+        park(); // Consumes the token without blocking.
     }
 }
 
-/// Waits for so long.
+/// Blocks until the simulated clock has advanced by `time`.
 pub fn sleep(time: Duration) {
     idle(|| wait_until(Instant::now() + time, || false));
 }
 
-/// Waits for a thread to end.
+/// The checker's [`std::thread::JoinHandle`].
 #[derive(Debug)]
 pub struct JoinHandle<T> {
     handle: shuttle::thread::JoinHandle<Result<T>>,
@@ -123,29 +122,29 @@ pub struct JoinHandle<T> {
 }
 
 impl<T> JoinHandle<T> {
-    /// Waits for its end.
+    /// Blocks until the thread has ended.
     ///
     /// # Errors
     ///
-    /// When it panicked, and [may](crate::threads_may_panic).
+    /// Fails if the thread panicked, which it [must be allowed to](crate::threads_may_panic).
     pub fn join(self) -> Result<T> {
         idle(|| self.handle.join())?
     }
 
-    /// The thread.
+    /// Returns a handle to the thread.
     pub fn thread(&self) -> &Thread {
         &self.thread
     }
 
-    /// As `std::os::unix::thread::JoinHandleExt`, for code that passes it on: here it is no thread of the system.
+    /// Lets code that uses `JoinHandleExt` compile. The result is not a real `pthread_t`.
     #[cfg(unix)]
     pub fn as_pthread_t(&self) -> RawPthread {
         usize::from(self.thread.id()) as RawPthread
     }
 
-    /// Whether it is through.
+    /// Returns whether the thread has ended.
     pub fn is_finished(&self) -> bool {
-        others_may_come_in();
+        switch_point();
         self.has_ended.load(Relaxed)
     }
 }
@@ -154,7 +153,7 @@ impl<T> JoinHandle<T> {
 pub fn scope<'env, T>(body: impl for<'scope> FnOnce(&'scope Scope<'scope, 'env>) -> T) -> T {
     shuttle::thread::scope(|scope| {
         let result = body(scope);
-        record::tell(What::Waits(None));
+        record(Action::Waits);
         result
     })
 }
@@ -162,36 +161,36 @@ pub fn scope<'env, T>(body: impl for<'scope> FnOnce(&'scope Scope<'scope, 'env>)
 /// Starts a thread.
 #[track_caller]
 pub fn spawn<T: Send + 'static>(body: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
-    Builder::new().spawn(body).expect("a thread of the explorer always starts")
+    Builder::new().spawn(body).expect("spawning never fails")
 }
 
-/// Starts a thread with a name.
+/// The checker's [`std::thread::Builder`].
 #[derive(Debug, Default)]
 pub struct Builder(shuttle::thread::Builder);
 
 impl Builder {
-    /// Without a name.
+    /// Creates a builder for a thread without a name.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// With this name.
+    /// Sets the thread's name, which traces show.
     #[must_use]
     pub fn name(self, name: String) -> Self {
         Self(self.0.name(name))
     }
 
-    /// All stacks have the same size here.
+    /// Does nothing, because all stacks have the same size.
     #[must_use]
     pub fn stack_size(self, _: usize) -> Self {
         self
     }
 
-    /// Starts it.
+    /// Starts the thread.
     ///
     /// # Errors
     ///
-    /// None.
+    /// Never fails.
     #[track_caller]
     pub fn spawn<T: Send + 'static>(
         self,

@@ -1,214 +1,338 @@
-//! Whose turn it is. Some go on only when the others wait: whoever lets them run first, whoever waits for a
-//! time, and whoever yields.
+//! Decides which threads may run next, and which of these choices count as a preemption.
+//!
+//! Shuttle knows only runnable and blocked threads. A thread that waits with a timeout, or that lets
+//! the others run first, stays runnable for shuttle and is held back here until no other can run.
 
 use std::cell::RefCell;
+use std::time::Duration;
 
 use shuttle::scheduler::Task;
 
-use super::clock::{Instant, advance_towards};
-use super::others_may_come_in;
+use crate::record::{Preemption, State};
 
-struct Waits {
-    task: usize,
-    /// None: it goes on before time passes.
-    until: Option<Instant>,
-    /// Somebody else has done something since it looked, so it looks again before time passes.
-    is_curious: bool,
-    /// How often somebody has yielded meanwhile.
-    yields: u32,
+/// A waiter is released once other threads have been busy for this long, in the units of
+/// [`Turns::busy_time`]. They may be spinning until it does something.
+const MAX_BUSY_TIME: u32 = 100_000;
+
+/// Unless the rules are adversarial, a thread yields after this number of consecutive steps.
+const TIME_SLICE: usize = 500;
+
+/// A thread that is held back.
+struct Waiter {
+    thread: usize,
+    /// This is `None` for [`until_others_wait`].
+    deadline: Option<Duration>,
+    /// Whether another thread has run since this one last checked its condition.
+    is_stale: bool,
+    busy_time: u32,
 }
 
-/// Whoever yields so often spins until something happens, and does not count as one who can go on.
-const SPINS: u32 = 8;
+/// The order in which waiters are resumed when no other thread can run.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Rank {
+    MustCheck,
+    BeforeTimePasses,
+    Deadline(Duration),
+}
 
-impl Waits {
-    fn next(&self) -> Option<Instant> {
-        self.until.filter(|_| !self.is_curious)
+impl Waiter {
+    fn rank(&self) -> Rank {
+        match self.deadline {
+            Some(_) if self.is_stale => Rank::MustCheck,
+            Some(deadline) => Rank::Deadline(deadline),
+            None => Rank::BeforeTimePasses,
+        }
     }
 }
 
-/// When a task last ran, and when it last yielded without having run since.
 #[derive(Clone, Default)]
 struct Turn {
+    /// The step in which the thread last ran. Steps are counted from 1.
     ran: usize,
+    /// The step in which it yielded, or 0 if it has run since.
     yielded: usize,
+    /// Whether it was resumed only to check its condition, and must not advance the clock.
+    only_checks: bool,
 }
 
 #[derive(Default)]
 struct Turns {
-    /// From 1, so that 0 means "never" in a [`Turn`].
+    is_adversarial: bool,
     step: usize,
-    /// Indexed by task.
-    tasks: Vec<Turn>,
-    /// Who can go on at this step.
-    able: Vec<usize>,
-    /// Who has waited longest comes first.
-    waiting: Vec<Waits>,
-    /// The run is to end here.
+    /// Indexed by thread.
+    threads: Vec<Turn>,
+    /// The threads that can run in this step without time passing early.
+    ready: Vec<usize>,
+    /// The oldest comes first.
+    waiters: Vec<Waiter>,
+    /// The waiter that is checking its condition. Its steps do not make the others stale.
+    checking: Option<usize>,
+    /// The number of steps since the last yield or change of thread.
+    slice: usize,
     is_over: bool,
 }
 
 thread_local! {
-    /// Of the OS thread of the exploration.
     static TURNS: RefCell<Turns> = RefCell::default();
 }
 
-/// Lets the others run until each of them has ended or waits for something. That is no interruption: what
-/// begins at "the other already waits" has all its preemptions left.
+/// The threads that may run next.
+pub(crate) struct Candidates {
+    /// The first is the default. The free choices come before the preemptions, and the ready threads
+    /// before those that need a spurious wakeup or an early timeout.
+    pub(crate) threads: Vec<usize>,
+    free: usize,
+    ready: usize,
+    /// Whether the current thread could continue, but lets the others run first.
+    pub(crate) is_yielding: bool,
+}
+
+impl Candidates {
+    pub(crate) fn is_preemption(&self, thread: usize) -> bool {
+        !self.threads[..self.free].contains(&thread)
+    }
+
+    pub(crate) fn ready(&self) -> &[usize] {
+        &self.threads[..self.ready]
+    }
+
+    pub(crate) fn keep_default(&mut self) {
+        self.threads.truncate(1);
+        self.free = 1;
+        self.ready = 1;
+    }
+}
+
+/// Lets the other threads run until each of them has ended or is blocked.
+///
+/// This is not a preemption, so a scenario that starts with "the other thread is already waiting"
+/// keeps its whole bound for what follows.
 ///
 /// ```
-/// use shuttle::{sync::mpsc, thread};
+/// use interleave::{sync::mpsc, thread};
 ///
 /// interleave::holds(0, || {
 ///     let (sender, receiver) = mpsc::channel::<u32>();
 ///     let other = thread::spawn(move || receiver.recv());
 ///     interleave::until_others_wait();
-///     drop(sender); // the other is in `recv` now
+///     drop(sender); // The other thread is in `recv` now.
 ///     assert!(other.join().unwrap().is_err());
 /// });
 /// ```
 pub fn until_others_wait() {
     wait(None);
+    stop_checking();
 }
 
-fn wait(until: Option<Instant>) {
-    let task = shuttle::current::me().into();
+/// Lets the scheduler switch to another thread. Threads never switch between two such points.
+pub(crate) fn switch_point() {
+    shuttle::thread::sleep(Duration::ZERO);
+}
+
+/// Holds the current thread back, and returns whether it may now advance the clock. It may not if it
+/// was woken, or if another waiter has yet to check whether it was.
+pub(super) fn wait(deadline: Option<Duration>) -> bool {
+    let thread = usize::from(shuttle::current::me());
     TURNS.with_borrow_mut(|turns| {
-        turns.waiting.push(Waits { task, until, is_curious: false, yields: 0 });
+        turns.threads[thread].only_checks = false;
+        turns.waiters.push(Waiter { thread, deadline, is_stale: false, busy_time: 0 });
     });
-    others_may_come_in();
+    switch_point();
+    TURNS.with_borrow(|turns| !turns.threads[thread].only_checks)
 }
 
-/// Waits for something that others do, and no longer than until then; says whether it was done. Time passes
-/// when all others wait. At the price of a preemption it passes sooner.
-pub(super) fn wait_until(deadline: Instant, mut is_done: impl FnMut() -> bool) -> bool {
-    loop {
-        if is_done() {
-            return true;
-        }
-        if deadline <= Instant::now() {
-            return false;
-        }
-        wait(Some(deadline));
-        if is_done() {
-            return true;
-        }
-        advance_towards(deadline);
-    }
+/// Ends a series of waits. What the current thread does next may concern the other waiters.
+pub(super) fn stop_checking() {
+    TURNS.with_borrow_mut(Turns::make_waiters_stale);
 }
 
-/// The next moment that somebody waits for.
-pub(super) fn next_deadline() -> Option<Instant> {
-    TURNS.with_borrow(|turns| turns.waiting.iter().filter_map(|it| it.until).min())
-}
-
-/// Time has passed.
-pub(super) fn is_now(now: Instant) {
+/// Makes a thread that waits with a timeout ready, so that it checks its condition.
+pub(crate) fn wake(thread: usize) {
     TURNS.with_borrow_mut(|turns| {
-        turns.waiting.retain(|it| it.until.is_none_or(|until| now < until));
+        if turns.waiter(thread).is_some_and(|waiter| waiter.deadline.is_some()) {
+            turns.waiters.retain(|waiter| waiter.thread != thread);
+            turns.threads[thread].only_checks = true;
+        }
     });
 }
 
-/// Ends the run, and leaves those who wait where they are.
-pub(crate) fn leave() {
+pub(super) fn next_deadline() -> Option<Duration> {
+    TURNS.with_borrow(|turns| turns.waiters.iter().filter_map(|waiter| waiter.deadline).min())
+}
+
+/// Releases the waiters whose deadline has come.
+pub(super) fn expire(now: Duration) {
+    TURNS.with_borrow_mut(|turns| {
+        turns.waiters.retain(|waiter| waiter.deadline.is_none_or(|deadline| now < deadline));
+    });
+}
+
+/// Ends the run at once, and leaves the other threads where they are.
+pub(crate) fn end_run() {
     TURNS.with_borrow_mut(|turns| turns.is_over = true);
-    others_may_come_in();
+    switch_point();
 }
 
-/// A run begins.
-pub(crate) fn start() {
-    TURNS.take();
+pub(super) fn reset(is_adversarial: bool) {
+    TURNS.set(Turns { is_adversarial, ..Turns::default() });
+}
+
+pub(crate) fn is_adversarial() -> bool {
+    TURNS.with_borrow(|turns| turns.is_adversarial)
 }
 
 pub(crate) fn is_over() -> bool {
     TURNS.with_borrow(|turns| turns.is_over)
 }
 
-/// Who may go on at no price: the current task if it can and does not yield, else whoever can and has not
-/// yielded before the others had a turn. At least one.
-pub(crate) fn free(tasks: &[&Task], current: Option<usize>, is_yielding: bool) -> Vec<usize> {
+/// Starts a step. `tasks` are the threads that are runnable or parked.
+pub(crate) fn candidates(tasks: &[&Task], current: Option<usize>, is_yielding: bool) -> Candidates {
     TURNS.with_borrow_mut(|turns| {
         turns.step += 1;
+        turns.slice += 1;
+        let ids = tasks.iter().map(|task| usize::from(task.id()));
+        let count = ids.clone().max().map_or(0, |last| last + 1);
+        turns.threads.resize(turns.threads.len().max(count), Turn::default());
+        turns.ready.clear();
+        let runnable = tasks.iter().filter(|task| task.runnable());
+        turns.ready.extend(runnable.map(|task| usize::from(task.id())));
+
+        // Shuttle also reports a yield for a thread that parks.
+        let can_continue = current.is_some_and(|current| turns.ready.contains(&current));
+        let is_slice_over = !turns.is_adversarial && turns.slice > TIME_SLICE;
+        let is_yielding = can_continue && (is_yielding || is_slice_over);
         if is_yielding {
-            turns.waiting.iter_mut().for_each(|it| it.yields += 1);
-            turns.waiting.retain(|it| it.yields < SPINS);
+            turns.slice = 0;
         }
-        turns.able = tasks.iter().filter(|it| it.runnable()).map(|it| it.id().into()).collect();
-        let highest = turns.able.iter().copied().chain(current).max().unwrap_or(0);
-        turns.tasks.resize(turns.tasks.len().max(highest + 1), Turn::default());
-        turns.others_first();
-        let current = current.filter(|current| turns.able.contains(current));
-        if let Some(current) = current {
-            if !is_yielding {
-                return vec![current];
+        turns.release_overdue_waiters(is_yielding);
+        turns.hold_back_waiters();
+
+        let mut threads = turns.free_choices(current, is_yielding);
+        let free = threads.len();
+        for thread in &turns.ready {
+            if !threads[..free].contains(thread) {
+                threads.push(*thread);
             }
-            turns.tasks[current].yielded = turns.step;
         }
-        let has_had_its_turn = |task: usize, since| turns.tasks[task].ran >= since;
-        let is_next = |task: &usize| {
-            let since = turns.tasks[*task].yielded;
-            turns.able.iter().all(|other| other == task || has_had_its_turn(*other, since))
-        };
-        turns.able.iter().copied().filter(is_next).collect()
+        let ready = threads.len();
+        if turns.is_adversarial {
+            let can_wake_early = |thread: &usize| {
+                !turns.ready.contains(thread)
+                    && turns.waiter(*thread).is_none_or(|waiter| waiter.deadline.is_some())
+            };
+            threads.extend(ids.filter(can_wake_early));
+        }
+        Candidates { threads, free, ready, is_yielding }
     })
+}
+
+/// Ends a step, with the thread that was chosen.
+pub(crate) fn resume(thread: usize, is_preemption: bool) {
+    TURNS.with_borrow_mut(|turns| {
+        if turns.threads[thread].ran + 1 != turns.step {
+            turns.slice = 0;
+        }
+        turns.threads[thread].ran = turns.step;
+        turns.threads[thread].yielded = 0;
+        if turns.waiter(thread).is_some() {
+            turns.waiters.retain(|waiter| waiter.thread != thread);
+            turns.checking = Some(thread);
+            let others_go_first =
+                turns.waiters.iter().any(|waiter| waiter.rank() <= Rank::BeforeTimePasses);
+            turns.threads[thread].only_checks = others_go_first && !is_preemption;
+        } else if turns.checking != Some(thread) {
+            turns.make_waiters_stale();
+        }
+    });
+}
+
+/// Says why it is a preemption to choose `next` in this step, and which thread it concerns.
+pub(crate) fn explain_preemption(current: usize, next: usize) -> (usize, Preemption) {
+    TURNS.with_borrow(|turns| {
+        if turns.waiter(next).is_some() {
+            (next, Preemption::TimeoutExpires)
+        } else if !turns.ready.contains(&next) {
+            (next, Preemption::SpuriousWakeup)
+        } else if turns.ready.contains(&current) && turns.threads[current].yielded < turns.step {
+            (current, Preemption::Preempted)
+        } else {
+            (next, Preemption::OutOfTurn)
+        }
+    })
+}
+
+pub(crate) fn state(tasks: &[&Task], thread: usize) -> State {
+    let has_deadline =
+        |turns: &Turns| turns.waiter(thread).is_some_and(|waiter| waiter.deadline.is_some());
+    if TURNS.with_borrow(has_deadline) {
+        State::WaitsWithTimeout
+    } else if tasks.iter().any(|task| usize::from(task.id()) == thread && task.runnable()) {
+        State::Runnable
+    } else {
+        State::Blocked
+    }
 }
 
 impl Turns {
-    /// Leaves only those who do not wait for the others. If there are none, it leaves the one who waits that
-    /// is next; several, if their times come together.
-    fn others_first(&mut self) {
-        let (waiting, able) = (&self.waiting, &mut self.able);
-        if waiting.is_empty() {
-            return;
-        }
-        let waits = |task: &usize| waiting.iter().find(|it| it.task == *task);
-        if able.iter().any(|task| waits(task).is_none()) {
-            return able.retain(|task| waits(task).is_none());
-        }
-        let able_to = waiting.iter().filter(|it| able.contains(&it.task));
-        if let Some(next) = able_to.min_by_key(|it| it.next()) {
-            able.retain(|task| {
-                *task == next.task
-                    || next.next().is_some()
-                        && waits(task).is_some_and(|it| it.next() == next.next())
-            });
+    fn waiter(&self, thread: usize) -> Option<&Waiter> {
+        self.waiters.iter().find(|waiter| waiter.thread == thread)
+    }
+
+    fn make_waiters_stale(&mut self) {
+        self.checking = None;
+        for waiter in &mut self.waiters {
+            waiter.is_stale = true;
         }
     }
 
-    fn waits(&self, task: usize) -> Option<&Waits> {
-        self.waiting.iter().find(|it| it.task == task)
+    /// Returns how long a step keeps the waiters waiting. Adversarial rules release them after eight
+    /// yields. Otherwise it takes much longer, because tests expect a sleep to outlast a lot of work.
+    fn busy_time(&self, is_yielding: bool) -> u32 {
+        match (self.is_adversarial, is_yielding) {
+            (true, true) => MAX_BUSY_TIME / 8,
+            (true, false) => 0,
+            (false, true) => 50,
+            (false, false) => 1,
+        }
     }
-}
 
-/// Whether it must not go on before the others wait, whatever the price.
-pub(crate) fn is_last(task: usize) -> bool {
-    TURNS.with_borrow(|turns| turns.waits(task).is_some_and(|it| it.until.is_none()))
-}
+    fn release_overdue_waiters(&mut self, is_yielding: bool) {
+        let busy_time = self.busy_time(is_yielding);
+        for waiter in &mut self.waiters {
+            waiter.busy_time += busy_time;
+        }
+        self.waiters.retain(|waiter| waiter.busy_time < MAX_BUSY_TIME);
+    }
 
-/// What it is to the reader that a task goes on at a price, and whose line says it.
-pub(crate) fn mark(next: usize, current: usize) -> (usize, &'static str) {
-    TURNS.with_borrow(|turns| {
-        if turns.waits(next).is_some() {
-            (next, "its time is up")
-        } else if !turns.able.contains(&next) {
-            (next, "wakes for no reason")
-        } else if turns.able.contains(&current) && turns.tasks[current].yielded < turns.step {
-            (current, "is interrupted")
+    /// Removes the waiters from `ready`. If that leaves no thread, the next waiter stays, together
+    /// with all that have the same deadline.
+    fn hold_back_waiters(&mut self) {
+        let Some(next) = self.waiters.iter().min_by_key(|waiter| waiter.rank()) else { return };
+        let rank = |thread: usize| {
+            self.waiters.iter().find(|waiter| waiter.thread == thread).map(Waiter::rank)
+        };
+        if self.ready.iter().any(|thread| rank(*thread).is_none()) {
+            self.ready.retain(|thread| rank(*thread).is_none());
+        } else if let Rank::Deadline(_) = next.rank() {
+            self.ready.retain(|thread| rank(*thread) == Some(next.rank()));
         } else {
-            (next, "goes on before the others")
+            self.ready.retain(|thread| *thread == next.thread);
         }
-    })
-}
+    }
 
-/// It is the task's turn.
-pub(crate) fn runs(task: usize) {
-    TURNS.with_borrow_mut(|turns| {
-        turns.tasks.resize(turns.tasks.len().max(task + 1), Turn::default());
-        turns.tasks[task] = Turn { ran: turns.step, yielded: 0 };
-        let before = turns.waiting.len();
-        turns.waiting.retain(|it| it.task != task);
-        if turns.waiting.len() == before {
-            turns.waiting.iter_mut().for_each(|it| it.is_curious = true);
+    /// Returns the choices that are not a preemption: the current thread if it can continue, or else
+    /// all ready threads except those that have yielded to one that has not run since.
+    fn free_choices(&mut self, current: Option<usize>, is_yielding: bool) -> Vec<usize> {
+        if let Some(current) = current.filter(|current| self.ready.contains(current)) {
+            if !is_yielding {
+                return vec![current];
+            }
+            self.threads[current].yielded = self.step;
         }
-    });
+        let is_its_turn = |thread: &usize| {
+            let yielded = self.threads[*thread].yielded;
+            self.ready.iter().all(|other| other == thread || self.threads[*other].ran >= yielded)
+        };
+        self.ready.iter().copied().filter(is_its_turn).collect()
+    }
 }

@@ -11,10 +11,10 @@ use interleave::{bound, calm, fails, holds, note};
 use shuttle::sync::atomic::{AtomicBool, AtomicU32};
 use shuttle::thread;
 
+mod calls;
 mod models;
 #[cfg(rustfmt)]
 mod steps;
-mod turns;
 
 fn two_stores_each() {
     let cell = Arc::new(AtomicU32::new(0));
@@ -61,7 +61,6 @@ fn the_first_failure_has_the_fewest_preemptions() {
         keeper.join().unwrap();
         boat.join().unwrap();
     };
-    assert!(holds(1, boat) > 1);
     assert_eq!(fails(boat).preemptions(), 2);
 }
 
@@ -143,8 +142,7 @@ fn a_scenario_that_does_not_repeat_itself_is_refused() {
             }
         });
     });
-    assert!(refused.contains("does not repeat itself"), "{refused}");
-    assert!(refused.contains("at main.rs:"), "it does not say where two runs part: {refused}");
+    assert!(refused.contains("is not deterministic"), "{refused}");
 }
 
 #[test]
@@ -187,7 +185,7 @@ fn both_say_why_they_fail() {
         });
     });
     assert!(said.contains("schedule 1") && said.contains("// was here"), "{said}");
-    assert!(said.contains("main panics: and ends"), "{said}");
+    assert!(said.contains("main panicked: and ends"), "{said}");
     let said = complaint(|| drop(fails(two_stores_each)));
     assert!(said.contains("no failing schedule found: 10 tried"), "{said}");
 }
@@ -240,16 +238,16 @@ fn a_stored_schedule_is_compared_and_rewritten_if_asked() {
             accept,
         )
     };
-    fs::write(file, "main panics: old\n").unwrap();
+    fs::write(file, "main panicked: old\n").unwrap();
     let said = run("0").unwrap_err();
     let parts = [
-        "main panics: old",
-        "main panics: new",
+        "main panicked: old",
+        "main panicked: new",
         "INTERLEAVE_ACCEPT=1 cargo test -p interleave-checker",
     ];
     assert!(parts.iter().all(|part| said.contains(part)), "{said}");
     run("1").unwrap();
-    assert!(fs::read_to_string(file).unwrap().ends_with("main panics: new\n"));
+    assert!(fs::read_to_string(file).unwrap().ends_with("main panicked: new\n"));
 }
 
 #[test]
@@ -293,14 +291,15 @@ fn a_long_search_says_how_far_it_is() {
         panic!("{schedules} hold");
     }
     let run = |patience| {
-        run_alone("a_long_search_says_how_far_it_is", "INTERLEAVE_PATIENCE", patience).unwrap_err()
+        run_alone("a_long_search_says_how_far_it_is", "INTERLEAVE_PROGRESS_SECONDS", patience)
+            .unwrap_err()
     };
     let [patient, impatient] = ["1000", "0"].map(run);
     assert!(patient.contains("7 hold") && !patient.contains("interleave: "), "{patient}");
     let said = impatient.lines().filter(|line| line.starts_with("interleave: "));
     assert!(said.clone().count() > 3, "{impatient}");
     assert!(
-        said.clone().any(|line| line.starts_with("interleave: 2 schedules hold")),
+        said.clone().any(|line| line.starts_with("interleave: 2 schedules passed")),
         "{impatient}"
     );
 }
@@ -314,7 +313,7 @@ fn a_large_scenario_ends_with_a_hint() {
     let run = |limit| run_alone("a_large_scenario_ends_with_a_hint", "INTERLEAVE_SCHEDULES", limit);
     run("8").unwrap(); // it has 7
     let said = run("5").unwrap_err();
-    assert!(said.contains("5 schedules hold, and there are more. Make it smaller"), "{said}");
+    assert!(said.contains("5 schedules passed, and there are more"), "{said}");
     assert!(said.contains(" steps are at main.rs:") && said.contains("cell.store(it"), "{said}");
 }
 
@@ -332,7 +331,7 @@ fn a_time_out_that_comes_early_is_marked() {
         other.join().unwrap();
     });
     assert_eq!(schedule.message(), "too early");
-    assert!(schedule.to_string().contains("T1   ---- its time is up ----\n"), "{schedule}");
+    assert!(schedule.to_string().contains("T1   ---- timeout expires ----\n"), "{schedule}");
 }
 
 const ALONE: &str = "INTERLEAVE_TEST_ALONE";

@@ -101,5 +101,5 @@ fn a_channel_without_room_refuses_what_is_sent() {
         let (sender, _receiver) = interleave::models::channels::bounded(0);
         let _ = sender.try_send(1);
     });
-    assert!(schedule.message().contains("give it room"), "{schedule}");
+    assert!(schedule.message().contains("capacity of zero"), "{schedule}");
 }

@@ -8,6 +8,7 @@ extern crate interleave as parking_lot;
 #[macro_use] // for its `thread_local!`
 extern crate interleave as std;
 extern crate self as tokio; // for its `time`; else `shuttle_tokio`
+extern crate std as real;
 
 use interleave::models::time;
 use shuttle_tokio::task;
@@ -16,7 +17,8 @@ mod threads;
 #[path = "../../examples/find_the_schedule/tickets.rs"]
 mod tickets;
 
-mod stories;
+mod search;
+mod traces;
 
 use std::cell::Cell;
 use std::hint::spin_loop;
@@ -98,7 +100,7 @@ fn a_lost_wake_up() {
         schedule.notes(),
         "T1 sees false
     T2 has notified
-<- deadlock: main, T1 blocked for ever"
+<- deadlock: main, T1 blocked forever"
     );
     let right = |flag: &Mutex<bool>, raised: &Condvar| {
         drop(raised.wait_while(flag.lock().unwrap(), |is_up| !*is_up));
@@ -130,7 +132,7 @@ fn opposite_orders() {
         schedule.notes(),
         "main locks 0, wants 1
     T1 locks 1, wants 0
-<- deadlock: main, T1 blocked for ever"
+<- deadlock: main, T1 blocked forever"
     );
     schedule.matches("tests/schedules/opposite_orders.txt");
 }

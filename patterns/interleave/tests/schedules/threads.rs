@@ -185,3 +185,89 @@ fn letting_others_wait_costs_nothing() {
     });
     assert_eq!((schedule.preemptions(), schedule.index()), (0, 1));
 }
+
+/// The clock used to jump to the sleeper's deadline before the other thread had noticed its wakeup.
+#[test]
+fn no_time_passes_while_a_woken_thread_has_not_run() {
+    holds(0, || {
+        let sleeper = thread::spawn(|| thread::sleep(SECOND));
+        let shared = Arc::new((Mutex::new(false), Condvar::new()));
+        let theirs = Arc::clone(&shared);
+        let notified = thread::spawn(move || {
+            let is_set = theirs.0.lock().unwrap();
+            drop(theirs.1.wait_timeout_while(is_set, SECOND * 60, |is_set| !*is_set));
+            Instant::now()
+        });
+        let (sender, receiver) = channel();
+        let receiving = thread::spawn(move || {
+            receiver.recv_timeout(SECOND * 60).unwrap();
+            Instant::now()
+        });
+        let start = Instant::now();
+        until_others_wait();
+        *shared.0.lock().unwrap() = true;
+        shared.1.notify_one();
+        sender.send(()).unwrap();
+        assert_eq!(notified.join().unwrap(), start);
+        assert_eq!(receiving.join().unwrap(), start);
+        sleeper.join().unwrap();
+    });
+}
+
+#[test]
+fn threads_that_poll_channels_do_not_keep_each_other_awake() {
+    holds(0, || {
+        let waiters = [1, 2, 3].map(|seconds| {
+            thread::spawn(move || {
+                let (_sender, receiver) = channel::<()>();
+                receiver.recv_timeout(SECOND * seconds)
+            })
+        });
+        for waiter in waiters {
+            assert_eq!(waiter.join().unwrap(), Err(RecvTimeoutError::Timeout));
+        }
+    });
+}
+
+#[test]
+fn parking_does_not_count_as_spinning() {
+    holds(0, || {
+        let start = Instant::now();
+        thread::spawn(|| thread::sleep(SECOND));
+        for _ in 0..10 {
+            let main = thread::current();
+            until_others_wait();
+            thread::spawn(move || main.unpark());
+            thread::park();
+        }
+        assert_eq!(start.elapsed(), Duration::ZERO);
+    });
+}
+
+#[test]
+fn a_timeout_of_parking_lot_expires_by_itself_unless_the_clock_is_paused() {
+    let wait = || {
+        let start = Instant::now();
+        let mutex = parking_lot::Mutex::new(());
+        assert!(parking_lot::Condvar::new().wait_for(&mut mutex.lock(), SECOND).timed_out());
+        assert_eq!(start.elapsed(), SECOND);
+    };
+    holds(2, wait);
+    let schedule = fails(move || {
+        interleave::models::clock::pause();
+        wait();
+    });
+    assert_eq!(schedule.message(), "deadlock: main blocked forever");
+}
+
+#[test]
+fn try_read_fails_only_while_a_thread_writes() {
+    holds(0, || {
+        let lock = parking_lot::RwLock::new(1);
+        let reader = lock.read();
+        assert!(lock.try_read().is_some() && lock.try_write().is_none());
+        drop(reader);
+        let _writer = lock.write();
+        assert!(lock.try_read().is_none());
+    });
+}

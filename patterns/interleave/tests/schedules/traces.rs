@@ -6,10 +6,11 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::sync::mpsc::sync_channel;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, RwLock};
 use std::thread;
 
-use interleave::{block_on, fails};
+use interleave::trace::{Event, Wait};
+use interleave::{block_on, fails, until_others_wait};
 use shuttle_tokio::{sync, task};
 
 /// `lock` says nothing, so its caller is told.
@@ -70,9 +71,9 @@ fn a_thread_in_one_line_is_told_by_its_body() {
     });
     let said = schedule.to_string();
     let lines = [
-        "T1   tell.send(job).unwrap()\n",
-        "T1   queue.iter().for_each(|job| tell.send(job).unwrap())  // waits for a message\n",
-        "main assert_eq!(results.iter().count(), 1);  // waits for a message\n",
+        "T1   tell.send(job).unwrap()",
+        "T1   queue.iter().for_each(|job| tell.send(job).unwrap())  // waits forever for a message\n",
+        "main assert_eq!(results.iter().count(), 1);  // waits forever for a message\n",
     ];
     assert!(lines.iter().all(|line| said.contains(line)), "{said}");
 }
@@ -133,4 +134,88 @@ fn a_new_user_reads_the_faulty_lines() {
     let story = page.split("```text\n").nth(1).and_then(|rest| rest.split("```").next()).unwrap();
     assert!(said.contains("tickets.rs:21"), "{said}");
     assert!(said.contains(story.trim()), "the page shows another story than this:\n{said}");
+}
+
+#[test]
+fn a_condvar_blocks_and_wakes_in_two_steps_of_a_named_thread() {
+    let schedule = fails(|| {
+        let shelf = Arc::new((Mutex::new(0), Condvar::new()));
+        let shared = Arc::clone(&shelf);
+        let customer = thread::Builder::new().name("customer".to_owned()).spawn(move || {
+            let loaves = shared.0.lock().unwrap();
+            let loaves = shared.1.wait(loaves).unwrap();
+            assert!(*loaves > 0, "the shelf is empty");
+        });
+        until_others_wait();
+        shelf.1.notify_one();
+        customer.unwrap().join().unwrap();
+    });
+    schedule.matches("tests/schedules/a_condvar.txt");
+}
+
+#[test]
+fn threads_with_the_same_name_are_numbered() {
+    let schedule = fails(|| {
+        for _ in 0..2 {
+            let worker = thread::Builder::new().name("pool worker".to_owned()).spawn(|| ());
+            worker.unwrap().join().unwrap();
+        }
+        panic!("on purpose");
+    });
+    assert_eq!(schedule.threads(), ["main", "pool-worker#1", "pool-worker#2"]);
+}
+
+#[test]
+fn a_line_that_is_preempted_in_the_middle_is_marked() {
+    let schedule = fails(|| {
+        let count = Arc::new(AtomicUsize::new(0));
+        let shared = Arc::clone(&count);
+        let other = thread::spawn(move || shared.fetch_add(1, SeqCst));
+        count.store(count.load(SeqCst) + 1, SeqCst);
+        other.join().unwrap();
+        assert_eq!(count.load(SeqCst), 2);
+    });
+    schedule.matches("tests/schedules/half_a_line.txt");
+}
+
+#[test]
+fn threads_that_wait_for_an_rwlock_are_shown() {
+    let schedule = fails(|| {
+        let lock = Arc::new(RwLock::new(0));
+        let shared = Arc::clone(&lock);
+        let writer = thread::spawn(move || *shared.write().unwrap() += 1);
+        let first = lock.read().unwrap();
+        let second = lock.read().unwrap();
+        drop((first, second));
+        writer.join().unwrap();
+    });
+    schedule.matches("tests/schedules/a_nested_read.txt");
+}
+
+#[test]
+fn locking_a_mutex_twice_is_said_in_words() {
+    let schedule = fails(|| {
+        let mutex = Mutex::new(0);
+        let _first = mutex.lock().unwrap();
+        let _second = mutex.lock().unwrap();
+    });
+    assert_eq!(schedule.message(), "deadlock: main locks a mutex that it already holds");
+    let last = schedule.steps().pop().unwrap();
+    assert_eq!(last.event, Event::WaitsForever(Wait::OwnLock));
+    assert_eq!(last.location.unwrap().code, "let _second = mutex.lock().unwrap();");
+}
+
+#[test]
+fn an_async_deadlock_names_the_holder_of_the_lock() {
+    let schedule = fails(|| {
+        block_on(async {
+            let diary = Arc::new(sync::Mutex::new(0));
+            let shared = Arc::clone(&diary);
+            let nurse = task::spawn(async move { *shared.lock().await += 1 });
+            let mut entry = diary.lock().await;
+            nurse.await.unwrap();
+            *entry += 1;
+        });
+    });
+    schedule.matches("tests/schedules/an_async_lock.txt");
 }

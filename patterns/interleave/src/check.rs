@@ -1,0 +1,176 @@
+//! The entry points for tests that are written for the checker. Their results do not depend on the
+//! speed of the machine.
+
+use std::cell::Cell;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use std::{env, thread};
+
+use crate::environment;
+use crate::executor::{Executor, Limit, Scenario};
+use crate::plan::Plan;
+use crate::record::Mode;
+use crate::schedule::Schedule;
+use crate::scheduler::{Rules, Run};
+use crate::search::random::Random;
+use crate::search::shrink::shrink;
+use crate::search::systematic::Systematic;
+use crate::search::{MAX_SCHEDULES, Outcome, diagnose};
+use crate::source;
+
+/// [`fails`] gives up after trying every schedule with this number of preemptions.
+const MAX_PREEMPTIONS: usize = 4;
+
+/// How many random schedules [`holds`] tries after the systematic search.
+const RANDOM_SCHEDULES: usize = 200;
+
+/// How many schedules are tried to shrink a failure that one of those found.
+const SHRINK_SCHEDULES: usize = 20_000;
+
+/// The variable that selects one schedule: the number of its search, a colon, and its ID.
+const SCHEDULE_VARIABLE: &str = "INTERLEAVE_SCHEDULE";
+
+thread_local! {
+    /// The number of searches that the current test has started.
+    static SEARCHES: Cell<usize> = const { Cell::new(0) };
+}
+
+/// Checks that the scenario passes under every schedule with at most `bound` preemptions, and
+/// returns the number of these schedules.
+///
+/// It then tries 200 random schedules with more preemptions, which are the same every time. A bound
+/// of zero asks what happens when no thread is ever preempted, so it tries no random schedules.
+///
+/// # Panics
+///
+/// Panics with a trace if the scenario fails under a schedule. Also panics if there are more than a
+/// million schedules, or more than `INTERLEAVE_SCHEDULES` if that variable is set.
+#[track_caller]
+pub fn holds(bound: usize, scenario: impl Fn() + Send + Sync + 'static) -> usize {
+    check(bound, bound > 0, Arc::new(scenario))
+}
+
+/// Returns a schedule under which the scenario fails, with the fewest possible preemptions.
+///
+/// # Panics
+///
+/// Panics if there is none with up to 4 preemptions, or among as many schedules as [`holds`] tries.
+#[track_caller]
+pub fn fails(scenario: impl Fn() + Send + Sync + 'static) -> Schedule {
+    match search(MAX_PREEMPTIONS, false, Arc::new(scenario)) {
+        Err(schedule) => *schedule,
+        Ok(passed) => panic!(
+            "no failing schedule found: {passed} tried, with up to {MAX_PREEMPTIONS} preemptions. \
+             Check the scenario's assertions, and that the root of the test has \
+             `extern crate interleave as std;`"
+        ),
+    }
+}
+
+/// Returns the bound that a test should use: `usual`, or one more if `COOKBOOK_DEEP=1` is set.
+#[must_use]
+pub fn bound(usual: usize) -> usize {
+    usual + environment::number("COOKBOOK_DEEP", 0).min(1)
+}
+
+/// Does the work of [`holds`], with or without the random schedules.
+#[track_caller]
+pub(crate) fn check(bound: usize, add_random: bool, scenario: Scenario) -> usize {
+    match search(bound, add_random, scenario) {
+        Ok(passed) => passed,
+        Err(schedule) => panic!("{schedule}"),
+    }
+}
+
+/// Returns the number of schedules within the bound, or one that fails.
+#[track_caller]
+fn search(bound: usize, add_random: bool, scenario: Scenario) -> Result<usize, Box<Schedule>> {
+    SEARCHES.set(SEARCHES.get() + 1);
+    let rules = Rules { is_adversarial: true, timeout: None };
+    let executor = Executor { scenario, rules, isolate: None };
+    // If the selected schedule passes, the code has changed since, and all schedules are tried.
+    if let Some(plan) = selected_plan()
+        && let Some(schedule) = Schedule::of(executor.run_plan(plan, Mode::Replaying), 1)
+    {
+        return Err(with_command(schedule));
+    }
+
+    let max_schedules = environment::number("INTERLEAVE_SCHEDULES", MAX_SCHEDULES);
+    let mut systematic = Systematic::new(bound, max_schedules, false);
+    let failed = run_with_progress(&executor, &mut systematic, max_schedules);
+    let passed = systematic.passed_up_to(bound);
+    if let Some(run) = failed {
+        return Err(confirm(&executor, run, passed + 1));
+    }
+    if systematic.completed() != Some(bound) {
+        let log = executor.run_plan(Plan::default(), Mode::Recording).log;
+        panic!(
+            "{passed} schedules passed, and there are more. Make the scenario smaller, with fewer \
+             threads or fewer steps. {}",
+            source::busiest_line(&log).unwrap_or_default()
+        );
+    }
+    if bound > 0 && passed == 1 && systematic.is_concurrent {
+        let test = thread::current().name().unwrap_or_default().to_owned();
+        environment::print(&format!("warning: {test} has several threads but only one schedule"));
+    }
+
+    if add_random && systematic.is_bounded {
+        let mut random = Random::new(bound, systematic.choices, systematic.preempts_unlock);
+        if let Some(run) = executor.run(&mut random, Limit::runs(RANDOM_SCHEDULES)) {
+            let run = shrink(&executor, run, Some(bound), Limit::runs(SHRINK_SCHEDULES));
+            return Err(confirm(&executor, run, passed + random.passed + 1));
+        }
+    }
+    Ok(passed)
+}
+
+/// Runs the search, and prints how far it has got every ten seconds.
+fn run_with_progress(
+    executor: &Executor,
+    systematic: &mut Systematic,
+    max_schedules: usize,
+) -> Option<Run> {
+    let seconds = environment::number("INTERLEAVE_PROGRESS_SECONDS", 10);
+    let mut passed = 0;
+    loop {
+        let deadline = Instant::now().checked_add(Duration::from_secs(seconds as u64));
+        let failed = executor.run(systematic, Limit { runs: max_schedules - passed, deadline });
+        passed = systematic.passed_up_to(usize::MAX);
+        let queued = systematic.queued();
+        if failed.is_some() || queued == 0 || passed >= max_schedules {
+            return failed;
+        }
+        environment::print(&format!("{passed} schedules passed, at least {queued} are left"));
+    }
+}
+
+#[track_caller]
+fn confirm(executor: &Executor, run: Run, index: usize) -> Box<Schedule> {
+    match diagnose(executor, run, index) {
+        Outcome::Failed(schedule) => with_command(schedule),
+        Outcome::Nondeterministic(reason) => panic!(
+            "the scenario is not deterministic: {reason}. Remove real time, randomness, hash order, \
+             statics and real threads from it"
+        ),
+        outcome => unreachable!("a run without a timeout ended as {outcome:?}"),
+    }
+}
+
+/// Returns the schedule that the user selected, if it belongs to the current search.
+fn selected_plan() -> Option<Plan> {
+    let value = env::var(SCHEDULE_VARIABLE).ok()?;
+    let (search, id) = value.split_once(':').unwrap_or(("1", &value));
+    let plan = id.parse().unwrap_or_else(|error| panic!("{SCHEDULE_VARIABLE}: {error}"));
+    (search.parse() == Ok(SEARCHES.get())).then_some(plan)
+}
+
+/// Adds the command that selects this schedule of the current search.
+fn with_command(mut schedule: Schedule) -> Box<Schedule> {
+    let mut command = format!("{SCHEDULE_VARIABLE}={}:{}", SEARCHES.get(), schedule.id());
+    if let Some(test) = thread::current().name().filter(|name| *name != "main") {
+        command += &format!(" {} -- --exact {test} --nocapture", environment::cargo_test());
+    }
+    schedule.command = Some(command);
+    Box::new(schedule)
+}

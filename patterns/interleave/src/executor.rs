@@ -1,0 +1,220 @@
+//! Runs a scenario under the schedules that a strategy asks for.
+//!
+//! The threads of a scenario are shuttle's coroutines. They take turns on one OS thread, and shuttle
+//! asks our [`Scheduler`] at every switch point which of them runs next.
+
+use std::cell::RefCell;
+use std::panic::{self, AssertUnwindSafe};
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Instant;
+use std::{mem, thread};
+
+use shuttle::scheduler::{Task, TaskId};
+use shuttle::{FailurePersistence, MaxSteps};
+
+use crate::models::{self, panics};
+use crate::plan::Plan;
+use crate::record::Mode;
+use crate::scheduler::{Ending, Request, Rules, Run, Scheduler};
+
+/// Under adversarial rules, a run with more steps than this is reported as endless.
+pub(crate) const MAX_STEPS: usize = 20_000;
+
+/// The same size as std's. A stack uses memory only as far as it is touched.
+const STACK_SIZE: usize = 2 * 1024 * 1024;
+
+/// The code to explore. It is called once per schedule, and fails by panicking or deadlocking.
+pub type Scenario = Arc<dyn Fn() + Send + Sync>;
+
+/// A function that calls its argument in a forked process. It returns the bytes that the argument
+/// returned there, or says why the process died.
+pub type Isolate = fn(&mut dyn FnMut() -> Vec<u8>) -> Result<Vec<u8>, String>;
+
+/// A source of schedules.
+pub(crate) trait Strategy: Default + Send + 'static {
+    fn next(&mut self) -> Option<Request>;
+
+    /// Receives the result of the last request, if the scenario passed.
+    fn passed(&mut self, run: Run);
+}
+
+/// When to stop asking a strategy for schedules. The first one is always run.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Limit {
+    pub(crate) runs: usize,
+    pub(crate) deadline: Option<Instant>,
+}
+
+impl Limit {
+    pub(crate) fn runs(runs: usize) -> Self {
+        Self { runs, deadline: None }
+    }
+
+    pub(crate) fn is_reached(self, runs: usize) -> bool {
+        runs >= self.runs || self.deadline.is_some_and(|deadline| deadline <= Instant::now())
+    }
+}
+
+#[derive(Clone)]
+pub(crate) struct Executor {
+    pub(crate) scenario: Scenario,
+    pub(crate) rules: Rules,
+    pub(crate) isolate: Option<Isolate>,
+}
+
+impl Executor {
+    /// Runs the strategy's schedules, and returns the first run that does not pass.
+    pub(crate) fn run<S: Strategy>(&self, strategy: &mut S, limit: Limit) -> Option<Run> {
+        panics::install_hook();
+        let Some(isolate) = self.isolate else { return self.run_in_process(strategy, limit) };
+        for runs in 1.. {
+            let run = self.run_isolated(isolate, &strategy.next()?);
+            if run.ending != Ending::Passed {
+                return Some(run);
+            }
+            strategy.passed(run);
+            if limit.is_reached(runs) {
+                break;
+            }
+        }
+        None
+    }
+
+    /// Runs one schedule.
+    pub(crate) fn run_plan(&self, plan: Plan, mode: Mode) -> Run {
+        self.run_request(Request { plan, mode, ..Request::default() })
+    }
+
+    fn run_request(&self, request: Request) -> Run {
+        let mut single = Single { request: Some(request), run: None };
+        let failed = self.run(&mut single, Limit::runs(1));
+        failed.or(single.run).expect("the request was run")
+    }
+
+    fn run_isolated(&self, isolate: Isolate, request: &Request) -> Run {
+        let in_child = Self { isolate: None, ..self.clone() };
+        let result = isolate(&mut || {
+            let run = in_child.run_request(request.clone());
+            borsh::to_vec(&run).expect("writing to a vector does not fail")
+        });
+        match result {
+            Ok(bytes) => borsh::from_slice(&bytes).expect("`isolate` returns the child's bytes"),
+            Err(reason) => {
+                // What the run really did is lost with the process, so the count is an estimate.
+                let plan = request.plan.clone();
+                let preemptions = plan.random.map_or(plan.switches.len(), |seed| seed.demotions);
+                Run { ending: Ending::Failed(reason), plan, preemptions, ..Run::default() }
+            }
+        }
+    }
+
+    fn run_in_process<S: Strategy>(&self, strategy: &mut S, limit: Limit) -> Option<Run> {
+        let mut config = shuttle::Config::new();
+        config.stack_size = STACK_SIZE;
+        config.failure_persistence = FailurePersistence::None;
+        config.max_steps =
+            if self.rules.is_adversarial { MaxSteps::FailAfter(MAX_STEPS) } else { MaxSteps::None };
+        config.silence_warnings = true;
+
+        let scenario = Arc::clone(&self.scenario);
+        let rules = self.rules;
+        let run_all = || {
+            let batch = Rc::new(RefCell::new(Batch {
+                strategy: mem::take(strategy),
+                rules,
+                limit,
+                runs: 0,
+                scheduler: None,
+                failed: None,
+            }));
+            let result = panic::catch_unwind(AssertUnwindSafe(|| {
+                shuttle::Runner::new(SharedBatch(Rc::clone(&batch)), config).run(move || {
+                    scenario();
+                    models::thread::end_scenario();
+                })
+            }));
+            let mut batch = batch.borrow_mut();
+            batch.finish_run(result.err().map(|payload| panics::message_of(&*payload)));
+            *strategy = mem::take(&mut batch.strategy);
+            batch.failed.take()
+        };
+        // A failed run leaves its coroutines behind in thread-locals, so each batch gets an OS thread.
+        thread::scope(|scope| scope.spawn(run_all).join().expect("failures are caught"))
+    }
+}
+
+/// The strategy that has one schedule.
+#[derive(Default)]
+struct Single {
+    request: Option<Request>,
+    run: Option<Run>,
+}
+
+impl Strategy for Single {
+    fn next(&mut self) -> Option<Request> {
+        self.request.take()
+    }
+
+    fn passed(&mut self, run: Run) {
+        self.run = Some(run);
+    }
+}
+
+/// Consecutive runs on one OS thread, which reuse the stacks of their coroutines.
+struct Batch<S> {
+    strategy: S,
+    rules: Rules,
+    limit: Limit,
+    runs: usize,
+    /// The scheduler of the run in progress.
+    scheduler: Option<Scheduler>,
+    failed: Option<Run>,
+}
+
+impl<S: Strategy> Batch<S> {
+    fn finish_run(&mut self, failure: Option<String>) {
+        let Some(scheduler) = self.scheduler.take() else { return };
+        self.runs += 1;
+        let run = scheduler.finish(failure);
+        if run.ending == Ending::Passed {
+            self.strategy.passed(run);
+        } else {
+            self.failed = Some(run);
+        }
+    }
+
+    fn scheduler(&mut self) -> &mut Scheduler {
+        self.scheduler.as_mut().expect("a run is in progress")
+    }
+}
+
+/// Shuttle takes ownership of its scheduler, but the batch is still needed after a failure.
+struct SharedBatch<S>(Rc<RefCell<Batch<S>>>);
+
+impl<S: Strategy> shuttle::scheduler::Scheduler for SharedBatch<S> {
+    fn new_execution(&mut self) -> Option<shuttle::scheduler::Schedule> {
+        let mut batch = self.0.borrow_mut();
+        batch.finish_run(None);
+        if batch.failed.is_some() || batch.runs > 0 && batch.limit.is_reached(batch.runs) {
+            return None;
+        }
+        let request = batch.strategy.next()?;
+        batch.scheduler = Some(Scheduler::start(request, batch.rules));
+        Some(shuttle::scheduler::Schedule::new(0))
+    }
+
+    fn next_task(
+        &mut self,
+        tasks: &[&Task],
+        current: Option<TaskId>,
+        is_yielding: bool,
+    ) -> Option<TaskId> {
+        let mut batch = self.0.borrow_mut();
+        batch.scheduler().next(tasks, current.map(usize::from), is_yielding).map(TaskId::from)
+    }
+
+    fn next_u64(&mut self) -> u64 {
+        self.0.borrow_mut().scheduler().random_number()
+    }
+}

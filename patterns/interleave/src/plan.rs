@@ -1,0 +1,95 @@
+//! A description of one schedule, from which it can be run again.
+//!
+//! In the default schedule a thread runs until it blocks, yields or ends. Any other schedule is
+//! described by the few places where it deviates from that.
+
+use std::error::Error;
+use std::fmt;
+use std::str::FromStr;
+
+use borsh::{BorshDeserialize, BorshSerialize};
+
+#[derive(Clone, Debug, Default, BorshSerialize, BorshDeserialize)]
+pub(crate) struct Plan {
+    pub(crate) switches: Vec<Switch>,
+    /// If this is set, it chooses the threads, and `switches` is empty.
+    pub(crate) random: Option<Seed>,
+    /// Whether a thread can be preempted just before it unlocks a mutex. Only `try_lock` can observe
+    /// that, so a search leaves these schedules out until it has seen a `try_lock`.
+    pub(crate) preempts_unlock: bool,
+}
+
+/// A deviation from the default schedule: at the `nth` switch point of thread `from`, `to` runs next.
+///
+/// The points are counted per thread, so that a switch keeps its meaning when shrinking removes an
+/// earlier one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, BorshSerialize, BorshDeserialize)]
+pub(crate) struct Switch {
+    pub(crate) from: usize,
+    pub(crate) nth: usize,
+    pub(crate) to: usize,
+}
+
+/// The parameters of a random schedule.
+#[derive(Clone, Copy, Debug, BorshSerialize, BorshDeserialize)]
+pub(crate) struct Seed {
+    pub(crate) value: usize,
+    /// How many times the running thread drops to the lowest priority.
+    pub(crate) demotions: usize,
+    /// The expected number of choices in the run, over which the demotions are spread.
+    pub(crate) choices: usize,
+}
+
+/// Writes the schedule's ID, such as `0.3.1-1.2.0`.
+impl fmt::Display for Plan {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut parts = Vec::new();
+        if self.preempts_unlock {
+            parts.push("u".to_owned());
+        }
+        if let Some(Seed { value, demotions, choices }) = self.random {
+            parts.push(format!("r{value}.{demotions}.{choices}"));
+        }
+        for Switch { from, nth, to } in &self.switches {
+            parts.push(format!("{from}.{nth}.{to}"));
+        }
+        if parts.is_empty() { f.write_str("default") } else { f.write_str(&parts.join("-")) }
+    }
+}
+
+impl FromStr for Plan {
+    type Err = InvalidId;
+
+    fn from_str(id: &str) -> Result<Self, InvalidId> {
+        let three_numbers = |part: &str| {
+            let numbers: Option<Vec<_>> = part.split('.').map(|text| text.parse().ok()).collect();
+            let numbers = numbers.and_then(|numbers| <[usize; 3]>::try_from(numbers).ok());
+            numbers.ok_or_else(|| InvalidId(id.to_owned()))
+        };
+        let mut plan = Self::default();
+        for part in id.split('-').filter(|part| *part != "default") {
+            if part == "u" {
+                plan.preempts_unlock = true;
+            } else if let Some(seed) = part.strip_prefix('r') {
+                let [value, demotions, choices] = three_numbers(seed)?;
+                plan.random = Some(Seed { value, demotions, choices });
+            } else {
+                let [from, nth, to] = three_numbers(part)?;
+                plan.switches.push(Switch { from, nth, to });
+            }
+        }
+        Ok(plan)
+    }
+}
+
+/// The error for a text that is not the [ID](crate::Schedule::id) of a schedule.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct InvalidId(String);
+
+impl fmt::Display for InvalidId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "`{}` is not a schedule; copy the one that a failure printed", self.0)
+    }
+}
+
+impl Error for InvalidId {}

@@ -1,0 +1,65 @@
+//! Chooses the threads of a random schedule, by probabilistic concurrency testing (PCT).
+//!
+//! Every thread gets a random priority, and the ready thread with the highest priority runs. At a
+//! few random points the running thread drops to the lowest priority. A bug usually needs one thread
+//! to be delayed for a long time at one place, which this produces far more often than tossing a
+//! coin at every step.
+
+use crate::plan::Seed;
+
+/// The `SplitMix64` generator. It gives the same numbers on every platform and in every version.
+#[derive(Debug, Default)]
+pub(crate) struct Rng(u64);
+
+impl Rng {
+    pub(crate) fn next(&mut self) -> u64 {
+        self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
+        let mut bits = self.0;
+        bits = (bits ^ (bits >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
+        bits = (bits ^ (bits >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
+        bits ^ (bits >> 31)
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct Priorities {
+    rng: Rng,
+    /// A priority is negative once the thread has been demoted.
+    by_thread: Vec<i64>,
+    lowest: i64,
+    /// The numbers of the choices at which the running thread is demoted.
+    demotions: Vec<usize>,
+}
+
+impl Priorities {
+    pub(crate) fn new(seed: Seed) -> Self {
+        let mut rng = Rng(seed.value as u64);
+        let mut demotions = Vec::new();
+        for _ in 0..seed.demotions {
+            demotions.push(rng.next() as usize % seed.choices.max(1));
+        }
+        Self { rng, by_thread: Vec::new(), lowest: 0, demotions }
+    }
+
+    /// Makes choice number `choice` of the run. A thread that yields is always demoted, because it
+    /// may be spinning until a thread with a lower priority has run.
+    pub(crate) fn choose(
+        &mut self,
+        choice: usize,
+        ready: &[usize],
+        current: usize,
+        is_yielding: bool,
+    ) -> usize {
+        let last = ready.iter().copied().fold(current, usize::max);
+        while self.by_thread.len() <= last {
+            let priority = self.rng.next() >> 1;
+            self.by_thread.push(priority.cast_signed());
+        }
+        if is_yielding || self.demotions.contains(&choice) {
+            self.lowest -= 1;
+            self.by_thread[current] = self.lowest;
+        }
+        let highest = ready.iter().max_by_key(|thread| self.by_thread[**thread]);
+        *highest.expect("a thread is ready")
+    }
+}

@@ -1,0 +1,266 @@
+//! Explores a scenario of any size within a time budget. `cargo interleave` is built on this.
+//!
+//! ```
+//! extern crate interleave as std;
+//! use interleave::search::{Config, Outcome, Scenario, explore};
+//! use std::sync::{Arc, Mutex};
+//! use std::time::Duration;
+//!
+//! # fn main() {
+//! let scenario: Scenario = Arc::new(|| {
+//!     let ready = Arc::new(Mutex::new(false));
+//!     let shared = Arc::clone(&ready);
+//!     std::thread::spawn(move || *shared.lock().unwrap() = true);
+//!     assert!(!*ready.lock().unwrap(), "the other thread was faster");
+//! });
+//! let config = Config { budget: Duration::from_secs(5), ..Config::default() };
+//! let Outcome::Failed(schedule) = explore(&config, &scenario) else { panic!() };
+//! assert_eq!(schedule.preemptions(), 1);
+//! # }
+//! ```
+
+pub(crate) mod random;
+pub(crate) mod shrink;
+pub(crate) mod systematic;
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use crate::executor::{Executor, Limit};
+pub use crate::executor::{Isolate, Scenario};
+pub use crate::plan::InvalidId;
+use crate::plan::Plan;
+use crate::record::Mode;
+use crate::schedule::Schedule;
+use crate::scheduler::{Ending, Rules, Run};
+use crate::source::Sources;
+use random::Random;
+use shrink::shrink;
+use systematic::Systematic;
+
+/// With more threads than this, random schedules are tried first.
+const FEW_THREADS: usize = 3;
+
+/// A systematic search that gets no further than this number of preemptions says little.
+const MIN_PREEMPTIONS: usize = 2;
+
+/// A search exceeds its budget to try this number of random schedules.
+const MIN_RANDOM_SCHEDULES: usize = 100;
+
+/// How many budgets those schedules may take, and how many shrinking a failure may take.
+const OVERTIME: f64 = 10.0;
+
+/// The maximum number of schedules that a systematic search queues, or that shrinking tries.
+pub(crate) const MAX_SCHEDULES: usize = 1_000_000;
+
+/// The settings of a search.
+#[derive(Clone, Debug)]
+pub struct Config {
+    /// How long to search. The default is 0.2 s. A slow scenario gets up to ten times as long to
+    /// reach 100 random schedules, and so does shrinking a failure.
+    pub budget: Duration,
+    /// How long one run may take. The default is 2 s. It is checked only at switch points.
+    pub run_timeout: Duration,
+    /// The bound of the systematic search. The default is 3.
+    pub preemptions: usize,
+    /// Whether to apply the rules of [`holds`](crate::holds): a timeout may expire while other
+    /// threads can still run, `park` may wake spuriously, a thread that never yields is never
+    /// descheduled for free, and all threads must end or become idle.
+    ///
+    /// The default is `false`, which suits tests that were written for real threads. Time then passes
+    /// only when all threads are blocked or have been busy for long, and a run ends when its main
+    /// thread returns.
+    pub adversarial: bool,
+    /// Runs every schedule in a new process, for a scenario that keeps state between runs.
+    pub isolate: Option<Isolate>,
+}
+
+impl Default for Config {
+    fn default() -> Self {
+        Self {
+            budget: Duration::from_millis(200),
+            run_timeout: Duration::from_secs(2),
+            preemptions: 3,
+            adversarial: false,
+            isolate: None,
+        }
+    }
+}
+
+impl Config {
+    fn executor(&self, scenario: &Scenario) -> Executor {
+        let rules = Rules { is_adversarial: self.adversarial, timeout: Some(self.run_timeout) };
+        Executor { scenario: Arc::clone(scenario), rules, isolate: self.isolate }
+    }
+
+    /// Returns the limit that is reached `budgets` times the budget after `start`.
+    fn limit(&self, start: Instant, budgets: f64, runs: usize) -> Limit {
+        let time = Duration::try_from_secs_f64(self.budget.as_secs_f64() * budgets);
+        Limit { runs, deadline: time.ok().and_then(|time| start.checked_add(time)) }
+    }
+}
+
+/// The result of a search.
+#[derive(Clone, Debug)]
+#[must_use]
+pub enum Outcome {
+    /// The scenario passed, and started no thread.
+    SingleThreaded,
+    /// Every schedule with up to this number of preemptions passed.
+    Exhaustive {
+        /// How many such schedules there are.
+        schedules: usize,
+        /// The configured bound, or less if the budget did not suffice for that.
+        preemptions: usize,
+    },
+    /// There are too many schedules to try all of them, and a random sample passed.
+    Random {
+        /// The size of the sample.
+        schedules: usize,
+    },
+    /// The scenario fails under this schedule.
+    Failed(Schedule),
+    /// The scenario behaved differently in two runs of the same schedule. The text says how.
+    Nondeterministic(String),
+    /// A run took longer than [`Config::run_timeout`].
+    TooSlow,
+}
+
+/// Searches for a schedule under which the scenario fails.
+///
+/// With two or three threads it tries every schedule up to the bound, and random ones afterwards.
+/// With more threads it tries random schedules first. A failure is shrunk to the fewest preemptions
+/// that can be found in time.
+pub fn explore(config: &Config, scenario: &Scenario) -> Outcome {
+    let executor = config.executor(scenario);
+    let first = executor.run_plan(Plan::default(), Mode::Searching);
+    if first.ending != Ending::Passed {
+        return diagnose(&executor, first, 1);
+    }
+    if first.threads == 1 {
+        return Outcome::SingleThreaded;
+    }
+    let start = Instant::now();
+    let second = executor.run_plan(Plan::default(), Mode::Searching);
+    if second.ending == Ending::TimedOut {
+        return Outcome::TooSlow;
+    }
+    if second.ending != Ending::Passed || second.fingerprint != first.fingerprint {
+        return Outcome::Nondeterministic("its second run differs from its first".to_owned());
+    }
+
+    // The factor is generous, because a single run is much slower than one in a batch.
+    let capacity = 20.0 * config.budget.div_duration_f64(start.elapsed());
+    let capacity = (capacity as usize).clamp(1_000, MAX_SCHEDULES);
+    let mut search = Search {
+        config,
+        executor: &executor,
+        start,
+        systematic: Systematic::new(config.preemptions, capacity, first.has_tried_lock),
+        random: Random::new(0, first.choices, first.has_tried_lock),
+    };
+    match search.run(first.threads) {
+        Ok(()) => search.summary(),
+        Err(run) => {
+            let passed = search.systematic.passed_up_to(usize::MAX) + search.random.passed;
+            diagnose(&executor, *run, passed + 1)
+        }
+    }
+}
+
+/// Runs the schedule with this [ID](Schedule::id) once, and returns it if the scenario fails.
+///
+/// Panics are printed as usual. There is no timeout, so the run can wait at a breakpoint.
+///
+/// # Errors
+///
+/// Fails if `id` is malformed.
+pub fn replay(
+    config: &Config,
+    id: &str,
+    scenario: &Scenario,
+) -> Result<Option<Schedule>, InvalidId> {
+    let mut executor = config.executor(scenario);
+    executor.rules.timeout = None;
+    Ok(Schedule::of(executor.run_plan(id.parse()?, Mode::Replaying), 1))
+}
+
+struct Search<'a> {
+    config: &'a Config,
+    executor: &'a Executor,
+    start: Instant,
+    systematic: Systematic,
+    random: Random,
+}
+
+impl Search<'_> {
+    /// Divides the budget between the two strategies. The error is a run that did not pass.
+    fn run(&mut self, threads: usize) -> Result<(), Box<Run>> {
+        if threads > FEW_THREADS {
+            self.run_random(0.5, usize::MAX)?;
+        }
+        let limit = self.config.limit(self.start, 0.75, usize::MAX);
+        if let Some(run) = self.executor.run(&mut self.systematic, limit) {
+            return Err(Box::new(run));
+        }
+        if self.systematic.completed() != Some(self.config.preemptions) {
+            self.run_random(1.0, usize::MAX)?;
+        } else if !self.systematic.is_bounded {
+            return Ok(()); // There are no other schedules.
+        }
+        match MIN_RANDOM_SCHEDULES.saturating_sub(self.random.passed) {
+            0 => Ok(()),
+            missing => self.run_random(OVERTIME, missing),
+        }
+    }
+
+    fn run_random(&mut self, budgets: f64, runs: usize) -> Result<(), Box<Run>> {
+        let limit = self.config.limit(self.start, budgets, runs);
+        let Some(mut run) = self.executor.run(&mut self.random, limit) else { return Ok(()) };
+        if matches!(run.ending, Ending::Failed(_)) {
+            let limit = self.config.limit(Instant::now(), OVERTIME, MAX_SCHEDULES / 10);
+            run = shrink(self.executor, run, self.systematic.completed(), limit);
+        }
+        Err(Box::new(run))
+    }
+
+    fn summary(&self) -> Outcome {
+        match self.systematic.completed() {
+            Some(preemptions) if preemptions >= MIN_PREEMPTIONS.min(self.config.preemptions) => {
+                let schedules = self.systematic.passed_up_to(preemptions);
+                Outcome::Exhaustive { schedules, preemptions }
+            }
+            _ => Outcome::Random { schedules: self.random.passed },
+        }
+    }
+}
+
+/// Explains a run that did not pass. A failure is run again, to confirm it and to record its trace.
+pub(crate) fn diagnose(executor: &Executor, run: Run, index: usize) -> Outcome {
+    let message = match run.ending {
+        Ending::Passed => unreachable!("a run that passed needs no explanation"),
+        Ending::TimedOut => return Outcome::TooSlow,
+        Ending::Diverged(stack) => {
+            let site = Sources::default().site(&stack);
+            let place = site.map(|site| format!(" at {}", site.location)).unwrap_or_default();
+            return Outcome::Nondeterministic(format!("it differs from an earlier run{place}"));
+        }
+        Ending::Failed(message) => message,
+    };
+    // Taking a backtrace at every step makes the run much slower.
+    let mut executor = executor.clone();
+    executor.rules.timeout = executor.rules.timeout.map(|timeout| timeout.saturating_mul(4));
+    let again = executor.run_plan(run.plan, Mode::Recording);
+    match &again.ending {
+        Ending::TimedOut => Outcome::TooSlow,
+        Ending::Failed(second) if *second != message => Outcome::Nondeterministic(format!(
+            "the same schedule failed first with `{message}` and then with `{second}`"
+        )),
+        _ => match Schedule::of(again, index) {
+            Some(schedule) => Outcome::Failed(schedule),
+            None => Outcome::Nondeterministic(format!(
+                "the same schedule failed with `{message}` and then passed"
+            )),
+        },
+    }
+}

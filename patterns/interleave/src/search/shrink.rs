@@ -1,0 +1,58 @@
+//! Turns a failing random schedule into one with as few preemptions as possible.
+
+use super::systematic::Systematic;
+use crate::executor::{Executor, Limit};
+use crate::plan::Plan;
+use crate::record::Mode;
+use crate::scheduler::{Ending, Run};
+
+/// First removes the switches that the failure does not need, and then searches systematically for
+/// a failure with even fewer preemptions. If that search completes within the limit, the result is
+/// minimal. `completed` is the number of preemptions up to which every schedule is known to pass.
+pub(crate) fn shrink(
+    executor: &Executor,
+    failed: Run,
+    completed: Option<usize>,
+    limit: Limit,
+) -> Run {
+    let best = remove_switches(executor, failed, limit);
+    let Some(bound) = best.preemptions.checked_sub(1) else { return best };
+    if completed.is_some_and(|completed| completed >= bound) {
+        return best;
+    }
+    let mut systematic = Systematic::new(bound, limit.runs, best.plan.preempts_unlock);
+    executor.run(&mut systematic, limit).filter(has_failed).unwrap_or(best)
+}
+
+/// Tries to leave out each half of the switches, then each quarter, and so on (delta debugging).
+fn remove_switches(executor: &Executor, mut best: Run, limit: Limit) -> Run {
+    let size = |run: &Run| (run.preemptions, run.plan.switches.len());
+    let mut runs = 0;
+    let mut chunk = best.plan.switches.len().div_ceil(2);
+    while chunk > 0 {
+        let size_before = size(&best);
+        let mut start = 0;
+        while start < best.plan.switches.len() {
+            if limit.is_reached(runs) {
+                return best;
+            }
+            runs += 1;
+            let mut switches = best.plan.switches.clone();
+            switches.drain(start..switches.len().min(start + chunk));
+            let run = executor.run_plan(Plan { switches, ..best.plan }, Mode::Searching);
+            if has_failed(&run) && size(&run) < size(&best) {
+                best = run;
+            } else {
+                start += chunk;
+            }
+        }
+        if size(&best) == size_before {
+            chunk /= 2;
+        }
+    }
+    best
+}
+
+fn has_failed(run: &Run) -> bool {
+    matches!(run.ending, Ending::Failed(_))
+}

@@ -1,0 +1,61 @@
+//! Infers which tasks hold one of tokio's locks.
+//!
+//! These locks do not report to the log, so their operations are recognized by their stack frames.
+//! That does not tell two locks apart, and a holder is named only if there is a single candidate.
+
+use crate::record::Stack;
+use crate::source::Site;
+
+#[derive(Debug)]
+pub(super) struct AsyncLocks(Vec<Task>);
+
+#[derive(Clone, Debug, Default)]
+struct Task {
+    /// The number of locks that the task has asked for and not released.
+    requested: usize,
+    /// Whether its last operation asked for a lock while a lock was held.
+    is_queued: bool,
+    /// The user's frames in its last operation. One call consists of several operations.
+    call: Stack,
+}
+
+impl AsyncLocks {
+    pub(super) fn new(tasks: usize) -> Self {
+        Self(vec![Task::default(); tasks])
+    }
+
+    /// Takes note of an operation that a task performs.
+    pub(super) fn observe(&mut self, task: usize, site: &Site, stack: &Stack) {
+        let is_release = site.calls.iter().any(|call| call == "drop");
+        let state = &mut self.0[task];
+        let call = &stack[site.depth..];
+        if site.is_async_lock && state.call != call {
+            state.requested =
+                if is_release { state.requested.saturating_sub(1) } else { state.requested + 1 };
+        }
+        state.call = call.to_vec();
+        state.is_queued = site.is_async_lock && !is_release;
+        if state.is_queued {
+            let is_held = self.holders().next().is_some();
+            self.0[task].is_queued = is_held;
+        }
+    }
+
+    /// Returns the task that holds the lock for which `task` is queued.
+    pub(super) fn holder(&self, task: usize) -> Option<usize> {
+        if !self.0[task].is_queued {
+            return None;
+        }
+        let others: Vec<usize> = self.holders().filter(|holder| *holder != task).collect();
+        match others[..] {
+            [] => self.holders().next(),
+            [other] => Some(other),
+            _ => None,
+        }
+    }
+
+    fn holders(&self) -> impl Iterator<Item = usize> {
+        (0..self.0.len())
+            .filter(|task| self.0[*task].requested > usize::from(self.0[*task].is_queued))
+    }
+}

@@ -1,0 +1,270 @@
+//! Turns the log of a run into steps in the user's own lines of code.
+//!
+//! The scheduler is called on the stack of a thread that is about to perform an operation, so the
+//! backtrace in the log contains that operation's line. The line becomes a step when the thread is
+//! chosen to continue. One line can consist of many operations, which are merged into one step
+//! unless another thread runs between them.
+
+use std::collections::HashMap;
+use std::mem;
+
+use super::async_locks::AsyncLocks;
+use super::step::{Event, Step, Wait};
+use crate::record::{Action, Entry, Preemption, Stack, State};
+use crate::source::{Location, Site, Sources};
+
+pub(crate) struct Builder<'a> {
+    names: &'a [String],
+    sources: Sources,
+    steps: Vec<Step>,
+    threads: Vec<Thread>,
+    /// The threads that hold each lock, by the lock's address.
+    holders: HashMap<usize, Vec<usize>>,
+    async_locks: AsyncLocks,
+    has_spawned: bool,
+    /// The number of entries that have been added.
+    entries: usize,
+}
+
+#[derive(Clone, Default)]
+struct Thread {
+    /// Where the thread was last seen.
+    stack: Stack,
+    /// The number of its last entry in the log.
+    last_entry: usize,
+    /// The address of the lock that it is trying to acquire.
+    wanted_lock: Option<usize>,
+    /// Whether its last step says that it is blocked.
+    is_waiting: bool,
+    /// The operations that it has performed in its current line.
+    operations: Vec<Stack>,
+}
+
+impl<'a> Builder<'a> {
+    pub(crate) fn new(names: &'a [String], sources: Sources) -> Self {
+        let threads = vec![Thread::default(); names.len()];
+        Self {
+            names,
+            sources,
+            steps: Vec::new(),
+            threads,
+            holders: HashMap::new(),
+            async_locks: AsyncLocks::new(names.len()),
+            has_spawned: false,
+            entries: 0,
+        }
+    }
+
+    pub(crate) fn add(&mut self, entry: &Entry) {
+        let thread = entry.thread;
+        self.entries += 1;
+        self.threads[thread].last_entry = self.entries;
+        match &entry.action {
+            Action::Stops { next, state } => {
+                self.threads[thread].stack.clone_from(&entry.stack);
+                if *next != thread && *state != State::Runnable {
+                    self.block(thread, *state);
+                }
+                self.resume(*next);
+            }
+            Action::Waits => self.threads[thread].stack.clone_from(&entry.stack),
+            Action::WaitsForLock(lock) => {
+                self.threads[thread].stack.clone_from(&entry.stack);
+                self.threads[thread].wanted_lock = Some(*lock);
+            }
+            Action::Locks(lock) => {
+                self.threads[thread].wanted_lock = None;
+                self.holders.entry(*lock).or_default().push(thread);
+            }
+            Action::Unlocks(lock) => {
+                let holders = self.holders.entry(*lock).or_default();
+                if let Some(position) = holders.iter().position(|holder| *holder == thread) {
+                    holders.remove(position);
+                }
+            }
+            Action::Preemption(preemption) => self.preempt(thread, *preemption, &entry.stack),
+            Action::Note(text) => self.push(thread, None, Event::Note(text.clone())),
+            Action::Panics(message) => {
+                let location = self.sources.site(&entry.stack).map(|site| site.location);
+                self.replace_or_push(thread, location, Event::Panics(message.clone()));
+            }
+        }
+    }
+
+    /// Returns the steps. They end with the places where the `blocked` threads wait forever, in the
+    /// order in which they blocked.
+    pub(crate) fn finish(mut self, blocked: &[usize]) -> Vec<Step> {
+        let mut blocked = blocked.to_vec();
+        blocked.sort_by_key(|thread| self.threads[*thread].last_entry);
+        let mut last_steps = Vec::new();
+        for thread in blocked {
+            let (location, wait) = self.final_wait(thread);
+            last_steps.push(self.step(thread, location, Event::WaitsForever(wait)));
+        }
+        // Avoid showing the same line twice in a row.
+        let is_repeated = |step: &mut Step| {
+            matches!(step.event, Event::Runs | Event::Continues(_) | Event::Waits(_))
+                && last_steps.iter().any(|last| is_at(step, last.thread, last.location.as_ref()))
+        };
+        while self.steps.pop_if(is_repeated).is_some() {}
+        self.steps.extend(last_steps);
+        self.steps
+    }
+
+    fn step(&self, thread: usize, location: Option<Location>, event: Event) -> Step {
+        Step { thread, name: self.names[thread].clone(), location, event }
+    }
+
+    fn push(&mut self, thread: usize, location: Option<Location>, event: Event) {
+        self.steps.push(self.step(thread, location, event));
+    }
+
+    /// Adds a step. It replaces the previous one if that only says that the same line runs.
+    fn replace_or_push(&mut self, thread: usize, location: Option<Location>, event: Event) {
+        self.steps.pop_if(|last| {
+            matches!(last.event, Event::Runs | Event::Continues(_))
+                && is_at(last, thread, location.as_ref())
+        });
+        self.push(thread, location, event);
+    }
+
+    /// Returns the line at which a thread has stopped, unless the trace leaves that line out.
+    fn visible_site(&mut self, thread: usize) -> Option<Site> {
+        let site = self.sources.site(&self.threads[thread].stack)?;
+        (!site.is_end_of_block && !matches!(site.call(), "join" | "scope")).then_some(site)
+    }
+
+    fn preempt(&mut self, thread: usize, preemption: Preemption, stack: &Stack) {
+        let event = match preemption {
+            Preemption::Preempted => Event::Preempted,
+            Preemption::TimeoutExpires => Event::TimeoutExpires,
+            Preemption::SpuriousWakeup => Event::SpuriousWakeup,
+            Preemption::OutOfTurn => Event::OutOfTurn,
+        };
+        // In the other cases the stack belongs to a different thread.
+        let site = if event == Event::Preempted { self.sources.site(stack) } else { None };
+        self.push(thread, site.map(|site| site.location), event);
+    }
+
+    fn block(&mut self, thread: usize, state: State) {
+        let Some(site) = self.visible_site(thread) else { return };
+        self.threads[thread].is_waiting = true;
+        // A thread with a timeout is often resumed only to check whether it still has to wait.
+        let has_only_checked = state == State::WaitsWithTimeout
+            && self.steps.last().is_some_and(|last| {
+                last.event == Event::WakesUp && is_at(last, thread, Some(&site.location))
+            });
+        if has_only_checked {
+            self.steps.pop();
+        } else {
+            let wait = self.wait(thread, &site);
+            self.replace_or_push(thread, Some(site.location), Event::Waits(wait));
+        }
+    }
+
+    fn resume(&mut self, thread: usize) {
+        let stack = &self.threads[thread].stack;
+        if let Some(site) = self.sources.site(stack) {
+            self.async_locks.observe(thread, &site, stack);
+        }
+        let Some(site) = self.visible_site(thread) else { return };
+        if !self.has_spawned && site.calls.iter().any(|call| call == "spawn") {
+            // No other thread existed that could have interfered with the lines so far.
+            self.has_spawned = true;
+            self.steps.retain(|step| step.location.is_none());
+        }
+        let event = if mem::take(&mut self.threads[thread].is_waiting) {
+            Some(Event::WakesUp)
+        } else {
+            self.next_operation(thread, &site)
+        };
+        let state = &mut self.threads[thread];
+        if event == Some(Event::Runs) || state.operations.contains(&state.stack) {
+            state.operations.clear();
+        }
+        state.operations.push(state.stack.clone());
+        if let Some(event) = event {
+            self.push(thread, Some(site.location), event);
+        }
+    }
+
+    /// Returns the event for a thread's next operation, or `None` if its last step covers it.
+    fn next_operation(&mut self, thread: usize, site: &Site) -> Option<Event> {
+        let is_own_line = |step: &Step| {
+            step.thread == thread && step.location.is_some() && !step.event.is_preemption()
+        };
+        let previous = self.steps.iter().rposition(is_own_line);
+        let previous = previous.filter(|at| is_at(&self.steps[*at], thread, Some(&site.location)));
+        let Some(previous) = previous else { return Some(Event::Runs) };
+        if site.call() == "drop" || previous + 1 == self.steps.len() {
+            return None;
+        }
+
+        // The line runs a second time if it repeats an operation, or has a different caller.
+        let Thread { stack, operations, .. } = &self.threads[thread];
+        let callers = &stack[site.depth + 1..];
+        let last = operations.last().filter(|last| last.ends_with(callers));
+        let last = last.filter(|_| !operations.contains(stack));
+        let Some(last) = last.and_then(|last| self.sources.site(last)) else {
+            return Some(Event::Runs);
+        };
+        let has_two_calls = last.call() != site.call() && ![last.call(), site.call()].contains(&"");
+        let name = |site: &Site| has_two_calls.then(|| site.call().to_owned());
+        if self.steps[previous].event == Event::Runs {
+            self.steps[previous].event = Event::Starts(name(&last));
+        }
+        Some(Event::Continues(name(site)))
+    }
+
+    /// Works out what a thread that is blocked at `site` waits for.
+    fn wait(&self, thread: usize, site: &Site) -> Wait {
+        if let Some(lock) = self.threads[thread].wanted_lock {
+            return self.wait_for_lock(thread, self.holders.get(&lock).map_or(&[], Vec::as_slice));
+        }
+        if site.is_async_lock {
+            return self.wait_for_lock(thread, self.async_locks.holder(thread).as_slice());
+        }
+        let wait = site.calls.iter().find_map(|call| match call.as_str() {
+            "lock" => Some(Wait::Lock(Vec::new())),
+            "join" | "scope" => Some(Wait::Thread),
+            "recv" | "recv_timeout" | "blocking_recv" => Some(Wait::Message),
+            "send" | "blocking_send" => Some(Wait::Capacity),
+            _ => None,
+        });
+        wait.unwrap_or(if site.call() == "sleep" { Wait::Time } else { Wait::Wakeup })
+    }
+
+    fn wait_for_lock(&self, thread: usize, holders: &[usize]) -> Wait {
+        if holders.contains(&thread) {
+            return Wait::OwnLock;
+        }
+        Wait::Lock(holders.iter().map(|holder| self.names[*holder].clone()).collect())
+    }
+
+    /// Returns where a deadlocked thread waits, and what for.
+    fn final_wait(&mut self, thread: usize) -> (Option<Location>, Wait) {
+        let mut stack = self.threads[thread].stack.clone();
+        while let Some(site) = self.sources.site(&stack) {
+            if !site.is_end_of_block {
+                let wait = self.wait(thread, &site);
+                return (Some(site.location), wait);
+            }
+            // The thread was last seen dropping a guard, so all that is known is the caller's line.
+            stack.drain(..=site.depth);
+        }
+        let mut own_steps = self.steps.iter().rev().filter(|step| step.thread == thread);
+        let last = own_steps.find_map(|step| step.location.clone());
+        let last = last.filter(|location| location.code.contains(".await"));
+        let wait = match self.async_locks.holder(thread) {
+            Some(holder) => self.wait_for_lock(thread, &[holder]),
+            None if last.is_some() => Wait::Future,
+            None => Wait::Wakeup,
+        };
+        (last, wait)
+    }
+}
+
+fn is_at(step: &Step, thread: usize, location: Option<&Location>) -> bool {
+    let locations = step.location.as_ref().zip(location);
+    step.thread == thread && locations.is_some_and(|(own, other)| own.is_same_line(other))
+}

@@ -1,0 +1,88 @@
+//! Lays out a trace as text, with a column for each thread.
+
+use std::collections::BTreeSet;
+
+use super::step::{Event, Step};
+use crate::source::Location;
+
+/// A trace with more steps than this is shortened.
+const MAX_STEPS: usize = 32;
+
+/// How many steps a shortened trace keeps on each side of an important one.
+const CONTEXT: usize = 3;
+
+const COLUMN_WIDTH: usize = 4;
+
+/// The threads that have a column.
+pub(crate) struct Columns(BTreeSet<usize>);
+
+impl Columns {
+    pub(crate) fn new(threads: impl Iterator<Item = usize>) -> Self {
+        Self(threads.collect())
+    }
+
+    pub(crate) fn indent(&self, thread: usize) -> String {
+        " ".repeat(COLUMN_WIDTH * self.0.range(..thread).count())
+    }
+}
+
+/// Returns one line per step, which starts with what `margin` says about the step's location.
+pub(crate) fn render(steps: &[Step], margin: impl Fn(&Location) -> String) -> String {
+    let rows = shorten(steps);
+    let margin = |step: &Step| shown_location(step).map(&margin).unwrap_or_default();
+    let width = rows.iter().flatten().map(|step| margin(step).len()).max().unwrap_or(0);
+    let columns = Columns::new(rows.iter().flatten().map(|step| step.thread));
+
+    let mut text = String::new();
+    for (index, row) in rows.iter().enumerate() {
+        let Some(step) = row else {
+            text += &format!("{:width$}  ... steps omitted\n", "");
+            continue;
+        };
+        let label = columns.indent(step.thread) + &step.name;
+        let label_width = label.len().next_multiple_of(COLUMN_WIDTH);
+        let body = body(step, index + 1 == rows.len());
+        text += &format!("{:width$}  {label:label_width$} {body}\n", margin(step));
+    }
+    text
+}
+
+pub(crate) fn one_line(message: &str) -> String {
+    message.lines().map(str::trim).collect::<Vec<_>>().join(", ")
+}
+
+/// A preemption is shown without its line, because that line has not run yet.
+fn shown_location(step: &Step) -> Option<&Location> {
+    step.location.as_ref().filter(|_| !step.event.is_preemption())
+}
+
+fn body(step: &Step, is_last: bool) -> String {
+    let remark = one_line(&step.event.to_string());
+    match (shown_location(step), &step.event) {
+        (_, event) if event.is_preemption() => format!("---- {remark} ----"),
+        (None, _) => format!("// {remark}"),
+        (Some(location), Event::Runs) => location.code.clone(),
+        // The message of the fatal panic follows in the next line.
+        (Some(location), Event::Panics(_)) if is_last => location.code.clone(),
+        (Some(location), _) => format!("{}  // {remark}", location.code),
+    }
+}
+
+/// Leaves out the middle of long stretches, so that a loop does not hide where to look. `None`
+/// stands for omitted steps.
+fn shorten(steps: &[Step]) -> Vec<Option<&Step>> {
+    let mut is_kept = vec![steps.len() <= MAX_STEPS; steps.len()];
+    for (index, step) in steps.iter().enumerate() {
+        let is_important = index == 0
+            || index + 1 == steps.len()
+            || step.event.is_preemption()
+            || matches!(step.event, Event::Panics(_) | Event::WaitsForever(_));
+        if is_important {
+            is_kept[index.saturating_sub(CONTEXT)..steps.len().min(index + CONTEXT + 1)].fill(true);
+        }
+    }
+    let rows = steps.iter().zip(is_kept).map(|(step, is_kept)| is_kept.then_some(step));
+    let mut rows: Vec<_> = rows.collect();
+    rows.dedup_by(|next, previous| next.is_none() && previous.is_none());
+    rows
+}
