@@ -34,7 +34,7 @@ fn two_nodes_that_send_to_each_other_hang() {
         schedule.notes(),
         "T1 has sent 1
     T2 has sent 1
-<- deadlock: main, T1, T2 blocked for ever"
+<- deadlock: main, T1, T2 blocked forever"
     );
     schedule.matches("tests/two_nodes_that_send_to_each_other_hang.txt");
     holds(2, || two_nodes(|other, number| _ = other.try_send(number)));

@@ -1,4 +1,4 @@
-// Goes through a story step by step: by the arrow keys, by two buttons, and by a touch.
+// Steps through a trace with the arrow keys, two buttons, or a tap on a step.
 'use strict';
 
 (() => {
@@ -22,7 +22,7 @@
     function go(to) {
         now = Math.max(0, Math.min(to, steps.length - 1));
         for (const mark of code.querySelectorAll('.at')) mark.className = '';
-        // Each thread stands where its last step was.
+        // Mark the line of each thread's latest step.
         const last = {};
         steps.forEach((step, at) => {
             step.classList.toggle('is-on', at === now);
@@ -49,7 +49,7 @@
         event.preventDefault();
         go(at);
     }));
-    // Before the book, which would turn the page.
+    // Capture the keys, or the book would turn the page.
     addEventListener('keydown', event => {
         const by = { ArrowLeft: -1, ArrowRight: 1 }[event.key];
         if (!by || event.altKey || event.ctrlKey || event.metaKey || event.target.matches('input')) return;

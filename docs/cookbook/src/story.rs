@@ -1,5 +1,7 @@
-//! "See it": the schedule that breaks a test, step by step, beside the code. A test says where its schedule is stored,
-//! by `matches("tests/schedules/it.txt")`. There each step has the text of its line, by which it is found here.
+//! Builds the page that shows a failing schedule step by step, next to the code.
+//!
+//! A test names its stored trace with `schedule.matches("tests/schedules/name.txt")`. That trace has no
+//! line numbers, so each step is found again by the text of its line.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -18,7 +20,7 @@ pub(crate) struct Page {
     pub(crate) markdown: String,
 }
 
-/// The stories of the tests in a file.
+/// Returns a page for each stored trace that the tests in a file name.
 pub(crate) fn pages(root: &Path, path: &str, code: &str) -> anyhow::Result<Vec<Page>> {
     let Some((package, _)) = path.split_once("/tests/") else { return Ok(Vec::new()) };
     let mut pages = Vec::new();
@@ -27,18 +29,18 @@ pub(crate) fn pages(root: &Path, path: &str, code: &str) -> anyhow::Result<Vec<P
         let Some(stored) = stored.and_then(|it| it.strip_suffix("\");")) else { continue };
         let stored = format!("{package}/{stored}");
         let page = fs::read_to_string(root.join(&stored)).map_err(anyhow::Error::from);
-        let page = page.and_then(|story| {
+        let page = page.and_then(|trace| {
             let mut files = vec![File { path: path.to_owned(), text: code.to_owned() }];
-            // Behind it all Rust of its package.
+            // A step may also be in any other source file of the package.
             for file in book::files(&root.join(package))? {
                 let other = file.strip_prefix(root)?.display().to_string();
                 if file.extension().is_some_and(|it| it == "rs") && other != path {
                     files.push(File { path: other, text: fs::read_to_string(file)? });
                 }
             }
-            tell(&files, at, &story)
+            render(&files, at, &trace)
         });
-        pages.push(page.with_context(|| format!("cannot tell {stored}"))?);
+        pages.push(page.with_context(|| format!("cannot make a page of {stored}"))?);
     }
     Ok(pages)
 }
@@ -48,8 +50,8 @@ struct File {
     text: String,
 }
 
-/// The page of a test, which names its story in line `at` of the first file.
-fn tell(files: &[File], at: usize, story: &str) -> anyhow::Result<Page> {
+/// Returns the page of the test that names its trace in line `at` of the first file.
+fn render(files: &[File], at: usize, trace: &str) -> anyhow::Result<Page> {
     let lines: Vec<_> = files[0].text.lines().collect();
     let test = lines[..at].iter().rposition(|line| *line == "#[test]").context("it has no test")?;
     let name = declared(lines[test + 1]).context("the test has no name")?;
@@ -57,40 +59,43 @@ fn tell(files: &[File], at: usize, story: &str) -> anyhow::Result<Page> {
     let comment: Vec<_> = comment.map(str::trim).collect();
     let comment = comment.into_iter().rev().collect::<Vec<_>>().join("\n");
     let (what, why) = comment.split_once("\n\n").unwrap_or((&comment, ""));
-    // What the test says of the schedule stands on the page.
+    // The assertions about the schedule are left out, because the page shows the same.
     let end = (test..at).find(|line| lines[*line].contains("schedule.")).unwrap_or(at);
     let own = test + 1..end - usize::from(lines[end - 1].trim() == "assert_eq!(");
 
-    let (story, end) = story.trim_end().rsplit_once('\n').context("it is empty")?;
-    let tasks: BTreeSet<_> = story.lines().filter_map(parse).map(|step| step.0).collect();
-    let column = |task| tasks.range(..task).count();
-    let place = |task| column(task) as f64 / (tasks.len() - 1).max(1) as f64;
+    let (trace, end) = trace.trim_end().rsplit_once('\n').context("it is empty")?;
+    let threads: BTreeSet<_> = trace.lines().filter_map(parse).map(|step| step.thread).collect();
+    let style = |thread: &Thread<'_>| {
+        let column = threads.range(..thread).count();
+        let place = column as f64 / (threads.len() - 1).max(1) as f64;
+        format!("class=\"t{column}\" style=\"--at: {place}\"")
+    };
     let mut steps = String::new();
-    for &task in &tasks {
-        let name = if task == 0 { "main".to_owned() } else { format!("T{task}") };
-        let (at, place) = (column(task), place(task));
-        let _ = write!(steps, "<b class=\"t{at}\" style=\"--at: {place}\">{name}</b>");
+    for thread in &threads {
+        let _ = write!(steps, "<b {}>{}</b>", style(thread), escape(thread.name));
     }
     steps = format!("<li class=\"heads\">{steps}</li>\n");
     let mut shown = BTreeMap::new();
-    for line in story.lines() {
-        let Some((task, function, text)) = parse(line) else {
+    for line in trace.lines() {
+        let Some(Step { thread, function, text }) = parse(line) else {
             let _ = writeln!(steps, "<li class=\"mark\">{}</li>", escape(line.trim()));
             continue;
         };
-        let task = format!("class=\"t{}\" style=\"--at: {}\"", column(task), place(task));
-        if let Some(mark) = text.strip_prefix("---- ") {
-            let name = line.trim_start().split(' ').next().unwrap_or_default();
-            let mark = mark.trim_end_matches(" ----");
-            let _ = writeln!(steps, "<li class=\"mark\">{name} {mark}</li>");
+        // A preemption has no line of code, and neither has a task that waits at an unknown place.
+        let preemption = text.strip_prefix("---- ").and_then(|rest| rest.strip_suffix(" ----"));
+        let wait = text.strip_prefix("// ").filter(|remark| remark.starts_with("waits forever "));
+        if let Some(mark) = preemption.or(wait) {
+            let _ = writeln!(steps, "<li class=\"mark\">{}: {mark}</li>", escape(thread.name));
             continue;
         }
+        let task = style(&thread);
         let (code, remark) = text.split_once("  // ").unwrap_or((text, ""));
+        let remark = escape(remark);
         let found = find(files, &own, function, code);
         let (file, block, Range { start, end }) =
             found.with_context(|| format!("no line of {function} has `{code}`"))?;
         if files[file].path.contains("/src/") {
-            continue; // what a form does inside is no mistake of its user's
+            continue; // The steps inside a variant are not part of the mistake.
         }
         shown.insert((file, block.start), block.end);
         let tag = if code.starts_with("// ") { "i" } else { "code" };
@@ -120,18 +125,33 @@ fn tell(files: &[File], at: usize, story: &str) -> anyhow::Result<Page> {
     Ok(Page { path: format!("{folder}/{name}.md"), title, markdown })
 }
 
-/// Of a line of a story: the task, the function if it has one, and what happens.
-fn parse(line: &str) -> Option<(usize, &str, &str)> {
-    let (function, rest) = if line.starts_with(' ') { ("", line) } else { line.split_once("  ")? };
-    let (name, text) = rest.trim_start().split_once(' ')?;
-    let task = if name == "main" { 0 } else { name.strip_prefix('T')?.parse().ok()? };
-    Some((task, function, text.trim_start()))
+/// Threads are ordered by their columns in the trace.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Thread<'a> {
+    indent: usize,
+    name: &'a str,
 }
 
-/// The file, the function and the lines that have a text.
+/// A line of a stored trace. The function is empty in a closure.
+struct Step<'a> {
+    thread: Thread<'a>,
+    function: &'a str,
+    text: &'a str,
+}
+
+/// Returns `None` for the line that stands for omitted steps.
+fn parse(line: &str) -> Option<Step<'_>> {
+    let (function, rest) = if line.starts_with(' ') { ("", line) } else { line.split_once("  ")? };
+    let rest = rest.trim_start();
+    let (name, text) = rest.split_once(' ').filter(|(name, _)| *name != "...")?;
+    let thread = Thread { indent: line.len() - rest.len(), name };
+    Some(Step { thread, function, text: text.trim_start() })
+}
+
+/// The index of a file, the lines of a function in it, and the lines of a step.
 type Found = (usize, Range<usize>, Range<usize>);
 
-/// They are the test's own if they can be.
+/// Finds the lines that contain `text`, preferably among the test's `own`.
 fn find(files: &[File], own: &Range<usize>, function: &str, text: &str) -> Option<Found> {
     let name = function.rsplit("::").next().filter(|name| !name.is_empty());
     files.iter().enumerate().find_map(|(number, file)| {
@@ -155,7 +175,7 @@ fn find(files: &[File], own: &Range<usize>, function: &str, text: &str) -> Optio
     })
 }
 
-/// How many lines a text takes, if it begins with them.
+/// Returns how many lines `text` spans, if `lines` start with it.
 fn length(lines: &[&str], text: &str) -> Option<usize> {
     if let Some(said) = text.strip_prefix("// ") {
         // `note!("reads {seen}")` said "reads 0".
@@ -165,8 +185,8 @@ fn length(lines: &[&str], text: &str) -> Option<usize> {
     }
     let text = squeeze(text);
     let line = squeeze(lines.first()?);
-    // Of a closure in one line the story has the body alone.
-    let starts = iter::once(0).chain(line.match_indices('|').map(|bar| bar.0 + 1));
+    // A trace has only the body of a one-line closure or async block.
+    let starts = iter::once(0).chain(line.match_indices(['|', '{']).map(|(index, _)| index + 1));
     let mut rests = starts.map(|start| &line[start..]).filter(|rest| !rest.is_empty());
     let mut seen = rests.find(|it| text.starts_with(it) || it.starts_with(&text))?.to_owned();
     let mut length = 1;
@@ -177,12 +197,12 @@ fn length(lines: &[&str], text: &str) -> Option<usize> {
     seen.starts_with(&text).then_some(length)
 }
 
-/// Code without blanks and comments.
+/// Removes whitespace and comments.
 fn squeeze(line: &str) -> String {
     line.split("// ").next().unwrap_or_default().split_whitespace().collect()
 }
 
-/// Some lines of file number `at`.
+/// Renders some lines of file number `at`, with their numbers.
 pub(crate) fn excerpt(path: &str, text: &str, at: usize, lines: Range<usize>) -> String {
     let code: Vec<_> = text.lines().skip(lines.start).take(lines.len()).collect();
     let numbers = lines.map(|line| format!("<a id=\"l{at}-{0}\">{0}</a>", line + 1));
@@ -224,9 +244,9 @@ fn it_fails() {
 }
 ";
 
-    fn page(story: &str) -> anyhow::Result<String> {
+    fn page(trace: &str) -> anyhow::Result<String> {
         let file = File { path: "x/tests/t.rs".to_owned(), text: TEST.to_owned() };
-        Ok(tell(&[file], 15, story)?.markdown)
+        Ok(render(&[file], 15, trace)?.markdown)
     }
 
     #[test]
@@ -238,7 +258,8 @@ fn it_fails() {
 
     #[test]
     fn each_step_finds_its_line() {
-        let page = page("  main a.send(1, );\n      T1   // sent 1 of 2\nT1 panics: no\n").unwrap();
+        let page =
+            page("  main a.send(1, );\n      T1   // sent 1 of 2\nT1 panicked: no\n").unwrap();
         assert!(page.contains("# It fails\n\nWhat it does.\n"), "{page}");
         assert!(page.contains("href=\"#l0-11\" data-end=\"13\"><code>a.send("), "{page}");
         assert!(page.contains("href=\"#l0-14\" data-end=\"14\"><i>sent 1 of 2"), "{page}");
@@ -246,9 +267,21 @@ fn it_fails() {
     }
 
     #[test]
+    fn named_threads_keep_the_order_of_their_columns() {
+        let trace =
+            "      baker ---- preempted ----\n  ... steps omitted\n  main a.send(1, );\nend\n";
+        let page = page(trace).unwrap();
+        assert!(
+            page.contains(">main</b><b class=\"t1\" style=\"--at: 1\">baker</b></li>"),
+            "{page}"
+        );
+        assert!(page.contains("<li class=\"mark\">baker: preempted</li>"), "{page}");
+    }
+
+    #[test]
     fn a_step_without_its_line_is_an_error() {
         for step in ["a.send(2);", "// sent it", "a.send(1); b"] {
-            assert!(page(&format!("  main {step}\nmain panics: no\n")).is_err(), "{step}");
+            assert!(page(&format!("  main {step}\nmain panicked: no\n")).is_err(), "{step}");
         }
     }
 }

@@ -159,6 +159,7 @@ impl Ends {
 }
 
 fn start(founders: NodeId, gate: Option<(&'static [u8], Receiver<()>)>) -> (Node<Notes>, Ends) {
+    clock::pause();
     let traces = Shared::default();
     let ((tells, begins), (says, applied), (asks, asked)) = (bounded(8), bounded(8), bounded(16));
     let config = Config::new(1, 1..=founders).expect("good names");
