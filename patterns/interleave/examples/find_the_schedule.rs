@@ -1,5 +1,5 @@
-//! `tickets.rs` has two ways to sell a seat. With real threads both may pass a thousand tests. Here the
-//! file is explored as it stands, and one of them sells a seat twice.
+//! `tickets.rs` has two ways to sell a seat. With real threads both may pass a thousand tests. The
+//! checker explores the unchanged file, and shows that one of them can sell a seat twice.
 //!
 //! `cargo run -p interleave-checker --example find_the_schedule`
 
@@ -16,10 +16,10 @@ use tickets::Hall;
 
 fn main() {
     let schedule = fails(|| two_buyers(Hall::sell_carelessly));
-    println!("The careless one breaks in schedule {}:\n\n{schedule}\n", schedule.index());
+    println!("sell_carelessly: {schedule}");
 
     let schedules = holds(3, || two_buyers(Hall::sell));
-    println!("The right one holds in all {schedules} with up to three preemptions.");
+    println!("sell: passes all {schedules} schedules with up to three preemptions.");
 }
 
 fn two_buyers(sell: fn(&Hall) -> Option<u32>) {
@@ -27,7 +27,7 @@ fn two_buyers(sell: fn(&Hall) -> Option<u32>) {
     let buyers = [1, 2].map(|_| {
         let hall = Arc::clone(&hall);
         thread::spawn(move || {
-            let seat = sell(&hall).expect("there is one for each");
+            let seat = sell(&hall).expect("there is a seat for each buyer");
             note!("buys seat {seat}");
             seat
         })

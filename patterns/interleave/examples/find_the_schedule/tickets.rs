@@ -11,12 +11,12 @@ impl Hall {
         Self { free: Mutex::new((1..=seats).collect()) }
     }
 
-    /// Looks and takes under one lock.
+    /// Chooses and removes a seat under one lock.
     pub(crate) fn sell(&self) -> Option<u32> {
         self.free.lock().unwrap().pop()
     }
 
-    /// Looks, then takes. Each is locked; the way between them is not.
+    /// Has a race condition: it releases the lock between choosing and removing the seat.
     pub(crate) fn sell_carelessly(&self) -> Option<u32> {
         let seat = *self.free.lock().unwrap().last()?;
         self.free.lock().unwrap().pop();

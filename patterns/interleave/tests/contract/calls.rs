@@ -1,12 +1,12 @@
-//! Calls that write their own test.
+//! `in_turn`, which checks that methods are atomic.
 
 use interleave::{calls, in_turn};
 use shuttle::sync::atomic::{AtomicU32, Ordering::SeqCst};
 use shuttle::sync::{Condvar, Mutex, MutexGuard};
 
-use super::complaint;
+use super::panic_message;
 
-/// Looks, then takes.
+/// Selling a seat takes two steps, which is a race condition.
 struct Hall(AtomicU32);
 
 impl Hall {
@@ -25,12 +25,14 @@ impl Hall {
 }
 
 #[test]
-fn a_careless_hall_is_found() {
+fn a_method_that_is_not_atomic_is_found() {
     let hall = || Hall(AtomicU32::new(2));
-    let said = complaint(|| _ = in_turn(hall, calls![|hall| hall.sell(), |hall| hall.give_back()]));
+    let message =
+        panic_message(|| _ = in_turn(hall, calls![|hall| hall.sell(), |hall| hall.give_back()]));
     assert!(
-        said.contains("one thread gets Some(2), the other Some(2). If they take turns, one gets"),
-        "{said}"
+        message
+            .contains("one thread gets Some(2), the other Some(2). If they take turns, one gets"),
+        "{message}"
     );
 }
 
@@ -47,26 +49,30 @@ impl Stack {
         self.0.lock().unwrap().pop()
     }
 
-    /// Waits for something.
+    /// Blocks while the stack is empty.
     fn pop(&self) -> u32 {
         let stack = self.1.wait_while(self.0.lock().unwrap(), |stack| stack.is_empty());
         stack.unwrap().pop().unwrap()
     }
 
-    fn look(&self) -> MutexGuard<'_, Vec<u32>> {
+    fn lock(&self) -> MutexGuard<'_, Vec<u32>> {
         self.0.lock().unwrap()
     }
 
     fn pop_if_any(&self) -> Option<u32> {
-        if self.look().is_empty() { None } else { Some(self.try_pop().expect("there is one")) }
+        if self.lock().is_empty() { None } else { Some(self.try_pop().expect("there is one")) }
     }
 }
 
 #[test]
-fn calls_may_wait_and_return_guards() {
-    let schedules = in_turn(Stack::default, calls![|it| it.push(1), |it| it.pop(), |it| it.look()]);
+fn calls_may_block_and_return_guards() {
+    let schedules = in_turn(
+        Stack::default,
+        calls![|stack| stack.push(1), |stack| stack.pop(), |stack| stack.lock()],
+    );
     assert!(schedules > 100, "{schedules}");
-    let said =
-        complaint(|| _ = in_turn(Stack::default, calls![|it| it.push(1), |it| it.pop_if_any()]));
-    assert!(said.contains("a panic: there is one"), "{said}");
+    let message = panic_message(|| {
+        _ = in_turn(Stack::default, calls![|stack| stack.push(1), |stack| stack.pop_if_any()])
+    });
+    assert!(message.contains("a panic: there is one"), "{message}");
 }

@@ -1,4 +1,4 @@
-//! What the explorer promises, and that the models do as what they stand for.
+//! The guarantees of the checker, and a comparison of its models with the real primitives.
 
 use std::panic::{self, AssertUnwindSafe};
 use std::process::Command;
@@ -18,18 +18,19 @@ mod steps;
 
 fn two_stores_each() {
     let cell = Arc::new(AtomicU32::new(0));
-    let store = |cell: &AtomicU32| (0..2).for_each(|it| cell.store(it, SeqCst));
+    let store = |cell: &AtomicU32| (0..2).for_each(|value| cell.store(value, SeqCst));
     let theirs = Arc::clone(&cell);
     let other = thread::spawn(move || store(&theirs));
     store(&cell);
     other.join().unwrap();
 }
 
-/// M, the main thread, runs; T was just spawned. A segment ends before each store and at the end, so
-/// T has three; M's first has begun, which leaves two, and then it waits for T. A change of letter is a
-/// preemption unless the thread before it is through, and as M runs at first, so is a T in front.
+/// The schedules can be counted by hand. Each letter below is the code between two switch points. The
+/// new thread T has three such segments, and the main thread M has two left before it joins T. Every
+/// change of letter is a preemption unless the previous thread has finished. So is a leading T,
+/// because M is running at the start.
 ///
-/// | preemptions | words                      | how many | in all |
+/// | preemptions | schedules                  | number   | total  |
 /// |-------------|----------------------------|----------|--------|
 /// | 0           | MMTTT                      | 1        | 1      |
 /// | 1           | MTTTM  TTTMM               | 2        | 3      |
@@ -43,7 +44,8 @@ fn each_schedule_within_the_bound_is_tried_once() {
     }
 }
 
-/// A gate opens and closes, and then its lock is flooded. A boat has to see it open and to enter later.
+/// A canal gate opens and closes, and then the lock is flooded. For the failure, the boat has to see
+/// the open gate and enter only after the flooding.
 #[test]
 fn the_first_failure_has_the_fewest_preemptions() {
     let boat = || {
@@ -66,40 +68,40 @@ fn the_first_failure_has_the_fewest_preemptions() {
 
 #[test]
 fn a_loop_ends_if_it_yields_and_is_reported_if_not() {
-    let waits = |turn: fn()| {
+    let spin = |in_loop: fn()| {
         move || {
             let ready = Arc::new(AtomicBool::new(false));
             let theirs = Arc::clone(&ready);
             let other = thread::spawn(move || theirs.store(true, SeqCst));
             while !ready.load(SeqCst) {
-                turn();
+                in_loop();
             }
             other.join().unwrap();
         }
     };
-    holds(2, waits(thread::yield_now));
-    assert!(fails(waits(|| ())).message().starts_with("no end after"));
+    holds(2, spin(thread::yield_now));
+    assert!(fails(spin(|| ())).message().starts_with("no end after"));
 }
 
 #[test]
-fn whoever_parks_may_wake_for_no_reason() {
+fn a_parked_thread_may_wake_spuriously() {
     let parks = || {
         let woken = Arc::new(AtomicBool::new(false));
         let theirs = Arc::clone(&woken);
         let parked = thread::spawn(move || {
             thread::park();
-            assert!(theirs.load(SeqCst), "awake for no reason");
+            assert!(theirs.load(SeqCst), "it woke spuriously");
         });
         woken.store(true, SeqCst);
         parked.thread().unpark();
         parked.join().unwrap();
     };
     assert!(holds(0, parks) > 0);
-    assert_eq!(fails(parks).message(), "awake for no reason");
+    assert_eq!(fails(parks).message(), "it woke spuriously");
 }
 
 #[test]
-fn only_the_first_panic_that_nobody_catches_is_a_failure() {
+fn the_first_uncaught_panic_is_the_failure() {
     struct Loud;
     impl Drop for Loud {
         fn drop(&mut self) {
@@ -128,9 +130,9 @@ fn only_the_first_panic_that_nobody_catches_is_a_failure() {
 }
 
 #[test]
-fn a_scenario_that_does_not_repeat_itself_is_refused() {
+fn a_nondeterministic_scenario_is_rejected() {
     let runs = AtomicUsize::new(0);
-    let refused = complaint(|| {
+    let message = panic_message(|| {
         holds(2, move || {
             let threads = 2 + runs.fetch_add(1, SeqCst) % 2;
             let yields = || {
@@ -142,11 +144,12 @@ fn a_scenario_that_does_not_repeat_itself_is_refused() {
             }
         });
     });
-    assert!(refused.contains("is not deterministic"), "{refused}");
+    assert!(message.contains("is not deterministic"), "{message}");
+    assert!(message.contains("at main.rs:"), "it should say where the runs differ: {message}");
 }
 
 #[test]
-fn what_is_calm_is_not_explored() {
+fn code_inside_calm_is_not_explored() {
     assert_eq!(holds(2, || calm(two_stores_each)), 1);
     let panics = || calm(|| panic!("on purpose"));
     let schedules = holds(2, move || {
@@ -154,11 +157,11 @@ fn what_is_calm_is_not_explored() {
         assert!(panic::catch_unwind(panics).is_err());
         two_stores_each();
     });
-    assert_eq!(schedules, holds(2, two_stores_each), "calm ends where it ends, also by a panic");
+    assert_eq!(schedules, holds(2, two_stores_each), "a panic should end `calm` too");
 }
 
 #[test]
-fn explorations_side_by_side_do_not_disturb_each_other() {
+fn parallel_searches_do_not_disturb_each_other() {
     std::thread::scope(|scope| {
         for _ in 0..4 {
             scope.spawn(|| {
@@ -167,8 +170,8 @@ fn explorations_side_by_side_do_not_disturb_each_other() {
                         note!("is number {number}");
                         panic!("and ends");
                     });
-                    let said = schedule.to_string();
-                    assert!(said.contains(&format!("// is number {number}\n")), "{said}");
+                    let output = schedule.to_string();
+                    assert!(output.contains(&format!("// is number {number}\n")), "{output}");
                     assert_eq!(holds(2, two_stores_each), 7);
                 }
             });
@@ -177,83 +180,83 @@ fn explorations_side_by_side_do_not_disturb_each_other() {
 }
 
 #[test]
-fn both_say_why_they_fail() {
-    let said = complaint(|| {
+fn holds_and_fails_explain_why_they_panic() {
+    let output = panic_message(|| {
         holds(2, || {
             note!("was here");
             panic!("and ends");
         });
     });
-    assert!(said.contains("schedule 1") && said.contains("// was here"), "{said}");
-    assert!(said.contains("main panicked: and ends"), "{said}");
-    let said = complaint(|| drop(fails(two_stores_each)));
-    assert!(said.contains("no failing schedule found: 10 tried"), "{said}");
+    assert!(output.contains("schedule 1") && output.contains("// was here"), "{output}");
+    assert!(output.contains("main panicked: and ends"), "{output}");
+    let output = panic_message(|| drop(fails(two_stores_each)));
+    assert!(output.contains("no failing schedule found: 10 tried"), "{output}");
 }
 
-/// What it panics with.
-fn complaint(body: impl FnOnce()) -> String {
+/// Returns the message with which `body` panics.
+fn panic_message(body: impl FnOnce()) -> String {
     let panic = panic::catch_unwind(AssertUnwindSafe(body)).expect_err("it should have panicked");
-    *panic.downcast().expect("the explorer complains in words")
+    *panic.downcast().expect("the payload is a message")
 }
 
 #[test]
-fn a_panic_elsewhere_is_as_loud_as_ever() {
-    if is_alone() {
+fn a_panic_outside_a_scenario_is_still_printed() {
+    if is_child() {
         drop(fails(|| panic!("a quiet panic")));
         panic!("a loud panic");
     }
-    let said = run_alone("a_panic_elsewhere_is_as_loud_as_ever", ALONE, "1").unwrap_err();
-    assert!(said.contains("a loud panic") && !said.contains("a quiet panic"), "{said}");
+    let output =
+        run_in_child("a_panic_outside_a_scenario_is_still_printed", CHILD, "1").unwrap_err();
+    assert!(output.contains("a loud panic") && !output.contains("a quiet panic"), "{output}");
 }
 
-/// As in a real program, but there it says so.
 #[test]
-fn a_panic_in_a_drop_ends_the_program_with_a_word() {
+fn an_abort_prints_the_panics_that_caused_it() {
     struct Panics;
     impl Drop for Panics {
         fn drop(&mut self) {
             panic!("the second");
         }
     }
-    if is_alone() {
+    if is_child() {
         drop(fails(|| {
             let _panics = Panics;
             panic!("the first");
         }));
     }
-    let said = run_alone("a_panic_in_a_drop_ends_the_program_with_a_word", ALONE, "1").unwrap_err();
-    assert!(said.contains("The panics were: `the first`, then `the second`"), "{said}");
+    let output = run_in_child("an_abort_prints_the_panics_that_caused_it", CHILD, "1").unwrap_err();
+    assert!(output.contains("The panics were: `the first`, then `the second`"), "{output}");
 }
 
 #[test]
-fn a_stored_schedule_is_compared_and_rewritten_if_asked() {
+fn a_stored_trace_is_compared_and_rewritten_on_request() {
     let file = concat!(env!("CARGO_TARGET_TMPDIR"), "/schedule.txt");
-    if is_alone() {
+    if is_child() {
         return fails(|| panic!("new")).matches(file);
     }
     let run = |accept| {
-        run_alone(
-            "a_stored_schedule_is_compared_and_rewritten_if_asked",
+        run_in_child(
+            "a_stored_trace_is_compared_and_rewritten_on_request",
             "INTERLEAVE_ACCEPT",
             accept,
         )
     };
     fs::write(file, "main panicked: old\n").unwrap();
-    let said = run("0").unwrap_err();
+    let output = run("0").unwrap_err();
     let parts = [
         "main panicked: old",
         "main panicked: new",
         "INTERLEAVE_ACCEPT=1 cargo test -p interleave-checker",
     ];
-    assert!(parts.iter().all(|part| said.contains(part)), "{said}");
+    assert!(parts.iter().all(|part| output.contains(part)), "{output}");
     run("1").unwrap();
     assert!(fs::read_to_string(file).unwrap().ends_with("main panicked: new\n"));
 }
 
 #[test]
-fn the_failing_schedule_can_be_run_alone() {
-    let test = "the_failing_schedule_can_be_run_alone";
-    if is_alone() {
+fn the_printed_command_replays_the_failing_schedule() {
+    let test = "the_printed_command_replays_the_failing_schedule";
+    if is_child() {
         let runs = Arc::new(AtomicUsize::new(0));
         let count = Arc::clone(&runs);
         let schedule = fails(move || {
@@ -267,59 +270,62 @@ fn the_failing_schedule_can_be_run_alone() {
         });
         panic!("{} runs\n{schedule}", runs.load(SeqCst));
     }
-    let said = run_alone(test, ALONE, "1").unwrap_err();
-    let command = said.lines().find_map(|line| line.strip_prefix("INTERLEAVE_SCHEDULE="));
-    let schedule = command.and_then(|line| line.split(' ').next()).expect("it says how");
-    assert!(!said.contains("\n1 runs"), "{said}");
-    let again = run_alone(test, "INTERLEAVE_SCHEDULE", schedule).unwrap_err();
+    let output = run_in_child(test, CHILD, "1").unwrap_err();
+    let command = output.lines().find_map(|line| line.strip_prefix("INTERLEAVE_SCHEDULE="));
+    let schedule = command.and_then(|line| line.split(' ').next()).expect("the command is printed");
+    assert!(!output.contains("\n1 runs"), "{output}");
+    let again = run_in_child(test, "INTERLEAVE_SCHEDULE", schedule).unwrap_err();
     assert!(again.contains("\n1 runs") && again.contains("left: 1"), "{again}");
 }
 
 #[test]
 fn a_deep_run_raises_the_bound() {
-    if is_alone() {
+    if is_child() {
         return assert_eq!(bound(2), 3);
     }
-    run_alone("a_deep_run_raises_the_bound", "COOKBOOK_DEEP", "1").unwrap();
-    run_alone("a_deep_run_raises_the_bound", "COOKBOOK_DEEP", "0").unwrap_err();
+    run_in_child("a_deep_run_raises_the_bound", "COOKBOOK_DEEP", "1").unwrap();
+    run_in_child("a_deep_run_raises_the_bound", "COOKBOOK_DEEP", "0").unwrap_err();
 }
 
 #[test]
-fn a_long_search_says_how_far_it_is() {
-    if is_alone() {
+fn a_long_search_prints_its_progress() {
+    if is_child() {
         let schedules = holds(2, two_stores_each);
-        panic!("{schedules} hold");
+        panic!("{schedules} in total");
     }
-    let run = |patience| {
-        run_alone("a_long_search_says_how_far_it_is", "INTERLEAVE_PROGRESS_SECONDS", patience)
+    let run = |seconds| {
+        run_in_child("a_long_search_prints_its_progress", "INTERLEAVE_PROGRESS_SECONDS", seconds)
             .unwrap_err()
     };
-    let [patient, impatient] = ["1000", "0"].map(run);
-    assert!(patient.contains("7 hold") && !patient.contains("interleave: "), "{patient}");
-    let said = impatient.lines().filter(|line| line.starts_with("interleave: "));
-    assert!(said.clone().count() > 3, "{impatient}");
+    let [quiet, verbose] = ["1000", "0"].map(run);
+    assert!(quiet.contains("7 in total") && !quiet.contains("interleave: "), "{quiet}");
+    let progress = verbose.lines().filter(|line| line.starts_with("interleave: "));
+    assert!(progress.clone().count() > 3, "{verbose}");
     assert!(
-        said.clone().any(|line| line.starts_with("interleave: 2 schedules passed")),
-        "{impatient}"
+        progress.clone().any(|line| line.starts_with("interleave: 2 schedules passed")),
+        "{verbose}"
     );
 }
 
 #[test]
 fn a_large_scenario_ends_with_a_hint() {
-    if is_alone() {
+    if is_child() {
         holds(2, two_stores_each);
         return;
     }
-    let run = |limit| run_alone("a_large_scenario_ends_with_a_hint", "INTERLEAVE_SCHEDULES", limit);
-    run("8").unwrap(); // it has 7
-    let said = run("5").unwrap_err();
-    assert!(said.contains("5 schedules passed, and there are more"), "{said}");
-    assert!(said.contains(" steps are at main.rs:") && said.contains("cell.store(it"), "{said}");
+    let run =
+        |limit| run_in_child("a_large_scenario_ends_with_a_hint", "INTERLEAVE_SCHEDULES", limit);
+    run("8").unwrap(); // The scenario has seven schedules.
+    let output = run("5").unwrap_err();
+    assert!(output.contains("5 schedules passed, and there are more"), "{output}");
+    assert!(
+        output.contains(" steps are at main.rs:") && output.contains("cell.store(value"),
+        "{output}"
+    );
 }
 
-/// What a thread sleeps for may come while others are still at work.
 #[test]
-fn a_time_out_that_comes_early_is_marked() {
+fn a_timeout_that_expires_while_others_can_run_is_marked() {
     let schedule = fails(|| {
         let is_done = Arc::new(AtomicBool::new(false));
         let theirs = Arc::clone(&is_done);
@@ -334,16 +340,16 @@ fn a_time_out_that_comes_early_is_marked() {
     assert!(schedule.to_string().contains("T1   ---- timeout expires ----\n"), "{schedule}");
 }
 
-const ALONE: &str = "INTERLEAVE_TEST_ALONE";
+const CHILD: &str = "INTERLEAVE_TEST_CHILD";
 
-fn is_alone() -> bool {
-    env::var_os(ALONE).is_some()
+fn is_child() -> bool {
+    env::var_os(CHILD).is_some()
 }
 
-/// Runs one test of this file in a process of its own, and returns what it printed when it failed.
-fn run_alone(test: &str, variable: &str, value: &str) -> Result<(), String> {
+/// Runs one test of this file in a new process. If it fails, the error is what it printed.
+fn run_in_child(test: &str, variable: &str, value: &str) -> Result<(), String> {
     let mut command = Command::new(env::current_exe().unwrap());
-    command.args([test, "--exact", "--nocapture"]).env(ALONE, "1").env(variable, value);
+    command.args([test, "--exact", "--nocapture"]).env(CHILD, "1").env(variable, value);
     let output = command.output().unwrap();
     let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
     if output.status.success() { Ok(()) } else { Err(printed) }

@@ -1,4 +1,4 @@
-//! The models, held against what they stand for: the same steps, compiled with each.
+//! Compares the models with the real primitives. `steps.rs` is compiled once against each.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,7 +7,7 @@ use interleave::models::sync::{Condvar, Mutex};
 use interleave::{fails, holds, threads_may_panic};
 use shuttle::thread;
 
-/// Long for a model, whose time never passes by itself, and short for a test.
+/// A timeout that is short enough for the real primitives.
 const SOON: Duration = Duration::from_millis(1);
 
 mod real {
@@ -15,7 +15,7 @@ mod real {
     use parking_lot as locks;
     use std::thread::{spawn, yield_now};
 
-    fn advance(_: std::time::Duration) {} // time passes by itself
+    fn advance(_: std::time::Duration) {} // Real time passes by itself.
 
     include!("steps.rs");
 }
@@ -29,7 +29,7 @@ mod modelled {
 }
 
 #[test]
-fn whatever_is_called_a_channel_answers_as_the_real_one() {
+fn random_channel_calls_return_the_same_as_crossbeam() {
     for seed in 0..500 {
         let expected = real::calls(seed);
         holds(0, move || assert_eq!(modelled::calls(seed), expected, "seed {seed}"));
@@ -37,11 +37,11 @@ fn whatever_is_called_a_channel_answers_as_the_real_one() {
 }
 
 #[test]
-fn who_waits_is_woken_by_the_same() {
-    let same = |really: fn(), modelled: fn(), preemptions| {
-        really();
+fn blocked_threads_are_woken_by_the_same_events() {
+    let same = |on_real: fn(), modelled: fn(), preemptions| {
+        on_real();
         let schedules = holds(preemptions, modelled);
-        assert!(schedules > 10, "{schedules} are too few to have met each other");
+        assert!(schedules > 10, "{schedules} schedules are too few for threads that interact");
     };
     same(real::values, modelled::values, 2);
     same(real::last_ends, modelled::last_ends, 2);
@@ -52,7 +52,7 @@ fn who_waits_is_woken_by_the_same() {
 }
 
 #[test]
-fn a_lock_and_a_thread_survive_a_panic_as_the_real_ones() {
+fn a_lock_and_a_thread_survive_a_panic_like_the_real_ones() {
     real::panics();
     holds(2, || {
         threads_may_panic();
@@ -61,7 +61,7 @@ fn a_lock_and_a_thread_survive_a_panic_as_the_real_ones() {
 }
 
 #[test]
-fn a_lock_for_many_readers_says_whether_it_is_poisoned() {
+fn an_rwlock_is_poisoned_by_a_writer_that_panics() {
     holds(0, || {
         threads_may_panic();
         let lock = Arc::new(interleave::sync::RwLock::new(1));
@@ -79,7 +79,7 @@ fn a_lock_for_many_readers_says_whether_it_is_poisoned() {
 }
 
 #[test]
-fn a_wait_whose_time_is_up_lets_others_in() {
+fn a_wait_with_an_expired_timeout_still_unlocks() {
     let schedule = fails(|| {
         let shared = Arc::new((Mutex::new(0), Condvar::new()));
         let theirs = Arc::clone(&shared);
@@ -87,16 +87,16 @@ fn a_wait_whose_time_is_up_lets_others_in() {
         let mut number = shared.0.lock();
         let before = *number;
         shared.1.wait_for(&mut number, Duration::ZERO);
-        assert!(*number == before, "somebody was here");
+        assert!(*number == before, "the other thread had the lock");
         drop(number);
         other.join().unwrap();
     });
-    assert_eq!(schedule.message(), "somebody was here");
+    assert_eq!(schedule.message(), "the other thread had the lock");
 }
 
-/// A real one hands over to whoever waits; the model says that it cannot.
+/// A real channel would hand the message to a waiting receiver. The model says that it cannot.
 #[test]
-fn a_channel_without_room_refuses_what_is_sent() {
+fn sending_with_a_capacity_of_zero_panics() {
     let schedule = fails(|| {
         let (sender, _receiver) = interleave::models::channels::bounded(0);
         let _ = sender.try_send(1);

@@ -7,28 +7,32 @@ use locks::{Condvar, Mutex, MutexGuard};
 
 use super::SOON;
 
-/// The answers to 60 calls at random, none of which has to wait.
+/// Returns the results of 60 random calls, none of which blocks.
 pub(super) fn calls(seed: u64) -> Vec<String> {
-    const ROOM: usize = 2;
-    let (sender, receiver) = bounded(ROOM);
+    const CAPACITY: usize = 2;
+    let (sender, receiver) = bounded(CAPACITY);
     let (mut senders, mut receivers) = (vec![sender], vec![receiver]);
     let mut random = seed;
     let call = |number: usize| {
         random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
         let (sender, receiver) = (senders.last(), receivers.last());
         match (random >> 33) % 24 {
-            0..5 => format!("{:?}", sender.map(|it| it.try_send(number))),
+            0..5 => format!("{:?}", sender.map(|sender| sender.try_send(number))),
             5..8 => {
-                let sender = sender.filter(|it| it.len() < ROOM || receivers.is_empty());
-                format!("{:?}", sender.map(|it| it.send(number)))
+                let sender =
+                    sender.filter(|sender| sender.len() < CAPACITY || receivers.is_empty());
+                format!("{:?}", sender.map(|sender| sender.send(number)))
             }
             8..12 => format!("{:?}", receiver.map(Receiver::try_recv)),
             12..15 => {
-                let receiver = receiver.filter(|it| !it.is_empty() || senders.is_empty());
+                let receiver =
+                    receiver.filter(|receiver| !receiver.is_empty() || senders.is_empty());
                 format!("{:?}", receiver.map(Receiver::recv))
             }
-            15..18 => format!("{:?}", receiver.map(|it| it.recv_timeout(Duration::ZERO))),
-            18 => format!("{:?}", receiver.map(|it| it.try_iter().collect::<Vec<_>>())),
+            15..18 => {
+                format!("{:?}", receiver.map(|receiver| receiver.recv_timeout(Duration::ZERO)))
+            }
+            18 => format!("{:?}", receiver.map(|receiver| receiver.try_iter().collect::<Vec<_>>())),
             19 => format!("{:?}", receiver.map(Receiver::len)),
             20 => {
                 let new = sender.cloned();
@@ -47,7 +51,7 @@ pub(super) fn calls(seed: u64) -> Vec<String> {
     (0..60).map(call).collect()
 }
 
-/// What was sent comes before the end of the sender.
+/// All messages arrive before the receiver sees that the sender is gone.
 pub(super) fn values() {
     let (sender, receiver) = bounded(1);
     let sending = spawn(move || (1..=3).for_each(|number| sender.send(number).unwrap()));
@@ -55,7 +59,7 @@ pub(super) fn values() {
     sending.join().unwrap();
 }
 
-/// Who waits for room, or for a value, is told that the last end opposite is gone.
+/// A blocked sender or receiver gets an error when the last opposite end is dropped.
 pub(super) fn last_ends() {
     let (sender, receiver) = bounded(1);
     sender.send(1).unwrap();
@@ -75,19 +79,19 @@ pub(super) fn last_ends() {
 
 pub(super) fn channel_times_out() {
     let (sender, receiver) = bounded(1);
-    let (says, said) = bounded(1);
+    let (report, reports) = bounded(1);
     let waiting = spawn(move || {
-        says.send(receiver.recv_timeout(SOON)).unwrap();
+        report.send(receiver.recv_timeout(SOON)).unwrap();
         receiver.recv_timeout(SOON * 1_000_000)
     });
-    let said = loop {
+    let first = loop {
         advance(SOON);
-        if let Ok(said) = said.try_recv() {
-            break said;
+        if let Ok(result) = reports.try_recv() {
+            break result;
         }
         yield_now();
     };
-    assert_eq!(said, Err(RecvTimeoutError::Timeout));
+    assert_eq!(first, Err(RecvTimeoutError::Timeout));
     sender.send(7).unwrap();
     assert_eq!(waiting.join().unwrap(), Ok(7));
 }
@@ -100,7 +104,7 @@ pub(super) fn all_are_woken() {
     wakes(2, |changed| assert_eq!(changed.notify_all(), 2));
 }
 
-/// So many wait, until there is a token for each.
+/// Starts `count` threads that each wait for a token, and wakes them.
 fn wakes(count: u32, wake: fn(&Condvar)) {
     #[derive(Default)]
     struct Gate {
@@ -142,7 +146,7 @@ pub(super) fn condition_times_out() {
     let waiting = spawn(move || {
         let mut is_over = theirs.0.lock();
         while !theirs.1.wait_for(&mut is_over, SOON).timed_out() {}
-        *is_over = true; // it has the lock again
+        *is_over = true; // The mutex is locked again.
     });
     while !*shared.0.lock() {
         advance(SOON);
@@ -162,9 +166,9 @@ pub(super) fn panics() {
     let mut guard = mutex.lock();
     let unlocked = || MutexGuard::unlocked(&mut guard, || panic!("on purpose"));
     assert!(catch_unwind(AssertUnwindSafe(unlocked)).is_err());
-    *guard += 1; // it is locked again
+    *guard += 1; // The mutex is locked again.
     assert_eq!(*guard, 2);
 
-    let said = spawn(|| panic!("on purpose")).join().unwrap_err();
-    assert_eq!(said.downcast_ref::<&str>(), Some(&"on purpose"));
+    let payload = spawn(|| panic!("on purpose")).join().unwrap_err();
+    assert_eq!(payload.downcast_ref::<&str>(), Some(&"on purpose"));
 }

@@ -1,13 +1,13 @@
-//! Well-known faults, each with the schedule that breaks it, and the same code without the fault.
+//! Well-known bugs, each with the schedule that exposes it, and the same code with the bug fixed.
 //!
-//! The lines below put the explorer's primitives under the real names, as a test of yours would.
+//! The lines below put the checker's primitives under the real names, as any test would.
 
 extern crate interleave as core;
 extern crate interleave as flume;
 extern crate interleave as parking_lot;
-#[macro_use] // for its `thread_local!`
+#[macro_use] // For `thread_local!`.
 extern crate interleave as std;
-extern crate self as tokio; // for its `time`; else `shuttle_tokio`
+extern crate self as tokio; // Combines our `time` with `shuttle_tokio::task`.
 extern crate std as real;
 
 use interleave::models::time;
@@ -32,9 +32,9 @@ use tickets::Hall;
 
 const MS: Duration = Duration::from_millis(1);
 
-/// Two threads read, add one, and write.
+/// Two threads each read a counter, add one and write it back.
 ///
-/// What the other wrote in between is gone. So add in one step.
+/// One thread overwrites what the other wrote after its read. Use a single `fetch_add` instead.
 #[test]
 fn a_lost_update() {
     fn count(add_one: fn(&AtomicUsize)) {
@@ -69,30 +69,31 @@ main <- an update is lost"
     schedule.matches("tests/schedules/a_lost_update.txt");
 }
 
-/// Looks whether there is something, and waits if not, without holding the lock from one to the other.
+/// A thread checks a flag, releases the lock, and only then waits for a notification.
 ///
-/// The notification comes in between, and nobody hears it. So look and wait under one lock.
+/// The notification arrives in between, while no thread is waiting, and is lost. Keep the lock from
+/// the check until the wait, as `wait_while` does.
 #[test]
 fn a_lost_wake_up() {
     fn signal(wait: fn(&Mutex<bool>, &Condvar)) {
         let shared = Arc::new((Mutex::new(false), Condvar::new()));
         let theirs = Arc::clone(&shared);
-        let waits = thread::spawn(move || wait(&theirs.0, &theirs.1));
-        let raises = thread::spawn(move || {
+        let waiter = thread::spawn(move || wait(&theirs.0, &theirs.1));
+        let notifier = thread::spawn(move || {
             *shared.0.lock().unwrap() = true;
             shared.1.notify_one();
             note!("has notified");
         });
-        waits.join().unwrap();
-        raises.join().unwrap();
+        waiter.join().unwrap();
+        notifier.join().unwrap();
     }
 
     let schedule = fails(|| {
-        signal(|flag, raised| {
-            let is_up = *flag.lock().unwrap();
-            note!("sees {is_up}");
-            if !is_up {
-                drop(raised.wait(flag.lock().unwrap()));
+        signal(|flag, changed| {
+            let is_set = *flag.lock().unwrap();
+            note!("sees {is_set}");
+            if !is_set {
+                drop(changed.wait(flag.lock().unwrap()));
             }
         });
     });
@@ -102,16 +103,17 @@ fn a_lost_wake_up() {
     T2 has notified
 <- deadlock: main, T1 blocked forever"
     );
-    let right = |flag: &Mutex<bool>, raised: &Condvar| {
-        drop(raised.wait_while(flag.lock().unwrap(), |is_up| !*is_up));
+    let fixed = |flag: &Mutex<bool>, changed: &Condvar| {
+        drop(changed.wait_while(flag.lock().unwrap(), |is_set| !*is_set));
     };
-    assert!(holds(3, move || signal(right)) > 10);
+    assert!(holds(3, move || signal(fixed)) > 10);
     schedule.matches("tests/schedules/a_lost_wake_up.txt");
 }
 
 /// Two transfers between the same accounts, in opposite directions.
 ///
-/// Each holds what the other waits for. So lock in one order, whichever way the money goes.
+/// Each thread holds the lock that the other one waits for. Always lock the accounts in the same
+/// order, whichever way the money goes.
 #[test]
 fn opposite_orders() {
     fn transfer(accounts: &[Mutex<i32>; 2], from: usize, to: usize) {
@@ -137,9 +139,9 @@ fn opposite_orders() {
     schedule.matches("tests/schedules/opposite_orders.txt");
 }
 
-/// A file that says `std::sync::Mutex`.
+/// `tickets.rs` imports `std::sync::Mutex`.
 #[test]
-fn a_file_is_explored_as_it_stands() {
+fn a_file_is_explored_unchanged() {
     fn two_buyers(sell: fn(&Hall) -> Option<u32>) {
         let hall = Arc::new(Hall::new(2));
         let theirs = Arc::clone(&hall);
@@ -151,7 +153,7 @@ fn a_file_is_explored_as_it_stands() {
 }
 
 #[test]
-fn whoever_spins_lets_others_run() {
+fn a_spin_loop_lets_other_threads_run() {
     let schedules = holds(2, || {
         let ready = Arc::new(AtomicBool::new(false));
         let theirs = Arc::clone(&ready);
@@ -192,9 +194,9 @@ fn a_condvar_of_parking_lot_is_explored() {
         let shared = Arc::new((Mutex::new(false), Condvar::new()));
         let theirs = Arc::clone(&shared);
         let waiting = thread::spawn(move || {
-            let mut is_up = theirs.0.lock();
-            while !*is_up {
-                theirs.1.wait(&mut is_up);
+            let mut is_set = theirs.0.lock();
+            while !*is_set {
+                theirs.1.wait(&mut is_set);
             }
         });
         *shared.0.lock() = true;
@@ -228,10 +230,10 @@ fn sleepers_wake_in_order_unless_one_is_late() {
         let sleepers = [MS * 20, MS * 10].map(|time| {
             tokio::task::spawn(async move {
                 tokio::time::sleep(time).await;
-                start.elapsed().checked_sub(time).expect("nobody wakes too early")
+                start.elapsed().checked_sub(time).expect("no task wakes too early")
             })
         });
-        let late = sleepers.map(|it| block_on(it).unwrap());
+        let late = sleepers.map(|sleeper| block_on(sleeper).unwrap());
         assert!(late == [Duration::ZERO; 2], "one is late");
     };
     assert!(holds(0, sleepers) > 1);
@@ -239,7 +241,7 @@ fn sleepers_wake_in_order_unless_one_is_late() {
 }
 
 #[test]
-fn a_time_out_comes_in_time() {
+fn the_earliest_timeout_expires_first() {
     use tokio::time::{sleep, timeout};
 
     holds(2, || {
@@ -248,11 +250,11 @@ fn a_time_out_comes_in_time() {
             assert!(timeout(MS * 1000, sleep(MS)).await.is_ok());
             assert!(
                 timeout(MS, timeout(MS * 2, sleep(MS * 3))).await.is_err(),
-                "the first ends it"
+                "the outer timeout is the earliest"
             );
         });
     });
-    // An answer may come before it or after it.
+    // A reply may arrive before or after the timeout.
     let answer = |time: Duration, is_in_time: bool| {
         move || {
             let (answer, answered) = flume::bounded(1);
@@ -264,5 +266,5 @@ fn a_time_out_comes_in_time() {
     };
     assert_eq!(fails(answer(MS, true)).message(), "the other way");
     assert_eq!(fails(answer(MS, false)).message(), "the other way");
-    holds(2, answer(Duration::MAX, true)); // whoever has that much time waits for ever
+    holds(2, answer(Duration::MAX, true)); // This timeout never expires.
 }

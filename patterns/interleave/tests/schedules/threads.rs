@@ -1,4 +1,4 @@
-//! Threads and time behave as std's.
+//! Threads, locks and time behave like the real ones.
 
 use core::sync::atomic::{AtomicBool, AtomicU32, Ordering::SeqCst};
 use std::sync::mpsc::{RecvTimeoutError, channel};
@@ -11,7 +11,7 @@ use interleave::{fails, holds, threads_may_panic, until_others_wait};
 const SECOND: Duration = Duration::from_secs(1);
 
 #[test]
-fn a_panic_ends_its_thread_alone_where_it_may() {
+fn a_panic_ends_only_its_thread_if_that_is_allowed() {
     let panics = || thread::spawn(|| panic!("on purpose")).join().is_err();
     assert_eq!(fails(move || assert!(panics())).message(), "on purpose");
     holds(2, move || {
@@ -20,9 +20,9 @@ fn a_panic_ends_its_thread_alone_where_it_may() {
     });
 }
 
-/// One unwinds, and waits in a drop for the other, who is well.
+/// One thread joins another while it is unwinding. The other must not appear to be panicking.
 #[test]
-fn a_mutex_is_poisoned_by_its_own_thread_alone() {
+fn a_mutex_is_poisoned_only_by_the_thread_that_holds_it() {
     struct Joins(Option<thread::JoinHandle<()>>);
     impl Drop for Joins {
         fn drop(&mut self) {
@@ -34,9 +34,9 @@ fn a_mutex_is_poisoned_by_its_own_thread_alone() {
         let locks = Arc::new([Mutex::new(0), Mutex::new(0)]);
         let theirs = Arc::clone(&locks);
         let panics = thread::spawn(move || {
-            let well = Arc::clone(&theirs);
+            let healthy = Arc::clone(&theirs);
             let _joins = Joins(Some(thread::spawn(move || {
-                let mut number = well[0].lock().unwrap();
+                let mut number = healthy[0].lock().unwrap();
                 thread::yield_now();
                 *number += 1;
                 assert!(!thread::panicking());
@@ -51,7 +51,7 @@ fn a_mutex_is_poisoned_by_its_own_thread_alone() {
 }
 
 #[test]
-fn time_passes_when_all_wait() {
+fn time_passes_when_all_threads_wait() {
     holds(0, || {
         let start = Instant::now();
         thread::sleep(SECOND);
@@ -70,7 +70,7 @@ fn time_passes_when_all_wait() {
 }
 
 #[test]
-fn who_waits_for_a_time_is_woken_before() {
+fn a_wait_with_a_timeout_ends_when_it_is_notified() {
     let wakes = |in_time: fn(Arc<(Mutex<bool>, Condvar)>) -> bool| {
         move || {
             let shared = Arc::new((Mutex::new(false), Condvar::new()));
@@ -83,8 +83,8 @@ fn who_waits_for_a_time_is_woken_before() {
         }
     };
     let condition = wakes(|shared| {
-        let is_up = shared.0.lock().unwrap();
-        !shared.1.wait_timeout_while(is_up, SECOND, |is_up| !*is_up).unwrap().1.timed_out()
+        let is_set = shared.0.lock().unwrap();
+        !shared.1.wait_timeout_while(is_set, SECOND, |is_set| !*is_set).unwrap().1.timed_out()
     });
     let parked = wakes(|shared| {
         let start = Instant::now();
@@ -95,7 +95,7 @@ fn who_waits_for_a_time_is_woken_before() {
     });
     holds(0, condition);
     holds(0, parked);
-    // Unless somebody is interrupted for so long.
+    // The notifier can also be preempted for longer than the timeout.
     assert_eq!(fails(condition).message(), "too late");
     assert_eq!(fails(parked).message(), "too late");
 }
@@ -134,15 +134,15 @@ fn the_atomics_of_core_are_explored() {
     assert_eq!(schedule.preemptions(), 1);
 }
 
-/// The one who was told drops its share, and that is no step of the explorer's.
+/// Dropping an `Arc` is not a switch point, so this needs the one after the unlock.
 #[test]
-fn others_may_come_in_after_an_unlock() {
+fn a_thread_can_be_preempted_after_an_unlock() {
     let schedule = fails(|| {
         let shared = Arc::new(Mutex::new(false));
         let theirs = Arc::clone(&shared);
         let other = thread::spawn(move || {
-            let is_told = *theirs.lock().unwrap();
-            (!is_told).then_some(theirs)
+            let is_set = *theirs.lock().unwrap();
+            (!is_set).then_some(theirs)
         });
         *shared.lock().unwrap() = true;
         assert!(Arc::strong_count(&shared) == 2, "the other has gone");
@@ -151,9 +151,9 @@ fn others_may_come_in_after_an_unlock() {
     assert_eq!((schedule.message(), schedule.preemptions()), ("the other has gone", 1));
 }
 
-/// What others do with a lock is seen by whoever tries it, and so before an unlock too.
+/// This needs a switch point before the unlock, which the search adds once it sees a `try_lock`.
 #[test]
-fn who_tries_a_lock_may_find_it_locked() {
+fn try_lock_may_find_the_mutex_locked() {
     let schedule = fails(|| {
         let lock = Arc::new(Mutex::new(()));
         let theirs = Arc::clone(&lock);
@@ -164,22 +164,23 @@ fn who_tries_a_lock_may_find_it_locked() {
     assert_eq!(schedule.message(), "it is locked");
 }
 
-/// It needs two preemptions to see 1, and none if the writer has come so far before.
 #[test]
-fn letting_others_wait_costs_nothing() {
+fn until_others_wait_is_not_a_preemption() {
     let schedule = fails(|| {
-        let (steps, goes_on) = (Arc::new(AtomicU32::new(0)), Arc::new(AtomicBool::new(false)));
-        let (theirs, may) = (Arc::clone(&steps), Arc::clone(&goes_on));
+        let steps = Arc::new(AtomicU32::new(0));
+        let may_continue = Arc::new(AtomicBool::new(false));
+        let theirs = Arc::clone(&steps);
+        let is_allowed = Arc::clone(&may_continue);
         let other = thread::spawn(move || {
             theirs.store(1, SeqCst);
-            while !may.load(SeqCst) {
+            while !is_allowed.load(SeqCst) {
                 thread::park();
             }
             theirs.store(2, SeqCst);
         });
         until_others_wait();
         assert!(steps.load(SeqCst) != 1, "the other waits");
-        goes_on.store(true, SeqCst);
+        may_continue.store(true, SeqCst);
         other.thread().unpark();
         other.join().unwrap();
     });

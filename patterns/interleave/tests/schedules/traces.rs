@@ -1,4 +1,4 @@
-//! How a failure reads.
+//! What a trace shows.
 
 use std::env;
 use std::fs;
@@ -13,9 +13,9 @@ use interleave::trace::{Event, Wait};
 use interleave::{block_on, fails, until_others_wait};
 use shuttle_tokio::{sync, task};
 
-/// `lock` says nothing, so its caller is told.
+/// A helper that only locks says nothing about the bug, so the trace shows its caller.
 #[test]
-fn a_helper_is_told_by_its_caller() {
+fn a_locking_helper_is_shown_as_its_caller() {
     struct Stock(Mutex<usize>);
     impl Stock {
         fn lock(&self) -> MutexGuard<'_, usize> {
@@ -41,7 +41,7 @@ fn a_helper_is_told_by_its_caller() {
 }
 
 #[test]
-fn a_task_is_told_at_its_await() {
+fn a_task_is_shown_at_its_await() {
     async fn add(total: &sync::Mutex<u32>) {
         let seen = *total.lock().await;
         *total.lock().await = seen + 1;
@@ -59,27 +59,26 @@ fn a_task_is_told_at_its_await() {
     schedule.matches("tests/schedules/a_task.txt");
 }
 
-/// Of a line that holds a whole thread, its body; and whoever iterates waits for a message.
 #[test]
-fn a_thread_in_one_line_is_told_by_its_body() {
+fn a_one_line_closure_is_shown_as_its_body() {
     let schedule = fails(|| {
         let (jobs, queue) = sync_channel(1);
-        let (tell, results) = sync_channel::<u32>(1);
-        thread::spawn(move || queue.iter().for_each(|job| tell.send(job).unwrap()));
+        let (reply, results) = sync_channel::<u32>(1);
+        thread::spawn(move || queue.iter().for_each(|job| reply.send(job).unwrap()));
         jobs.send(1).unwrap();
         assert_eq!(results.iter().count(), 1);
     });
-    let said = schedule.to_string();
+    let trace = schedule.to_string();
     let lines = [
-        "T1   tell.send(job).unwrap()",
-        "T1   queue.iter().for_each(|job| tell.send(job).unwrap())  // waits forever for a message\n",
+        "T1   reply.send(job).unwrap()",
+        "T1   queue.iter().for_each(|job| reply.send(job).unwrap())  // waits forever for a message\n",
         "main assert_eq!(results.iter().count(), 1);  // waits forever for a message\n",
     ];
-    assert!(lines.iter().all(|line| said.contains(line)), "{said}");
+    assert!(lines.iter().all(|line| trace.contains(line)), "{trace}");
 }
 
 #[test]
-fn a_long_run_is_told_in_forty_lines() {
+fn a_long_trace_is_shortened() {
     let schedule = fails(|| {
         let count = Arc::new(AtomicUsize::new(0));
         let theirs = Arc::clone(&count);
