@@ -245,7 +245,8 @@ fn explore(name: &str, preemptions: usize, words: &[&str], scenario: fn() -> Vec
 
 #[test]
 fn a_node_stops_at_any_moment_of_its_first_election() {
-    explore("stop", 1, &["refused", "unknown"], || {
+    // The command is done only with more preemptions than the bound, in a random schedule.
+    explore("stop", 1, &["done", "refused", "unknown"], || {
         let (node, ends) = start(1, None);
         clock::advance(LONG);
         let pending = node.submit(*b"a");
