@@ -39,6 +39,10 @@ pub async fn fan_out<I, F: Future>(
 /// # Panics
 ///
 /// If `limit` is 0.
+///
+/// # Cancel safety
+///
+/// Calling `next` on the stream is cancel safe. Dropping that future loses no result.
 pub fn as_completed<I, F: Future>(
     items: impl IntoIterator<Item = I>,
     limit: usize,

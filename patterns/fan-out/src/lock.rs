@@ -57,6 +57,10 @@ where
 /// # Panics
 ///
 /// If `limit` is 0, or if called outside a tokio runtime.
+///
+/// # Cancel safety
+///
+/// Calling `next` on the stream is cancel safe. Dropping that future loses no result.
 pub fn as_completed<I, F>(
     items: impl IntoIterator<Item = I>,
     limit: usize,

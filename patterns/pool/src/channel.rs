@@ -99,6 +99,9 @@ impl<T, E> Pool<T, E> {
     ///
     /// Dropping the future while it waits gives up its place in the queue. Dropping it later also
     /// drops the resource, which the pool replaces on demand. `work` may be left partly done.
+    ///
+    /// A future that is kept but no longer polled holds on to its place or to its resource, and
+    /// can block the other callers forever.
     pub async fn run<R>(&self, work: impl AsyncFnOnce(&mut T) -> Result<R, E>) -> Result<R, E> {
         // Declared first, so that it is released after the resource has been returned or dropped.
         let _slot = self.shared.slots.reserve().await.expect("the pool keeps the receiver");

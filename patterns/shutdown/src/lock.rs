@@ -104,7 +104,8 @@ impl Shutdown {
     ///
     /// # Cancel safety
     ///
-    /// Cancelling this method only ends the wait. The tasks have been told to stop regardless.
+    /// Cancelling this method only ends the wait. The tasks are told to stop when the future is
+    /// first polled, so call [`stop`](Self::stop) yourself if it may be dropped before that.
     pub async fn finish(&self, timeout: Duration) -> Vec<String> {
         self.stop();
 

@@ -243,31 +243,6 @@ async fn queued_counts_items_until_the_consumer_gets_them() {
     assert_eq!(batcher.queued(), 0);
 }
 
-#[tokio::test(start_paused = true)]
-async fn a_cancelled_add_adds_nothing() {
-    let (batcher, mut batches) = with_limits(1, NO_LIMIT);
-    batcher.try_add(1).unwrap();
-    let mut cancelled = spawn(batcher.add(2));
-    assert_pending!(cancelled.poll());
-    assert_eq!(next(&mut batches).await, Some(vec![1]));
-
-    drop(cancelled);
-    assert_eq!(batcher.queued(), 0);
-    batcher.try_add(3).unwrap();
-    assert_eq!(next(&mut batches).await, Some(vec![3]));
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_cancelled_next_loses_nothing() {
-    let (batcher, mut batches) = with_limits(3, NO_LIMIT);
-    for item in 1..=3 {
-        assert_pending!(spawn(batches.next()).poll());
-        batcher.try_add(item).unwrap();
-    }
-
-    assert_eq!(next(&mut batches).await, Some(vec![1, 2, 3]));
-}
-
 #[tokio::test]
 async fn a_producer_that_never_has_to_wait_lets_other_tasks_run() {
     let (batcher, _batches) = with_limits(NO_LIMIT, NO_LIMIT);

@@ -13,6 +13,7 @@ use tokio::sync::mpsc::error::TrySendError;
 #[path = "."]
 mod channel {
     use batcher::channel as variant;
+    mod cancellation;
     mod guarantees;
     mod stress;
 }
@@ -20,6 +21,7 @@ mod channel {
 #[path = "."]
 mod lock {
     use batcher::lock as variant;
+    mod cancellation;
     mod guarantees;
     mod stress;
 }

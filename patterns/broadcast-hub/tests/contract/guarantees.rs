@@ -146,19 +146,6 @@ async fn dropping_the_hub_closes_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cancelled_recv_loses_no_message() {
-    let hub = Hub::new(2);
-    let mut subscriber = hub.subscribe().await;
-    let mut waiter = spawn(subscriber.recv());
-    assert_pending!(waiter.poll());
-
-    hub.publish(1).await;
-    settle().await;
-    drop(waiter);
-    assert_eq!(drain(&mut subscriber).await, [(0, 1)]);
-}
-
-#[tokio::test(start_paused = true)]
 async fn a_subscriber_with_a_backlog_lets_other_tasks_run() {
     let hub = Hub::new(1_000);
     let mut subscriber = hub.subscribe().await;

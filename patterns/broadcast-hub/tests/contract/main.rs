@@ -8,6 +8,7 @@
 #[path = "."]
 mod channel {
     use broadcast_hub::channel as variant;
+    mod cancellation;
     mod guarantees;
     mod stress;
 }
@@ -15,11 +16,13 @@ mod channel {
 #[path = "."]
 mod lock {
     use broadcast_hub::lock as synchronous;
+    mod cancellation;
     mod guarantees;
     mod stress;
     #[path = "async_adapter.rs"]
     mod variant;
 }
 
+mod channel_cancellation;
 mod examples;
 mod mistakes;

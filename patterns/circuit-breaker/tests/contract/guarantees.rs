@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use circuit_breaker::{CallError, CircuitBreaker, Policy, State};
 use futures_util::future::join_all;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 use tokio_test::{assert_pending, task::spawn};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -94,15 +94,6 @@ async fn a_success_that_overlaps_failures_still_resets_the_count() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cancelled_call_is_not_a_failure() {
-    let breaker = CircuitBreaker::new(POLICY);
-    for _ in 0..10 {
-        timeout(SECOND / 2, breaker.call(pending::<()>(), |()| true)).await.unwrap_err();
-    }
-    assert_eq!(breaker.state(), State::Closed);
-}
-
-#[tokio::test(start_paused = true)]
 async fn an_open_circuit_does_not_call_the_service_until_the_cooldown_is_over() {
     let breaker = CircuitBreaker::new(POLICY);
     open(&breaker).await;
@@ -132,21 +123,6 @@ async fn a_probe_keeps_other_calls_out_and_its_failure_starts_a_new_cooldown() {
     assert_eq!(probe.await, Ok(false));
     assert_eq!(breaker.state(), State::Open);
     assert_eq!(succeed(&breaker).await, Err(CallError::Open));
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_cancelled_probe_is_followed_by_another_after_one_cooldown() {
-    let breaker = CircuitBreaker::new(NO_TIMEOUT);
-    open(&breaker).await;
-    sleep(COOLDOWN).await;
-
-    let mut probe = spawn(call(&breaker, true, SECOND));
-    assert_pending!(probe.poll());
-    drop(probe);
-    assert_eq!(succeed(&breaker).await, Err(CallError::Open));
-
-    sleep(COOLDOWN).await;
-    assert_eq!(succeed(&breaker).await, Ok(true));
 }
 
 #[tokio::test(start_paused = true)]

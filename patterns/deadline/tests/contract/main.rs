@@ -2,5 +2,6 @@
 
 #![expect(clippy::disallowed_methods, reason = "these tests sleep on tokio's paused clock")]
 
+mod cancellation;
 mod guarantees;
 mod mistakes;

@@ -100,21 +100,16 @@ async fn stopping_at_the_first_error_cancels_the_remaining_items() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn dropping_the_future_or_the_stream_drops_the_running_work() {
+async fn dropping_the_stream_drops_the_running_work() {
     let resource = Arc::new(());
-    let items = || vec![Arc::clone(&resource); 4];
+    let items = vec![Arc::clone(&resource); 4];
     let hold_forever = async |resource: Arc<()>| {
         pending::<()>().await;
         drop(resource);
     };
-    let second = Duration::from_secs(1);
 
-    timeout(second, fan_out(items(), 2, hold_forever)).await.unwrap_err();
-    sleep_seconds(1).await;
-    assert_eq!(Arc::strong_count(&resource), 1);
-
-    let mut results = as_completed(items(), 2, hold_forever);
-    timeout(second, results.next()).await.unwrap_err();
+    let mut results = as_completed(items, 2, hold_forever);
+    timeout(Duration::from_secs(1), results.next()).await.unwrap_err();
     drop(results);
     sleep_seconds(1).await;
     assert_eq!(Arc::strong_count(&resource), 1);

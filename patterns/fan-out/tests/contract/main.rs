@@ -9,6 +9,7 @@
 #[path = "."]
 mod channel {
     use fan_out::channel as variant;
+    mod cancellation;
     mod guarantees;
     mod in_worker_tasks;
     mod stress;
@@ -17,6 +18,7 @@ mod channel {
 #[path = "."]
 mod lock {
     use fan_out::lock as variant;
+    mod cancellation;
     mod guarantees;
     mod in_worker_tasks;
     mod stress;
@@ -25,6 +27,7 @@ mod lock {
 #[path = "."]
 mod joined {
     use fan_out::joined as variant;
+    mod cancellation;
     mod guarantees;
     mod in_callers_task;
     mod stress;
@@ -33,6 +36,7 @@ mod joined {
 #[path = "."]
 mod fast {
     use fan_out::fast as variant;
+    mod cancellation;
     mod guarantees;
     mod in_callers_task;
     mod stress;

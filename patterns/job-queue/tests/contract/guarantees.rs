@@ -184,32 +184,6 @@ async fn waiting_pushes_are_admitted_in_order_of_arrival() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cancelled_push_adds_nothing_and_frees_its_slot() {
-    let queue = with_capacity(1);
-    queue.push(Low, 1).await;
-    let mut push = spawn(queue.push(High, 2));
-    assert_pending!(push.poll());
-    assert_eq!(finish_next(&queue).await, 1);
-
-    drop(push);
-    assert_empty(&queue).await;
-    assert_eq!(queue.try_push(Low, 3), Ok(()));
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_cancelled_next_loses_no_job_and_no_attempt() {
-    let queue = JobQueue::new(Policy { max_attempts: 1, ..POLICY });
-    let mut cancelled = spawn(queue.next());
-    assert_pending!(cancelled.poll());
-    queue.push(High, 7).await;
-    yield_now().await;
-    assert!(cancelled.is_woken());
-
-    drop(cancelled);
-    assert_eq!(finish_next(&queue).await, 7);
-}
-
-#[tokio::test(start_paused = true)]
 async fn a_retry_reaches_an_idle_worker_although_another_was_cancelled() {
     let queue = with_capacity(1);
     queue.push(High, 7).await;

@@ -22,7 +22,6 @@ struct Connection {
 enum Health {
     Alive,
     Dead,
-    Hanging,
 }
 
 #[derive(Debug, PartialEq)]
@@ -42,7 +41,6 @@ fn new_pool(max_size: usize) -> Connections {
     let check = async |connection: Connection| match connection.health {
         Health::Alive => Some(connection),
         Health::Dead => None,
-        Health::Hanging => pending().await,
     };
     Pool::new(max_size, create, check, |error| *error == Error::Reset)
 }
@@ -110,22 +108,6 @@ fn a_resource_is_replaced_after_a_panic() {
 }
 
 #[test]
-fn a_resource_is_replaced_if_its_work_is_cancelled() {
-    let pool = new_pool(1);
-    assert_pending!(spawn(hold(&pool)).poll());
-    assert_eq!(now(id(&pool)), 2);
-}
-
-#[test]
-fn a_resource_is_replaced_if_its_check_is_cancelled() {
-    let pool = new_pool(1);
-    now(set_health(&pool, Health::Hanging));
-    assert_pending!(spawn(id(&pool)).poll());
-    assert_eq!(pool.size(), 0);
-    assert_eq!(now(id(&pool)), 2);
-}
-
-#[test]
 fn waiters_are_served_in_order_of_arrival() {
     let pool = new_pool(1);
     let mut first = spawn(hold(&pool));
@@ -139,22 +121,6 @@ fn waiters_are_served_in_order_of_arrival() {
     assert_pending!(third.poll());
     assert_ready!(second.poll());
     assert_ready!(third.poll());
-}
-
-#[test]
-fn a_cancelled_waiter_does_not_block_the_next() {
-    let pool = new_pool(1);
-    let mut holder = spawn(hold(&pool));
-    let mut cancelled = spawn(id(&pool));
-    let mut next = spawn(id(&pool));
-    assert_pending!(holder.poll());
-    assert_pending!(cancelled.poll());
-    assert_pending!(next.poll());
-
-    drop(holder);
-    drop(cancelled);
-    assert!(next.is_woken());
-    assert_ready!(next.poll());
 }
 
 #[test]

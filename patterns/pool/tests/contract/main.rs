@@ -8,6 +8,7 @@
 #[path = "."]
 mod channel {
     use pool::channel as variant;
+    mod cancellation;
     mod guarantees;
     mod stress;
 }
@@ -15,6 +16,7 @@ mod channel {
 #[path = "."]
 mod lock {
     use pool::lock as variant;
+    mod cancellation;
     mod guarantees;
     mod stress;
 }

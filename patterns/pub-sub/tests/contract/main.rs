@@ -8,6 +8,7 @@
 #[path = "."]
 mod channel {
     use pub_sub::channel as variant;
+    mod cancellation;
     mod guarantees;
     mod stress;
 }
@@ -15,6 +16,7 @@ mod channel {
 #[path = "."]
 mod lock {
     use pub_sub::lock as variant;
+    mod cancellation;
     mod guarantees;
     mod stress;
 }

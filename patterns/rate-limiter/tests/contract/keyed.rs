@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{env, thread};
 
+use cancel_anywhere::{cancel_anywhere, holds};
 use rate_limiter::PerKey;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_test::{assert_pending, assert_ready, task::spawn};
@@ -117,4 +118,20 @@ fn random_operations_never_give_a_key_an_extra_burst() {
         });
         assert_eq!(taken, KEYS);
     }
+}
+
+#[test]
+fn a_cancelled_call_takes_no_tokens_of_its_key() {
+    holds(async || {
+        let limiter = PerKey::new(1, SECOND, 10);
+        limiter.try_acquire_many("ada", 10).unwrap();
+        let start = Instant::now();
+
+        let one = cancel_anywhere(limiter.acquire("ada")).await;
+        let three = cancel_anywhere(limiter.acquire_many("ada", 3)).await;
+        let taken = one.map_or(0, |()| 1) + three.map_or(0, |()| 3);
+
+        limiter.acquire_many("ada", 5).await;
+        assert_eq!(start.elapsed(), SECOND * (taken + 5));
+    });
 }

@@ -10,8 +10,12 @@
 #[path = "."]
 mod channel {
     use rate_limiter::{RateLimited, channel as variant};
+    mod cancellation;
     mod guarantees;
     mod stress;
+
+    /// A caller that is cancelled while the reply is on its way has taken its tokens.
+    const REPLY_CARRIES_TOKENS: bool = true;
 
     async fn try_acquire(limiter: &variant::RateLimiter, count: u32) -> Result<(), RateLimited> {
         limiter.try_acquire_many(count).await
@@ -25,8 +29,11 @@ mod channel {
 #[path = "."]
 mod lock {
     use rate_limiter::{RateLimited, lock as variant};
+    mod cancellation;
     mod guarantees;
     mod stress;
+
+    const REPLY_CARRIES_TOKENS: bool = false;
 
     async fn try_acquire(limiter: &variant::RateLimiter, count: u32) -> Result<(), RateLimited> {
         limiter.try_acquire_many(count)
@@ -37,5 +44,6 @@ mod lock {
     }
 }
 
+mod channel_cancellation;
 mod keyed;
 mod mistakes;

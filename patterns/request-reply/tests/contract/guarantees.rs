@@ -43,19 +43,6 @@ async fn replies_may_arrive_in_any_order() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_reply_to_a_cancelled_call_is_discarded() {
-    let (client, mut server) = connect();
-    timeout(SECOND, client.call(json!(1))).await.unwrap_err();
-    let cancelled = server.next_request().await;
-    let call = spawn_call(&client, json!(2));
-    let request = server.next_request().await;
-
-    server.reply(&cancelled, "too late").await;
-    server.reply(&request, "in time").await;
-    assert_eq!(call.await.unwrap(), Ok(json!("in time")));
-}
-
-#[tokio::test(start_paused = true)]
 async fn a_closed_connection_fails_pending_and_later_calls_with_the_reason() {
     for (last_output, expected) in [
         (String::new(), "the server disconnected"),

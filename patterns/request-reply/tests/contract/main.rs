@@ -7,11 +7,15 @@
 
 use std::time::Duration;
 
-use tokio::time::timeout;
+use cancel_anywhere::{cancel_anywhere, holds};
+use serde_json::{Value, json};
+use tokio::io::{DuplexStream, duplex};
+use tokio::time::{sleep, timeout};
 
 #[path = "."]
 mod channel {
     use request_reply::channel as variant;
+    mod cancellation;
     mod guarantees;
     mod stress;
 }
@@ -19,6 +23,7 @@ mod channel {
 #[path = "."]
 mod lock {
     use request_reply::lock as variant;
+    mod cancellation;
     mod guarantees;
     mod stress;
 }
@@ -28,19 +33,31 @@ mod mistakes;
 mod reconnect;
 mod reconnect_stress;
 mod server;
+mod shared_cancellation;
 
 /// Fails the test if `future` hangs.
 async fn with_timeout<T>(future: impl Future<Output = T>) -> T {
     timeout(Duration::from_mins(1), future).await.expect("the test hangs")
 }
 
+/// Starts a server that replies to the request `n` with `n`, after `n` seconds.
+#[expect(clippy::disallowed_methods, reason = "the clock is paused")]
+fn connect_to_echo_server() -> DuplexStream {
+    // The buffer is shorter than a request, so a call can be cancelled while that is half written.
+    let (client_end, server_end) = duplex(8);
+    tokio::spawn(request_reply::serve(server_end, async |request: Value| {
+        sleep(Duration::from_secs(request.as_u64().unwrap())).await;
+        request
+    }));
+    client_end
+}
+
 /// The map of pending calls is visible in the `Debug` output, but only in the lock variant.
-#[tokio::test(start_paused = true)]
-async fn cancelled_calls_do_not_accumulate_in_the_lock_variant() {
-    let (client_end, _server_end) = tokio::io::duplex(64);
-    let client = request_reply::lock::Client::new(client_end);
-    for number in 0..200 {
-        timeout(Duration::from_secs(1), client.call(number.into())).await.unwrap_err();
-    }
-    assert!(format!("{client:?}").contains("pending: {}"));
+#[test]
+fn a_cancelled_call_leaves_no_entry_behind_in_the_lock_variant() {
+    holds(async || {
+        let client = request_reply::lock::Client::new(connect_to_echo_server());
+        cancel_anywhere(client.call(json!(1))).await;
+        assert!(format!("{client:?}").contains("pending: {}"));
+    });
 }

@@ -98,16 +98,6 @@ async fn a_refused_connection_fails_the_call_and_the_next_call_tries_again() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_call_that_is_cancelled_while_connecting_blocks_no_other() {
-    let (client, mut listener) = client_and_listener();
-    timeout(SECOND, client.call(json!("cancelled"))).await.unwrap_err();
-    let abandoned = with_timeout(listener.attempts.recv()).await.unwrap();
-    assert!(abandoned.is_closed());
-
-    call_on_new_connection(&client, &mut listener).await;
-}
-
-#[tokio::test(start_paused = true)]
 async fn concurrent_calls_share_one_connection() {
     let (client, mut listener) = client_and_listener();
     let calls = [spawn_call(&client, "first"), spawn_call(&client, "second")];

@@ -219,22 +219,6 @@ async fn run_drops_a_result_before_the_delay() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn dropping_the_future_stops_the_retries() {
-    let retry = Retry::new(POLICY);
-    let mut attempts = 0;
-    let operation = || {
-        attempts += 1;
-        ready(())
-    };
-
-    let call = retry.run(operation, |()| Next::RetryAfter(SECOND * 2));
-    timeout(SECOND, call).await.unwrap_err();
-
-    sleep(SECOND * 60).await;
-    assert_eq!(attempts, 1);
-}
-
-#[tokio::test(start_paused = true)]
 async fn a_panicking_operation_does_not_affect_other_calls() {
     let retry = Retry::new(POLICY);
     let shared = retry.clone();

@@ -2,6 +2,7 @@
 
 #![expect(clippy::disallowed_methods, reason = "the tests sleep on a paused clock")]
 
+mod cancellation;
 mod guarantees;
 mod mistakes;
 mod stress;

@@ -183,18 +183,6 @@ async fn a_scheduler_without_jobs_stops_at_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn cancelling_stop_aborts_runs_in_progress() {
-    let log = Log::new();
-    let mut jobs = Scheduler::new();
-    jobs.every(SECOND, log.job(HOUR));
-    sleep(SECOND).await;
-
-    timeout(SECOND * 10, jobs.stop()).await.unwrap_err();
-    sleep(SECOND).await;
-    assert!(log.all_jobs_are_dropped());
-}
-
-#[tokio::test(start_paused = true)]
 async fn dropping_the_scheduler_aborts_all_jobs() {
     let log = Log::new();
     let mut jobs = Scheduler::new();

@@ -9,6 +9,7 @@
 #[path = "."]
 mod channel {
     use scheduler::channel as variant;
+    mod cancellation;
     mod cron;
     mod guarantees;
     mod stress;
@@ -17,6 +18,7 @@ mod channel {
 #[path = "."]
 mod lock {
     use scheduler::lock as variant;
+    mod cancellation;
     mod cron;
     mod guarantees;
     mod stress;

@@ -65,33 +65,6 @@ fn one_release_can_serve_several_waiters() {
 }
 
 #[test]
-fn a_cancelled_waiter_does_not_block_the_next_one() {
-    let semaphore = Semaphore::new(2);
-    let _held = semaphore.try_acquire();
-    let mut wants_two = spawn(semaphore.acquire_many(2));
-    let mut wants_one = spawn(semaphore.acquire());
-    assert_pending!(wants_two.poll());
-    assert_pending!(wants_one.poll());
-
-    drop(wants_two);
-    assert!(wants_one.is_woken());
-    let _permit = assert_ready!(wants_one.poll());
-    assert_eq!(semaphore.available_permits(), 0);
-}
-
-#[test]
-fn a_waiter_that_is_cancelled_after_being_woken_releases_its_permit() {
-    let semaphore = Semaphore::new(1);
-    let held = semaphore.try_acquire();
-    let mut waiter = spawn(semaphore.acquire());
-    assert_pending!(waiter.poll());
-
-    drop(held);
-    drop(waiter);
-    assert_eq!(semaphore.available_permits(), 1);
-}
-
-#[test]
 fn a_panic_releases_the_permit() {
     let semaphore = Semaphore::new(1);
     let shared = semaphore.clone();

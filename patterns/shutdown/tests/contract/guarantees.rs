@@ -89,10 +89,9 @@ async fn tasks_get_a_chance_to_stop_even_with_a_timeout_of_zero() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn finish_can_be_cancelled_and_called_concurrently() {
+async fn finish_can_be_called_concurrently() {
     let shutdown = Shutdown::new();
     shutdown.spawn("slow", sleep(SECOND * 3));
-    timeout(SECOND, finish(&shutdown, SECOND * 10)).await.unwrap_err();
 
     let short = finish(&shutdown, SECOND);
     let long = finish(&shutdown, SECOND * 10);

@@ -13,6 +13,7 @@ use std::time::Duration;
 #[path = "."]
 mod channel {
     use shutdown::channel as variant;
+    mod cancellation;
     mod guarantees;
     mod stress;
 
@@ -24,6 +25,7 @@ mod channel {
 #[path = "."]
 mod lock {
     use shutdown::lock as variant;
+    mod cancellation;
     mod guarantees;
     mod stress;
 

@@ -8,6 +8,7 @@ use std::process::{Child, ChildStdout, Command, Stdio, exit};
 use std::time::Duration;
 use std::{env, thread};
 
+use cancel_anywhere::{cancel_anywhere, holds};
 use shutdown::{Shutdown, signal};
 use tokio::runtime::Builder;
 use tokio::task::spawn_blocking;
@@ -62,6 +63,24 @@ fn a_watchdog_thread_ends_a_blocked_process() {
 
     program.send("-TERM");
     assert_eq!(program.exit_code(), Some(2));
+}
+
+#[test]
+fn a_cancelled_wait_does_not_consume_the_signal() {
+    let mut program = Program::start(Duration::MAX, |shutdown| {
+        // A process gets its first signal only once, so the checker cannot repeat this part.
+        assert_pending!(task::spawn(signal()).poll());
+
+        let stopped = shutdown.stopped();
+        shutdown.spawn("check", async {
+            stopped.await;
+            holds(async || while cancel_anywhere(signal()).await.is_none() {});
+            println!("remembered");
+        });
+    });
+
+    program.send("-TERM");
+    program.wait_for_line("remembered");
 }
 
 fn block_the_runtime_on_stop(shutdown: &Shutdown) {

@@ -13,6 +13,7 @@ use std::time::Duration;
 #[path = "."]
 mod channel {
     use worker_pool::channel as variant;
+    mod cancellation;
     mod guarantees;
     mod stress;
 }
@@ -20,6 +21,7 @@ mod channel {
 #[path = "."]
 mod lock {
     use worker_pool::lock as variant;
+    mod cancellation;
     mod guarantees;
     mod stress;
 }

@@ -1,0 +1,33 @@
+//! Cancel safety. `holds` reruns a test once for every point at which a marked call can be dropped.
+
+#![expect(clippy::disallowed_methods, reason = "the test sleeps on a paused clock")]
+
+use std::time::Duration;
+
+use cancel_anywhere::{cancel_anywhere, holds};
+use tokio::time::sleep;
+
+use super::variant::Hub;
+
+#[test]
+fn a_cancelled_recv_loses_no_message_and_no_missed_count() {
+    holds(async || {
+        let hub = Hub::new(2);
+        let mut subscriber = hub.subscribe().await;
+        tokio::spawn(async move {
+            hub.publish(1).await;
+            sleep(Duration::from_secs(1)).await;
+            for number in 2..=4 {
+                hub.publish(number).await;
+            }
+        });
+
+        let mut received = Vec::new();
+        loop {
+            let Some(next) = cancel_anywhere(subscriber.recv()).await else { continue };
+            let Some(delivery) = next else { break };
+            received.push(delivery);
+        }
+        assert_eq!(received, [(0, 1), (1, 3), (0, 4)]);
+    });
+}

@@ -1,0 +1,71 @@
+//! Cancel safety. `holds` reruns a test once for every point at which a marked call can be dropped.
+
+use std::future::ready;
+use std::time::Duration;
+
+use cancel_anywhere::{cancel_anywhere, holds};
+use circuit_breaker::{CallError, CircuitBreaker, Policy, State};
+use tokio::sync::mpsc;
+use tokio::time::sleep;
+
+const SECOND: Duration = Duration::from_secs(1);
+const COOLDOWN: Duration = Duration::from_secs(10);
+const POLICY: Policy = Policy { failure_threshold: 2, call_timeout: COOLDOWN, cooldown: COOLDOWN };
+
+async fn fail(breaker: &CircuitBreaker) {
+    breaker.call(ready(()), |()| true).await.unwrap();
+}
+
+#[test]
+fn a_cancelled_call_loses_no_output_of_a_cancel_safe_future() {
+    holds(async || {
+        let breaker = CircuitBreaker::new(POLICY);
+        let (sender, mut receiver) = mpsc::channel(1);
+        tokio::spawn(async move { sender.send(7).await });
+
+        let mut result = None;
+        while result.is_none() {
+            result = cancel_anywhere(breaker.call(receiver.recv(), |_| false)).await;
+        }
+        assert_eq!(result, Some(Ok(Some(7))));
+    });
+}
+
+#[test]
+fn a_cancelled_call_is_neither_a_success_nor_a_failure() {
+    holds(async || {
+        let breaker = CircuitBreaker::new(POLICY);
+        fail(&breaker).await;
+
+        let success = cancel_anywhere(breaker.call(sleep(SECOND), |()| false)).await;
+        assert_eq!(breaker.state(), State::Closed, "a second failure was counted");
+
+        // Only a success resets the count of failures.
+        fail(&breaker).await;
+        assert_eq!(breaker.state() == State::Closed, success.is_some());
+    });
+}
+
+#[test]
+fn a_cancelled_probe_is_followed_by_another_after_one_cooldown() {
+    holds(async || {
+        let breaker = CircuitBreaker::new(POLICY);
+        fail(&breaker).await;
+        fail(&breaker).await;
+        sleep(COOLDOWN).await;
+
+        let mut has_started = false;
+        let probe = async {
+            has_started = true;
+            sleep(SECOND).await;
+        };
+        let result = cancel_anywhere(breaker.call(probe, |()| false)).await;
+
+        if has_started && result.is_none() {
+            assert_eq!(breaker.call(ready(()), |()| false).await, Err(CallError::Open));
+            sleep(COOLDOWN).await;
+        }
+        assert_eq!(breaker.call(ready(()), |()| false).await, Ok(()));
+        assert_eq!(breaker.state(), State::Closed);
+    });
+}

@@ -1,0 +1,114 @@
+//! Cancel safety. `holds` reruns a test once for every point at which a marked call can be dropped.
+
+#![expect(clippy::disallowed_methods, reason = "the tests sleep on a paused clock")]
+
+use std::pin::pin;
+use std::time::Duration;
+
+use cancel_anywhere::{Checker, Failure, cancel_anywhere, holds, stall_anywhere};
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+
+use super::UNPOLLED_NEXT_HOLDS_A_JOB;
+use super::variant::Priority::Normal;
+use super::variant::{JobQueue, Lease, Policy};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// A job that loses its only attempt becomes a dead letter, and never reaches a worker.
+const POLICY: Policy = Policy { capacity: 1, max_attempts: 1, retry_delay: Duration::ZERO };
+
+fn finish(job: Lease<u32>) -> u32 {
+    let body = *job;
+    job.done();
+    body
+}
+
+fn assert_futurelock(failure: &Failure) {
+    let trace = failure.to_string();
+    assert!(trace.contains("stalled here") && trace.contains("hangs here"), "{trace}");
+}
+
+#[test]
+fn a_cancelled_push_adds_nothing_and_frees_its_slot() {
+    holds(async || {
+        let queue = JobQueue::new(POLICY);
+        let mut producers = JoinSet::new();
+        for body in 1..=3 {
+            let queue = queue.clone();
+            producers.spawn(async move {
+                cancel_anywhere(queue.push(Normal, body)).await?;
+                Some(body)
+            });
+        }
+
+        let mut received = Vec::new();
+        while let Ok(job) = timeout(SECOND, queue.next()).await {
+            received.push(finish(job));
+        }
+
+        let pushed: Vec<_> = producers.join_all().await.into_iter().flatten().collect();
+        assert_eq!(received, pushed);
+        assert_eq!(queue.try_push(Normal, 4), Ok(()));
+    });
+}
+
+#[test]
+fn a_cancelled_next_leaves_its_job_and_its_attempt_to_another_worker() {
+    holds(async || {
+        let queue = JobQueue::new(POLICY);
+        for body in 1..=2 {
+            let shared = queue.clone();
+            let first = tokio::spawn(async move { cancel_anywhere(shared.next()).await });
+            let shared = queue.clone();
+            let second = tokio::spawn(async move { shared.next().await });
+            sleep(SECOND).await;
+
+            queue.push(Normal, body).await;
+            if let Some(job) = first.await.unwrap() {
+                assert_eq!(finish(job), body);
+                queue.push(Normal, body).await;
+            }
+            assert_eq!(finish(second.await.unwrap()), body);
+        }
+    });
+}
+
+#[test]
+fn a_push_that_is_kept_but_not_polled_holds_on_to_a_slot() {
+    let result = Checker::new().run(async || {
+        let queue = JobQueue::new(POLICY);
+        queue.push(Normal, 1).await;
+        let worker = queue.clone();
+        tokio::spawn(async move {
+            loop {
+                worker.next().await.done();
+            }
+        });
+
+        let mut kept = pin!(queue.push(Normal, 2));
+        stall_anywhere(&mut kept).await;
+        queue.push(Normal, 3).await;
+    });
+    assert_futurelock(&result.unwrap_err());
+}
+
+#[test]
+fn a_next_that_is_kept_but_not_polled_holds_on_to_a_job_only_in_the_channel_variant() {
+    let result = Checker::new().run(async || {
+        let queue = JobQueue::new(POLICY);
+        let producer = queue.clone();
+        tokio::spawn(async move { producer.push(Normal, 7).await });
+
+        let mut kept = pin!(queue.next());
+        if stall_anywhere(&mut kept).await.is_none() {
+            assert_eq!(finish(queue.next().await), 7);
+        }
+    });
+
+    if UNPOLLED_NEXT_HOLDS_A_JOB {
+        assert_futurelock(&result.unwrap_err());
+    } else {
+        result.unwrap();
+    }
+}

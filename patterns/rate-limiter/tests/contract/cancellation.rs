@@ -1,0 +1,42 @@
+//! Cancel safety. `holds` reruns a test once for every point at which a marked call can be dropped.
+
+use std::time::Duration;
+
+use cancel_anywhere::{cancel_anywhere, holds};
+use tokio::time::{Instant, sleep_until};
+
+use super::variant::RateLimiter;
+use super::{REPLY_CARRIES_TOKENS, available_tokens};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+#[test]
+fn a_cancelled_acquire_takes_no_token_and_delays_no_other_caller() {
+    holds(async || cancel_a_waiter(1, RateLimiter::acquire).await);
+}
+
+#[test]
+fn a_cancelled_acquire_many_takes_no_tokens_and_delays_no_other_caller() {
+    holds(async || cancel_a_waiter(3, async |limiter| limiter.acquire_many(3).await).await);
+}
+
+/// Cancels a call that waits for `count` tokens, while another caller waits behind it.
+async fn cancel_a_waiter(count: u32, acquire: impl AsyncFnOnce(&RateLimiter)) {
+    let limiter = RateLimiter::new(1, SECOND, 10);
+    limiter.acquire_many(10).await;
+    let start = Instant::now();
+    let shared = limiter.clone();
+    let next_caller = tokio::spawn(async move {
+        shared.acquire().await;
+        start.elapsed()
+    });
+
+    let acquired = cancel_anywhere(acquire(&limiter)).await;
+    let waited = start.elapsed();
+    let reply_was_sent = REPLY_CARRIES_TOKENS && waited >= SECOND * count;
+    let taken = if acquired.is_some() || reply_was_sent { count } else { 0 };
+
+    assert_eq!(next_caller.await.unwrap(), waited.max(SECOND * (taken + 1)));
+    sleep_until(start + SECOND * 8).await;
+    assert_eq!(available_tokens(&limiter).await, 8 - 1 - taken);
+}

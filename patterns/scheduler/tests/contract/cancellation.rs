@@ -1,0 +1,39 @@
+//! Cancel safety. `holds` reruns a test once for every point at which a marked call can be dropped.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+use std::time::Duration;
+
+use cancel_anywhere::{cancel_anywhere, holds};
+use tokio::time::sleep;
+
+use super::variant::Scheduler;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+#[test]
+fn a_cancelled_stop_aborts_the_runs_in_progress() {
+    holds(async || {
+        let finished = Arc::new(AtomicUsize::new(0));
+        let mut scheduler = Scheduler::new();
+        for duration in [SECOND * 2, SECOND * 3] {
+            let finished = Arc::clone(&finished);
+            scheduler.every(SECOND, move || {
+                let finished = Arc::clone(&finished);
+                async move {
+                    sleep(duration).await;
+                    finished.fetch_add(1, SeqCst);
+                }
+            });
+        }
+        sleep(SECOND).await;
+
+        let stopped = cancel_anywhere(scheduler.stop()).await;
+        let finished_before = finished.load(SeqCst);
+        assert!(stopped.is_none() || finished_before == 2);
+
+        sleep(SECOND * 60).await;
+        assert_eq!(finished.load(SeqCst), finished_before);
+        assert_eq!(Arc::strong_count(&finished), 1, "a job was not dropped");
+    });
+}

@@ -1,0 +1,80 @@
+//! Cancel safety. `holds` reruns a test once for every point at which a marked call can be dropped.
+
+use std::panic::resume_unwind;
+use std::time::Duration;
+
+use cancel_anywhere::{cancel_anywhere, holds};
+use tokio::sync::mpsc;
+use tokio::time::sleep;
+
+use super::finish;
+use super::variant::Shutdown;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+#[test]
+fn a_cancelled_stopped_does_not_miss_the_signal() {
+    holds(async || {
+        let shutdown = Shutdown::new();
+        let other_waiter = tokio::spawn(shutdown.stopped());
+        let shared = shutdown.clone();
+        tokio::spawn(async move { shared.stop() });
+
+        while cancel_anywhere(shutdown.stopped()).await.is_none() {}
+        assert!(shutdown.is_stopping());
+        other_waiter.await.unwrap();
+    });
+}
+
+#[test]
+fn a_cancelled_run_loses_no_output_of_cancel_safe_work() {
+    holds(async || {
+        let shutdown = Shutdown::new();
+        let (sender, mut receiver) = mpsc::channel(1);
+        tokio::spawn(async move { sender.send(7).await });
+
+        let mut result = None;
+        while result.is_none() {
+            result = cancel_anywhere(shutdown.run(receiver.recv())).await;
+        }
+        assert_eq!(result, Some(Some(Some(7))));
+    });
+}
+
+#[test]
+fn a_cancelled_panicked_does_not_miss_the_panic() {
+    holds(async || {
+        let shutdown = Shutdown::new();
+        // This unwinds like `panic!`, which the checker would take for a failure of the test.
+        shutdown.spawn("worker", async { resume_unwind(Box::new(())) });
+
+        let mut name = None;
+        while name.is_none() {
+            name = cancel_anywhere(shutdown.panicked()).await;
+        }
+        assert_eq!(name.unwrap(), "worker");
+    });
+}
+
+#[test]
+fn a_cancelled_finish_only_ends_the_wait() {
+    holds(async || {
+        let shutdown = Shutdown::new();
+        let stopped = shutdown.stopped();
+        let task = shutdown.spawn("slow", async {
+            stopped.await;
+            sleep(SECOND).await;
+        });
+
+        let mut was_polled = false;
+        cancel_anywhere(async {
+            was_polled = true;
+            finish(&shutdown, SECOND * 60).await
+        })
+        .await;
+        assert_eq!(shutdown.is_stopping(), was_polled);
+
+        assert_eq!(finish(&shutdown, SECOND * 60).await, 0);
+        task.await.expect("the task is not aborted");
+    });
+}
