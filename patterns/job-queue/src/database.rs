@@ -264,6 +264,7 @@ impl<T> Lease<T> {
     /// # Cancel safety
     ///
     /// Once the future has been polled, the job is marked as done even if the future is dropped.
+    /// Dropping it before that drops the lease, which counts as a failed attempt.
     pub async fn done(mut self) -> Result<bool> {
         self.claim.on_drop = None;
         self.claim.update(Update::Done).await

@@ -150,6 +150,11 @@ impl Wire {
     /// # Errors
     ///
     /// When there is no such peer, it cannot be reached, or either side refuses the other. Nothing was said then.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe. Dropping the future closes the connection, although the peer's
+    /// [`Local::opened`] may already have received the other end.
     pub async fn open(&self, peer: NodeId) -> io::Result<Box<dyn Stream>> {
         let address = self.peers.lock().get(&peer).and_then(|it| it.address.borrow().clone());
         let address =

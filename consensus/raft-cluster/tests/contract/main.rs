@@ -1,5 +1,6 @@
 //! The rules of Raft without threads, clock, disk or network, and the folder that keeps what they say.
 
+mod cancellation;
 mod cluster;
 mod log;
 mod machine;

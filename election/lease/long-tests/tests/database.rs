@@ -4,12 +4,14 @@ use std::collections::BTreeMap;
 use std::env;
 use std::time::Duration;
 
+use cancel_anywhere::cancel_anywhere;
 use job_queue_long_tests::{
-    ClockShift, Postgres, Process, Proxy, chaos_duration, execute, for_each_backend, report, sleep,
-    unix_time,
+    ClockShift, Postgres, Process, Proxy, chaos_duration, execute, for_each_backend,
+    holds_on_each_backend, holds_on_sqlite, report, sleep, unix_time,
 };
 use lease::{Lease, LeaseGuard};
 use sqlx::{AnyConnection, Connection as _, query};
+use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -77,6 +79,55 @@ async fn leases_with_different_names_are_independent() {
 #[should_panic(expected = "a lease must last")]
 async fn a_duration_of_zero_panics() {
     open("sqlite::memory:", Duration::ZERO).await;
+}
+
+#[test]
+fn a_cancelled_open_leaves_a_database_that_can_be_opened() {
+    holds_on_each_backend(async |url| {
+        cancel_anywhere(Lease::open(&url, "report", SECOND)).await.transpose().unwrap();
+        open(&url, SECOND).await;
+        execute(&url, "SELECT token FROM leases").await;
+    });
+}
+
+#[test]
+fn a_cancelled_acquire_releases_the_lease() {
+    holds_on_each_backend(async |url| {
+        let lease = open(&url, 20 * SECOND).await;
+        drop(cancel_anywhere(lease.acquire()).await);
+
+        // The background task of the cancelled call gets a head start.
+        sleep(SECOND / 10).await;
+        let next = timeout(15 * SECOND, lease.acquire()).await;
+        assert!(next.is_ok(), "the lease was not released");
+    });
+}
+
+/// A guard never talks to the database itself, so this test and the next need only one backend.
+#[test]
+fn a_cancelled_lost_does_not_miss_the_loss() {
+    holds_on_sqlite(async |url| {
+        let guard = acquire(&open(&url, SECOND).await).await;
+        execute(&url, "UPDATE leases SET token = token + 1").await;
+
+        while cancel_anywhere(guard.lost()).await.is_none() {}
+        assert_eq!(guard.run(async {}).await, None);
+    });
+}
+
+#[test]
+fn a_cancelled_run_keeps_the_lease_and_loses_no_output_of_cancel_safe_work() {
+    holds_on_sqlite(async |url| {
+        let guard = acquire(&open(&url, 60 * SECOND).await).await;
+        let (sender, mut receiver) = mpsc::channel(1);
+        tokio::spawn(async move { sender.send(7).await });
+
+        let mut result = None;
+        while result.is_none() {
+            result = cancel_anywhere(guard.run(receiver.recv())).await;
+        }
+        assert_eq!(result, Some(Some(Some(7))));
+    });
 }
 
 #[tokio::test]

@@ -3,10 +3,12 @@
 //!
 //! A helper that needs a missing server prints a line that starts with `SKIP`, which fails CI.
 
+mod cancellation;
 mod process;
 mod proxy;
 mod servers;
 
+pub use cancellation::{holds_on_each_backend, holds_on_sqlite, server_checker};
 pub use process::{ClockShift, Process, report};
 pub use proxy::Proxy;
 pub use servers::{Postgres, Redis};
@@ -19,9 +21,13 @@ use sqlx::{AnyConnection, AssertSqlSafe, Connection as _, query};
 
 /// Runs a test with the URL of a new SQLite file, and then as [`on_postgres`] does.
 pub async fn for_each_backend(name: &str, test: impl AsyncFn(String)) {
+    on_sqlite(&test).await;
+    on_postgres(name, test).await;
+}
+
+async fn on_sqlite(test: impl AsyncFn(String)) {
     let folder = tempfile::tempdir().unwrap();
     test(format!("sqlite:{}", folder.path().join("database").display())).await;
-    on_postgres(name, test).await;
 }
 
 /// Runs a test with the URL of a new schema on the PostgreSQL server at `POSTGRES_URL`.

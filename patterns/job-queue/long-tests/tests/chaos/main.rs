@@ -1,8 +1,9 @@
 //! Chaos tests of the other recipes that several processes share through PostgreSQL or Redis.
 //!
 //! Processes are killed and paused at random, and the server crashes. `CHAOS_SECONDS=1800` runs
-//! each test for half an hour.
+//! each test for half an hour. The tests in `cancellation` drop futures instead.
 
+mod cancellation;
 mod event_log;
 mod pub_sub;
 mod rate_limiter;

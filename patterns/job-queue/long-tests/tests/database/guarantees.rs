@@ -225,36 +225,6 @@ async fn jobs_with_the_same_ordering_key_run_one_at_a_time_in_order() {
 }
 
 #[tokio::test]
-async fn a_cancelled_next_loses_no_job_and_no_attempt() {
-    for_each_backend("a_cancelled_next", async |url| {
-        let queue = open(&url, Policy { max_attempts: 1, ..POLICY }).await;
-        let mut finished = 0;
-
-        let producer = async {
-            for body in 0..100 {
-                queue.push(High, body).await.unwrap();
-            }
-        };
-        let impatient_worker = async {
-            for round in 0..100 {
-                let limit = Duration::from_micros(round * 37);
-                if let Ok(job) = timeout(limit, queue.next()).await {
-                    assert!(job.done().await.unwrap());
-                    finished += 1;
-                }
-            }
-        };
-        tokio::join!(producer, impatient_worker);
-
-        for _ in finished..100 {
-            finish_next(&queue).await;
-        }
-        assert!(queue.dead_letters().await.unwrap().is_empty());
-    })
-    .await;
-}
-
-#[tokio::test]
 async fn every_job_runs_once_with_many_workers_in_several_processes() {
     for_each_backend("every_job_runs_once", async |url| {
         let queues = [open(&url, POLICY).await, open(&url, POLICY).await, open(&url, POLICY).await];

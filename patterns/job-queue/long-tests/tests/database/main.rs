@@ -1,5 +1,6 @@
 //! Tests of the database variant, on SQLite and on the PostgreSQL server at `POSTGRES_URL`.
 
+mod cancellation;
 mod faults;
 mod guarantees;
 mod storage;

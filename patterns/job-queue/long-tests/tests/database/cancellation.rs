@@ -1,0 +1,147 @@
+//! Cancel safety. Each test runs once for every point at which its marked call can be dropped.
+
+use cancel_anywhere::cancel_anywhere;
+use job_queue::database::Priority::High;
+use job_queue::database::{JobQueue, Options, Policy, Result};
+use job_queue_long_tests::{execute, holds_on_each_backend};
+use serde_json::json;
+
+use super::{POLICY, fail_next, finish_next, lease_next, open, query_number};
+
+/// Opens a queue with the job 7, which becomes a dead letter if it loses a single attempt.
+async fn queue_with_job(url: &str) -> JobQueue<u32> {
+    let queue = open(url, Policy { max_attempts: 1, ..POLICY }).await;
+    queue.push(High, 7).await.unwrap();
+    queue
+}
+
+async fn queue_with_dead_letter(url: &str) -> JobQueue<u32> {
+    let queue = queue_with_job(url).await;
+    fail_next(&queue).await;
+    assert_eq!(count_dead_letters(&queue).await, 1);
+    queue
+}
+
+/// Calls take effect in order, so this also waits for the calls that were cancelled before it.
+async fn count_dead_letters(queue: &JobQueue<u32>) -> usize {
+    queue.dead_letters().await.unwrap().len()
+}
+
+/// Marks a call, and returns whether it was polled before it finished or was dropped.
+async fn cancel_call<T>(call: impl Future<Output = Result<T>>) -> bool {
+    let mut was_polled = false;
+    cancel_anywhere(async {
+        was_polled = true;
+        call.await.unwrap();
+    })
+    .await;
+    was_polled
+}
+
+#[test]
+fn a_cancelled_open_leaves_a_database_that_can_be_opened() {
+    holds_on_each_backend(async |url| {
+        cancel_call(JobQueue::<u32>::open(&url, POLICY)).await;
+        queue_with_job(&url).await;
+    });
+}
+
+#[test]
+fn a_cancelled_push_can_be_repeated_with_an_idempotency_key() {
+    holds_on_each_backend(async |url| {
+        let queue = open(&url, POLICY).await;
+        let options = Options { idempotency_key: Some("order 1".to_owned()), ..High.into() };
+        let was_polled = cancel_call(queue.push(options.clone(), 1)).await;
+        queue.push(options, 2).await.unwrap();
+
+        assert_eq!(finish_next(&queue).await, if was_polled { 1 } else { 2 });
+        assert_eq!(query_number(&url, "SELECT count(*) FROM jobs").await, 1);
+    });
+}
+
+#[test]
+fn a_cancelled_next_loses_no_job_and_no_attempt() {
+    holds_on_each_backend(async |url| {
+        let queue = queue_with_job(&url).await;
+        let job = match cancel_anywhere(queue.next()).await {
+            Some(job) => job,
+            None => lease_next(&queue).await,
+        };
+
+        assert_eq!(job.attempt(), 1);
+        assert!(job.done().await.unwrap());
+    });
+}
+
+#[test]
+fn a_cancelled_dead_letters_leaves_them_where_they_are() {
+    holds_on_each_backend(async |url| {
+        let queue = queue_with_dead_letter(&url).await;
+        cancel_call(queue.dead_letters()).await;
+        assert_eq!(count_dead_letters(&queue).await, 1);
+    });
+}
+
+#[test]
+fn a_cancelled_replay_still_moves_the_dead_letters() {
+    holds_on_each_backend(async |url| {
+        let queue = queue_with_dead_letter(&url).await;
+        if cancel_call(queue.replay_dead_letters()).await {
+            assert_eq!(finish_next(&queue).await, 7);
+        } else {
+            assert_eq!(count_dead_letters(&queue).await, 1);
+        }
+    });
+}
+
+/// This is why the method is documented as not cancel safe.
+#[test]
+fn a_cancelled_take_dead_letters_still_deletes_them() {
+    holds_on_each_backend(async |url| {
+        let queue = queue_with_dead_letter(&url).await;
+        let was_polled = cancel_call(queue.take_dead_letters()).await;
+        assert_eq!(count_dead_letters(&queue).await, usize::from(!was_polled));
+    });
+}
+
+#[test]
+fn a_cancelled_write_still_runs_its_statement() {
+    holds_on_each_backend(async |url| {
+        execute(&url, "CREATE TABLE notes (text TEXT)").await;
+        let queue = open(&url, POLICY).await;
+        let insert = "INSERT INTO notes SELECT value ->> 'text' FROM ROWS";
+
+        let was_polled = cancel_call(queue.write(insert, json!({ "text": "first" }))).await;
+        queue.write(insert, json!({ "text": "second" })).await.unwrap();
+
+        let notes = query_number(&url, "SELECT count(*) FROM notes").await;
+        assert_eq!(notes, 1 + i64::from(was_polled));
+    });
+}
+
+#[test]
+fn a_cancelled_done_finishes_the_job_once_it_has_been_polled() {
+    holds_on_each_backend(async |url| {
+        let queue = queue_with_job(&url).await;
+        let was_polled = cancel_call(lease_next(&queue).await.done()).await;
+
+        assert_eq!(count_dead_letters(&queue).await, usize::from(!was_polled));
+        let done = query_number(&url, "SELECT count(*) FROM jobs WHERE state = 'done'").await;
+        assert_eq!(done, i64::from(was_polled));
+    });
+}
+
+#[test]
+fn a_cancelled_renew_renews_the_lease_once_it_has_been_polled() {
+    holds_on_each_backend(async |url| {
+        let queue = queue_with_job(&url).await;
+        let job = lease_next(&queue).await;
+        // A renewal sets this column to the current time.
+        execute(&url, "UPDATE jobs SET since = 0").await;
+
+        let was_polled = cancel_call(job.renew()).await;
+        assert_eq!(count_dead_letters(&queue).await, 0);
+        assert_eq!(query_number(&url, "SELECT since FROM jobs").await > 0, was_polled);
+        assert!(job.done().await.unwrap());
+    });
+}
