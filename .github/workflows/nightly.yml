@@ -14,7 +14,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [stress, cancel-crates]
+        part: [stress, cancel-crates, cancel]
     steps:
       - uses: actions/checkout@v5
       - run: bash .ci/nightly ${{ matrix.part }}
