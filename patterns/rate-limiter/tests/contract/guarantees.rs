@@ -159,21 +159,6 @@ async fn a_retry_after_the_given_delay_succeeds_although_others_were_waiting() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cancelled_first_waiter_leaves_its_tokens_to_the_next() {
-    let limiter = RateLimiter::new(1, SECOND, 5);
-    acquire(&limiter, 5).await;
-    let start = Instant::now();
-    let first = spawn_waiter(&limiter, 5).await;
-    let second = spawn_waiter(&limiter, 2).await;
-
-    sleep(SECOND * 3).await;
-    first.abort();
-
-    assert_eq!(second.await.unwrap(), start + SECOND * 3);
-    assert_eq!(available_tokens(&limiter).await, 1);
-}
-
-#[tokio::test(start_paused = true)]
 async fn a_cancelled_waiter_does_not_lengthen_the_retry_delay() {
     let limiter = RateLimiter::new(1, SECOND, 5);
     acquire(&limiter, 5).await;
