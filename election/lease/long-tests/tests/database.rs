@@ -82,6 +82,7 @@ async fn a_duration_of_zero_panics() {
 }
 
 #[test]
+#[ignore = "slow, so `.ci/nightly cancel` runs it"]
 fn a_cancelled_open_leaves_a_database_that_can_be_opened() {
     holds_on_each_backend(async |url| {
         cancel_anywhere(Lease::open(&url, "report", SECOND)).await.transpose().unwrap();

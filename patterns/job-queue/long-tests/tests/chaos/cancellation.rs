@@ -48,6 +48,7 @@ async fn wait_until_all_other_connections_are_closed(url: &str) {
 }
 
 #[test]
+#[ignore = "slow, so `.ci/nightly cancel` runs it"]
 fn a_cancelled_open_leaves_an_event_log_that_can_be_opened() {
     holds_on_each_backend(async |url| {
         cancel_anywhere(EventLog::open(&url)).await.transpose().unwrap();
@@ -75,6 +76,7 @@ fn a_cancelled_append_writes_all_of_its_events_or_none() {
 }
 
 #[test]
+#[ignore = "slow, so `.ci/nightly cancel` runs it"]
 fn a_cancelled_read_of_the_event_log_affects_no_later_read() {
     holds_on_each_backend(async |url| {
         let log = EventLog::open(&url).await.unwrap();

@@ -39,6 +39,7 @@ async fn cancel_call<T>(call: impl Future<Output = Result<T>>) -> bool {
 }
 
 #[test]
+#[ignore = "slow, so `.ci/nightly cancel` runs it"]
 fn a_cancelled_open_leaves_a_database_that_can_be_opened() {
     holds_on_each_backend(async |url| {
         cancel_call(JobQueue::<u32>::open(&url, POLICY)).await;
