@@ -133,5 +133,8 @@ fn a_cancelled_call_takes_no_tokens_of_its_key() {
 
         limiter.acquire_many("ada", 5).await;
         assert_eq!(start.elapsed(), SECOND * (taken + 5));
+
+        sleep(SECOND).await;
+        assert_eq!(limiter.try_acquire("ada"), Ok(()), "a cancelled call still counts as waiting");
     });
 }
