@@ -72,7 +72,7 @@ fn calls_may_block_and_return_guards() {
     );
     assert!(schedules > 100, "{schedules}");
     let message = panic_message(|| {
-        _ = in_turn(Stack::default, calls![|stack| stack.push(1), |stack| stack.pop_if_any()])
+        _ = in_turn(Stack::default, calls![|stack| stack.push(1), |stack| stack.pop_if_any()]);
     });
     assert!(message.contains("a panic: there is one"), "{message}");
 }
