@@ -14,7 +14,8 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [stress, cancel-crates, cancel]
+        part: [stress, cancel-crates, cancel, race-crates]
     steps:
       - uses: actions/checkout@v5
+      - run: rustup component add clippy rustfmt
       - run: bash .ci/nightly ${{ matrix.part }}
