@@ -25,3 +25,21 @@ fn two_messages_reach_two_tasks() {
     first_task.join().unwrap().unwrap();
     producer.join().unwrap().unwrap();
 }
+
+/// The sender sees that the first task is waiting, and wakes it although it was cancelled meanwhile.
+#[test]
+fn a_cancelled_recv_passes_its_wakeup_on() {
+    let (sender, receiver) = mpmc::unbounded_async();
+    let mut cancelled = Box::pin(receiver.recv());
+    assert!(poll_once(cancelled.as_mut()).is_pending());
+    let other_receiver = receiver.clone();
+    let other_task = thread::spawn(move || block_on(other_receiver.recv()));
+    let_others_block();
+
+    let other_sender = sender.clone();
+    let producer = thread::spawn(move || other_sender.try_send(1));
+    drop(cancelled);
+
+    assert_eq!(other_task.join().unwrap(), Ok(1));
+    producer.join().unwrap().unwrap();
+}

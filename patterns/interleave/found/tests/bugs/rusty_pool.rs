@@ -2,6 +2,7 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
+use crossbeam_utils::Backoff;
 use rusty_pool::{Builder, ThreadPool};
 
 /// The worker has taken a job from the queue but does not count as busy yet.
@@ -25,6 +26,11 @@ fn a_job_runs_although_the_last_worker_is_exiting() {
     let pool = pool.keep_alive(keep_alive).build();
     pool.execute(|| ());
     thread::sleep(keep_alive);
+    // The worker's channel spins once more before it reports the timeout. Wait just as long.
+    let backoff = Backoff::new();
+    while !backoff.is_completed() {
+        backoff.snooze();
+    }
 
     let (sender, result) = mpsc::channel();
     pool.execute(move || sender.send(()).unwrap());
