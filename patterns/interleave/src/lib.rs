@@ -7,8 +7,14 @@ mod environment;
 mod executor;
 pub mod models;
 mod plan;
+#[cfg(feature = "command")]
+#[doc(hidden)]
+pub mod prelude;
 mod priorities;
 mod record;
+#[cfg(feature = "command")]
+#[doc(hidden)]
+pub mod runner;
 mod schedule;
 mod scheduler;
 pub mod search;
@@ -23,26 +29,23 @@ pub use schedule::Schedule;
 /// Runs async code in a scenario.
 pub use shuttle::future::block_on;
 
-/// Whoever spins lets others run, and each thread of the explorer has its own thread-locals.
-pub use shuttle::{hint, thread_local};
+/// `std::hint`, with a `spin_loop` that lets other threads run.
+pub use shuttle::hint;
 /// As `std`, with threads and locks that the explorer can switch between:
 /// `extern crate interleave as std;` at the root of a test, and a file that it includes is explored as
 /// it stands.
 #[doc(no_inline)]
 pub use std::*;
 pub mod sync {
+    pub use std::sync::{Arc, LockResult, PoisonError, TryLockError, TryLockResult, Weak};
+
+    pub use crate::models::barrier::{Barrier, BarrierWaitResult};
     pub use crate::models::condvar::Condvar;
     pub use crate::models::locks::{Mutex, MutexGuard};
-    pub use crate::models::mpsc;
-    pub use crate::models::once::{LazyLock, OnceLock};
+    pub use crate::models::once::{LazyLock, ONCE_INIT, Once, OnceLock, OnceState};
     pub use crate::models::rwlock::{RwLock, RwLockReadGuard, RwLockWriteGuard};
     pub use crate::models::sync::WaitTimeoutResult;
-    pub use shuttle::sync::*;
-
-    pub mod atomic {
-        pub use shuttle::hint::spin_loop as spin_loop_hint;
-        pub use shuttle::sync::atomic::*;
-    }
+    pub use crate::models::{atomic, mpsc};
 }
 pub use models::thread;
 pub mod time {

@@ -3,21 +3,27 @@
 //!
 //! The crate's page shows how a test puts them under the real names. Its contract tests compare them
 //! with the real ones, call by call.
+#![allow(clippy::missing_errors_doc, reason = "the originals have the documentation")]
 
+pub mod atomic;
+pub(crate) mod barrier;
 pub(crate) mod calm;
 pub mod channels;
 pub mod clock;
 pub(crate) mod condvar;
 mod iter;
+mod local;
 pub(crate) mod locks;
 pub mod mpsc;
 pub(crate) mod once;
 pub(crate) mod panics;
 pub(crate) mod rwlock;
+mod scope;
 pub mod sync;
 pub mod thread;
 pub mod time;
 pub(crate) mod turns;
+pub(crate) mod waiters;
 
 pub use iter::{Iter, Receives};
 

@@ -6,6 +6,7 @@
 
 use std::cell::{Cell, RefCell};
 use std::fmt::Display;
+use std::thread::panicking;
 
 use borsh::{BorshDeserialize, BorshSerialize};
 
@@ -71,6 +72,9 @@ pub(crate) enum Mode {
 thread_local! {
     static MODE: Cell<Mode> = const { Cell::new(Mode::Outside) };
     static LOG: RefCell<Vec<Entry>> = const { RefCell::new(Vec::new()) };
+    /// While any thread unwinds, shuttle leaves the current thread's stack before it calls the
+    /// scheduler. This is the stack with which that thread entered its operation.
+    static LEFT_STACK: RefCell<Stack> = const { RefCell::new(Stack::new()) };
 }
 
 pub(crate) fn mode() -> Mode {
@@ -109,14 +113,23 @@ pub(crate) fn record(action: Action) {
     if is_recording()
         && let Some(thread) = shuttle::current::try_get_current_task()
     {
-        record_for(thread.into(), action);
+        let stack = stack();
+        if matches!(action, Action::Waits | Action::WaitsForLock(_)) && panicking() {
+            LEFT_STACK.set(stack.clone());
+        }
+        LOG.with_borrow_mut(|log| log.push(Entry { thread: thread.into(), stack, action }));
     }
 }
 
 /// Records an action for the scheduler, which is called on the stack of the thread that stops.
 pub(crate) fn record_for(thread: usize, action: Action) {
     if is_recording() {
-        LOG.with_borrow_mut(|log| log.push(Entry { thread, stack: stack(), action }));
+        let stack = match action {
+            _ if !panicking() => stack(),
+            Action::Preemption(_) => LEFT_STACK.with_borrow(Stack::clone),
+            _ => LEFT_STACK.take(),
+        };
+        LOG.with_borrow_mut(|log| log.push(Entry { thread, stack, action }));
     }
 }
 

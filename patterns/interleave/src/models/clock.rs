@@ -13,6 +13,7 @@ use super::turns;
 /// The time at the start of a scenario. It is not zero, because some code subtracts from `now()`.
 const START: Duration = Duration::from_secs(1 << 25);
 
+#[derive(Default)]
 struct Clock {
     now: Duration,
     /// The wakers to wake, with their deadlines. All of those are in the future.
@@ -20,12 +21,12 @@ struct Clock {
     /// The step in which a waiting thread last advanced the clock.
     advanced_in: usize,
     is_paused: bool,
+    readings: u64,
 }
 
 shuttle::lazy_static! {
     // This is std's mutex, so reading the clock is not a switch point.
-    static ref CLOCK: Mutex<Clock> =
-        Mutex::new(Clock { now: START, timers: Vec::new(), advanced_in: 0, is_paused: false });
+    static ref CLOCK: Mutex<Clock> = Mutex::new(Clock { now: START, ..Clock::default() });
 }
 
 fn clock() -> MutexGuard<'static, Clock> {
@@ -62,7 +63,7 @@ pub(super) fn is_paused() -> bool {
 pub(crate) fn wait_until(deadline: Instant, mut is_done: impl FnMut() -> bool) -> bool {
     let mut done = is_done();
     while !done && Instant::now() < deadline {
-        let may_advance = turns::wait(Some(deadline.0));
+        let may_advance = turns::wait(Some(deadline.time));
         done = is_done();
         if !done && may_advance {
             advance_towards(deadline);
@@ -84,7 +85,7 @@ pub(super) fn advance_towards(limit: Instant) {
         return;
     }
     let deadlines = clock.timers.iter().map(|(deadline, _)| *deadline);
-    let next = deadlines.chain(turns::next_deadline()).fold(limit.0, Duration::min);
+    let next = deadlines.chain(turns::next_deadline()).fold(limit.time, Duration::min);
     let by = next.saturating_sub(clock.now);
     drop(clock);
     advance(by);
@@ -105,19 +106,28 @@ pub(super) fn unparker() -> Waker {
 
 /// A point in simulated time, which replaces [`std::time::Instant`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Instant(Duration);
+pub struct Instant {
+    time: Duration,
+    /// Orders the readings of a clock that stands still. Tests that were written for a real clock
+    /// expect a later `now()` to be greater, for example in a heap of jobs.
+    reading: u64,
+}
 
 impl Instant {
     /// The deadline for a timeout of `Duration::MAX`.
-    pub(super) const NEVER: Self = Self(Duration::MAX);
+    pub(super) const NEVER: Self = Self { time: Duration::MAX, reading: 0 };
 
     /// Returns the current time. Outside a scenario it follows the real clock.
     pub fn now() -> Self {
         static FIRST_CALL: LazyLock<std::time::Instant> = LazyLock::new(std::time::Instant::now);
         if shuttle::current::try_get_current_task().is_none() {
-            return Self(START + FIRST_CALL.elapsed());
+            return Self { time: START + FIRST_CALL.elapsed(), reading: 0 };
         }
-        Self(clock().now)
+        let mut clock = clock();
+        if !turns::is_adversarial() {
+            clock.readings += 1;
+        }
+        Self { time: clock.now, reading: clock.readings }
     }
 
     /// Returns the time that has passed since this instant.
@@ -127,7 +137,7 @@ impl Instant {
 
     /// Returns the time from `earlier` to this instant, or zero if that is negative.
     pub fn saturating_duration_since(&self, earlier: Self) -> Duration {
-        self.0.saturating_sub(earlier.0)
+        self.time.saturating_sub(earlier.time)
     }
 
     /// Returns the same as [`saturating_duration_since`](Self::saturating_duration_since).
@@ -137,25 +147,25 @@ impl Instant {
 
     /// Returns the time from `earlier` to this instant, or `None` if that is negative.
     pub fn checked_duration_since(&self, earlier: Self) -> Option<Duration> {
-        self.0.checked_sub(earlier.0)
+        self.time.checked_sub(earlier.time)
     }
 
     /// Returns a later instant, or `None` on overflow.
     pub fn checked_add(&self, duration: Duration) -> Option<Self> {
-        self.0.checked_add(duration).map(Self)
+        self.time.checked_add(duration).map(|time| Self { time, ..*self })
     }
 
     /// Returns an earlier instant, or `None` on overflow.
     pub fn checked_sub(&self, duration: Duration) -> Option<Self> {
-        self.0.checked_sub(duration).map(Self)
+        self.time.checked_sub(duration).map(|time| Self { time, ..*self })
     }
 
     /// Returns whether this instant has come. If not, `waker` is woken when it does.
     pub(super) fn is_due_or(self, waker: Waker) -> bool {
         let mut clock = clock();
-        let is_due = self.0 <= clock.now;
+        let is_due = self.time <= clock.now;
         if !is_due {
-            clock.timers.push((self.0, waker));
+            clock.timers.push((self.time, waker));
         }
         is_due
     }
@@ -165,7 +175,7 @@ impl Add<Duration> for Instant {
     type Output = Self;
 
     fn add(self, duration: Duration) -> Self {
-        Self(self.0.saturating_add(duration))
+        Self { time: self.time.saturating_add(duration), ..self }
     }
 }
 

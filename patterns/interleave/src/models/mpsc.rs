@@ -1,104 +1,286 @@
-//! `std::sync::mpsc`: shuttle's, with a `recv_timeout` that times out.
+//! `std::sync::mpsc`. Each operation is one step, so a plain mutex guards a channel's state.
 
-use std::iter::from_fn;
-use std::time::Duration;
-
-pub use shuttle::sync::mpsc::{Sender, SyncSender};
+use std::cell::Cell;
+use std::collections::VecDeque;
+use std::marker::PhantomData;
+use std::panic::RefUnwindSafe;
 pub use std::sync::mpsc::{RecvError, RecvTimeoutError, SendError, TryRecvError, TrySendError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use std::{fmt, mem};
 
-use shuttle::sync::mpsc;
-
-use super::clock::{Instant, wait_until};
-use super::iter::{Iter, Receives};
+use super::clock::Instant;
 use super::thread::idle;
+use super::waiters::{Waiters, step};
 
-/// A channel that is never full.
+struct Channel<T> {
+    capacity: usize,
+    state: Mutex<State<T>>,
+    blocked_senders: Waiters,
+    blocked_receiver: Waiters,
+}
+
+struct State<T> {
+    messages: VecDeque<T>,
+    senders: usize,
+    receiver: Receiving,
+    /// The number of senders that are blocked in `send`.
+    sending: usize,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Receiving {
+    No,
+    /// A channel without capacity accepts one message in this state.
+    Yes,
+    Dropped,
+}
+
+/// Creates a channel that is never full.
 pub fn channel<T>() -> (Sender<T>, Receiver<T>) {
-    let (sender, receiver) = mpsc::channel();
-    (sender, Receiver(receiver))
+    let (sender, receiver) = sync_channel(usize::MAX);
+    (Sender(sender), receiver)
 }
 
-/// A channel with room for so many.
-pub fn sync_channel<T>(room: usize) -> (SyncSender<T>, Receiver<T>) {
-    let (sender, receiver) = mpsc::sync_channel(room);
-    (sender, Receiver(receiver))
+/// Creates a channel that holds at most `capacity` messages.
+pub fn sync_channel<T>(capacity: usize) -> (SyncSender<T>, Receiver<T>) {
+    let state =
+        State { messages: VecDeque::new(), senders: 1, receiver: Receiving::No, sending: 0 };
+    let channel = Arc::new(Channel {
+        capacity,
+        state: Mutex::new(state),
+        blocked_senders: Waiters::new(),
+        blocked_receiver: Waiters::new(),
+    });
+    (SyncSender(Arc::clone(&channel)), Receiver { channel, not_sync: PhantomData })
 }
 
-/// The end from which values come.
-#[derive(Debug)]
-pub struct Receiver<T>(mpsc::Receiver<T>);
-
-impl<T> Receiver<T> {
-    /// Waits for a value.
-    ///
-    /// # Errors
-    ///
-    /// When no sender is left.
-    pub fn recv(&self) -> Result<T, RecvError> {
-        idle(|| self.0.recv())
+impl<T> Channel<T> {
+    fn state(&self) -> MutexGuard<'_, State<T>> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Does not wait.
-    ///
-    /// # Errors
-    ///
-    /// When there is no value.
-    pub fn try_recv(&self) -> Result<T, TryRecvError> {
-        self.0.try_recv()
+    /// Moves the message out of `slot` if the channel accepts it. Returns `None` if it is full.
+    fn push(&self, slot: &mut Option<T>) -> Option<Result<(), SendError<T>>> {
+        let mut state = self.state();
+        if state.receiver == Receiving::Dropped {
+            return slot.take().map(|message| Err(SendError(message)));
+        }
+        let capacity = self.capacity.max(usize::from(state.receiver == Receiving::Yes));
+        if state.messages.len() >= capacity {
+            return None;
+        }
+        state.messages.extend(slot.take());
+        drop(state);
+        self.blocked_receiver.wake_all();
+        Some(Ok(()))
     }
 
-    /// Waits for a value, and no longer than this.
-    ///
-    /// # Errors
-    ///
-    /// When no sender is left, and when the time is up.
-    pub fn recv_timeout(&self, time: Duration) -> Result<T, RecvTimeoutError> {
-        let mut received = Err(RecvTimeoutError::Timeout);
-        let looks = || {
-            received = match self.0.try_recv() {
-                Ok(value) => Ok(value),
-                Err(TryRecvError::Disconnected) => Err(RecvTimeoutError::Disconnected),
-                Err(TryRecvError::Empty) => return false,
-            };
-            true
+    /// Takes the oldest message. Returns `None` if there is none yet.
+    fn pop(&self) -> Option<Result<T, RecvError>> {
+        let mut state = self.state();
+        let Some(message) = state.messages.pop_front() else {
+            return (state.senders == 0).then_some(Err(RecvError));
         };
-        idle(|| wait_until(Instant::now() + time, looks));
+        drop(state);
+        if self.capacity > 0 {
+            self.blocked_senders.wake_all();
+        }
+        Some(Ok(message))
+    }
+
+    /// Blocks until there is a message or no sender. Returns `None` at the deadline.
+    fn receive(&self, deadline: Option<Instant>) -> Option<Result<T, RecvError>> {
+        self.state().receiver = Receiving::Yes;
+        if self.capacity == 0 {
+            self.blocked_senders.wake_all();
+        }
+        let received = idle(|| self.blocked_receiver.wait_until(deadline, || self.pop()));
+        self.state().receiver = Receiving::No;
         received
     }
+}
 
-    /// Waits for each value, until no sender is left.
-    pub fn iter(&self) -> Iter<&Self> {
+/// The checker's [`std::sync::mpsc::Sender`].
+pub struct Sender<T>(SyncSender<T>);
+
+impl<T> Sender<T> {
+    pub fn send(&self, message: T) -> Result<(), SendError<T>> {
+        self.0.send(message)
+    }
+}
+
+impl<T> Clone for Sender<T> {
+    fn clone(&self) -> Self {
+        Self(self.0.clone())
+    }
+}
+
+/// The checker's [`std::sync::mpsc::SyncSender`].
+pub struct SyncSender<T>(Arc<Channel<T>>);
+
+impl<T> SyncSender<T> {
+    pub fn send(&self, message: T) -> Result<(), SendError<T>> {
+        step();
+        let mut slot = Some(message);
+        self.0.state().sending += 1;
+        let result = self.0.blocked_senders.wait(|| self.0.push(&mut slot));
+        self.0.state().sending -= 1;
+        result
+    }
+
+    pub fn try_send(&self, message: T) -> Result<(), TrySendError<T>> {
+        step();
+        let mut slot = Some(message);
+        let result = self.0.push(&mut slot);
+        match slot {
+            Some(message) => Err(TrySendError::Full(message)),
+            None => Ok(result.unwrap_or(Ok(()))?),
+        }
+    }
+}
+
+impl<T> Clone for SyncSender<T> {
+    fn clone(&self) -> Self {
+        self.0.state().senders += 1;
+        Self(Arc::clone(&self.0))
+    }
+}
+
+impl<T> Drop for SyncSender<T> {
+    fn drop(&mut self) {
+        // Other threads can only notice the end of the last sender.
+        if self.0.state().senders == 1 {
+            step();
+        }
+        let mut state = self.0.state();
+        state.senders -= 1;
+        if state.senders == 0 {
+            drop(state);
+            self.0.blocked_receiver.wake_all();
+        }
+    }
+}
+
+/// The checker's [`std::sync::mpsc::Receiver`].
+pub struct Receiver<T> {
+    channel: Arc<Channel<T>>,
+    not_sync: PhantomData<Cell<()>>,
+}
+
+impl<T> RefUnwindSafe for Receiver<T> {}
+
+impl<T> Receiver<T> {
+    pub fn recv(&self) -> Result<T, RecvError> {
+        step();
+        self.channel.receive(None).expect("there is no deadline")
+    }
+
+    pub fn recv_timeout(&self, timeout: Duration) -> Result<T, RecvTimeoutError> {
+        step();
+        let received = self.channel.receive(Instant::now().checked_add(timeout));
+        Ok(received.ok_or(RecvTimeoutError::Timeout)??)
+    }
+
+    pub fn try_recv(&self) -> Result<T, TryRecvError> {
+        step();
+        // Without capacity, the message is still with its blocked sender.
+        let must_fetch = self.channel.capacity == 0 && self.channel.state().sending > 0;
+        let received = if must_fetch { self.channel.receive(None) } else { self.channel.pop() };
+        Ok(received.ok_or(TryRecvError::Empty)??)
+    }
+
+    pub fn iter(&self) -> Iter<'_, T> {
         Iter(self)
     }
 
-    /// Those that are there.
-    pub fn try_iter(&self) -> impl Iterator<Item = T> + '_ {
-        from_fn(|| self.try_recv().ok())
+    pub fn try_iter(&self) -> TryIter<'_, T> {
+        TryIter(self)
     }
 }
 
-impl<T> Receives for Receiver<T> {
-    type Value = T;
-
-    fn next_value(&self) -> Option<T> {
-        self.recv().ok()
+impl<T> Drop for Receiver<T> {
+    fn drop(&mut self) {
+        if self.channel.state().senders > 0 {
+            step();
+        }
+        let mut state = self.channel.state();
+        state.receiver = Receiving::Dropped;
+        let messages = mem::take(&mut state.messages);
+        drop(state);
+        self.channel.blocked_senders.wake_all();
+        drop(messages);
     }
 }
 
-impl<T> IntoIterator for &Receiver<T> {
+/// The checker's [`std::sync::mpsc::Iter`].
+#[derive(Debug)]
+pub struct Iter<'a, T>(&'a Receiver<T>);
+
+impl<T> Iterator for Iter<'_, T> {
     type Item = T;
-    type IntoIter = Iter<Self>;
 
-    fn into_iter(self) -> Iter<Self> {
+    fn next(&mut self) -> Option<T> {
+        self.0.recv().ok()
+    }
+}
+
+/// The checker's [`std::sync::mpsc::TryIter`].
+#[derive(Debug)]
+pub struct TryIter<'a, T>(&'a Receiver<T>);
+
+impl<T> Iterator for TryIter<'_, T> {
+    type Item = T;
+
+    fn next(&mut self) -> Option<T> {
+        self.0.try_recv().ok()
+    }
+}
+
+/// The checker's [`std::sync::mpsc::IntoIter`].
+#[derive(Debug)]
+pub struct IntoIter<T>(Receiver<T>);
+
+impl<T> Iterator for IntoIter<T> {
+    type Item = T;
+
+    fn next(&mut self) -> Option<T> {
+        self.0.recv().ok()
+    }
+}
+
+impl<'a, T> IntoIterator for &'a Receiver<T> {
+    type Item = T;
+    type IntoIter = Iter<'a, T>;
+
+    fn into_iter(self) -> Iter<'a, T> {
         Iter(self)
     }
 }
 
 impl<T> IntoIterator for Receiver<T> {
     type Item = T;
-    type IntoIter = Iter<Self>;
+    type IntoIter = IntoIter<T>;
 
-    fn into_iter(self) -> Iter<Self> {
-        Iter(self)
+    fn into_iter(self) -> IntoIter<T> {
+        IntoIter(self)
+    }
+}
+
+impl<T> fmt::Debug for Sender<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Sender").finish_non_exhaustive()
+    }
+}
+
+impl<T> fmt::Debug for SyncSender<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("SyncSender").finish_non_exhaustive()
+    }
+}
+
+impl<T> fmt::Debug for Receiver<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Receiver").finish_non_exhaustive()
     }
 }

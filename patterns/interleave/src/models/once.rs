@@ -1,48 +1,150 @@
-//! `std::sync`'s cells that are filled once.
+//! `std::sync`'s types that initialize something once.
+//!
+//! Like std's, a static of these types stays initialized until the process ends.
 
-use std::ops::Deref;
-use std::sync::{Mutex, PoisonError};
+use std::fmt;
+use std::ops::{Deref, DerefMut};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use shuttle::sync::Once;
+use super::waiters::{Waiters, step};
 
-use super::turns::switch_point;
+/// The checker's [`std::sync::Once`].
+pub struct Once {
+    state: Mutex<State>,
+    waiters: Waiters,
+}
 
-/// As `std::sync::OnceLock`.
+#[derive(Clone, Copy, PartialEq)]
+enum State {
+    New,
+    Running,
+    Poisoned,
+    Complete,
+}
+
+/// The checker's [`std::sync::OnceState`].
 #[derive(Debug)]
+pub struct OnceState {
+    is_poisoned: bool,
+}
+
+impl OnceState {
+    pub fn is_poisoned(&self) -> bool {
+        self.is_poisoned
+    }
+}
+
+/// Older crates still use this deprecated constant.
+#[allow(clippy::declare_interior_mutable_const)]
+pub const ONCE_INIT: Once = Once::new();
+
+const POISONED: &str = "Once instance has previously been poisoned";
+
+impl Once {
+    #[allow(clippy::new_without_default, reason = "std's has no Default")]
+    pub const fn new() -> Self {
+        Self { state: Mutex::new(State::New), waiters: Waiters::new() }
+    }
+
+    pub fn call_once<F: FnOnce()>(&self, init: F) {
+        self.call_once_force(|state| {
+            assert!(!state.is_poisoned, "{POISONED}");
+            init();
+        });
+    }
+
+    pub fn call_once_force<F: FnOnce(&OnceState)>(&self, init: F) {
+        // Completion is final, so there is nothing to explore.
+        if *self.state() == State::Complete {
+            return;
+        }
+        step();
+        let before = self.wait_for(|state| state != State::Running);
+        if before == State::Complete {
+            return;
+        }
+        *self.state() = State::Running;
+        let state = OnceState { is_poisoned: before == State::Poisoned };
+        let result = catch_unwind(AssertUnwindSafe(|| init(&state)));
+        *self.state() = if result.is_ok() { State::Complete } else { State::Poisoned };
+        self.waiters.wake_all();
+        result.unwrap_or_else(|panic| resume_unwind(panic));
+    }
+
+    pub fn is_completed(&self) -> bool {
+        if *self.state() != State::Complete {
+            step();
+        }
+        *self.state() == State::Complete
+    }
+
+    pub fn wait(&self) {
+        let state = self.wait_for(|state| matches!(state, State::Complete | State::Poisoned));
+        assert!(state == State::Complete, "{POISONED}");
+    }
+
+    pub fn wait_force(&self) {
+        self.wait_for(|state| state == State::Complete);
+    }
+
+    fn wait_for(&self, is_wanted: fn(State) -> bool) -> State {
+        self.waiters.wait(|| Some(*self.state()).filter(|state| is_wanted(*state)))
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl fmt::Debug for Once {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Once").finish_non_exhaustive()
+    }
+}
+
+/// The checker's [`std::sync::OnceLock`].
 pub struct OnceLock<T> {
     once: Once,
     value: std::sync::OnceLock<T>,
 }
 
 impl<T> OnceLock<T> {
-    /// Empty.
-    #[track_caller]
     pub const fn new() -> Self {
         Self { once: Once::new(), value: std::sync::OnceLock::new() }
     }
 
-    /// What is in it.
     pub fn get(&self) -> Option<&T> {
-        switch_point();
-        self.value.get()
+        if self.once.is_completed() { self.value.get() } else { None }
     }
 
-    /// Fills it.
-    ///
-    /// # Errors
-    ///
-    /// With the value, if it was full.
+    pub fn get_mut(&mut self) -> Option<&mut T> {
+        self.value.get_mut()
+    }
+
+    pub fn wait(&self) -> &T {
+        self.once.wait_force();
+        self.value.get().expect("it is initialized")
+    }
+
     pub fn set(&self, value: T) -> Result<(), T> {
         let mut value = Some(value);
-        self.get_or_init(|| value.take().expect("it is called once"));
+        self.get_or_init(|| value.take().expect("this is called once"));
         value.map_or(Ok(()), Err)
     }
 
-    /// What is in it; if there is nothing, it is filled with this. One fills it, and others wait for that.
-    pub fn get_or_init(&self, value: impl FnOnce() -> T) -> &T {
-        // A static is full from the run before.
-        self.once.call_once(|| _ = self.value.get_or_init(value));
-        self.value.get().expect("it is full")
+    pub fn get_or_init<F: FnOnce() -> T>(&self, init: F) -> &T {
+        self.once.call_once_force(|_| _ = self.value.set(init()));
+        self.value.get().expect("it is initialized")
+    }
+
+    pub fn into_inner(self) -> Option<T> {
+        self.value.into_inner()
+    }
+
+    pub fn take(&mut self) -> Option<T> {
+        self.once = Once::new();
+        self.value.take()
     }
 }
 
@@ -52,19 +154,63 @@ impl<T> Default for OnceLock<T> {
     }
 }
 
-/// As `std::sync::LazyLock`.
-#[derive(Debug)]
+impl<T> From<T> for OnceLock<T> {
+    fn from(value: T) -> Self {
+        let once = Once { state: Mutex::new(State::Complete), waiters: Waiters::new() };
+        Self { once, value: value.into() }
+    }
+}
+
+impl<T: Clone> Clone for OnceLock<T> {
+    fn clone(&self) -> Self {
+        self.get().cloned().map(Self::from).unwrap_or_default()
+    }
+}
+
+impl<T: PartialEq> PartialEq for OnceLock<T> {
+    fn eq(&self, other: &Self) -> bool {
+        self.get() == other.get()
+    }
+}
+
+impl<T: Eq> Eq for OnceLock<T> {}
+
+impl<T: fmt::Debug> fmt::Debug for OnceLock<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.value.fmt(f)
+    }
+}
+
+/// The checker's [`std::sync::LazyLock`].
 pub struct LazyLock<T, F = fn() -> T> {
-    value: OnceLock<T>,
-    /// Until it is called.
-    init: Mutex<Option<F>>,
+    once: Once,
+    /// It is forced inside `once`, so it never blocks.
+    value: std::sync::LazyLock<T, F>,
 }
 
 impl<T, F: FnOnce() -> T> LazyLock<T, F> {
-    /// Filled with this when somebody looks.
-    #[track_caller]
     pub const fn new(init: F) -> Self {
-        Self { value: OnceLock::new(), init: Mutex::new(Some(init)) }
+        Self { once: Once::new(), value: std::sync::LazyLock::new(init) }
+    }
+
+    pub fn force(this: &Self) -> &T {
+        this.once.call_once_force(|_| _ = std::sync::LazyLock::force(&this.value));
+        &this.value
+    }
+
+    pub fn force_mut(this: &mut Self) -> &mut T {
+        Self::force(this);
+        &mut this.value
+    }
+}
+
+impl<T, F> LazyLock<T, F> {
+    pub fn get(this: &Self) -> Option<&T> {
+        if this.once.is_completed() { std::sync::LazyLock::get(&this.value) } else { None }
+    }
+
+    pub fn get_mut(this: &mut Self) -> Option<&mut T> {
+        std::sync::LazyLock::get_mut(&mut this.value)
     }
 }
 
@@ -72,9 +218,24 @@ impl<T, F: FnOnce() -> T> Deref for LazyLock<T, F> {
     type Target = T;
 
     fn deref(&self) -> &T {
-        self.value.get_or_init(|| {
-            let init = self.init.lock().unwrap_or_else(PoisonError::into_inner).take();
-            init.expect("it is called once")()
-        })
+        Self::force(self)
+    }
+}
+
+impl<T, F: FnOnce() -> T> DerefMut for LazyLock<T, F> {
+    fn deref_mut(&mut self) -> &mut T {
+        Self::force_mut(self)
+    }
+}
+
+impl<T: Default> Default for LazyLock<T> {
+    fn default() -> Self {
+        Self::new(T::default)
+    }
+}
+
+impl<T: fmt::Debug, F> fmt::Debug for LazyLock<T, F> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.value.fmt(f)
     }
 }

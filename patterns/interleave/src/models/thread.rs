@@ -1,18 +1,20 @@
 //! `std::thread`, with timeouts that use the simulated [clock](super::clock).
 
 use std::cell::{Cell, RefCell};
-use std::io;
 #[cfg(unix)]
 use std::os::unix::thread::RawPthread;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
+use std::{fmt, io};
 
-pub use shuttle::thread::{AccessError, LocalKey, Scope, ScopedJoinHandle, ThreadId, yield_now};
+pub use shuttle::thread::{ThreadId, yield_now};
 pub use std::thread::{Result, available_parallelism};
 
+pub use super::local::{AccessError, LocalKey};
 pub use super::panics::panicking;
+pub use super::scope::{Scope, ScopedJoinHandle, scope};
 
 use super::clock::{Instant, wait_until};
 use super::panics;
@@ -113,8 +115,12 @@ pub fn sleep(time: Duration) {
     idle(|| wait_until(Instant::now() + time, || false));
 }
 
+/// Older crates still use this deprecated function.
+pub fn sleep_ms(milliseconds: u32) {
+    sleep(Duration::from_millis(milliseconds.into()));
+}
+
 /// The checker's [`std::thread::JoinHandle`].
-#[derive(Debug)]
 pub struct JoinHandle<T> {
     handle: shuttle::thread::JoinHandle<Result<T>>,
     thread: Thread,
@@ -149,18 +155,27 @@ impl<T> JoinHandle<T> {
     }
 }
 
-/// Lets threads borrow, and waits for their end.
-pub fn scope<'env, T>(body: impl for<'scope> FnOnce(&'scope Scope<'scope, 'env>) -> T) -> T {
-    shuttle::thread::scope(|scope| {
-        let result = body(scope);
-        record(Action::Waits);
-        result
-    })
+impl<T> fmt::Debug for JoinHandle<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("JoinHandle").finish_non_exhaustive()
+    }
+}
+
+/// Runs a thread's body. A panic fails the scenario, unless threads [may panic](crate::threads_may_panic).
+pub(super) fn catch_panic<T>(body: impl FnOnce() -> T) -> Result<T> {
+    match catch_unwind(AssertUnwindSafe(body)) {
+        Err(panic) if !panics::are_allowed() => resume_unwind(panic),
+        result => result,
+    }
 }
 
 /// Starts a thread.
 #[track_caller]
-pub fn spawn<T: Send + 'static>(body: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
+pub fn spawn<F, T>(body: F) -> JoinHandle<T>
+where
+    F: FnOnce() -> T + Send + 'static,
+    T: Send + 'static,
+{
     Builder::new().spawn(body).expect("spawning never fails")
 }
 
@@ -192,20 +207,18 @@ impl Builder {
     ///
     /// Never fails.
     #[track_caller]
-    pub fn spawn<T: Send + 'static>(
-        self,
-        body: impl FnOnce() -> T + Send + 'static,
-    ) -> io::Result<JoinHandle<T>> {
+    pub fn spawn<F, T>(self, body: F) -> io::Result<JoinHandle<T>>
+    where
+        F: FnOnce() -> T + Send + 'static,
+        T: Send + 'static,
+    {
         let has_ended = Arc::new(AtomicBool::new(false));
         let ends = Arc::clone(&has_ended);
         let handle = self.0.spawn(move || {
-            let result = catch_unwind(AssertUnwindSafe(body));
+            let result = catch_panic(body);
             ends.store(true, Relaxed);
             THREADS.set(THREADS.get() - 1);
-            match result {
-                Err(panic) if !panics::are_allowed() => resume_unwind(panic),
-                result => result,
-            }
+            result
         })?;
         THREADS.set(THREADS.get() + 1);
         let thread = Thread(handle.thread().clone());

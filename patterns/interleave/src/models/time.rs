@@ -31,7 +31,7 @@ use super::clock::advance_towards;
 
 /// Waits until then, or for ever if time does not go so far.
 pub async fn sleep_until(deadline: Instant) {
-    if deadline == Instant::NEVER {
+    if deadline >= Instant::NEVER {
         return pending().await;
     }
     let mut is_due = deadline.is_due_or(Waker::noop().clone()); // it looks by itself

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use shuttle::scheduler::Task;
 
-use crate::record::{Preemption, State};
+use crate::record::{Action, Preemption, State, record};
 
 /// A waiter is released once other threads have been busy for this long, in the units of
 /// [`Turns::busy_time`]. They may be spinning until it does something.
@@ -126,6 +126,9 @@ pub fn until_others_wait() {
 
 /// Lets the scheduler switch to another thread. Threads never switch between two such points.
 pub(crate) fn switch_point() {
+    if std::thread::panicking() {
+        record(Action::Waits); // The scheduler will not see this stack.
+    }
     shuttle::thread::sleep(Duration::ZERO);
 }
 

@@ -13,6 +13,7 @@ use shuttle::thread;
 
 mod calls;
 mod models;
+mod standard;
 #[cfg(rustfmt)]
 mod steps;
 

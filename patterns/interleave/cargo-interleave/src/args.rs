@@ -1,0 +1,148 @@
+//! The command line.
+
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, bail};
+
+pub(crate) const USAGE: &str = "\
+Runs your tests under many thread schedules, and shows the schedule that breaks one.
+
+Usage: cargo interleave test [--budget SECONDS] [OPTIONS] [FILTER] [-- TEST_OPTIONS]
+       cargo interleave replay TEST SCHEDULE [OPTIONS]
+       cargo interleave confirm TEST [FILE:LINE[:COLUMN]]... [OPTIONS]
+
+  test      Explores each test for the budget, 0.2 s by default
+  replay    Runs one schedule again and shows the test's output, for dbg! or a debugger
+  confirm   Repeats the test on real threads, with short sleeps at the given lines
+
+OPTIONS, FILTER and TEST_OPTIONS are those of `cargo test`. A failing test prints its
+`replay` and `confirm` commands.
+
+Not covered: memory orderings weaker than SeqCst, and doctests.";
+
+const DEFAULT_BUDGET: Duration = Duration::from_millis(200);
+
+/// The options of `cargo test` that are followed by a value.
+const OPTIONS_WITH_VALUE: &str = "--bench --bin --color --config --example --exclude --features \
+    --jobs --manifest-path --message-format --package --profile --target --test -F -Z -j -p";
+
+/// The options of `cargo test` that select targets.
+const TARGET_OPTIONS: &str =
+    "--all-targets --bench --benches --bin --bins --example --examples --lib --test --tests";
+
+pub(crate) struct Args {
+    pub(crate) mode: Mode,
+    /// How long each test is explored.
+    pub(crate) budget: Duration,
+    pub(crate) target_dir: Option<String>,
+    /// Each option for cargo, with its value if it has one.
+    pub(crate) cargo_options: Vec<Vec<String>>,
+    /// The filter and the options for the test binaries.
+    pub(crate) test_options: Vec<String>,
+}
+
+/// What to do. A `test` is named together with its crate, as in `my_crate::tests::my_test`.
+pub(crate) enum Mode {
+    Test,
+    Replay { test: String, schedule: String },
+    Confirm { test: String, pauses: Vec<String> },
+}
+
+impl Mode {
+    pub(crate) fn only_test(&self) -> Option<&str> {
+        match self {
+            Self::Test => None,
+            Self::Replay { test, .. } | Self::Confirm { test, .. } => Some(test),
+        }
+    }
+}
+
+impl Args {
+    pub(crate) fn parse(words: &[String]) -> Result<Self> {
+        let mut args = Self {
+            mode: Mode::Test,
+            budget: DEFAULT_BUDGET,
+            target_dir: None,
+            cargo_options: Vec::new(),
+            test_options: Vec::new(),
+        };
+        let mut positional = Vec::new();
+        let mut words = words.iter().map(String::as_str);
+        while let Some(word) = words.next() {
+            let (name, attached) = match word.split_once('=') {
+                Some((name, value)) if name.starts_with("--") => (name, Some(value)),
+                _ => (word, None),
+            };
+            let mut value = || {
+                let value = attached.or_else(|| words.next());
+                value.map(str::to_owned).with_context(|| format!("`{name}` needs a value"))
+            };
+            match name {
+                "--" => args.test_options.extend(words.by_ref().map(str::to_owned)),
+                "--doc" => bail!("doctests cannot be explored"),
+                "--budget" => args.budget = parse_seconds(&value()?)?,
+                "--target-dir" => args.target_dir = Some(value()?),
+                _ if OPTIONS_WITH_VALUE.split(' ').any(|option| option == name) => {
+                    args.cargo_options.push(vec![name.to_owned(), value()?]);
+                }
+                _ if name.starts_with('-') => args.cargo_options.push(vec![word.to_owned()]),
+                _ => positional.push(word.to_owned()),
+            }
+        }
+        match positional.as_slice() {
+            [mode, filters @ ..] if mode == "test" => args.test_options.extend_from_slice(filters),
+            [mode, test, schedule] if mode == "replay" => {
+                args.mode = Mode::Replay { test: test.clone(), schedule: schedule.clone() };
+            }
+            [mode, test, pauses @ ..] if mode == "confirm" => {
+                args.mode = Mode::Confirm { test: test.clone(), pauses: pauses.to_vec() };
+            }
+            [mode, ..] if mode == "replay" || mode == "confirm" => {
+                bail!("`{mode}` takes the arguments that a failing test has printed\n\n{USAGE}");
+            }
+            _ => bail!("expected `test`, `replay` or `confirm`\n\n{USAGE}"),
+        }
+        Ok(args)
+    }
+
+    pub(crate) fn has(&self, name: &str) -> bool {
+        self.cargo_options.iter().any(|option| option[0] == name)
+    }
+
+    pub(crate) fn value_of(&self, name: &str) -> Option<&str> {
+        let option = self.cargo_options.iter().find(|option| option[0] == name)?;
+        option.get(1).map(String::as_str)
+    }
+
+    pub(crate) fn selects_targets(&self) -> bool {
+        TARGET_OPTIONS.split(' ').any(|option| self.has(option))
+    }
+
+    /// Returns a shell command that builds the same tests as this one, and does `action` with them.
+    pub(crate) fn command_for(&self, action: &[&str]) -> String {
+        let mut words = vec!["cargo", "interleave"];
+        words.extend(action);
+        let options = self.cargo_options.iter().flatten().map(String::as_str);
+        words.extend(options.filter(|option| *option != "--no-fail-fast"));
+        if let Some(directory) = &self.target_dir {
+            words.extend(["--target-dir", directory]);
+        }
+        words.into_iter().map(quote).collect::<Vec<_>>().join(" ")
+    }
+}
+
+fn parse_seconds(text: &str) -> Result<Duration> {
+    let seconds = text.parse().ok().filter(|seconds| *seconds > 0.0);
+    let duration = seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
+    duration
+        .with_context(|| format!("the budget must be a positive number of seconds, not `{text}`"))
+}
+
+/// Quotes a word for the shell if it needs that.
+pub(crate) fn quote(word: &str) -> String {
+    if word.chars().all(|c| c.is_alphanumeric() || "-_.,:/=@".contains(c)) {
+        word.to_owned()
+    } else {
+        format!("'{}'", word.replace('\'', r"'\''"))
+    }
+}

@@ -1,0 +1,239 @@
+//! Reproduces a failure without the checker: on real threads, with sleeps at the preempted lines.
+//!
+//! The user's files are not touched. The workspace is compiled from a mirror under `target/`, which
+//! consists of edited copies of the files with sleeps and symbolic links to everything else.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
+use std::io::{self, Read as _};
+use std::os::unix::fs::symlink;
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitCode, Stdio};
+use std::sync::mpsc;
+use std::time::{Duration, Instant};
+use std::{env, fs, thread};
+
+use anyhow::{Context as _, Result, ensure};
+use proc_macro2::{LineColumn, Span};
+use syn::spanned::Spanned as _;
+use syn::visit::{self, Visit};
+use syn::{Arm, Block, Expr, ExprClosure, ExprMethodCall, Stmt};
+
+use crate::{FAILED, Workspace, exit_code};
+
+/// The variable that tells the wrapper where the mirror is.
+pub(crate) const MIRROR: &str = "INTERLEAVE_MIRROR";
+
+/// The statement that is inserted. It sleeps half of the time, for up to 8 ms. If every thread always
+/// slept equally long, they would keep their usual order.
+const SLEEP: &str = "{ extern crate std; \
+    let random = std::hash::BuildHasher::hash_one(&std::hash::RandomState::new(), 0); \
+    std::thread::sleep(std::time::Duration::from_micros((random % 16_000).saturating_sub(8_000))); };";
+
+/// How long the test is repeated, and how long one run may take before it counts as hanging.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Makes `cargo` compile the workspace with a sleep at each `FILE:LINE[:COLUMN]` in `pauses`.
+pub(crate) fn prepare(cargo: &mut Command, workspace: &Workspace, pauses: &[String]) -> Result<()> {
+    let mut positions = BTreeMap::<PathBuf, Vec<Position>>::new();
+    for pause in pauses {
+        let (file, position) =
+            parse_pause(pause).with_context(|| format!("`{pause}` is not FILE:LINE[:COLUMN]"))?;
+        let file = workspace.root.join(file).canonicalize();
+        let file = file.with_context(|| format!("cannot find `{pause}` in the workspace"))?;
+        ensure!(file.starts_with(&workspace.root), "`{pause}` is outside the workspace");
+        positions.entry(file).or_default().push(position);
+    }
+    let mut edited = BTreeMap::new();
+    for (file, positions) in positions {
+        let source = insert_sleeps(&fs::read_to_string(&file)?, &positions);
+        let source = source.with_context(|| format!("cannot add a sleep to {}", file.display()))?;
+        edited.insert(file, source);
+    }
+
+    let directory = workspace.scratch.join("confirm");
+    if directory.exists() {
+        fs::remove_dir_all(&directory)?;
+    }
+    mirror(&workspace.root, &directory.join("mirror"), &edited)?;
+    // Cargo keeps the output of each workspace wrapper apart, by its path. So other sleeps cause a
+    // rebuild, `cargo test` never runs this build, and the dependencies are shared with it.
+    let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(&edited);
+    let wrapper = directory.join(format!("rustc-{hash:x}"));
+    symlink(env::current_exe()?, &wrapper)?;
+    cargo.env("RUSTC_WORKSPACE_WRAPPER", wrapper).env(MIRROR, directory.join("mirror"));
+    cargo.env("CARGO_TARGET_DIR", workspace.scratch.join(".."));
+    Ok(())
+}
+
+/// Runs rustc in the mirror. Cargo names the workspace's source files by relative paths.
+pub(crate) fn compile(rustc: &str, args: &[String]) -> Result<ExitCode> {
+    let mut rustc = Command::new(rustc);
+    rustc.args(args).arg("--cap-lints=allow").current_dir(env::var(MIRROR)?);
+    Ok(exit_code(rustc.status()?))
+}
+
+/// Runs a test until it fails or hangs, or until the timeout.
+pub(crate) fn repeat(mut test: Command) -> Result<ExitCode> {
+    let start = Instant::now();
+    let mut runs = 0;
+    test.stdin(Stdio::null()).stdout(Stdio::null()).env("RUST_BACKTRACE", "0");
+    while start.elapsed() < TIMEOUT {
+        runs += 1;
+        let mut child = test.stderr(Stdio::piped()).spawn()?;
+        let mut stderr = child.stderr.take().context("stderr is piped")?;
+        let (sender, ended) = mpsc::sync_channel(1);
+        thread::spawn(move || {
+            let mut bytes = Vec::new();
+            _ = sender.send(stderr.read_to_end(&mut bytes).map(|_| bytes));
+        });
+        let Ok(stderr) = ended.recv_timeout(TIMEOUT) else {
+            child.kill()?;
+            child.wait()?;
+            let seconds = TIMEOUT.as_secs();
+            println!("confirmed: on real threads, run {runs} did not end within {seconds} s\n");
+            return Ok(ExitCode::from(FAILED));
+        };
+        if !child.wait()?.success() {
+            println!("{}\n", String::from_utf8_lossy(&stderr?).trim());
+            println!("confirmed: on real threads, the test failed in run {runs}\n");
+            return Ok(ExitCode::from(FAILED));
+        }
+    }
+    println!("not confirmed: on real threads, the test passed {runs} times.");
+    println!("Sleeps cannot force every schedule. Try adding other lines of the trace.");
+    Ok(ExitCode::SUCCESS)
+}
+
+/// A line, and a column in it if one was given. Both start at 1.
+#[derive(Clone, Copy)]
+struct Position {
+    line: usize,
+    column: Option<usize>,
+}
+
+fn parse_pause(pause: &str) -> Option<(&str, Position)> {
+    let mut parts = pause.split(':');
+    let file = parts.next()?;
+    let line = parts.next()?.parse().ok()?;
+    let column = parts.next().map(str::parse).transpose().ok()?;
+    Some((file, Position { line, column }))
+}
+
+/// Recreates `from` at `to`, with the files in `edited` replaced.
+fn mirror(from: &Path, to: &Path, edited: &BTreeMap<PathBuf, String>) -> io::Result<()> {
+    fs::create_dir_all(to)?;
+    for entry in fs::read_dir(from)? {
+        let entry = entry?;
+        let original = entry.path();
+        let copy = to.join(entry.file_name());
+        if let Some(source) = edited.get(&original) {
+            fs::write(copy, source)?;
+        } else if edited.keys().any(|file| file.starts_with(&original)) {
+            mirror(&original, &copy, edited)?;
+        } else {
+            symlink(original, copy)?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns `source` with sleeps around each position. All lines keep their numbers.
+fn insert_sleeps(source: &str, positions: &[Position]) -> Result<String> {
+    let file = syn::parse_file(source)?;
+    let mut sites = BTreeSet::new();
+    for position in positions {
+        let text = source.lines().nth(position.line.wrapping_sub(1)).unwrap_or_default();
+        let indent = text.len() - text.trim_start().len();
+        let column = position.column.map_or(indent, |column| column.saturating_sub(1));
+        let position = LineColumn { line: position.line, column };
+        let mut finder = Finder { position, sites: Vec::new() };
+        finder.visit_file(&file);
+        ensure!(!finder.sites.is_empty(), "line {} is not in a function", position.line);
+        sites.extend(finder.sites);
+    }
+
+    let mut insertions = Vec::new();
+    for site in sites {
+        match site {
+            Site::Before(start) => insertions.push((start, SLEEP.to_owned())),
+            Site::Around(start, end) => {
+                insertions.push((start, format!("{{ {SLEEP} ")));
+                insertions.push((end, " }".to_owned()));
+            }
+        }
+    }
+    insertions.sort();
+    let mut source = source.to_owned();
+    for (offset, text) in insertions.iter().rev() {
+        source.insert_str(*offset, text);
+    }
+    Ok(source)
+}
+
+/// A place for a sleep, in byte offsets.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Site {
+    /// Before the statement that starts here.
+    Before(usize),
+    /// Before this expression, in a new block around it.
+    Around(usize, usize),
+}
+
+/// Finds the places for sleeps that are closest to a position. Inner ones replace outer ones.
+struct Finder {
+    position: LineColumn,
+    sites: Vec<Site>,
+}
+
+impl Finder {
+    fn is_in(&self, span: Span) -> bool {
+        span.start() <= self.position && self.position < span.end()
+    }
+
+    /// Handles the body of a closure or a match arm, which need not be a block.
+    fn visit_body(&mut self, body: &Expr) {
+        if self.is_in(body.span()) {
+            self.sites = vec![around(body)];
+        }
+    }
+}
+
+fn around(expression: &Expr) -> Site {
+    let range = expression.span().byte_range();
+    Site::Around(range.start, range.end)
+}
+
+impl Visit<'_> for Finder {
+    /// A thread can be preempted before a statement's operation or after it, as when it has unlocked
+    /// a mutex. So the following statement gets a sleep too.
+    fn visit_block(&mut self, block: &Block) {
+        if let Some(index) = block.stmts.iter().position(|statement| self.is_in(statement.span())) {
+            let before = |statement: &Stmt| Site::Before(statement.span().byte_range().start);
+            self.sites = block.stmts[index..].iter().take(2).map(before).collect();
+        }
+        visit::visit_block(self, block);
+    }
+
+    fn visit_expr_closure(&mut self, closure: &ExprClosure) {
+        self.visit_body(&closure.body);
+        visit::visit_expr_closure(self, closure);
+    }
+
+    fn visit_arm(&mut self, arm: &Arm) {
+        self.visit_body(&arm.body);
+        visit::visit_arm(self, arm);
+    }
+
+    /// In `x.store(x.load(SeqCst) + 1, SeqCst)`, only a sleep in the last argument separates the two
+    /// operations.
+    fn visit_expr_method_call(&mut self, call: &ExprMethodCall) {
+        if let Some(last @ Expr::Path(_)) = call.args.last()
+            && call.args.len() > 1
+            && self.is_in(call.span())
+        {
+            self.sites.push(around(last));
+        }
+        visit::visit_expr_method_call(self, call);
+    }
+}

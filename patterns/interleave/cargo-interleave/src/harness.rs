@@ -1,0 +1,206 @@
+//! Runs the tests of one binary, each in a process of its own, and prints the results.
+//!
+//! The other side is `interleave::runner`, which explores the test and writes a report to stderr.
+
+use std::num::NonZero;
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitCode, Stdio};
+use std::sync::{Mutex, mpsc};
+use std::time::{Duration, Instant};
+use std::{env, fs, thread};
+
+use anyhow::{Context as _, Result};
+
+use crate::args::{Args, Mode, quote};
+use crate::report::{FEW_SCHEDULES, Report, Summary, plural};
+use crate::{ARGS, FAILED, FOUND, confirm, exit_code, miri, output, wrapper};
+
+/// Longer test names do not move the column of results further to the right.
+const MAX_NAME_WIDTH: usize = 56;
+
+/// To reach [`FEW_SCHEDULES`], the search may take this many budgets. So may a single run.
+const MAX_BUDGETS: u32 = 10;
+
+/// Runs the test binary that cargo names in `words`.
+pub(crate) fn run(words: &[String]) -> Result<ExitCode> {
+    let binary = Binary::new(Path::new(words.first().context("the test binary is missing")?))?;
+    let args = Args::parse(&serde_json::from_str::<Vec<String>>(&env::var(ARGS)?)?)?;
+    let skip_reason = fs::read_to_string(wrapper::skip_file(&binary.path)).ok();
+    match (&args.mode, skip_reason) {
+        (Mode::Test, Some(reason)) => {
+            println!("skipped all tests of {}: {reason}\n", binary.crate_name);
+            Ok(ExitCode::SUCCESS)
+        }
+        (Mode::Test, None) if args.test_options.iter().any(|arg| arg == "--list") => {
+            Ok(exit_code(Command::new(binary.path).args(&args.test_options).status()?))
+        }
+        (Mode::Test, None) => explore_all(&binary, &args),
+        (Mode::Replay { test, schedule }, _) => match binary.find(test)? {
+            Some(name) => replay(&binary, name, schedule),
+            None => Ok(ExitCode::SUCCESS),
+        },
+        (Mode::Confirm { test, .. }, _) => match binary.find(test)? {
+            Some(name) => confirm::repeat(binary.command(name)),
+            None => Ok(ExitCode::SUCCESS),
+        },
+    }
+}
+
+struct Binary {
+    path: PathBuf,
+    crate_name: String,
+}
+
+impl Binary {
+    fn new(path: &Path) -> Result<Self> {
+        let file_name = path.file_name().unwrap_or_default().to_string_lossy();
+        let (crate_name, _hash) = file_name.rsplit_once('-').context("this is no test binary")?;
+        Ok(Self { path: path.to_owned(), crate_name: crate_name.to_owned() })
+    }
+
+    /// Returns the names of the tests that `test_options` select, including ignored ones.
+    fn list(&self, test_options: &[String]) -> Result<Vec<String>> {
+        let list = output(Command::new(&self.path).arg("--list").args(test_options))?;
+        let names = list.lines().filter_map(|line| line.strip_suffix(": test"));
+        Ok(names.map(str::to_owned).collect())
+    }
+
+    /// Returns the names of the tests that `cargo test` would run.
+    fn tests_to_run(&self, test_options: &[String]) -> Result<Vec<String>> {
+        let mut tests = self.list(test_options)?;
+        if !test_options.iter().any(|arg| arg == "--ignored" || arg == "--include-ignored") {
+            let ignored = self.list(&["--ignored".to_owned()])?;
+            tests.retain(|test| !ignored.contains(test));
+        }
+        Ok(tests)
+    }
+
+    /// Returns the name of `test` without its crate, if the test is in this binary.
+    fn find<'t>(&self, test: &'t str) -> Result<Option<&'t str>> {
+        let Some((crate_name, name)) = test.split_once("::") else { return Ok(None) };
+        if crate_name != self.crate_name || !self.list(&[])?.iter().any(|listed| listed == name) {
+            return Ok(None);
+        }
+        fs::write(env::var(FOUND)?, "")?;
+        Ok(Some(name))
+    }
+
+    /// Returns the command that runs one test.
+    fn command(&self, name: &str) -> Command {
+        let mut command = Command::new(&self.path);
+        command.args(["--exact", name, "--include-ignored", "--nocapture", "--quiet"]);
+        command
+    }
+
+    fn explore(&self, name: &str, budget: Duration, run_timeout: Duration) -> Result<Report> {
+        let mut command = self.command(name);
+        command.env("INTERLEAVE_BUDGET", budget.as_secs_f64().to_string());
+        command.env("INTERLEAVE_RUN_TIMEOUT", run_timeout.as_secs_f64().to_string());
+        // Expected panics happen in every run, and a backtrace takes longer than a thousand runs.
+        command.env("RUST_BACKTRACE", "0");
+        let output = command.stdin(Stdio::null()).stdout(Stdio::null()).output()?;
+        let report = Report::parse(&String::from_utf8_lossy(&output.stderr));
+        let status = output.status;
+        Ok(report.unwrap_or(Report::Skipped(format!("it ran without the checker ({status})"))))
+    }
+}
+
+fn replay(binary: &Binary, name: &str, schedule: &str) -> Result<ExitCode> {
+    if let Some(schedule) = schedule.strip_prefix(miri::SCHEDULE_PREFIX) {
+        return replay(&Binary::new(&miri::binary(&binary.path))?, name, schedule);
+    }
+    let status = binary.command(name).env("INTERLEAVE_REPLAY", schedule).status()?;
+    let path = quote(&binary.path.to_string_lossy());
+    println!("\nTo run this schedule in a debugger:");
+    println!("  INTERLEAVE_REPLAY={schedule} rust-gdb --args {path} --exact {name} --nocapture\n");
+    Ok(exit_code(status))
+}
+
+fn explore_all(binary: &Binary, args: &Args) -> Result<ExitCode> {
+    let start = Instant::now();
+    let selected = binary.list(&args.test_options)?.len();
+    if selected == 0 {
+        return Ok(ExitCode::SUCCESS);
+    }
+    let tests = binary.tests_to_run(&args.test_options)?;
+    let count = plural(tests.len(), "test");
+    println!("exploring {count} of {}, {} s each", binary.crate_name, args.budget.as_secs_f64());
+
+    let explorer = &Explorer::new(binary, args)?;
+    let width = tests.iter().map(String::len).max().unwrap_or(0).min(MAX_NAME_WIDTH);
+    let mut summary = Summary::new(selected - tests.len());
+    let queue = &Mutex::new(tests.iter());
+    let next_test = || queue.lock().expect("taking a test does not panic").next();
+    thread::scope(|scope| {
+        let (sender, results) = mpsc::sync_channel(1);
+        for _ in 0..test_threads(&args.test_options) {
+            let sender = sender.clone();
+            scope.spawn(move || {
+                while let Some(name) = next_test() {
+                    _ = sender.send((name, explorer.explore(name)));
+                }
+            });
+        }
+        drop(sender);
+        for (name, result) in results {
+            let Explored { report, note } = result?;
+            summary.count(&report);
+            if let Some(verdict) = report.verdict() {
+                println!("{name:width$}  {verdict}{note}");
+            }
+            if let Some(details) = report.details(&format!("{}::{name}", binary.crate_name), args) {
+                println!("{details}");
+            }
+        }
+        anyhow::Ok(())
+    })?;
+    println!("{}, in {:.1} s\n", summary.describe(), start.elapsed().as_secs_f64());
+    Ok(if summary.failed == 0 { ExitCode::SUCCESS } else { ExitCode::from(FAILED) })
+}
+
+/// Returns how many tests to run at once, by the rules of `cargo test`.
+fn test_threads(test_options: &[String]) -> usize {
+    let words = test_options.iter().flat_map(|arg| arg.split('='));
+    let option = words.skip_while(|word| *word != "--test-threads").nth(1).map(str::to_owned);
+    let requested = option.or_else(|| env::var("RUST_TEST_THREADS").ok());
+    let requested = requested.and_then(|number| number.parse().ok());
+    requested.or_else(|| thread::available_parallelism().ok()).map_or(1, NonZero::get)
+}
+
+/// Explores a test at its full size if possible, and otherwise at its size for [`miri`].
+struct Explorer<'a> {
+    budget: Duration,
+    full: &'a Binary,
+    small: Binary,
+    small_tests: Vec<String>,
+}
+
+struct Explored {
+    report: Report,
+    /// Says which size was explored.
+    note: &'static str,
+}
+
+impl<'a> Explorer<'a> {
+    fn new(full: &'a Binary, args: &Args) -> Result<Self> {
+        let small = Binary::new(&miri::binary(&full.path))?;
+        let small_tests =
+            if small.path.exists() { small.tests_to_run(&args.test_options)? } else { Vec::new() };
+        Ok(Self { budget: args.budget, full, small, small_tests })
+    }
+
+    fn explore(&self, name: &str) -> Result<Explored> {
+        let longest_run = MAX_BUDGETS * self.budget;
+        let has_small = self.small_tests.iter().any(|test| test == name);
+        let run_timeout = if has_small { longest_run / FEW_SCHEDULES } else { longest_run };
+        let report = self.full.explore(name, self.budget, run_timeout)?;
+        if !has_small || !matches!(report, Report::TooSlow { .. }) {
+            return Ok(Explored { report, note: "" });
+        }
+        let mut report = self.small.explore(name, self.budget, longest_run)?;
+        if let Report::Failed { schedule, .. } = &mut report {
+            schedule.insert_str(0, miri::SCHEDULE_PREFIX);
+        }
+        Ok(Explored { report, note: ", compiled with cfg(miri)" })
+    }
+}

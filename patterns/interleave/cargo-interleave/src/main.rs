@@ -1,0 +1,150 @@
+//! `cargo interleave` runs existing tests under many thread schedules.
+//!
+//! It builds the checker ([`checker`]) and starts `cargo test`, which calls this program back in two
+//! roles: in place of rustc, to substitute the checker for `std` ([`wrapper`]), and to run each test
+//! binary ([`harness`]). Selecting packages, targets and features is therefore left to cargo.
+
+mod args;
+mod checker;
+mod confirm;
+mod harness;
+mod miri;
+mod report;
+mod wrapper;
+
+use std::path::{Path, PathBuf};
+use std::process::{self, Command, ExitCode, Stdio};
+use std::{env, fs};
+
+use anyhow::{Context as _, Result, bail, ensure};
+use serde_json::{Value, json};
+
+use args::{Args, Mode, USAGE};
+use checker::Checker;
+
+/// The first argument when cargo calls this program to run a test binary.
+const RUN_TESTS: &str = "run-tests";
+
+/// The variable that passes the user's arguments on to the harness, as a JSON array.
+const ARGS: &str = "INTERLEAVE_ARGS";
+
+/// The variable with the name of a file that the harness creates when it has found the one test
+/// that `replay` or `confirm` asks for.
+const FOUND: &str = "INTERLEAVE_FOUND";
+
+/// The variable that tells the harness where the workspace is.
+const ROOT: &str = "INTERLEAVE_ROOT";
+
+/// The exit status of `cargo test` when a test fails.
+const FAILED: u8 = 101;
+
+fn main() -> ExitCode {
+    let args: Vec<String> = env::args().skip(1).collect();
+    let result = match args.split_first() {
+        Some((first, rest)) if first == "interleave" => subcommand(rest),
+        Some((first, rest)) if first == RUN_TESTS => harness::run(rest),
+        Some((rustc, rest)) if env::var_os(confirm::MIRROR).is_some() => {
+            confirm::compile(rustc, rest)
+        }
+        Some((rustc, rest)) if env::var_os(checker::DIRECTORY).is_some() => {
+            wrapper::compile(rustc, rest)
+        }
+        _ => subcommand(&args),
+    };
+    result.unwrap_or_else(|error| {
+        eprintln!("error: {error:#}");
+        ExitCode::FAILURE
+    })
+}
+
+fn subcommand(words: &[String]) -> Result<ExitCode> {
+    let has = |names: &[&str]| words.iter().any(|word| names.contains(&word.as_str()));
+    if words.is_empty() || words[0] == "help" || has(&["--help", "-h"]) {
+        println!("{USAGE}");
+        return Ok(ExitCode::SUCCESS);
+    }
+    if has(&["--version", "-V"]) {
+        println!("cargo-interleave {}", env!("CARGO_PKG_VERSION"));
+        return Ok(ExitCode::SUCCESS);
+    }
+    let args = Args::parse(words)?;
+    let workspace = Workspace::locate(&args)?;
+    let target = match args.value_of("--target") {
+        Some(target) => target.to_owned(),
+        None => output(tool("RUSTC", "rustc").args(["--print", "host-tuple"]))?,
+    };
+    let program = env::current_exe()?;
+    let found = workspace.scratch.join(format!("found-{}", process::id()));
+
+    let mut cargo = tool("CARGO", "cargo");
+    cargo.arg("test").args(args.cargo_options.iter().flatten());
+    cargo.arg(format!("--config=target.{target}.runner={}", json!([program, RUN_TESTS])));
+    cargo.env(ARGS, json!(words).to_string()).env(FOUND, &found).env(ROOT, &workspace.root);
+    if !args.selects_targets() {
+        cargo.arg("--tests"); // Doctests are compiled by rustdoc, which has no wrapper.
+    }
+    if let Mode::Confirm { pauses, .. } = &args.mode {
+        confirm::prepare(&mut cargo, &workspace, pauses)?;
+    } else {
+        Checker::build(&workspace.scratch, &target, &args)?.export(&mut cargo);
+        cargo.env("RUSTC_WRAPPER", &program);
+        // `cargo test` must never pick up an instrumented crate.
+        cargo.env("CARGO_TARGET_DIR", workspace.scratch.join("tests"));
+        cargo.env("CARGO_BUILD_BUILD_DIR", workspace.scratch.join("tests"));
+        // With an explicit target, rustc's arguments tell build scripts and macros from the rest.
+        cargo.env("CARGO_BUILD_TARGET", &target);
+    }
+    if args.mode.only_test().is_some() && !args.has("--quiet") && !args.has("-q") {
+        cargo.arg("--quiet");
+    }
+
+    let status = cargo.status().context("cannot run cargo")?;
+    let was_found = fs::remove_file(found).is_ok();
+    if let Some(test) = args.mode.only_test() {
+        ensure!(was_found || !status.success(), "there is no test `{test}`");
+    }
+    Ok(exit_code(status))
+}
+
+/// The workspace whose tests are run.
+struct Workspace {
+    root: PathBuf,
+    /// `target/interleave`, which holds everything that this program writes.
+    scratch: PathBuf,
+}
+
+impl Workspace {
+    fn locate(args: &Args) -> Result<Self> {
+        let mut cargo = tool("CARGO", "cargo");
+        cargo.args(["metadata", "--no-deps", "--format-version=1"]);
+        if let Some(manifest) = args.value_of("--manifest-path") {
+            cargo.args(["--manifest-path", manifest]);
+        }
+        let metadata: Value = serde_json::from_str(&output(&mut cargo)?)?;
+        let path = |key: &str| metadata[key].as_str().context("cargo metadata is incomplete");
+        let target_dir = args.target_dir.as_deref().unwrap_or(path("target_directory")?);
+        let scratch = std::path::absolute(Path::new(target_dir).join("interleave"))?;
+        fs::create_dir_all(&scratch)?;
+        Ok(Self { root: path("workspace_root")?.into(), scratch })
+    }
+}
+
+/// Returns a command for the program that `variable` names, or else for `default`.
+fn tool(variable: &str, default: &str) -> Command {
+    Command::new(env::var_os(variable).unwrap_or(default.into()))
+}
+
+/// Runs a command that must succeed, and returns what it printed.
+fn output(command: &mut Command) -> Result<String> {
+    let program = command.get_program().display().to_string();
+    let output = command.stderr(Stdio::inherit()).output();
+    let output = output.with_context(|| format!("cannot run {program}"))?;
+    if !output.status.success() {
+        bail!("{program} failed ({})", output.status);
+    }
+    Ok(String::from_utf8(output.stdout)?.trim().to_owned())
+}
+
+fn exit_code(status: process::ExitStatus) -> ExitCode {
+    ExitCode::from(status.code().map_or(FAILED, |code| code as u8))
+}

@@ -1,0 +1,144 @@
+//! The result of one test, and how it is printed.
+
+use std::env;
+use std::path::Path;
+
+use crate::ROOT;
+use crate::args::Args;
+
+/// A result that rests on fewer random schedules than this says why there were so few.
+pub(crate) const FEW_SCHEDULES: u32 = 100;
+
+pub(crate) enum Report {
+    SingleThreaded,
+    Exhaustive { schedules: usize, preemptions: usize },
+    Random { schedules: usize, milliseconds: usize },
+    TooSlow { seconds: String },
+    Skipped(String),
+    Failed { preemptions: usize, schedule: String, pauses: Vec<String>, trace: String },
+}
+
+impl Report {
+    /// Parses what `interleave::runner` wrote: a marker, then fields that each end with a NUL.
+    pub(crate) fn parse(stderr: &str) -> Option<Self> {
+        let (_, report) = stderr.split_once("interleave-report\0")?;
+        Some(match report.split_terminator('\0').collect::<Vec<_>>()[..] {
+            ["single-threaded"] => Self::SingleThreaded,
+            ["exhaustive", schedules, preemptions] => Self::Exhaustive {
+                schedules: schedules.parse().ok()?,
+                preemptions: preemptions.parse().ok()?,
+            },
+            ["random", schedules, milliseconds] => Self::Random {
+                schedules: schedules.parse().ok()?,
+                milliseconds: milliseconds.parse().ok()?,
+            },
+            ["too-slow", seconds] => Self::TooSlow { seconds: seconds.to_owned() },
+            ["skipped", reason] => Self::Skipped(reason.to_owned()),
+            ["failed", preemptions, schedule, trace, ref pauses @ ..] => Self::Failed {
+                preemptions: preemptions.parse().ok()?,
+                schedule: schedule.to_owned(),
+                pauses: pauses.iter().copied().filter_map(relative_to_workspace).collect(),
+                trace: trace.to_owned(),
+            },
+            _ => return None,
+        })
+    }
+
+    /// Returns the line that follows the test's name. Single-threaded tests are only counted.
+    pub(crate) fn verdict(&self) -> Option<String> {
+        Some(match self {
+            Self::SingleThreaded => return None,
+            Self::Exhaustive { schedules: 1, .. } => {
+                "ok      the only possible schedule".to_owned()
+            }
+            Self::Exhaustive { schedules, preemptions } => {
+                let schedules = plural(*schedules, "schedule");
+                format!("ok      all {schedules} with up to {}", plural(*preemptions, "preemption"))
+            }
+            Self::Random { schedules, milliseconds } if *schedules < FEW_SCHEDULES as usize => {
+                let each = milliseconds / schedules.max(&1);
+                let schedules = plural(*schedules, "random schedule");
+                format!("ok      only {schedules}: one run takes {each} ms")
+            }
+            Self::Random { schedules, .. } => {
+                format!("ok      {}", plural(*schedules, "random schedule"))
+            }
+            Self::TooSlow { seconds } => format!("skipped: one run takes more than {seconds} s"),
+            Self::Skipped(reason) => format!("skipped: {reason}"),
+            Self::Failed { preemptions: 0, .. } => "FAILED  without a preemption".to_owned(),
+            Self::Failed { preemptions, .. } => {
+                format!("FAILED  with {}", plural(*preemptions, "preemption"))
+            }
+        })
+    }
+
+    /// For a failure, returns its trace and the commands that reproduce it.
+    pub(crate) fn details(&self, test: &str, args: &Args) -> Option<String> {
+        let Self::Failed { schedule, pauses, trace, .. } = self else { return None };
+        let mut text = String::new();
+        for line in trace.lines() {
+            text += &format!("  {line}\n");
+        }
+        let mut confirm = vec!["confirm", test];
+        confirm.extend(pauses.iter().map(String::as_str));
+        text += &format!(
+            "\n  Run this schedule again:  {}",
+            args.command_for(&["replay", test, schedule])
+        );
+        text += &format!("\n  Try it on real threads:   {}\n", args.command_for(&confirm));
+        Some(text)
+    }
+}
+
+/// Returns `None` for a file outside the workspace, where `confirm` cannot add a sleep.
+fn relative_to_workspace(path: &str) -> Option<String> {
+    let root = env::var(ROOT).ok()?;
+    let path = Path::new(&root).join(path);
+    Some(path.strip_prefix(root).ok()?.display().to_string())
+}
+
+#[derive(Default)]
+pub(crate) struct Summary {
+    ok: usize,
+    pub(crate) failed: usize,
+    skipped: usize,
+    single_threaded: usize,
+    ignored: usize,
+}
+
+impl Summary {
+    pub(crate) fn new(ignored: usize) -> Self {
+        Self { ignored, ..Self::default() }
+    }
+
+    pub(crate) fn count(&mut self, report: &Report) {
+        match report {
+            Report::SingleThreaded => self.single_threaded += 1,
+            Report::Exhaustive { .. } | Report::Random { .. } => self.ok += 1,
+            Report::TooSlow { .. } | Report::Skipped(_) => self.skipped += 1,
+            Report::Failed { .. } => self.failed += 1,
+        }
+    }
+
+    pub(crate) fn describe(&self) -> String {
+        let mut text = format!("{} ok, {} failed", self.ok, self.failed);
+        let others = [
+            (self.skipped, "skipped"),
+            (self.single_threaded, "single-threaded"),
+            (self.ignored, "ignored"),
+        ];
+        for (count, label) in others.iter().filter(|(count, _)| *count > 0) {
+            text += &format!(", {count} {label}");
+        }
+        text
+    }
+}
+
+/// Formats a count, as in "1 test" and "1,032 tests".
+pub(crate) fn plural(count: usize, noun: &str) -> String {
+    let mut digits = count.to_string();
+    for position in (1..digits.len()).rev().skip(2).step_by(3) {
+        digits.insert(position, ',');
+    }
+    format!("{digits} {noun}{}", if count == 1 { "" } else { "s" })
+}

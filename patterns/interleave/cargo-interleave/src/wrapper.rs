@@ -1,0 +1,159 @@
+//! Stands in for rustc, and compiles each crate with the checker in place of `std`.
+//!
+//! `--extern std=libinterleave.rlib` makes every path that starts with `std` resolve in the checker.
+//! The checker re-exports the real `std`, apart from threads, locks, atomics, channels, the clock and
+//! `#[test]`.
+
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitCode, ExitStatus};
+use std::{env, fs};
+
+use anyhow::{Context as _, Result};
+use serde_json::Value;
+
+use crate::checker::Checker;
+use crate::{exit_code, miri};
+
+/// Crates that keep the real `std`, including those whose names continue with an underscore.
+///
+/// They use atomics and thread-locals for caches, seeds and logging. Those operations would add
+/// schedules that say nothing about the test, and would differ between the first run and later ones.
+const UNINSTRUMENTED: &str = "ahash aho_corasick anyhow backtrace env_logger fastrand foldhash \
+    getrandom libc log memchr num_cpus ppv_lite86 rand regex rustix serde tracing zerocopy";
+
+/// Runs `rustc` with `args`, changed so that the crate uses the checker.
+pub(crate) fn compile(rustc: &str, args: &[String]) -> Result<ExitCode> {
+    let Some(unit) = Unit::parse(args) else {
+        return Ok(exit_code(Command::new(rustc).args(args).status()?));
+    };
+    let checker = Checker::from_env()?;
+    let status = compile_unit(rustc, &unit, &checker)?;
+    if status.success() {
+        checker.add_dependency(&unit.output.with_extension("d"))?;
+    }
+    Ok(exit_code(status))
+}
+
+/// A crate that will be part of a test binary.
+struct Unit<'a> {
+    args: &'a [String],
+    name: &'a str,
+    target: &'a str,
+    /// The path of the test binary. Rustc's other files add an extension to it.
+    output: PathBuf,
+}
+
+impl<'a> Unit<'a> {
+    /// Build scripts, macros and their dependencies have no `--target`. Cargo's queries have no
+    /// `--out-dir`, and the compiler probes of build scripts have no `--json`.
+    fn parse(args: &'a [String]) -> Option<Self> {
+        let name = value_of(args, "--crate-name")?;
+        args.iter().find(|arg| arg.starts_with("--json="))?;
+        let suffix = args.iter().find_map(|arg| arg.strip_prefix("extra-filename="));
+        let suffix = suffix.unwrap_or_default(); // A cdylib has none.
+        let output = Path::new(value_of(args, "--out-dir")?).join(format!("{name}{suffix}"));
+        Some(Self { args, name, target: value_of(args, "--target")?, output })
+    }
+}
+
+fn compile_unit(rustc: &str, unit: &Unit<'_>, checker: &Checker) -> Result<ExitStatus> {
+    // An uninstrumented crate can depend on an instrumented one, so it needs these paths too.
+    let search_paths = checker.dependencies(unit.target);
+    let search_paths = search_paths.map(|path| format!("-Ldependency={}", path.display()));
+    let mut plain = Command::new(rustc);
+    plain.args(unit.args).args(&search_paths);
+
+    let skip_file = skip_file(&unit.output);
+    if skip_file.exists() {
+        fs::remove_file(&skip_file)?;
+    }
+    let has_harness = unit.args.iter().any(|arg| arg == "--test");
+    let is_test = unit.args.windows(2).any(|pair| pair == ["--cfg", "test"]);
+    if is_test && !has_harness {
+        fs::write(skip_file, "it has its own test harness")?;
+        return Ok(plain.status()?);
+    }
+    if is_uninstrumented(unit.name) {
+        return Ok(plain.status()?);
+    }
+
+    let args = [instrument(unit, checker)?, search_paths.to_vec()].concat();
+    let output = Command::new(rustc).args(&args).output()?;
+    if output.status.success() {
+        io::stderr().write_all(&output.stderr)?;
+        if has_harness {
+            miri::compile(rustc, &args, &unit.output)?;
+        }
+        return Ok(output.status);
+    }
+
+    // If this fails too, the user sees the errors that `cargo test` would show.
+    let status = plain.status()?;
+    if status.success() {
+        let error = first_error(&output.stderr);
+        let reason = format!("it does not compile with the checker: {error}");
+        if has_harness {
+            fs::write(skip_file, reason)?;
+        } else {
+            eprintln!(
+                "warning: schedules inside `{}` are not explored, because {reason}",
+                unit.name
+            );
+        }
+    }
+    Ok(status)
+}
+
+/// Returns the file that, if it exists, says why the tests in `binary` cannot be explored.
+pub(crate) fn skip_file(binary: &Path) -> PathBuf {
+    binary.with_extension("skip")
+}
+
+fn is_uninstrumented(name: &str) -> bool {
+    let is_listed = UNINSTRUMENTED.split(' ').any(|listed| {
+        name.strip_prefix(listed).is_some_and(|rest| rest.is_empty() || rest.starts_with('_'))
+    });
+    is_listed && env::var_os("CARGO_PRIMARY_PACKAGE").is_none()
+}
+
+/// Returns the arguments that compile the crate against the checker.
+fn instrument(unit: &Unit<'_>, checker: &Checker) -> Result<Vec<String>> {
+    let mut args = unit.args.to_vec();
+    if let Some(replacement) = checker.replacement(unit.name) {
+        let is_source = |arg: &&mut String| Path::new(arg).extension() == Some("rs".as_ref());
+        let source = args.iter_mut().find(is_source).context("rustc was given no source file")?;
+        *source = replacement.display().to_string();
+    }
+    let library = checker.library(unit.target);
+    for standard in ["std", "core", "alloc"] {
+        args.push(format!("--extern={standard}={}", library.display()));
+    }
+    // Traces need line numbers, whatever the profile says.
+    if !args.iter().any(|arg| arg.starts_with("debuginfo=")) {
+        args.push("-Cdebuginfo=line-tables-only".to_owned());
+    }
+    args.extend(["-Cstrip=none", "--cfg=interleave", "--cap-lints=allow"].map(str::to_owned));
+    Ok(args)
+}
+
+fn value_of<'a>(args: &'a [String], option: &str) -> Option<&'a str> {
+    let position = args.iter().position(|arg| arg == option)?;
+    args.get(position + 1).map(String::as_str)
+}
+
+/// Returns the message and the location of the first error in rustc's JSON output.
+fn first_error(stderr: &[u8]) -> String {
+    let stderr = String::from_utf8_lossy(stderr);
+    let mut diagnostics =
+        stderr.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
+    let Some(error) = diagnostics.find(|diagnostic| diagnostic["level"] == "error") else {
+        return stderr.trim().to_owned();
+    };
+    let message = error["message"].as_str().unwrap_or_default();
+    let span = &error["spans"][0];
+    match span["file_name"].as_str() {
+        Some(file) => format!("{message} ({file}:{})", span["line_start"]),
+        None => message.to_owned(),
+    }
+}

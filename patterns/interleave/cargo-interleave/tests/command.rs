@@ -1,0 +1,119 @@
+//! Runs the command in `tests/fixture`, as a user would.
+
+use std::path::Path;
+use std::process::Command;
+use std::sync::{Mutex, PoisonError};
+
+const FIXTURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixture");
+
+struct Run {
+    code: Option<i32>,
+    /// Stdout and stderr, with each run of whitespace reduced to one space.
+    text: String,
+    stdout: String,
+}
+
+impl Run {
+    #[track_caller]
+    fn assert(&self, code: i32, parts: &[&str]) {
+        for part in parts {
+            assert!(self.text.contains(part), "`{part}` is missing from: {}", self.text);
+        }
+        assert_eq!(self.code, Some(code), "{}", self.text);
+    }
+
+    /// Runs the command that this run suggested after a failure.
+    fn follow(&self, action: &str) -> Run {
+        let start = format!("cargo interleave {action}");
+        let (_, rest) = self.stdout.split_once(&start).expect("the command is suggested");
+        interleave(&format!("{action}{}", rest.lines().next().unwrap()))
+    }
+}
+
+fn interleave(args: &str) -> Run {
+    // The runs share a target directory, and their budgets are in real time.
+    static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
+    let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
+    let output = Command::new(env!("CARGO_BIN_EXE_cargo-interleave"))
+        .arg("interleave")
+        .args(args.split(' '))
+        .current_dir(FIXTURE)
+        .env("CARGO_TARGET_DIR", Path::new(env!("CARGO_TARGET_TMPDIR")).join("fixture"))
+        .env("CARGO_PROFILE_CHECKER_OPT_LEVEL", "0") // Builds in half the time.
+        .output()
+        .unwrap();
+    let stdout = String::from_utf8(output.stdout).unwrap();
+    let stderr = String::from_utf8(output.stderr).unwrap();
+    let words: Vec<&str> = stdout.split_whitespace().chain(stderr.split_whitespace()).collect();
+    Run { code: output.status.code(), text: words.join(" "), stdout }
+}
+
+#[test]
+fn correct_tests_pass_and_say_what_was_checked() {
+    let run = interleave("test passes --budget 1");
+    run.assert(0, &["exploring 10 tests of cases, 1 s each", "10 ok, 0 failed, 1 ignored"]);
+    run.assert(0, &["passes::two_threads ok all "]);
+    run.assert(0, &["compiled with cfg(miri)"]);
+    let many_threads = run.stdout.lines().find(|line| line.contains("many_threads")).unwrap();
+    assert!(many_threads.contains(" random schedules"), "{many_threads}");
+}
+
+// The search ends at the failure, so the large budgets below cost time only on a slow machine.
+
+#[test]
+fn a_race_is_found_replayed_and_confirmed() {
+    let run = interleave("test a_seat_is_sold_once --budget 60");
+    run.assert(
+        101,
+        &["FAILED with 1 preemption", "lib.rs:17", "---- preempted ----", "sold twice"],
+    );
+    assert!(!run.text.contains("sold Some"), "the output of thousands of runs is hidden");
+    run.follow("replay").assert(101, &["sold Some(2) and Some(2)", "---- preempted ----"]);
+    run.follow("confirm").assert(101, &["a seat is sold twice", "confirmed: on real threads"]);
+}
+
+#[test]
+fn a_race_on_a_static_is_found_replayed_and_confirmed() {
+    let run = interleave("test fails::with_a_static --budget 60");
+    run.assert(101, &["FAILED with 1 preemption", "left: 1"]);
+    run.follow("replay").assert(101, &["left: 1"]);
+    run.follow("confirm").assert(101, &["left: 1", "confirmed: on real threads"]);
+}
+
+#[test]
+fn a_deadlock_in_parking_lot_is_found() {
+    interleave("test with_a_deadlock --budget 60")
+        .assert(101, &["FAILED with 1 preemption", "deadlock"]);
+}
+
+#[test]
+fn a_trace_shows_the_lines_that_run_during_a_panic() {
+    interleave("test while_unwinding --budget 60")
+        .assert(101, &["T1 self.0.fetch_add(1, SeqCst);"]);
+}
+
+#[test]
+fn errors_and_unexpected_panics_fail_a_test() {
+    let run = interleave("test -- with_an_error with_another_panic");
+    run.assert(101, &[r#"returned Err("no luck")"#, r#""that" does not contain "this""#]);
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn tests_with_outside_effects_are_skipped() {
+    let run = interleave("test skipped");
+    run.assert(0, &["network skipped: it uses the network", "files skipped: it writes files"]);
+    assert!(!Path::new(FIXTURE).join("never-written").exists());
+}
+
+#[test]
+fn tests_are_selected_as_in_cargo() {
+    interleave("test --lib").assert(0, &["0 ok, 0 failed, 1 single-threaded"]);
+    interleave("test --test cases -- --ignored").assert(101, &["it was run", "0 ok, 1 failed"]);
+    interleave("test -p fixture --features extra with_a_feature").assert(0, &["1 ok, 0 failed"]);
+}
+
+#[test]
+fn replaying_an_unknown_test_is_an_error() {
+    interleave("replay cases::missing default").assert(1, &["there is no test `cases::missing`"]);
+}

@@ -1,0 +1,196 @@
+//! `std::sync::atomic`, with a switch point before every operation.
+//!
+//! The types wrap std's and have the same layout, which lock-free code often relies on. Only one
+//! thread runs at a time, so every operation is sequentially consistent, whatever its ordering.
+
+use std::fmt;
+use std::sync::atomic as real;
+pub use std::sync::atomic::{Ordering, compiler_fence, fence};
+
+pub use shuttle::hint::spin_loop as spin_loop_hint;
+
+use super::waiters::step;
+
+/// Defines methods that let other threads run, and then call std's method of the same name.
+macro_rules! operations {
+    ($value:ty: $($name:ident)*) => {$(
+        pub fn $name(&self, value: $value, order: Ordering) -> $value {
+            step();
+            self.0.$name(value, order)
+        }
+    )*};
+}
+
+/// Defines an atomic type with the methods that all of them have.
+macro_rules! atomic {
+    ($name:ident $(<$param:ident>)?, $value:ty) => {
+        #[doc = concat!("The checker's [`std::sync::atomic::", stringify!($name), "`].")]
+        #[repr(transparent)]
+        pub struct $name$(<$param>)?(real::$name$(<$param>)?);
+
+        impl$(<$param>)? $name$(<$param>)? {
+            pub const fn new(value: $value) -> Self {
+                Self(real::$name::new(value))
+            }
+
+            /// # Safety
+            ///
+            /// The same conditions apply as to std's `from_ptr`.
+            #[allow(unsafe_code, reason = "the function is unsafe in std")]
+            pub const unsafe fn from_ptr<'a>(pointer: *mut $value) -> &'a Self {
+                // SAFETY: `Self` has the layout of std's type, for which the caller vouches.
+                unsafe { &*pointer.cast() }
+            }
+
+            pub const fn as_ptr(&self) -> *mut $value {
+                self.0.as_ptr()
+            }
+
+            pub fn get_mut(&mut self) -> &mut $value {
+                self.0.get_mut()
+            }
+
+            pub const fn into_inner(self) -> $value {
+                self.0.into_inner()
+            }
+
+            pub fn load(&self, order: Ordering) -> $value {
+                step();
+                self.0.load(order)
+            }
+
+            pub fn store(&self, value: $value, order: Ordering) {
+                step();
+                self.0.store(value, order);
+            }
+
+            operations!($value: swap);
+
+            pub fn compare_exchange(
+                &self,
+                current: $value,
+                new: $value,
+                success: Ordering,
+                failure: Ordering,
+            ) -> Result<$value, $value> {
+                step();
+                self.0.compare_exchange(current, new, success, failure)
+            }
+
+            /// Unlike std's, it never fails spuriously.
+            pub fn compare_exchange_weak(
+                &self,
+                current: $value,
+                new: $value,
+                success: Ordering,
+                failure: Ordering,
+            ) -> Result<$value, $value> {
+                self.compare_exchange(current, new, success, failure)
+            }
+
+            pub fn compare_and_swap(&self, current: $value, new: $value, order: Ordering) -> $value {
+                let (Ok(old) | Err(old)) = self.compare_exchange(current, new, order, Ordering::Relaxed);
+                old
+            }
+
+            pub fn try_update(
+                &self,
+                set: Ordering,
+                fetch: Ordering,
+                mut change: impl FnMut($value) -> Option<$value>,
+            ) -> Result<$value, $value> {
+                let mut current = self.load(fetch);
+                while let Some(new) = change(current) {
+                    match self.compare_exchange(current, new, set, fetch) {
+                        Ok(old) => return Ok(old),
+                        Err(actual) => current = actual,
+                    }
+                }
+                Err(current)
+            }
+
+            pub fn fetch_update(
+                &self,
+                set: Ordering,
+                fetch: Ordering,
+                change: impl FnMut($value) -> Option<$value>,
+            ) -> Result<$value, $value> {
+                self.try_update(set, fetch, change)
+            }
+
+            pub fn update(
+                &self,
+                set: Ordering,
+                fetch: Ordering,
+                mut change: impl FnMut($value) -> $value,
+            ) -> $value {
+                let (Ok(old) | Err(old)) = self.try_update(set, fetch, |old| Some(change(old)));
+                old
+            }
+        }
+
+        impl$(<$param>)? Default for $name$(<$param>)? {
+            fn default() -> Self {
+                Self(real::$name::default())
+            }
+        }
+
+        impl$(<$param>)? From<$value> for $name$(<$param>)? {
+            fn from(value: $value) -> Self {
+                Self::new(value)
+            }
+        }
+
+        impl$(<$param>)? fmt::Debug for $name$(<$param>)? {
+            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                self.0.fmt(f)
+            }
+        }
+    };
+}
+
+macro_rules! atomic_integers {
+    ($($name:ident: $value:ty),*) => {$(
+        atomic!($name, $value);
+
+        impl $name {
+            operations!($value: fetch_add fetch_sub fetch_min fetch_max);
+            operations!($value: fetch_and fetch_nand fetch_or fetch_xor);
+        }
+    )*};
+}
+
+atomic_integers!(AtomicI8: i8, AtomicI16: i16, AtomicI32: i32, AtomicI64: i64, AtomicIsize: isize);
+atomic_integers!(AtomicU8: u8, AtomicU16: u16, AtomicU32: u32, AtomicU64: u64, AtomicUsize: usize);
+atomic!(AtomicBool, bool);
+atomic!(AtomicPtr<T>, *mut T);
+
+impl AtomicBool {
+    operations!(bool: fetch_and fetch_nand fetch_or fetch_xor);
+
+    pub fn fetch_not(&self, order: Ordering) -> bool {
+        self.fetch_xor(true, order)
+    }
+}
+
+macro_rules! pointer_operations {
+    ($($name:ident)*) => {$(
+        pub fn $name(&self, value: usize, order: Ordering) -> *mut T {
+            step();
+            self.0.$name(value, order)
+        }
+    )*};
+}
+
+impl<T> AtomicPtr<T> {
+    pointer_operations!(fetch_ptr_add fetch_ptr_sub fetch_byte_add fetch_byte_sub);
+    pointer_operations!(fetch_and fetch_or fetch_xor);
+}
+
+// Older crates still use these deprecated constants.
+#[allow(clippy::declare_interior_mutable_const)]
+pub const ATOMIC_BOOL_INIT: AtomicBool = AtomicBool::new(false);
+#[allow(clippy::declare_interior_mutable_const)]
+pub const ATOMIC_ISIZE_INIT: AtomicIsize = AtomicIsize::new(0);
+#[allow(clippy::declare_interior_mutable_const)]
+pub const ATOMIC_USIZE_INIT: AtomicUsize = AtomicUsize::new(0);

@@ -1,0 +1,94 @@
+//! Thread-local storage. All threads of a scenario share one OS thread, so std's would be shared too.
+
+use std::cell::{Cell, RefCell};
+use std::fmt;
+use std::marker::PhantomData;
+
+pub use shuttle::thread::AccessError;
+
+/// Declares thread-local statics, as [`std::thread_local!`] does.
+#[macro_export]
+macro_rules! thread_local {
+    () => {};
+    ($(#[$meta:meta])* $vis:vis static $name:ident: $type:ty = const $init:block $(; $($rest:tt)*)?) => {
+        $crate::thread_local!($(#[$meta])* $vis static $name: $type = $init $(; $($rest)*)?);
+    };
+    ($(#[$meta:meta])* $vis:vis static $name:ident: $type:ty = $init:expr $(; $($rest:tt)*)?) => {
+        $(#[$meta])*
+        $vis static $name: $crate::thread::LocalKey<$type> = $crate::thread::LocalKey::new(|| $init);
+        $($crate::thread_local!($($rest)*);)?
+    };
+}
+
+/// The checker's [`std::thread::LocalKey`].
+pub struct LocalKey<T: 'static>(shuttle::thread::LocalKey<T>);
+
+impl<T> LocalKey<T> {
+    #[doc(hidden)]
+    pub const fn new(init: fn() -> T) -> Self {
+        Self(shuttle::thread::LocalKey { init, _p: PhantomData })
+    }
+
+    pub fn with<R>(&'static self, read: impl FnOnce(&T) -> R) -> R {
+        self.0.with(read)
+    }
+
+    pub fn try_with<R>(&'static self, read: impl FnOnce(&T) -> R) -> Result<R, AccessError> {
+        self.0.try_with(read)
+    }
+}
+
+impl<T> LocalKey<Cell<T>> {
+    pub fn get(&'static self) -> T
+    where
+        T: Copy,
+    {
+        self.with(Cell::get)
+    }
+
+    pub fn set(&'static self, value: T) {
+        self.with(|cell| cell.set(value));
+    }
+
+    pub fn take(&'static self) -> T
+    where
+        T: Default,
+    {
+        self.with(Cell::take)
+    }
+
+    pub fn replace(&'static self, value: T) -> T {
+        self.with(|cell| cell.replace(value))
+    }
+}
+
+impl<T> LocalKey<RefCell<T>> {
+    pub fn with_borrow<R>(&'static self, read: impl FnOnce(&T) -> R) -> R {
+        self.with(|cell| read(&cell.borrow()))
+    }
+
+    pub fn with_borrow_mut<R>(&'static self, write: impl FnOnce(&mut T) -> R) -> R {
+        self.with(|cell| write(&mut cell.borrow_mut()))
+    }
+
+    pub fn set(&'static self, value: T) {
+        self.replace(value);
+    }
+
+    pub fn take(&'static self) -> T
+    where
+        T: Default,
+    {
+        self.with(RefCell::take)
+    }
+
+    pub fn replace(&'static self, value: T) -> T {
+        self.with(|cell| cell.replace(value))
+    }
+}
+
+impl<T> fmt::Debug for LocalKey<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("LocalKey").finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,15 @@
+//! The preludes of `std`, with the checker's `#[test]` and `thread_local!`.
+
+macro_rules! preludes {
+    ($($edition:ident)*) => {$(
+        pub mod $edition {
+            pub use std::prelude::$edition::*;
+
+            pub use interleave_checker_macros::test;
+
+            pub use crate::thread_local;
+        }
+    )*};
+}
+
+preludes!(v1 rust_2015 rust_2018 rust_2021 rust_2024);

@@ -1,0 +1,167 @@
+//! Explores one existing test for `cargo interleave`, which starts a process for each test.
+//!
+//! The process that calls [`run`] never runs the test itself, so its statics stay as they were at
+//! the start, and every child that it forks begins from there. One child first tries the whole
+//! search, which is the fast way. If the test turns out to keep state between runs, the search is
+//! repeated with a new child for every run.
+
+#[cfg(target_os = "linux")]
+mod interpose;
+pub mod parking_lot_core;
+mod process;
+
+use std::env;
+use std::fmt::Debug;
+use std::panic::catch_unwind;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+/// The built-in attribute, which the checker's `#[test]` expands to.
+pub use std::prelude::v1::test;
+
+use crate::models::panics::message_of;
+use crate::search::{self, Config, Outcome, Scenario};
+use crate::{Schedule, threads_may_panic};
+use process::{in_child, report};
+
+/// What a test can return.
+pub trait TestResult {
+    /// Panics if this value means that the test failed.
+    fn assert_success(self);
+}
+
+impl TestResult for () {
+    fn assert_success(self) {}
+}
+
+impl TestResult for std::process::ExitCode {
+    fn assert_success(self) {
+        assert!(self == Self::SUCCESS, "the test returned {self:?}");
+    }
+}
+
+impl<T: TestResult, E: Debug> TestResult for Result<T, E> {
+    fn assert_success(self) {
+        match self {
+            Ok(value) => value.assert_success(),
+            Err(error) => panic!("the test returned Err({error:?})"),
+        }
+    }
+}
+
+/// Explores `test`, reports the result and ends the process.
+///
+/// For a `#[should_panic]` test, `expected_panic` is the text that the message must contain.
+pub fn run<T: TestResult + 'static>(test: fn() -> T, expected_panic: Option<&'static str>) {
+    let scenario: Scenario = Arc::new(move || {
+        #[cfg(target_os = "linux")]
+        interpose::reset();
+        parking_lot_core::reset();
+        threads_may_panic();
+        match expected_panic {
+            Some(expected) => assert_panics(test, expected),
+            None => test().assert_success(),
+        }
+    });
+    if let Ok(id) = env::var("INTERLEAVE_REPLAY") {
+        replay(&id, &scenario);
+    }
+
+    let defaults = Config::default();
+    let mut config = Config {
+        budget: seconds("INTERLEAVE_BUDGET").unwrap_or(defaults.budget),
+        run_timeout: seconds("INTERLEAVE_RUN_TIMEOUT").unwrap_or(defaults.run_timeout),
+        ..defaults
+    };
+    process::prepare(&config);
+    search_in_one_process(&config, &scenario);
+    config.isolate = Some(in_child);
+    report_outcome(&config, Instant::now(), &search::explore(&config, &scenario));
+}
+
+/// Ends the test as skipped, because it does something that the checker cannot control.
+pub fn skip(reason: &str) -> ! {
+    report(&["skipped", reason])
+}
+
+fn seconds(variable: &str) -> Option<Duration> {
+    env::var(variable).ok()?.parse().ok().map(Duration::from_secs_f64)
+}
+
+fn assert_panics<T>(test: fn() -> T, expected: &str) {
+    let Err(payload) = catch_unwind(test) else { panic!("the test did not panic as expected") };
+    let message = message_of(&*payload);
+    assert!(message.contains(expected), "the panic {message:?} does not contain {expected:?}");
+}
+
+/// Reports the test's result, unless it can only be found with a new process for every run.
+fn search_in_one_process(config: &Config, scenario: &Scenario) {
+    let start = Instant::now();
+    let failing_id = in_child(&mut || match search::explore(config, scenario) {
+        Outcome::Failed(schedule) => schedule.id().into_bytes(),
+        Outcome::Nondeterministic(_) => Vec::new(),
+        outcome => report_outcome(config, start, &outcome),
+    });
+    let Ok(id) = failing_id.as_deref().map(String::from_utf8_lossy) else { return };
+    if id.is_empty() {
+        return;
+    }
+    // The failure may be due to what earlier runs left behind, so it must also occur in a new process.
+    _ = in_child(&mut || match search::replay(config, &id, scenario) {
+        Ok(Some(schedule)) => report_failure(&schedule),
+        _ => Vec::new(),
+    });
+}
+
+fn report_outcome(config: &Config, start: Instant, outcome: &Outcome) -> ! {
+    match outcome {
+        Outcome::SingleThreaded => report(&["single-threaded"]),
+        Outcome::Exhaustive { schedules, preemptions } => {
+            report(&["exhaustive", &schedules.to_string(), &preemptions.to_string()])
+        }
+        Outcome::Random { schedules } => {
+            report(&["random", &schedules.to_string(), &start.elapsed().as_millis().to_string()])
+        }
+        Outcome::Failed(schedule) => report_failure(schedule),
+        Outcome::Nondeterministic(difference) => {
+            skip(&format!("it is not deterministic: {difference}"))
+        }
+        Outcome::TooSlow => report(&["too-slow", &config.run_timeout.as_secs_f64().to_string()]),
+    }
+}
+
+fn report_failure(schedule: &Schedule) -> ! {
+    let mut fields = vec![
+        "failed".to_owned(),
+        schedule.preemptions().to_string(),
+        schedule.id(),
+        schedule.trace().replace('\0', "\\0"),
+    ];
+    for point in schedule.preemption_points() {
+        let pause = format!("{}:{}:{}", point.file.display(), point.line, point.column);
+        if !fields.contains(&pause) {
+            fields.push(pause);
+        }
+    }
+    report(&fields.iter().map(String::as_str).collect::<Vec<_>>())
+}
+
+/// Runs one schedule in this process, where a debugger can follow it.
+fn replay(id: &str, scenario: &Scenario) -> ! {
+    match search::replay(&Config::default(), id, scenario) {
+        Ok(Some(schedule)) => {
+            println!("\n{}", schedule.trace());
+            std::process::exit(101)
+        }
+        Ok(None) => {
+            println!(
+                "\nThe test passes under this schedule. If you have changed the code, explore it again."
+            );
+            std::process::exit(0)
+        }
+        Err(error) => {
+            eprintln!("error: {error}");
+            std::process::exit(1)
+        }
+    }
+}

@@ -1,0 +1,89 @@
+//! Child processes, and the report that one of them sends to `cargo interleave`.
+#![allow(unsafe_code, reason = "std has no fork")]
+
+use std::fs::File;
+use std::io::{self, Read as _, Write as _};
+use std::os::fd::{AsFd as _, AsRawFd as _};
+use std::os::unix::process::ExitStatusExt as _;
+use std::process::ExitStatus;
+use std::sync::OnceLock;
+
+use crate::search::Config;
+
+/// The exit code of a process that has sent the report. Its parent then exits too.
+const REPORTED: i32 = 77;
+
+struct Settings {
+    /// The original stderr.
+    report: File,
+    /// After how many seconds a child is assumed to hang.
+    timeout: u32,
+}
+
+static SETTINGS: OnceLock<Settings> = OnceLock::new();
+
+/// Reserves stderr for the report. What the test prints goes to stdout, which is discarded.
+pub(super) fn prepare(config: &Config) {
+    let report = io::stderr().as_fd().try_clone_to_owned().expect("stderr can be duplicated");
+    // SAFETY: both descriptors are open, and stay open.
+    unsafe { libc::dup2(io::stdout().as_raw_fd(), io::stderr().as_raw_fd()) };
+    // This is longer than any search that reaches its scheduling points, including shrinking.
+    let timeout = 5 + (5 * config.run_timeout + 25 * config.budget).as_secs() as u32;
+    SETTINGS.get_or_init(|| Settings { report: report.into(), timeout });
+}
+
+/// Sends the test's result and ends the test. The format is parsed in cargo-interleave's `report.rs`.
+pub(super) fn report(fields: &[&str]) -> ! {
+    match SETTINGS.get() {
+        Some(Settings { report, .. }) => {
+            let text = format!("interleave-report\0{}\0", fields.join("\0"));
+            _ = (&*report).write_all(text.as_bytes());
+        }
+        None => eprintln!("{}", fields.join(": ")),
+    }
+    exit(REPORTED)
+}
+
+/// Runs `work` in a forked child and returns its result, or why the child died.
+pub(super) fn in_child(work: &mut dyn FnMut() -> Vec<u8>) -> Result<Vec<u8>, String> {
+    let timeout = SETTINGS.get().expect("`prepare` was called").timeout;
+    let (mut reader, mut writer) = io::pipe().expect("a pipe can be created");
+    // SAFETY: the process runs a single test. Its other threads only wait for this one, so they
+    // hold no lock that the child could need.
+    let child = unsafe { libc::fork() };
+    assert!(child >= 0, "cannot fork: {}", io::Error::last_os_error());
+    if child == 0 {
+        // SAFETY: `alarm` has no preconditions.
+        unsafe { libc::alarm(timeout) };
+        let mut result = work();
+        result.push(0); // Tells an empty result from a test that called `exit(0)`.
+        _ = writer.write_all(&result);
+        exit(0);
+    }
+
+    drop(writer);
+    let mut result = Vec::new();
+    reader.read_to_end(&mut result).expect("the pipe can be read");
+    let mut status = 0;
+    // SAFETY: `status` is valid for a write.
+    unsafe { libc::waitpid(child, &raw mut status, 0) };
+    let status = ExitStatus::from_raw(status);
+    if status.code() == Some(REPORTED) {
+        exit(REPORTED);
+    }
+    if status.signal() == Some(libc::SIGALRM) {
+        super::skip(&format!(
+            "it computes or blocks outside the checker for more than {timeout} s"
+        ));
+    }
+    match result.pop() {
+        Some(_) if status.success() => Ok(result),
+        _ => Err(format!("the process ended ({status})")),
+    }
+}
+
+/// Exits without running the handlers that belong to the parent process.
+fn exit(code: i32) -> ! {
+    // SAFETY: `_exit` has no preconditions.
+    unsafe { libc::_exit(code) }
+}
