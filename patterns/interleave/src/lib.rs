@@ -48,6 +48,13 @@ pub mod sync {
     pub use crate::models::{atomic, mpsc};
 }
 pub use models::thread;
+/// `std::panic`, with functions that keep track of which thread is unwinding.
+pub mod panic {
+    #[doc(no_inline)]
+    pub use std::panic::*;
+
+    pub use crate::models::panics::{catch_unwind, resume_unwind};
+}
 pub mod time {
     pub use crate::models::clock::Instant;
     pub use std::time::*;

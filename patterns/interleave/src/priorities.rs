@@ -41,6 +41,10 @@ impl Priorities {
         Self { rng, by_thread: Vec::new(), lowest: 0, demotions }
     }
 
+    pub(crate) fn choose_value(&mut self, count: usize) -> usize {
+        self.rng.next() as usize % count
+    }
+
     /// Makes choice number `choice` of the run. A thread that yields is always demoted, because it
     /// may be spinning until a thread with a lower priority has run.
     pub(crate) fn choose(

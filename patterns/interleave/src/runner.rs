@@ -9,6 +9,7 @@
 mod interpose;
 pub mod parking_lot_core;
 mod process;
+pub mod tokio;
 
 use std::env;
 use std::fmt::Debug;
@@ -57,6 +58,7 @@ pub fn run<T: TestResult + 'static>(test: fn() -> T, expected_panic: Option<&'st
         #[cfg(target_os = "linux")]
         interpose::reset();
         parking_lot_core::reset();
+        tokio::reset();
         threads_may_panic();
         match expected_panic {
             Some(expected) => assert_panics(test, expected),
@@ -115,6 +117,7 @@ fn search_in_one_process(config: &Config, scenario: &Scenario) {
 
 fn report_outcome(config: &Config, start: Instant, outcome: &Outcome) -> ! {
     match outcome {
+        Outcome::SingleThreaded if tokio::could_switch_flavor() => report(&["current-thread"]),
         Outcome::SingleThreaded => report(&["single-threaded"]),
         Outcome::Exhaustive { schedules, preemptions } => {
             report(&["exhaustive", &schedules.to_string(), &preemptions.to_string()])

@@ -11,7 +11,7 @@ use crate::models::turns::{self, Candidates};
 use crate::models::{self, calm, locks};
 use crate::plan::{Plan, Switch};
 use crate::priorities::{Priorities, Rng};
-use crate::record::{self, Action, Entry, Mode, Stack};
+use crate::record::{self, Action, Entry, Mode, Stack, State};
 
 /// Reading the real clock at every step would slow the search down.
 const STEPS_PER_TIMEOUT_CHECK: usize = 256;
@@ -154,6 +154,9 @@ impl Scheduler {
             self.run.ending = Ending::TimedOut;
             return None;
         }
+        if let Some((count, current)) = turns::take_values().zip(current) {
+            return self.choose_value(count, current);
+        }
         let mut candidates = turns::candidates(tasks, current, is_yielding);
         if calm::is_calm() {
             candidates.keep_default();
@@ -194,6 +197,16 @@ impl Scheduler {
             && self.deadline.is_some_and(|deadline| deadline <= Instant::now())
     }
 
+    /// Makes a step in which `current` receives one of `count` values, and continues.
+    fn choose_value(&mut self, count: usize, current: usize) -> Option<usize> {
+        let candidates = Candidates::values(count);
+        let value = self.choose(&candidates, current)?;
+        self.run.preemptions += usize::from(candidates.is_preemption(value));
+        turns::set_chosen_value(value);
+        record::record_for(current, Action::Stops { next: current, state: State::Runnable });
+        Some(current)
+    }
+
     /// Picks one of the candidates according to the plan. Returns `None` if the run has diverged.
     fn choose(&mut self, candidates: &Candidates, from: usize) -> Option<usize> {
         let nth = self.points[from];
@@ -214,7 +227,16 @@ impl Scheduler {
 
         let default = candidates.threads[0];
         let to = if let Some(priorities) = &mut self.priorities {
-            priorities.choose(self.run.choices, candidates.ready(), from, candidates.is_yielding)
+            if candidates.are_values {
+                priorities.choose_value(candidates.threads.len())
+            } else {
+                priorities.choose(
+                    self.run.choices,
+                    candidates.ready(),
+                    from,
+                    candidates.is_yielding,
+                )
+            }
         } else {
             let switches = &self.request.plan.switches;
             let found = switches.binary_search_by_key(&(from, nth), |at| (at.from, at.nth));

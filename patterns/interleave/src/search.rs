@@ -104,7 +104,7 @@ impl Config {
 #[derive(Clone, Debug)]
 #[must_use]
 pub enum Outcome {
-    /// The scenario passed, and started no thread.
+    /// The scenario passed, started no thread and made no other choice.
     SingleThreaded,
     /// Every schedule with up to this number of preemptions passed.
     Exhaustive {
@@ -137,7 +137,7 @@ pub fn explore(config: &Config, scenario: &Scenario) -> Outcome {
     if first.ending != Ending::Passed {
         return diagnose(&executor, first, 1);
     }
-    if first.threads == 1 {
+    if first.threads == 1 && first.choices == 0 {
         return Outcome::SingleThreaded;
     }
     let start = Instant::now();

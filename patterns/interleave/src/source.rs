@@ -15,6 +15,9 @@ const FOREIGN: [&str; 5] = [
     concat!(env!("CARGO_MANIFEST_DIR"), "/src/"),
 ];
 
+/// `#[tokio::test]` adds these calls, and attributes them to the last statement of the test.
+const RUNTIME_CALLS: [&str; 2] = ["build", "block_on"];
+
 /// A statement that spans several lines is cut off once it is longer than this.
 const MAX_STATEMENT_LENGTH: usize = 90;
 
@@ -105,6 +108,12 @@ impl Sources {
                 location.code = statement(&location.file, location.line, location.column);
                 if location.code.contains("block_on(") && location.code.ends_with('{') {
                     return None; // The line says nothing about where the async block is.
+                }
+                let is_hidden = |call: &String| {
+                    RUNTIME_CALLS.contains(&&**call) && !location.code.contains(call)
+                };
+                if calls.last().is_some_and(is_hidden) {
+                    return None;
                 }
                 let is_trivial = is_trivial(&location.code);
                 if !is_trivial || calls.last().is_some_and(|call| call == "drop") {

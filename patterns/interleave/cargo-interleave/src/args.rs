@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result, bail};
 pub(crate) const USAGE: &str = "\
 Runs your tests under many thread schedules, and shows the schedule that breaks one.
 
-Usage: cargo interleave test [--budget SECONDS] [OPTIONS] [FILTER] [-- TEST_OPTIONS]
+Usage: cargo interleave test [--budget SECONDS] [--multi-thread] [OPTIONS] [FILTER] [-- TEST_OPTIONS]
        cargo interleave replay TEST SCHEDULE [OPTIONS]
        cargo interleave confirm TEST [FILE:LINE[:COLUMN]]... [OPTIONS]
 
@@ -15,6 +15,7 @@ Usage: cargo interleave test [--budget SECONDS] [OPTIONS] [FILTER] [-- TEST_OPTI
   replay    Runs one schedule again and shows the test's output, for dbg! or a debugger
   confirm   Repeats the test on real threads, with short sleeps at the given lines
 
+--multi-thread gives two worker threads to tests on tokio's current_thread runtime.
 OPTIONS, FILTER and TEST_OPTIONS are those of `cargo test`. A failing test prints its
 `replay` and `confirm` commands.
 
@@ -34,6 +35,7 @@ pub(crate) struct Args {
     pub(crate) mode: Mode,
     /// How long each test is explored.
     pub(crate) budget: Duration,
+    pub(crate) multi_thread: bool,
     pub(crate) target_dir: Option<String>,
     /// Each option for cargo, with its value if it has one.
     pub(crate) cargo_options: Vec<Vec<String>>,
@@ -62,6 +64,7 @@ impl Args {
         let mut args = Self {
             mode: Mode::Test,
             budget: DEFAULT_BUDGET,
+            multi_thread: false,
             target_dir: None,
             cargo_options: Vec::new(),
             test_options: Vec::new(),
@@ -81,6 +84,7 @@ impl Args {
                 "--" => args.test_options.extend(words.by_ref().map(str::to_owned)),
                 "--doc" => bail!("doctests cannot be explored"),
                 "--budget" => args.budget = parse_seconds(&value()?)?,
+                "--multi-thread" => args.multi_thread = true,
                 "--target-dir" => args.target_dir = Some(value()?),
                 _ if OPTIONS_WITH_VALUE.split(' ').any(|option| option == name) => {
                     args.cargo_options.push(vec![name.to_owned(), value()?]);
@@ -124,6 +128,9 @@ impl Args {
         words.extend(action);
         let options = self.cargo_options.iter().flatten().map(String::as_str);
         words.extend(options.filter(|option| *option != "--no-fail-fast"));
+        if self.multi_thread {
+            words.push("--multi-thread");
+        }
         if let Some(directory) = &self.target_dir {
             words.extend(["--target-dir", directory]);
         }

@@ -121,7 +121,7 @@ fn parse_pause(pause: &str) -> Option<(&str, Position)> {
 }
 
 /// Recreates `from` at `to`, with the files in `edited` replaced.
-fn mirror(from: &Path, to: &Path, edited: &BTreeMap<PathBuf, String>) -> io::Result<()> {
+pub(crate) fn mirror(from: &Path, to: &Path, edited: &BTreeMap<PathBuf, String>) -> io::Result<()> {
     fs::create_dir_all(to)?;
     for entry in fs::read_dir(from)? {
         let entry = entry?;

@@ -13,6 +13,7 @@ use anyhow::{Context as _, Result};
 
 use crate::args::{Args, Mode, quote};
 use crate::report::{FEW_SCHEDULES, Report, Summary, plural};
+use crate::tokio::MULTI_THREAD;
 use crate::{ARGS, FAILED, FOUND, confirm, exit_code, miri, output, wrapper};
 
 /// Longer test names do not move the column of results further to the right.
@@ -112,7 +113,10 @@ fn replay(binary: &Binary, name: &str, schedule: &str) -> Result<ExitCode> {
     let status = binary.command(name).env("INTERLEAVE_REPLAY", schedule).status()?;
     let path = quote(&binary.path.to_string_lossy());
     println!("\nTo run this schedule in a debugger:");
-    println!("  INTERLEAVE_REPLAY={schedule} rust-gdb --args {path} --exact {name} --nocapture\n");
+    let flavor = env::var(MULTI_THREAD).map(|_| format!("{MULTI_THREAD}=1 ")).unwrap_or_default();
+    println!(
+        "  {flavor}INTERLEAVE_REPLAY={schedule} rust-gdb --args {path} --exact {name} --nocapture\n"
+    );
     Ok(exit_code(status))
 }
 

@@ -10,6 +10,7 @@ mod confirm;
 mod harness;
 mod miri;
 mod report;
+mod tokio;
 mod wrapper;
 
 use std::path::{Path, PathBuf};
@@ -80,6 +81,9 @@ fn subcommand(words: &[String]) -> Result<ExitCode> {
     cargo.arg("test").args(args.cargo_options.iter().flatten());
     cargo.arg(format!("--config=target.{target}.runner={}", json!([program, RUN_TESTS])));
     cargo.env(ARGS, json!(words).to_string()).env(FOUND, &found).env(ROOT, &workspace.root);
+    if args.multi_thread {
+        cargo.env(tokio::MULTI_THREAD, "1");
+    }
     if !args.selects_targets() {
         cargo.arg("--tests"); // Doctests are compiled by rustdoc, which has no wrapper.
     }

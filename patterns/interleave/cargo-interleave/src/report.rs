@@ -11,6 +11,7 @@ pub(crate) const FEW_SCHEDULES: u32 = 100;
 
 pub(crate) enum Report {
     SingleThreaded,
+    CurrentThread,
     Exhaustive { schedules: usize, preemptions: usize },
     Random { schedules: usize, milliseconds: usize },
     TooSlow { seconds: String },
@@ -24,6 +25,7 @@ impl Report {
         let (_, report) = stderr.split_once("interleave-report\0")?;
         Some(match report.split_terminator('\0').collect::<Vec<_>>()[..] {
             ["single-threaded"] => Self::SingleThreaded,
+            ["current-thread"] => Self::CurrentThread,
             ["exhaustive", schedules, preemptions] => Self::Exhaustive {
                 schedules: schedules.parse().ok()?,
                 preemptions: preemptions.parse().ok()?,
@@ -47,7 +49,7 @@ impl Report {
     /// Returns the line that follows the test's name. Single-threaded tests are only counted.
     pub(crate) fn verdict(&self) -> Option<String> {
         Some(match self {
-            Self::SingleThreaded => return None,
+            Self::SingleThreaded | Self::CurrentThread => return None,
             Self::Exhaustive { schedules: 1, .. } => {
                 "ok      the only possible schedule".to_owned()
             }
@@ -86,6 +88,9 @@ impl Report {
             args.command_for(&["replay", test, schedule])
         );
         text += &format!("\n  Try it on real threads:   {}\n", args.command_for(&confirm));
+        if args.multi_thread {
+            text += "  `confirm` ignores --multi-thread, so set flavor = \"multi_thread\" on the test first.\n";
+        }
         Some(text)
     }
 }
@@ -103,6 +108,7 @@ pub(crate) struct Summary {
     pub(crate) failed: usize,
     skipped: usize,
     single_threaded: usize,
+    current_thread: usize,
     ignored: usize,
 }
 
@@ -114,6 +120,7 @@ impl Summary {
     pub(crate) fn count(&mut self, report: &Report) {
         match report {
             Report::SingleThreaded => self.single_threaded += 1,
+            Report::CurrentThread => self.current_thread += 1,
             Report::Exhaustive { .. } | Report::Random { .. } => self.ok += 1,
             Report::TooSlow { .. } | Report::Skipped(_) => self.skipped += 1,
             Report::Failed { .. } => self.failed += 1,
@@ -125,6 +132,7 @@ impl Summary {
         let others = [
             (self.skipped, "skipped"),
             (self.single_threaded, "single-threaded"),
+            (self.current_thread, "single-threaded on tokio (try --multi-thread)"),
             (self.ignored, "ignored"),
         ];
         for (count, label) in others.iter().filter(|(count, _)| *count > 0) {

@@ -13,7 +13,7 @@ use anyhow::{Context as _, Result};
 use serde_json::Value;
 
 use crate::checker::Checker;
-use crate::{exit_code, miri};
+use crate::{exit_code, miri, tokio};
 
 /// Crates that keep the real `std`, including those whose names continue with an underscore.
 ///
@@ -78,7 +78,14 @@ fn compile_unit(rustc: &str, unit: &Unit<'_>, checker: &Checker) -> Result<ExitS
         return Ok(plain.status()?);
     }
 
-    let args = [instrument(unit, checker)?, search_paths.to_vec()].concat();
+    let mut args = [instrument(unit, checker)?, search_paths.to_vec()].concat();
+    if unit.name == "tokio"
+        && env::var_os("CARGO_PRIMARY_PACKAGE").is_none()
+        && let Err(error) = tokio::add_hooks(&mut args, &unit.output.with_extension("src"))
+    {
+        eprintln!("warning: this version of tokio is not explored, because {error:#}");
+        return Ok(plain.status()?);
+    }
     let output = Command::new(rustc).args(&args).output()?;
     if output.status.success() {
         io::stderr().write_all(&output.stderr)?;

@@ -1,4 +1,4 @@
-//! Runs the command in `tests/fixture`, as a user would.
+//! Runs the command in `tests/fixture` and `tests/tokio-fixture`, as a user would.
 
 use std::path::Path;
 use std::process::Command;
@@ -116,4 +116,59 @@ fn tests_are_selected_as_in_cargo() {
 #[test]
 fn replaying_an_unknown_test_is_an_error() {
     interleave("replay cases::missing default").assert(1, &["there is no test `cases::missing`"]);
+}
+
+fn with_tokio(args: &str) -> Run {
+    interleave(&format!("test --manifest-path ../tokio-fixture/Cargo.toml {args}"))
+}
+
+#[test]
+fn correct_tokio_tests_pass() {
+    let run = with_tokio("--budget 0.5 passes");
+    run.assert(0, &["5 ok, 0 failed, 1 single-threaded, 1 single-threaded on tokio (try"]);
+}
+
+#[test]
+fn a_race_between_tasks_is_found_replayed_and_confirmed() {
+    let run = with_tokio("--budget 20 between_two_locks");
+    run.assert(101, &["FAILED with 1 preemption", "*balance.lock().await = 0;", "paid out twice"]);
+    assert!(!run.text.contains("withdraw_twice("), "the macro's `block_on` is left out");
+    run.follow("replay").assert(101, &["---- preempted ----", "paid out twice"]);
+    run.follow("confirm").assert(101, &["paid out twice", "confirmed: on real threads"]);
+}
+
+#[test]
+fn a_deadlock_between_tasks_is_found() {
+    let run = with_tokio("--budget 20 opposite_orders");
+    run.assert(101, &["FAILED with 1 preemption", "second.lock().await; // waits forever"]);
+}
+
+#[test]
+fn a_task_can_be_preempted_just_before_it_ends() {
+    with_tokio("--budget 20 assumed_to_have_finished").assert(101, &["failed: task.is_finished()"]);
+}
+
+#[test]
+fn a_worker_that_has_caught_a_panic_is_no_longer_panicking() {
+    with_tokio("a_panic_in_a_task").assert(101, &["main panicked: called `Result::unwrap()`"]);
+}
+
+#[test]
+fn every_branch_of_select_is_polled_first() {
+    let run = with_tokio("--budget 20 select_order");
+    run.assert(101, &["polls branch 1 of 2 first", "polls branch 2 of 2 first", "0 ok, 2 failed"]);
+}
+
+#[test]
+fn current_thread_tests_get_workers_only_on_request() {
+    with_tokio("needs_threads").assert(0, &["1 single-threaded on tokio (try --multi-thread)"]);
+    let run = with_tokio("--budget 20 --multi-thread needs_threads");
+    run.assert(101, &["paid out twice"]);
+    run.follow("replay").assert(101, &["paid out twice"]);
+    with_tokio("--multi-thread with_paused_time").assert(0, &["skipped: it pauses time"]);
+}
+
+#[test]
+fn a_tokio_test_with_a_socket_is_skipped() {
+    with_tokio("for_a_socket").assert(0, &["skipped: it waits for sockets"]);
 }

@@ -2,7 +2,7 @@
 
 use std::any::Any;
 use std::cell::{Cell, RefCell};
-use std::panic;
+use std::panic::{self, UnwindSafe};
 use std::sync::Once;
 
 use crate::environment;
@@ -12,15 +12,12 @@ use crate::record::{self, Action, Mode};
 const ABORTS: [&str; 2] =
     ["panic in a destructor during cleanup", "panic in a function that cannot unwind"];
 
-struct Panic {
-    thread: Option<usize>,
-    message: String,
-}
-
 thread_local! {
     static ARE_ALLOWED: Cell<bool> = const { Cell::new(false) };
-    /// The panics of the current run.
-    static PANICS: RefCell<Vec<Panic>> = const { RefCell::new(Vec::new()) };
+    /// The messages of the panics of the current run.
+    static PANICS: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
+    /// The thread of each panic that has not been caught.
+    static UNWINDING: RefCell<Vec<Option<usize>>> = const { RefCell::new(Vec::new()) };
 }
 
 /// Makes a panic end only its own thread for the rest of the run, so that `join` returns it as in std.
@@ -42,8 +39,28 @@ pub fn threads_may_panic() {
 
 /// Returns whether the current thread is unwinding, as [`std::thread::panicking`] does.
 pub fn panicking() -> bool {
-    std::thread::panicking()
-        && PANICS.with_borrow(|panics| panics.iter().any(|panic| panic.thread == current_thread()))
+    std::thread::panicking() && UNWINDING.with_borrow(|threads| threads.contains(&current_thread()))
+}
+
+/// Calls `body` as [`std::panic::catch_unwind`] does.
+///
+/// # Errors
+///
+/// Returns the payload if `body` panics.
+pub fn catch_unwind<F: FnOnce() -> R + UnwindSafe, R>(body: F) -> std::thread::Result<R> {
+    panic::catch_unwind(body).inspect_err(|_| {
+        UNWINDING.with_borrow_mut(|threads| {
+            if let Some(index) = threads.iter().position(|thread| *thread == current_thread()) {
+                threads.remove(index);
+            }
+        });
+    })
+}
+
+/// Starts to unwind as [`std::panic::resume_unwind`] does.
+pub fn resume_unwind(payload: Box<dyn Any + Send>) -> ! {
+    start_unwinding();
+    panic::resume_unwind(payload)
 }
 
 pub(super) fn are_allowed() -> bool {
@@ -53,6 +70,7 @@ pub(super) fn are_allowed() -> bool {
 pub(super) fn reset() {
     ARE_ALLOWED.set(false);
     PANICS.take();
+    UNWINDING.take();
 }
 
 /// Installs a panic hook that keeps the panics of a search off the terminal, and prints all others.
@@ -87,19 +105,23 @@ fn current_thread() -> Option<usize> {
     shuttle::current::try_get_current_task().map(usize::from)
 }
 
+fn start_unwinding() {
+    UNWINDING.with_borrow_mut(|threads| threads.push(current_thread()));
+}
+
 fn remember(message: String) {
+    start_unwinding();
     record::record(Action::Panics(message.clone()));
     PANICS.with_borrow_mut(|panics| {
         // This is the last chance to explain an abort, because the earlier panics were not printed.
         if ABORTS.contains(&message.as_str()) {
-            let earlier: Vec<_> =
-                panics.iter().map(|panic| format!("`{}`", panic.message)).collect();
+            let earlier: Vec<_> = panics.iter().map(|earlier| format!("`{earlier}`")).collect();
             environment::print(&format!(
                 "the scenario aborts the process, as it would without the checker: {message}. \
                  The panics were: {}",
                 earlier.join(", then ")
             ));
         }
-        panics.push(Panic { thread: current_thread(), message });
+        panics.push(message);
     });
 }

@@ -53,6 +53,8 @@ struct Turn {
     yielded: usize,
     /// Whether it was resumed only to check its condition, and must not advance the clock.
     only_checks: bool,
+    /// Whether it keeps running until it blocks or yields. See [`set_preemptible`].
+    is_protected: bool,
 }
 
 #[derive(Default)]
@@ -70,6 +72,9 @@ struct Turns {
     /// The number of steps since the last yield or change of thread.
     slice: usize,
     is_over: bool,
+    /// The number of values among which this step chooses, if it comes from [`choose`].
+    values: Option<usize>,
+    chosen_value: usize,
 }
 
 thread_local! {
@@ -85,9 +90,22 @@ pub(crate) struct Candidates {
     ready: usize,
     /// Whether the current thread could continue, but lets the others run first.
     pub(crate) is_yielding: bool,
+    /// Whether `threads` holds the possible results of `choose` instead.
+    pub(crate) are_values: bool,
 }
 
 impl Candidates {
+    /// Returns the candidates of a step that chooses a value instead of a thread.
+    pub(crate) fn values(count: usize) -> Self {
+        Self {
+            threads: (0..count).collect(),
+            free: 1,
+            ready: count,
+            is_yielding: false,
+            are_values: true,
+        }
+    }
+
     pub(crate) fn is_preemption(&self, thread: usize) -> bool {
         !self.threads[..self.free].contains(&thread)
     }
@@ -130,6 +148,34 @@ pub(crate) fn switch_point() {
         record(Action::Waits); // The scheduler will not see this stack.
     }
     shuttle::thread::sleep(Duration::ZERO);
+}
+
+/// Allows or forbids preempting the current thread, and returns the previous setting.
+#[cfg(feature = "command")]
+pub(crate) fn set_preemptible(is_preemptible: bool) -> bool {
+    // The tasks of a run that was ended early are dropped outside of any thread.
+    let Some(thread) = shuttle::current::try_get_current_task() else { return true };
+    TURNS.with_borrow_mut(|turns| {
+        let turn = &mut turns.threads[usize::from(thread)];
+        !std::mem::replace(&mut turn.is_protected, !is_preemptible)
+    })
+}
+
+/// Returns a number below `count` that is part of the schedule. Any but 0 counts as a preemption.
+#[cfg(feature = "command")]
+pub(crate) fn choose(count: usize) -> usize {
+    TURNS.with_borrow_mut(|turns| turns.values = Some(count));
+    switch_point();
+    TURNS.with_borrow(|turns| turns.chosen_value)
+}
+
+/// Returns the `count` of the call to `choose` that has caused this step, if there is one.
+pub(crate) fn take_values() -> Option<usize> {
+    TURNS.with_borrow_mut(|turns| turns.values.take())
+}
+
+pub(crate) fn set_chosen_value(value: usize) {
+    TURNS.with_borrow_mut(|turns| turns.chosen_value = value);
 }
 
 /// Holds the current thread back, and returns whether it may now advance the clock. It may not if it
@@ -212,6 +258,11 @@ pub(crate) fn candidates(tasks: &[&Task], current: Option<usize>, is_yielding: b
 
         let mut threads = turns.free_choices(current, is_yielding);
         let free = threads.len();
+        if current
+            .is_some_and(|current| threads == [current] && turns.threads[current].is_protected)
+        {
+            return Candidates { threads, free, ready: free, is_yielding, are_values: false };
+        }
         for thread in &turns.ready {
             if !threads[..free].contains(thread) {
                 threads.push(*thread);
@@ -225,7 +276,7 @@ pub(crate) fn candidates(tasks: &[&Task], current: Option<usize>, is_yielding: b
             };
             threads.extend(ids.filter(can_wake_early));
         }
-        Candidates { threads, free, ready, is_yielding }
+        Candidates { threads, free, ready, is_yielding, are_values: false }
     })
 }
 

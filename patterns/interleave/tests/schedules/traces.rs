@@ -130,7 +130,7 @@ fn a_new_user_reads_the_faulty_lines() {
 
     let run = Command::new(folder.join("test")).current_dir(&folder).output().unwrap();
     let said = String::from_utf8(run.stdout).unwrap();
-    let story = page.split("```text\n").nth(1).and_then(|rest| rest.split("```").next()).unwrap();
+    let story = page.rsplit("```text\n").next().and_then(|rest| rest.split("```").next()).unwrap();
     assert!(said.contains("tickets.rs:21"), "{said}");
     assert!(said.contains(story.trim()), "the page shows another story than this:\n{said}");
 }

@@ -1,0 +1,161 @@
+//! Tests on tokio's runtime. Under `cargo test`, those in `fails` pass nearly every time.
+#![cfg(test)]
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::{Mutex, mpsc, oneshot};
+use tokio::task::{self, JoinSet};
+use tokio::time::{self, Instant};
+
+async fn withdraw_carelessly(balance: Arc<Mutex<u32>>) -> bool {
+    let is_covered = *balance.lock().await >= 100;
+    if is_covered {
+        *balance.lock().await = 0;
+    }
+    is_covered
+}
+
+async fn withdraw(balance: Arc<Mutex<u32>>) -> bool {
+    let mut balance = balance.lock().await;
+    let is_covered = *balance >= 100;
+    if is_covered {
+        *balance = 0;
+    }
+    is_covered
+}
+
+async fn withdraw_twice<F>(withdraw: fn(Arc<Mutex<u32>>) -> F)
+where
+    F: Future<Output = bool> + Send + 'static,
+{
+    let balance = Arc::new(Mutex::new(100));
+    let first = tokio::spawn(withdraw(Arc::clone(&balance)));
+    let second = tokio::spawn(withdraw(balance));
+    assert_ne!(first.await.unwrap(), second.await.unwrap(), "the money is paid out twice");
+}
+
+#[tokio::test]
+async fn a_race_that_needs_threads() {
+    withdraw_twice(withdraw_carelessly).await;
+}
+
+mod fails {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn between_two_locks() {
+        withdraw_twice(withdraw_carelessly).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn with_locks_in_opposite_orders() {
+        async fn lock_both(first: Arc<Mutex<()>>, second: Arc<Mutex<()>>) {
+            let _first = first.lock().await;
+            let _second = second.lock().await;
+        }
+        let [left, right] = [(); 2].map(|()| Arc::new(Mutex::new(())));
+        let other = tokio::spawn(lock_both(Arc::clone(&left), Arc::clone(&right)));
+        lock_both(right, left).await;
+        other.await.unwrap();
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn if_a_task_is_assumed_to_have_finished() {
+        let (sender, receiver) = oneshot::channel();
+        let task = tokio::spawn(async { sender.send(()) });
+        receiver.await.unwrap();
+        assert!(task.is_finished());
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_panic_in_a_task_and_then_in_the_test() {
+    tokio::spawn(async { panic!("on purpose") }).await.unwrap();
+}
+
+/// One of these two passes under the default schedule, so only a search makes both fail.
+mod select_order {
+    async fn winner() -> u32 {
+        tokio::select! {
+            () = async {} => 1,
+            () = async {} => 2,
+        }
+    }
+
+    #[tokio::test]
+    async fn first_wins() {
+        assert_eq!(winner().await, 1);
+    }
+
+    #[tokio::test]
+    async fn second_wins() {
+        assert_eq!(winner().await, 2);
+    }
+}
+
+mod passes {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn under_one_lock() {
+        withdraw_twice(withdraw).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn with_a_timeout_that_is_long_enough() {
+        let (sender, mut receiver) = mpsc::channel(1);
+        tokio::spawn(async move {
+            time::sleep(Duration::from_secs(60)).await;
+            sender.send(task::spawn_blocking(|| 7).await.unwrap()).await
+        });
+        assert_eq!(time::timeout(Duration::from_secs(61), receiver.recv()).await, Ok(Some(7)));
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn with_tasks_that_panic_or_never_end() {
+        let mut tasks = JoinSet::new();
+        tasks.spawn(std::future::pending::<()>());
+        tasks.spawn(async { panic!("on purpose") });
+        assert!(tasks.join_next().await.unwrap().unwrap_err().is_panic());
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn with_a_loop_that_yields() {
+        let task = tokio::spawn(async {});
+        while !task.is_finished() {
+            task::yield_now().await;
+        }
+    }
+
+    #[tokio::test]
+    async fn if_select_is_fair() {
+        loop {
+            tokio::select! {
+                () = async {} => {}
+                () = async {} => break,
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn by_the_task_order_of_current_thread() {
+        let task = tokio::spawn(async {});
+        assert!(!task.is_finished());
+        task::yield_now().await;
+        assert!(task.is_finished());
+    }
+
+    #[tokio::test]
+    async fn with_paused_time() {
+        time::pause();
+        let start = Instant::now();
+        time::advance(Duration::from_secs(5)).await;
+        assert_eq!(start.elapsed(), Duration::from_secs(5));
+    }
+}
+
+#[tokio::test]
+async fn skipped_for_a_socket() {
+    tokio::net::UnixStream::pair().unwrap();
+}
