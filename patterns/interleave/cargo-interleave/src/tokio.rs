@@ -35,6 +35,8 @@ const fn hook(
 const SCHEDULER: &str = "let _section = ::std::runner::tokio::enter_scheduler();";
 const TASK: &str = "let _section = ::std::runner::tokio::enter_task();";
 const SKIP_IO: &str = r#"::std::runner::skip("it waits for sockets, pipes or signals");"#;
+/// Older versions store the ID as a `u64`.
+const NEXT_ID: &str = "return Self(::std::runner::tokio::next_task_id().into());";
 const CHOOSE_FLAVOR: &str = "\
     let can_switch = matches!(self.kind, Kind::CurrentThread) && !self.start_paused; \
     if ::std::runner::tokio::switch_to_multi_thread(can_switch) { self.kind = Kind::MultiThread; }";
@@ -53,7 +55,7 @@ const HOOKS: &[Hook] = &[
     hook("runtime/context.rs", &["defer"], "::std::thread::yield_now();"),
     // A run depends on its schedule, and not on chance, on earlier runs or on the machine.
     hook("macros/support.rs", &["thread_rng_n"], "return ::std::runner::tokio::first_branch(n);"),
-    hook("runtime/task/id.rs", &["next"], "return Self(::std::runner::tokio::next_task_id());"),
+    hook("runtime/task/id.rs", &["next"], NEXT_ID),
     hook("loom/std/mod.rs", &["seed"], "return 0x9e37_79b9_7f4a_7c15;"),
     hook("loom/std/mod.rs", &["num_cpus"], "return 2;"),
     // Without its I/O driver, the runtime waits on a condition variable instead of in the kernel.
