@@ -171,6 +171,8 @@ async fn read(client: &Client, book: &str, width: u32) -> anyhow::Result<Vec<Str
         ("dead letter", "job queue"),
         ("in order per key", "keyed queue"),
         ("request coalescing", "single-flight"),
+        ("actor cloneable handles", "actor"),
+        ("CPU-bound rayon", "fork-join"),
         ("SPSC ring buffer", "byte queue"),
         ("which channel", "which channel"),
         ("which memory ordering", "which memory ordering"),
