@@ -147,7 +147,7 @@ impl Instant {
 
     /// Returns the time from `earlier` to this instant, or `None` if that is negative.
     pub fn checked_duration_since(&self, earlier: Self) -> Option<Duration> {
-        self.time.checked_sub(earlier.time)
+        (*self >= earlier).then(|| self.saturating_duration_since(earlier))
     }
 
     /// Returns a later instant, or `None` on overflow.
