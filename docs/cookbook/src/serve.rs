@@ -115,7 +115,7 @@ fn takes_gzip(headers: &HeaderMap) -> bool {
 
 /// A quarter of the size, so that a page opens at once through a tunnel or on a phone.
 fn gzip(bytes: &[u8]) -> Vec<u8> {
-    let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
+    let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
     encoder.write_all(bytes).and_then(|()| encoder.finish()).expect("a Vec takes everything")
 }
 
