@@ -122,7 +122,8 @@ fn stroke(contender: &str, is_baseline: bool) -> String {
 pub(crate) fn sweep(rows: &[Comparison]) -> String {
     let Comparison { group, scenario, by, contenders, .. } = &rows[0];
     let baseline = &contenders[0].name;
-    let (left, right) = (50.0, WIDTH - 26.0);
+    let left = 50.0;
+    let right = WIDTH - 26.0;
     let top = 70.0 + 17.0 * ((contenders.len() - 1) / 3) as f64;
     let bottom = top + 180.0;
     let axis = ratio_axis(rows, bottom, top);

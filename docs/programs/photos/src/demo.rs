@@ -66,7 +66,7 @@ fn paint(&(_, (width, height), [above, horizon, nearest], sun, hills, rough): &S
         };
         // Without a little noise one would see stripes in the sky.
         let noise = ((x * 7_919) ^ (y * 104_729)).wrapping_mul(0x9e37_79b1) >> 30;
-        colour.map(|it| (it + noise as f32 - 1.5).clamp(0.0, 255.0) as u8)
+        colour.map(|value| (value + noise as f32 - 1.5).clamp(0.0, 255.0) as u8)
     };
     let row = |y| (0..u32::from(width)).flat_map(move |x| pixel(x, y));
     (0..u32::from(height)).into_par_iter().flat_map_iter(row).collect()

@@ -191,7 +191,8 @@ impl Messenger {
             news.text += &format!(" ({} ago)", lasting(late));
         }
         let answer = self.shutdown.run(self.receiver.request(&self.client, &news)).await;
-        let (host, Some(answer)) = (self.receiver.host(), answer) else { return false };
+        let Some(answer) = answer else { return false };
+        let host = self.receiver.host();
         let problem = match answer {
             Ok(status) if status.is_success() => return true,
             Ok(StatusCode::BAD_REQUEST | StatusCode::PAYLOAD_TOO_LARGE) => {
