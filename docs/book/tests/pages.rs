@@ -20,7 +20,7 @@ fn every_recipe_is_on_the_pages_that_lead_to_recipes() {
                 );
             }
             // The form of a card. Tools have no picture, and neither has what needs a database's own time.
-            assert!(pages[0].1.contains(&format!("]({group}/{recipe}/README.md): ")), "{recipe}");
+            assert!(pages[0].1.contains(&format!("]({group}/{recipe}/README.md) | ")), "{recipe}");
             let has_picture = read(&format!("{group}/{recipe}/README.md")).contains("/pictures/");
             let has_none =
                 ["cancel-anywhere", "interleave", "lease", "simnet", "wal"].contains(&&*recipe);

@@ -10,45 +10,46 @@ html.classList.remove('sidebar-visible');
 </script>
 
 ";
-/// Rows are `| trouble | [recipe](page): what it does |`, and those in bold have the title of a group.
+
+/// Turns each table row of the form `| [Name](page.md) | problem |` into a card.
 pub(crate) fn cards(root: &Path, text: &str) -> String {
-    let (mut page, mut is_open) = (WIDE.to_owned(), false);
-    // Its gallery is for readers outside the book.
-    let is_shown =
-        |line: &&str| !["<a ", "<p>", "</p>", "[![", "|--"].iter().any(|it| line.starts_with(it));
-    let titles = text.lines().filter_map(title);
-    let link = |title: &str| {
-        let id = title.to_lowercase().replace(' ', "-").replace(',', "");
-        format!("<a href=\"#{id}\">{title}</a>\n")
-    };
-    let groups =
-        format!("<nav class=\"cb-groups\">\n{}</nav>\n\n", titles.map(link).collect::<String>());
+    // Table headers and the galleries are only for readers outside the book.
+    const HIDDEN: [&str; 8] =
+        ["<a ", "<p>", "</p>", "[![", "|--", "| Pattern |", "| Tool |", "| Program |"];
+    let is_shown = |line: &&str| !HIDDEN.iter().any(|start| line.starts_with(start));
+
+    let mut page = WIDE.to_owned();
+    let mut is_in_grid = false;
     for line in text.lines().filter(is_shown) {
-        let row = line.strip_prefix("| ").and_then(|line| line.strip_suffix('|'));
-        let title = title(line);
-        let card = row.and_then(|row| card(root, row));
-        if is_open && card.is_none() {
-            page += "</div>\n\n";
+        let card = card(root, line);
+        match (is_in_grid, card.is_some()) {
+            (false, true) => page += "<div class=\"cb-cards\">\n",
+            (true, false) => page += "</div>\n",
+            _ => {}
         }
-        is_open = title.is_some() || card.is_some();
-        page += &match (title, card) {
-            (Some(title), _) => format!("### {title}\n\n<div class=\"cb-cards\">\n"),
-            (None, Some(card)) => card,
-            (None, None) if line == "## What hurts?" => format!("{line}\n\n{groups}"),
-            (None, None) => format!("{line}\n"),
-        };
+        is_in_grid = card.is_some();
+        page += &card.unwrap_or_else(|| format!("{line}\n"));
+        if line == "## More patterns" {
+            page += &group_links(text);
+        }
     }
     page
 }
 
-fn title(line: &str) -> Option<&str> {
-    line.strip_prefix("| **")?.split_once("**").map(|(title, _)| title)
+/// Links to the groups of patterns, which are the headings of the third level.
+fn group_links(text: &str) -> String {
+    let mut links = String::new();
+    for title in text.lines().filter_map(|line| line.strip_prefix("### ")) {
+        let id = title.to_lowercase().replace(' ', "-");
+        links += &format!("<a href=\"#{id}\">{title}</a>\n");
+    }
+    format!("\n<nav class=\"cb-groups\">\n{links}</nav>\n")
 }
 
-fn card(root: &Path, row: &str) -> Option<String> {
-    let (trouble, recipe) = row.split_once(" | [")?;
-    let (name, recipe) = recipe.split_once("](")?;
-    let (path, about) = recipe.split_once(".md): ")?;
+fn card(root: &Path, line: &str) -> Option<String> {
+    let row = line.strip_prefix("| [")?.strip_suffix(" |")?;
+    let (name, rest) = row.split_once("](")?;
+    let (path, problem) = rest.split_once(".md) | ")?;
     let folder = path.trim_end_matches("/README").rsplit('/').next()?;
     let picture = format!("docs/book/pictures/{folder}.svg");
     let screen = format!("{}small.webp", path.trim_end_matches("README"));
@@ -59,10 +60,9 @@ fn card(root: &Path, row: &str) -> Option<String> {
     } else {
         let page = fs::read_to_string(root.join(format!("{path}.md"))).ok()?;
         let sentences = page.split("\n\n").nth(1)?.split_inclusive(". ");
-        format!("<p>{}</p>", sentences.filter(|it| !it.contains("](")).collect::<String>())
+        format!("<p>{}</p>", sentences.filter(|text| !text.contains("](")).collect::<String>())
     };
     Some(format!(
-        "<a class=\"cb-card\" href=\"{path}\"><b>{trouble}</b>\n{shows}\n<span><u>{name}</u> {}</span></a>\n",
-        about.trim()
+        "<a class=\"cb-card\" href=\"{path}\"><b>{name}</b>\n<span>{problem}</span>\n{shows}\n</a>\n"
     ))
 }

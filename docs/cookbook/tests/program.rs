@@ -64,7 +64,7 @@ impl Server {
 #[test]
 fn a_page_its_source_and_the_list_for_programs_are_served() {
     let server = Server::shared();
-    assert!(server.get("/").contains("What hurts?"));
+    assert!(server.get("/").contains("The eleven core patterns"));
     let page = server.get("/patterns/semaphore/README.html");
     assert!(page.contains("href=\"src/lock.rs.html\""), "{page}");
     let source = server.get("/patterns/semaphore/src/lock.rs.html");
