@@ -1,20 +1,13 @@
-//! Helpers for tests that inject faults: servers that crash, connections that hang, and processes
-//! that are killed, paused or given a wrong clock.
+//! Helpers that run a test on each SQL backend, together with those of [`test_support`].
 //!
 //! A helper that needs a missing server prints a line that starts with `SKIP`, which fails CI.
 
 mod cancellation;
-mod process;
-mod proxy;
-mod servers;
 
 pub use cancellation::{holds_on_each_backend, holds_on_sqlite, server_checker};
-pub use process::{ClockShift, Process, report};
-pub use proxy::Proxy;
-pub use servers::{Postgres, Redis};
+pub use test_support::*;
 
 use std::env;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use sqlx::any::install_default_drivers;
 use sqlx::{AnyConnection, AssertSqlSafe, Connection as _, query};
@@ -51,21 +44,4 @@ pub async fn execute(url: &str, statement: &str) {
     let mut connection = AnyConnection::connect(&url).await.unwrap();
     query(AssertSqlSafe(statement)).execute(&mut connection).await.unwrap();
     connection.close().await.unwrap();
-}
-
-/// Returns how long a chaos test runs. `CHAOS_SECONDS=1800` overrides the default.
-pub fn chaos_duration(default_seconds: u64) -> Duration {
-    let seconds = env::var("CHAOS_SECONDS").map_or(default_seconds, |text| text.parse().unwrap());
-    Duration::from_secs(seconds)
-}
-
-/// Returns the time since 1970, which the processes of one machine can compare.
-pub fn unix_time() -> Duration {
-    SystemTime::now().duration_since(UNIX_EPOCH).unwrap()
-}
-
-/// Lets real time pass, for tests that involve other processes.
-#[expect(clippy::disallowed_methods, reason = "the clock of another process cannot be paused")]
-pub async fn sleep(duration: Duration) {
-    tokio::time::sleep(duration).await;
 }

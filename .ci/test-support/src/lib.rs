@@ -1,0 +1,50 @@
+//! Helpers for tests that inject faults: servers that crash or fail over, connections that hang,
+//! and processes that are killed, paused or given a wrong clock.
+//!
+//! The servers are Debian's packages. Each runs in a temporary folder on a free port, and is
+//! stopped on drop. A helper panics if it fails. Those that return an `Option` instead print a line
+//! that starts with `SKIP` if the server is not installed, which fails CI.
+
+mod mariadb;
+mod pgbouncer;
+mod postgres;
+mod process;
+mod proxy;
+mod redis;
+mod server;
+
+pub use mariadb::MariaDb;
+pub use pgbouncer::PgBouncer;
+pub use postgres::{Postgres, ReplicatedPostgres, Replication};
+pub use process::{ClockShift, Process, report};
+pub use proxy::Proxy;
+pub use redis::{Redis, ReplicatedRedis};
+
+use std::env;
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+
+/// Returns how long a chaos test runs. `CHAOS_SECONDS=1800` overrides the default.
+pub fn chaos_duration(default_seconds: u64) -> Duration {
+    let seconds = env::var("CHAOS_SECONDS").map_or(default_seconds, |text| text.parse().unwrap());
+    Duration::from_secs(seconds)
+}
+
+/// Returns the time since 1970, which the processes of one machine can compare.
+pub fn unix_time() -> Duration {
+    SystemTime::now().duration_since(UNIX_EPOCH).unwrap()
+}
+
+/// Lets real time pass, for tests that involve other processes.
+#[expect(clippy::disallowed_methods, reason = "the clock of another process cannot be paused")]
+pub async fn sleep(duration: Duration) {
+    tokio::time::sleep(duration).await;
+}
+
+/// Polls until `condition` holds. Panics with the `description` after two minutes.
+pub async fn wait_until(description: &str, mut condition: impl AsyncFnMut() -> bool) {
+    let start = Instant::now();
+    while !condition().await {
+        assert!(start.elapsed() < Duration::from_mins(2), "timed out waiting until {description}");
+        sleep(Duration::from_millis(100)).await;
+    }
+}

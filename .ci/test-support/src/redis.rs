@@ -1,0 +1,143 @@
+//! Redis servers, alone or with a replica.
+
+use std::mem;
+use std::path::PathBuf;
+use std::process::Command;
+
+use tempfile::TempDir;
+
+use crate::proxy::Proxy;
+use crate::server::{Server, create_certificate, free_port, run, unprivileged_folder};
+use crate::wait_until;
+
+/// A Redis server that keeps nothing on disk. It is stopped on drop.
+#[derive(Debug)]
+pub struct Redis {
+    server: Server,
+    root_certificate: Option<PathBuf>,
+}
+
+impl Redis {
+    /// Starts a server, or reports `test` as skipped if Redis is not installed.
+    ///
+    /// It does not wait until the server accepts connections, but [`command`](Self::command) does.
+    pub fn start(test: &str) -> Option<Self> {
+        if Command::new("redis-server").arg("--version").output().is_err() {
+            eprintln!("SKIP {test}: Redis is not installed");
+            return None;
+        }
+        Some(Self::spawn(tempfile::tempdir().unwrap(), None))
+    }
+
+    /// Starts a server that refuses connections without TLS.
+    pub async fn start_with_tls() -> Self {
+        let folder = unprivileged_folder().await;
+        let root_certificate = create_certificate(folder.path()).await;
+        let mut redis = Self::spawn(folder, Some(root_certificate));
+        redis.server.wait_until_listening().await;
+        redis
+    }
+
+    /// Returns the URL to connect to.
+    pub fn url(&self) -> String {
+        let scheme = if self.root_certificate.is_some() { "rediss" } else { "redis" };
+        format!("{scheme}://127.0.0.1:{}", self.server.port)
+    }
+
+    /// Returns the path of the root certificate that clients have to trust, if TLS is required.
+    pub fn root_certificate(&self) -> Option<PathBuf> {
+        self.root_certificate.clone()
+    }
+
+    /// Runs a command without TLS as soon as the server is up, and returns the reply.
+    pub async fn command(&mut self, arguments: &[&str]) -> String {
+        self.server.wait_until_listening().await;
+        let mut client = Command::new("redis-cli");
+        client.args(["-e", "-p", &self.server.port.to_string()]).args(arguments);
+        run(client).await.unwrap()
+    }
+
+    /// Kills the server with `SIGKILL`, and starts a new, empty one.
+    pub fn crash_and_restart(&mut self) {
+        self.server.kill();
+        // A server that was a replica has stored the copy that it started from.
+        let _ = std::fs::remove_file(self.server.folder().join("dump.rdb"));
+        self.server.spawn_if_stopped();
+    }
+
+    fn spawn(folder: TempDir, root_certificate: Option<PathBuf>) -> Self {
+        let port = free_port();
+        let mut command = Command::new("setpriv");
+        command.args(["--pdeathsig", "KILL", "redis-server", "--bind", "127.0.0.1", "--save", ""]);
+        command.args(["--repl-diskless-sync-delay", "0"]).current_dir(folder.path());
+        if root_certificate.is_some() {
+            command.args(["--port", "0", "--tls-port", &port.to_string()]);
+            command.args(["--tls-cert-file", "server.crt", "--tls-key-file", "server.key"]);
+            command.args(["--tls-auth-clients", "no"]);
+        } else {
+            command.args(["--port", &port.to_string()]);
+        }
+        Self { server: Server::spawn(command, folder, port, "KILL"), root_certificate }
+    }
+
+    /// Makes this server a replica of `primary`, and waits until it has a copy of the data.
+    async fn follow(&mut self, primary: &mut Self) {
+        primary.server.wait_until_listening().await;
+        self.command(&["REPLICAOF", "127.0.0.1", &primary.server.port.to_string()]).await;
+        wait_until("the replica is connected", async || {
+            self.command(&["INFO", "replication"]).await.contains("master_link_status:up")
+        })
+        .await;
+    }
+}
+
+/// A primary and a replica, behind an address that follows the primary.
+#[derive(Debug)]
+pub struct ReplicatedRedis {
+    /// The server that accepts writes.
+    pub primary: Redis,
+    /// The server that takes over.
+    pub replica: Redis,
+    address: Proxy,
+}
+
+impl ReplicatedRedis {
+    /// Starts both servers, and waits until the replica receives changes.
+    pub async fn start() -> Self {
+        let mut primary = Redis::spawn(tempfile::tempdir().unwrap(), None);
+        let mut replica = Redis::spawn(tempfile::tempdir().unwrap(), None);
+        replica.follow(&mut primary).await;
+        let address = Proxy::to_port(primary.server.port).await;
+        Self { primary, replica, address }
+    }
+
+    /// Returns the URL that stays the same across failovers.
+    pub fn url(&self) -> String {
+        format!("redis://127.0.0.1:{}", self.address.port())
+    }
+
+    /// Swaps the roles. The old primary keeps its connections, and rejects their writes.
+    pub async fn switch_over(&mut self) {
+        self.promote_replica().await;
+        self.replica.follow(&mut self.primary).await;
+    }
+
+    /// Kills the primary, promotes the replica, and starts a new replica.
+    pub async fn fail_over(&mut self) {
+        self.primary.server.kill();
+        self.promote_replica().await;
+        self.replica.crash_and_restart();
+        self.replica.follow(&mut self.primary).await;
+    }
+
+    /// Stops forwarding on all open connections, without closing them. New connections work.
+    pub fn hang_connections(&self) {
+        self.address.hang_connections();
+    }
+
+    async fn promote_replica(&mut self) {
+        self.replica.command(&["REPLICAOF", "NO", "ONE"]).await;
+        self.address.redirect(self.replica.server.port);
+        mem::swap(&mut self.primary, &mut self.replica);
+    }
+}
