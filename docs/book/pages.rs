@@ -5,3 +5,21 @@ pub mod from_go {}
 
 #[doc = include_str!("src/async.md")]
 pub mod asynchronous {}
+
+#[doc = include_str!("src/threads.md")]
+pub mod threads {}
+
+#[doc = include_str!("src/arc-mutex.md")]
+pub mod arc_mutex {}
+
+#[doc = include_str!("src/message-passing.md")]
+pub mod message_passing {}
+
+#[doc = include_str!("src/deadlock.md")]
+pub mod deadlock {}
+
+#[doc = include_str!("src/async-basics.md")]
+pub mod async_basics {}
+
+#[doc = include_str!("src/faq.md")]
+pub mod faq {}

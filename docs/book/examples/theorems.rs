@@ -1,5 +1,5 @@
-//! What no protocol can do. Five nodes on a simulated network keep two logs: one by Raft, which asks a majority, and one
-//! by a primary that asks nobody and sends copies.
+//! The limits of any protocol. Five nodes on a simulated network keep two logs: one with Raft, which waits for a
+//! majority, and one with asynchronous replication, which does not wait at all.
 //!
 //! `cargo run -p book --example theorems`
 
@@ -51,7 +51,7 @@ impl Machine {
 
 impl Process for Machine {
     type Message = Said;
-    type Write = Infallible; // nobody crashes here
+    type Write = Infallible; // No node crashes here.
     type Disk = ();
 
     fn keep((): &mut (), never: Infallible) {
@@ -96,17 +96,17 @@ fn world(seed: u64) -> World<Machine> {
 }
 
 fn leader(world: &World<Machine>) -> Option<NodeId> {
-    let (id, last) = world.nodes().max_by_key(|(_, it)| it.won)?;
+    let (id, last) = world.nodes().max_by_key(|(_, machine)| machine.won)?;
     last.won.map(|_| id)
 }
 
 /// Gives a node something to write into its copied log, as the primary with this token.
 fn write(world: &mut World<Machine>, primary: NodeId, token: u64, command: &'static str) {
-    let written = world.call(primary, |it, _, out| {
+    let written = world.call(primary, |machine, _, out| {
         // This fails harmlessly if the node already is the primary of that epoch.
-        let _ = it.copied.promote(token, 1..=5);
-        let written = it.copied.write(command);
-        it.send(out);
+        let _ = machine.copied.promote(token, 1..=5);
+        let written = machine.copied.write(command);
+        machine.send(out);
         written
     });
     assert!(matches!(written, Some(Ok(_))), "it is the primary");
@@ -123,68 +123,73 @@ fn agreed(world: &World<Machine>, id: NodeId) -> Vec<&'static str> {
 }
 
 fn eventual_consistency() {
-    println!("Eventual consistency: one writes, on a network that loses every third message");
+    println!("Eventual consistency: one writer, and a third of all messages are lost");
     let mut world = world(1);
     world.set_links(Link::after(MS..=50 * MS).losing(333));
     for _ in 0..100 {
         write(&mut world, 1, 1, "a write");
         world.run_for(5 * MS);
     }
-    let lengths: Vec<_> = world.nodes().map(|(_, it)| it.copied.log().len()).collect();
-    println!("  after 100 writes the five have {lengths:?}");
+    let lengths: Vec<_> = world.nodes().map(|(_, machine)| machine.copied.log().len()).collect();
+    println!("  after 100 writes the five nodes have {lengths:?}");
     assert!(lengths.iter().any(|len| *len < 100));
-    let all = |world: &World<Machine>| world.nodes().all(|(_, it)| it.copied.log().len() == 100);
+    let all = |world: &World<Machine>| {
+        world.nodes().all(|(_, machine)| machine.copied.log().len() == 100)
+    };
     let took = world.run_until_it_holds(TEN_MINUTES, all).expect("they become equal");
     println!("  {} ms later all have 100", took.as_millis());
 }
 
 fn cap() {
-    println!("CAP: the leader and one other are cut off from the three others");
+    println!("CAP: the leader and one follower are cut off from the other three nodes");
     let mut world = world(2);
     world.run_for(1_000 * MS);
     let old = leader(&world).expect("a second is enough");
     write(&mut world, old, 1, "before");
-    world.call(old, |it, _, _| it.agreed.propose("before")).expect("it runs").expect("it leads");
-    world.run_for(1_000 * MS);
-
-    world.split(&[old, old % 5 + 1]);
-    write(&mut world, old, 1, "one side");
     world
-        .call(old, |it, _, _| it.agreed.propose("one side"))
-        .expect("it runs")
-        .expect("it believes so");
-    world.run_for(TEN_MINUTES);
-    println!("  one side, copied: {:?}", copied(&world, old));
-    println!("  one side, agreed: {:?}, after ten minutes", agreed(&world, old));
-    assert_eq!((copied(&world, old).len(), agreed(&world, old).len()), (2, 1));
-
-    let new = leader(&world).expect("three are a majority");
-    write(&mut world, new, 2, "other side");
-    world
-        .call(new, |it, _, _| it.agreed.propose("other side"))
+        .call(old, |machine, _, _| machine.agreed.propose("before"))
         .expect("it runs")
         .expect("it leads");
     world.run_for(1_000 * MS);
-    println!("  other side: {:?}, both", agreed(&world, new));
+
+    world.split(&[old, old % 5 + 1]);
+    write(&mut world, old, 1, "minority");
+    world
+        .call(old, |machine, _, _| machine.agreed.propose("minority"))
+        .expect("it runs")
+        .expect("it believes so");
+    world.run_for(TEN_MINUTES);
+    println!("  minority, replication: {:?}", copied(&world, old));
+    println!("  minority, Raft: {:?}, after ten minutes", agreed(&world, old));
+    assert_eq!((copied(&world, old).len(), agreed(&world, old).len()), (2, 1));
+
+    let new = leader(&world).expect("three are a majority");
+    write(&mut world, new, 2, "majority");
+    world
+        .call(new, |machine, _, _| machine.agreed.propose("majority"))
+        .expect("it runs")
+        .expect("it leads");
+    world.run_for(1_000 * MS);
+    println!("  majority: {:?} in both logs", agreed(&world, new));
     assert_eq!(agreed(&world, new), copied(&world, new));
     world.heal();
     world.run_for(1_000 * MS);
-    println!("  whole again: {:?}, both", copied(&world, old));
-    assert_eq!(copied(&world, old), ["before", "other side"]);
-    assert_eq!(agreed(&world, old), ["before", "other side"]);
+    println!("  after the partition: {:?} in both logs", copied(&world, old));
+    assert_eq!(copied(&world, old), ["before", "majority"]);
+    assert_eq!(agreed(&world, old), ["before", "majority"]);
 }
 
 fn flp() {
-    println!("FLP: messages take longer than Raft waits for them");
+    println!("FLP: messages take longer than Raft's election timeout");
     let mut world = world(3);
     world.set_links(Link::after(200 * MS..=400 * MS));
     let led = |world: &World<Machine>| leader(world).is_some();
     assert_eq!(world.run_until_it_holds(TEN_MINUTES, led), None);
-    let elections = world.nodes().map(|(_, it)| it.term).max().expect("there are five");
-    println!("  in ten minutes, nobody wins one of {elections} elections");
+    let elections = world.nodes().map(|(_, machine)| machine.term).max().expect("there are five");
+    println!("  no leader after ten minutes and {elections} elections");
     world.set_links(Link::default());
     let took = world.run_until_it_holds(TEN_MINUTES, led).expect("somebody leads");
-    println!("  messages take 2 ms: somebody leads after {} ms", took.as_millis());
+    println!("  messages take 2 ms: a leader is elected after {} ms", took.as_millis());
 }
 
 fn main() {

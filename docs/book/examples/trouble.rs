@@ -1,4 +1,4 @@
-//! Four programs with one fault each, to try the tools on that find it. Each ends after a minute.
+//! Four programs with one bug each, on which to try debugging tools. Each exits after a minute.
 //!
 //! `cargo run -p book --example trouble deadlock`, or `blocked`, `busy`, `grows`
 
@@ -37,7 +37,7 @@ fn transfer(from: &Mutex<i64>, to: &Mutex<i64>) {
     *to += 1;
 }
 
-/// A task that computes and never awaits has its thread for itself.
+/// A task that computes and never awaits keeps all other tasks off its thread.
 async fn blocked() {
     tokio::spawn(async { checksum((0..).map(|number: u64| number as u8)) }).await.unwrap();
 }
@@ -64,7 +64,7 @@ fn count(hits: &Mutex<HashMap<String, u64>>, page: &str) {
     *hits.lock().unwrap().entry(page.to_owned()).or_default() += 1;
 }
 
-/// Each task takes its permit when it exists already. Ten may work, and all others wait.
+/// Each task acquires its permit after it was spawned. Ten can run, and all others pile up.
 async fn grows() {
     let limit = Semaphore::new(10);
     loop {
@@ -77,7 +77,7 @@ async fn grows() {
     }
 }
 
-/// Says each second how the runtime is. It has a thread of its own, for the runtime may be blocked.
+/// Reports the state of the runtime every second, from a thread that the runtime cannot block.
 fn watch(runtime: &Runtime) {
     let metrics = runtime.metrics();
     let mut before = vec![0; metrics.num_workers()];
@@ -86,10 +86,10 @@ fn watch(runtime: &Runtime) {
             thread::sleep(Duration::from_secs(1));
             println!("{} tasks", metrics.num_alive_tasks());
             for (worker, before) in before.iter_mut().enumerate() {
-                // One more when the worker goes to sleep, and one more when it wakes up.
+                // The count is odd while the worker is parked, and even while it runs.
                 let now = metrics.worker_park_unpark_count(worker);
                 if now == *before && now.is_multiple_of(2) {
-                    println!("worker {worker} has not slept for a second");
+                    println!("worker {worker} has not parked for a second");
                 }
                 *before = now;
             }

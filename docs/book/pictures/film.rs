@@ -62,9 +62,12 @@ pub(crate) fn draw(recipe: &str) {
     let mut folders = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors();
     let root = folders.find(|it| it.join("docs/book").is_dir()).unwrap().display();
     let page = |group| fs::read_to_string(format!("{root}/{group}/{recipe}/README.md")).ok();
-    let page = ["patterns", "consensus", "election"].into_iter().find_map(page).unwrap();
-    let end = format!("](../../docs/book/pictures/{recipe}.svg)");
-    let title = page.lines().find_map(|line| line.strip_prefix("![")?.strip_suffix(&end));
+    let chapter = || fs::read_to_string(format!("{root}/docs/book/src/{recipe}.md")).ok();
+    let page = ["patterns", "consensus", "election"].into_iter().find_map(page);
+    let page = page.or_else(chapter).unwrap();
+    let end = format!("/pictures/{recipe}.svg)");
+    let image = page.lines().find(|line| line.ends_with(&end));
+    let title = image.and_then(|line| line.strip_prefix("![")?.split("](").next());
     let picture = svg(title.expect("the page shows its picture"));
     let file = format!("{root}/docs/book/pictures/{recipe}.svg");
     if env::var_os("DRAW").is_some() {

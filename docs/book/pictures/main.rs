@@ -10,6 +10,7 @@
 extern crate interleave as parking_lot;
 extern crate interleave as std;
 
+mod basics;
 mod film;
 mod machines;
 mod tasks;

@@ -19,11 +19,11 @@ mod rw_lock;
 #[path = "../../../patterns/worker-pool/src/lock.rs"]
 mod worker_pool;
 
-fn film(run: impl Fn() + Send + Sync + 'static) {
+pub(crate) fn film(run: impl Fn() + Send + Sync + 'static) {
     interleave::holds(0, move || interleave::calm(&run));
 }
 
-fn works(lane: &str, time: u64) {
+pub(crate) fn works(lane: &str, time: u64) {
     let from = now();
     thread::sleep(ms(time));
     shot(lane, Works, from);

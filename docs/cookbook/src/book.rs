@@ -24,6 +24,12 @@ const FIRST: &[&str] = &[
     comparisons::CHAPTER,
     "docs/book/src/symptoms.md",
     "docs/book/src/from-go.md",
+    "docs/book/src/faq.md",
+    "docs/book/src/threads.md",
+    "docs/book/src/arc-mutex.md",
+    "docs/book/src/message-passing.md",
+    "docs/book/src/deadlock.md",
+    "docs/book/src/async-basics.md",
 ];
 const LAST: &[&str] = &[
     "docs/book/src/scheduler.md",

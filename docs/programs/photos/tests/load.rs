@@ -37,7 +37,7 @@ fn photo(seed: u32) -> Vec<u8> {
     photo
 }
 
-/// Runs it, and returns pictures a second, and the most memory of all its processes together, in MiB.
+/// Runs it, and returns pictures per second, and the most memory of all its processes together, in MiB.
 fn measure(count: usize, folder: &Path, script: &str) -> (f64, u64) {
     let (start, mut most) = (Instant::now(), 0);
     let mut shell = Command::new("sh").args(["-c", script]).current_dir(folder).spawn().unwrap();
@@ -115,14 +115,14 @@ fn pictures_a_second() {
     };
     let date = Command::new("date").args(["-u", "+%F"]).output().unwrap().stdout;
     let text = format!(
-        "## photos\n\n{}, {cores} cores; {count} pictures of 12 megapixels, {} kB each, become 11 files each.\n\n\
+        "## photos\n\n{}, {cores} cores; {count} pictures of 12 megapixels, {} kB each, are each converted to 11 files.\n\n\
          | | photos | libvips |\n|---|---|---|\n\
-         | pictures a second | {ours:.2} | {theirs:.2} |\n\
+         | pictures per second | {ours:.2} | {theirs:.2} |\n\
          | memory of all processes | {memory} MiB | {their_memory} MiB |\n\
-         | JPEG for each picture | {} kB | {} kB |\n\
+         | JPEG per picture | {} kB | {} kB |\n\
          | WebP | {} kB | {} kB |\n\
          | AVIF | {} kB | {} kB |\n\n\
-         With one core it does {alone:.2} pictures a second, and {helped:.2} with the help of a second process that has \
+         On one core it converts {alone:.2} pictures per second, and {helped:.2} with a second process on \
          another core.\n\n",
         String::from_utf8(date).unwrap().trim(),
         size("all", "jpg"),

@@ -122,7 +122,7 @@ const WORDS: &[u8] = b"error: 5";
 fn spread(mut times: Vec<Duration>) -> String {
     times.sort();
     let at = |percent: usize| times[(times.len() - 1) * percent / 100].as_millis();
-    format!("{} ms, at most {} for 99 %, {} at worst", at(50), at(99), at(100))
+    format!("median {} ms, p99 {} ms, max {} ms", at(50), at(99), at(100))
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -163,12 +163,12 @@ async fn what_it_holds() {
     let date = Command::new("date").args(["-u", "+%F"]).output().unwrap().stdout;
     let text = format!(
         "## uptime\n\n{}, {} cores; the sites and the viewers are on the same machine.\n\n\
-         | {SITES} sites, each checked every {} s | nobody looks | {VIEWERS} look |\n|---|---|---|\n\
-         | processor | {alone:.0} % of a core | {busy:.0} % |\n\
+         | {SITES} sites, each checked every {} s | no viewers | {VIEWERS} viewers |\n|---|---|---|\n\
+         | CPU | {alone:.0} % of a core | {busy:.0} % |\n\
          | memory | {memory} MiB | {most} MiB |\n\
-         | a check is late by | {late} | {late_then} |\n\
-         | a change is there after | | {delays} |\n\
-         | bytes for each who looks, in {} s | | {bytes} KiB |\n\n",
+         | delay of a check | {late} | {late_then} |\n\
+         | delay of an update | | {delays} |\n\
+         | bytes per viewer in {} s | | {bytes} KiB |\n\n",
         String::from_utf8(date).unwrap().trim(),
         std::thread::available_parallelism().unwrap(),
         EVERY.as_secs(),

@@ -1,0 +1,130 @@
+//! The pictures on the five pages for beginners.
+
+use std::sync::{Arc, Mutex, mpsc};
+use std::thread;
+
+use futures_util::FutureExt as _;
+use futures_util::future::join_all;
+use tokio::time::{advance, sleep, timeout};
+
+use super::film::Sign::{Passed, Waits, Works};
+use super::film::{draw, during, lanes, now, shot};
+use super::ms;
+use super::threads::{film, works};
+
+#[test]
+fn threads() {
+    film(|| {
+        lanes(["main", "thread 1", "thread 2", "thread 3"]);
+        let mut handles = Vec::new();
+        for (name, time) in [("thread 1", 300), ("thread 2", 480), ("thread 3", 220)] {
+            works("main", 30);
+            handles.push(thread::spawn(move || works(name, time)));
+        }
+
+        let start = now();
+        for handle in handles {
+            handle.join().unwrap();
+        }
+        shot("main", Waits, start);
+        works("main", 60);
+        draw("threads");
+    });
+}
+
+#[test]
+fn arc_mutex() {
+    film(|| {
+        lanes(["thread 1", "thread 2", "thread 3"]);
+        let mutex = Arc::new(Mutex::new(()));
+        let mut handles = Vec::new();
+        for (name, delay) in [("thread 1", 0), ("thread 2", 40), ("thread 3", 130)] {
+            let mutex = Arc::clone(&mutex);
+            handles.push(thread::spawn(move || {
+                thread::sleep(ms(delay));
+                for _ in 0..2 {
+                    let start = now();
+                    let guard = mutex.lock().unwrap();
+                    shot(name, Waits, start);
+                    works(name, 100);
+                    drop(guard);
+                    thread::sleep(ms(150));
+                }
+            }));
+        }
+
+        for handle in handles {
+            handle.join().unwrap();
+        }
+        draw("arc-mutex");
+    });
+}
+
+#[test]
+fn message_passing() {
+    film(|| {
+        lanes(["producer", "consumer"]);
+        let (sender, receiver) = mpsc::sync_channel(2);
+        let producer = thread::spawn(move || {
+            for number in 1..=8 {
+                thread::sleep(ms(25));
+                let start = now();
+                sender.send(number).unwrap();
+                shot("producer", Waits, start);
+                shot("producer", Passed, now());
+            }
+        });
+
+        for _ in receiver {
+            works("consumer", 130);
+        }
+        producer.join().unwrap();
+        draw("message-passing");
+    });
+}
+
+/// These are tasks, because a timeout can end a deadlock between tasks but not one between threads.
+#[tokio::test(start_paused = true)]
+async fn deadlock() {
+    type Account = tokio::sync::Mutex<&'static str>;
+
+    async fn transfer(name: &str, delay: u64, from: &Account, to: &Account, wanted: &str) {
+        sleep(ms(delay)).await;
+        let start = now();
+        let from = from.lock().await;
+        sleep(ms(160)).await;
+
+        let remaining = ms(600).saturating_sub(now());
+        let second_lock = timeout(remaining, to.lock());
+        let result = during(format!("{name}, lock {wanted}"), Waits, second_lock).await;
+        assert!(result.is_err(), "the transfers did not deadlock");
+        shot(format!("{name}, lock {from}"), Works, start);
+        // Keep the first lock until the other transfer has timed out too.
+        sleep(ms(1)).await;
+    }
+
+    lanes(["Ann, lock A", "Ann, lock B", "Ben, lock B", "Ben, lock A"]);
+    let a = Account::new("A");
+    let b = Account::new("B");
+    tokio::join!(transfer("Ann", 0, &a, &b, "B"), transfer("Ben", 80, &b, &a, "A"));
+    draw("deadlock");
+}
+
+#[tokio::test(start_paused = true)]
+async fn async_basics() {
+    /// Lets time pass without yielding to another task, as a computation does.
+    fn compute(name: &str) {
+        let start = now();
+        // The first poll moves the clock, and the rest of the future only yields.
+        advance(ms(12)).now_or_never();
+        shot(name, Works, start);
+    }
+
+    let fetch = async |name| {
+        compute(name);
+        during(name, Waits, sleep(ms(100))).await;
+        compute(name);
+    };
+    join_all(["task 1", "task 2", "task 3"].map(fetch)).await;
+    draw("async-basics");
+}
