@@ -1,6 +1,6 @@
-//! How long a request waits when a server is busy. A server needs 10 ms for each, on average; requests come at random.
+//! Simulates latency against load. Requests arrive at random, and each needs 10 ms of work on average.
 //!
-//! `cargo run -p book --example queue_delay`; with a file name it draws the curve.
+//! `cargo run -p book --example queue_delay`. Pass a file name to draw the chart.
 
 use std::collections::VecDeque;
 use std::fmt::Write as _;
@@ -10,19 +10,19 @@ const REQUESTS: u32 = 1_000_000;
 const WORK: f64 = 10.0;
 
 struct Run {
-    /// Of all requests, in milliseconds, waiting and work together.
+    /// The latency of each request in milliseconds, including its time in the queue.
     latencies: Vec<f64>,
-    /// How many were waiting or served, on average: counted whenever another one came.
+    /// The average number of requests in the system, sampled at each arrival.
     in_system: f64,
     per_ms: f64,
 }
 
-/// A random time with this mean: mostly short, now and then long.
+/// Returns an exponentially distributed time with this mean.
 fn random(mean: f64) -> f64 {
     -mean * (1.0 - fastrand::f64()).ln()
 }
 
-/// `load` is the part of its time that the server is busy.
+/// `load` is the fraction of the time that the server is busy.
 fn run(load: f64) -> Run {
     let (mut now, mut free_at, mut latencies) = (0.0, 0.0_f64, Vec::new());
     let (mut ends, mut counted) = (VecDeque::new(), 0);
@@ -42,7 +42,7 @@ fn run(load: f64) -> Run {
 fn main() -> std::io::Result<()> {
     fastrand::seed(7);
     let mut curve = Vec::new();
-    println!("load    mean  99 in 100   waiting or served");
+    println!("load    mean        p99       in the system");
     for percent in [10, 30, 50, 70, 80, 90, 95, 98] {
         let Run { latencies, in_system, per_ms } = run(f64::from(percent) / 100.0);
         let mean = latencies.iter().sum::<f64>() / f64::from(REQUESTS);
@@ -69,7 +69,7 @@ fn draw(curve: &[(i32, f64, f64)]) -> String {
          .cb-ink { fill: var(--cb-ink) } .cb-c1 { fill: var(--cb-c1) } .cb-c2 { fill: var(--cb-c2) }\n\
          .cb-s-grid { stroke: var(--cb-grid) } .cb-s-c1 { stroke: var(--cb-c1) } .cb-s-c2 { stroke: var(--cb-c2) }\n\
          </style>\n<g font-family=\"sans-serif\" font-size=\"12\">\n\
-         <text x=\"4\" y=\"16\" class=\"cb-ink\">ms until the answer</text>\n\
+         <text x=\"4\" y=\"16\" class=\"cb-ink\">latency in ms</text>\n\
          <text x=\"356\" y=\"226\" text-anchor=\"end\" class=\"cb-ink\">percent of the time that the server is busy</text>\n",
     );
     let up = |ms: f64| 190.0 - ms.min(1_000.0) * 0.16;
@@ -90,7 +90,7 @@ fn draw(curve: &[(i32, f64, f64)]) -> String {
             "<text x=\"{x}\" y=\"206\" text-anchor=\"middle\" class=\"cb-ink\">{percent}</text>"
         );
     }
-    let lines = [("the mean", "c1", 60, 0), ("99 in 100 are faster", "c2", 42, 1)];
+    let lines = [("mean", "c1", 60, 0), ("p99", "c2", 42, 1)];
     for (name, colour, y, which) in lines {
         let points = curve.iter().map(|(percent, mean, p99)| {
             format!("{},{:.0}", across(*percent), up([*mean, *p99][which]))

@@ -1,4 +1,4 @@
-//! A page that asks three services at once. Where did the time go?
+//! A page that calls three services concurrently. Where did the time go?
 //!
 //! `cargo run -p book --example spans`
 
@@ -8,7 +8,7 @@ use fan_out::fan_out;
 use tracing::{Instrument, Span, info, info_span};
 use tracing_subscriber::fmt::format::FmtSpan;
 
-#[expect(clippy::disallowed_methods, reason = "so long takes the service")]
+#[expect(clippy::disallowed_methods, reason = "the sleep stands in for a slow service")]
 async fn ask(service: &str) -> usize {
     tokio::time::sleep(Duration::from_millis(service.len() as u64 * 10)).await;
     info!("answered");
@@ -16,7 +16,7 @@ async fn ask(service: &str) -> usize {
 }
 
 async fn page() -> usize {
-    let page = Span::current(); // a new task does not know in which span it was made
+    let page = Span::current(); // A spawned task does not inherit the span.
     let answers = fan_out(["stock", "prices", "recommendations"], 2, move |service| {
         ask(service).instrument(info_span!(parent: &page, "ask", service))
     });

@@ -1,5 +1,5 @@
-//! What atomics are used for, each with the weakest ordering that is right, and with weaker ones that are not. loom
-//! tries all that processor and compiler may do.
+//! Common uses of atomics, each tested with the weakest correct ordering and with weaker ones that fail.
+//! loom explores the reorderings that the CPU and the compiler may make.
 #![cfg(test)]
 
 mod channels;
@@ -17,10 +17,10 @@ struct Shared {
     flag: AtomicUsize,
 }
 
-/// Runs `act` on two threads, which are 0 and 1, in every way there is, and says whether all is well each time.
+/// Runs `act` on threads 0 and 1, and returns whether `is_correct` holds in every execution.
 fn holds<T: 'static>(
     act: impl Fn(&Shared, usize) -> T + Copy + Send + Sync + 'static,
-    is_well: fn(&Shared, [T; 2]) -> bool,
+    is_correct: fn(&Shared, [T; 2]) -> bool,
 ) -> bool {
     let is_broken: &AtomicBool = Box::leak(Box::default());
     loom::model(move || {
@@ -29,55 +29,57 @@ fn holds<T: 'static>(
             let shared = Arc::clone(&shared);
             thread::spawn(move || act(&shared, number))
         });
-        let ends = threads.map(|thread| thread.join().unwrap());
-        is_broken.fetch_or(!is_well(&shared, ends), SeqCst);
+        let results = threads.map(|thread| thread.join().unwrap());
+        is_broken.fetch_or(!is_correct(&shared, results), SeqCst);
     });
     !is_broken.load(SeqCst)
 }
 
 #[test]
-fn count() {
-    let add = |it: &Shared, _| it.flag.fetch_add(1, Relaxed);
-    assert!(holds(add, |it, numbers| it.flag.load(Relaxed) == 2 && numbers[0] != numbers[1]));
+fn counter() {
+    let add = |shared: &Shared, _| shared.flag.fetch_add(1, Relaxed);
+    assert!(
+        holds(add, |shared, numbers| shared.flag.load(Relaxed) == 2 && numbers[0] != numbers[1])
+    );
 }
 
 #[test]
-fn stop() {
-    let act = |it: &Shared, number| {
+fn stop_flag() {
+    let act = |shared: &Shared, number| {
         if number == 0 {
-            it.flag.store(1, Relaxed);
+            shared.flag.store(1, Relaxed);
         }
-        while it.flag.load(Relaxed) == 0 {
+        while shared.flag.load(Relaxed) == 0 {
             thread::yield_now();
         }
     };
-    assert!(holds(act, |_, _| true)); // it ends
+    assert!(holds(act, |_, _| true)); // Both threads finish.
 }
 
 #[test]
-fn only_one() {
-    let act = |it: &Shared, _| it.flag.swap(1, Relaxed) == 0;
+fn choose_one_thread() {
+    let act = |shared: &Shared, _| shared.flag.swap(1, Relaxed) == 0;
     assert!(holds(act, |_, is_first| is_first[0] != is_first[1]));
 }
 
 #[test]
-fn greatest() {
-    let act = |it: &Shared, number| it.flag.fetch_max(number + 1, Relaxed);
-    assert!(holds(act, |it, _| it.flag.load(Relaxed) == 2));
+fn maximum() {
+    let act = |shared: &Shared, number| shared.flag.fetch_max(number + 1, Relaxed);
+    assert!(holds(act, |shared, _| shared.flag.load(Relaxed) == 2));
 }
 
 #[test]
-fn hand_over() {
+fn publish_data() {
     let holds = |store, load| {
-        let act = move |it: &Shared, number| {
+        let act = move |shared: &Shared, number| {
             if number == 0 {
-                it.data[0].store(7, Relaxed);
-                it.flag.store(1, store);
+                shared.data[0].store(7, Relaxed);
+                shared.flag.store(1, store);
                 return true;
             }
-            it.flag.load(load) == 0 || it.data[0].load(Relaxed) == 7
+            shared.flag.load(load) == 0 || shared.data[0].load(Relaxed) == 7
         };
-        holds(act, |_, is_well| is_well[1])
+        holds(act, |_, is_correct| is_correct[1])
     };
     assert!(holds(Release, Acquire));
     assert!(!holds(Relaxed, Acquire) && !holds(Release, Relaxed));
@@ -85,91 +87,91 @@ fn hand_over() {
 
 #[test]
 fn lock() {
-    let holds = |take, give_back| {
-        let add = move |it: &Shared, _| {
-            let is_mine = it.flag.swap(1, take) == 0;
+    let holds = |take, unlock| {
+        let add = move |shared: &Shared, _| {
+            let is_mine = shared.flag.swap(1, take) == 0;
             if is_mine {
-                it.data[0].store(it.data[0].load(Relaxed) + 1, Relaxed);
-                it.flag.store(0, give_back);
+                shared.data[0].store(shared.data[0].load(Relaxed) + 1, Relaxed);
+                shared.flag.store(0, unlock);
             }
             usize::from(is_mine)
         };
-        holds(add, |it, locked| it.data[0].load(Relaxed) == locked[0] + locked[1])
+        holds(add, |shared, locked| shared.data[0].load(Relaxed) == locked[0] + locked[1])
     };
     assert!(holds(Acquire, Release));
     assert!(!holds(Relaxed, Release) && !holds(Acquire, Relaxed));
 }
 
 #[test]
-fn in_line() {
-    let holds = |wait, pass_on| {
-        let add = move |it: &Shared, _| {
-            let mine = it.data[1].fetch_add(1, Relaxed);
-            while it.flag.load(wait) != mine {
+fn ticket_lock() {
+    let holds = |wait, unlock| {
+        let add = move |shared: &Shared, _| {
+            let mine = shared.data[1].fetch_add(1, Relaxed);
+            while shared.flag.load(wait) != mine {
                 thread::yield_now();
             }
-            it.data[0].store(it.data[0].load(Relaxed) + 1, Relaxed);
-            it.flag.store(mine + 1, pass_on);
+            shared.data[0].store(shared.data[0].load(Relaxed) + 1, Relaxed);
+            shared.flag.store(mine + 1, unlock);
         };
-        holds(add, |it, _| it.data[0].load(Relaxed) == 2)
+        holds(add, |shared, _| shared.data[0].load(Relaxed) == 2)
     };
     assert!(holds(Acquire, Release));
     assert!(!holds(Relaxed, Release) && !holds(Acquire, Relaxed));
 }
 
 #[test]
-fn wait_for_all() {
+fn barrier() {
     let holds = |done, wait| {
-        let act = move |it: &Shared, number: usize| {
-            it.data[number].store(7, Relaxed);
-            it.flag.fetch_add(1, done);
-            while it.flag.load(wait) != 2 {
+        let act = move |shared: &Shared, number: usize| {
+            shared.data[number].store(7, Relaxed);
+            shared.flag.fetch_add(1, done);
+            while shared.flag.load(wait) != 2 {
                 thread::yield_now();
             }
-            it.data.iter().all(|data| data.load(Relaxed) == 7)
+            shared.data.iter().all(|data| data.load(Relaxed) == 7)
         };
-        holds(act, |_, is_well| is_well == [true, true])
+        holds(act, |_, is_correct| is_correct == [true, true])
     };
     assert!(holds(Release, Acquire));
     assert!(!holds(Relaxed, Acquire) && !holds(Release, Relaxed));
 }
 
 #[test]
-fn last_one() {
+fn reference_count() {
     let holds = |leave| {
-        let act = move |it: &Shared, number: usize| {
-            it.data[number].store(7, Relaxed);
-            let is_last = it.flag.fetch_add(1, leave) == 1;
-            !is_last || it.data.iter().all(|data| data.load(Relaxed) == 7)
+        let act = move |shared: &Shared, number: usize| {
+            shared.data[number].store(7, Relaxed);
+            let is_last = shared.flag.fetch_add(1, leave) == 1;
+            !is_last || shared.data.iter().all(|data| data.load(Relaxed) == 7)
         };
-        holds(act, |_, is_well| is_well == [true, true])
+        holds(act, |_, is_correct| is_correct == [true, true])
     };
     assert!(holds(AcqRel));
     assert!(!holds(Release) && !holds(Acquire));
 }
 
 #[test]
-fn make_once() {
+fn lazy_initialization() {
     let holds = |made, found| {
-        let act = move |it: &Shared, number: usize| {
-            it.data[number].store(7, Relaxed);
-            let made = it.flag.compare_exchange(0, number + 1, made, found);
+        let act = move |shared: &Shared, number: usize| {
+            shared.data[number].store(7, Relaxed);
+            let made = shared.flag.compare_exchange(0, number + 1, made, found);
             let maker = made.map_or_else(|maker| maker - 1, |_| number);
-            it.data[maker].load(Relaxed) == 7
+            shared.data[maker].load(Relaxed) == 7
         };
-        holds(act, |_, is_well| is_well == [true, true])
+        holds(act, |_, is_correct| is_correct == [true, true])
     };
     assert!(holds(Release, Acquire));
     assert!(!holds(Relaxed, Acquire) && !holds(Release, Relaxed));
 }
 
 #[test]
-fn tell_then_look() {
+fn store_then_load() {
     let holds = |between: Ordering| {
-        let act = move |it: &Shared, number: usize| {
-            it.data[number].store(1, Relaxed);
+        let act = move |shared: &Shared, number: usize| {
+            shared.data[number].store(1, Relaxed);
             fence(between);
-            it.data[1 - number].load(Relaxed)
+            shared.data[1 - number].load(Relaxed)
         };
         holds(act, |_, seen| seen != [0, 0])
     };
@@ -178,24 +180,24 @@ fn tell_then_look() {
 }
 
 #[test]
-fn look_twice() {
+fn seqlock() {
     let holds = |has_fence: bool| {
-        let act = move |it: &Shared, number| {
+        let act = move |shared: &Shared, number| {
             if number == 0 {
-                it.flag.store(1, Relaxed); // odd: it changes
+                shared.flag.store(1, Relaxed); // An odd version means that a write is in progress.
                 fence(Release);
-                it.data.iter().for_each(|data| data.store(7, Relaxed));
-                it.flag.store(2, Release);
+                shared.data.iter().for_each(|data| data.store(7, Relaxed));
+                shared.flag.store(2, Release);
                 return true;
             }
-            let before = it.flag.load(Acquire);
-            let seen = [0, 1].map(|at| it.data[at].load(Relaxed));
+            let before = shared.flag.load(Acquire);
+            let seen = [0, 1].map(|at| shared.data[at].load(Relaxed));
             if has_fence {
                 fence(Acquire);
             }
-            before == 1 || it.flag.load(Relaxed) != before || seen[0] == seen[1]
+            before == 1 || shared.flag.load(Relaxed) != before || seen[0] == seen[1]
         };
-        holds(act, |_, is_well| is_well[1])
+        holds(act, |_, is_correct| is_correct[1])
     };
     assert!(holds(true));
     assert!(!holds(false));
