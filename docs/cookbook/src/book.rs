@@ -33,6 +33,7 @@ const FIRST: &[&str] = &[
 ];
 const LAST: &[&str] = &[
     "docs/book/src/scheduler.md",
+    "docs/book/src/exercises.md",
     "docs/book/src/lab.md",
     "docs/book/src/channels.md",
     "docs/book/src/orderings.md",

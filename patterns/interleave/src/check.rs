@@ -50,6 +50,23 @@ pub fn holds(bound: usize, scenario: impl Fn() + Send + Sync + 'static) -> usize
     check(bound, bound > 0, Arc::new(scenario))
 }
 
+/// Searches as [`holds`] does, for a caller that shows a failure in its own way.
+///
+/// # Errors
+///
+/// Returns a schedule under which the scenario fails.
+///
+/// # Panics
+///
+/// Panics if there are too many schedules, or if the scenario is not deterministic.
+#[track_caller]
+pub fn try_holds(
+    bound: usize,
+    scenario: impl Fn() + Send + Sync + 'static,
+) -> Result<usize, Box<Schedule>> {
+    search(bound, bound > 0, Arc::new(scenario))
+}
+
 /// Returns a schedule under which the scenario fails, with the fewest possible preemptions.
 ///
 /// # Panics

@@ -22,7 +22,7 @@ mod source;
 pub mod trace;
 
 pub use calls::{Calls, in_turn};
-pub use check::{bound, fails, holds};
+pub use check::{bound, fails, holds, try_holds};
 pub use models::{calm::calm, panics::threads_may_panic, turns::until_others_wait};
 pub use record::note;
 pub use schedule::Schedule;

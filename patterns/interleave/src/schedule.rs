@@ -122,6 +122,12 @@ impl Schedule {
         self.steps_from(Sources::default())
     }
 
+    /// Returns the steps as seen from one file, whose path ends with `file`. What happens in a
+    /// function that is defined elsewhere is attributed to the line that calls it.
+    pub fn steps_in(&self, file: impl Into<PathBuf>) -> Vec<Step> {
+        self.steps_from(Sources::only(file.into()))
+    }
+
     /// Returns the places in the source at which a thread was preempted.
     pub fn preemption_points(&self) -> Vec<Location> {
         let preempted = self.steps().into_iter().filter(|step| step.event == Event::Preempted);

@@ -74,12 +74,18 @@ impl Site {
 pub(crate) struct Sources {
     /// Code in this folder is treated like a dependency.
     hidden: Option<PathBuf>,
+    /// If this is set, all other files are treated like a dependency.
+    only: Option<PathBuf>,
     sites: HashMap<Stack, Option<Site>>,
 }
 
 impl Sources {
     pub(crate) fn hiding(folder: PathBuf) -> Self {
-        Self { hidden: Some(folder), sites: HashMap::new() }
+        Self { hidden: Some(folder), ..Self::default() }
+    }
+
+    pub(crate) fn only(file: PathBuf) -> Self {
+        Self { only: Some(file), ..Self::default() }
     }
 
     pub(crate) fn site(&mut self, stack: &Stack) -> Option<Site> {
@@ -97,6 +103,11 @@ impl Sources {
         let mut is_async_lock = false;
         for (depth, address) in stack.iter().enumerate() {
             for mut location in resolve(*address) {
+                if location.function == "run_in_process" {
+                    // Only the executor is further out. Resolving libc's frames there can mean
+                    // decompressing its debug information, which takes longer than most searches.
+                    return None;
+                }
                 if !self.is_visible(&location.file) {
                     if !has_reached_user {
                         is_async_lock |= is_tokio_lock(&location.file);
@@ -134,6 +145,9 @@ impl Sources {
         let path = file.to_string_lossy().replace('\\', "/");
         if path.is_empty() || FOREIGN.iter().any(|folder| path.contains(folder)) {
             return false;
+        }
+        if let Some(only) = &self.only {
+            return file.ends_with(only);
         }
         let is_in = |folder| file.canonicalize().is_ok_and(|file| file.starts_with(folder));
         !self.hidden.as_ref().is_some_and(is_in)

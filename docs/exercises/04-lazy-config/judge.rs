@@ -1,0 +1,24 @@
+use exercises::{Judge, Tally, calm, role, take_time, together};
+
+use super::lazy_config::Config;
+
+pub(crate) fn scenarios(judge: &mut Judge) {
+    judge.check(
+        "Two workers need the configuration at the same time, and `main` needs it later.",
+        || {
+            let config = Config::default();
+            let reads = Tally::default();
+            let get = || {
+                let text = config.get(|| {
+                    reads.increment();
+                    take_time();
+                    "port = 80".to_owned()
+                });
+                assert!(text == "port = 80", "a caller gets {text:?} instead of the file's text");
+            };
+            together([role("worker-1", get), role("worker-2", get)]);
+            calm(get);
+            assert!(reads.get() == 1, "the file is read {} times", reads.get());
+        },
+    );
+}

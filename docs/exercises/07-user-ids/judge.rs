@@ -1,0 +1,28 @@
+use exercises::{Judge, role, together};
+
+use super::user_ids::Registry;
+
+pub(crate) fn scenarios(judge: &mut Judge) {
+    judge.check("A single thread asks for the ID of a new name, and then asks again.", || {
+        let registry = Registry::default();
+        let first = registry.id("ada");
+        let second = registry.id("ada");
+        assert!(first == second, "the name first gets {first} and then {second}");
+    });
+    judge.check("Two workers ask for the ID of the same new name at the same time.", || {
+        let registry = Registry::default();
+        let ask = || registry.id("ada");
+        let [first, second] = together([role("worker-1", ask), role("worker-2", ask)]);
+        assert!(first == second, "the name gets two IDs, {first} and {second}");
+        assert!(registry.id("ada") == first, "the name gets another ID afterwards");
+        assert!(registry.id("grace") != first, "the next name gets the same ID");
+    });
+    judge.check("Two workers ask for the IDs of two different new names at the same time.", || {
+        let registry = Registry::default();
+        let [first, second] = together([
+            role("worker-1", || registry.id("ada")),
+            role("worker-2", || registry.id("grace")),
+        ]);
+        assert!(first != second, "both names get the ID {first}");
+    });
+}

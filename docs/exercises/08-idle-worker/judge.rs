@@ -1,0 +1,47 @@
+use std::sync::Arc;
+
+use exercises::{Judge, Signal, Tally};
+
+use super::idle_worker::{Job, run_all};
+
+pub(crate) fn scenarios(judge: &mut Judge) {
+    judge.spawned_threads = "worker";
+    judge.check(
+        "There are three jobs. The one that starts first is slow: the judge lets it end only \
+         after the other two have run.",
+        || {
+            let others_are_done = Signal::default();
+            let started = Tally::default();
+            run_three(move || match started.increment() {
+                1 => others_are_done.wait("for the slow job to end"),
+                2 => {}
+                _ => others_are_done.set(),
+            });
+        },
+    );
+    judge.preemptions = 1;
+    judge.check("There are three jobs, and each takes a second.", || {
+        let running = Tally::default();
+        run_three(move || {
+            assert!(running.increment() <= 2, "three jobs run at once, but only two may");
+            std::thread::sleep(std::time::Duration::from_secs(1));
+            running.decrement();
+        });
+    });
+}
+
+fn run_three(job: impl Fn() + Send + Sync + 'static) {
+    let job = Arc::new(job);
+    let finished = Arc::new(Tally::default());
+    let mut jobs: Vec<Job> = Vec::new();
+    for _ in 0..3 {
+        let job = Arc::clone(&job);
+        let finished = Arc::clone(&finished);
+        jobs.push(Box::new(move || {
+            job();
+            finished.increment();
+        }));
+    }
+    run_all(jobs);
+    assert!(finished.get() == 3, "`run_all` returns after {} of 3 jobs", finished.get());
+}

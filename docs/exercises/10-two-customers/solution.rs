@@ -1,0 +1,23 @@
+use std::sync::{Condvar, Mutex};
+
+#[derive(Default)]
+pub struct Bakery {
+    shelf: Mutex<Vec<String>>,
+    baked: Condvar,
+}
+
+impl Bakery {
+    pub fn bake(&self, loaf: String) {
+        self.shelf.lock().unwrap().push(loaf);
+        self.baked.notify_one();
+    }
+
+    /// Takes a loaf. If there is none, it waits for one.
+    pub fn buy(&self) -> String {
+        let mut shelf = self.shelf.lock().unwrap();
+        while shelf.is_empty() {
+            shelf = self.baked.wait(shelf).unwrap();
+        }
+        shelf.pop().expect("the shelf is empty")
+    }
+}

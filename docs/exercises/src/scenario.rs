@@ -1,0 +1,100 @@
+//! The parts of a scenario: named threads, and ways to observe and to delay them.
+
+use std::fmt;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use interleave::sync::{Condvar, Mutex};
+use interleave::{note, thread};
+
+use crate::report::WAIT_MARKER;
+
+/// A thread that has not been started yet.
+pub struct Role<'a, T> {
+    name: &'a str,
+    body: Box<dyn FnOnce() -> T + Send + 'a>,
+}
+
+impl<T> fmt::Debug for Role<'_, T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Role").field("name", &self.name).finish_non_exhaustive()
+    }
+}
+
+/// Describes a thread for [`together`]. Traces show its name.
+pub fn role<'a, T>(name: &'a str, body: impl FnOnce() -> T + Send + 'a) -> Role<'a, T> {
+    Role { name, body: Box::new(body) }
+}
+
+/// Runs each role on its own thread, and returns their results. Any of them may run first.
+pub fn together<T: Send, const N: usize>(roles: [Role<'_, T>; N]) -> [T; N] {
+    let mut results = [const { None }; N];
+    let mut threads = Vec::new();
+    for (Role { name, body }, result) in roles.into_iter().zip(&mut results) {
+        threads.push(role(name, move || *result = Some(body())));
+    }
+    run_all(threads);
+    results.map(|result| result.expect("the thread has ended"))
+}
+
+/// This part of [`together`] is not generic, so that it is not compiled again at every save.
+fn run_all(roles: Vec<Role<'_, ()>>) {
+    thread::scope(|scope| {
+        interleave::calm(|| {
+            for Role { name, body } in roles {
+                let builder = thread::Builder::new().name(name.to_owned());
+                builder.spawn_scoped(scope, body).expect("the checker's threads always start");
+            }
+        });
+    });
+}
+
+/// Stands for work during which other threads may run.
+pub fn take_time() {
+    interleave::sync::atomic::AtomicBool::new(false).load(Ordering::SeqCst);
+}
+
+/// A count that the judge keeps. The checker does not see it, so it adds no schedules.
+#[derive(Debug, Default)]
+pub struct Tally(AtomicUsize);
+
+impl Tally {
+    /// Adds one, and returns the new count.
+    pub fn increment(&self) -> usize {
+        self.0.fetch_add(1, Ordering::SeqCst) + 1
+    }
+
+    /// Subtracts one.
+    pub fn decrement(&self) {
+        self.0.fetch_sub(1, Ordering::SeqCst);
+    }
+
+    /// Returns the count.
+    pub fn get(&self) -> usize {
+        self.0.load(Ordering::SeqCst)
+    }
+}
+
+/// Makes a call slow: it lasts until another thread has got something done.
+///
+/// If that thread has to wait for the slow call, the scenario deadlocks, and so a needless wait
+/// becomes a failure.
+#[derive(Debug, Default)]
+pub struct Signal {
+    is_set: Mutex<bool>,
+    changed: Condvar,
+}
+
+impl Signal {
+    /// Ends all current and future waits.
+    pub fn set(&self) {
+        *self.is_set.lock().unwrap() = true;
+        self.changed.notify_all();
+    }
+
+    /// Blocks until the signal is set. Traces show "waits", followed by `reason`.
+    pub fn wait(&self, reason: &str) {
+        note!("{WAIT_MARKER}{reason}");
+        drop(self.changed.wait_while(self.is_set.lock().unwrap(), |is_set| !*is_set));
+        note!("{WAIT_MARKER}");
+    }
+}

@@ -1,0 +1,62 @@
+//! What the async exercises get under the name `tokio`.
+//!
+//! Tokio's locks and channels work on any executor, so they are the real ones. Tasks and time are
+//! the checker's.
+
+pub use interleave::models::time;
+pub use shuttle::future::spawn;
+pub use tokio::{join, pin, try_join};
+
+pub use crate::select;
+
+/// `tokio::select!`, but always biased, because the checker must be able to repeat a run.
+#[macro_export]
+macro_rules! select {
+    (biased; $($branches:tt)*) => { $crate::tokio_api::real_select! { biased; $($branches)* } };
+    ($($branches:tt)*) => { $crate::select! { biased; $($branches)* } };
+}
+
+#[doc(hidden)]
+pub use tokio::select as real_select;
+
+/// `tokio::task`.
+pub mod task {
+    pub use shuttle::future::{JoinHandle, spawn, yield_now};
+}
+
+/// `tokio::sync`.
+pub mod sync {
+    use std::ops::Deref;
+
+    #[doc(no_inline)]
+    pub use tokio::sync::*;
+
+    /// Tokio's mutex, with a switch point in `lock` so that traces show the call.
+    #[derive(Debug, Default)]
+    pub struct Mutex<T>(tokio::sync::Mutex<T>);
+
+    impl<T> Mutex<T> {
+        /// Creates an unlocked mutex.
+        pub fn new(value: T) -> Self {
+            Self(tokio::sync::Mutex::new(value))
+        }
+
+        /// Waits for the lock.
+        ///
+        /// # Cancel safety
+        ///
+        /// Dropping the future only loses its place in the queue.
+        pub async fn lock(&self) -> MutexGuard<'_, T> {
+            crate::take_time();
+            self.0.lock().await
+        }
+    }
+
+    impl<T> Deref for Mutex<T> {
+        type Target = tokio::sync::Mutex<T>;
+
+        fn deref(&self) -> &Self::Target {
+            &self.0
+        }
+    }
+}
