@@ -17,12 +17,10 @@ use crate::models::{self, panics};
 use crate::plan::Plan;
 use crate::record::Mode;
 use crate::scheduler::{Ending, Request, Rules, Run, Scheduler};
+use crate::tasks;
 
 /// Under adversarial rules, a run with more steps than this is reported as endless.
 pub(crate) const MAX_STEPS: usize = 20_000;
-
-/// The same size as std's. A stack uses memory only as far as it is touched.
-const STACK_SIZE: usize = 2 * 1024 * 1024;
 
 /// The code to explore. It is called once per schedule, and fails by panicking or deadlocking.
 pub type Scenario = Arc<dyn Fn() + Send + Sync>;
@@ -111,7 +109,7 @@ impl Executor {
 
     fn run_in_process<S: Strategy>(&self, strategy: &mut S, limit: Limit) -> Option<Run> {
         let mut config = shuttle::Config::new();
-        config.stack_size = STACK_SIZE;
+        config.stack_size = models::thread::STACK_SIZE;
         config.failure_persistence = FailurePersistence::None;
         config.max_steps =
             if self.rules.is_adversarial { MaxSteps::FailAfter(MAX_STEPS) } else { MaxSteps::None };
@@ -130,6 +128,7 @@ impl Executor {
             }));
             let result = panic::catch_unwind(AssertUnwindSafe(|| {
                 shuttle::Runner::new(SharedBatch(Rc::clone(&batch)), config).run(move || {
+                    tasks::start_watchdog();
                     scenario();
                     models::thread::end_scenario();
                 })
@@ -210,8 +209,7 @@ impl<S: Strategy> shuttle::scheduler::Scheduler for SharedBatch<S> {
         current: Option<TaskId>,
         is_yielding: bool,
     ) -> Option<TaskId> {
-        let mut batch = self.0.borrow_mut();
-        batch.scheduler().next(tasks, current.map(usize::from), is_yielding).map(TaskId::from)
+        self.0.borrow_mut().scheduler().next_task(tasks, current, is_yielding)
     }
 
     fn next_u64(&mut self) -> u64 {

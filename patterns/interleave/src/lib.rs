@@ -3,6 +3,7 @@
 
 mod calls;
 mod check;
+mod encode;
 mod environment;
 mod executor;
 pub mod models;
@@ -19,6 +20,7 @@ mod schedule;
 mod scheduler;
 pub mod search;
 mod source;
+mod tasks;
 pub mod trace;
 
 pub use calls::{Calls, in_turn};

@@ -30,6 +30,7 @@ pub use iter::{Iter, Receives};
 /// Resets the state of the models at the start of a run.
 pub(crate) fn reset(is_adversarial: bool, preempts_unlock: bool) {
     calm::reset();
+    clock::reset();
     locks::reset(preempts_unlock);
     panics::reset();
     thread::reset();

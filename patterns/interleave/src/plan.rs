@@ -7,9 +7,9 @@ use std::error::Error;
 use std::fmt;
 use std::str::FromStr;
 
-use borsh::{BorshDeserialize, BorshSerialize};
+use crate::encode::encode;
 
-#[derive(Clone, Debug, Default, BorshSerialize, BorshDeserialize)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Plan {
     pub(crate) switches: Vec<Switch>,
     /// If this is set, it chooses the threads, and `switches` is empty.
@@ -23,7 +23,7 @@ pub(crate) struct Plan {
 ///
 /// The points are counted per thread, so that a switch keeps its meaning when shrinking removes an
 /// earlier one.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, BorshSerialize, BorshDeserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Switch {
     pub(crate) from: usize,
     pub(crate) nth: usize,
@@ -31,7 +31,7 @@ pub(crate) struct Switch {
 }
 
 /// The parameters of a random schedule.
-#[derive(Clone, Copy, Debug, BorshSerialize, BorshDeserialize)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) struct Seed {
     pub(crate) value: usize,
     /// How many times the running thread drops to the lowest priority.
@@ -39,6 +39,10 @@ pub(crate) struct Seed {
     /// The expected number of choices in the run, over which the demotions are spread.
     pub(crate) choices: usize,
 }
+
+encode!(Plan { switches, random, preempts_unlock });
+encode!(Switch { from, nth, to });
+encode!(Seed { value, demotions, choices });
 
 /// Writes the schedule's ID, such as `0.3.1-1.2.0`.
 impl fmt::Display for Plan {

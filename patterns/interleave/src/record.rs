@@ -8,19 +8,20 @@ use std::cell::{Cell, RefCell};
 use std::fmt::Display;
 use std::thread::panicking;
 
-use borsh::{BorshDeserialize, BorshSerialize};
+use crate::encode::encode;
+use crate::tasks;
 
 /// Return addresses, innermost first.
 pub(crate) type Stack = Vec<usize>;
 
-#[derive(Clone, Debug, BorshSerialize, BorshDeserialize)]
+#[derive(Clone, Debug)]
 pub(crate) struct Entry {
     pub(crate) thread: usize,
     pub(crate) stack: Stack,
     pub(crate) action: Action,
 }
 
-#[derive(Clone, Debug, BorshSerialize, BorshDeserialize)]
+#[derive(Clone, Debug)]
 pub(crate) enum Action {
     /// The thread reaches a switch point, and `next` runs, which may be the same thread.
     Stops {
@@ -40,7 +41,7 @@ pub(crate) enum Action {
 }
 
 /// The state of a thread at a switch point.
-#[derive(Clone, Copy, Debug, PartialEq, BorshSerialize, BorshDeserialize)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum State {
     Runnable,
     /// It is blocked, or has ended.
@@ -49,13 +50,40 @@ pub(crate) enum State {
 }
 
 /// The scheduling decisions that count as a preemption.
-#[derive(Clone, Copy, Debug, BorshSerialize, BorshDeserialize)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) enum Preemption {
     Preempted,
     TimeoutExpires,
     SpuriousWakeup,
     OutOfTurn,
 }
+
+encode!(Entry { thread, stack, action });
+encode!(enum Action {
+    Stops { next: next_thread, state: new_state },
+    Waits,
+    WaitsForLock { 0: lock },
+    Locks { 0: lock },
+    Unlocks { 0: lock },
+    Preemption { 0: kind },
+    Note { 0: text },
+    Panics { 0: message }
+});
+encode!(
+    enum State {
+        Runnable,
+        Blocked,
+        WaitsWithTimeout,
+    }
+);
+encode!(
+    enum Preemption {
+        Preempted,
+        TimeoutExpires,
+        SpuriousWakeup,
+        OutOfTurn,
+    }
+);
 
 /// What an OS thread is doing.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -111,13 +139,13 @@ pub fn note(line: impl Display) {
 /// Records an action of the current thread.
 pub(crate) fn record(action: Action) {
     if is_recording()
-        && let Some(thread) = shuttle::current::try_get_current_task()
+        && let Some(thread) = tasks::current()
     {
         let stack = stack();
         if matches!(action, Action::Waits | Action::WaitsForLock(_)) && panicking() {
             LEFT_STACK.set(stack.clone());
         }
-        LOG.with_borrow_mut(|log| log.push(Entry { thread: thread.into(), stack, action }));
+        LOG.with_borrow_mut(|log| log.push(Entry { thread, stack, action }));
     }
 }
 

@@ -57,23 +57,18 @@ impl Schedule {
             message,
             command: None,
         };
-        schedule.classify();
+        schedule.classify(run.deadlocked);
         Some(schedule)
     }
 
-    /// Works out the kind of failure from the panic that ended the run, and rewords shuttle's messages.
-    fn classify(&mut self) {
+    /// Works out the kind of failure from how the run ended, and rewords shuttle's messages.
+    fn classify(&mut self, deadlocked: Vec<usize>) {
         let is_fatal =
             |entry: &Entry| matches!(&entry.action, Action::Panics(text) if *text == self.message);
-        if let Some(list) = self.message.strip_prefix("deadlock! blocked tasks: ") {
-            // Each element looks like `worker (task worker(7), detached)`.
-            let ids = list.split(" (task ").skip(1).filter_map(|task| {
-                task.split(['(', ')']).skip(1).find_map(|number| number.parse().ok())
-            });
-            let blocked: Vec<usize> = ids.collect();
-            let names: Vec<_> = blocked.iter().map(|thread| &*self.threads[*thread]).collect();
+        if !deadlocked.is_empty() {
+            let names: Vec<_> = deadlocked.iter().map(|thread| &*self.threads[*thread]).collect();
             self.message = format!("deadlock: {} blocked forever", names.join(", "));
-            self.failure = Failure::Deadlock { blocked };
+            self.failure = Failure::Deadlock { blocked: deadlocked };
         } else if self.message.starts_with("exceeded max_steps bound") {
             self.message =
                 format!("no end after {MAX_STEPS} steps: does a loop spin without yielding?");

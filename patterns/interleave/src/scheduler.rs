@@ -1,17 +1,18 @@
 //! Chooses the next thread at every switch point of one run.
 
 use std::collections::BTreeMap;
-use std::hash::{DefaultHasher, Hash, Hasher};
+use std::mem;
 use std::time::{Duration, Instant};
 
-use borsh::{BorshDeserialize, BorshSerialize};
-use shuttle::scheduler::Task;
+use shuttle::scheduler::{Task, TaskId};
 
+use crate::encode::encode;
 use crate::models::turns::{self, Candidates};
 use crate::models::{self, calm, locks};
 use crate::plan::{Plan, Switch};
 use crate::priorities::{Priorities, Rng};
 use crate::record::{self, Action, Entry, Mode, Stack, State};
+use crate::tasks::{self, WATCHDOG};
 
 /// Reading the real clock at every step would slow the search down.
 const STEPS_PER_TIMEOUT_CHECK: usize = 256;
@@ -35,7 +36,7 @@ pub(crate) struct Request {
 }
 
 /// The first steps of a run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, BorshSerialize, BorshDeserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Prefix {
     pub(crate) steps: usize,
     /// A hash of the candidates at all of these steps.
@@ -43,7 +44,7 @@ pub(crate) struct Prefix {
 }
 
 /// A choice that a run could have made instead.
-#[derive(Debug, BorshSerialize, BorshDeserialize)]
+#[derive(Debug)]
 pub(crate) struct Branch {
     pub(crate) prefix: Prefix,
     pub(crate) switch: Switch,
@@ -52,7 +53,7 @@ pub(crate) struct Branch {
 }
 
 /// The result of a run.
-#[derive(Debug, Default, BorshSerialize, BorshDeserialize)]
+#[derive(Debug, Default)]
 pub(crate) struct Run {
     pub(crate) ending: Ending,
     /// The switches that were really taken. This plan repeats the run.
@@ -70,12 +71,14 @@ pub(crate) struct Run {
     pub(crate) branches: Vec<Branch>,
     /// Whether a branch was left out because it exceeds the bound.
     pub(crate) is_bounded: bool,
+    /// The threads that are blocked forever, if the run has failed because of that.
+    pub(crate) deadlocked: Vec<usize>,
     /// The log and the names that threads were given are empty unless the run was recorded.
     pub(crate) log: Vec<Entry>,
     pub(crate) names: BTreeMap<usize, String>,
 }
 
-#[derive(Debug, Default, PartialEq, BorshSerialize, BorshDeserialize)]
+#[derive(Debug, Default, PartialEq)]
 pub(crate) enum Ending {
     #[default]
     Passed,
@@ -85,6 +88,25 @@ pub(crate) enum Ending {
     Diverged(Stack),
 }
 
+encode!(Prefix { steps, fingerprint });
+encode!(Branch { prefix, switch, preemptions });
+encode!(Run {
+    ending,
+    plan,
+    preemptions,
+    choices,
+    threads,
+    is_concurrent,
+    fingerprint,
+    has_tried_lock,
+    branches,
+    is_bounded,
+    deadlocked,
+    log,
+    names
+});
+encode!(enum Ending { Passed, Failed { 0: message }, TimedOut, Diverged { 0: stack } });
+
 #[derive(Debug)]
 pub(crate) struct Scheduler {
     request: Request,
@@ -93,7 +115,8 @@ pub(crate) struct Scheduler {
     step: usize,
     /// How many switch points each thread has reached.
     points: Vec<usize>,
-    hasher: DefaultHasher,
+    /// The buffer that each step fills with its candidates.
+    candidates: Candidates,
     /// The source of the scenario's random numbers, which are the same in every run.
     rng: Rng,
     run: Run,
@@ -112,7 +135,7 @@ impl Scheduler {
             request,
             step: 0,
             points: Vec::new(),
-            hasher: DefaultHasher::new(),
+            candidates: Candidates::default(),
             rng: Rng::default(),
             run: Run { plan: Plan { preempts_unlock, ..Plan::default() }, ..Run::default() },
         }
@@ -121,14 +144,16 @@ impl Scheduler {
     /// Ends the run. `failure` is the message of the panic that ended it.
     pub(crate) fn finish(self, failure: Option<String>) -> Run {
         let mut run = self.run;
+        run.deadlocked = tasks::take_deadlocked();
         if run.ending == Ending::Passed {
             if self.request.prefix.is_some_and(|prefix| self.step < prefix.steps) {
                 run.ending = Ending::Diverged(Stack::new());
+            } else if !run.deadlocked.is_empty() {
+                run.ending = Ending::Failed("deadlock".to_owned());
             } else if let Some(message) = failure {
                 run.ending = Ending::Failed(message);
             }
         }
-        run.fingerprint = self.hasher.finish();
         run.has_tried_lock = locks::preempts_unlock();
         run.log = record::take_log();
         run
@@ -138,35 +163,54 @@ impl Scheduler {
         self.rng.next()
     }
 
-    /// Returns the thread that runs next, or `None` to end the run.
-    pub(crate) fn next(
+    /// Returns the task that runs next, or `None` to end the run. `tasks` are runnable or parked.
+    pub(crate) fn next_task(
         &mut self,
         tasks: &[&Task],
-        current: Option<usize>,
+        current: Option<TaskId>,
         is_yielding: bool,
-    ) -> Option<usize> {
+    ) -> Option<TaskId> {
+        let watchdog = TaskId::from(WATCHDOG);
         self.observe(tasks);
-        if turns::is_over() {
+        if current == Some(watchdog) || turns::is_over() {
             return None;
+        }
+        if current.is_some() && !tasks.iter().any(|task| task.id() == watchdog) {
+            return current; // The main thread is starting the watchdog.
+        }
+        if !tasks::threads(tasks).any(|(_, task)| task.runnable()) {
+            return Some(watchdog);
         }
         self.step += 1;
         if self.is_past_deadline() {
             self.run.ending = Ending::TimedOut;
             return None;
         }
+        let current = current.map(tasks::number);
         if let Some((count, current)) = turns::take_values().zip(current) {
-            return self.choose_value(count, current);
+            return self.choose_value(count, current).map(tasks::id);
         }
-        let mut candidates = turns::candidates(tasks, current, is_yielding);
+        let mut candidates = mem::take(&mut self.candidates);
+        turns::find_candidates(&mut candidates, tasks, current, is_yielding);
         if calm::is_calm() {
             candidates.keep_default();
         }
+        let next = self.choose_thread(&candidates, tasks, current);
+        self.candidates = candidates;
+        next.map(tasks::id)
+    }
+
+    fn choose_thread(
+        &mut self,
+        candidates: &Candidates,
+        tasks: &[&Task],
+        current: Option<usize>,
+    ) -> Option<usize> {
         let Some(current) = current else {
             turns::resume(candidates.threads[0], false);
             return Some(candidates.threads[0]);
         };
-
-        let next = self.choose(&candidates, current)?;
+        let next = self.choose(candidates, current)?;
         let is_preemption = candidates.is_preemption(next);
         if is_preemption {
             self.run.preemptions += 1;
@@ -179,17 +223,18 @@ impl Scheduler {
     }
 
     fn observe(&mut self, tasks: &[&Task]) {
-        self.run.is_concurrent |= tasks.len() > 1 && !calm::is_calm();
-        for task in tasks {
-            let thread = usize::from(task.id());
-            self.run.threads = self.run.threads.max(thread + 1);
-            if record::is_recording()
-                && let Some(name) = task.name()
-            {
-                self.run.names.insert(thread, name);
+        self.run.is_concurrent |= tasks::threads(tasks).nth(1).is_some() && !calm::is_calm();
+        // The tasks are sorted by their IDs.
+        let last = tasks.last().map_or(0, |task| tasks::number(task.id()));
+        if last >= self.run.threads {
+            self.run.threads = last + 1;
+            self.points.resize(self.run.threads, 0);
+        }
+        if record::is_recording() {
+            for (thread, task) in tasks::threads(tasks) {
+                self.run.names.extend(task.name().map(|name| (thread, name)));
             }
         }
-        self.points.resize(self.run.threads, 0);
     }
 
     fn is_past_deadline(&self) -> bool {
@@ -212,8 +257,8 @@ impl Scheduler {
         let nth = self.points[from];
         self.points[from] += 1;
 
-        candidates.threads.hash(&mut self.hasher);
-        let prefix = Prefix { steps: self.step, fingerprint: self.hasher.finish() };
+        self.run.fingerprint = extend_hash(self.run.fingerprint, &candidates.threads);
+        let prefix = Prefix { steps: self.step, fingerprint: self.run.fingerprint };
         match self.request.prefix {
             Some(expected) if self.step < expected.steps => {}
             Some(expected) if self.step == expected.steps => {
@@ -264,6 +309,12 @@ impl Scheduler {
             }
         }
     }
+}
+
+/// Adds a list to a hash in the manner of FNV-1a. Std's hasher is too slow for every step.
+fn extend_hash(hash: u64, threads: &[usize]) -> u64 {
+    let add = |hash: u64, number: &usize| (hash ^ *number as u64).wrapping_mul(0x0100_0000_01B3);
+    threads.iter().fold(add(hash, &usize::MAX), add)
 }
 
 fn record_switch(tasks: &[&Task], current: usize, next: usize, is_preemption: bool) {

@@ -196,6 +196,10 @@ struct Search<'a> {
 impl Search<'_> {
     /// Divides the budget between the two strategies. The error is a run that did not pass.
     fn run(&mut self, threads: usize) -> Result<(), Box<Run>> {
+        // Each phase makes at least one run, which a slow scenario cannot afford.
+        if self.config.limit(self.start, 1.0, usize::MAX).is_reached(0) {
+            return self.run_random(OVERTIME, MIN_RANDOM_SCHEDULES);
+        }
         if threads > FEW_THREADS {
             self.run_random(0.5, usize::MAX)?;
         }

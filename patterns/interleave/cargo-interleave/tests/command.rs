@@ -51,7 +51,7 @@ fn interleave(args: &str) -> Run {
 #[test]
 fn correct_tests_pass_and_say_what_was_checked() {
     let run = interleave("test passes --budget 1");
-    run.assert(0, &["exploring 10 tests of cases, 1 s each", "10 ok, 0 failed, 1 ignored"]);
+    run.assert(0, &["exploring 11 tests of cases, 1 s each", "11 ok, 0 failed, 1 ignored"]);
     run.assert(0, &["passes::two_threads ok all "]);
     run.assert(0, &["compiled with cfg(miri)"]);
     let many_threads = run.stdout.lines().find(|line| line.contains("many_threads")).unwrap();
@@ -103,6 +103,7 @@ fn errors_and_unexpected_panics_fail_a_test() {
 fn tests_with_outside_effects_are_skipped() {
     let run = interleave("test skipped");
     run.assert(0, &["network skipped: it uses the network", "files skipped: it writes files"]);
+    run.assert(0, &["system_call skipped: it blocks in a system call"]);
     assert!(!Path::new(FIXTURE).join("never-written").exists());
 }
 
@@ -114,12 +115,18 @@ fn tests_are_selected_as_in_cargo() {
 }
 
 #[test]
+fn help_and_version_are_printed() {
+    interleave("--help").assert(0, &["Usage: cargo interleave test"]);
+    interleave("--version").assert(0, &[concat!("cargo-interleave ", env!("CARGO_PKG_VERSION"))]);
+}
+
+#[test]
 fn replaying_an_unknown_test_is_an_error() {
     interleave("replay cases::missing default").assert(1, &["there is no test `cases::missing`"]);
 }
 
 fn with_tokio(args: &str) -> Run {
-    interleave(&format!("test --manifest-path ../tokio-fixture/Cargo.toml {args}"))
+    interleave(&format!("test --manifest-path ../tokio-fixture/Cargo.toml --locked {args}"))
 }
 
 #[test]

@@ -1,14 +1,16 @@
 //! The simulated clock. It jumps to the next deadline when all threads are waiting.
 
+use std::cell::RefCell;
 use std::mem;
 use std::ops::{Add, AddAssign, Sub, SubAssign};
-use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, LazyLock};
 use std::task::{Wake, Waker};
 use std::time::Duration;
 
 use shuttle::current::context_switches;
 
 use super::turns;
+use crate::tasks;
 
 /// The time at the start of a scenario. It is not zero, because some code subtracts from `now()`.
 const START: Duration = Duration::from_secs(1 << 25);
@@ -24,22 +26,22 @@ struct Clock {
     readings: u64,
 }
 
-shuttle::lazy_static! {
-    // This is std's mutex, so reading the clock is not a switch point.
-    static ref CLOCK: Mutex<Clock> = Mutex::new(Clock { now: START, ..Clock::default() });
+thread_local! {
+    /// All threads of a scenario run on one OS thread, so they share this clock.
+    static CLOCK: RefCell<Clock> = RefCell::default();
 }
 
-fn clock() -> MutexGuard<'static, Clock> {
-    CLOCK.lock().unwrap_or_else(PoisonError::into_inner)
+pub(super) fn reset() {
+    CLOCK.set(Clock { now: START, ..Clock::default() });
 }
 
 /// Advances the clock, and wakes the threads and tasks whose deadlines have come.
 pub fn advance(by: Duration) {
-    let mut clock = clock();
-    clock.now += by;
-    let now = clock.now;
-    let due: Vec<_> = clock.timers.extract_if(.., |(deadline, _)| *deadline <= now).collect();
-    drop(clock);
+    let now = CLOCK.with_borrow(|clock| clock.now + by);
+    let due: Vec<_> = CLOCK.with_borrow_mut(|clock| {
+        clock.now = now;
+        clock.timers.extract_if(.., |(deadline, _)| *deadline <= now).collect()
+    });
     turns::expire(now);
     for (_, waker) in due {
         waker.wake();
@@ -49,11 +51,11 @@ pub fn advance(by: Duration) {
 /// Makes the timeouts of `parking_lot`'s `Condvar` expire only through [`advance`], for the rest of
 /// the run. This keeps a thread that wakes periodically from multiplying the schedules.
 pub fn pause() {
-    clock().is_paused = true;
+    CLOCK.with_borrow_mut(|clock| clock.is_paused = true);
 }
 
 pub(super) fn is_paused() -> bool {
-    clock().is_paused
+    CLOCK.with_borrow(|clock| clock.is_paused)
 }
 
 /// Blocks until `is_done` returns true or the deadline has come, and returns whether it is done.
@@ -63,7 +65,7 @@ pub(super) fn is_paused() -> bool {
 pub(crate) fn wait_until(deadline: Instant, mut is_done: impl FnMut() -> bool) -> bool {
     let mut done = is_done();
     while !done && Instant::now() < deadline {
-        let may_advance = turns::wait(Some(deadline.time));
+        let may_advance = turns::wait(Some(deadline.time), deadline - Instant::now());
         done = is_done();
         if !done && may_advance {
             advance_towards(deadline);
@@ -78,16 +80,16 @@ pub(crate) fn wait_until(deadline: Instant, mut is_done: impl FnMut() -> bool) -
 /// It does so at most once per step. A task may poll several timers in one step, and has to notice
 /// the first before the second expires.
 pub(super) fn advance_towards(limit: Instant) {
-    let mut clock = clock();
     let step = context_switches();
-    let previous_step = mem::replace(&mut clock.advanced_in, step);
+    let previous_step = CLOCK.with_borrow_mut(|clock| mem::replace(&mut clock.advanced_in, step));
     if previous_step == step {
         return;
     }
-    let deadlines = clock.timers.iter().map(|(deadline, _)| *deadline);
-    let next = deadlines.chain(turns::next_deadline()).fold(limit.time, Duration::min);
-    let by = next.saturating_sub(clock.now);
-    drop(clock);
+    let by = CLOCK.with_borrow(|clock| {
+        let deadlines = clock.timers.iter().map(|(deadline, _)| *deadline);
+        let next = deadlines.chain(turns::next_deadline()).fold(limit.time, Duration::min);
+        next.saturating_sub(clock.now)
+    });
     advance(by);
 }
 
@@ -120,14 +122,15 @@ impl Instant {
     /// Returns the current time. Outside a scenario it follows the real clock.
     pub fn now() -> Self {
         static FIRST_CALL: LazyLock<std::time::Instant> = LazyLock::new(std::time::Instant::now);
-        if shuttle::current::try_get_current_task().is_none() {
+        if tasks::current().is_none() {
             return Self { time: START + FIRST_CALL.elapsed(), reading: 0 };
         }
-        let mut clock = clock();
-        if !turns::is_adversarial() {
-            clock.readings += 1;
-        }
-        Self { time: clock.now, reading: clock.readings }
+        CLOCK.with_borrow_mut(|clock| {
+            if !turns::is_adversarial() {
+                clock.readings += 1;
+            }
+            Self { time: clock.now, reading: clock.readings }
+        })
     }
 
     /// Returns the time that has passed since this instant.
@@ -162,12 +165,13 @@ impl Instant {
 
     /// Returns whether this instant has come. If not, `waker` is woken when it does.
     pub(super) fn is_due_or(self, waker: Waker) -> bool {
-        let mut clock = clock();
-        let is_due = self.time <= clock.now;
-        if !is_due {
-            clock.timers.push((self.time, waker));
-        }
-        is_due
+        CLOCK.with_borrow_mut(|clock| {
+            let is_due = self.time <= clock.now;
+            if !is_due {
+                clock.timers.push((self.time, waker));
+            }
+            is_due
+        })
     }
 }
 

@@ -13,6 +13,7 @@ use super::sync::WaitTimeoutResult;
 use super::thread::idle;
 use super::turns;
 use crate::record::{Action, record};
+use crate::tasks;
 
 /// The checker's [`std::sync::Condvar`]. `notify_one` prefers a thread that waits without a timeout.
 #[derive(Debug, Default)]
@@ -75,7 +76,7 @@ impl Condvar {
     ) -> LockResult<(MutexGuard<'a, T>, WaitTimeoutResult)> {
         let deadline = Instant::now() + timeout;
         let mutex = guard.mutex;
-        let me = usize::from(shuttle::current::me());
+        let me = tasks::me();
         self.timed().push(me);
         guard.unlock();
         let was_woken = idle(|| wait_until(deadline, || !self.timed().contains(&me)));

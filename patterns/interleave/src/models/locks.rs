@@ -14,6 +14,7 @@ use super::calm::calm;
 use super::panics::panicking;
 use super::turns::switch_point;
 use crate::record::{Action, record};
+use crate::tasks::assert_in_scenario;
 
 thread_local! {
     /// Whether there is also a switch point before an unlock. Only `try_lock` can observe it, so the
@@ -70,6 +71,7 @@ impl<T: ?Sized> Mutex<T> {
     ///
     /// Fails if the mutex is poisoned.
     pub fn lock(&self) -> LockResult<MutexGuard<'_, T>> {
+        assert_in_scenario();
         record(Action::WaitsForLock(self.address()));
         self.guard(self.inner.lock().unwrap_or_else(PoisonError::into_inner))
     }

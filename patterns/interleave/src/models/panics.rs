@@ -7,6 +7,7 @@ use std::sync::Once;
 
 use crate::environment;
 use crate::record::{self, Action, Mode};
+use crate::tasks;
 
 /// The messages of the panics with which std aborts the process.
 const ABORTS: [&str; 2] =
@@ -39,7 +40,7 @@ pub fn threads_may_panic() {
 
 /// Returns whether the current thread is unwinding, as [`std::thread::panicking`] does.
 pub fn panicking() -> bool {
-    std::thread::panicking() && UNWINDING.with_borrow(|threads| threads.contains(&current_thread()))
+    std::thread::panicking() && UNWINDING.with_borrow(|threads| threads.contains(&tasks::current()))
 }
 
 /// Calls `body` as [`std::panic::catch_unwind`] does.
@@ -50,7 +51,7 @@ pub fn panicking() -> bool {
 pub fn catch_unwind<F: FnOnce() -> R + UnwindSafe, R>(body: F) -> std::thread::Result<R> {
     panic::catch_unwind(body).inspect_err(|_| {
         UNWINDING.with_borrow_mut(|threads| {
-            if let Some(index) = threads.iter().position(|thread| *thread == current_thread()) {
+            if let Some(index) = threads.iter().position(|thread| *thread == tasks::current()) {
                 threads.remove(index);
             }
         });
@@ -101,12 +102,8 @@ pub(crate) fn message_of(payload: &(dyn Any + Send)) -> String {
     text.unwrap_or("a panic whose payload is not text").to_owned()
 }
 
-fn current_thread() -> Option<usize> {
-    shuttle::current::try_get_current_task().map(usize::from)
-}
-
 fn start_unwinding() {
-    UNWINDING.with_borrow_mut(|threads| threads.push(current_thread()));
+    UNWINDING.with_borrow_mut(|threads| threads.push(tasks::current()));
 }
 
 fn remember(message: String) {

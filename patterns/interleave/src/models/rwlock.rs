@@ -14,6 +14,7 @@ use shuttle::future::batch_semaphore::{BatchSemaphore, Fairness};
 
 use super::panics::panicking;
 use crate::record::{Action, record};
+use crate::tasks::assert_in_scenario;
 
 /// A reader takes one permit, and a writer takes all of them.
 const ALL_PERMITS: usize = 1 << 24;
@@ -132,6 +133,7 @@ impl<T: ?Sized> RwLock<T> {
     }
 
     fn acquire(&self, count: usize) {
+        assert_in_scenario();
         record(Action::WaitsForLock(address(&self.permits)));
         // The semaphore is closed only while a run is being torn down.
         _ = self.permits.acquire_blocking(count);

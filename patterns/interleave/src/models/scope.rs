@@ -47,7 +47,7 @@ impl<'scope> Scope<'scope, '_> {
         F: FnOnce() -> T + Send + 'scope,
         T: Send + 'scope,
     {
-        Builder::new().spawn_scoped(self, body).expect("the checker's threads always start")
+        Builder::new().spawn_scoped(self, body).expect("the stack has the default size")
     }
 }
 
@@ -78,7 +78,8 @@ impl Builder {
         // dropped what it borrows, and it returns without letting another thread run.
         let run: Box<dyn FnOnce() + Send> = unsafe { mem::transmute(run) };
         scope.running.fetch_add(1, Relaxed);
-        Ok(ScopedJoinHandle { handle: self.spawn(run)?, result, panicked: &scope.panicked })
+        let handle = self.spawn(run).inspect_err(|_| _ = scope.running.fetch_sub(1, Relaxed))?;
+        Ok(ScopedJoinHandle { handle, result, panicked: &scope.panicked })
     }
 }
 

@@ -15,6 +15,7 @@ pub use super::locks::MutexGuard;
 pub use super::rwlock::{RwLockReadGuard, RwLockWriteGuard};
 use super::thread::idle;
 use super::{locks, rwlock, turns};
+use crate::tasks;
 
 /// A mutex without poisoning.
 #[derive(Debug, Default)]
@@ -148,7 +149,7 @@ impl Waiter {
     fn wake(&self) {
         match self {
             Self::Parked(thread) => thread.unpark(),
-            Self::Timed(id) => turns::wake(usize::from(*id)),
+            Self::Timed(id) => turns::wake(tasks::number(*id)),
         }
     }
 }

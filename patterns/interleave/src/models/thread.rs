@@ -20,6 +20,13 @@ use super::clock::{Instant, wait_until};
 use super::panics;
 use super::turns::{self, end_run, switch_point, until_others_wait};
 use crate::record::{Action, record};
+use crate::tasks::{self, me};
+
+/// The same size as std's. A stack uses memory only as far as it is touched.
+pub(crate) const STACK_SIZE: usize = 2 * 1024 * 1024;
+
+/// One terabyte. Tests ask for more than this to make `spawn` fail.
+const MAX_STACK_SIZE: u64 = 1 << 40;
 
 thread_local! {
     /// The threads that were unparked and have not noticed yet.
@@ -41,16 +48,13 @@ pub(super) fn reset() {
 /// Under adversarial rules the other threads run on. Those that end up waiting for work are left
 /// there, but one that waits for a lock is a deadlock. Otherwise the run ends as a process would.
 pub(crate) fn end_scenario() {
-    if THREADS.get() > 0 && turns::is_adversarial() {
+    // The threads share std's count of panics, so one that is unwinding must not be left behind.
+    if THREADS.get() > 0 && (turns::is_adversarial() || std::thread::panicking()) {
         until_others_wait();
     }
     if THREADS.get() > 0 && (THREADS.get() == IDLE.get() || !turns::is_adversarial()) {
         end_run();
     }
-}
-
-fn me() -> usize {
-    shuttle::current::me().into()
 }
 
 /// Counts the current thread as waiting for work while it calls `wait`.
@@ -85,7 +89,7 @@ impl Thread {
     /// Makes the thread's current or next `park` return.
     pub fn unpark(&self) {
         self.0.unpark();
-        let task = self.id().into();
+        let task = tasks::number(self.id());
         UNPARKED.with_borrow_mut(|unparked| unparked.push(task));
         turns::wake(task);
     }
@@ -176,12 +180,15 @@ where
     F: FnOnce() -> T + Send + 'static,
     T: Send + 'static,
 {
-    Builder::new().spawn(body).expect("spawning never fails")
+    Builder::new().spawn(body).expect("the stack has the default size")
 }
 
 /// The checker's [`std::thread::Builder`].
 #[derive(Debug, Default)]
-pub struct Builder(shuttle::thread::Builder);
+pub struct Builder {
+    name: Option<String>,
+    stack_size: usize,
+}
 
 impl Builder {
     /// Creates a builder for a thread without a name.
@@ -192,29 +199,32 @@ impl Builder {
     /// Sets the thread's name, which traces show.
     #[must_use]
     pub fn name(self, name: String) -> Self {
-        Self(self.0.name(name))
+        Self { name: Some(name), ..self }
     }
 
-    /// Does nothing, because all stacks have the same size.
+    /// Asks for a larger stack. A thread gets at least std's default, because the checker's own
+    /// functions run on its stack too.
     #[must_use]
-    pub fn stack_size(self, _: usize) -> Self {
-        self
+    pub fn stack_size(self, stack_size: usize) -> Self {
+        Self { stack_size, ..self }
     }
 
     /// Starts the thread.
     ///
     /// # Errors
     ///
-    /// Never fails.
+    /// Fails if the stack is larger than any system could provide.
     #[track_caller]
     pub fn spawn<F, T>(self, body: F) -> io::Result<JoinHandle<T>>
     where
         F: FnOnce() -> T + Send + 'static,
         T: Send + 'static,
     {
+        tasks::assert_in_scenario();
+        let builder = self.configure()?;
         let has_ended = Arc::new(AtomicBool::new(false));
         let ends = Arc::clone(&has_ended);
-        let handle = self.0.spawn(move || {
+        let handle = builder.spawn(move || {
             let result = catch_panic(body);
             ends.store(true, Relaxed);
             THREADS.set(THREADS.get() - 1);
@@ -223,5 +233,16 @@ impl Builder {
         THREADS.set(THREADS.get() + 1);
         let thread = Thread(handle.thread().clone());
         Ok(JoinHandle { handle, thread, has_ended })
+    }
+
+    fn configure(self) -> io::Result<shuttle::thread::Builder> {
+        if self.stack_size as u64 > MAX_STACK_SIZE {
+            return Err(io::ErrorKind::WouldBlock.into()); // This is what std reports on Linux.
+        }
+        let builder = shuttle::thread::Builder::new().stack_size(self.stack_size.max(STACK_SIZE));
+        Ok(match self.name {
+            Some(name) => builder.name(name),
+            None => builder,
+        })
     }
 }

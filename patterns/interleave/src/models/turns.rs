@@ -9,10 +9,11 @@ use std::time::Duration;
 use shuttle::scheduler::Task;
 
 use crate::record::{Action, Preemption, State, record};
+use crate::tasks;
 
-/// A waiter is released once other threads have been busy for this long, in the units of
-/// [`Turns::busy_time`]. They may be spinning until it does something.
-const MAX_BUSY_TIME: u32 = 100_000;
+/// A waiter is released once other threads have been busy for this many microseconds, because they
+/// may be spinning until it does something. [`Turns::busy_time`] says what a step counts for.
+const MAX_BUSY_TIME: u128 = 100_000;
 
 /// Unless the rules are adversarial, a thread yields after this number of consecutive steps.
 const TIME_SLICE: usize = 500;
@@ -24,7 +25,8 @@ struct Waiter {
     deadline: Option<Duration>,
     /// Whether another thread has run since this one last checked its condition.
     is_stale: bool,
-    busy_time: u32,
+    /// For how many more microseconds the other threads may be busy.
+    busy_time_left: u128,
 }
 
 /// The order in which waiters are resumed when no other thread can run.
@@ -63,7 +65,7 @@ struct Turns {
     step: usize,
     /// Indexed by thread.
     threads: Vec<Turn>,
-    /// The threads that can run in this step without time passing early.
+    /// The threads that can run in this step without time passing early, in ascending order.
     ready: Vec<usize>,
     /// The oldest comes first.
     waiters: Vec<Waiter>,
@@ -82,6 +84,7 @@ thread_local! {
 }
 
 /// The threads that may run next.
+#[derive(Debug, Default)]
 pub(crate) struct Candidates {
     /// The first is the default. The free choices come before the preemptions, and the ready threads
     /// before those that need a spurious wakeup or an early timeout.
@@ -138,7 +141,7 @@ impl Candidates {
 /// });
 /// ```
 pub fn until_others_wait() {
-    wait(None);
+    wait(None, Duration::ZERO);
     stop_checking();
 }
 
@@ -154,9 +157,9 @@ pub(crate) fn switch_point() {
 #[cfg(feature = "command")]
 pub(crate) fn set_preemptible(is_preemptible: bool) -> bool {
     // The tasks of a run that was ended early are dropped outside of any thread.
-    let Some(thread) = shuttle::current::try_get_current_task() else { return true };
+    let Some(thread) = tasks::current() else { return true };
     TURNS.with_borrow_mut(|turns| {
-        let turn = &mut turns.threads[usize::from(thread)];
+        let turn = &mut turns.threads[thread];
         !std::mem::replace(&mut turn.is_protected, !is_preemptible)
     })
 }
@@ -180,11 +183,16 @@ pub(crate) fn set_chosen_value(value: usize) {
 
 /// Holds the current thread back, and returns whether it may now advance the clock. It may not if it
 /// was woken, or if another waiter has yet to check whether it was.
-pub(super) fn wait(deadline: Option<Duration>) -> bool {
-    let thread = usize::from(shuttle::current::me());
+///
+/// Tests that were written for real threads expect a long timeout to outlast a lot of work, so busy
+/// threads must use up `time_left` too.
+pub(super) fn wait(deadline: Option<Duration>, time_left: Duration) -> bool {
+    let thread = tasks::me();
     TURNS.with_borrow_mut(|turns| {
         turns.threads[thread].only_checks = false;
-        turns.waiters.push(Waiter { thread, deadline, is_stale: false, busy_time: 0 });
+        let time_left = if turns.is_adversarial { 0 } else { time_left.as_micros() };
+        let busy_time_left = MAX_BUSY_TIME.max(time_left);
+        turns.waiters.push(Waiter { thread, deadline, is_stale: false, busy_time_left });
     });
     switch_point();
     TURNS.with_borrow(|turns| !turns.threads[thread].only_checks)
@@ -234,50 +242,60 @@ pub(crate) fn is_over() -> bool {
     TURNS.with_borrow(|turns| turns.is_over)
 }
 
-/// Starts a step. `tasks` are the threads that are runnable or parked.
-pub(crate) fn candidates(tasks: &[&Task], current: Option<usize>, is_yielding: bool) -> Candidates {
+/// Starts a step, and overwrites `candidates`. `tasks` are those that are runnable or parked.
+pub(crate) fn find_candidates(
+    candidates: &mut Candidates,
+    tasks: &[&Task],
+    current: Option<usize>,
+    is_yielding: bool,
+) {
     TURNS.with_borrow_mut(|turns| {
         turns.step += 1;
         turns.slice += 1;
-        let ids = tasks.iter().map(|task| usize::from(task.id()));
-        let count = ids.clone().max().map_or(0, |last| last + 1);
-        turns.threads.resize(turns.threads.len().max(count), Turn::default());
         turns.ready.clear();
-        let runnable = tasks.iter().filter(|task| task.runnable());
-        turns.ready.extend(runnable.map(|task| usize::from(task.id())));
+        for (thread, task) in tasks::threads(tasks) {
+            if thread >= turns.threads.len() {
+                turns.threads.resize(thread + 1, Turn::default());
+            }
+            if task.runnable() {
+                turns.ready.push(thread);
+            }
+        }
 
         // Shuttle also reports a yield for a thread that parks.
         let can_continue = current.is_some_and(|current| turns.ready.contains(&current));
         let is_slice_over = !turns.is_adversarial && turns.slice > TIME_SLICE;
-        let is_yielding = can_continue && (is_yielding || is_slice_over);
-        if is_yielding {
+        candidates.is_yielding = can_continue && (is_yielding || is_slice_over);
+        if candidates.is_yielding {
             turns.slice = 0;
         }
-        turns.release_overdue_waiters(is_yielding);
+        turns.release_overdue_waiters(candidates.is_yielding);
         turns.hold_back_waiters();
 
-        let mut threads = turns.free_choices(current, is_yielding);
-        let free = threads.len();
+        let Candidates { threads, free, ready, is_yielding, .. } = candidates;
+        threads.clear();
+        turns.add_free_choices(threads, current, *is_yielding);
+        *free = threads.len();
+        *ready = threads.len();
         if current
-            .is_some_and(|current| threads == [current] && turns.threads[current].is_protected)
+            .is_some_and(|current| *threads == [current] && turns.threads[current].is_protected)
         {
-            return Candidates { threads, free, ready: free, is_yielding, are_values: false };
+            return;
         }
         for thread in &turns.ready {
-            if !threads[..free].contains(thread) {
+            if threads[..*free].binary_search(thread).is_err() {
                 threads.push(*thread);
             }
         }
-        let ready = threads.len();
+        *ready = threads.len();
         if turns.is_adversarial {
             let can_wake_early = |thread: &usize| {
                 !turns.ready.contains(thread)
                     && turns.waiter(*thread).is_none_or(|waiter| waiter.deadline.is_some())
             };
-            threads.extend(ids.filter(can_wake_early));
+            threads.extend(tasks::threads(tasks).map(|(thread, _)| thread).filter(can_wake_early));
         }
-        Candidates { threads, free, ready, is_yielding, are_values: false }
-    })
+    });
 }
 
 /// Ends a step, with the thread that was chosen.
@@ -320,7 +338,7 @@ pub(crate) fn state(tasks: &[&Task], thread: usize) -> State {
         |turns: &Turns| turns.waiter(thread).is_some_and(|waiter| waiter.deadline.is_some());
     if TURNS.with_borrow(has_deadline) {
         State::WaitsWithTimeout
-    } else if tasks.iter().any(|task| usize::from(task.id()) == thread && task.runnable()) {
+    } else if tasks.iter().any(|task| task.id() == tasks::id(thread) && task.runnable()) {
         State::Runnable
     } else {
         State::Blocked
@@ -341,7 +359,7 @@ impl Turns {
 
     /// Returns how long a step keeps the waiters waiting. Adversarial rules release them after eight
     /// yields. Otherwise it takes much longer, because tests expect a sleep to outlast a lot of work.
-    fn busy_time(&self, is_yielding: bool) -> u32 {
+    fn busy_time(&self, is_yielding: bool) -> u128 {
         match (self.is_adversarial, is_yielding) {
             (true, true) => MAX_BUSY_TIME / 8,
             (true, false) => 0,
@@ -353,9 +371,9 @@ impl Turns {
     fn release_overdue_waiters(&mut self, is_yielding: bool) {
         let busy_time = self.busy_time(is_yielding);
         for waiter in &mut self.waiters {
-            waiter.busy_time += busy_time;
+            waiter.busy_time_left = waiter.busy_time_left.saturating_sub(busy_time);
         }
-        self.waiters.retain(|waiter| waiter.busy_time < MAX_BUSY_TIME);
+        self.waiters.retain(|waiter| waiter.busy_time_left > 0);
     }
 
     /// Removes the waiters from `ready`. If that leaves no thread, the next waiter stays, together
@@ -374,19 +392,26 @@ impl Turns {
         }
     }
 
-    /// Returns the choices that are not a preemption: the current thread if it can continue, or else
+    /// Adds the choices that are not a preemption: the current thread if it can continue, or else
     /// all ready threads except those that have yielded to one that has not run since.
-    fn free_choices(&mut self, current: Option<usize>, is_yielding: bool) -> Vec<usize> {
+    fn add_free_choices(
+        &mut self,
+        choices: &mut Vec<usize>,
+        current: Option<usize>,
+        is_yielding: bool,
+    ) {
         if let Some(current) = current.filter(|current| self.ready.contains(current)) {
             if !is_yielding {
-                return vec![current];
+                choices.push(current);
+                return;
             }
             self.threads[current].yielded = self.step;
         }
         let is_its_turn = |thread: &usize| {
             let yielded = self.threads[*thread].yielded;
-            self.ready.iter().all(|other| other == thread || self.threads[*other].ran >= yielded)
+            let has_run = |other: &usize| other == thread || self.threads[*other].ran >= yielded;
+            yielded == 0 || self.ready.iter().all(has_run)
         };
-        self.ready.iter().copied().filter(is_its_turn).collect()
+        choices.extend(self.ready.iter().copied().filter(is_its_turn));
     }
 }

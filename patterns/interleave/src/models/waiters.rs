@@ -10,10 +10,11 @@ use shuttle::future::block_on;
 use super::clock::{Instant, wait_until};
 use super::turns::{self, switch_point};
 use crate::record::{Action, record};
+use crate::tasks;
 
 /// Lets other threads run. Outside a scenario it does nothing.
 pub(crate) fn step() {
-    if shuttle::current::try_get_current_task().is_some() {
+    if tasks::current().is_some() {
         switch_point();
     }
 }
@@ -49,7 +50,7 @@ impl Waiters {
         mut attempt: impl FnMut() -> Option<T>,
     ) -> Option<T> {
         let Some(deadline) = deadline else { return Some(self.wait(attempt)) };
-        let waker = Waker::from(Arc::new(TimedWaiter(shuttle::current::me().into())));
+        let waker = Waker::from(Arc::new(TimedWaiter(tasks::me())));
         let mut result = None;
         record(Action::Waits);
         wait_until(deadline, || {

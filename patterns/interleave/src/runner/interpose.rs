@@ -13,6 +13,7 @@ use std::{mem, ptr};
 
 use super::skip;
 use crate::models::clock::Instant;
+use crate::tasks;
 
 type Pointer = *mut c_void;
 
@@ -32,7 +33,7 @@ pub(super) fn reset() {
 }
 
 fn is_in_test() -> bool {
-    START.get().is_some() && shuttle::current::try_get_current_task().is_some()
+    START.get().is_some() && tasks::current().is_some()
 }
 
 /// Calls the function that ours hides. It must be given its real signature.

@@ -1,8 +1,8 @@
 //! Child processes, and the report that one of them sends to `cargo interleave`.
 #![allow(unsafe_code, reason = "std has no fork")]
 
-use std::fs::File;
-use std::io::{self, Read as _, Write as _};
+use std::fs::{self, File};
+use std::io::{self, PipeReader, Read as _, Write as _};
 use std::os::fd::{AsFd as _, AsRawFd as _};
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::ExitStatus;
@@ -12,6 +12,9 @@ use crate::search::Config;
 
 /// The exit code of a process that has sent the report. Its parent then exits too.
 const REPORTED: i32 = 77;
+
+/// A child that has used no CPU time for this many milliseconds is blocked.
+const IDLE_MILLISECONDS: i32 = 500;
 
 struct Settings {
     /// The original stderr.
@@ -62,6 +65,11 @@ pub(super) fn in_child(work: &mut dyn FnMut() -> Vec<u8>) -> Result<Vec<u8>, Str
     }
 
     drop(writer);
+    if blocks(child, &reader) {
+        // SAFETY: `kill` has no preconditions. The child has not been waited for, so the ID is its own.
+        unsafe { libc::kill(child, libc::SIGKILL) };
+        super::skip("it blocks in a system call, as async-std and smol do to wait for I/O");
+    }
     let mut result = Vec::new();
     reader.read_to_end(&mut result).expect("the pipe can be read");
     let mut status = 0;
@@ -80,6 +88,24 @@ pub(super) fn in_child(work: &mut dyn FnMut() -> Vec<u8>) -> Result<Vec<u8>, Str
         Some(_) if status.success() => Ok(result),
         _ => Err(format!("the process ended ({status})")),
     }
+}
+
+/// Waits until the child sends its result or ends, and returns true if it blocks instead.
+///
+/// Crates such as rustix call the kernel without the C library, so `interpose` does not see them.
+/// But the checker never waits, so a child whose CPU times have stopped changing is in such a call.
+fn blocks(child: libc::pid_t, reader: &PipeReader) -> bool {
+    let mut pipe = libc::pollfd { fd: reader.as_raw_fd(), events: libc::POLLIN, revents: 0 };
+    let mut previous = None;
+    // SAFETY: the pointer is valid for one element.
+    while unsafe { libc::poll(&raw mut pipe, 1, IDLE_MILLISECONDS) } == 0 {
+        let statistics = fs::read(format!("/proc/{child}/stat")).ok();
+        if statistics.is_some() && statistics == previous {
+            return true;
+        }
+        previous = statistics;
+    }
+    false
 }
 
 /// Exits without running the handlers that belong to the parent process.

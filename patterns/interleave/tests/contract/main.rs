@@ -212,6 +212,18 @@ fn a_panic_outside_a_scenario_is_still_printed() {
 }
 
 #[test]
+fn a_deadlock_does_not_mention_shuttle() {
+    if is_child() {
+        holds(0, thread::park);
+    }
+    let output =
+        run_in_child("a_deadlock_does_not_mention_shuttle", "RUST_BACKTRACE", "0").unwrap_err();
+    assert!(output.contains("deadlock: main blocked forever"), "{output}");
+    let output = output.replace("a_deadlock_does_not_mention_shuttle", "");
+    assert!(!output.to_lowercase().contains("shuttle"), "{output}");
+}
+
+#[test]
 fn an_abort_prints_the_panics_that_caused_it() {
     struct Panics;
     impl Drop for Panics {

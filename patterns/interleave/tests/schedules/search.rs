@@ -115,6 +115,45 @@ fn only_adversarial_rules_let_a_timeout_expire_early() {
 }
 
 #[test]
+fn a_long_timeout_outlasts_a_busy_thread() {
+    let scenario: Scenario = Arc::new(|| {
+        let (sender, receiver) = mpsc::channel();
+        thread::spawn(move || {
+            let counter = AtomicU32::new(0);
+            (0..150_000).for_each(|_| atomically(&counter));
+            sender.send(())
+        });
+        receiver.recv_timeout(Duration::from_secs(30)).unwrap();
+    });
+    let outcome = explore(&Config { budget: Duration::ZERO, ..generous() }, &scenario);
+    assert!(matches!(outcome, Outcome::Random { .. }), "{outcome:?}");
+}
+
+#[test]
+fn a_test_may_end_while_threads_are_unwinding() {
+    struct Counts(Arc<AtomicU32>);
+    impl Drop for Counts {
+        fn drop(&mut self) {
+            atomically(&self.0);
+        }
+    }
+    let scenario: Scenario = Arc::new(|| {
+        interleave::threads_may_panic();
+        let counter = Arc::new(AtomicU32::new(0));
+        for _ in 0..2 {
+            let counts = Counts(Arc::clone(&counter));
+            thread::spawn(move || {
+                let _counts = counts;
+                panic!("on purpose");
+            });
+        }
+        atomically(&counter);
+    });
+    let outcome = explore(&generous(), &scenario);
+    assert!(matches!(outcome, Outcome::Exhaustive { .. }), "{outcome:?}");
+}
+
+#[test]
 fn a_thread_that_spins_without_yielding_is_descheduled_and_left_behind() {
     let scenario: Scenario = Arc::new(|| {
         let has_started = Arc::new(AtomicBool::new(false));

@@ -20,6 +20,12 @@ fn a_panic_ends_only_its_thread_if_that_is_allowed() {
     });
 }
 
+#[test]
+#[should_panic(expected = "put this code in `interleave::holds`")]
+fn a_lock_outside_a_scenario_says_what_to_do() {
+    drop(Mutex::new(()).lock());
+}
+
 /// One thread joins another while it is unwinding. The other must not appear to be panicking.
 #[test]
 fn a_mutex_is_poisoned_only_by_the_thread_that_holds_it() {
