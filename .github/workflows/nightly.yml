@@ -7,14 +7,23 @@ on:
 permissions:
   contents: read
 jobs:
+  list:
+    runs-on: ubuntu-latest
+    outputs:
+      parts: ${{ steps.list.outputs.parts }}
+    steps:
+      - uses: actions/checkout@v5
+      - id: list
+        run: echo "parts=$(bash .ci/nightly --list | jq -Rnc '[inputs]')" >>"$GITHUB_OUTPUT"
   nightly:
+    needs: list
     runs-on: ubuntu-latest
     container: rust:1.95
     timeout-minutes: 180
     strategy:
       fail-fast: false
       matrix:
-        part: [stress, cancel-crates, cancel, race-crates]
+        part: ${{ fromJSON(needs.list.outputs.parts) }}
     steps:
       - uses: actions/checkout@v5
       - run: rustup component add clippy rustfmt

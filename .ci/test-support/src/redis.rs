@@ -52,9 +52,15 @@ impl Redis {
     /// Runs a command without TLS as soon as the server is up, and returns the reply.
     pub async fn command(&mut self, arguments: &[&str]) -> String {
         self.server.wait_until_listening().await;
-        let mut client = Command::new("redis-cli");
-        client.args(["-e", "-p", &self.server.port.to_string()]).args(arguments);
-        run(client).await.unwrap()
+        let mut reply = Err(String::new());
+        wait_until("Redis has loaded its data", async || {
+            let mut client = Command::new("redis-cli");
+            client.args(["-e", "-p", &self.server.port.to_string()]).args(arguments);
+            reply = run(client).await;
+            !reply.as_ref().is_err_and(|error| error.starts_with("LOADING"))
+        })
+        .await;
+        reply.unwrap()
     }
 
     /// Kills the server with `SIGKILL`, and starts a new, empty one.
@@ -128,6 +134,16 @@ impl ReplicatedRedis {
         self.promote_replica().await;
         self.replica.crash_and_restart();
         self.replica.follow(&mut self.primary).await;
+    }
+
+    /// Injects one of the faults that can hit Redis, at random.
+    pub async fn inject_fault(&mut self) {
+        match fastrand::u32(..4) {
+            0 => self.switch_over().await,
+            1 => self.fail_over().await,
+            2 => self.hang_connections(),
+            _ => self.primary.crash_and_restart(),
+        }
     }
 
     /// Stops forwarding on all open connections, without closing them. New connections work.

@@ -171,6 +171,7 @@ impl Owner {
                         Reply::Yes(tx) => self.on_yes_vote(tx, from),
                         Reply::No(tx, why) => self.abort(tx, AbortReason::NoVote(from, why)),
                         Reply::Ack(tx) => self.on_ack(tx, from),
+                        Reply::InDoubt(tx) => self.on_inquiry(tx, from),
                     }
                 }
             }
@@ -187,6 +188,12 @@ impl Owner {
             Action::Reply(outcome) => {
                 self.dispatcher.send_outcome(tx, outcome, &BTreeSet::from([from]));
             }
+        }
+    }
+
+    fn on_inquiry(&self, tx: TxId, from: ParticipantId) {
+        if let Some(outcome) = self.protocol.on_inquiry(tx, from) {
+            self.dispatcher.send_outcome(tx, outcome, &BTreeSet::from([from]));
         }
     }
 

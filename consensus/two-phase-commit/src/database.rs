@@ -3,8 +3,14 @@
 //! An operation is one or more SQL statements, separated by semicolons. It must not contain
 //! `BEGIN`, `COMMIT` or `ROLLBACK`.
 //!
-//! The server keeps the list of prepared transactions, so this participant needs no log. The only
-//! thing that it stores is the outcomes that an operator forced, in the table `two_phase_commit`.
+//! The server keeps the list of prepared transactions, so this participant needs no log. The table
+//! `two_phase_commit` holds only a format version and the outcomes that an operator forced.
+//!
+//! # Failover
+//!
+//! The coordinator forgets a commit once it is acknowledged. If the transaction then turns up as
+//! prepared on a promoted standby, it is presumed aborted. So a transaction that is missing from
+//! the server's list counts as finished only if the server is the primary, and its standby agrees.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -18,14 +24,28 @@ use super::protocol::{Outcome, TxId, forced_outcome_conflict};
 /// Idle connections beyond this number are closed.
 const MAX_IDLE_SESSIONS: usize = 8;
 
-const LIST_FORCED: &str = "SELECT tx FROM two_phase_commit";
+/// The version of the table's layout and of the names of prepared transactions.
+const FORMAT_VERSION: &str = "1";
+
+const CREATE_TABLE: &str =
+    "CREATE TABLE two_phase_commit (tx varchar(64) PRIMARY KEY, outcome varchar(9) NOT NULL)";
+const READ_FORMAT_VERSION: &str = "SELECT outcome FROM two_phase_commit WHERE tx = 'format'";
+const LIST_FORCED: &str = "SELECT tx FROM two_phase_commit WHERE tx <> 'format'";
+
+/// A write that changes nothing. On PostgreSQL, its commit waits until the synchronous standby has
+/// everything that was written before.
+const WAIT_FOR_STANDBY: &str = "UPDATE two_phase_commit SET outcome = outcome WHERE tx = 'format'";
 
 /// A connection to a database server, together with that server's SQL for two-phase commit.
 pub trait Session: Send + Sized {
     /// The query for a number that tells this database apart from the others on its server.
     const DATABASE_ID: &'static str;
     /// The query that lists the server's prepared transactions, with the name in the last column.
+    ///
+    /// It must fail on a standby, whose list is incomplete.
     const LIST_PREPARED: &'static str;
+    /// The query that returns a message for each setting of the server that has to be changed.
+    const CHECK_SETTINGS: &'static str;
     /// The statement that commits a prepared transaction, without the name.
     const COMMIT: &'static str;
     /// The statement that aborts a prepared transaction, without the name.
@@ -65,17 +85,20 @@ pub struct Database<S> {
 }
 
 impl<S: Session> Database<S> {
-    /// Creates a participant that opens its connections with `connect`, for example to use TLS.
+    /// Creates a participant that opens its connections with `connect`, for example to present a
+    /// client certificate.
     ///
     /// # Errors
     ///
-    /// If the server is unreachable, or the table `two_phase_commit` cannot be created.
+    /// If the server is unreachable, is a standby, or has a setting that could lose a transaction.
+    /// Also if the table `two_phase_commit` cannot be created or has an unknown format version.
     pub fn new(
         connect: impl Fn() -> Result<S, BoxError> + Send + Sync + 'static,
     ) -> Result<Self, BoxError> {
         let mut session = connect()?;
         let id = session.run(S::DATABASE_ID)?.pop().ok_or("name a database in the URL")?;
-        create_table_if_missing(&mut session)?;
+        check_server(&mut session)?;
+        set_up_table(&mut session)?;
 
         Ok(Self {
             connect: Box::new(connect),
@@ -131,7 +154,9 @@ impl<S: Session> Database<S> {
         // which may own the transaction, and find out on a new one.
         drop(session);
         let mut session = (self.connect)()?;
-        let prepared = session.run(S::LIST_PREPARED)?;
+        // An earlier attempt may have taken effect without reaching the standby. The statements are
+        // sent together, so that a pooler cannot send them to different servers.
+        let prepared = session.run(&format!("{WAIT_FOR_STANDBY}; {}", S::LIST_PREPARED))?;
         if !prepared.contains(&name) {
             return Ok(false);
         }
@@ -223,19 +248,46 @@ impl<S> fmt::Debug for Database<S> {
     }
 }
 
-/// Looks before it creates, so that an existing table works without the privilege to create one.
-fn create_table_if_missing(session: &mut impl Session) -> Result<(), BoxError> {
+fn check_server<S: Session>(session: &mut S) -> Result<(), BoxError> {
+    // This fails on a standby.
+    session.run(S::LIST_PREPARED)?;
+
+    let changes = session.run(S::CHECK_SETTINGS)?;
+    if !changes.is_empty() {
+        return Err(format!("change the server's settings: {}", changes.join("; ")).into());
+    }
+    Ok(())
+}
+
+fn set_up_table(session: &mut impl Session) -> Result<(), BoxError> {
+    // Looking first lets an existing table work without the privilege to create one.
     let existing = session.run(LIST_FORCED);
-    if existing.is_ok() {
-        return Ok(());
+    if existing.is_err() {
+        let created = session.run(CREATE_TABLE);
+        if let Err(error) = created {
+            // The error does not matter if another process has just created the table.
+            session.run(LIST_FORCED).map_err(|_| error)?;
+        }
     }
 
-    let created = session.run(
-        "CREATE TABLE two_phase_commit (tx varchar(64) PRIMARY KEY, outcome varchar(9) NOT NULL)",
-    );
-    if let Err(error) = created {
-        // The error does not matter if another process has just created the table.
-        session.run(LIST_FORCED).map_err(|_| error)?;
+    let mut version = session.run(READ_FORMAT_VERSION)?;
+    if version.is_empty() {
+        let insert = format!("INSERT INTO two_phase_commit VALUES ('format', '{FORMAT_VERSION}')");
+        let inserted = session.run(&insert);
+        version = session.run(READ_FORMAT_VERSION)?;
+        // Here too, another process may have been faster.
+        if version.is_empty() {
+            inserted?;
+        }
+    }
+
+    let version = version.concat();
+    if version != FORMAT_VERSION {
+        let message = format!(
+            "the table two_phase_commit has format version {version}, but this program supports \
+             only version {FORMAT_VERSION}: upgrade the program"
+        );
+        return Err(message.into());
     }
     Ok(())
 }

@@ -34,6 +34,8 @@ pub(crate) enum Reply {
     Yes(TxId),
     No(TxId, String),
     Ack(TxId),
+    /// The participant lists this transaction as prepared, and wants to know its outcome.
+    InDoubt(TxId),
 }
 
 /// The reason why the coordinator aborts a transaction.
@@ -82,8 +84,7 @@ struct Queues {
 enum Request {
     Prepare(TxId, String),
     Decide(TxId, Outcome),
-    /// Asks the participant to repeat its yes vote for every transaction that is in doubt.
-    RepeatVotes,
+    ListInDoubt,
 }
 
 /// One thread that takes requests from a queue and calls a participant.
@@ -156,7 +157,7 @@ impl Dispatcher {
             self.send_outcome(*tx, Outcome::Committed, participants);
         }
         for queues in self.queues.values() {
-            let _ = queues.decisions.try_send(Request::RepeatVotes);
+            let _ = queues.decisions.try_send(Request::ListInDoubt);
         }
     }
 }
@@ -222,8 +223,8 @@ impl Worker {
                     Vec::new()
                 }
             },
-            Request::RepeatVotes => match catch_panic(|| participant.in_doubt()) {
-                Ok(in_doubt) => in_doubt.into_iter().map(Reply::Yes).collect(),
+            Request::ListInDoubt => match catch_panic(|| participant.in_doubt()) {
+                Ok(in_doubt) => in_doubt.into_iter().map(Reply::InDoubt).collect(),
                 Err(error) => {
                     tracing::warn!(%error, "participant {id} could not list what is in doubt");
                     Vec::new()
@@ -237,7 +238,7 @@ impl Worker {
 fn retract(replies: Vec<Reply>, error: &BoxError) -> Vec<Reply> {
     let retracted = replies.into_iter().filter_map(|reply| match reply {
         Reply::Yes(tx) => Some(Reply::No(tx, error.to_string())),
-        Reply::No(..) => Some(reply),
+        Reply::No(..) | Reply::InDoubt(_) => Some(reply),
         Reply::Ack(_) => None,
     });
     retracted.collect()

@@ -164,6 +164,7 @@ impl Shared {
                         Reply::Yes(tx) => self.on_yes_vote(tx, from),
                         Reply::No(tx, why) => self.abort(tx, AbortReason::NoVote(from, why)),
                         Reply::Ack(tx) => self.on_ack(tx, from),
+                        Reply::InDoubt(tx) => self.on_inquiry(tx, from),
                     }
                 }
             }
@@ -182,6 +183,13 @@ impl Shared {
             Action::Reply(outcome) => {
                 self.dispatcher.send_outcome(tx, outcome, &BTreeSet::from([from]));
             }
+        }
+    }
+
+    fn on_inquiry(&self, tx: TxId, from: ParticipantId) {
+        let outcome = self.state.lock().protocol.on_inquiry(tx, from);
+        if let Some(outcome) = outcome {
+            self.dispatcher.send_outcome(tx, outcome, &BTreeSet::from([from]));
         }
     }
 

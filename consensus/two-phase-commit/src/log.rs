@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 use std::{fmt, mem, slice};
 
 use parking_lot::Mutex;
-use wal::Wal;
+use wal::{OpenError, Wal};
 
 use super::error::{BoxError, ParseError, catch_panic};
 use super::protocol::{CoordinatorState, Record, TxId};
@@ -151,8 +151,11 @@ struct Retention {
 /// A coordinator's log is truncated whenever this many transactions have ended.
 const TRUNCATION_INTERVAL: usize = 10_000;
 
-// These three numbers are part of the file format.
-const LOG_ID: u64 = 1;
+/// The version of the records' encoding. It is stored as the log's ID, which the [`Wal`] writes to
+/// every file and checks before it changes anything.
+const FORMAT_VERSION: u64 = 1;
+
+// These two numbers are part of the format.
 const KIND_ORDINARY: u8 = 1;
 const KIND_OPENED: u8 = 2;
 
@@ -161,21 +164,23 @@ impl DiskLog {
     ///
     /// # Errors
     ///
-    /// If the log is already open, is corrupt, or cannot be accessed.
+    /// If the log is already open, is corrupt, has an unknown format version, or cannot
+    /// be accessed.
     pub fn open(directory: impl AsRef<Path>) -> Result<Self, BoxError> {
         let mut retention = Retention::default();
         let mut decoded = Vec::new();
 
         // A snapshot is a single record, so records may be as large as 256 MiB.
-        let options = wal::Options { max_record: 1 << 28, ..wal::Options::new(LOG_ID) };
-        let (wal, _) = Wal::open(directory, &options, |entry: wal::Entry<'_>| {
+        let options = wal::Options { max_record: 1 << 28, ..wal::Options::new(FORMAT_VERSION) };
+        let opened = Wal::open(directory, &options, |entry: wal::Entry<'_>| {
             let record = decode(entry.body);
             retention.last_sequence = entry.sequence;
             if let Ok(record) = &record {
                 retention.track(record);
             }
             decoded.push(record);
-        })?;
+        });
+        let (wal, _) = opened.map_err(describe)?;
 
         let recovered = decoded.into_iter().collect::<Result<_, _>>()?;
         Ok(Self { wal, recovered: Mutex::new(recovered), retention: Mutex::new(retention) })
@@ -250,6 +255,15 @@ impl Retention {
         let oldest_commit = self.open_commits.values().min().copied();
         Some(oldest_commit.unwrap_or(self.last_sequence))
     }
+}
+
+fn describe(error: OpenError) -> BoxError {
+    let OpenError::OtherLog { file, found, .. } = error else { return error.into() };
+    format!(
+        "{file} has format version {found}, but this program supports only version \
+         {FORMAT_VERSION}: upgrade the program, or check that this is the right directory"
+    )
+    .into()
 }
 
 fn wal_record<'a>(record: &Record, text: &'a str) -> wal::Record<'a> {

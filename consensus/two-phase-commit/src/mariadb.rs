@@ -9,10 +9,14 @@ use super::error::BoxError;
 /// A MariaDB database, version 10.5.2 or later, that takes part in transactions.
 ///
 /// Each prepared transaction occupies a connection until it is decided.
+///
+/// The server may crash and restart, but failing over to a replica is not supported.
 pub type MariaDb = Database<Conn>;
 
 impl MariaDb {
     /// Connects to a URL such as `mysql://user@host/database`.
+    ///
+    /// With `?root_cert_path=FILE`, the connection uses TLS, and trusts the certificate in `FILE`.
     ///
     /// An operation that waits three seconds for a lock fails, which breaks distributed deadlocks.
     ///
@@ -41,7 +45,14 @@ impl MariaDb {
 
 impl Session for Conn {
     const DATABASE_ID: &'static str = "SELECT CRC32(DATABASE())";
-    const LIST_PREPARED: &'static str = "XA RECOVER";
+    const LIST_PREPARED: &'static str = "
+        IF @@read_only THEN
+            SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'the server is read-only: use the primary';
+        END IF;
+        XA RECOVER";
+    const CHECK_SETTINGS: &'static str = "
+        SELECT 'set innodb_flush_log_at_trx_commit to 1' FROM DUAL
+            WHERE @@innodb_flush_log_at_trx_commit IN (0, 2)";
     const COMMIT: &'static str = "XA COMMIT";
     const ABORT: &'static str = "XA ROLLBACK";
     const OWNS_PREPARED: bool = true;

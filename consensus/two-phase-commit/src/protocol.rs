@@ -147,37 +147,45 @@ impl CoordinatorState {
         self.transactions.insert(tx, Phase::Voting { participants, not_voted });
     }
 
-    /// Counts a yes vote (step 3). A participant repeats its vote to ask for the outcome.
+    /// Counts a yes vote (step 3). A vote that arrives after the voting is answered as an inquiry.
     ///
     /// A crash while the commit record is being forced may or may not leave it in the log. Both
     /// results are correct, because no participant or client has been told an outcome yet.
     pub fn on_yes_vote(&mut self, tx: TxId, from: ParticipantId) -> Action {
-        // This log knows nothing about other coordinators, so it must not presume that their
-        // transactions aborted. The same goes for a later epoch: this log is then an old backup.
-        if tx.coordinator != self.first_tx.coordinator || tx.epoch > self.first_tx.epoch {
+        let Some(Phase::Voting { participants, not_voted }) = self.transactions.get_mut(&tx) else {
+            return self.on_inquiry(tx, from).map_or(Action::Wait, Action::Reply);
+        };
+
+        let is_new_vote = not_voted.remove(&from);
+        if !is_new_vote || !not_voted.is_empty() {
             return Action::Wait;
         }
 
-        // This is presumed abort. If the transaction committed and ended instead, the vote is a
-        // late duplicate, and the participant ignores the reply.
-        let Some(phase) = self.transactions.get_mut(&tx) else {
-            return Action::Reply(Outcome::Aborted);
-        };
+        let participants = mem::take(participants);
+        let record = Record::Committed(tx, participants.clone());
+        self.transactions.insert(tx, Phase::Logging { participants });
+        Action::LogCommit(record)
+    }
 
-        match phase {
-            Phase::Voting { participants, not_voted } => {
-                let is_new_vote = not_voted.remove(&from);
-                if !is_new_vote || !not_voted.is_empty() {
-                    return Action::Wait;
-                }
-                let record = Record::Committed(tx, participants.clone());
-                *phase = Phase::Logging { participants: mem::take(participants) };
-                Action::LogCommit(record)
+    /// Returns the outcome for a participant that is in doubt, if there is one to send.
+    ///
+    /// An inquiry is not a vote. A database lists a transaction as prepared while it is still
+    /// waiting for its standby, and a failover at that point would lose the transaction.
+    pub fn on_inquiry(&self, tx: TxId, from: ParticipantId) -> Option<Outcome> {
+        // This log knows nothing about other coordinators, so it must not presume that their
+        // transactions aborted. The same goes for a later epoch: this log is then an old backup.
+        if tx.coordinator != self.first_tx.coordinator || tx.epoch > self.first_tx.epoch {
+            return None;
+        }
+
+        match self.transactions.get(&tx) {
+            // This is presumed abort. If the transaction committed and ended instead, the inquiry
+            // is out of date, and the participant ignores the reply.
+            None => Some(Outcome::Aborted),
+            Some(Phase::Committed { unacknowledged }) if unacknowledged.contains(&from) => {
+                Some(Outcome::Committed)
             }
-            Phase::Committed { unacknowledged } if unacknowledged.contains(&from) => {
-                Action::Reply(Outcome::Committed)
-            }
-            Phase::Logging { .. } | Phase::Committed { .. } => Action::Wait,
+            Some(_) => None,
         }
     }
 
@@ -330,7 +338,7 @@ impl<R: Resource> ParticipantState<R> {
 
     /// Returns the transactions whose outcome the coordinator has yet to send or confirm.
     ///
-    /// The caller periodically repeats the yes vote for each of them.
+    /// The caller periodically asks the coordinator about each of them.
     pub fn in_doubt(&self) -> Vec<TxId> {
         self.prepared.keys().chain(self.forced.keys()).copied().collect()
     }

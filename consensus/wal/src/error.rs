@@ -43,7 +43,7 @@ pub enum OpenError {
     )]
     OtherLog { file: String, found: u64, wanted: u64 },
     #[error(
-        "{file} is written in version {found}, which this program does not know: take a newer one"
+        "{file} has format version {found}, which this program does not know: upgrade the program"
     )]
     LaterVersion { file: String, found: u32 },
     /// What was safe on the disk is damaged. Nothing was changed.

@@ -8,7 +8,9 @@ use std::path::Path;
 
 use super::disk::{File, Folder};
 use super::error::{Failed, OpenError};
-use super::format::{Batch, Entry, Found, Header, Record, SECTOR, is_damaged, later_version};
+use super::format::{
+    Batch, Entry, Found, Header, Record, SECTOR, VERSION, is_damaged, later_version,
+};
 use super::wal::{Counts, Options};
 use super::writer::{Carried, NEWEST, Writer, carry, create, name_of, note_newest};
 
@@ -52,6 +54,7 @@ pub(crate) fn open(
 ) -> Result<(Writer, Option<Cut>), OpenError> {
     let folder = Folder::open(path)?;
     let names = folder.list()?;
+    let noted = if names.iter().any(|name| name == NEWEST) { read_newest(&folder)? } else { 0 };
     let mut numbers: Vec<u64> =
         names.iter().filter_map(|name| name.strip_suffix(".wal")?.parse().ok()).collect();
     numbers.sort_unstable();
@@ -61,8 +64,6 @@ pub(crate) fn open(
     for number in numbers {
         log.read(&folder, number)?;
     }
-    let noted = if names.iter().any(|name| name == NEWEST) { folder.read(NEWEST)? } else { vec![] };
-    let noted = noted.first_chunk().map_or(0, |number| u64::from_le_bytes(*number));
     log.check_newest(noted)?;
     let cut = log.torn_end();
     let file = if let Some(newest) = log.segments.back() {
@@ -83,6 +84,19 @@ pub(crate) fn open(
     let (options, batch) = (options.clone(), Batch::default());
     let counts = Counts { durable: last, syncs: 0 };
     Ok((Writer { folder, options, carried, segments, file, end, placed, counts, batch }, cut))
+}
+
+/// Returns the segment number in the file [`NEWEST`], or 0 if that file is too short.
+fn read_newest(folder: &Folder) -> Result<u64, OpenError> {
+    let bytes = folder.read(NEWEST)?;
+    let Some((number, rest)) = bytes.split_first_chunk() else { return Ok(0) };
+
+    // In version 1 the field is optional.
+    let version = rest.first_chunk().map_or(1, |version| u32::from_le_bytes(*version));
+    if version > VERSION {
+        return Err(OpenError::LaterVersion { file: NEWEST.to_owned(), found: version });
+    }
+    Ok(u64::from_le_bytes(*number))
 }
 
 impl Reader<'_> {

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 
 use super::disk::{File, Folder};
 use super::error::Failed;
-use super::format::{Batch, Header, Record, SECTOR};
+use super::format::{Batch, Header, Record, SECTOR, VERSION};
 use super::wal::{Counts, Options};
 
 pub(crate) struct Writer {
@@ -26,8 +26,8 @@ pub(crate) struct Writer {
 /// The last carried record of each kind, the oldest first; each body begins with its sequence.
 pub(crate) type Carried = Vec<(u8, Vec<u8>)>;
 
-/// Holds the number of the newest segment. Without it, a log that has lost its newest segments would look
-/// whole.
+/// The file that holds the number of the newest segment (8 bytes) and the format version (4 bytes).
+/// Without it, a log that has lost its newest segments would look complete.
 pub(crate) const NEWEST: &str = "newest";
 
 /// The size of the first segment. Each further one is twice as large, up to what the options say: a log in
@@ -134,7 +134,8 @@ pub(crate) fn create(
 
 /// When this returns, records may be written to the segment.
 pub(crate) fn note_newest(folder: &Folder, number: u64) -> Result<(), Failed> {
-    publish(folder, NEWEST, &number.to_le_bytes(), 8).map(drop)
+    let bytes = [&number.to_le_bytes()[..], &VERSION.to_le_bytes()].concat();
+    publish(folder, NEWEST, &bytes, bytes.len()).map(drop)
 }
 
 /// Makes a file of this size that is whole whenever it has its name. Behind the bytes stand zeros.

@@ -4,8 +4,11 @@
 //! forwards the messages to a local [`lock::PubSub`], which does the matching by topic.
 //!
 //! Redis does not keep messages for a listener that is disconnected. To detect the loss, every
-//! message gets a sequence number from a counter in Redis, and the listener looks for gaps.
+//! message carries an ID and the ID of its predecessor, and the listener looks for gaps. An ID is a
+//! sequence number and a time. The number alone would not do, because a failover or a restart can
+//! set the counter back, and the same numbers are then used again.
 
+use std::mem;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::time::Duration;
@@ -13,8 +16,9 @@ use std::time::Duration;
 use futures_util::StreamExt as _;
 use parking_lot::Mutex;
 use redis::aio::{self, ConnectionManager, ConnectionManagerConfig};
-use redis::{Client, RedisError, Script};
-use serde::{Serialize, de::DeserializeOwned};
+use redis::{Client, ErrorKind, RedisError, Script};
+use serde::Serialize;
+use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::json;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -26,11 +30,22 @@ use super::topic::{InvalidPattern, Message};
 const TIMEOUT: Duration = Duration::from_secs(2);
 const RECONNECT_DELAY: Duration = Duration::from_millis(100);
 
-/// Publishes `SEQUENCE PAYLOAD`. Scripts are atomic, so messages go out in sequence order.
+/// Publishes `1 ID PREVIOUS_ID PAYLOAD`, stores `1 ID` in the key, and returns the ID.
+///
+/// The 1 is the format version. Scripts are atomic, so messages go out in the order of their IDs.
 const PUBLISH_SCRIPT: &str = "
-    local number = redis.call('INCR', KEYS[1])
-    redis.call('PUBLISH', KEYS[1], string.format('%.0f ', number) .. ARGV[1])
-    return number";
+    local stored = redis.call('GET', KEYS[1]) or '1 0@0'
+    local previous_id, number = string.match(stored, '^1 ((%d+)@%S+)$')
+    if not previous_id then
+        return redis.error_reply('FORMAT the key ' .. KEYS[1] .. ' is not a pub-sub counter in ' ..
+            'format version 1: upgrade the program, or use another name')
+    end
+
+    local time = redis.call('TIME')
+    local id = string.format('%.0f@%s.%s', number + 1, time[1], time[2])
+    redis.call('SET', KEYS[1], '1 ' .. id)
+    redis.call('PUBLISH', KEYS[1], table.concat({'1', id, previous_id, ARGV[1]}, ' '))
+    return id";
 
 /// Delivers messages to the subscribers of their topic, in all processes that open the same name.
 ///
@@ -44,6 +59,8 @@ pub struct PubSub<T> {
 #[derive(Debug)]
 pub struct Subscriber<T> {
     deliveries: lock::Subscriber<Delivery<T>>,
+    /// The matching messages that were skipped or undecodable, and are not reported yet.
+    missed: u64,
     /// How many of the process's lost messages were already reported, or predate this subscriber.
     total_lost: u64,
 }
@@ -55,28 +72,36 @@ struct Shared<T> {
     script: Script,
     name: String,
     local: lock::PubSub<Delivery<T>>,
-    /// The number of messages that never reached this process.
-    total_lost: Arc<AtomicU64>,
+    totals: Arc<Totals>,
     /// Dropping the set aborts the listener task.
     _listener: JoinSet<()>,
 }
 
+#[derive(Debug, Default)]
+struct Totals {
+    /// The messages whose topic this process never learned.
+    lost: AtomicU64,
+    undecodable: AtomicU64,
+}
+
 #[derive(Debug)]
 struct Delivery<T> {
-    /// The value of `Shared::total_lost` when this message arrived.
+    /// The value of `Totals::lost` when this message arrived.
     total_lost: u64,
-    message: Arc<Message<T>>,
+    /// This is `None` if the body does not deserialize as `T`.
+    message: Option<Arc<Message<T>>>,
 }
 
 impl<T: Serialize + DeserializeOwned + Send + Sync + 'static> PubSub<T> {
-    /// Connects to Redis at a URL such as `redis://:password@host`.
+    /// Connects to Redis at a URL such as `redis://:password@host`, or `rediss://` for TLS.
     ///
-    /// `name` is used for the Redis channel and for the key of its counter. Subscribers can fall
-    /// `capacity` matching messages behind. Messages that do not deserialize as `T` are ignored.
+    /// `name` is used for the Redis channel and for the key that holds the last ID. Subscribers
+    /// can fall `capacity` matching messages behind.
     ///
     /// # Errors
     ///
-    /// If the URL is invalid or Redis cannot be reached.
+    /// If the URL is invalid, Redis cannot be reached or is a replica, or the key `name` holds
+    /// anything but an ID in a format version that this program knows.
     ///
     /// # Panics
     ///
@@ -87,23 +112,23 @@ impl<T: Serialize + DeserializeOwned + Send + Sync + 'static> PubSub<T> {
     /// This method is cancel safe. Dropping the future closes its connections.
     pub async fn open(url: &str, name: &str, capacity: usize) -> Result<Self, RedisError> {
         let local = lock::PubSub::new(capacity);
-        let total_lost = Arc::new(AtomicU64::new(0));
+        let totals = Arc::new(Totals::default());
 
         let client = Client::open(url)?;
         let mut connection = client.get_connection_manager_with_config(config()).await?;
-        let subscription = subscribe(&client, name).await?;
+        let mut subscription = subscribe(&client, name).await?;
 
-        // Publishing an empty message yields the sequence number at which this process starts.
+        // An empty message marks the point at which this process starts.
         let script = Script::new(PUBLISH_SCRIPT);
-        let last_sequence = script.key(name).arg("").invoke_async(&mut connection).await?;
+        let marker: String = script.key(name).arg("").invoke_async(&mut connection).await?;
+        skip_past(&mut subscription, &marker).await?;
 
         let listener = Listener {
             client: client.clone(),
             name: name.to_owned(),
             local: local.clone(),
-            total_lost: Arc::clone(&total_lost),
-            last_sequence,
-            reconnected: false,
+            totals: Arc::clone(&totals),
+            last_id: marker,
         };
         let mut task = JoinSet::new();
         task.spawn(listener.run(subscription));
@@ -114,7 +139,7 @@ impl<T: Serialize + DeserializeOwned + Send + Sync + 'static> PubSub<T> {
             script,
             name: name.to_owned(),
             local,
-            total_lost,
+            totals,
             _listener: task,
         };
         Ok(Self { shared: Arc::new(shared) })
@@ -127,9 +152,16 @@ impl<T: Serialize + DeserializeOwned + Send + Sync + 'static> PubSub<T> {
     /// If the pattern has a `*` anywhere else.
     pub fn subscribe(&self, pattern: &str) -> Result<Subscriber<T>, InvalidPattern> {
         // Read first, so that a loss right after subscribing is reported.
-        let total_lost = self.shared.total_lost.load(SeqCst);
+        let total_lost = self.shared.totals.lost.load(SeqCst);
         let deliveries = self.shared.local.subscribe(pattern)?;
-        Ok(Subscriber { deliveries, total_lost })
+        Ok(Subscriber { deliveries, missed: 0, total_lost })
+    }
+
+    /// Returns how many messages this process has received but could not decode.
+    ///
+    /// Subscribers count them as missed too, but only once a message arrives that they can decode.
+    pub fn undecodable(&self) -> u64 {
+        self.shared.totals.undecodable.load(SeqCst)
     }
 
     /// Sends a message to the subscribers of `topic`. It waits for Redis, but not for them.
@@ -150,10 +182,13 @@ impl<T: Serialize + DeserializeOwned + Send + Sync + 'static> PubSub<T> {
         let payload = json!([topic, body]).to_string();
         let mut connection = shared.connection.lock().clone();
         let mut invocation = shared.script.key(&shared.name);
-        let result = invocation.arg(payload).invoke_async(&mut connection).await;
+        let result = invocation.arg(payload).invoke_async::<()>(&mut connection).await;
 
-        if result.as_ref().is_err_and(RedisError::is_timeout) {
-            // A connection that has stalled may never recover, so the next call gets a new one.
+        // A connection that has stalled may never recover, and one that gets `READONLY` leads to a
+        // former primary. In both cases the next call gets a new one.
+        if let Err(error) = &result
+            && (error.is_timeout() || error.code() == Some("READONLY"))
+        {
             let fresh = ConnectionManager::new_lazy_with_config(shared.client.clone(), config())?;
             *shared.connection.lock() = fresh;
         }
@@ -171,20 +206,25 @@ impl<T> Clone for PubSub<T> {
 impl<T> Subscriber<T> {
     /// Waits for the next matching message and returns `(missed, message)`.
     ///
-    /// `missed` counts the matching messages that were skipped because the subscriber was too slow,
-    /// plus the messages of any topic that were lost while this process was disconnected. Returns
-    /// `None` once this process's last `PubSub` has been dropped and no message is left.
+    /// `missed` counts the matching messages that do not deserialize as `T` or were skipped because
+    /// the subscriber was too slow, plus the messages of any topic that never reached this process.
+    /// Returns `None` once this process's last `PubSub` has been dropped and no message is left.
     ///
     /// # Cancel safety
     ///
     /// This method is cancel safe. Dropping the future loses no message.
     pub async fn recv(&mut self) -> Option<(u64, Arc<Message<T>>)> {
-        let (skipped, received) = self.deliveries.recv().await?;
-        let delivery = &received.body;
+        loop {
+            let (skipped, received) = self.deliveries.recv().await?;
+            let delivery = &received.body;
+            self.missed += skipped + (delivery.total_lost - self.total_lost);
+            self.total_lost = delivery.total_lost;
 
-        let lost = delivery.total_lost - self.total_lost;
-        self.total_lost = delivery.total_lost;
-        Some((skipped + lost, Arc::clone(&delivery.message)))
+            match &delivery.message {
+                Some(message) => return Some((mem::take(&mut self.missed), Arc::clone(message))),
+                None => self.missed += 1,
+            }
+        }
     }
 }
 
@@ -193,10 +233,8 @@ struct Listener<T> {
     client: Client,
     name: String,
     local: lock::PubSub<Delivery<T>>,
-    total_lost: Arc<AtomicU64>,
-    last_sequence: u64,
-    /// Whether the connection was replaced since the last message.
-    reconnected: bool,
+    totals: Arc<Totals>,
+    last_id: String,
 }
 
 impl<T: DeserializeOwned> Listener<T> {
@@ -204,7 +242,6 @@ impl<T: DeserializeOwned> Listener<T> {
         loop {
             self.listen(subscription).await;
             subscription = self.reconnect().await;
-            self.reconnected = true;
         }
     }
 
@@ -230,26 +267,33 @@ impl<T: DeserializeOwned> Listener<T> {
     }
 
     fn forward(&mut self, text: &str) {
-        let Some((sequence, payload)) = text.split_once(' ') else { return };
-        let Ok(sequence) = sequence.parse::<u64>() else { return };
+        let Some(envelope) = Envelope::parse(text) else { return self.count_unknown_topic() };
+        let lost = envelope.gap_since(&self.last_id);
+        let total_lost = self.totals.lost.fetch_add(lost, SeqCst) + lost;
+        envelope.id.clone_into(&mut self.last_id);
 
-        let lost = match sequence.checked_sub(self.last_sequence + 1) {
-            // If Redis was restored from an older copy, the numbers can line up by coincidence.
-            Some(gap) if self.reconnected => gap.max(1),
-            Some(gap) => gap,
-            // The counter went backwards, so Redis has lost its data and started over.
-            None if self.reconnected => sequence,
-            // The message was published before `open` returned.
-            None => return,
-        };
-        let total_lost = self.total_lost.fetch_add(lost, SeqCst) + lost;
-        self.last_sequence = sequence;
-        self.reconnected = false;
+        // This is the marker that another process published in `open`.
+        if envelope.payload.is_empty() {
+            return;
+        }
 
-        // This also skips the empty message that each process publishes in `open`.
-        let Ok((topic, body)) = serde_json::from_str::<(String, T)>(payload) else { return };
-        let message = Arc::new(Message { topic: topic.clone(), body });
-        self.local.publish(&topic, Delivery { total_lost, message });
+        if let Ok((topic, body)) = serde_json::from_str::<(String, T)>(envelope.payload) {
+            let message = Arc::new(Message { topic: topic.clone(), body });
+            self.local.publish(&topic, Delivery { total_lost, message: Some(message) });
+        } else if let Ok((topic, IgnoredAny)) =
+            serde_json::from_str::<(String, _)>(envelope.payload)
+        {
+            self.totals.undecodable.fetch_add(1, SeqCst);
+            self.local.publish(&topic, Delivery { total_lost, message: None });
+        } else {
+            self.count_unknown_topic();
+        }
+    }
+
+    /// Counts a message that is so unreadable that any subscriber may have wanted it.
+    fn count_unknown_topic(&self) {
+        self.totals.undecodable.fetch_add(1, SeqCst);
+        self.totals.lost.fetch_add(1, SeqCst);
     }
 
     async fn reconnect(&self) -> aio::PubSub {
@@ -264,10 +308,57 @@ impl<T: DeserializeOwned> Listener<T> {
     }
 }
 
+/// A message as [`PUBLISH_SCRIPT`] sends it.
+struct Envelope<'a> {
+    id: &'a str,
+    previous_id: &'a str,
+    payload: &'a str,
+}
+
+impl<'a> Envelope<'a> {
+    fn parse(text: &'a str) -> Option<Self> {
+        let (id, rest) = text.strip_prefix("1 ")?.split_once(' ')?;
+        let (previous_id, payload) = rest.split_once(' ')?;
+        Some(Self { id, previous_id, payload })
+    }
+
+    /// Returns the number of messages between `last_id` and this one, as far as it can be known.
+    fn gap_since(&self, last_id: &str) -> u64 {
+        if self.previous_id == last_id {
+            return 0;
+        }
+        // If the counter was set back, the difference is too low.
+        sequence_number(self.previous_id).saturating_sub(sequence_number(last_id)).max(1)
+    }
+}
+
+fn sequence_number(id: &str) -> u64 {
+    id.split_once('@').and_then(|(number, _time)| number.parse().ok()).unwrap_or(0)
+}
+
 async fn subscribe(client: &Client, name: &str) -> Result<aio::PubSub, RedisError> {
     let mut subscription = client.get_async_pubsub().await?;
     subscription.subscribe(name).await?;
     Ok(subscription)
+}
+
+/// Discards the messages up to and including the one with the given ID.
+async fn skip_past(subscription: &mut aio::PubSub, id: &str) -> Result<(), RedisError> {
+    let mut messages = subscription.on_message();
+    let search = async {
+        while let Some(message) = messages.next().await {
+            let text: String = message.get_payload().unwrap_or_default();
+            if Envelope::parse(&text).is_some_and(|envelope| envelope.id == id) {
+                return true;
+            }
+        }
+        false
+    };
+
+    match timeout(TIMEOUT, search).await {
+        Ok(true) => Ok(()),
+        _ => Err((ErrorKind::Io, "Redis did not deliver a test message").into()),
+    }
 }
 
 fn config() -> ConnectionManagerConfig {

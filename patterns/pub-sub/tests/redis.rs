@@ -7,40 +7,58 @@ use std::time::Duration;
 use std::{env, process};
 
 use pub_sub::redis::{PubSub, Subscriber};
+use redis::Commands as _;
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::Notify;
+use tokio::sync::{Mutex, Notify};
 use tokio::time::timeout;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// How long to wait for a message that may have been lost, before publishing another.
 const RETRY_INTERVAL: Duration = Duration::from_millis(10);
 
-/// Returns the body of the next message, which must not follow a gap.
-async fn next(subscriber: &mut Subscriber<u64>) -> u64 {
-    let received = timeout(TIMEOUT, subscriber.recv()).await.expect("no message arrived");
-    let (missed, message) = received.expect("the subscription ended");
-    assert_eq!(missed, 0);
-    message.body
+/// `CLIENT KILL` disconnects the listeners of all tests, so they take turns.
+static SERVER: Mutex<()> = Mutex::const_new(());
+
+fn redis_url() -> Option<String> {
+    let url = env::var("REDIS_URL").ok();
+    if url.is_none() {
+        println!("SKIP: set REDIS_URL to test the Redis variant");
+    }
+    url
 }
 
-/// The steps share one test because `CLIENT KILL` would disturb tests that run in parallel.
+fn connect(url: &str) -> redis::Connection {
+    redis::Client::open(url).unwrap().get_connection().unwrap()
+}
+
+/// Returns the number of missed messages and the body of the next one.
+async fn receive(subscriber: &mut Subscriber<u64>) -> (u64, u64) {
+    let received = timeout(TIMEOUT, subscriber.recv()).await.expect("no message arrived");
+    let (missed, message) = received.expect("the subscription ended");
+    (missed, message.body)
+}
+
+/// Returns the body of the next message, which must not follow a gap.
+async fn next(subscriber: &mut Subscriber<u64>) -> u64 {
+    let (missed, body) = receive(subscriber).await;
+    assert_eq!(missed, 0);
+    body
+}
+
 #[tokio::test]
 async fn processes_share_topics_and_report_lost_messages() {
-    let Ok(url) = env::var("REDIS_URL") else {
-        println!("SKIP topics in Redis: set REDIS_URL to run this test");
-        return;
-    };
+    let Some(url) = redis_url() else { return };
+    let _turn = SERVER.lock().await;
     let name = format!("test:{}", process::id());
     let shop = PubSub::open(&url, &name, 100).await.unwrap();
     let office = PubSub::open(&url, &name, 100).await.unwrap();
-    let mut admin = redis::Client::open(url).unwrap().get_connection().unwrap();
+    let mut admin = connect(&url);
 
     messages_reach_every_process(&shop, &office).await;
 
     let mut subscriber = office.subscribe("*").unwrap();
     a_disconnect_is_reported(&shop, &mut subscriber, &mut admin).await;
-    a_counter_rollback_is_reported(&shop, &mut subscriber, &mut admin, &name).await;
 
     drop(office);
     while let Some((missed, _)) = timeout(TIMEOUT, subscriber.recv()).await.unwrap() {
@@ -64,16 +82,12 @@ async fn messages_reach_every_process(shop: &PubSub<u64>, office: &PubSub<u64>) 
     }
 }
 
-fn disconnect_listeners(admin: &mut redis::Connection) {
-    redis::cmd("CLIENT").arg(&["KILL", "TYPE", "pubsub"]).exec(admin).unwrap();
-}
-
 async fn a_disconnect_is_reported(
     publisher: &PubSub<u64>,
     subscriber: &mut Subscriber<u64>,
     admin: &mut redis::Connection,
 ) {
-    disconnect_listeners(admin);
+    redis::cmd("CLIENT").arg(&["KILL", "TYPE", "pubsub"]).exec(admin).unwrap();
     for number in 0..1_000 {
         publisher.publish("orders/eu", number).await.unwrap();
         let Ok(received) = timeout(RETRY_INTERVAL, subscriber.recv()).await else { continue };
@@ -89,32 +103,66 @@ async fn a_disconnect_is_reported(
     panic!("the listener did not reconnect");
 }
 
-/// Simulates a restore from an older copy: new messages reuse the numbers of the lost ones.
-async fn a_counter_rollback_is_reported(
-    publisher: &PubSub<u64>,
-    subscriber: &mut Subscriber<u64>,
-    admin: &mut redis::Connection,
-    name: &str,
-) {
-    disconnect_listeners(admin);
-    for _ in 0..1_000 {
-        publisher.publish("orders/eu", 0).await.unwrap();
-        redis::cmd("DECR").arg(name).exec(admin).unwrap();
-        let Ok(received) = timeout(RETRY_INTERVAL, subscriber.recv()).await else { continue };
+/// This is what a listener sees when its server becomes a replica of one that was behind.
+#[tokio::test]
+async fn a_counter_that_is_set_back_is_reported_and_hides_no_message() {
+    let Some(url) = redis_url() else { return };
+    let _turn = SERVER.lock().await;
+    let name = format!("test:set back:{}", process::id());
+    let shop = PubSub::open(&url, &name, 100).await.unwrap();
+    let mut subscriber = shop.subscribe("*").unwrap();
+    shop.publish("orders", 1).await.unwrap();
+    assert_eq!(next(&mut subscriber).await, 1);
 
-        let (missed, _) = received.unwrap();
-        assert!(missed > 0);
-        return;
+    // With the first ID the numbers happen to line up, and with the second they go backwards.
+    for id in ["2@0", "1@0"] {
+        connect(&url).set::<_, _, ()>(&name, format!("1 {id}")).unwrap();
+        shop.publish("orders", 2).await.unwrap();
+        assert_eq!(receive(&mut subscriber).await, (1, 2));
     }
-    panic!("the listener did not reconnect");
+}
+
+#[tokio::test]
+async fn messages_that_cannot_be_decoded_are_counted() {
+    let Some(url) = redis_url() else { return };
+    let _turn = SERVER.lock().await;
+    let name = format!("test:undecodable:{}", process::id());
+    let old = PubSub::<u64>::open(&url, &name, 100).await.unwrap();
+    let new = PubSub::<String>::open(&url, &name, 100).await.unwrap();
+    let mut orders = old.subscribe("orders").unwrap();
+    let mut refunds = old.subscribe("refunds").unwrap();
+
+    new.publish("orders", "three".to_owned()).await.unwrap();
+    old.publish("orders", 3).await.unwrap();
+    old.publish("refunds", 4).await.unwrap();
+    assert_eq!(receive(&mut orders).await, (1, 3));
+    assert_eq!(receive(&mut refunds).await, (0, 4), "its topic was not affected");
+
+    connect(&url).publish::<_, _, ()>(&name, "2 in a later format").unwrap();
+    old.publish("refunds", 5).await.unwrap();
+    assert_eq!(receive(&mut refunds).await, (1, 5));
+    assert_eq!(old.undecodable(), 2);
+}
+
+#[tokio::test]
+async fn a_key_in_an_unknown_format_is_refused_and_left_alone() {
+    let Some(url) = redis_url() else { return };
+    let _turn = SERVER.lock().await;
+    let name = format!("test:format:{}", process::id());
+    let running = PubSub::open(&url, &name, 100).await.unwrap();
+    connect(&url).set_ex::<_, _, ()>(&name, "2 1@0", 600).unwrap();
+
+    let on_open = PubSub::<u64>::open(&url, &name, 100).await.unwrap_err();
+    for error in [on_open, running.publish("orders", 1).await.unwrap_err()] {
+        assert!(error.to_string().contains("format version 1"), "{error}");
+    }
+    assert_eq!(connect(&url).get::<_, String>(&name).unwrap(), "2 1@0");
 }
 
 #[tokio::test]
 async fn stalled_connections_are_replaced() {
-    let Ok(url) = env::var("REDIS_URL") else {
-        println!("SKIP stalled connections: set REDIS_URL to run this test");
-        return;
-    };
+    let Some(url) = redis_url() else { return };
+    let _turn = SERVER.lock().await;
     let (_scheme, rest) = url.split_once("://").unwrap();
     let without_password = rest.rsplit('@').next().unwrap();
     let server = without_password.split('/').next().unwrap();

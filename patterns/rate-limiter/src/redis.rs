@@ -1,8 +1,11 @@
 //! A rate limiter that keeps its token bucket in Redis, so that many machines share one limit.
 //!
-//! The whole bucket is one number: the time at which it will be full again. Taking tokens moves
-//! that time forward, in a script that Redis runs atomically. This is known as the generic cell
-//! rate algorithm (GCRA). Only the server's clock is used, so the clients' clocks need not agree.
+//! The key holds the number of tokens and the time at which they were counted. A script, which
+//! Redis runs atomically, adds the tokens earned since then and takes those that the caller wants.
+//! Only the server's clock is used, so the clients' clocks need not agree.
+//!
+//! A number of tokens means the same under every rate and burst. That is why an old and a new limit
+//! can share a key during a deploy.
 
 use std::fmt;
 use std::sync::Arc;
@@ -18,6 +21,9 @@ use tokio::time::{Instant, sleep};
 /// do not lower the rate.
 const TIMER_SLACK: Duration = Duration::from_millis(10);
 
+/// A late waiter never makes up for more than this.
+const MAX_LATENESS: Duration = Duration::from_secs(1);
+
 /// Longer times would lose precision in the script, and eventually overflow.
 const MAX_FILL_TIME: Duration = Duration::from_hours(100 * 365 * 24);
 
@@ -25,37 +31,47 @@ const MAX_FILL_TIME: Duration = Duration::from_hours(100 * 365 * 24);
 const REDIS_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Takes tokens and returns 0, or returns how long to wait. All times are in microseconds.
+///
+/// The key holds `1 TOKENS COUNTED_AT FILL_TIME`, where 1 is the format version.
 const TAKE_SCRIPT: &str = "
     local interval = tonumber(ARGV[1]) -- The time it takes to earn one token.
-    local capacity = tonumber(ARGV[2]) -- The time it takes to fill the bucket.
+    local capacity = tonumber(ARGV[2]) -- The number of tokens in a full bucket.
     local count = tonumber(ARGV[3])    -- The number of tokens to take.
     local reserved = tonumber(ARGV[4]) -- The number of tokens to leave for waiters.
-    local waited = tonumber(ARGV[5])   -- How long the caller has been waiting.
-    local slack = tonumber(ARGV[6])    -- How late a timer may fire.
+    local extra = tonumber(ARGV[5])    -- The tokens beyond the capacity that a late waiter may use.
 
     local time = redis.call('TIME')
     local now = time[1] * 1000000 + time[2]
-    local full_at = tonumber(redis.call('GET', KEYS[1]) or 0)
 
-    -- The clock was set back, or the key was written with a different rate or burst.
-    if full_at > now + capacity then
-        full_at = 0
+    -- Without a key, the bucket is full.
+    local stored = redis.call('GET', KEYS[1]) or string.format('1 %.17g 0 0', capacity + extra)
+    local tokens, counted_at, fill_time = string.match(stored, '^1 (%S+) (%S+) (%S+)$')
+    if not tokens then
+        return redis.error_reply('FORMAT the key ' .. KEYS[1] .. ' is not a rate limiter in ' ..
+            'format version 1: upgrade the program, or use another name')
     end
 
-    -- A waiter that wakes up late is backdated, by one token or by the slack, whichever is more.
-    local backdate = math.min(waited, math.max(interval, slack), 1000000)
-    full_at = math.max(full_at, now - backdate)
-
-    local wait = (full_at - now) + (reserved + count) * interval - capacity
-    if wait > 0 then
-        return math.ceil(wait)
+    -- This write changes nothing, but a replica rejects it.
+    if count == 0 then
+        redis.call('SETRANGE', KEYS[1], 0, '')
+        return 0
     end
 
-    -- The key expires one second after the bucket is full.
-    full_at = math.max(now, full_at + count * interval)
-    local expiry_millis = math.ceil((full_at - now) / 1000) + 1000
-    redis.call('SET', KEYS[1], string.format('%.17g', full_at), 'PX', expiry_millis)
-    return 0";
+    local elapsed = now - counted_at
+    tokens = math.min(tokens + math.max(elapsed, 0) / interval, capacity + extra)
+    local wait = math.max(math.ceil((reserved + count - tokens) * interval), 0)
+    if wait == 0 then
+        tokens = tokens - count
+    end
+
+    -- If the clock was set back, earning starts again from the new time.
+    if wait == 0 or elapsed < 0 then
+        -- The key must last until the slowest of the buckets that have used it is full.
+        fill_time = math.max(fill_time, capacity * interval)
+        local value = string.format('1 %.17g %.0f %.0f', math.min(tokens, capacity), now, fill_time)
+        redis.call('SET', KEYS[1], value, 'PX', math.ceil(fill_time / 1000) + 1000)
+    end
+    return wait";
 
 /// A token bucket shared by all processes that open it under the same name.
 ///
@@ -87,16 +103,17 @@ pub enum TryAcquireError {
 impl RateLimiter {
     /// Opens the limiter `name`, which earns `tokens` per `period` and saves up to `burst`.
     ///
-    /// The URL looks like `redis://:password@host`. If more than `burst` tokens are earned in
-    /// 10 ms, the bucket holds that many instead. On top of that, a waiter that wakes up late may
-    /// use one more token, or those earned in 10 ms.
+    /// The URL looks like `redis://:password@host`, or `rediss://` for TLS. If more than `burst`
+    /// tokens are earned in 10 ms, the bucket holds that many instead. On top of that, a waiter
+    /// that wakes up late may use one more token, or those earned in 10 ms.
     ///
-    /// All processes must open `name` with the same rate and burst, or they may exceed both limits.
-    /// To change the limit while processes are running, use a new name.
+    /// If processes open `name` with different limits, as they do during a deploy, together they
+    /// stay within the highest rate and the highest burst. Those with a lower rate may starve.
     ///
     /// # Errors
     ///
-    /// If the URL is invalid or Redis cannot be reached.
+    /// If the URL is invalid, Redis cannot be reached or is a replica, or the key `name` holds
+    /// anything but a bucket in a format version that this program knows.
     ///
     /// # Panics
     ///
@@ -122,13 +139,16 @@ impl RateLimiter {
             "the bucket must fill within 100 years: shorten the period or lower the burst"
         );
 
-        Ok(Self {
+        let limiter = Self {
             server: Arc::new(Server::connect(url).await?),
             name: name.to_owned(),
             interval_micros,
             burst,
             queue: Arc::default(),
-        })
+        };
+        // Taking no tokens checks the server and the key.
+        limiter.take(0, 0, Duration::ZERO).await?;
+        Ok(limiter)
     }
 
     /// Returns a limiter with the same rate and a separate bucket for `key`, such as a user.
@@ -176,11 +196,11 @@ impl RateLimiter {
         }
 
         loop {
-            match self.take(count, 0, arrived.elapsed()).await {
-                Ok(()) => return Ok(()),
-                Err(TryAcquireError::RateLimited { retry_after }) => sleep(retry_after).await,
-                Err(TryAcquireError::Unavailable(error)) => return Err(error),
+            let wait = self.take(count, 0, arrived.elapsed()).await?;
+            if wait.is_zero() {
+                return Ok(());
             }
+            sleep(wait).await;
         }
     }
 
@@ -213,34 +233,34 @@ impl RateLimiter {
     /// A cancelled call may still take the tokens.
     pub async fn try_acquire_many(&self, count: u32) -> Result<(), TryAcquireError> {
         self.assert_within_burst(count);
-        self.take(count, self.queue.waiting.load(Relaxed), Duration::ZERO).await
+        match self.take(count, self.queue.waiting.load(Relaxed), Duration::ZERO).await {
+            Ok(Duration::ZERO) => Ok(()),
+            Ok(retry_after) => Err(TryAcquireError::RateLimited { retry_after }),
+            Err(error) => Err(TryAcquireError::Unavailable(error)),
+        }
     }
 
-    /// Runs [`TAKE_SCRIPT`], which explains the arguments.
+    /// Runs [`TAKE_SCRIPT`] for a caller that has `waited` so far, and returns its result.
     async fn take(
         &self,
         count: u32,
         reserved: u64,
         waited: Duration,
-    ) -> Result<(), TryAcquireError> {
-        let capacity = f64::max(f64::from(self.burst) * self.interval_micros, micros(TIMER_SLACK));
+    ) -> Result<Duration, RedisError> {
+        let slack_tokens = micros(TIMER_SLACK) / self.interval_micros;
+        let capacity = slack_tokens.max(self.burst.into());
+        let earned_while_waiting = micros(waited.min(MAX_LATENESS)) / self.interval_micros;
+        let extra = earned_while_waiting.min(slack_tokens.max(1.0));
+
         let mut call = self.server.script.key(&self.name);
-        call.arg(self.interval_micros).arg(capacity).arg(count).arg(reserved);
-        call.arg(micros(waited)).arg(micros(TIMER_SLACK));
+        call.arg(self.interval_micros).arg(capacity).arg(count).arg(reserved).arg(extra);
 
         let mut connection = self.server.connection.lock().clone();
-        match call.invoke_async(&mut connection).await {
-            Ok(0) => Ok(()),
-            Ok(wait) => {
-                Err(TryAcquireError::RateLimited { retry_after: Duration::from_micros(wait) })
-            }
-            Err(error) => {
-                if error.is_timeout() {
-                    self.server.reconnect_after_timeout(&error);
-                }
-                Err(TryAcquireError::Unavailable(error))
-            }
+        let result = call.invoke_async(&mut connection).await;
+        if let Err(error) = &result {
+            self.server.handle_error(error);
         }
+        result.map(Duration::from_micros)
     }
 
     fn assert_within_burst(&self, count: u32) {
@@ -328,9 +348,15 @@ impl Server {
         }
     }
 
-    /// Records a timeout and replaces the connection, which may otherwise hang forever.
-    fn reconnect_after_timeout(&self, error: &RedisError) {
-        *self.last_timeout.lock() = Some(Timeout { at: Instant::now(), error: error.clone() });
+    /// Records a timeout, and replaces a connection that is open but of no further use.
+    ///
+    /// One that timed out may hang forever. One that gets `READONLY` leads to a former primary.
+    fn handle_error(&self, error: &RedisError) {
+        if error.is_timeout() {
+            *self.last_timeout.lock() = Some(Timeout { at: Instant::now(), error: error.clone() });
+        } else if error.code() != Some("READONLY") {
+            return;
+        }
 
         let client = self.client.clone();
         if let Ok(new) = ConnectionManager::new_lazy_with_config(client, connection_config()) {

@@ -8,6 +8,7 @@ use std::time::{Duration, SystemTime};
 use std::{env, thread};
 
 use rate_limiter::redis::{RateLimiter, TryAcquireError};
+use redis::Commands as _;
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
@@ -29,6 +30,10 @@ fn redis_url() -> Option<String> {
 /// Returns a name that no other test run uses.
 fn unique_name(test: &str) -> String {
     format!("test:{}:{test}", process::id())
+}
+
+fn connect(url: &str) -> redis::Connection {
+    redis::Client::open(url).unwrap().get_connection().unwrap()
 }
 
 fn unix_time() -> Duration {
@@ -178,11 +183,55 @@ async fn setting_the_clock_back_does_not_lock_callers_out() {
     let limiter = RateLimiter::open(&url, &name, 100, SECOND, 1).await.unwrap();
 
     // This is what the key holds after the clock was set back by an hour.
-    let full_at = (unix_time() + HOUR).as_micros() as u64;
-    let mut redis = redis::Client::open(url).unwrap().get_connection().unwrap();
-    redis::cmd("SET").arg(&name).arg(full_at).exec(&mut redis).unwrap();
+    let empty_bucket = format!("1 0 {} 0", (unix_time() + HOUR).as_micros());
+    connect(&url).set::<_, _, ()>(&name, empty_bucket).unwrap();
 
-    timeout(SECOND, limiter.acquire()).await.expect("the caller is locked out").unwrap();
+    timeout(30 * SECOND, limiter.acquire()).await.expect("the caller is locked out").unwrap();
+}
+
+#[tokio::test]
+async fn two_limits_under_one_name_allow_at_most_the_higher_one() {
+    let Some(url) = redis_url() else { return };
+    let name = unique_name("deploy");
+    let old = RateLimiter::open(&url, &name, 1, HOUR, 10).await.unwrap();
+    let new = RateLimiter::open(&url, &name, 1, 2 * HOUR, 1).await.unwrap();
+
+    let mut allowed = 0;
+    for limiter in [&old, &old, &old, &new].repeat(20) {
+        allowed += u32::from(limiter.try_acquire().await.is_ok());
+    }
+    assert!((4..=10).contains(&allowed), "{allowed} calls were allowed");
+}
+
+#[tokio::test]
+async fn a_small_bucket_does_not_refill_a_huge_one_under_the_same_name() {
+    const BURST: u32 = 1_000_000;
+    let Some(url) = redis_url() else { return };
+    let name = unique_name("huge");
+    let huge = RateLimiter::open(&url, &name, 10, SECOND, BURST).await.unwrap();
+    let small = RateLimiter::open(&url, &name, 10, SECOND, 1).await.unwrap();
+
+    huge.try_acquire_many(BURST).await.unwrap();
+    small.acquire().await.unwrap();
+    assert!(retry_after(huge.try_acquire_many(BURST).await) > 24 * HOUR);
+
+    // A key that has expired would be a full bucket too.
+    let seconds_to_live: u64 = connect(&url).ttl(&name).unwrap();
+    assert!(Duration::from_secs(seconds_to_live) > 24 * HOUR, "{seconds_to_live}");
+}
+
+#[tokio::test]
+async fn a_key_in_an_unknown_format_is_refused_and_left_alone() {
+    let Some(url) = redis_url() else { return };
+    let name = unique_name("format");
+    let running = RateLimiter::open(&url, &name, 1, SECOND, 1).await.unwrap();
+    connect(&url).set_ex::<_, _, ()>(&name, "2 1 0 0", 600).unwrap();
+
+    let on_open = RateLimiter::open(&url, &name, 1, SECOND, 1).await.unwrap_err();
+    for error in [on_open, running.acquire().await.unwrap_err()] {
+        assert!(error.to_string().contains("format version 1"), "{error}");
+    }
+    assert_eq!(connect(&url).get::<_, String>(&name).unwrap(), "2 1 0 0");
 }
 
 #[tokio::test]

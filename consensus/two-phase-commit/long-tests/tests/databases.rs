@@ -234,6 +234,16 @@ fn two_databases_on_one_server_are_separate_participants<S: Server>(bank: &Bank<
     assert_eq!(other_bank.balance(), 100);
 }
 
+fn a_table_in_an_unknown_format_is_refused<S: Server>(bank: &Bank<S>) {
+    drop(bank.participant());
+    let mut session = S::connect(&bank.url);
+    session.run("UPDATE two_phase_commit SET outcome = '2' WHERE tx = 'format'").unwrap();
+
+    let error = S::open(&bank.url).unwrap_err().to_string();
+    assert!(error.contains("has format version 2"), "{error}");
+    assert_eq!(session.run("SELECT outcome FROM two_phase_commit").unwrap(), ["2"]);
+}
+
 /// Turns each generic function into two tests, one per kind of server.
 macro_rules! test_on_both_servers {
     ($($test:ident)+) => { $(mod $test {
@@ -259,6 +269,7 @@ test_on_both_servers! {
     session_settings_do_not_leak_into_the_next_operation
     a_wrongly_forced_outcome_is_reported_until_it_is_corrected
     two_databases_on_one_server_are_separate_participants
+    a_table_in_an_unknown_format_is_refused
 }
 
 #[test]

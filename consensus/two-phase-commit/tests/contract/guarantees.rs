@@ -5,13 +5,13 @@ use std::sync::atomic::Ordering::SeqCst;
 use std::thread;
 use std::time::Duration;
 
-use crossbeam_channel::{Sender, bounded};
+use crossbeam_channel::{Receiver, Sender, bounded};
 use two_phase_commit::log::{Log, MemoryLog};
-use two_phase_commit::{Participant, Participants};
+use two_phase_commit::{BoxError, Outcome, Participant, Participants, TxId};
 
 use super::variant::Coordinator;
 use crate::support::{
-    LossyBank, Stub, TIMEOUT, abort_reason, final_balances, new_bank, participants, transfer,
+    Bank, LossyBank, Stub, TIMEOUT, abort_reason, final_balances, new_bank, participants, transfer,
     wait_until,
 };
 
@@ -36,6 +36,47 @@ fn a_transaction_commits_everywhere_if_all_vote_yes() {
 
     coordinator.commit(transfer(70), TIMEOUT).unwrap();
     assert_eq!(final_balances([&one, &two]), [30, 170]);
+}
+
+/// Lists a transaction as in doubt before its `prepare` fails, as a database does that is waiting
+/// for its standby.
+struct UnreplicatedBank {
+    bank: Bank,
+    listed: Sender<()>,
+    was_listed: Receiver<()>,
+}
+
+impl Participant for UnreplicatedBank {
+    fn prepare(&self, tx: TxId, operation: &str) -> Result<(), BoxError> {
+        self.bank.prepare(tx, operation)?;
+        // By the second time, the coordinator has had a retry interval to handle the first.
+        for _ in 0..2 {
+            self.was_listed.recv_timeout(TIMEOUT)?;
+        }
+        Err("the primary died".into())
+    }
+
+    fn decide(&self, tx: TxId, outcome: Outcome) -> Result<(), BoxError> {
+        self.bank.decide(tx, outcome)
+    }
+
+    fn in_doubt(&self) -> Result<Vec<TxId>, BoxError> {
+        let in_doubt = self.bank.in_doubt()?;
+        if !in_doubt.is_empty() {
+            let _ = self.listed.try_send(());
+        }
+        Ok(in_doubt)
+    }
+}
+
+#[test]
+fn being_listed_as_in_doubt_is_not_a_yes_vote() {
+    let (listed, was_listed) = bounded(2);
+    let bank = UnreplicatedBank { bank: new_bank(), listed, was_listed };
+    let coordinator = open(vec![(1, Arc::new(bank))]);
+
+    let result = coordinator.commit(vec![(1, "-30".into())], TIMEOUT);
+    assert_eq!(abort_reason(result), "participant 1 voted no: the primary died");
 }
 
 #[test]

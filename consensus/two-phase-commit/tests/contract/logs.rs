@@ -29,6 +29,16 @@ fn the_text_of_records_is_stable() {
     }
 }
 
+#[test]
+fn a_log_in_an_unknown_format_is_refused() {
+    let directory = tempfile::tempdir().unwrap();
+    let version_2 = wal::Options::new(2);
+    drop(wal::Wal::open(&directory, &version_2, |_| ()).unwrap());
+
+    let error = DiskLog::open(&directory).unwrap_err().to_string();
+    assert!(error.contains("has format version 2"), "{error}");
+}
+
 /// Logs 45,000 commits across three restarts, ends all but one, and returns what remains.
 fn records_left_with_one_open_commit(open: u64) -> Vec<Record> {
     let directory = tempfile::tempdir().unwrap();

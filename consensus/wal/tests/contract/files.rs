@@ -257,8 +257,20 @@ fn a_folder_has_one_log_and_one_owner() {
     drop(log);
     let other = open(folder.path(), &Options::new(0xbeef), |_| ()).unwrap_err();
     assert!(matches!(other, OpenError::OtherLog { found: 0xcafe, wanted: 0xbeef, .. }), "{other}");
-    edit(folder.path(), 4, 8, &9_u32.to_le_bytes());
-    is_refused(folder.path(), "version 9, which this program does not know");
+}
+
+#[test]
+fn a_file_with_an_unknown_format_version_is_refused() {
+    for file in [name(4), "newest".to_owned()] {
+        let folder = sample();
+        let path = folder.path().join(&file);
+        let mut bytes = fs::read(&path).unwrap();
+        assert_eq!(bytes[8..12], 1_u32.to_le_bytes());
+
+        bytes[8] = 9;
+        fs::write(path, bytes).unwrap();
+        is_refused(folder.path(), &format!("{file} has format version 9"));
+    }
 }
 
 #[test]

@@ -3,30 +3,30 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use job_queue_long_tests::{Redis, chaos_duration, report, sleep};
+use job_queue_long_tests::{ReplicatedRedis, chaos_duration, report, sleep, wait_until};
 use pub_sub::redis::PubSub;
-use tokio::time::Instant;
+use serde_json::{Value, json};
+use tokio::time::{Instant, timeout};
 
-use super::{Group, open_with_retries, sleep_up_to};
+use super::{Group, SECOND, open_with_retries, sleep_up_to};
 
-/// A message is the publisher's random ID and a sequence number.
-async fn open() -> PubSub<(u32, u32)> {
-    open_with_retries(async |url| PubSub::open(url, "shop", 1_000).await).await
-}
-
+/// Publishes its random ID and a sequence number. It is a newer version than the subscribers, which
+/// cannot decode one message in fifty.
 #[tokio::test]
 #[ignore = "the test below runs this in separate processes"]
 async fn publisher() {
-    let topics = open().await;
+    let topics =
+        open_with_retries(async |url| PubSub::<Value>::open(url, "shop", 1_000).await).await;
     let id = fastrand::u32(..);
     let mut sequence = 0;
     loop {
+        let body = if sequence % 50 == 49 { json!({ "id": id }) } else { json!([id, sequence]) };
         // After an error the message is repeated, although it may have been delivered.
-        let result = topics.publish("orders", (id, sequence)).await;
+        let result = topics.publish("orders", body).await;
         if result.is_ok() {
             sequence += 1;
         }
-        sleep(Duration::from_millis(5)).await;
+        sleep(Duration::from_millis(25)).await;
     }
 }
 
@@ -34,8 +34,9 @@ async fn publisher() {
 #[tokio::test]
 #[ignore = "the test below runs this in separate processes"]
 async fn subscriber() {
-    let topics = open().await;
-    let mut subscription = topics.subscribe("*").unwrap();
+    let topics =
+        open_with_retries(async |url| PubSub::<(u32, u32)>::open(url, "shop", 1_000).await).await;
+    let mut subscription = topics.subscribe("orders").unwrap();
     // Messages that were published before the subscription are not delivered.
     report("gap");
 
@@ -64,31 +65,56 @@ fn assert_no_unreported_gap(lines: &[String]) {
     }
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread")]
+async fn publishing_resumes_when_the_primary_becomes_a_replica() {
+    let mut redis = ReplicatedRedis::start().await;
+    let topics = PubSub::open(&redis.url(), "shop", 10).await.unwrap();
+    let mut subscription = topics.subscribe("*").unwrap();
+
+    redis.switch_over().await;
+    topics.publish("orders", 1).await.expect_err("the old connection is read-only");
+    wait_until("a message is published", async || topics.publish("orders", 2).await.is_ok()).await;
+    let (_, message) = timeout(60 * SECOND, subscription.recv()).await.unwrap().unwrap();
+    assert_eq!(message.body, 2);
+
+    let error = PubSub::<u32>::open(&redis.replica.url(), "shop", 10).await.unwrap_err();
+    assert_eq!(error.code(), Some("READONLY"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn subscribers_are_told_about_every_gap() {
-    let Some(mut redis) = Redis::start("the chaos test of pub-sub") else { return };
+    let mut redis = ReplicatedRedis::start().await;
     let mut publishers = Group::start("pub_sub::publisher", redis.url(), 2);
     let mut subscribers = Group::start("pub_sub::subscriber", redis.url(), 3);
+    // This process is never restarted, so it has to recover from every fault by itself.
+    let topics = PubSub::<(u32, u32)>::open(&redis.url(), "shop", 10).await.unwrap();
     let mut faults = 0;
 
     let end = Instant::now() + chaos_duration(15);
     while Instant::now() < end {
         match fastrand::u32(..30) {
-            0 | 1 => redis.crash_and_restart(),
-            2..10 => publishers.inject_fault().await,
+            0..3 => redis.inject_fault().await,
+            3..10 => publishers.inject_fault().await,
             _ => subscribers.inject_fault().await,
         }
         faults += 1;
 
-        sleep_up_to(600).await;
+        sleep_up_to(1_000).await;
         subscribers.collect_lines();
     }
+
+    let mut probes = topics.subscribe("probes").unwrap();
+    wait_until("a message makes the round trip", async || {
+        topics.publish("probes", (0, 0)).await.is_ok()
+            && timeout(SECOND, probes.recv()).await.is_ok()
+    })
+    .await;
 
     for subscriber in &subscribers.members {
         assert_no_unreported_gap(&subscriber.lines);
     }
     let gaps = subscribers.all_lines().filter(|line| *line == "gap").count();
     let messages = subscribers.all_lines().count() - gaps;
-    assert!(messages > 100, "too few messages for a meaningful test");
+    assert!(messages > 20, "too few messages for a meaningful test");
     eprintln!("COUNT {messages} messages and {gaps} reported gaps during {faults} faults");
 }

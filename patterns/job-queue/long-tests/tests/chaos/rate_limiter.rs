@@ -1,20 +1,29 @@
-//! Four processes share a rate limit in Redis.
+//! Four processes share a rate limit in Redis. Two of them are a version with a lower limit.
 
-use job_queue_long_tests::{Redis, chaos_duration, report, sleep, unix_time};
+use job_queue_long_tests::{ReplicatedRedis, chaos_duration, report, sleep, unix_time, wait_until};
 use rate_limiter::redis::RateLimiter;
 use tokio::time::Instant;
 
 use super::{Group, RETRY_DELAY, SECOND, open_with_retries, sleep_up_to};
 
-const CALLS_PER_SECOND: u32 = 100;
-const BURST: u32 = 10;
+const CALLS_PER_SECOND: u32 = 20;
+const BURST: u32 = 20;
 
-/// Calls as fast as the limit allows, and reports the time of each call in milliseconds.
 #[tokio::test]
 #[ignore = "the test below runs this in separate processes"]
-async fn caller() {
-    let open =
-        async |url: &str| RateLimiter::open(url, "mail", CALLS_PER_SECOND, SECOND, BURST).await;
+async fn old_caller() {
+    call(CALLS_PER_SECOND, BURST).await;
+}
+
+#[tokio::test]
+#[ignore = "the test below runs this in separate processes"]
+async fn new_caller() {
+    call(CALLS_PER_SECOND * 3 / 4, BURST / 4).await;
+}
+
+/// Calls as fast as the limit allows, and reports the time of each call in milliseconds.
+async fn call(rate: u32, burst: u32) {
+    let open = async |url: &str| RateLimiter::open(url, "mail", rate, SECOND, burst).await;
     let limiter = open_with_retries(open).await;
     loop {
         match limiter.acquire().await {
@@ -24,11 +33,25 @@ async fn caller() {
     }
 }
 
-/// Redis forgets the limit when it crashes, so each round counts the calls between two crashes.
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread")]
+async fn calls_resume_when_the_primary_becomes_a_replica() {
+    let mut redis = ReplicatedRedis::start().await;
+    let limiter = RateLimiter::open(&redis.url(), "mail", 100, SECOND, 1).await.unwrap();
+
+    redis.switch_over().await;
+    limiter.acquire().await.expect_err("the old connection is read-only");
+    wait_until("a call is allowed", async || limiter.acquire().await.is_ok()).await;
+
+    let error = RateLimiter::open(&redis.replica.url(), "mail", 100, SECOND, 1).await.unwrap_err();
+    assert_eq!(error.code(), Some("READONLY"));
+}
+
+/// A fault of Redis can refill the bucket, so each round counts the calls between two of them.
+#[tokio::test(flavor = "multi_thread")]
 async fn four_processes_keep_one_limit() {
-    let Some(mut redis) = Redis::start("the rate limiter's chaos test") else { return };
-    let mut callers = Group::start("rate_limiter::caller", redis.url(), 4);
+    let mut redis = ReplicatedRedis::start().await;
+    let mut versions = ["rate_limiter::old_caller", "rate_limiter::new_caller"]
+        .map(|test| Group::start(test, redis.url(), 2));
     let mut faults = 0;
     let mut total_calls = 0;
     let mut total_allowed = 0;
@@ -41,30 +64,32 @@ async fn four_processes_keep_one_limit() {
         let round_start = unix_time().as_millis();
         for _ in 0..fastrand::u32(5..20) {
             sleep_up_to(2_000).await;
-            callers.collect_lines();
-            callers.inject_fault().await;
+            versions.iter_mut().for_each(Group::collect_lines);
+            versions[fastrand::usize(..2)].inject_fault().await;
             faults += 1;
         }
         let round_end = unix_time().as_millis();
 
         // A paused caller may not have reported its last call yet.
-        callers.resume_all();
+        versions.iter().for_each(Group::resume_all);
         sleep(SECOND / 2).await;
-        callers.collect_lines();
+        versions.iter_mut().for_each(Group::collect_lines);
 
-        let times = callers.all_lines().map(|line| line.parse::<u128>().unwrap());
+        let lines = versions.iter().flat_map(Group::all_lines);
+        let times = lines.map(|line| line.parse::<u128>().unwrap());
         let calls = times.filter(|time| (round_start..round_end).contains(time)).count() as u32;
         let allowed = (round_end - round_start) as u32 * CALLS_PER_SECOND / 1_000;
-        // A call is reported a moment after it was admitted, so allow two more at the boundary.
-        assert!(calls <= allowed + BURST + 2, "{calls} calls passed, but the limit is {allowed}");
+        // A call is reported a moment after it was admitted, so allow one more for each process.
+        assert!(calls <= allowed + BURST + 4, "{calls} calls passed, but the limit is {allowed}");
         total_calls += calls;
         total_allowed += allowed;
 
-        redis.crash_and_restart();
+        redis.inject_fault().await;
         faults += 1;
     }
 
-    assert!(total_calls > total_allowed * 9 / 10, "only {total_calls} of {total_allowed} passed");
+    // The lower of the two rates is three quarters of the limit.
+    assert!(total_calls > total_allowed * 2 / 3, "only {total_calls} of {total_allowed} passed");
     eprintln!(
         "COUNT {total_calls} of {total_allowed} allowed calls passed despite {faults} faults"
     );

@@ -1,0 +1,123 @@
+//! The `cargo add` lines on the recipes' pages work with servers that require TLS.
+//!
+//! Each test builds a new crate, as a reader would. `.ci/nightly tls` runs them.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use tempfile::TempDir;
+use test_support::{MariaDb, Postgres, Redis};
+
+const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
+
+struct NewCrate {
+    folder: TempDir,
+}
+
+impl NewCrate {
+    /// Creates a program, with one `cargo add` for each of the `dependencies`.
+    fn new<'a>(dependencies: impl IntoIterator<Item = &'a str>, main: &str) -> Self {
+        let new = Self { folder: tempfile::tempdir().unwrap() };
+        succeed(new.cargo("init").args(["--name", "reader", "--vcs", "none"]));
+        for dependency in dependencies {
+            let arguments = dependency.split(' ').map(|word| word.replace("CLONE", ROOT));
+            succeed(new.cargo("add").args(arguments));
+        }
+        fs::write(new.folder.path().join("src/main.rs"), main).unwrap();
+        new
+    }
+
+    /// Requires the program to succeed if it trusts the certificate, and to fail otherwise.
+    fn assert_connects(&self, url: &str, root_certificate: &Path) {
+        succeed(self.cargo("run").arg(url).env("SSL_CERT_FILE", root_certificate));
+
+        let output = self.cargo("run").arg(url).output().unwrap();
+        let error = String::from_utf8_lossy(&output.stderr);
+        assert!(!output.status.success() && error.contains("certificate"), "{error}");
+    }
+
+    fn cargo(&self, subcommand: &str) -> Command {
+        let mut cargo = Command::new(env!("CARGO"));
+        cargo.args([subcommand, "--quiet"]).current_dir(&self.folder);
+        cargo.env("CARGO_TARGET_DIR", env!("CARGO_TARGET_TMPDIR"));
+        cargo.env("CARGO_PROFILE_DEV_DEBUG", "false");
+        cargo
+    }
+}
+
+fn succeed(command: &mut Command) {
+    assert!(command.status().unwrap().success(), "{command:?} failed");
+}
+
+fn read(path: &str) -> String {
+    fs::read_to_string(Path::new(ROOT).join(path)).unwrap()
+}
+
+fn code_spans(markdown: &str) -> impl Iterator<Item = &str> {
+    markdown.split('`').skip(1).step_by(2)
+}
+
+/// Copies the `modules` of a recipe, and runs `code` with the `url` of a Redis server.
+async fn assert_redis_variant_connects(recipe: &str, modules: &[&str], code: &str) {
+    let page = read(&format!("patterns/{recipe}/README.md"));
+    let row = page.lines().find(|line| line.starts_with("| Dependencies")).unwrap();
+    let cell = row.split('|').find(|cell| cell.contains("`redis ")).unwrap();
+
+    let declarations: Vec<_> = modules.iter().map(|name| format!("pub mod {name};")).collect();
+    let main = format!(
+        "{} fn main() {{
+            let url = std::env::args().nth(1).unwrap();
+            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+            runtime.unwrap().block_on(async {{ {code} }});
+        }}",
+        declarations.concat()
+    );
+    let program = NewCrate::new(code_spans(cell), &main);
+    for name in modules {
+        let source = read(&format!("patterns/{recipe}/src/{name}.rs"));
+        fs::write(program.folder.path().join(format!("src/{name}.rs")), source).unwrap();
+    }
+
+    let redis = Redis::start_with_tls().await;
+    program.assert_connects(&redis.url(), &redis.root_certificate().unwrap());
+}
+
+/// The programs share one target folder, so the recipes take turns.
+#[tokio::test]
+#[ignore = "compiles the clients from scratch"]
+async fn the_documented_dependencies_connect_with_tls() {
+    let code = "let second = std::time::Duration::from_secs(1);
+        let limiter = redis::RateLimiter::open(&url, \"api\", 1, second, 1).await.unwrap();
+        limiter.acquire().await.unwrap();";
+    assert_redis_variant_connects("rate-limiter", &["redis"], code).await;
+
+    let code = "let shop = redis::PubSub::open(&url, \"shop\", 1).await.unwrap();
+        shop.publish(\"orders\", 1).await.unwrap();";
+    assert_redis_variant_connects("pub-sub", &["lock", "redis", "topic"], code).await;
+
+    assert_two_phase_commit_connects().await;
+}
+
+async fn assert_two_phase_commit_connects() {
+    let page = read("consensus/two-phase-commit/README.md");
+    let dependency = code_spans(&page).find_map(|code| code.strip_prefix("cargo add ")).unwrap();
+    let main = "fn main() {
+        let url = std::env::args().nth(1).unwrap();
+        if url.starts_with(\"mysql\") {
+            two_phase_commit::MariaDb::open(&url).unwrap();
+        } else {
+            two_phase_commit::Postgres::open(&url).unwrap();
+        }
+    }";
+    let program = NewCrate::new([dependency], main);
+
+    let mut postgres = Postgres::start_with(&[], &[]).await;
+    let root_certificate = postgres.require_tls().await;
+    program.assert_connects(&format!("{}?sslmode=require", postgres.url()), &root_certificate);
+
+    let mariadb = MariaDb::start().await;
+    let root_certificate = mariadb.require_tls().await;
+    let url = format!("{}?root_cert_path={}", mariadb.url(), root_certificate.display());
+    succeed(program.cargo("run").arg(url));
+}

@@ -1,0 +1,256 @@
+//! Two coordinator processes move money from PostgreSQL to MariaDB while servers fail.
+//!
+//! One is the lock variant and connects directly. The other is the channel variant and connects
+//! through pgbouncer. Each transfer also records its ID in both databases.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use std::{env, thread};
+
+use tempfile::TempDir;
+use test_support::{
+    PgBouncer, Process, ReplicatedPostgres, Replication, chaos_duration, report, sleep, wait_until,
+};
+use two_phase_commit::log::DiskLog;
+use two_phase_commit::{
+    BoxError, CommitError, MariaDb, Operations, Participants, Postgres, channel, lock,
+};
+
+use super::pause;
+
+const VARIANTS: [&str; 2] = ["lock", "channel"];
+const ACCOUNTS: u64 = 8;
+const VOTE_TIMEOUT: Duration = Duration::from_secs(3);
+
+#[test]
+#[ignore = "the tests below run this in separate processes"]
+fn coordinator() {
+    let Ok(variant) = env::var("VARIANT") else { return };
+    let log = DiskLog::open(env::var("LOG").unwrap()).unwrap();
+    let participants = loop {
+        match connect() {
+            Ok(participants) => break participants,
+            Err(_server_is_down) => pause(Duration::from_millis(200)),
+        }
+    };
+
+    if variant == "lock" {
+        let coordinator = lock::Coordinator::open(log, participants).unwrap();
+        run_clients(|operations| coordinator.commit(operations, VOTE_TIMEOUT));
+    } else {
+        let coordinator = channel::Coordinator::open(log, participants).unwrap();
+        run_clients(|operations| coordinator.commit(operations, VOTE_TIMEOUT));
+    }
+}
+
+fn connect() -> Result<Participants, BoxError> {
+    let postgres = Postgres::open(&env::var("POSTGRES_URL")?)?;
+    let mariadb = MariaDb::open(&env::var("MYSQL_URL")?)?;
+    Ok(vec![(1, Arc::new(postgres)), (2, Arc::new(mariadb))])
+}
+
+/// Reports `committed ID` or `aborted ID` for each transfer.
+fn run_clients(commit: impl Fn(Operations) -> Result<(), CommitError> + Sync) {
+    let interval = Duration::from_millis(env::var("INTERVAL_MS").unwrap().parse().unwrap());
+    let client = || {
+        loop {
+            pause(interval.mul_f64(0.5 + fastrand::f64()));
+            let id = fastrand::i64(0..);
+            match commit(vec![(1, book(id, -1)), (2, book(id, 1))]) {
+                Ok(()) => report(&format!("committed {id}")),
+                Err(CommitError::Aborted(_)) => report(&format!("aborted {id}")),
+                Err(error) => panic!("{error}"),
+            }
+        }
+    };
+    thread::scope(|scope| {
+        scope.spawn(client);
+        scope.spawn(client);
+    });
+}
+
+fn book(id: i64, amount: i64) -> String {
+    let account = id.unsigned_abs() % ACCOUNTS;
+    format!(
+        "UPDATE account SET balance = balance + {amount} WHERE number = {account}; \
+         INSERT INTO transfer VALUES ({id})"
+    )
+}
+
+struct System {
+    coordinators: Vec<Process>,
+    postgres: ReplicatedPostgres,
+    pooler: PgBouncer,
+    mariadb: test_support::MariaDb,
+    logs: TempDir,
+    /// The average pause between two transfers of one client.
+    interval: Duration,
+    committed: BTreeSet<String>,
+    aborted: BTreeSet<String>,
+}
+
+impl System {
+    async fn start(interval: Duration) -> Self {
+        let postgres = ReplicatedPostgres::start(Replication::Synchronous).await;
+        let pooler = PgBouncer::start(postgres.port(), 6).await;
+        let mariadb = test_support::MariaDb::start().await;
+
+        let accounts: Vec<_> = (0..ACCOUNTS).map(|number| format!("({number}, 0)")).collect();
+        let schema = format!(
+            "CREATE TABLE transfer (id bigint); \
+             CREATE TABLE account (number int PRIMARY KEY, balance int); \
+             INSERT INTO account VALUES {}",
+            accounts.join(", ")
+        );
+        postgres.primary.sql(&schema).await;
+        mariadb.sql(&format!("USE cookbook; {schema}")).await;
+
+        let mut system = Self {
+            coordinators: Vec::new(),
+            postgres,
+            pooler,
+            mariadb,
+            logs: tempfile::tempdir().unwrap(),
+            interval,
+            committed: BTreeSet::new(),
+            aborted: BTreeSet::new(),
+        };
+        system.coordinators = VARIANTS.map(|variant| system.start_coordinator(variant)).into();
+        system
+    }
+
+    fn start_coordinator(&self, variant: &str) -> Process {
+        let url = if variant == "lock" { self.postgres.url() } else { self.pooler.url() };
+        let variables = [
+            ("VARIANT", variant),
+            ("LOG", &self.logs.path().join(variant).display().to_string()),
+            ("POSTGRES_URL", &url),
+            ("MYSQL_URL", &self.mariadb.url()),
+            ("INTERVAL_MS", &self.interval.as_millis().to_string()),
+        ];
+        Process::start("chaos::coordinator", &variables)
+    }
+
+    async fn restart_coordinator(&mut self, index: usize) {
+        let lines = self.coordinators[index].kill().await;
+        self.record(&lines);
+        self.coordinators[index] = self.start_coordinator(VARIANTS[index]);
+    }
+
+    /// Records the reports, and returns how many of them are commits.
+    fn record(&mut self, lines: &[String]) -> usize {
+        let before = self.committed.len();
+        for line in lines {
+            match line.split_once(' ').unwrap() {
+                ("committed", id) => self.committed.insert(id.to_owned()),
+                (_, id) => self.aborted.insert(id.to_owned()),
+            };
+        }
+        self.committed.len() - before
+    }
+
+    /// Waits until each coordinator has reported `count` more commits.
+    async fn wait_for_commits(&mut self, count: usize) {
+        let mut counts = [0; VARIANTS.len()];
+        wait_until("both coordinators make progress", async || {
+            for (index, count) in counts.iter_mut().enumerate() {
+                let lines = self.coordinators[index].take_lines();
+                *count += self.record(&lines);
+            }
+            counts.iter().all(|commits| *commits >= count)
+        })
+        .await;
+    }
+
+    async fn fail_over(&mut self) {
+        // The coordinators retry once per second, so they reach the standby before its promotion.
+        self.postgres.kill_primary();
+        sleep(Duration::from_millis(1_500)).await;
+        self.postgres.promote_standby().await;
+    }
+
+    /// Stops the transfers, lets recovery finish, and compares the databases with the reports.
+    async fn check(&mut self) {
+        self.interval = Duration::from_hours(24);
+        for index in 0..VARIANTS.len() {
+            self.restart_coordinator(index).await;
+        }
+        wait_until("nothing is in doubt", async || {
+            self.postgres.primary.sql("SELECT gid FROM pg_prepared_xacts").await.is_empty()
+                && self.mariadb.sql("XA RECOVER").await.is_empty()
+        })
+        .await;
+
+        let debits = self.postgres.primary.sql("SELECT id FROM transfer").await;
+        let credits = self.mariadb.sql("SELECT id FROM cookbook.transfer").await;
+        let debits: BTreeSet<_> = debits.lines().map(str::to_owned).collect();
+        let credits: BTreeSet<_> = credits.lines().map(str::to_owned).collect();
+        assert_eq!(debits.symmetric_difference(&credits).count(), 0, "transfers are half done");
+        assert_eq!(self.committed.difference(&debits).count(), 0, "commits were lost");
+        assert_eq!(self.aborted.intersection(&debits).count(), 0, "aborts were committed");
+
+        let paid = self.postgres.primary.sql("SELECT -sum(balance) FROM account").await;
+        let received = self.mariadb.sql("SELECT sum(balance) FROM cookbook.account").await;
+        assert_eq!(paid, debits.len().to_string());
+        assert_eq!(received, paid);
+
+        let aborted = self.aborted.len();
+        eprintln!("COUNT {paid} paid, {received} received, and {aborted} transfers aborted");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a standby and pgbouncer"]
+async fn the_total_is_right_after_a_thousand_transactions_and_twenty_promotions() {
+    let mut system = System::start(Duration::from_millis(60)).await;
+    for _ in 0..20 {
+        system.wait_for_commits(25).await;
+        system.fail_over().await;
+    }
+    system.check().await;
+    assert!(system.committed.len() >= 1_000);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a standby and pgbouncer"]
+async fn every_transfer_is_atomic_under_random_faults() {
+    let mut system = System::start(Duration::from_millis(300)).await;
+    let mut faults = 0;
+    let mut failovers = 0;
+
+    let end = Instant::now() + chaos_duration(60);
+    while Instant::now() < end {
+        let index = fastrand::usize(..VARIANTS.len());
+        match fastrand::u32(..12) {
+            0 => {
+                system.fail_over().await;
+                failovers += 1;
+            }
+            1 => {
+                // Writes pile up on the primary, and none of them reaches the standby.
+                system.postgres.standby.kill();
+                sleep(Duration::from_secs(2)).await;
+                system.fail_over().await;
+                failovers += 1;
+            }
+            2 => system.postgres.primary.crash_and_restart().await,
+            3 => system.postgres.standby.crash_and_restart().await,
+            4 => system.mariadb.crash_and_restart().await,
+            5 | 6 => system.pooler.crash_and_restart().await,
+            7 | 8 => {
+                system.coordinators[index].pause();
+                sleep(Duration::from_millis(fastrand::u64(..5_000))).await;
+                system.coordinators[index].resume();
+            }
+            _ => system.restart_coordinator(index).await,
+        }
+        faults += 1;
+
+        // With a count of zero, the next fault hits during the recovery from this one.
+        system.wait_for_commits(10 * fastrand::usize(..4)).await;
+    }
+
+    system.check().await;
+    eprintln!("COUNT two-phase commit survived {faults} faults, including {failovers} failovers");
+}
