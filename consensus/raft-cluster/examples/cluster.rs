@@ -1,5 +1,6 @@
-//! Three nodes in one process, each with a folder of its own on the disk. The leader is crashed twice while
-//! commands are on their way; whatever was acknowledged is on all three in the end.
+//! Three nodes in one process, on the low-level `Node` API with a custom network. The leader
+//! crashes twice while commands are in flight, and all acknowledged commands end up on all three
+//! nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
@@ -9,7 +10,7 @@ use std::{env, fs, path::Path, process, thread};
 use raft_cluster::disk::Folder;
 use raft_cluster::{Answerer, Config, Index, Machine, Network, Node, NodeId, Request, RoleName};
 
-/// What is replicated: a set. A number that is proposed twice is in it once.
+/// The replicated state. It is a set, so proposing a number twice does no harm.
 #[derive(Default)]
 struct Numbers(BTreeSet<u64>);
 
@@ -28,36 +29,37 @@ impl Machine for Numbers {
     }
 }
 
-/// Those that run.
+/// The running nodes.
 type Nodes = Arc<Mutex<BTreeMap<NodeId, Arc<Node<Numbers>>>>>;
 
-/// A network within a process is a call. Whom nobody reaches does not answer: that drops `answer`.
+/// An in-process network is a function call. If the target is down, `answer` is dropped.
 struct Wire(NodeId, Nodes);
 
 impl Network for Wire {
     fn ask(&self, to: NodeId, request: Request, answer: Answerer) {
-        let node = self.1.lock().expect("nobody panics with it").get(&to).cloned();
+        let node = self.1.lock().expect("no thread panics with the lock").get(&to).cloned();
         if let Some(node) = node {
             node.serve(self.0, request, answer);
         }
     }
 }
 
-/// `life` counts starts: each has other time-outs.
+/// `life` counts the starts, so that each one gets different random timeouts.
 fn start(nodes: &Nodes, folder: &Path, id: NodeId, life: u64) -> Result<(), Box<dyn Error>> {
     let (disk, found) = Folder::open(folder.join(id.to_string()), id)?;
     let mut config = Config::new(id, 1..=3)?;
     config.seed = life * 10 + id;
     let wire = Arc::new(Wire(id, Arc::clone(nodes)));
     let node = Arc::new(Node::start(config, found, Numbers::default(), disk, wire)?);
-    nodes.lock().expect("nobody panics with it").insert(id, node);
+    nodes.lock().expect("no thread panics with the lock").insert(id, node);
     Ok(())
 }
 
 fn leader(nodes: &Nodes) -> (NodeId, Arc<Node<Numbers>>) {
     loop {
-        let all = nodes.lock().expect("nobody panics with it").clone();
-        let leads = |node: &Node<_>| node.status().is_some_and(|it| it.role == RoleName::Leader);
+        let all = nodes.lock().expect("no thread panics with the lock").clone();
+        let leads =
+            |node: &Node<_>| node.status().is_some_and(|status| status.role == RoleName::Leader);
         if let Some(leader) = all.into_iter().find(|(_, node)| leads(node)) {
             return leader;
         }
@@ -65,13 +67,13 @@ fn leader(nodes: &Nodes) -> (NodeId, Arc<Node<Numbers>>) {
     }
 }
 
-/// Ends a node in the middle of what it does. What it had not written is lost.
+/// Stops a node abruptly. Anything that it had not written is lost.
 fn crash(nodes: &Nodes, id: NodeId) {
-    let node = nodes.lock().expect("nobody panics with it").remove(&id);
+    let node = nodes.lock().expect("no thread panics with the lock").remove(&id);
     let Some(mut node) = node else { return };
     node.close();
     while let Err(in_use) = Arc::try_unwrap(node) {
-        node = in_use; // another may be asking it
+        node = in_use; // Another node may be calling it.
         thread::yield_now();
     }
 }
@@ -84,22 +86,26 @@ fn main() -> Result<(), Box<dyn Error>> {
     for round in 4.. {
         let (id, node) = leader(&nodes);
         println!("Node {id} leads. {} numbers are not acknowledged yet.", open.len());
-        let pending: Vec<_> = open.iter().map(|it| (*it, node.submit(it.to_le_bytes()))).collect();
+        let pending: Vec<_> =
+            open.iter().map(|number| (*number, node.submit(number.to_le_bytes()))).collect();
         drop(node);
         if round < 6 {
-            println!("It is crashed while they are on their way.");
+            println!("It crashes while they are in flight.");
             crash(&nodes, id);
             start(&nodes, &folder, id, round)?;
         }
-        open = pending.into_iter().filter_map(|(it, sent)| sent.wait().err().map(|_| it)).collect();
+        open = pending
+            .into_iter()
+            .filter_map(|(number, sent)| sent.wait().err().map(|_| number))
+            .collect();
         if open.is_empty() && round >= 6 {
             break;
         }
     }
     for id in 1..=3 {
-        let node = nodes.lock().expect("nobody panics with it")[&id].clone();
+        let node = nodes.lock().expect("no thread panics with the lock")[&id].clone();
         while node.read_stale(|numbers| numbers.0.len())? < 3_000 {
-            thread::yield_now(); // it hears a little later what is committed
+            thread::yield_now(); // A follower learns of a commit slightly later.
         }
         println!("Node {id} has all 3,000.");
     }

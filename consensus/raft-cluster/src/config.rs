@@ -1,4 +1,4 @@
-//! Who a node is, how long it waits, and how much it takes.
+//! A node's ID, timeouts and limits.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,60 +6,64 @@ use std::time::Duration;
 use crate::membership::Membership;
 use crate::types::NodeId;
 
-/// What a node must know before it starts. Build it with [`Config::new`], then change what you want:
-/// [`Core::new`](super::rules::Core::new) refuses what makes no sense.
+/// A node's settings. Create them with [`Config::new`], then change fields. They are validated when
+/// the node starts.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Config {
     pub(crate) id: NodeId,
-    /// Who takes part in an empty log. Once the log says something else, nobody asks for it.
+    /// The membership of an empty log. It is ignored once the log contains one.
     pub(crate) founders: Arc<Membership>,
-    /// A follower that has not heard its leader for so long, and for up to as long again, starts an
-    /// election (section 5.2). A leader that has not heard a majority for so long leads no more
-    /// (dissertation, 6.2).
+    /// The election timeout. A follower starts an election if it hears no leader for a random time
+    /// between this and twice this (section 5.2). A leader steps down if it hears no majority for
+    /// this long (dissertation, 6.2).
     pub election: Duration,
-    /// A leader says this often that it lives.
+    /// The interval between a leader's heartbeats.
     pub heartbeat: Duration,
-    /// One message holds no more bytes of entries, unless a single entry does.
+    /// The limit on the bytes of entries in one message. A single larger entry is still sent.
     pub batch: usize,
-    /// One message holds no more bytes of a snapshot.
+    /// The limit on the bytes of a snapshot in one message.
     pub chunk: usize,
-    /// A leader takes no command while so many bytes of entries wait for a majority, and none that is longer.
+    /// A leader rejects commands while this many bytes of entries are uncommitted, and always
+    /// rejects a larger command.
     pub uncommitted: usize,
-    /// When the log holds so many bytes of entries that the state machine has done, it takes a snapshot, and
-    /// half as many are kept for peers that are a little behind.
+    /// A snapshot is taken when the log contains this many bytes of applied entries. Half of them
+    /// are kept, for peers that are slightly behind.
     pub snapshot_after: usize,
-    /// From this follow all random time-outs.
+    /// Whether a leader tells its followers of a commit at once, instead of with its next message.
+    /// This costs extra messages, and pays off if clients wait for followers to apply entries.
+    pub announce_commits: bool,
+    /// The seed for the random election timeouts.
     pub seed: u64,
 }
 
-/// No election waits longer: times are added up, and must not overflow.
-const LONGEST: Duration = Duration::from_hours(24);
+/// Longer timeouts could overflow when they are added up.
+const MAX_ELECTION_TIMEOUT: Duration = Duration::from_hours(24);
 
-/// Why a node cannot start so.
+/// Why a configuration is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ConfigError {
-    #[error("0 is no name of a node; count from 1")]
+    #[error("0 is not a valid node ID; IDs start at 1")]
     NoName,
-    #[error("nobody founds the cluster; name its nodes, or let this one join an existing cluster")]
+    #[error("there are no founders; list them, or let this node join an existing cluster")]
     Nobody,
-    #[error("node {0} is named twice; give each its own name")]
+    #[error("node {0} is listed twice; give each node its own ID")]
     Twice(NodeId),
-    #[error("node {0} is not among the founders; name it too, or let it join")]
+    #[error("node {0} is not among the founders; add it to them, or let it join")]
     Absent(NodeId),
     #[error(
-        "a heartbeat every {heartbeat:?} and an election after {election:?}: take at least two heartbeats for an election, at least a microsecond for each, and at most a day"
+        "the heartbeat interval is {heartbeat:?} and the election timeout {election:?}; the timeout must be at least two heartbeats and at most a day, and a heartbeat at least a microsecond"
     )]
     Waits { heartbeat: Duration, election: Duration },
-    #[error("`batch` or `chunk` is 0, so that nothing could be sent; give at least 1")]
+    #[error("`batch` or `chunk` is 0, so nothing could be sent; use at least 1")]
     Nothing,
 }
 
 impl Config {
-    /// A node of a new cluster, with waits for a local network.
+    /// Returns the settings for a founder of a new cluster, with timeouts for a local network.
     ///
     /// # Errors
     ///
-    /// When `founders` is empty, does not hold `id`, or holds a name twice or the name 0.
+    /// If `founders` is empty, does not contain `id`, or contains 0 or a duplicate.
     pub fn new(
         id: NodeId,
         founders: impl IntoIterator<Item = NodeId>,
@@ -82,11 +86,11 @@ impl Config {
         Ok(Self { founders: Arc::new(all), ..Self::joining(id)? })
     }
 
-    /// A node that a running cluster will take in. Until it is told who takes part it waits.
+    /// Returns the settings for a node that waits until a running cluster adds it.
     ///
     /// # Errors
     ///
-    /// When `id` is 0.
+    /// If `id` is 0.
     pub fn joining(id: NodeId) -> Result<Self, ConfigError> {
         if id == 0 {
             return Err(ConfigError::NoName);
@@ -100,17 +104,22 @@ impl Config {
             chunk: 1 << 20,
             uncommitted: 64 << 20,
             snapshot_after: 64 << 20,
+            announce_commits: false,
             seed: id,
         })
     }
 
+    /// Returns the node's ID.
     pub fn id(&self) -> NodeId {
         self.id
     }
 
     pub(crate) fn check(&self) -> Result<(), ConfigError> {
         let Self { heartbeat, election, .. } = *self;
-        if heartbeat < Duration::from_micros(1) || election / 2 < heartbeat || election > LONGEST {
+        if heartbeat < Duration::from_micros(1)
+            || election / 2 < heartbeat
+            || election > MAX_ELECTION_TIMEOUT
+        {
             return Err(ConfigError::Waits { heartbeat, election });
         }
         if self.batch == 0 || self.chunk == 0 { Err(ConfigError::Nothing) } else { Ok(()) }

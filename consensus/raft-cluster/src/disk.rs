@@ -1,9 +1,10 @@
-//! A disk that is a folder: one log of the crate `wal` holds all that a node must not forget.
+//! A [`Disk`] that keeps a node's state in one write-ahead log of the crate `wal`.
 //!
-//! Term and vote, entries and snapshots are records of the one log, so that one fsync covers whatever
-//! has come together, and what is torn by a crash is found by the log's own checksums. Nothing is ever
-//! overwritten: a follower that cuts off the end of its log appends what stands there instead, and the
-//! records are read in order. With a snapshot comes all that stands behind it, and what was there before goes.
+//! The term and vote, the entries and the snapshots are all records in that log, so one fsync
+//! covers a whole save, and the log's checksums detect a torn write. Nothing is overwritten. A
+//! follower that truncates its Raft log appends a record with the replacement, and recovery replays
+//! the records in order. A snapshot is followed by all later entries, so everything before it can
+//! be deleted.
 
 use std::fmt;
 use std::io;
@@ -14,50 +15,59 @@ use borsh::{from_slice, to_vec};
 use wal::{Options, Record, Wal};
 
 use crate::log::Entry;
+use crate::snapshot::{Piece, Snapshot};
 use crate::stored::{Save, Stored, Tail};
 use crate::traits::Disk;
-use crate::types::{Index, Piece, Position, Snapshot};
+use crate::types::{Index, Position};
 
-/// Term and vote. The last of these is carried into each new segment, so that it is never released.
+/// The term and vote. The last such record is copied into each new segment, so it is never deleted.
 const VOTE: u8 = 1;
 /// A [`Tail`], or a part of one.
 const TAIL: u8 = 2;
 /// A [`Piece`] of a snapshot.
 const PIECE: u8 = 3;
 
-/// A record grows no longer than this, unless by a single entry.
-const LONG: usize = 4 << 20;
-/// So much of a snapshot is written while others wait.
-const SHORT: usize = 256 << 10;
+/// The limit on a record's size, unless a single entry is larger.
+const MAX_RECORD_BYTES: usize = 4 << 20;
+/// How much of a snapshot is written at a time, while other saves wait.
+const PIECE_BYTES: usize = 256 << 10;
 
 /// A folder in which a node keeps its term, vote, log and snapshot.
 pub struct Folder {
     log: Wal,
-    /// The sequence of the last record.
+    /// The sequence number of the last record.
     end: u64,
-    /// Of a snapshot that is written piece by piece: where it ends, how many bytes are there, and its first record.
-    coming: Option<(Position, usize, u64)>,
+    /// The snapshot that is being written piece by piece.
+    partial: Option<PartialSnapshot>,
 }
 
-/// Why a folder was not opened.
+#[derive(Clone, Copy)]
+struct PartialSnapshot {
+    last: Position,
+    bytes_written: usize,
+    /// The sequence number of its first record.
+    first_record: u64,
+}
+
+/// Why a folder could not be opened.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
     #[error(transparent)]
     Log(#[from] wal::OpenError),
-    /// The log is whole, and still it is none of ours.
+    /// The log is intact, but this version of the crate did not write it.
     #[error("record {sequence}: {what}; the folder is not that of a node, or of a later version")]
     Foreign { sequence: u64, what: io::Error },
 }
 
 impl OpenError {
-    /// Whether it is this node's log, and damaged, or a part of it is missing.
+    /// Returns whether the log is this node's, but is damaged or partly missing.
     pub fn is_damage(&self) -> bool {
         matches!(self, Self::Log(wal::OpenError::Corrupt { .. }))
     }
 
-    /// Whether some of what the node promised and acknowledged is gone, or all of it. It must not go on under its
-    /// name then, and not with an older copy of the folder either, which lacks that too: remove it from the
-    /// cluster, and let it join under another name, on an empty folder.
+    /// Returns whether votes or entries that the node acknowledged are lost. The node must then not
+    /// continue under its ID, not even from an older copy of the folder. Remove it from the
+    /// cluster, and add a node with a new ID and an empty folder.
     pub fn is_loss(&self) -> bool {
         use wal::OpenError::{Corrupt, OtherLog};
         matches!(self, Self::Log(Corrupt { .. } | OtherLog { .. }))
@@ -65,38 +75,40 @@ impl OpenError {
 }
 
 impl Folder {
-    /// Opens a folder, or makes one, and reads what it holds. `disk` is its name, and a folder of another name is
-    /// refused: give a number that was taken at random when the node was new, and is kept beside the folder. The
-    /// [wire](super::net::Options::disk) tells others the same.
+    /// Opens or creates a folder, and reads its contents. `disk` is a random number that identifies
+    /// the log; choose it when the node is new, and store it elsewhere. A log with another number
+    /// is refused. Pass the same number to the [network](super::net::Options::disk).
     ///
     /// # Errors
     ///
-    /// When the folder is in use or another's, when what was safe is damaged, and when the system
-    /// refuses something.
+    /// If the folder is in use or belongs to another node, durable data is damaged, or there is an
+    /// I/O error.
     pub fn open(folder: impl AsRef<Path>, disk: u64) -> Result<(Self, Stored), OpenError> {
         Self::open_with(folder, &options(disk))
     }
 
-    /// As [`open`](Self::open), for a node that was started on this folder before: one without its log is refused.
-    /// On a new log the node would vote again where it has voted, and know nothing of what it acknowledged.
+    /// Like [`open`](Self::open), but fails if the log is missing. Use it for every start but the
+    /// first, because a node with a new log could vote twice and would forget what it has
+    /// acknowledged.
     ///
     /// # Errors
     ///
-    /// As [`open`](Self::open), and when the log is missing.
+    /// The same as for [`open`](Self::open), and if the log is missing.
     pub fn reopen(folder: impl AsRef<Path>, disk: u64) -> Result<(Self, Stored), OpenError> {
         Self::open_with(folder, &Options { must_exist: true, ..options(disk) })
     }
 
-    /// As [`open`](Self::open), with other limits.
+    /// Like [`open`](Self::open), with other options for the log.
     ///
     /// # Errors
     ///
-    /// As [`open`](Self::open).
+    /// The same as for [`open`](Self::open).
     pub fn open_with(
         folder: impl AsRef<Path>,
         options: &Options,
     ) -> Result<(Self, Stored), OpenError> {
-        let (mut found, mut wrong) = (Found::default(), None);
+        let mut found = Replay::default();
+        let mut wrong = None;
         let (log, recovery) = Wal::open(folder, options, |record| {
             if wrong.is_none() {
                 let read = found.read(record.kind, record.body);
@@ -108,8 +120,19 @@ impl Folder {
         }
         match wrong {
             Some((sequence, what)) => Err(OpenError::Foreign { sequence, what }),
-            None => Ok((Self { log, end: recovery.last, coming: None }, found.stored)),
+            None => Ok((Self { log, end: recovery.last, partial: None }, found.stored)),
         }
+    }
+
+    /// Returns how many records have ever been written to this log. All of them are durable.
+    pub(crate) fn records_written(&self) -> u64 {
+        self.end
+    }
+
+    fn progress_of(&self, snapshot: &Snapshot) -> PartialSnapshot {
+        let new =
+            PartialSnapshot { last: snapshot.last, bytes_written: 0, first_record: self.end + 1 };
+        self.partial.filter(|partial| partial.last == snapshot.last).unwrap_or(new)
     }
 
     fn force(&mut self, records: &[(u8, Vec<u8>)]) -> io::Result<()> {
@@ -125,75 +148,78 @@ impl Folder {
 
 impl Disk for Folder {
     fn write(&mut self, save: &Save) -> io::Result<()> {
-        let (mut begin, mut records) = (self.end + 1, Vec::new());
+        let mut records = Vec::new();
+        let mut keep_from = None;
         if let Some(snapshot) = &save.snapshot {
-            let mut offset = 0;
-            if let Some((last, written, first)) = self.coming.take()
-                && last == snapshot.last
+            let partial = self.progress_of(snapshot);
+            self.partial = None;
+            keep_from = Some(partial.first_record);
+            for offset in
+                (partial.bytes_written..snapshot.bytes.len().max(1)).step_by(MAX_RECORD_BYTES)
             {
-                (offset, begin) = (written, first);
-            }
-            for offset in (offset..snapshot.bytes.len().max(1)).step_by(LONG) {
-                // The last piece comes together with what stands behind the snapshot, or not at all.
+                // The last piece must be written atomically with the entries that follow it.
                 if !records.is_empty() {
                     self.force(&mem::take(&mut records))?;
                 }
-                records.push((PIECE, to_vec(&snapshot.piece(offset, LONG))?));
+                records.push((PIECE, to_vec(&snapshot.piece(offset, MAX_RECORD_BYTES))?));
             }
         }
         if let Some(state) = &save.hard_state {
             records.push((VOTE, to_vec(state)?));
         }
         if let Some(Tail { from, entries }) = &save.tail {
-            let (mut from, mut rest) = (*from, &entries[..]);
+            let mut from = *from;
+            let mut rest = &entries[..];
             while !rest.is_empty() {
-                let (part, later) = rest.split_at(fit(rest));
+                let (part, later) = rest.split_at(entries_per_record(rest));
                 records.push((TAIL, to_vec(&(from, part))?));
-                (from, rest) = (from + part.len() as Index, later);
+                from += part.len() as Index;
+                rest = later;
             }
         }
         self.force(&records)?;
-        if save.snapshot.is_some() {
-            self.log.release(begin).map_err(io::Error::other)?;
+        if let Some(sequence) = keep_from {
+            self.log.release(sequence).map_err(io::Error::other)?;
         }
         Ok(())
     }
 
     fn prepare(&mut self, snapshot: &Snapshot) -> io::Result<bool> {
-        let new = (snapshot.last, 0, self.end + 1);
-        let (last, written, first) = self.coming.filter(|it| it.0 == snapshot.last).unwrap_or(new);
-        let next = written + SHORT;
-        // The last piece comes with the save.
+        let partial = self.progress_of(snapshot);
+        let next = partial.bytes_written + PIECE_BYTES;
+        // The last piece is written by the save.
         let is_ready = next >= snapshot.bytes.len();
         if !is_ready {
-            self.force(&[(PIECE, to_vec(&snapshot.piece(written, SHORT))?)])?;
-            self.coming = Some((last, next, first));
+            self.force(&[(PIECE, to_vec(&snapshot.piece(partial.bytes_written, PIECE_BYTES))?)])?;
+            self.partial = Some(PartialSnapshot { bytes_written: next, ..partial });
         }
         Ok(is_ready)
     }
 }
 
-/// How many entries a record holds.
-fn fit(entries: &[Entry]) -> usize {
+/// Returns how many of these entries fit into one record.
+fn entries_per_record(entries: &[Entry]) -> usize {
     let mut size = 0;
-    let is_long = entries.iter().position(|entry| {
+    for (count, entry) in entries.iter().enumerate() {
         size += entry.size();
-        size > LONG
-    });
-    is_long.map_or(entries.len(), |at| at.max(1))
+        if size > MAX_RECORD_BYTES {
+            return count.max(1);
+        }
+    }
+    entries.len()
 }
 
-/// What the records come to that were read so far.
+/// The result of replaying the records so far.
 #[derive(Default)]
-struct Found {
+struct Replay {
     stored: Stored,
-    /// Of a snapshot that is not whole.
+    /// The pieces of an incomplete snapshot.
     pieces: Vec<u8>,
-    /// What stood before these entries was released: then a snapshot follows.
+    /// Earlier entries were deleted, so a snapshot must follow.
     has_gap: bool,
 }
 
-impl Found {
+impl Replay {
     fn read(&mut self, kind: u8, body: &[u8]) -> io::Result<()> {
         let mut save = Save::default();
         match kind {

@@ -1,4 +1,4 @@
-//! The log: where two logs part, and how they are made one again (paper, section 5.3).
+//! The Raft log in memory, including the repair of a log that has diverged (section 5.3).
 
 use std::collections::VecDeque;
 use std::mem;
@@ -9,74 +9,74 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use crate::membership::Membership;
 use crate::types::{Index, Position, Term};
 
-/// One entry. Cheap to clone: what it carries is shared.
+/// A log entry. Cloning it is cheap, because the payload is shared.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, BorshSerialize, BorshDeserialize)]
 pub struct Entry {
     pub term: Term,
     pub payload: Payload,
 }
 
-/// What an entry carries.
+/// The contents of an entry.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, BorshSerialize, BorshDeserialize)]
 pub enum Payload {
-    /// Nothing: a new leader's first entry, under which it commits those of others (section 8).
+    /// A new leader's first entry. Committing it also commits all earlier ones (section 8).
     Empty,
-    /// For the state machine.
+    /// A command for the state machine.
     Command(Arc<[u8]>),
-    /// Who takes part from here on: in force as soon as it is in the log, committed or not
-    /// (section 6).
+    /// A new membership. It takes effect as soon as it is in the log, even uncommitted (section 6).
     Membership(Arc<Membership>),
 }
 
-/// Entries one after the other. Those at the front may be gone: a snapshot holds what they did.
+/// A sequence of entries. A prefix may have been compacted, which means replaced by a snapshot.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Log {
-    /// The last entry that is gone, or nothing at all.
+    /// The last compacted entry, or the default position if there is none.
     base: Position,
-    /// Entry `i` stands at index `base.index + 1 + i`. Terms never fall.
+    /// Element `i` has index `base.index + 1 + i`. Terms never decrease.
     entries: VecDeque<Slot>,
-    /// The bytes of all that is gone.
-    gone: u64,
-    /// Who took part at the base, and since each entry that changed it: the log is not searched for them.
+    /// The total size of the compacted entries.
+    compacted_bytes: u64,
+    /// The membership at the base and after each change, so that the log need not be searched.
     members: Vec<(Index, Arc<Membership>)>,
 }
 
-/// An entry, and the bytes of the log up to its end: how much stands between two entries is asked
-/// often, and never counted.
+/// An entry with a running total of sizes, which gives the size of any range in constant time.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 struct Slot {
     entry: Entry,
     end: u64,
 }
 
-/// Why entries were not taken.
+/// Why entries were not appended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AppendError {
-    /// Another entry stands before them, or none. The leader should try from this index on: one step back
-    /// for a whole term, not for each entry (section 5.3, the last two paragraphs).
+    /// The previous entry is different or missing. The leader should retry from this index, which
+    /// skips a whole term at a time (end of section 5.3).
     Differs(Index),
-    /// They would cut off what is committed: two nodes led in one term, or a disk forgot.
+    /// They would overwrite a committed entry, so two nodes led in one term or a disk has lost
+    /// data.
     Committed,
 }
 
 impl Log {
-    /// The log behind a snapshot, or behind nothing: these take part, and there are no entries yet.
+    /// Returns an empty log that begins after `base`, with the given membership.
     pub fn after(base: Position, members: Arc<Membership>) -> Self {
         let members = vec![(base.index, members)];
-        Self { base, entries: VecDeque::new(), gone: 0, members }
+        Self { base, entries: VecDeque::new(), compacted_bytes: 0, members }
     }
 
-    /// The last entry that is gone.
+    /// Returns the last compacted entry.
     pub fn base(&self) -> Position {
         self.base
     }
 
+    /// Returns the position of the last entry, or the base if there is none.
     pub fn last(&self) -> Position {
         let index = self.base.index + self.entries.len() as Index;
         Position { term: self.entries.back().map_or(self.base.term, |slot| slot.entry.term), index }
     }
 
-    /// The term of the entry there. `None` where there is none, any more or yet.
+    /// Returns the term at an index, or `None` if that is before the base or after the end.
     pub fn term(&self, index: Index) -> Option<Term> {
         if index == self.base.index {
             return Some(self.base.term);
@@ -84,33 +84,34 @@ impl Log {
         Some(self.entry(index)?.term)
     }
 
-    /// Where an entry stands. `None` where there is none, any more or yet.
+    /// Returns the position at an index, or `None` if that is before the base or after the end.
     pub fn position(&self, index: Index) -> Option<Position> {
         Some(Position { term: self.term(index)?, index })
     }
 
+    /// Returns the entry at an index, if the log contains it.
     pub fn entry(&self, index: Index) -> Option<&Entry> {
-        Some(&self.entries.get(self.place(index)?)?.entry)
+        Some(&self.entries.get(self.offset(index)?)?.entry)
     }
 
-    /// Where the last entry about who takes part stands; the base, if that is gone.
+    /// Returns the index of the last membership change, or the base if that has been compacted.
     pub fn last_change(&self) -> Index {
         self.members[self.members.len() - 1].0
     }
 
-    /// Who takes part, as the last entry about it says. It follows from the log alone, so that a
-    /// change whose entry is cut off is taken back.
+    /// Returns the current membership. It depends only on the log, so truncating a change undoes
+    /// it.
     pub fn membership(&self) -> &Arc<Membership> {
         &self.members[self.members.len() - 1].1
     }
 
-    /// Who took part when the log ended there, and after each change behind it.
+    /// Returns the membership at `index`, followed by all later ones.
     pub fn memberships_since(&self, index: Index) -> impl Iterator<Item = &Arc<Membership>> {
         let later = self.members.partition_point(|(change, _)| *change <= index);
         self.members[later.saturating_sub(1)..].iter().map(|(_, members)| members)
     }
 
-    /// Puts an entry at the end; says where.
+    /// Appends an entry, and returns its position.
     pub fn push(&mut self, entry: Entry) -> Position {
         let at = Position { term: entry.term, index: self.last().index + 1 };
         if let Payload::Membership(members) = &entry.payload {
@@ -121,20 +122,20 @@ impl Log {
         at
     }
 
-    /// Puts a leader's entries behind `previous`, if that is ours too, and says from which index on
-    /// something changed. What stands here already is left alone, even if more stands behind it: an
-    /// old message must not cut off what a newer one brought. `committed` is never cut.
+    /// Appends a leader's entries after `previous`, and returns the first index that changed.
+    /// Entries that already match are left alone, along with those after them, because a delayed
+    /// message must not truncate what a newer one has appended.
     ///
     /// # Errors
     ///
-    /// When `previous` is not ours, and when a committed entry would be cut.
+    /// If this log does not contain `previous`, or an entry up to `committed` would be overwritten.
     pub fn append(
         &mut self,
         previous: Position,
         entries: Vec<Entry>,
         committed: Index,
     ) -> Result<Option<Index>, AppendError> {
-        // What is gone was committed, and is everybody's.
+        // Compacted entries were committed, so they match every leader's.
         if previous.index > self.base.index && self.term(previous.index) != Some(previous.term) {
             if previous.index <= committed {
                 return Err(AppendError::Committed);
@@ -164,26 +165,26 @@ impl Log {
         Ok(Some(first))
     }
 
-    /// The first index of a term.
+    /// Returns the first index of a term.
     fn first_of(&self, term: Term) -> Index {
         self.base.index + 1 + self.entries.partition_point(|slot| slot.entry.term < term) as Index
     }
 
-    /// The entries from an index on, as many as fit into so many bytes, but one at least if there is
-    /// one. `None` if they are gone: send the snapshot.
+    /// Returns as many entries from `from` on as fit into `bytes`, but at least one if there is
+    /// one. Returns `None` if they have been compacted.
     pub fn batch(&self, from: Index, bytes: usize) -> Option<Vec<Entry>> {
-        let start = self.place(from)?;
-        let most = self.end_of(from - 1).saturating_add(bytes as u64);
-        // What fits is cloned anyway, so it is counted: a search would look all over the log.
-        let behind = self.entries.iter().skip(start);
-        let fit = behind.take_while(|slot| slot.end <= most).count();
+        let start = self.offset(from)?;
+        let limit = self.end_of(from - 1).saturating_add(bytes as u64);
+        // These entries are cloned anyway, so a scan is cheaper than a binary search of the log.
+        let rest = self.entries.iter().skip(start);
+        let fit = rest.take_while(|slot| slot.end <= limit).count();
         Some(self.range(start, start + fit.max(1)))
     }
 
-    /// The entries from an index on up to another. What is gone, or not there yet, is left out.
+    /// Returns the entries from `from` through `upto` that the log contains.
     pub fn between(&self, from: Index, upto: Index) -> Vec<Entry> {
-        let place = |index: Index| index.saturating_sub(self.base.index + 1) as usize;
-        self.range(place(from), place(upto.saturating_add(1)))
+        let offset = |index: Index| index.saturating_sub(self.base.index + 1) as usize;
+        self.range(offset(from), offset(upto.saturating_add(1)))
     }
 
     fn range(&self, start: usize, end: usize) -> Vec<Entry> {
@@ -191,41 +192,42 @@ impl Log {
         self.entries.range(start.min(end)..end).map(|slot| slot.entry.clone()).collect()
     }
 
-    /// The bytes of all entries behind one and up to another.
-    pub fn bytes(&self, behind: Index, upto: Index) -> usize {
-        self.end_of(upto).saturating_sub(self.end_of(behind)) as usize
+    /// Returns the size of the entries after `after`, through `upto`.
+    pub fn bytes(&self, after: Index, upto: Index) -> usize {
+        self.end_of(upto).saturating_sub(self.end_of(after)) as usize
     }
 
     fn end_of(&self, index: Index) -> u64 {
-        match self.place(index.min(self.base.index + self.entries.len() as Index)) {
+        match self.offset(index.min(self.base.index + self.entries.len() as Index)) {
             Some(at) => self.entries[at].end,
-            None => self.gone,
+            None => self.compacted_bytes,
         }
     }
 
-    /// Forgets entries up to an index, which must be there: a snapshot holds what they did. So many bytes
-    /// of them stay, for peers that are a little behind. To free the others takes time: that is up to the caller.
-    pub fn compact(&mut self, upto: Index, stay: usize) -> Option<impl Sized + use<>> {
-        let least = self.end_of(upto).saturating_sub(stay as u64);
-        let gone = self.entries.partition_point(|slot| slot.end <= least);
-        let last = &self.entries[gone.checked_sub(1)?];
-        (self.base.term, self.gone) = (last.entry.term, last.end);
-        self.base.index += gone as Index;
-        let rest = self.entries.split_off(gone);
+    /// Removes the entries through `upto`, except for the last `keep_bytes` of them. Returns them,
+    /// so that the caller can free them outside of a lock.
+    pub fn compact(&mut self, upto: Index, keep_bytes: usize) -> Option<impl Sized + use<>> {
+        let least = self.end_of(upto).saturating_sub(keep_bytes as u64);
+        let count = self.entries.partition_point(|slot| slot.end <= least);
+        let last = &self.entries[count.checked_sub(1)?];
+        self.base.term = last.entry.term;
+        self.compacted_bytes = last.end;
+        self.base.index += count as Index;
+        let rest = self.entries.split_off(count);
         let later = self.members.partition_point(|(change, _)| *change <= self.base.index);
         self.members.drain(..later - 1);
         self.members[0].0 = self.base.index;
         Some(mem::replace(&mut self.entries, rest))
     }
 
-    /// Where an index stands among `entries`; `None` if it is gone.
-    fn place(&self, index: Index) -> Option<usize> {
+    /// Returns the offset of an index in `entries`, or `None` if it has been compacted.
+    fn offset(&self, index: Index) -> Option<usize> {
         index.checked_sub(self.base.index + 1).map(|at| at as usize)
     }
 }
 
 impl Entry {
-    /// What it takes in a message, about.
+    /// Returns the entry's approximate size in a message.
     pub fn size(&self) -> usize {
         match &self.payload {
             Payload::Empty | Payload::Membership(_) => 64,

@@ -1,8 +1,8 @@
-//! Who takes part, and how that changes: by one voter at a time, or by joint consensus (paper,
-//! section 6; dissertation, chapter 4).
+//! The members of a cluster, which change one voter at a time or by joint consensus (section 6;
+//! dissertation, chapter 4).
 //!
-//! A change makes a new membership from an old one. The log holds the membership itself, not the
-//! change: a follower that loses an entry is back at the one before, without undoing anything.
+//! The log stores each whole membership, not the change. A follower whose log is truncated is
+//! therefore back at the previous membership, without having to undo anything.
 
 use std::collections::BTreeSet;
 
@@ -14,44 +14,46 @@ use crate::types::{Index, NodeId};
 /// A group of nodes.
 pub type Nodes = BTreeSet<NodeId>;
 
-/// Who votes and who only listens.
+/// The voters and learners of a cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, BorshSerialize, BorshDeserialize)]
 pub struct Membership {
     pub voters: Nodes,
-    /// They get the log and have no vote. No voter is among them.
+    /// Nodes that receive the log but have no vote.
     pub learners: Nodes,
-    /// The voters before a joint change, until it is over: both groups must agree to everything.
+    /// During a joint change, the previous voters. A decision then needs a majority of both groups.
     pub outgoing: Nodes,
-    /// They become learners when it is over; until then they still vote in `outgoing`.
+    /// Outgoing voters that become learners when the joint change ends.
     pub staged: Nodes,
 }
 
-/// One wish.
+/// Changes the role of one node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Change {
+    /// Makes the node a voter.
     Voter(NodeId),
-    /// Let it listen.
+    /// Makes the node a learner.
     Learner(NodeId),
+    /// Removes the node.
     Remove(NodeId),
 }
 
-/// Why a membership cannot become another.
+/// Why a membership change is invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ChangeError {
-    #[error("a joint change is under way; wait until it is left")]
+    #[error("a joint change is in progress; wait until it has ended")]
     Joint,
-    #[error("no joint change is under way; there is nothing to leave")]
+    #[error("no joint change is in progress; there is nothing to leave")]
     NotJoint,
-    #[error("nobody would be left to vote; keep one voter")]
+    #[error("no voter would be left; keep one voter")]
     NoVoter,
-    #[error("nobody votes yet; add the first voter by a simple change")]
+    #[error("there is no voter yet; add the first voter by a simple change")]
     NoVoterYet,
     #[error("more than one voter would change; make it a joint change")]
     TooMany,
 }
 
 impl Membership {
-    /// These voters and no learners.
+    /// Returns a membership with these voters and no learners.
     pub fn new(voters: impl IntoIterator<Item = NodeId>) -> Self {
         Self { voters: voters.into_iter().collect(), ..Self::default() }
     }
@@ -60,8 +62,8 @@ impl Membership {
     ///
     /// # Errors
     ///
-    /// When a joint change is under way, when more than one voter would change, and when none would
-    /// be left.
+    /// If a joint change is in progress, more than one voter would change, or no voter would be
+    /// left.
     pub fn simple(&self, changes: &[Change]) -> Result<Self, ChangeError> {
         if self.is_joint() {
             return Err(ChangeError::Joint);
@@ -73,11 +75,11 @@ impl Membership {
         Ok(next)
     }
 
-    /// Begins a change of any number of voters. Until it is left, both groups must agree.
+    /// Begins a joint change of any number of voters.
     ///
     /// # Errors
     ///
-    /// When one is under way already, and when nobody votes now or would vote then.
+    /// If one is already in progress, or there is no voter before or after the change.
     pub fn enter_joint(&self, changes: &[Change]) -> Result<Self, ChangeError> {
         if self.is_joint() {
             return Err(ChangeError::Joint);
@@ -88,11 +90,11 @@ impl Membership {
         Self { outgoing: self.voters.clone(), ..self.clone() }.changed(changes)
     }
 
-    /// Ends it: the new voters decide alone, and whoever had to wait becomes a learner.
+    /// Ends a joint change. The new voters then decide alone, and the staged nodes become learners.
     ///
     /// # Errors
     ///
-    /// When no joint change is under way.
+    /// If no joint change is in progress.
     pub fn leave_joint(&self) -> Result<Self, ChangeError> {
         if !self.is_joint() {
             return Err(ChangeError::NotJoint);
@@ -101,7 +103,7 @@ impl Membership {
         Ok(Self { learners, ..Self::new(self.voters.iter().copied()) })
     }
 
-    /// A change of nobody, who is 0, changes nothing.
+    /// Changes to node 0 are ignored.
     fn changed(mut self, changes: &[Change]) -> Result<Self, ChangeError> {
         for change in changes {
             let (Change::Voter(id) | Change::Learner(id) | Change::Remove(id)) = *change;
@@ -113,7 +115,7 @@ impl Membership {
             }
             match change {
                 Change::Voter(_) => _ = self.voters.insert(id),
-                // Nobody votes and listens at the same time.
+                // A node is never a voter and a learner at the same time.
                 Change::Learner(_) if self.outgoing.contains(&id) => _ = self.staged.insert(id),
                 Change::Learner(_) => _ = self.learners.insert(id),
                 Change::Remove(_) => {}
@@ -122,31 +124,32 @@ impl Membership {
         if self.voters.is_empty() { Err(ChangeError::NoVoter) } else { Ok(self) }
     }
 
+    /// Returns whether a joint change is in progress.
     pub fn is_joint(&self) -> bool {
         !self.outgoing.is_empty()
     }
 
-    /// Whether a node votes, in the old group or the new one.
+    /// Returns whether a node votes, in the old group or the new one.
     pub fn is_voter(&self, id: NodeId) -> bool {
         self.voters.contains(&id) || self.outgoing.contains(&id)
     }
 
-    /// Whether a node takes part at all.
+    /// Returns whether a node is a voter or a learner.
     pub fn contains(&self, id: NodeId) -> bool {
         self.is_voter(id) || self.learners.contains(&id)
     }
 
-    /// All that take part, in order.
+    /// Returns all voters and learners.
     pub fn nodes(&self) -> Nodes {
         &(&self.voters | &self.outgoing) | &self.learners
     }
 
-    /// What votes amount to. While a joint change is under way both groups must agree.
+    /// Counts votes. During a joint change, both groups must agree.
     pub fn tally(&self, vote: impl Fn(NodeId) -> Option<bool>) -> Tally {
         quorum::tally(&self.voters, &vote).and(quorum::tally(&self.outgoing, &vote))
     }
 
-    /// How far the log is held by as many as it takes.
+    /// Returns the highest index that a quorum has stored, given each node's last stored index.
     pub fn committed(&self, holds: impl Fn(NodeId) -> Index) -> Index {
         quorum::committed(&self.voters, &holds).min(quorum::committed(&self.outgoing, &holds))
     }

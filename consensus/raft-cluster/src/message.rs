@@ -1,25 +1,26 @@
-//! What nodes say to each other.
+//! The messages between nodes.
 //!
-//! Every request is answered, and every answer is read beside the [`Context`] of its request: a late or
-//! repeated answer then says by itself what it is worth.
+//! Every request has a reply. The sender interprets the reply together with the [`Context`] of its
+//! request, so a late or duplicated reply cannot be mistaken for a newer one.
 
 use std::time::Duration;
 
 use borsh::{BorshDeserialize, BorshSerialize};
 
 use crate::log::Entry;
-use crate::types::{Index, Piece, Position, Term};
+use crate::snapshot::Piece;
+use crate::types::{Index, Position, Term};
 
-/// What is asked.
+/// A request from one node to another.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, BorshSerialize, BorshDeserialize)]
 pub enum Request {
-    /// Will you vote for me? (section 5.2)
+    /// Asks for a vote (section 5.2).
     Vote(VoteRequest),
-    /// Put these into your log; or none, and know that I lead. (section 5.3)
+    /// Appends entries to the log, or is a heartbeat if there are none (section 5.3).
     Append(AppendRequest),
-    /// Take this piece of a snapshot. (section 7)
+    /// Delivers a piece of a snapshot (section 7).
     InstallSnapshot { term: Term, piece: Piece },
-    /// Start an election now: I hand the lead over to you. (dissertation, 3.10)
+    /// Tells the successor in a leadership transfer to start an election (dissertation, 3.10).
     TimeoutNow { term: Term },
 }
 
@@ -30,57 +31,57 @@ pub struct VoteRequest {
     pub ballot: Ballot,
 }
 
-/// What a vote is for.
+/// The kind of an election.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, BorshSerialize, BorshDeserialize)]
 pub enum Ballot {
-    /// Would you? Nobody's term changes by this one (pre-vote; dissertation, 9.6).
+    /// A trial that changes no node's term (dissertation, 9.6).
     PreVote,
     Real,
-    /// Will you, though your leader lives? It asked me to.
+    /// An election that the leader asked for. Nodes vote in it although they have a live leader.
     Handed,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, BorshSerialize, BorshDeserialize)]
 pub struct AppendRequest {
     pub term: Term,
-    /// The entry before these.
+    /// The entry that precedes `entries`.
     pub previous: Position,
-    /// They follow each other.
+    /// Consecutive entries.
     pub entries: Vec<Entry>,
-    /// How far the leader knows the log to be committed.
+    /// The leader's commit index.
     pub commit: Index,
 }
 
 /// The answer to a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, BorshSerialize, BorshDeserialize)]
 pub struct Reply {
-    /// Of who answers. A greater one than the asker's ends what the asker is.
+    /// The term of the node that answers. If it is higher than its own, the sender steps down.
     pub term: Term,
     pub answer: Answer,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, BorshSerialize, BorshDeserialize)]
 pub enum Answer {
-    /// It has my vote; they are in my log, and on my disk; I start an election.
+    /// The vote is granted, the entries are durable, or the election has been started.
     Yes,
-    /// It does not; your term is over; I do not.
+    /// The request is rejected, for example because its term is over.
     No,
-    /// My log is another there, or shorter: try from this index on.
+    /// The log differs or is shorter. Retry from this index.
     Differs(Index),
-    /// So many bytes of the snapshot are here. All of them: it is on my disk, in place of my log.
+    /// This many bytes of the snapshot have arrived. If that is all of them, it is durable.
     Have(u64),
 }
 
-/// What the asker must remember of a request until it is answered. It never leaves the asker.
+/// What the sender remembers about a request until it is answered. It is never sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Context {
-    /// The asker's own term.
+    /// The sender's term.
     pub term: Term,
-    /// By the asker's clock.
+    /// When it was sent, by the sender's clock.
     pub sent_at: Duration,
-    /// After this it is sent again, if it was not answered.
+    /// When it is sent again, if it has not been answered.
     pub lost_at: Duration,
-    /// The heartbeats that an answer confirms: this one and all before it.
+    /// An answer confirms this round of heartbeats, and all earlier ones.
     pub round: u64,
     pub asked: Asked,
 }
@@ -88,7 +89,7 @@ pub struct Context {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Asked {
     Vote(Ballot),
-    /// To have all up to here. A heartbeat has length 0.
+    /// Entries after index `previous`. A heartbeat has length 0.
     Append {
         previous: Index,
         length: u64,
@@ -102,7 +103,7 @@ pub enum Asked {
 }
 
 impl Request {
-    /// Of who asks.
+    /// Returns the sender's term.
     pub fn term(&self) -> Term {
         match self {
             Self::Vote(VoteRequest { term, .. })

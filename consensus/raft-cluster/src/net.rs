@@ -1,22 +1,27 @@
-//! The way to the other nodes over TCP.
+//! A [`Network`](crate::Network) over TCP.
 //!
-//! A node calls each of its peers, and asks on that connection; replies come back on it, in any order. So two
-//! nodes have two connections, one for the questions of each. All of them are tasks on one thread, and all
-//! queues are bounded: a request that finds no room is dropped, and the rules send it again.
+//! A node dials each of its peers and sends its requests on that connection. The replies come back
+//! on the same connection, in any order, so each pair of nodes has two connections. All connections
+//! are tasks on one thread, and all queues are bounded: a request that does not fit is dropped, and
+//! Raft sends it again. A program can also [open](Wire::open) connections for its own messages.
 //!
-//! What a program has to say to another node beside that goes over [connections of its own](Wire::open).
+//! [`Wire`] encodes a request as a frame (`frame.rs`) and queues it (`outbox.rs`). The connection
+//! to the peer carries it (`dial.rs`), after an exchange of greetings (`greeting.rs`, `endpoint.rs`),
+//! and the peer passes it to its node (`serve.rs`).
 //!
-//! A request's trip: [`Wire`] makes a frame of it (`wire.rs`, `frame.rs`), the connection to the peer takes it
-//! there (`dial.rs`), behind a greeting (`greeting.rs`), and the peer's node answers it (`serve.rs`).
-//!
-//! With [`Options::tls`] both sides prove by their certificates which nodes they are, and all is encrypted.
-//! Without it nobody proves anything: take a network of which no stranger is part. It needs the feature `tls`
-//! of the crate, which is off, so that who does without it builds no cryptography.
+//! With [`Options::tls`], both sides authenticate with certificates and all traffic is encrypted.
+//! This needs the crate's `tls` feature. Without it, use a network that only trusted hosts can reach.
 
 mod dial;
+mod endpoint;
 mod frame;
 mod greeting;
+mod handshake;
+mod local;
+mod options;
+mod outbox;
 mod serve;
+mod stream;
 #[cfg_attr(not(feature = "tls"), path = "net/no_tls.rs")]
 mod tls;
 mod wire;
@@ -26,101 +31,35 @@ use std::net::{SocketAddr, ToSocketAddrs};
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::sync::{Arc, Weak};
 use std::thread::{self, JoinHandle};
-use std::time::Duration;
 
 use tokio::net::TcpListener;
 use tokio::runtime::Builder;
 use tokio::select;
 use tokio::sync::oneshot;
 
-use crate::{Answerer, Machine, NodeId, Request};
+use endpoint::Endpoint;
 
+pub(crate) use endpoint::Hooks;
+pub(crate) use local::IncomingCall;
+pub use local::Local;
+pub use options::Options;
+pub(crate) use outbox::CallError;
+pub use stream::Stream;
 pub use tls::Tls;
-pub use wire::{Stream, Wire};
+pub use wire::Wire;
 
-/// What a wire tells the node at its end.
-pub trait Local: Send + Sync + 'static {
-    /// A request of another node has come.
-    fn serve(&self, from: NodeId, request: Request, answer: Answerer);
-    /// A node has greeted, and named its disk: whether to speak to it. The wire remembers disks as long as
-    /// the process lives. Whoever keeps them on the own disk, before this returns, knows who has lost one
-    /// even when all were restarted in between.
-    fn admits(&self, _node: NodeId, _disk: u64) -> bool {
-        true
-    }
-    /// Another node's program has [opened](Wire::open) a connection to this one's. It must not wait.
-    fn opened(&self, _from: NodeId, _stream: Box<dyn Stream>) {}
-}
-
-impl<M: Machine> Local for crate::Node<M> {
-    fn serve(&self, from: NodeId, request: Request, answer: Answerer) {
-        self.serve(from, request, answer);
-    }
-}
-
-/// Who a node is, and how much it bears with. Build it with [`Options::new`], then change what you want.
-#[derive(Debug, Clone)]
-pub struct Options {
-    /// Nodes of other clusters are refused. Take a number at random when a cluster is founded. A node that
-    /// says 0 is of none yet, and joins the cluster of the first that calls it: see [`Wire::cluster`].
-    pub cluster: u64,
-    /// Its own name.
-    pub node: NodeId,
-    /// The name of its disk: a number taken at random when the disk was empty, and kept on it. Who has lost
-    /// its disk is known by another number, and refused: see [`Local::admits`].
-    pub disk: u64,
-    /// A word for the others, of at most 1,024 bytes; they read it by [`Wire::info`].
-    pub info: String,
-    /// Its certificate. All nodes of a cluster have one, or none has.
-    pub tls: Option<Tls>,
-    /// So many bytes of unanswered requests to one peer are kept. A longer request is not sent, and not
-    /// taken: all nodes of a cluster must say the same.
-    pub room: usize,
-    /// A connection has ended when nothing came for so long. Whoever connects must have greeted by then.
-    pub patience: Duration,
-    /// The pause before a peer is called again.
-    pub retry: Duration,
-}
-
-impl Options {
-    /// Limits for a local network.
-    pub fn new(cluster: u64, node: NodeId, disk: u64) -> Self {
-        // The longest command, and what goes beside it.
-        let (info, tls, room) = (String::new(), None, 65 << 20);
-        let (patience, retry) = (Duration::from_secs(5), Duration::from_millis(200));
-        Self { cluster, node, disk, info, tls, room, patience, retry }
-    }
-
-    fn check(&self) -> io::Result<()> {
-        let wrong = if self.node == 0 {
-            "0 is no name of a node; count from 1"
-        } else if self.info.len() > greeting::LONGEST_INFO {
-            "the word for the others has more than 1,024 bytes; take a shorter one"
-        } else if self.tls.as_ref().is_some_and(|tls| !tls.is_for(self.node)) {
-            "the certificate is not for this node; take one for the DNS name node-N, N its number"
-        } else if self.patience.min(self.retry) < Duration::from_millis(1) {
-            "a wait of less than a millisecond; give more"
-        } else if !(1..=1 << 31).contains(&self.room) {
-            "requests need room: give from 1 byte to 2 GiB"
-        } else {
-            return Ok(());
-        };
-        Err(io::Error::new(io::ErrorKind::InvalidInput, wrong))
-    }
-}
-
-/// An address that is bound. Nobody is let in, and no peer called, until there is a node to
+/// A bound address. It accepts no connections and dials no peers until you call
 /// [`serve`](Self::serve).
-#[must_use = "nobody is let in until it serves"]
+#[must_use = "no connection is accepted until you call `serve`"]
 #[derive(Debug)]
 pub struct Bound {
     address: SocketAddr,
-    /// Stands before `tcp`, because the thread that is joined there waits for it.
+    /// Must be dropped before `tcp`, which joins the thread that waits for this signal.
     start: SyncSender<()>,
     tcp: Tcp,
 }
 
-/// The thread of a wire. Dropping it ends all connections, and waits for that.
+/// The network thread. Dropping it closes all connections and waits for the thread to end.
 #[derive(Debug)]
 pub struct Tcp {
     wire: Arc<Wire>,
@@ -129,21 +68,28 @@ pub struct Tcp {
 }
 
 impl Bound {
-    /// Binds an address; port 0 is any that is free.
+    /// Binds an address. Port 0 selects any free port.
     ///
     /// # Errors
     ///
-    /// When the system refuses the address, and when the options make no sense.
+    /// If the address cannot be bound, or the options are invalid.
     pub fn new(options: Options, address: impl ToSocketAddrs) -> io::Result<Self> {
+        Self::with_hooks(options, std::net::TcpListener::bind(address)?, None)
+    }
+
+    pub(crate) fn with_hooks(
+        options: Options,
+        listener: std::net::TcpListener,
+        hooks: Option<Hooks>,
+    ) -> io::Result<Self> {
         options.check()?;
-        let listener = std::net::TcpListener::bind(address)?;
         listener.set_nonblocking(true)?;
         let address = listener.local_addr()?;
         let runtime = Builder::new_current_thread().enable_all().build()?;
-        let wire = Arc::new(Wire::new(options, runtime.handle().clone()));
+        let endpoint = Arc::new(Endpoint::new(options, hooks));
+        let wire = Arc::new(Wire::new(Arc::clone(&endpoint), runtime.handle().clone()));
         let (start, started) = sync_channel(1);
         let (stop, stopped) = oneshot::channel();
-        let served = Arc::clone(&wire);
         let thread = thread::spawn(move || {
             if started.recv().is_err() {
                 return;
@@ -151,7 +97,7 @@ impl Bound {
             runtime.block_on(async {
                 let listener = TcpListener::from_std(listener).expect("it is bound");
                 select! {
-                    () = serve::listen(served, listener) => {}
+                    () = serve::listen(endpoint, listener) => {}
                     _ = stopped => {}
                 }
             });
@@ -160,21 +106,21 @@ impl Bound {
         Ok(Self { address, start, tcp })
     }
 
-    /// Where it listens.
+    /// Returns the address that it listens on.
     pub fn local_addr(&self) -> SocketAddr {
         self.address
     }
 
-    /// The network, for a node to be started with.
+    /// Returns the network to start a node with.
     pub fn wire(&self) -> Arc<Wire> {
         Arc::clone(&self.tcp.wire)
     }
 
-    /// Brings requests to this node from now on, and calls its peers. Keeps the node no longer alive than
-    /// others do.
+    /// Starts to deliver requests to `node` and to dial its peers. It keeps only a weak reference
+    /// to the node.
     pub fn serve(self, node: &Arc<impl Local>) -> Tcp {
         let node: Weak<dyn Local> = Arc::downgrade(node) as _;
-        self.tcp.wire.serve(node);
+        self.tcp.wire.endpoint.set_local(node);
         self.start.send(()).expect("the thread waits for it");
         self.tcp
     }
@@ -183,8 +129,8 @@ impl Bound {
 impl Drop for Tcp {
     fn drop(&mut self) {
         drop(self.stop.take());
-        // A panic was printed.
+        // If the thread panicked, the panic has already been printed.
         let _ = self.thread.take().map(JoinHandle::join);
-        self.wire.close();
+        self.wire.endpoint.peers.lock().clear();
     }
 }

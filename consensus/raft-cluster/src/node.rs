@@ -1,8 +1,8 @@
-//! A node that runs: the rules behind one mutex, and three threads for what takes time.
+//! A running node: the [rules](crate::rules) behind one mutex, and three threads for slow work.
 //!
-//! Whoever brings an event, be it a command or the reply of another node, does under the lock what follows
-//! from it, and sends messages when the lock is released. So nobody holds it while a disk, a network or the
-//! machine works, and each of them may call its node.
+//! The thread that brings an event, such as a command or a reply, applies the rules under the lock
+//! and sends the resulting messages after releasing it. The lock is never held while the disk, the
+//! network or the state machine runs, so each of them may call back into the node.
 
 mod state;
 mod threads;
@@ -25,177 +25,181 @@ use crate::rules::{Core, RoleName};
 use crate::stored::Stored;
 use crate::traits::{Answerer, Disk, Machine, Network};
 use crate::types::{Index, NodeId, Position, Term};
-use state::{Query, State, Told};
+use state::{HeldReply, OutcomeReceiver, Query, State};
 use threads::Shared;
 
-/// One node that runs. Dropping it stops it.
+/// A running Raft node with a blocking API, on a disk and a network of your choice. Dropping it
+/// stops it.
+///
+/// Most programs should use [`Service`](crate::service::Service), which is built on this type.
 pub struct Node<M: Machine> {
     shared: Arc<Shared<M>>,
     threads: Vec<JoinHandle<()>>,
 }
 
-/// A command that is on its way. Dropping it changes nothing: the command goes on.
-#[must_use = "until `wait` returns, nobody knows what became of the command"]
-pub struct Pending<A>(Result<Told<A>, Error>);
+/// A command that has been submitted. Dropping this does not cancel the command.
+#[must_use = "call `wait` to learn whether the command was applied"]
+pub struct Pending<A>(Result<OutcomeReceiver<A>, Error>);
 
-/// What a node says of itself.
+/// A node's Raft state at one moment.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Status {
     pub role: RoleName,
-    /// The latest term it has seen.
+    /// The latest term that it has seen.
     pub term: Term,
-    /// Whom it believes to lead.
+    /// The node that it believes to be the leader.
     pub leader: Option<NodeId>,
-    /// How far the log is committed.
+    /// The last entry that it knows to be committed.
     pub commit: Index,
-    /// How far it is applied.
+    /// The last entry that it has applied.
     pub applied: Index,
-    /// Where it ends.
+    /// The last entry in its log.
     pub last: Position,
-    /// Who takes part, as its log says.
+    /// The members according to its log.
     pub members: Arc<Membership>,
-    /// Of a leader: how far the log of each it sends to is known to be its own.
+    /// On a leader, the last entry that each peer is known to have stored.
     pub matched: BTreeMap<NodeId, Index>,
 }
 
 impl<M: Machine> Node<M> {
-    /// Starts a node with what its disk held.
+    /// Starts a node from the state that was `stored` on its disk.
     ///
     /// # Errors
     ///
-    /// When the configuration makes no sense.
+    /// If the configuration is invalid.
     pub fn start(
         config: Config,
-        found: Stored,
+        stored: Stored,
         machine: M,
         disk: impl Disk,
         network: Arc<dyn Network>,
     ) -> Result<Self, ConfigError> {
         let heartbeat = config.heartbeat;
-        let core = Core::new(config, found, Duration::ZERO)?;
+        let core = Core::new(config, stored, Duration::ZERO)?;
         let shared = Shared::new(core, heartbeat, network);
         let threads = vec![
-            shared.spawn(Shared::tick),
-            shared.spawn(|shared| shared.write(disk)),
-            shared.spawn(|shared| shared.apply(machine)),
+            shared.spawn(Shared::run_timer),
+            shared.spawn(|shared| shared.run_disk(disk)),
+            shared.spawn(|shared| shared.run_machine(machine)),
         ];
         Ok(Self { shared, threads })
     }
 
-    /// Proposes a command, and waits until it is applied here.
+    /// Proposes a command, and blocks until this node has applied it.
     ///
     /// # Errors
     ///
-    /// When it was not taken, when another is committed in its place, and when nobody can say.
+    /// If the command is rejected, another entry is committed in its place, or its outcome is unknown.
     pub fn propose(&self, command: impl Into<Arc<[u8]>>) -> Result<M::Answer, Error> {
         self.submit(command).wait()
     }
 
-    /// Proposes a command.
+    /// Proposes a command without waiting for it.
     pub fn submit(&self, command: impl Into<Arc<[u8]>>) -> Pending<M::Answer> {
         let command = command.into();
-        let taken = self.shared.propose(|state| {
+        let submitted = self.shared.propose(|state| {
             let position = state.core.propose(command)?;
             Ok(state.wait_for(position))
         });
-        Pending(taken.unwrap_or(Err(Error::Stopped)))
+        Pending(submitted.unwrap_or(Err(Error::Stopped)))
     }
 
-    /// Reads what every command did that was answered before this call.
+    /// Performs a linearizable read: it sees every command that was acknowledged before the call.
     ///
     /// # Errors
     ///
-    /// When this node does not lead, or leads no longer.
+    /// If this node is not the leader, or loses its leadership first.
     ///
     /// # Panics
     ///
-    /// When `read` does.
+    /// If `read` panics.
     pub fn read<R: Send + 'static>(
         &self,
         read: impl FnOnce(&M) -> R + Send + 'static,
     ) -> Result<R, Error> {
         self.query(read, |state, query| {
             let read = state.core.read()?;
-            state.reads.extend(query.take().map(|query| (read, query)));
+            state.unconfirmed.extend(query.take().map(|query| (read, query)));
             Ok(())
         })
     }
 
-    /// Reads what is applied here, however old it is.
+    /// Reads this node's state machine, which may be out of date, or empty after a restart.
     ///
     /// # Errors
     ///
-    /// When the node has stopped.
+    /// If the node has stopped.
     ///
     /// # Panics
     ///
-    /// When `read` does.
+    /// If `read` panics.
     pub fn read_stale<R: Send + 'static>(
         &self,
         read: impl FnOnce(&M) -> R + Send + 'static,
     ) -> Result<R, Error> {
         self.query(read, |state, query| {
-            state.ready.extend(query.take().map(|query| (0, query)));
+            state.confirmed.extend(query.take().map(|query| (0, query)));
             Ok(())
         })
     }
 
-    /// Has the machine's thread read, when the state says so.
+    /// Runs `read` on the machine's thread and blocks for the result. `enqueue` leaves a rejected
+    /// query in its `Option`, so that the caller's closure is not dropped under the lock.
     fn query<R: Send + 'static>(
         &self,
         read: impl FnOnce(&M) -> R + Send + 'static,
-        queue: impl FnOnce(&mut State<M>, &mut Option<Query<M>>) -> Result<(), Error>,
+        enqueue: impl FnOnce(&mut State<M>, &mut Option<Query<M>>) -> Result<(), Error>,
     ) -> Result<R, Error> {
-        let (done, value) = channel();
-        // What is refused is dropped when the lock is released.
+        let (sender, result) = channel();
         let mut query: Option<Query<M>> = Some(Box::new(move |machine| {
-            // A panic is the reader's own: the machine is only looked at.
-            let _ = done.send(panic::catch_unwind(AssertUnwindSafe(|| read(machine))));
+            // A read cannot change the machine, so its panic concerns only the caller.
+            let _ = sender.send(panic::catch_unwind(AssertUnwindSafe(|| read(machine))));
         }));
-        self.shared.with(|state, _| queue(state, &mut query)).unwrap_or(Err(Error::Stopped))?;
-        match value.recv() {
+        self.shared.with(|state, _| enqueue(state, &mut query)).unwrap_or(Err(Error::Stopped))?;
+        match result.recv() {
             Ok(Ok(value)) => Ok(value),
             Ok(Err(panic)) => panic::resume_unwind(panic),
             Err(_) => Err(Error::NotLeader { leader: None }),
         }
     }
 
-    /// Changes who takes part, and waits until that is committed. Several voters at once go through a
-    /// joint membership, which is left some time after.
+    /// Changes the membership, and blocks until the change is committed. A change of several voters
+    /// goes through a joint membership, which the leader leaves shortly afterwards.
     ///
     /// # Errors
     ///
-    /// When it is refused, and when nobody can say what became of it.
+    /// If the change is rejected, or its outcome is unknown.
     pub fn change(&self, changes: &[Change]) -> Result<(), Error> {
-        let taken = self.shared.with(|state, now| {
+        let submitted = self.shared.with(|state, now| {
             let position = state.core.propose_change(now, changes)?;
             Ok(state.wait_for(position))
         });
-        let answer = taken.unwrap_or(Err(Error::Stopped))?;
-        answer.recv().unwrap_or(Err(Error::Unknown)).map(drop)
+        let outcome = submitted.unwrap_or(Err(Error::Stopped))?;
+        outcome.recv().unwrap_or(Err(Error::Unknown)).map(drop)
     }
 
-    /// Hands the lead over. It does not wait until that is done.
+    /// Begins to transfer leadership, without waiting for the result.
     ///
     /// # Errors
     ///
-    /// When this node does not lead, when it hands over already, and when `to` is no other voter.
+    /// If this node does not lead, a transfer is already in progress, or `to` is not another voter.
     pub fn transfer(&self, to: NodeId) -> Result<(), Error> {
-        let told = self.shared.with(|state, now| state.core.transfer(now, to));
-        told.unwrap_or(Err(Error::Stopped))
+        let begun = self.shared.with(|state, now| state.core.transfer(now, to));
+        begun.unwrap_or(Err(Error::Stopped))
     }
 
-    /// A request of another node has come. Its reply goes to `answer` when it may; `answer` is dropped if
-    /// there is none.
+    /// Handles a request from another node. The reply goes to `answer` once the state that it
+    /// depends on is durable. If there is no reply, `answer` is dropped.
     pub fn serve(&self, from: NodeId, request: Request, answer: Answerer) {
         let mut answer = Some(answer);
         self.shared.with(|state, now| {
-            let reply = state.core.handle(now, from, request);
-            state.held.extend(reply.and_then(|(reply, save)| Some((save, reply, answer.take()?))));
+            if let Some((reply, save)) = state.core.handle(now, from, request) {
+                state.held.extend(answer.take().map(|answer| HeldReply { save, reply, answer }));
+            }
         });
     }
 
-    /// What it is, and how far; `None` if it has stopped.
+    /// Returns the node's state, or `None` if it has stopped.
     pub fn status(&self) -> Option<Status> {
         let guard = self.shared.state.lock();
         let State { core, applied, .. } = guard.as_ref()?;
@@ -211,51 +215,95 @@ impl<M: Machine> Node<M> {
         })
     }
 
-    /// Why it stopped by itself: the error of its disk. `None` while it runs, and after a panic, which was
-    /// printed.
+    /// Returns the disk error that stopped the node, if that is why it stopped.
     pub fn failure(&self) -> Option<&io::Error> {
         self.shared.failure.get()
     }
 
-    /// Takes nothing more. Whoever waits is told that nobody knows. Dropping the node waits for its threads too.
+    /// Stops the node without waiting for its threads. Pending commands fail with
+    /// [`Error::Unknown`].
     pub fn close(&self) {
         self.shared.close();
     }
 }
 
+/// The non-blocking operations that `Service` is built on.
+impl<M: Machine> Node<M> {
+    /// Appends a command to the log, if this node leads in `term`.
+    pub(crate) fn append(&self, term: Term, command: Arc<[u8]>) -> Result<(), Error> {
+        let appended = self.shared.propose(|state| {
+            state.core.check_term(term)?;
+            state.core.propose(command)
+        });
+        appended.unwrap_or(Err(Error::Stopped)).map(drop)
+    }
+
+    /// Appends a membership change to the log, if this node leads in `term`.
+    pub(crate) fn begin_change(&self, term: Term, change: Change) -> Result<(), Error> {
+        let appended = self.shared.with(|state, now| {
+            state.core.check_term(term)?;
+            state.core.propose_change(now, &[change])
+        });
+        appended.unwrap_or(Err(Error::Stopped)).map(drop)
+    }
+
+    /// Calls `then` with the term and the read index, once a majority has confirmed that this node
+    /// leads and the index has been applied. Drops `then` if this node does not lead.
+    pub(crate) fn confirm_leadership(&self, then: impl FnOnce(Term, Index) + Send + 'static) {
+        let mut then = Some(then);
+        self.shared.with(|state, _| {
+            let Ok(read) = state.core.read() else { return };
+            let Some(then) = then.take() else { return };
+            let term = state.core.term();
+            state.unconfirmed.push_back((read, Box::new(move |_| then(term, read.index))));
+        });
+    }
+
+    /// Runs `query` on the machine's thread, or drops it if the node stops first.
+    pub(crate) fn inspect(&self, query: impl FnOnce(&M) + Send + 'static) {
+        self.shared.with(|state, _| state.confirmed.push((0, Box::new(query))));
+    }
+
+    /// Sets the function that is called after the role, term, leader or own membership has changed,
+    /// and after the node has stopped.
+    pub(crate) fn on_change(&self, observer: impl Fn() + Send + Sync + 'static) {
+        assert!(self.shared.observer.set(Box::new(observer)).is_ok(), "there is only one observer");
+    }
+}
+
 impl<A> Pending<A> {
-    /// Waits until the command is applied here, and gives the machine's answer.
+    /// Blocks until this node has applied the command, and returns the machine's answer.
     ///
     /// # Errors
     ///
-    /// When it was not taken, when another is committed in its place, and when nobody can say.
+    /// If the command was rejected, another entry is committed in its place, or its outcome is unknown.
     pub fn wait(self) -> Result<A, Error> {
-        let answer = self.0?;
-        // To look again costs less than to sleep and be woken, and often suffices.
+        let receiver = self.0?;
+        // Yielding a few times is cheaper than blocking and being woken, and is often enough.
         for _ in 0..10 {
-            if let Ok(told) = answer.try_recv() {
-                return told?.ok_or(Error::Unknown);
+            if let Ok(outcome) = receiver.try_recv() {
+                return outcome?.ok_or(Error::Unknown);
             }
             thread::yield_now();
         }
-        let told = answer.recv().unwrap_or(Err(Error::Unknown));
-        told?.ok_or(Error::Unknown)
+        let outcome = receiver.recv().unwrap_or(Err(Error::Unknown));
+        outcome?.ok_or(Error::Unknown)
     }
 
-    /// As [`wait`](Self::wait), but no longer than this.
+    /// Like [`wait`](Self::wait), with a timeout.
     ///
     /// # Errors
     ///
-    /// Gives itself back when the time is up first: the command may still be applied.
+    /// Returns `self` if the timeout expires first. The command may still be applied.
     pub fn wait_timeout(self, timeout: Duration) -> Result<Result<A, Error>, Self> {
-        let answer = match self.0 {
-            Ok(answer) => answer,
-            Err(refused) => return Ok(Err(refused)),
+        let receiver = match self.0 {
+            Ok(receiver) => receiver,
+            Err(rejected) => return Ok(Err(rejected)),
         };
-        match answer.recv_timeout(timeout) {
-            Ok(told) => Ok(told.and_then(|answer| answer.ok_or(Error::Unknown))),
+        match receiver.recv_timeout(timeout) {
+            Ok(outcome) => Ok(outcome.and_then(|answer| answer.ok_or(Error::Unknown))),
             Err(RecvTimeoutError::Disconnected) => Ok(Err(Error::Unknown)),
-            Err(RecvTimeoutError::Timeout) => Err(Self(Ok(answer))),
+            Err(RecvTimeoutError::Timeout) => Err(Self(Ok(receiver))),
         }
     }
 }
@@ -263,10 +311,10 @@ impl<A> Pending<A> {
 impl<M: Machine> Drop for Node<M> {
     fn drop(&mut self) {
         self.shared.close();
-        // One of its own threads may be the last that has it, in a network that is a function call.
-        let others = |thread: &JoinHandle<()>| thread.thread().id() != thread::current().id();
-        for thread in self.threads.drain(..).filter(others) {
-            // A panic of the machine or the disk has stopped the node, and was printed.
+        // With an in-process network, one of the node's own threads may drop the last reference.
+        let is_other = |thread: &JoinHandle<()>| thread.thread().id() != thread::current().id();
+        for thread in self.threads.drain(..).filter(is_other) {
+            // A panic in the machine or the disk has already been printed.
             let _ = thread.join();
         }
     }

@@ -1,28 +1,28 @@
-//! How many are enough. The one place that counts majorities.
+//! The only place that counts majorities.
 
 use std::collections::BTreeSet;
 
 use crate::types::{Index, NodeId};
 
-/// So many of `voters` that any two such groups share a member. Half is not enough: four voters
-/// could elect two leaders.
+/// Returns the smallest group size at which any two groups overlap. Half is not enough, because
+/// four voters could then elect two leaders.
 pub fn majority(voters: usize) -> usize {
     voters / 2 + 1
 }
 
-/// What votes amount to.
+/// The result of counting votes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Tally {
     /// A majority said yes.
     Won,
-    /// So many said no that no majority can say yes any more.
+    /// A majority can no longer say yes.
     Lost,
-    /// Neither yet.
+    /// The result is still open.
     Pending,
 }
 
 impl Tally {
-    /// What two groups amount to that must both agree (joint consensus, section 6).
+    /// Combines the results of two groups that must both agree (joint consensus, section 6).
     #[must_use]
     pub fn and(self, other: Self) -> Self {
         match (self, other) {
@@ -33,10 +33,11 @@ impl Tally {
     }
 }
 
-/// Counts the votes of these voters; `None` has not voted. Nobody at all agrees on everything, so
-/// that an empty group beside another changes nothing.
+/// Counts votes, where `None` means that a node has not voted. An empty group agrees to everything,
+/// so combining it with another group changes nothing.
 pub fn tally(voters: &BTreeSet<NodeId>, vote: impl Fn(NodeId) -> Option<bool>) -> Tally {
-    let (mut yes, mut no) = (0, 0);
+    let mut yes = 0;
+    let mut no = 0;
     for voter in voters {
         match vote(*voter) {
             Some(true) => yes += 1,
@@ -54,11 +55,12 @@ pub fn tally(voters: &BTreeSet<NodeId>, vote: impl Fn(NodeId) -> Option<bool>) -
     }
 }
 
-/// The greatest index that a majority of these voters holds, given how far each is known to hold
-/// the log. Nobody at all holds everything.
+/// Returns the highest index that a majority has stored, given each voter's last stored index. An
+/// empty group has stored everything.
 pub fn committed(voters: &BTreeSet<NodeId>, holds: impl Fn(NodeId) -> Index) -> Index {
-    // A leader asks this at every answer, and clusters are small: no allocation for those.
-    let (mut few, mut many) = ([0; 8], Vec::new());
+    // A leader calls this for every reply, so small clusters avoid an allocation.
+    let mut few = [0; 8];
+    let mut many = Vec::new();
     let held = if let Some(held) = few.get_mut(..voters.len()) {
         held
     } else {
@@ -69,6 +71,6 @@ pub fn committed(voters: &BTreeSet<NodeId>, holds: impl Fn(NodeId) -> Index) -> 
         *held = holds(*voter);
     }
     held.sort_unstable_by(|one, other| other.cmp(one));
-    // The greatest are in front, so that as many as needed hold this one.
+    // In descending order, the last node of the majority has the lowest index in it.
     held.get(majority(voters.len()) - 1).copied().unwrap_or(Index::MAX)
 }

@@ -1,14 +1,14 @@
-//! The rules, without threads, clock, disk or network: a struct that is told what happened, and is asked then
-//! what to write, to send and to apply.
+//! The rules of Raft, without threads, clock, disk or network. You tell a [`Core`] what has
+//! happened, and then ask it what to write, send and apply.
 //!
-//! | told by | then ask |
+//! | Event | Then ask |
 //! |---|---|
 //! | [`Core::tick`], at [`Core::deadline`] | |
 //! | [`Core::propose`], [`Core::propose_change`] | [`Core::committed`] |
 //! | [`Core::read`] | [`Core::confirms`] |
 //! | [`Core::handle`]: a request | [`Core::is_saved`], for the reply |
 //! | [`Core::on_reply`], [`Core::on_lost`] | [`Core::next_for`] each of [`Core::peers`] |
-//! | [`Core::saved`]: the disk's word | [`Core::take_unsaved`] |
+//! | [`Core::saved`]: a finished write | [`Core::take_unsaved`] |
 
 mod append;
 mod commit;
@@ -27,8 +27,9 @@ use std::time::Duration;
 use crate::config::{Config, ConfigError};
 use crate::log::Log;
 use crate::message::{Answer, Asked, Ballot, Context, Reply, Request};
+use crate::snapshot::Snapshot;
 use crate::stored::Stored;
-use crate::types::{HardState, Index, NodeId, Position, Snapshot, Term};
+use crate::types::{HardState, Index, NodeId, Position, Term};
 use role::Role;
 use save::Saves;
 
@@ -36,28 +37,28 @@ pub use commit::Committed;
 pub use read::Read;
 pub use role::RoleName;
 
-/// The rules of one node, and all that they know.
+/// The Raft state of one node.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Core {
     config: Config,
     hard_state: HardState,
     log: Log,
-    /// The newest one: what a peer gets that lacks entries which are gone.
+    /// The newest snapshot, for peers that lack compacted entries.
     snapshot: Option<Snapshot>,
-    /// Entries up to here will never change, on any node.
+    /// The commit index. Entries up to here will never change on any node.
     commit: Index,
     saves: Saves,
     role: Role,
-    /// Then a leader says that it lives, and anybody else tries to lead.
+    /// When a leader sends its next heartbeat, or another node starts an election.
     wakes_at: Duration,
 }
 
 impl Core {
-    /// A node that was just started, with what its disk holds.
+    /// Creates a node from the state that was `stored` on its disk.
     ///
     /// # Errors
     ///
-    /// When the configuration makes no sense.
+    /// If the configuration is invalid.
     pub fn new(config: Config, stored: Stored, now: Duration) -> Result<Self, ConfigError> {
         config.check()?;
         let Stored { hard_state, snapshot, entries } = stored;
@@ -68,48 +69,57 @@ impl Core {
         for entry in entries {
             log.push(entry);
         }
-        let (commit, saves, role) = (log.base().index, Saves::new(), Role::follower(now));
-        let mut core =
-            Self { config, hard_state, log, snapshot, commit, saves, role, wakes_at: now };
-        core.wait(now);
+        let mut core = Self {
+            config,
+            hard_state,
+            commit: log.base().index,
+            log,
+            snapshot,
+            saves: Saves::new(),
+            role: Role::follower(now),
+            wakes_at: now,
+        };
+        core.reset_election_timer(now);
         Ok(core)
     }
 
-    /// From here on random time-outs follow from this seed, whatever was drawn before: nodes that differ in
-    /// chance alone become equal, which is what a model needs to see that it was here before.
+    /// Reseeds the random timeouts. A model checker uses this to make states equal that differ only
+    /// in their random numbers.
     pub fn reseed(&mut self, seed: u64) {
         self.config.seed = seed;
     }
 
-    /// For at least an election's time, and less than two: so seldom two nodes try to lead at once.
-    fn wait(&mut self, now: Duration) {
+    /// The timeout is random, so that two nodes seldom start an election at the same time.
+    fn reset_election_timer(&mut self, now: Duration) {
         let mut rng = fastrand::Rng::with_seed(self.config.seed);
         let election = self.config.election.as_micros() as u64;
         let time = Duration::from_micros(rng.u64(election..2 * election));
-        (self.wakes_at, self.config.seed) = (now.saturating_add(time), rng.u64(..));
+        self.wakes_at = now.saturating_add(time);
+        self.config.seed = rng.u64(..);
     }
 
-    // What happens to it.
+    // Events.
 
-    /// When it wants [`tick`](Self::tick) next. `None`: never, as long as nothing else happens.
+    /// Returns when [`tick`](Self::tick) must be called next, or `None` if there is no timer.
     pub fn deadline(&self) -> Option<Duration> {
-        // Who was removed, or never took part, disturbs nobody.
+        // A node without a vote never starts an election.
         (self.is_leader() || self.may_lead()).then_some(self.wakes_at)
     }
 
-    /// The time is this now.
+    /// Handles a timer, if one has expired by `now`.
     pub fn tick(&mut self, now: Duration) {
         if self.deadline().is_some_and(|deadline| deadline <= now) {
             match self.role {
-                Role::Leader(_) => self.lead_on(now),
-                // It asks first whether it could win, and disturbs nobody.
+                Role::Leader(_) => self.tick_as_leader(now),
+                // A pre-vote shows whether it could win, without disturbing the other nodes.
                 _ => self.campaign(now, Ballot::PreVote),
             }
         }
     }
 
-    /// A request from another node: the reply, and the save that must be [safe](Self::is_saved) before it
-    /// leaves. `None` if the other contradicts what is known: two nodes have one name, or a disk has forgotten.
+    /// Handles a request. Returns the reply, and the save that must be [durable](Self::is_saved)
+    /// before the reply is sent. Returns `None` if the request contradicts what this node knows,
+    /// which means that two nodes share an ID or a disk has lost data.
     pub fn handle(
         &mut self,
         now: Duration,
@@ -117,12 +127,13 @@ impl Core {
         request: Request,
     ) -> Option<(Reply, u64)> {
         let term = request.term();
-        let is_other = term == self.hard_state.term && self.leader().is_some_and(|it| it != from);
+        let is_second_leader =
+            term == self.hard_state.term && self.leader().is_some_and(|leader| leader != from);
         let (answer, save) = match request {
             Request::Vote(request) => (self.on_vote(now, from, request), 0),
             Request::TimeoutNow { .. } => (self.on_timeout_now(now, from, term), 0),
             _ if term < self.hard_state.term => (Answer::No, 0),
-            _ if is_other => return None,
+            _ if is_second_leader => return None,
             Request::Append(request) => self.on_append(now, from, request)?,
             Request::InstallSnapshot { piece, .. } => {
                 self.on_install_snapshot(now, from, term, &piece)
@@ -132,7 +143,7 @@ impl Core {
         Some((reply, save.max(self.saves.of_hard_state())))
     }
 
-    /// Whom it may have something to say to.
+    /// Returns the nodes for which [`next_for`](Self::next_for) may have a request.
     pub fn peers(&self) -> Vec<NodeId> {
         match &self.role {
             Role::Follower { .. } => Vec::new(),
@@ -141,13 +152,13 @@ impl Core {
         }
     }
 
-    /// What to send to a peer next, and what to remember until it is answered; `None` if there is nothing.
-    /// To be asked again after everything that happened.
+    /// Returns the next request for a peer, and the context to keep until it is answered. After
+    /// every event, call this until it returns `None`.
     pub fn next_for(&mut self, now: Duration, peer: NodeId) -> Option<(Context, Request)> {
         match self.role {
             Role::Follower { .. } => None,
             Role::Candidate { .. } => self.ask_for_vote(now, peer),
-            Role::Leader(_) => self.append_for(now, peer),
+            Role::Leader(_) => self.next_for_follower(now, peer),
         }
     }
 
@@ -156,22 +167,21 @@ impl Core {
         Context { term: self.hard_state.term, sent_at: now, lost_at, round, asked }
     }
 
-    /// The answer to a request of ours, beside what [`next_for`](Self::next_for) gave with it.
+    /// Handles a reply, together with the context of its request.
     pub fn on_reply(&mut self, now: Duration, peer: NodeId, context: Context, reply: Reply) {
         if reply.term > self.hard_state.term {
             self.follow(now, reply.term, None);
         }
-        // An answer to an earlier term is about what is no more.
+        // A reply to a request from an earlier term is obsolete.
         if context.term == self.hard_state.term {
             match context.asked {
                 Asked::Vote(ballot) => self.on_vote_reply(now, peer, ballot, reply.answer),
-                _ => self.on_append_reply(now, peer, context, reply.answer),
+                _ => self.on_follower_reply(now, peer, context, reply.answer),
             }
         }
     }
 
-    /// No answer will come to what [`next_for`](Self::next_for) gave. Whoever cannot be reached is not asked
-    /// again at once.
+    /// Handles the loss of a request or its reply. The request is sent again after a pause.
     pub fn on_lost(&mut self, now: Duration, peer: NodeId, context: Context) {
         if context.term != self.hard_state.term {
             return;
@@ -182,25 +192,27 @@ impl Core {
             Role::Candidate { asked, .. } => _ = asked.insert(peer, again),
             Role::Leader(leader) => {
                 if let Some(peer) = leader.peers.get_mut(&peer)
-                    && let Some(line) = peer.line(context)
+                    && let Some(timer) = peer.timer_of(context)
                 {
-                    *line = again;
+                    *timer = again;
                 }
             }
         }
     }
 
-    // What it is.
+    // Accessors.
 
+    /// Returns this node's ID.
     pub fn id(&self) -> NodeId {
         self.config.id
     }
 
-    /// The latest term that it has seen.
+    /// Returns the latest term that this node has seen.
     pub fn term(&self) -> Term {
         self.hard_state.term
     }
 
+    /// Returns this node's role.
     pub fn role(&self) -> RoleName {
         match &self.role {
             Role::Leader(_) => RoleName::Leader,
@@ -210,7 +222,7 @@ impl Core {
         }
     }
 
-    /// Whom it believes to lead in its term.
+    /// Returns the node that this node believes to lead in its term.
     pub fn leader(&self) -> Option<NodeId> {
         match &self.role {
             Role::Leader(_) => Some(self.config.id),
@@ -219,23 +231,27 @@ impl Core {
         }
     }
 
+    /// Returns whether this node believes that it leads.
     pub fn is_leader(&self) -> bool {
         matches!(self.role, Role::Leader(_))
     }
 
+    /// Returns the log, including entries that are not durable yet.
     pub fn log(&self) -> &Log {
         &self.log
     }
 
-    /// How far the log is committed, as far as it knows.
+    /// Returns the commit index, as far as this node knows it.
     pub fn commit(&self) -> Index {
         self.commit
     }
 
-    /// For a leader: how far the logs of all that it sends to are known to be its own.
+    /// On a leader, returns the last entry that each peer is known to have stored.
     pub fn matched(&self) -> BTreeMap<NodeId, Index> {
         match &self.role {
-            Role::Leader(leader) => leader.peers.iter().map(|(id, it)| (*id, it.matched)).collect(),
+            Role::Leader(leader) => {
+                leader.peers.iter().map(|(id, peer)| (*id, peer.matched)).collect()
+            }
             Role::Follower { .. } | Role::Candidate { .. } => BTreeMap::new(),
         }
     }

@@ -1,72 +1,73 @@
-//! Exactly once: what clients were answered already (section 8; dissertation, 6.3).
+//! Deduplicates the requests that clients repeat (section 8; dissertation, 6.3).
 //!
-//! A client that hears nothing asks again, and its first request may have been done. So the state
-//! machine remembers answers by the name that the client gave the request. The memory is part of the
-//! state machine: it follows from the log alone and goes into its snapshots, or a node that starts
-//! from one would do again what others did once.
+//! A client that gets no answer sends its request again, although the first one may have been
+//! applied. The state machine therefore remembers answers under an idempotency key that the client
+//! chooses. [`Sessions`] is a part of the replicated state and must be included in snapshots, or a
+//! node that restores one would apply a request that the others skip.
 
 use std::collections::{BTreeMap, VecDeque};
 
-/// Answers to the latest requests, each under the name that its client gave it: a session and a
-/// number, or a random key.
+/// The answers to the latest requests, by idempotency key. A key can be a session and a sequence
+/// number, or a random value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Sessions<K, R, A> {
-    /// No more are remembered.
-    most: usize,
+    /// The number of answers to remember.
+    capacity: usize,
     answers: BTreeMap<K, (R, A)>,
-    /// The names, in the order in which the requests were done. What is forgotten follows from the
-    /// log, never from a clock: else two nodes would remember different things.
+    /// The keys, oldest first. Eviction must depend on the log and not on a clock, so that all
+    /// nodes remember the same keys.
     order: VecDeque<K>,
 }
 
-/// The name was given to another request. The client is wrong; its request is not done.
+/// The key has been used for a different request, so this request was not applied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("this name was given to another request; give each request a name of its own")]
+#[error("this key was used for a different request; give each request its own key")]
 pub struct Reused;
 
 impl<K: Ord + Clone, R: PartialEq, A> Sessions<K, R, A> {
-    /// A memory for so many answers. A request that is repeated later than that is done again.
+    /// Creates a table for `capacity` answers. A request that is repeated after its answer has been
+    /// evicted is applied again.
     ///
     /// # Panics
     ///
-    /// When `most` is 0: it would remember nothing.
-    pub fn new(most: usize) -> Self {
-        assert!(most > 0, "a memory for 0 answers remembers nothing; give at least 1");
-        Self { most, answers: BTreeMap::new(), order: VecDeque::new() }
+    /// If `capacity` is 0.
+    pub fn new(capacity: usize) -> Self {
+        assert!(capacity > 0, "the capacity must be at least 1");
+        Self { capacity, answers: BTreeMap::new(), order: VecDeque::new() }
     }
 
-    /// Does a request, unless it was done; gives the answer of the first time.
+    /// Applies a request unless its key is known, and returns the first answer for that key.
     ///
     /// # Errors
     ///
-    /// When the name belongs to another request.
-    pub fn once(&mut self, name: &K, request: R, act: impl FnOnce(&R) -> A) -> Result<&A, Reused> {
-        let is_new = match self.answers.get(name) {
+    /// If the key has been used for a different request.
+    pub fn once(&mut self, key: &K, request: R, apply: impl FnOnce(&R) -> A) -> Result<&A, Reused> {
+        let is_new = match self.answers.get(key) {
             Some((done, _)) if *done != request => return Err(Reused),
             known => known.is_none(),
         };
         if is_new {
-            let answer = act(&request);
-            self.remember(name.clone(), request, answer);
+            let answer = apply(&request);
+            self.remember(key.clone(), request, answer);
         }
-        Ok(&self.answers[name].1)
+        Ok(&self.answers[key].1)
     }
 
-    /// Puts back what [`answers`](Self::answers) gave, in the same order.
-    pub fn remember(&mut self, name: K, request: R, answer: A) {
-        if self.order.len() == self.most {
-            let oldest = self.order.pop_front().expect("there is room for one at least");
+    /// Restores one answer. Call it in the order that [`answers`](Self::answers) returned.
+    pub fn remember(&mut self, key: K, request: R, answer: A) {
+        if self.order.len() == self.capacity {
+            let oldest = self.order.pop_front().expect("the capacity is not 0");
             self.answers.remove(&oldest);
         }
-        self.order.push_back(name.clone());
-        self.answers.insert(name, (request, answer));
+        self.order.push_back(key.clone());
+        self.answers.insert(key, (request, answer));
     }
 
-    /// All that is remembered, oldest first: for a snapshot.
+    /// Returns all keys, requests and answers, oldest first, for a snapshot.
     pub fn answers(&self) -> impl Iterator<Item = (&K, &R, &A)> {
-        self.order.iter().map(|name| {
-            let (request, answer) = &self.answers[name];
-            (name, request, answer)
+        self.order.iter().map(|key| {
+            let (request, answer) = &self.answers[key];
+            (key, request, answer)
         })
     }
 }

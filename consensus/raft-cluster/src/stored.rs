@@ -1,48 +1,50 @@
-//! What a disk is told to write, and what it holds.
+//! The writes that a disk receives, and the state that they add up to.
 
 use borsh::{BorshDeserialize, BorshSerialize};
 
 use crate::log::Entry;
-use crate::types::{HardState, Index, Snapshot};
+use crate::snapshot::Snapshot;
+use crate::types::{HardState, Index};
 
-/// What to write: all of it or nothing, and after all saves before it.
+/// One write. It must be atomic, and must not overtake an earlier one.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct Save {
-    /// Its number, for [`Core::saved`](crate::rules::Core::saved).
+    /// The number to pass to [`Core::saved`](crate::rules::Core::saved).
     pub seq: u64,
     /// The term and the vote, if they changed.
     pub hard_state: Option<HardState>,
-    /// It stands in place of the whole log. What is still needed of that comes again, in `tail`: so a disk
-    /// may forget all that it had before.
+    /// A snapshot that replaces the whole log. Entries that are still needed are repeated in
+    /// `tail`, so the disk may delete all earlier ones.
     pub snapshot: Option<Snapshot>,
-    /// How the log ends now.
+    /// The new end of the log.
     pub tail: Option<Tail>,
 }
 
-/// The end of the log: from `from` on it is this, whatever stood there.
+/// Entries that replace everything from index `from` on.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, BorshSerialize, BorshDeserialize)]
 pub struct Tail {
     pub from: Index,
     pub entries: Vec<Entry>,
 }
 
-/// What a disk holds of a node; the default is an empty disk.
+/// The contents of a node's disk. The default is an empty disk.
 ///
-/// It is also what [`Save`] means: a disk does to its files what [`keep`](Self::keep) does here.
+/// [`keep`](Self::keep) defines what a [`Save`] means: a disk must do the same to its files.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct Stored {
     pub hard_state: HardState,
     pub snapshot: Option<Snapshot>,
-    /// The log behind it.
+    /// The entries after the snapshot.
     pub entries: Vec<Entry>,
 }
 
 impl Stored {
-    /// The save is safe.
+    /// Applies a save.
     pub fn keep(&mut self, save: Save) {
         self.hard_state = save.hard_state.unwrap_or(self.hard_state);
         if save.snapshot.is_some() {
-            (self.snapshot, self.entries) = (save.snapshot, Vec::new());
+            self.snapshot = save.snapshot;
+            self.entries.clear();
         }
         if let Some(Tail { from, entries }) = save.tail {
             self.entries.truncate(from.saturating_sub(self.base() + 1) as usize);
@@ -50,7 +52,7 @@ impl Stored {
         }
     }
 
-    /// The last index that the snapshot holds.
+    /// Returns the last index that the snapshot covers, or 0.
     pub fn base(&self) -> Index {
         self.snapshot.as_ref().map_or(0, |snapshot| snapshot.last.index)
     }

@@ -1,84 +1,99 @@
-//! What a node needs from outside: a machine, a disk and a network.
+//! What a node needs from its user: a state machine, a disk and a network.
 
 use std::fmt;
 use std::io;
 
 use crate::message::{Reply, Request};
+use crate::snapshot::Snapshot;
 use crate::stored::Save;
-use crate::types::{Index, NodeId, Snapshot};
+use crate::types::{Index, NodeId, Position};
 
-/// What is replicated: it applies the same commands in the same order on every node.
+/// The replicated state machine. Every node applies the same commands to it in the same order.
 pub trait Machine: Send + 'static {
-    /// What a command gives to whoever proposed it.
+    /// The result of a command, which goes to the caller that proposed it.
     type Answer: Send + 'static;
 
-    /// Applies a committed command. Called once for each, in order, by one thread and under no lock.
+    /// Applies a committed command. One thread calls this for each command, in order.
+    ///
+    /// It must be deterministic: no clock, no random numbers, and no iteration over a `HashMap`. It
+    /// must also accept any bytes. A panic stops the node, and every other node applies the same
+    /// command, so return an error as the answer instead.
     fn apply(&mut self, index: Index, command: &[u8]) -> Self::Answer;
 
-    /// All that it knows.
+    /// Called after each batch of entries, and after a restore, with the last entry that has been
+    /// applied. That entry need not be a command. Batches differ between nodes, so this must not
+    /// change the replicated state.
+    fn applied_through(&mut self, _last: Position) {}
+
+    /// Serializes the whole state.
     fn snapshot(&self) -> Vec<u8>;
 
-    /// What makes the snapshot of now, later and on a thread of its own. If [`snapshot`](Self::snapshot) takes long,
-    /// give a clone here that is made at once, such as one that shares all by `Arc`: commands go on meanwhile.
+    /// Captures the current state, and returns a function that serializes it on another thread.
+    ///
+    /// By default this calls [`snapshot`](Self::snapshot), and commands wait for it. If your state is
+    /// large, capture a cheap clone here instead, such as that of a persistent map.
     fn freeze(&self) -> Frozen {
         let snapshot = self.snapshot();
         Box::new(|| snapshot)
     }
 
-    /// Knows this now, and nothing else.
+    /// Replaces the whole state with a snapshot.
     fn restore(&mut self, snapshot: &[u8]);
 }
 
 /// See [`Machine::freeze`].
 pub type Frozen = Box<dyn FnOnce() -> Vec<u8> + Send>;
 
-/// Where a node keeps what it must not forget. One thread calls it.
+/// A node's durable storage. Only one thread calls it.
 pub trait Disk: Send + 'static {
-    /// Writes a save, and returns when it is safe.
+    /// Writes a save, and returns once it is durable.
     ///
     /// # Errors
     ///
-    /// When it may not be safe. That ends the node: nobody knows what is on the disk then.
+    /// If it may not be durable. This stops the node, because the disk's contents are then unknown.
     fn write(&mut self, save: &Save) -> io::Result<()>;
 
-    /// Writes the next piece of a snapshot that a later save will bring, and says whether that may come now. Other
-    /// saves go between the pieces, so that none waits for all of a large one.
+    /// Writes the next piece of a snapshot ahead of the save that will contain it, and returns
+    /// whether the disk is ready for that save. Other saves are written between the pieces, so that
+    /// they do not wait for all of a large snapshot.
     ///
     /// # Errors
     ///
-    /// As [`write`](Self::write).
+    /// The same as for [`write`](Self::write).
     fn prepare(&mut self, _: &Snapshot) -> io::Result<bool> {
         Ok(true)
     }
 }
 
-/// The way to the other nodes.
+/// Carries requests to the other nodes.
 pub trait Network: Send + Sync + 'static {
-    /// Sends a request, and gives its reply to `answer` when it comes. It does not wait: whoever calls
-    /// the node may be the one who calls this. If it loses either message, it drops `answer`.
+    /// Sends a request, and passes its reply to `answer`. If either is lost, it drops `answer`.
+    ///
+    /// It must not block, because any thread that calls the node may end up calling this.
     fn ask(&self, to: NodeId, request: Request, answer: Answerer);
 }
 
-/// Takes the reply to one request. Dropping it says that none will come.
+/// Receives the reply to one request. Dropping it reports that there will be none.
 pub struct Answerer(Option<Box<dyn FnOnce(Option<Reply>) + Send>>);
 
 impl Answerer {
-    /// Calls `then` once: with the reply, or with nothing if none will come.
-    pub fn new(then: impl FnOnce(Option<Reply>) + Send + 'static) -> Self {
-        Self(Some(Box::new(then)))
+    /// Wraps a callback, which is called exactly once: with the reply, or with `None`.
+    pub fn new(callback: impl FnOnce(Option<Reply>) + Send + 'static) -> Self {
+        Self(Some(Box::new(callback)))
     }
 
+    /// Delivers the reply.
     pub fn answer(mut self, reply: Reply) {
-        if let Some(then) = self.0.take() {
-            then(Some(reply));
+        if let Some(callback) = self.0.take() {
+            callback(Some(reply));
         }
     }
 }
 
 impl Drop for Answerer {
     fn drop(&mut self) {
-        if let Some(then) = self.0.take() {
-            then(None);
+        if let Some(callback) = self.0.take() {
+            callback(None);
         }
     }
 }

@@ -39,6 +39,7 @@ mod ships {
     pub mod node;
     pub mod quorum;
     pub mod rules;
+    pub mod snapshot;
     pub mod stored;
     pub mod traits;
     pub mod types;

@@ -1,6 +1,7 @@
-//! The connection to a peer, for what this node asks.
+//! Outgoing connections, which carry this node's requests.
 
 use std::io;
+use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,86 +10,94 @@ use tokio::select;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use super::frame;
+use super::endpoint::{Connection, Endpoint};
 use super::greeting::Greeting;
-use super::wire::{Calls, Stream, Wire};
-use crate::NodeId;
+use super::outbox::Outbox;
+use super::stream::Stream;
+use crate::types::NodeId;
 
-/// No reply is longer.
-const LONGEST_REPLY: usize = 64;
-
-/// Calls a peer again and again, as long as it has an address.
-pub(super) async fn keep_calling(
-    wire: Arc<Wire>,
+/// Keeps a connection to a peer open whenever the peer has an address.
+pub(super) async fn keep_connected(
+    endpoint: Arc<Endpoint>,
     peer: NodeId,
-    mut wanted: watch::Receiver<Option<String>>,
+    mut addresses: watch::Receiver<Option<String>>,
 ) {
     loop {
-        let address = wanted.wait_for(Option::is_some).await.map(|it| it.clone());
+        let address = addresses.wait_for(Option::is_some).await.map(|address| address.clone());
         let Ok(Some(address)) = address else { return };
         let ended = select! {
-            ended = call(&wire, peer, &address) => ended,
-            _ = wanted.changed() => Err("it is called elsewhere, or no more".into()),
+            ended = carry_requests(&endpoint, peer, &address) => ended,
+            _ = addresses.changed() => Err("its address was changed or removed".into()),
         };
-        let why = ended.err().unwrap_or_else(|| "the other side ended the connection".into());
-        wire.down(peer, why);
-        // A new address may be right.
-        let _ = timeout(wire.options.retry, wanted.changed()).await;
+        let error = ended.err().unwrap_or_else(|| "the other side ended the connection".into());
+        report(&endpoint, peer, &address, &error);
+        // Try a new address at once.
+        let _ = timeout(endpoint.options.retry, addresses.changed()).await;
     }
 }
 
-/// Carries requests there and replies back, until that ends.
-async fn call(wire: &Wire, peer: NodeId, address: &str) -> Result<(), String> {
-    let stream = connect(wire, peer, address, false).await?;
-    let (calls, requests) = Calls::new(wire.options.room);
-    wire.up(peer, &calls);
-    let ((from, to), patience) = (tokio::io::split(stream), wire.options.patience);
-    let ended = select! {
-        ended = frame::read(from, patience, LONGEST_REPLY, |frame| calls.answer(&frame)) => ended,
-        ended = frame::write(to, patience, requests) => ended,
-    };
+/// Records why there is no connection, and logs it unless the last attempt failed the same way.
+fn report(endpoint: &Endpoint, peer: NodeId, address: &str, error: &str) {
+    let mut peers = endpoint.peers.lock();
+    let Some(state) = peers.get_mut(&peer) else { return };
+    let previous = mem::replace(&mut state.last_error, error.to_owned());
+    drop(peers);
+    if previous != error {
+        tracing::warn!(node = endpoint.options.node, peer, address, error, "no connection to peer");
+    }
+}
+
+/// Connects, then sends requests and receives replies until the connection ends.
+async fn carry_requests(endpoint: &Endpoint, peer: NodeId, address: &str) -> Result<(), String> {
+    let connection = connect(endpoint, peer, address, false).await?;
+    let (outbox, frames) = Outbox::new(endpoint.options.max_pending_bytes);
+    if let Some(state) = endpoint.peers.lock().get_mut(&peer) {
+        state.outbox = Arc::downgrade(&outbox);
+        state.last_error = "the connection is closing".into();
+    }
+    tracing::info!(node = endpoint.options.node, peer, address, "connected to peer");
+    let ended = endpoint.exchange_frames(connection, frames, |frame| outbox.deliver(frame)).await;
     ended.map_err(|error| error.to_string())
 }
 
-/// A connection to a peer that has greeted: for the rules, or `opens` one for what the program says itself.
+/// Connects to a peer and exchanges greetings.
 pub(super) async fn connect(
-    wire: &Wire,
+    endpoint: &Endpoint,
     peer: NodeId,
     address: &str,
-    opens: bool,
-) -> Result<Box<dyn Stream>, String> {
-    let patience = wire.options.patience;
-    let socket = TcpStream::connect(address);
-    let socket = within(patience, "the peer cannot be reached", socket).await?;
+    is_for_application: bool,
+) -> Result<Connection, String> {
+    let limit = endpoint.options.timeout;
+    let socket = within(limit, "the peer cannot be reached", TcpStream::connect(address)).await?;
     let _ = socket.set_nodelay(true);
-    let mut stream: Box<dyn Stream> = match &wire.options.tls {
+    let mut stream: Box<dyn Stream> = match &endpoint.options.tls {
         None => Box::new(socket),
         Some(tls) => {
-            within(patience, "there is no TLS with the peer", tls.call(peer, socket)).await?
+            within(limit, "there is no TLS with the peer", tls.connect(peer, socket)).await?
         }
     };
-    let greets = async {
-        Greeting { opens, ..wire.greeting(peer) }.say(&mut stream).await?;
-        Greeting::hear(&mut stream).await
+    let greet = async {
+        Greeting { is_for_application, ..endpoint.greeting(peer) }.write(&mut stream).await?;
+        Greeting::read(&mut stream).await
     };
-    let greeting = within(patience, "the peer did not greet", greets).await?;
+    let greeting = within(limit, "the peer sent no greeting", greet).await?;
     if greeting.node == 0 {
         return Err(format!("the peer refused: {}", greeting.info.escape_debug()));
     }
     if greeting.node != peer {
         return Err("this node refused: another node listens at that address".into());
     }
-    let admitted = wire.admit(&greeting, None).await;
-    admitted.map_err(|why| format!("this node refused: {why}"))?;
-    Ok(stream)
+    let admitted = endpoint.admit(&greeting, None).await;
+    admitted.map_err(|reason| format!("this node refused: {reason}"))?;
+    within(limit, "the identity check failed", endpoint.establish(&greeting, stream)).await
 }
 
-/// Waits for a step no longer than that, and says which it was if it fails.
+/// Runs one step with a timeout, and adds `context` to its error.
 async fn within<T>(
-    patience: Duration,
-    failed: &str,
+    limit: Duration,
+    context: &str,
     step: impl Future<Output = io::Result<T>>,
 ) -> Result<T, String> {
-    let done = timeout(patience, step).await.map_err(io::Error::from).flatten();
-    done.map_err(|error| format!("{failed}: {error}"))
+    let result = timeout(limit, step).await.map_err(io::Error::from).flatten();
+    result.map_err(|error| format!("{context}: {error}"))
 }

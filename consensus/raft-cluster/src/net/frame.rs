@@ -1,8 +1,7 @@
-//! Messages one behind the other on a connection.
+//! Splits a connection into messages: `length u32 | checksum u32 | body`.
 //!
-//! `length u32 | checksum u32 | frame`: both are of the frame. TCP's own checksum has 16 bits. One flipped bit
-//! that it misses would give a follower another entry under the same term and index: the one thing that the
-//! rules never look for.
+//! TCP's own checksum has only 16 bits. A flipped bit that it misses would give a follower a
+//! different entry with the same term and index, which Raft never checks for.
 
 use std::io;
 use std::time::Duration;
@@ -12,82 +11,124 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, Bu
 use tokio::sync::mpsc::Receiver;
 use tokio::time::timeout;
 
-use crate::{Reply, Request};
+use crate::message::{Reply, Request};
 
+const HEADER_BYTES: usize = 8;
+/// The size of the read buffer, unless a single frame is larger.
+const BUFFER_BYTES: usize = 64 << 10;
+
+/// One message. A reply or response carries the number of its request or call.
 #[derive(Debug, BorshSerialize, BorshDeserialize)]
 pub(super) enum Frame {
-    /// Nothing, but its sender lives.
-    Beat,
-    /// With its number.
+    KeepAlive,
     Request(u64, Request),
-    /// To the request of this number, if there is one.
     Reply(u64, Option<Reply>),
+    /// A request between services, such as a forwarded command.
+    Call(u64, Vec<u8>),
+    Response(u64, Option<Vec<u8>>),
+    /// How many records the sender has written to its log; see `identity.rs`.
+    Progress(u64),
 }
-
-/// So much is read at once, unless more of one frame has come.
-const READ: usize = 64 << 10;
 
 impl Frame {
     pub(super) fn to_bytes(&self) -> Vec<u8> {
-        let mut bytes = vec![0; 8];
-        to_writer(&mut bytes, self).expect("memory takes all");
-        let (head, frame) = bytes.split_at_mut(8);
-        head[..4].copy_from_slice(&(frame.len() as u32).to_le_bytes());
-        head[4..].copy_from_slice(&crc32fast::hash(frame).to_le_bytes());
-        bytes
-    }
-
-    /// The first frame, and what stands behind it; nothing while a part of it has not come.
-    fn first(bytes: &[u8], most: usize) -> io::Result<Option<(Self, &[u8])>> {
-        let Some((head, rest)) = bytes.split_at_checked(8) else { return Ok(None) };
-        let [length, checksum]: [u32; 2] = from_slice(head)?;
-        if length as usize > most {
-            return Err(bad(format!("a frame of {length} bytes; at most {most} are taken")));
-        }
-        let Some((frame, rest)) = rest.split_at_checked(length as usize) else { return Ok(None) };
-        if crc32fast::hash(frame) != checksum {
-            return Err(bad("a frame was damaged on its way"));
-        }
-        Ok(Some((from_slice(frame)?, rest)))
+        encode(self)
     }
 }
 
-/// Gives each frame that comes to `take`, until the other side ends the connection or says nothing for so long.
-/// What was promised and does not come takes no memory.
+/// Serializes a message, with its length and checksum.
+pub(super) fn encode(message: &impl BorshSerialize) -> Vec<u8> {
+    let mut bytes = vec![0; HEADER_BYTES];
+    to_writer(&mut bytes, message).expect("writing to a Vec cannot fail");
+    let (header, body) = bytes.split_at_mut(HEADER_BYTES);
+    header[..4].copy_from_slice(&(body.len() as u32).to_le_bytes());
+    header[4..].copy_from_slice(&crc32fast::hash(body).to_le_bytes());
+    bytes
+}
+
+/// Returns the length and the checksum from a header.
+fn parse_header(header: &[u8], max_bytes: usize) -> io::Result<(usize, u32)> {
+    let [length, checksum]: [u32; 2] = from_slice(header)?;
+    if length as usize > max_bytes {
+        return Err(invalid(format!("a frame has {length} bytes; the limit is {max_bytes}")));
+    }
+    Ok((length as usize, checksum))
+}
+
+fn parse_body<T: BorshDeserialize>(body: &[u8], checksum: u32) -> io::Result<T> {
+    if crc32fast::hash(body) != checksum {
+        return Err(invalid("a frame was damaged in transit"));
+    }
+    from_slice(body)
+}
+
+/// Returns the first frame and the bytes after it, or `None` if the frame is incomplete.
+fn split_first(bytes: &[u8], max_bytes: usize) -> io::Result<Option<(Frame, &[u8])>> {
+    let Some((header, rest)) = bytes.split_at_checked(HEADER_BYTES) else { return Ok(None) };
+    let (length, checksum) = parse_header(header, max_bytes)?;
+    let Some((body, rest)) = rest.split_at_checked(length) else { return Ok(None) };
+    Ok(Some((parse_body(body, checksum)?, rest)))
+}
+
+/// Reads exactly one small message.
+pub(super) async fn read_one<T: BorshDeserialize>(
+    from: &mut (impl AsyncRead + Unpin),
+) -> io::Result<T> {
+    let mut header = [0; HEADER_BYTES];
+    from.read_exact(&mut header).await?;
+    let (length, checksum) = parse_header(&header, BUFFER_BYTES)?;
+    let mut body = vec![0; length];
+    from.read_exact(&mut body).await?;
+    parse_body(&body, checksum)
+}
+
+/// Passes each frame to `handle`, until the connection closes or is silent for `idle_timeout`.
+/// Memory is allocated for the bytes that arrive, not for the length that a header announces.
 pub(super) async fn read(
     mut from: impl AsyncRead + Unpin,
-    patience: Duration,
-    most: usize,
-    mut take: impl FnMut(Frame) -> io::Result<()>,
+    idle_timeout: Duration,
+    max_bytes: usize,
+    mut handle: impl FnMut(Frame) -> io::Result<()>,
 ) -> io::Result<()> {
-    let mut came = Vec::with_capacity(READ);
-    while timeout(patience, from.read_buf(&mut came)).await?? > 0 {
-        let mut rest = &came[..];
-        while let Some((frame, behind)) = Frame::first(rest, most)? {
-            take(frame)?;
-            rest = behind;
+    let mut buffer = Vec::with_capacity(BUFFER_BYTES);
+    while timeout(idle_timeout, from.read_buf(&mut buffer)).await?? > 0 {
+        let mut unread = &buffer[..];
+        while let Some((frame, rest)) = split_first(unread, max_bytes)? {
+            handle(frame)?;
+            unread = rest;
         }
-        let taken = came.len() - rest.len();
-        if taken > 0 {
-            came.drain(..taken);
-            came.shrink_to(READ);
+        let consumed = buffer.len() - unread.len();
+        if consumed > 0 {
+            buffer.drain(..consumed);
+            buffer.shrink_to(BUFFER_BYTES);
         }
     }
     Ok(())
 }
 
-/// Writes the frames of a queue. If there is none for a third of the patience, says that this node lives.
+/// Writes the frames from a queue, and keep-alives while the queue is empty.
+///
+/// Whenever `progress` has changed, its value is sent first. A peer that receives an acknowledgement
+/// therefore also knows how much this node's disk must contain from now on.
 pub(super) async fn write(
     to: impl AsyncWrite + Unpin,
-    patience: Duration,
+    idle_timeout: Duration,
     mut queue: Receiver<Vec<u8>>,
+    progress: impl Fn() -> u64,
 ) -> io::Result<()> {
     let mut to = BufWriter::new(to);
+    let mut reported = 0;
     loop {
-        let next = timeout(patience / 3, queue.recv()).await;
-        let Some(frame) = next.unwrap_or_else(|_| Some(Frame::Beat.to_bytes())) else {
-            return Ok(());
+        let frame = match timeout(idle_timeout / 3, queue.recv()).await {
+            Ok(Some(frame)) => frame,
+            Ok(None) => return Ok(()),
+            Err(_) => Frame::KeepAlive.to_bytes(),
         };
+        let current = progress();
+        if current != reported {
+            to.write_all(&Frame::Progress(current).to_bytes()).await?;
+            reported = current;
+        }
         to.write_all(&frame).await?;
         if queue.is_empty() {
             to.flush().await?;
@@ -95,7 +136,7 @@ pub(super) async fn write(
     }
 }
 
-/// The other side is no node, or a damaged one.
-pub(super) fn bad(what: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> io::Error {
+/// Returns the error for data that no correct node would send.
+pub(super) fn invalid(what: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, what)
 }

@@ -1,14 +1,14 @@
-//! Without the feature `tls` nobody has a certificate.
+//! Replaces `tls.rs` when the `tls` feature is off. The type has no values.
 
 use std::future::Ready;
 use std::io;
 
 use tokio::net::TcpStream;
 
-use super::wire::Stream;
-use crate::NodeId;
+use super::stream::Stream;
+use crate::types::NodeId;
 
-/// Needs the feature `tls` of the crate.
+/// A node's certificate. Creating one needs the crate's `tls` feature.
 #[derive(Debug, Clone)]
 pub enum Tls {}
 
@@ -17,11 +17,11 @@ impl Tls {
         match *self {}
     }
 
-    pub(super) fn call(&self, _: NodeId, _: TcpStream) -> Ready<io::Result<Box<dyn Stream>>> {
+    pub(super) fn connect(&self, _: NodeId, _: TcpStream) -> Ready<io::Result<Box<dyn Stream>>> {
         match *self {}
     }
 
-    pub(super) fn answer(&self, _: TcpStream) -> Ready<Result<Box<dyn Stream>, TcpStream>> {
+    pub(super) fn accept(&self, _: TcpStream) -> Ready<Result<Box<dyn Stream>, TcpStream>> {
         match *self {}
     }
 }

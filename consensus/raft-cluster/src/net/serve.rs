@@ -1,4 +1,4 @@
-//! The connections of others, on which they ask this node.
+//! Incoming connections, which carry the requests of other nodes.
 
 use std::io;
 use std::sync::Arc;
@@ -10,132 +10,147 @@ use tokio::select;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 
-use super::Options;
-use super::frame::{self, Frame, bad};
+use super::endpoint::{Connection, Endpoint};
+use super::frame::{Frame, invalid};
 use super::greeting::Greeting;
-use super::wire::{MOST, Stream, Wire};
-use crate::{Answerer, NodeId};
+use super::local::IncomingCall;
+use super::outbox::MAX_UNANSWERED;
+use super::stream::Stream;
+use crate::traits::Answerer;
 
-/// So many connections may not have greeted yet. The oldest goes first, for a node greets at once.
-const STRANGERS: usize = 64;
+/// The limit on connections that have not sent a greeting. A node sends one at once, so the oldest
+/// connection is closed first.
+const MAX_UNIDENTIFIED: usize = 64;
 
-/// A connection of a node that was let in, and what ends when another one takes its place. It has none of that if
-/// it is for the program.
-type Guest = (NodeId, Box<dyn Stream>, Option<oneshot::Receiver<()>>);
+enum Accepted {
+    /// `replaced` completes when the same node connects again.
+    Raft {
+        connection: Connection,
+        replaced: oneshot::Receiver<()>,
+    },
+    Application(Connection),
+}
 
-/// Lets others in without end.
-pub(super) async fn listen(wire: Arc<Wire>, listener: TcpListener) {
+/// Accepts connections forever.
+pub(super) async fn listen(endpoint: Arc<Endpoint>, listener: TcpListener) {
     loop {
         let Ok((socket, _)) = listener.accept().await else {
             #[expect(
                 clippy::disallowed_methods,
-                reason = "nobody tells when the system has room again"
+                reason = "nothing signals a free file descriptor"
             )]
             sleep(Duration::from_millis(20)).await;
             continue;
         };
-        let (stays, leaves) = oneshot::channel();
-        let mut strangers = wire.strangers.lock();
-        strangers.retain(|stranger| !stranger.is_closed());
-        if strangers.len() >= STRANGERS {
-            strangers.pop_front();
+        let (keep_open, evicted) = oneshot::channel();
+        let mut unidentified = endpoint.unidentified.lock();
+        unidentified.retain(|connection| !connection.is_closed());
+        if unidentified.len() >= MAX_UNIDENTIFIED {
+            unidentified.pop_front();
         }
-        strangers.push_back(stays);
-        drop(strangers);
-        let wire = Arc::clone(&wire);
-        tokio::spawn(async move {
-            let guest = select! {
-                guest = timeout(wire.options.patience, greet(&wire, socket)) => guest,
-                _ = leaves => return,
-            };
-            match guest {
-                // Whoever is at fault, the connection is over.
-                Ok(Some((node, stream, Some(leaves)))) => {
-                    let _ = attend(&wire, node, stream, leaves).await;
-                }
-                Ok(Some((node, stream, None))) => {
-                    let _ = wire.local().map(|local| local.opened(node, stream));
-                }
-                _ => {}
-            }
-        });
+        unidentified.push_back(keep_open);
+        drop(unidentified);
+        tokio::spawn(handle(Arc::clone(&endpoint), socket, evicted));
     }
 }
 
-/// Hears who it is, and says that it is welcome, or why not.
-async fn greet(wire: &Wire, socket: TcpStream) -> Option<Guest> {
+async fn handle(endpoint: Arc<Endpoint>, socket: TcpStream, evicted: oneshot::Receiver<()>) {
+    let accepted = select! {
+        accepted = timeout(endpoint.options.timeout, accept(&endpoint, socket)) => accepted,
+        _ = evicted => return,
+    };
+    match accepted {
+        Ok(Some(Accepted::Raft { connection, replaced })) => select! {
+            // The side that dialed reports errors, and connects again.
+            _ = answer_requests(&endpoint, connection) => {}
+            _ = replaced => {}
+        },
+        Ok(Some(Accepted::Application(connection))) => {
+            if let Some(local) = endpoint.local() {
+                local.opened(connection.peer, connection.stream);
+            }
+        }
+        Ok(None) | Err(_) => {}
+    }
+}
+
+/// Reads the greeting, and answers with this node's own or with the reason for refusing.
+async fn accept(endpoint: &Endpoint, socket: TcpStream) -> Option<Accepted> {
     let _ = socket.set_nodelay(true);
-    let mut stream: Box<dyn Stream> = match &wire.options.tls {
+    let mut stream: Box<dyn Stream> = match &endpoint.options.tls {
         None => Box::new(socket),
-        Some(tls) => match tls.answer(socket).await {
+        Some(tls) => match tls.accept(socket).await {
             Ok(stream) => stream,
-            Err(socket) => return dismiss(Box::new(socket)).await,
+            Err(socket) => return close_gently(Box::new(socket)).await,
         },
     };
-    let (stays, leaves) = oneshot::channel();
-    match hear(wire, &mut stream, stays).await {
-        Ok(Greeting { node, opens, .. }) => {
-            wire.greeting(node).say(&mut stream).await.ok()?;
-            Some((node, stream, Some(leaves).filter(|_| !opens)))
+    let (keep_open, replaced) = oneshot::channel();
+    let greeting = match check_greeting(endpoint, &mut stream, keep_open).await {
+        Ok(greeting) => greeting,
+        Err(reason) => {
+            // Not a warning, because any host can trigger it. The side that dialed logs one.
+            tracing::debug!(node = endpoint.options.node, reason, "refused a connection");
+            Greeting { info: reason, ..Greeting::default() }.write(&mut stream).await.ok()?;
+            return close_gently(stream).await;
         }
-        Err(why) => {
-            Greeting { info: why, ..Greeting::default() }.say(&mut stream).await.ok()?;
-            dismiss(stream).await
-        }
+    };
+    endpoint.greeting(greeting.node).write(&mut stream).await.ok()?;
+    let connection = endpoint.establish(&greeting, stream).await.ok()?;
+    if greeting.is_for_application {
+        Some(Accepted::Application(connection))
+    } else {
+        Some(Accepted::Raft { connection, replaced })
     }
 }
 
-async fn hear(
-    wire: &Wire,
+async fn check_greeting(
+    endpoint: &Endpoint,
     stream: &mut Box<dyn Stream>,
-    stays: oneshot::Sender<()>,
+    keep_open: oneshot::Sender<()>,
 ) -> Result<Greeting, String> {
-    let greeting = Greeting::hear(stream).await.map_err(|error| error.to_string())?;
+    let greeting = Greeting::read(stream).await.map_err(|error| error.to_string())?;
     if greeting.node == 0 {
-        return Err("0 is no name of a node".into());
+        return Err("0 is not a valid node ID".into());
     }
     if !stream.may_be(greeting.node) {
         return Err("the certificate is that of another node; node 7 has one for node-7".into());
     }
-    wire.admit(&greeting, Some(stays).filter(|_| !greeting.opens)).await?;
+    let raft_connection = (!greeting.is_for_application).then_some(keep_open);
+    endpoint.admit(&greeting, raft_connection).await?;
     Ok(greeting)
 }
 
-/// It was told why. What it still says is read, or the system might throw that away.
-async fn dismiss(mut stream: Box<dyn Stream>) -> Option<Guest> {
+/// Drains a refused connection. Closing it with unread data would reset it, and the other side
+/// might never see the reason.
+async fn close_gently(mut stream: Box<dyn Stream>) -> Option<Accepted> {
     stream.shutdown().await.ok()?;
     let _ = tokio::io::copy(&mut stream.take(64 << 10), &mut tokio::io::sink()).await;
     None
 }
 
-/// Has its requests answered, until that ends.
-async fn attend(
-    wire: &Wire,
-    node: NodeId,
-    stream: Box<dyn Stream>,
-    leaves: oneshot::Receiver<()>,
-) -> io::Result<()> {
-    let (queue, replies) = mpsc::channel(MOST);
-    let serve = |frame| {
-        let (number, request) = match frame {
-            Frame::Beat => return Ok(()),
-            Frame::Request(number, request) => (number, request),
-            Frame::Reply(..) => return Err(bad("a reply to who never asked")),
-        };
-        // No node asks more at once.
-        let place = queue.clone().try_reserve_owned();
-        let place = place.map_err(|_| bad("the peer asks more than can be answered"))?;
-        let answer =
-            Answerer::new(move |reply| _ = place.send(Frame::Reply(number, reply).to_bytes()));
-        let local = wire.local().ok_or_else(|| bad("the node is gone"))?;
-        local.serve(node, request, answer);
+async fn answer_requests(endpoint: &Endpoint, connection: Connection) -> io::Result<()> {
+    let from = connection.peer;
+    let (queue, replies) = mpsc::channel(MAX_UNANSWERED);
+    let handle = |frame| {
+        // A correct node never has more requests in flight than the queue holds.
+        let slot = queue.clone().try_reserve_owned();
+        let slot = slot.map_err(|_| invalid("the peer has too many unanswered requests"))?;
+        match (frame, &endpoint.hooks) {
+            (Frame::Request(number, request), _) => {
+                let answer = Answerer::new(move |reply| {
+                    slot.send(Frame::Reply(number, reply).to_bytes());
+                });
+                let local = endpoint.local().ok_or_else(|| invalid("the node is gone"))?;
+                local.serve(from, request, answer);
+            }
+            (Frame::Call(number, request), Some(hooks)) => {
+                // If the queue is full, dropping the call answers it.
+                let call = IncomingCall { from, request, number, slot: Some(slot) };
+                let _ = hooks.calls.try_send(call);
+            }
+            _ => return Err(invalid("the peer sent something other than a request")),
+        }
         Ok(())
     };
-    let (from, to) = tokio::io::split(stream);
-    let Options { patience, room, .. } = wire.options;
-    select! {
-        ended = frame::read(from, patience, room, serve) => ended,
-        ended = frame::write(to, patience, replies) => ended,
-        _ = leaves => Ok(()),
-    }
+    endpoint.exchange_frames(connection, replies, handle).await
 }

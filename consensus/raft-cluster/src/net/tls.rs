@@ -1,8 +1,8 @@
-//! TLS 1.3 in which both sides prove who they are.
+//! Mutual TLS 1.3 between nodes.
 //!
-//! A certificate of the cluster's authority says which node has it, by the DNS name `node-N`. Who calls looks
-//! whether the one that answers has that of the peer; who is called, whether the caller has that of the node as
-//! which it greets. Addresses prove nothing, so that a node may move.
+//! A certificate from the cluster's authority identifies node N by the DNS name `node-N`. The side
+//! that dials checks that name against the peer that it wants, and the side that accepts checks it
+//! against the greeting. Addresses are not checked, so a node can move.
 
 use std::fmt;
 use std::io;
@@ -18,11 +18,11 @@ use tokio_rustls::rustls::version::TLS13;
 use tokio_rustls::rustls::{ClientConfig, Error, RootCertStore, ServerConfig};
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
-use super::frame::bad;
-use super::wire::Stream;
-use crate::NodeId;
+use super::frame::invalid;
+use super::stream::Stream;
+use crate::types::NodeId;
 
-/// A node's certificate with its key, and the authority whose certificates it takes.
+/// A node's certificate and key, and the certificate authority that it trusts.
 #[derive(Clone)]
 pub struct Tls {
     own: CertificateDer<'static>,
@@ -31,56 +31,60 @@ pub struct Tls {
 }
 
 impl Tls {
-    /// Takes the text of three PEM files: the node's certificate, with those between it and the authority;
-    /// its private key; and the authority's certificate, of which there may be several while one takes the
-    /// place of another. The certificate must be for the DNS name `node-N`, N being the node's number.
+    /// Reads the contents of three PEM files: the node's certificate chain, its private key, and
+    /// one or more certificates of authorities. The node's certificate must be for the DNS name
+    /// `node-N`, where N is its ID.
     ///
     /// # Errors
     ///
-    /// When something is missing in them, does not fit or is of an unknown kind.
+    /// If a certificate or the key is missing or unsupported, or the two do not match.
     pub fn from_pem(chain: &[u8], key: &[u8], authority: &[u8]) -> io::Result<Self> {
         let chain = certificates(chain, "this node's certificate")?;
         let key = PrivateKeyDer::pem_slice_iter(key).next().and_then(Result::ok);
         let key = key.ok_or_else(|| {
-            bad("there is no private key in the file of this node's key; give one in PEM, not encrypted")
+            invalid("there is no private key in the file of this node's key; give one in PEM, not encrypted")
         })?;
         let mut roots = RootCertStore::empty();
         for root in certificates(authority, "the authority")? {
-            roots.add(root).map_err(bad)?;
+            roots.add(root).map_err(invalid)?;
         }
-        let (roots, provider) = (Arc::new(roots), Arc::new(aws_lc_rs::default_provider()));
+        let roots = Arc::new(roots);
+        let provider = Arc::new(aws_lc_rs::default_provider());
         let callers =
             WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&provider));
         let mut client = ClientConfig::builder_with_provider(Arc::clone(&provider))
             .with_protocol_versions(&[&TLS13])
-            .map_err(bad)?
+            .map_err(invalid)?
             .with_root_certificates(roots)
             .with_client_auth_cert(chain.clone(), key.clone_key())
             .map_err(|error| match error {
-                Error::InconsistentKeys(_) => {
-                    bad("the key does not fit the certificate; give the one that it was made for")
-                }
-                error => bad(error),
+                Error::InconsistentKeys(_) => invalid(
+                    "the key does not fit the certificate; give the one that it was made for",
+                ),
+                error => invalid(error),
             })?;
         let mut server = ServerConfig::builder_with_provider(provider)
             .with_protocol_versions(&[&TLS13])
-            .map_err(bad)?
-            .with_client_cert_verifier(callers.build().map_err(bad)?)
+            .map_err(invalid)?
+            .with_client_cert_verifier(callers.build().map_err(invalid)?)
             .with_single_cert(chain.clone(), key)
-            .map_err(bad)?;
-        // Each connection proves anew who is there.
+            .map_err(invalid)?;
+        // Every connection is authenticated from scratch.
         client.resumption = Resumption::disabled();
         server.send_tls13_tickets = 0;
-        let (client, server) = (Arc::new(client).into(), Arc::new(server).into());
-        Ok(Self { own: chain[0].clone(), client, server })
+        Ok(Self {
+            own: chain[0].clone(),
+            client: Arc::new(client).into(),
+            server: Arc::new(server).into(),
+        })
     }
 
     pub(super) fn is_for(&self, node: NodeId) -> bool {
         is_for(&self.own, node)
     }
 
-    /// Speaks to a peer that has proved who it is.
-    pub(super) async fn call(
+    /// Performs the client's handshake, and checks that the server is `peer`.
+    pub(super) async fn connect(
         &self,
         peer: NodeId,
         socket: TcpStream,
@@ -89,8 +93,8 @@ impl Tls {
         Ok(Box::new(TlsStream::from(stream)))
     }
 
-    /// Hears who has come and proved that it is a node; or gives the socket back, when it was told why not.
-    pub(super) async fn answer(&self, socket: TcpStream) -> Result<Box<dyn Stream>, TcpStream> {
+    /// Performs the server's handshake. On failure it returns the socket, after sending an alert.
+    pub(super) async fn accept(&self, socket: TcpStream) -> Result<Box<dyn Stream>, TcpStream> {
         match self.server.accept(socket).into_fallible().await {
             Ok(stream) => Ok(Box::new(TlsStream::from(stream))),
             Err((_, socket)) => Err(socket),
@@ -101,18 +105,18 @@ impl Tls {
 impl Stream for TlsStream<TcpStream> {
     fn may_be(&self, node: NodeId) -> bool {
         let chain = self.get_ref().1.peer_certificates();
-        chain.and_then(|chain| chain.first()).is_some_and(|it| is_for(it, node))
+        chain.and_then(|chain| chain.first()).is_some_and(|own| is_for(own, node))
     }
 }
 
-/// What the certificate of a node is for.
+/// Returns the DNS name in a node's certificate.
 fn name(node: NodeId) -> ServerName<'static> {
     ServerName::try_from(format!("node-{node}")).expect("letters, a hyphen and digits")
 }
 
 fn is_for(certificate: &CertificateDer<'_>, node: NodeId) -> bool {
     let parsed = ParsedCertificate::try_from(certificate);
-    parsed.is_ok_and(|it| verify_server_name(&it, &name(node)).is_ok())
+    parsed.is_ok_and(|parsed| verify_server_name(&parsed, &name(node)).is_ok())
 }
 
 fn certificates(pem: &[u8], whose: &str) -> io::Result<Vec<CertificateDer<'static>>> {
@@ -121,7 +125,7 @@ fn certificates(pem: &[u8], whose: &str) -> io::Result<Vec<CertificateDer<'stati
     let none = || {
         format!("there is no certificate in the file of {whose}, or half of one; give it in PEM")
     };
-    found.ok_or_else(|| bad(none()))
+    found.ok_or_else(|| invalid(none()))
 }
 
 impl fmt::Debug for Tls {

@@ -1,129 +1,204 @@
-//! What stands behind the lock of a node: the rules, and who waits for what.
+//! What a node's lock protects: the rules, and everything that waits for them.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::mem;
 use std::time::Duration;
 
 use oneshot::{Receiver, Sender, channel};
 
 use crate::error::Error;
 use crate::message::{Context, Reply, Request};
-use crate::rules::{Committed, Core, Read};
+use crate::rules::{Committed, Core, Read, RoleName};
+use crate::snapshot::Snapshot;
 use crate::stored::Save;
 use crate::traits::{Answerer, Machine};
-use crate::types::{Index, NodeId, Position, Snapshot, Term};
+use crate::types::{Index, NodeId, Position, Term};
 
-/// How many entries the machine gets at once: what is committed meanwhile need not wait for all.
-const MOST: usize = 1024;
+/// The limit on entries per batch, so that reads need not wait for a long backlog.
+const MAX_BATCH: usize = 1024;
 
 pub(super) struct State<M: Machine> {
     pub(super) core: Core,
-    /// Who waits until an entry is applied here, or another in its place.
-    pub(super) open: BTreeMap<(Index, Term), Done<M::Answer>>,
-    /// Reads that a majority has not confirmed, oldest first.
-    pub(super) reads: VecDeque<(Read, Query<M>)>,
-    /// Those that may be done once the machine has applied the entries up to their index.
-    pub(super) ready: Vec<(Index, Query<M>)>,
-    /// Replies to other nodes, and the saves that must be safe before they leave.
-    pub(super) held: Vec<(u64, Reply, Answerer)>,
-    /// How far the machine is.
+    /// The callers that wait until their entry, or another one at its index, is applied.
+    proposals: BTreeMap<(Index, Term), OutcomeSender<M::Answer>>,
+    /// Reads that a majority has not confirmed yet, oldest first.
+    pub(super) unconfirmed: VecDeque<(Read, Query<M>)>,
+    /// Reads that can run once the machine has applied their index.
+    pub(super) confirmed: Vec<(Index, Query<M>)>,
+    pub(super) held: Vec<HeldReply>,
+    /// The last entry that the machine has applied.
     pub(super) applied: Index,
-    /// A snapshot of the machine that the disk is being given. The log is cut when all of it is there.
-    pub(super) coming: Option<Snapshot>,
-    /// One is being made. There is one at a time.
-    pub(super) makes: bool,
-    /// Commands gather for one save. The others are told nothing until it begins.
-    pub(super) gathers: bool,
+    pub(super) snapshot: SnapshotStep,
+    /// Commands are being collected for one write. Nothing is sent to the peers until it begins.
+    pub(super) is_batching: bool,
+    /// The standing that was last reported.
+    standing: Standing,
 }
 
-/// Brings the machine's answer, if the entry was a command. Dropping it says that nobody knows.
-type Done<A> = Sender<Result<Option<A>, Error>>;
-pub(super) type Waiting<A> = ((Index, Term), Done<A>);
-pub(super) type Told<A> = Receiver<Result<Option<A>, Error>>;
+/// The machine's answer, which is `None` if the entry was not a command.
+type Outcome<A> = Result<Option<A>, Error>;
+/// Dropping it tells the caller that the outcome is unknown.
+pub(super) type OutcomeSender<A> = Sender<Outcome<A>>;
+pub(super) type OutcomeReceiver<A> = Receiver<Outcome<A>>;
 
-/// Reads, and tells what was read. Dropping it says that it was not.
+/// Reads the machine and delivers the result. Dropping it tells the caller that the read failed.
 pub(super) type Query<M> = Box<dyn FnOnce(&M) + Send>;
 
-/// What follows from an event, and is done when the lock is released.
-pub(super) struct Then<M> {
-    pub(super) replies: Vec<(u64, Reply, Answerer)>,
-    pub(super) requests: Vec<(NodeId, Context, Request)>,
-    _lost: Vec<Query<M>>,
+/// A reply to another node, which must not be sent before save number `save` is durable.
+pub(super) struct HeldReply {
+    pub(super) save: u64,
+    pub(super) reply: Reply,
+    pub(super) answer: Answerer,
 }
 
-/// What the machine does next.
-pub(super) struct Job<M: Machine> {
-    pub(super) next: Committed,
-    pub(super) open: VecDeque<Waiting<M::Answer>>,
-    pub(super) queries: Vec<(Index, Query<M>)>,
+/// The progress of this node's own snapshot. There is at most one at a time.
+pub(super) enum SnapshotStep {
+    Idle,
+    Serializing,
+    /// It is written piece by piece. The log is compacted when all of it is on the disk.
+    Writing(Snapshot),
+}
+
+/// The part of the state whose changes are logged and reported to the observer.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) struct Standing {
+    pub(super) role: RoleName,
+    pub(super) term: Term,
+    pub(super) leader: Option<NodeId>,
+    is_member: bool,
+}
+
+/// The consequences of an event, which are carried out after the lock is released.
+pub(super) struct Effects<M> {
+    pub(super) replies: Vec<HeldReply>,
+    pub(super) requests: Vec<(NodeId, Context, Request)>,
+    pub(super) new_standing: Option<Standing>,
+    /// These only have to be dropped.
+    _failed_reads: Vec<Query<M>>,
+}
+
+/// The next work for the disk's thread. At least one field is set.
+pub(super) struct DiskJob {
+    pub(super) save: Option<Save>,
+    /// A snapshot of which one more piece is to be written.
+    pub(super) snapshot: Option<Snapshot>,
+}
+
+/// The next work for the machine's thread.
+pub(super) struct MachineJob<M: Machine> {
+    pub(super) committed: Committed,
+    /// The proposals at these indexes, in order.
+    pub(super) proposals: VecDeque<(Position, OutcomeSender<M::Answer>)>,
+    pub(super) queries: Vec<Query<M>>,
+}
+
+impl Standing {
+    fn of(core: &Core) -> Self {
+        Self {
+            role: core.role(),
+            term: core.term(),
+            leader: core.leader(),
+            is_member: core.log().membership().contains(core.id()),
+        }
+    }
 }
 
 impl<M: Machine> State<M> {
     pub(super) fn new(core: Core) -> Self {
-        let (open, reads, ready, held, coming, makes, gathers) = <_>::default();
-        Self { core, open, reads, ready, held, applied: 0, coming, makes, gathers }
+        Self {
+            standing: Standing::of(&core),
+            core,
+            proposals: BTreeMap::new(),
+            unconfirmed: VecDeque::new(),
+            confirmed: Vec::new(),
+            held: Vec::new(),
+            applied: 0,
+            snapshot: SnapshotStep::Idle,
+            is_batching: false,
+        }
     }
 
-    /// Hears what becomes of an entry.
-    pub(super) fn wait_for(&mut self, at: Position) -> Told<M::Answer> {
-        let (done, told) = channel();
-        self.open.insert((at.index, at.term), done);
-        told
+    /// Returns a receiver for the outcome of the entry at `position`.
+    pub(super) fn wait_for(&mut self, position: Position) -> OutcomeReceiver<M::Answer> {
+        let (sender, receiver) = channel();
+        self.proposals.insert((position.index, position.term), sender);
+        receiver
     }
 
-    /// What is to be said now, to whom, and which reads may be done.
-    pub(super) fn settle(&mut self, now: Duration) -> Then<M> {
-        let mut lost = Vec::new();
-        while let Some((read, query)) = self.reads.pop_front() {
+    /// Collects everything that the last event has made possible.
+    pub(super) fn take_effects(&mut self, now: Duration) -> Effects<M> {
+        let failed_reads = self.advance_reads();
+        let requests = if self.is_batching { Vec::new() } else { self.take_requests(now) };
+        let replies = self.held.extract_if(.., |held| self.core.is_saved(held.save)).collect();
+        let previous = mem::replace(&mut self.standing, Standing::of(&self.core));
+        let new_standing = (self.standing != previous).then_some(self.standing);
+        Effects { replies, requests, new_standing, _failed_reads: failed_reads }
+    }
+
+    /// Moves newly confirmed reads to `confirmed`, and returns the reads that have failed.
+    fn advance_reads(&mut self) -> Vec<Query<M>> {
+        let mut failed = Vec::new();
+        while let Some((read, query)) = self.unconfirmed.pop_front() {
             match self.core.confirms(&read) {
-                Some(true) => self.ready.push((read.index, query)),
-                None => lost.push(query),
+                Some(true) => self.confirmed.push((read.index, query)),
+                None => failed.push(query),
                 Some(false) => {
-                    self.reads.push_front((read, query));
+                    self.unconfirmed.push_front((read, query));
                     break;
                 }
             }
         }
         if !self.core.is_leader() {
-            // What it waits for may never be applied here.
-            let applied = self.applied;
-            lost.extend(self.ready.extract_if(.., |it| it.0 > applied).map(|(_, query)| query));
+            // The entries that they wait for may never be applied on this node.
+            let stranded = self.confirmed.extract_if(.., |(index, _)| *index > self.applied);
+            failed.extend(stranded.map(|(_, query)| query));
         }
+        failed
+    }
+
+    fn take_requests(&mut self, now: Duration) -> Vec<(NodeId, Context, Request)> {
         let mut requests = Vec::new();
-        let peers = if self.gathers { Vec::new() } else { self.core.peers() };
-        for peer in peers {
+        for peer in self.core.peers() {
             while let Some((context, request)) = self.core.next_for(now, peer) {
                 requests.push((peer, context, request));
             }
         }
-        let replies = self.held.extract_if(.., |(save, ..)| self.core.is_saved(*save)).collect();
-        Then { replies, requests, _lost: lost }
+        requests
     }
 
-    pub(super) fn has_write(&self) -> bool {
-        self.core.has_unsaved() || self.coming.is_some()
+    pub(super) fn has_disk_job(&self) -> bool {
+        self.core.has_unsaved() || matches!(self.snapshot, SnapshotStep::Writing(_))
     }
 
-    /// What the disk does next: a save, and a piece of a snapshot, either or both.
-    pub(super) fn take_write(&mut self) -> Option<(Option<Save>, Option<Snapshot>)> {
-        let log = self.core.log();
-        // A leader's may have come meanwhile that reaches further.
-        self.coming.take_if(|it| log.position(it.last.index) != Some(it.last));
-        let (save, coming) = (self.core.take_unsaved(), self.coming.clone());
-        (save.is_some() || coming.is_some()).then_some((save, coming))
+    pub(super) fn take_disk_job(&mut self) -> Option<DiskJob> {
+        let mut snapshot = None;
+        if let SnapshotStep::Writing(own) = &self.snapshot {
+            if self.core.log().position(own.last.index) == Some(own.last) {
+                snapshot = Some(own.clone());
+            } else {
+                // A later snapshot from the leader has replaced the log in the meantime.
+                self.snapshot = SnapshotStep::Idle;
+            }
+        }
+        let save = self.core.take_unsaved();
+        (save.is_some() || snapshot.is_some()).then_some(DiskJob { save, snapshot })
     }
 
-    pub(super) fn has_job(&self) -> bool {
-        let is_ready = |(index, _): &(Index, _)| *index <= self.applied;
-        self.core.ready() > self.applied || self.ready.iter().any(is_ready)
+    pub(super) fn has_machine_job(&self) -> bool {
+        let can_read = self.confirmed.iter().any(|(index, _)| *index <= self.applied);
+        self.core.ready() > self.applied || can_read
     }
 
-    pub(super) fn take_job(&mut self) -> Option<Job<M>> {
-        if !self.has_job() {
+    pub(super) fn take_machine_job(&mut self) -> Option<MachineJob<M>> {
+        if !self.has_machine_job() {
             return None;
         }
-        let next = self.core.committed(self.applied, MOST);
-        let open = self.open.extract_if(..=(next.last(), Term::MAX), |_, _| true).collect();
-        let queries = self.ready.extract_if(.., |(index, _)| *index <= next.last()).collect();
-        Some(Job { next, open, queries })
+        let committed = self.core.committed(self.applied, MAX_BATCH);
+        let last = committed.last();
+        let proposals = self.proposals.extract_if(..=(last, Term::MAX), |_, _| true);
+        let proposals = proposals.map(|((index, term), sender)| (Position { term, index }, sender));
+        let queries = self.confirmed.extract_if(.., |(index, _)| *index <= last);
+        let queries = queries.map(|(_, query)| query);
+        Some(MachineJob { committed, proposals: proposals.collect(), queries: queries.collect() })
     }
 }

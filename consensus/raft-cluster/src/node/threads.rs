@@ -1,4 +1,4 @@
-//! The lock of a node, and the threads that wait: one for time, one for the disk, one for the machine.
+//! A node's lock, and its three threads: one for the timer, one for the disk and one for the machine.
 
 use std::io;
 use std::sync::{Arc, OnceLock};
@@ -8,93 +8,116 @@ use std::time::{Duration, Instant};
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use scopeguard::{ScopeGuard, defer, guard};
 
-use super::state::{Job, State, Then};
+use super::state::{DiskJob, Effects, MachineJob, SnapshotStep, Standing, State};
 use crate::error::Error;
 use crate::log::Payload;
 use crate::rules::{Committed, Core};
-use crate::stored::Save;
+use crate::snapshot::Snapshot;
 use crate::traits::{Answerer, Disk, Machine, Network};
-use crate::types::Snapshot;
+use crate::types::{Index, NodeId, Position};
 
 pub(super) struct Shared<M: Machine> {
-    /// `None` when the node has stopped: with the state went whatever would have told those who wait.
+    id: NodeId,
+    /// `None` once the node has stopped. Dropping the state wakes every caller that was waiting.
     pub(super) state: Mutex<Option<State<M>>>,
-    /// Each wakes one thread.
-    time: Condvar,
-    disk: Condvar,
-    machine: Condvar,
+    wake_timer: Condvar,
+    wake_disk: Condvar,
+    wake_machine: Condvar,
     network: Arc<dyn Network>,
     start: Instant,
     heartbeat: Duration,
-    /// Why the disk failed.
+    /// The disk error that stopped the node.
     pub(super) failure: OnceLock<io::Error>,
+    pub(super) observer: OnceLock<Box<dyn Fn() + Send + Sync>>,
 }
 
 impl<M: Machine> Shared<M> {
     pub(super) fn new(core: Core, heartbeat: Duration, network: Arc<dyn Network>) -> Arc<Self> {
-        let (time, disk, machine, failure) = <_>::default();
-        let (state, start) = (Mutex::new(Some(State::new(core))), Instant::now());
-        Arc::new(Self { state, time, disk, machine, network, start, heartbeat, failure })
+        Arc::new(Self {
+            id: core.id(),
+            state: Mutex::new(Some(State::new(core))),
+            wake_timer: Condvar::default(),
+            wake_disk: Condvar::default(),
+            wake_machine: Condvar::default(),
+            network,
+            start: Instant::now(),
+            heartbeat,
+            failure: OnceLock::new(),
+            observer: OnceLock::new(),
+        })
     }
 
-    /// Does something under the lock, and what follows from it when the lock is released. `None` if the node
-    /// has stopped.
+    /// Runs `event` under the lock, and then carries out its effects without the lock. Returns
+    /// `None` if the node has stopped.
     pub(super) fn with<R>(
         self: &Arc<Self>,
-        act: impl FnOnce(&mut State<M>, Duration) -> R,
+        event: impl FnOnce(&mut State<M>, Duration) -> R,
     ) -> Option<R> {
         let mut guard = self.state.lock();
         let state = guard.as_mut()?;
         let now = self.start.elapsed();
-        let result = act(state, now);
-        let then = state.settle(now);
-        if state.has_write() {
-            self.disk.notify_one();
+        let result = event(state, now);
+        let effects = state.take_effects(now);
+        if state.has_disk_job() {
+            self.wake_disk.notify_one();
         }
-        if state.has_job() {
-            self.machine.notify_one();
+        if state.has_machine_job() {
+            self.wake_machine.notify_one();
         }
         drop(guard);
-        self.say(then);
+        self.carry_out(effects);
         Some(result)
     }
 
-    /// Takes a command. The disk's thread does what follows, together with what others bring until it wakes.
-    pub(super) fn propose<R>(&self, act: impl FnOnce(&mut State<M>) -> R) -> Option<R> {
+    /// Like `with`, but leaves the effects to the disk's thread. Commands that arrive before that
+    /// thread wakes up then share one write and one message per peer.
+    pub(super) fn propose<R>(&self, event: impl FnOnce(&mut State<M>) -> R) -> Option<R> {
         let mut guard = self.state.lock();
-        let result = act(guard.as_mut()?);
-        self.disk.notify_one();
+        let result = event(guard.as_mut()?);
+        self.wake_disk.notify_one();
         Some(result)
     }
 
-    /// Answers other nodes, and asks them. No lock may be held.
-    fn say(self: &Arc<Self>, then: Then<M>) {
-        for (_, reply, answer) in then.replies {
-            answer.answer(reply);
+    /// Must be called without the lock.
+    fn carry_out(self: &Arc<Self>, effects: Effects<M>) {
+        for held in effects.replies {
+            held.answer.answer(held.reply);
         }
-        for (peer, context, request) in then.requests {
-            // The network may keep it for long, and must not keep the node alive.
+        for (peer, context, request) in effects.requests {
+            // The network may keep the callback for a long time, and must not keep the node alive.
             let node = Arc::downgrade(self);
-            let hear = move |reply| {
+            let on_reply = move |reply| {
                 let Some(node) = node.upgrade() else { return };
                 node.with(|state, now| match reply {
                     Some(reply) => state.core.on_reply(now, peer, context, reply),
                     None => state.core.on_lost(now, peer, context),
                 });
             };
-            self.network.ask(peer, request, Answerer::new(hear));
+            self.network.ask(peer, request, Answerer::new(on_reply));
+        }
+        if let Some(Standing { role, term, leader, .. }) = effects.new_standing {
+            tracing::info!(node = self.id, ?role, term, leader, "the role or leader changed");
+            self.notify_observer();
+        }
+    }
+
+    fn notify_observer(&self) {
+        if let Some(observer) = self.observer.get() {
+            observer();
         }
     }
 
     pub(super) fn close(&self) {
         let state = self.state.lock().take();
-        drop(state); // not under the lock: whoever is told may call the node
-        for thread in [&self.time, &self.disk, &self.machine] {
+        // Dropped without the lock, because the callbacks in it may call the node.
+        drop(state);
+        for thread in [&self.wake_timer, &self.wake_disk, &self.wake_machine] {
             thread.notify_one();
         }
+        self.notify_observer();
     }
 
-    /// Starts a thread whose end stops the node, however it comes about.
+    /// Starts a thread. The node stops when the thread ends, even by a panic.
     pub(super) fn spawn(
         self: &Arc<Self>,
         run: impl FnOnce(&Arc<Self>) + Send + 'static,
@@ -106,140 +129,164 @@ impl<M: Machine> Shared<M> {
         })
     }
 
-    /// Waits until there is something to do; `None` if the node has stopped.
-    fn next<W>(&self, woken: &Condvar, take: impl Fn(&mut State<M>) -> Option<W>) -> Option<W> {
-        let (mut guard, mut looks) = (self.state.lock(), 0..10);
+    /// Blocks until `take` returns a job. Returns `None` if the node has stopped.
+    fn next_job<J>(&self, wake: &Condvar, take: impl Fn(&mut State<M>) -> Option<J>) -> Option<J> {
+        let mut guard = self.state.lock();
+        let mut yields = 0..10;
         loop {
-            if let Some(work) = take(guard.as_mut()?) {
-                return Some(work);
+            if let Some(job) = take(guard.as_mut()?) {
+                return Some(job);
             }
-            // To look again costs less than to sleep and be woken, and often suffices.
-            match looks.next() {
+            // Yielding a few times is cheaper than blocking and being woken, and is often enough.
+            match yields.next() {
                 Some(_) => MutexGuard::unlocked(&mut guard, thread::yield_now),
-                None => woken.wait(&mut guard),
+                None => wake.wait(&mut guard),
             }
         }
     }
 
-    /// Tells the rules what time it is: at their deadline, and at least twice a heartbeat, so that nobody
-    /// has to tell this thread of a nearer one.
-    pub(super) fn tick(self: &Arc<Self>) {
+    /// Ticks the rules at their deadline. It also ticks twice per heartbeat, so that no other thread
+    /// has to wake this one when the deadline moves closer.
+    pub(super) fn run_timer(self: &Arc<Self>) {
         while self.with(|state, now| state.core.tick(now)).is_some() {
             let mut guard = self.state.lock();
             let Some(state) = &*guard else { return };
             let deadline = state.core.deadline().unwrap_or(Duration::MAX);
             let wait = deadline.saturating_sub(self.start.elapsed()).min(self.heartbeat / 2);
-            self.time.wait_for(&mut guard, wait);
+            self.wake_timer.wait_for(&mut guard, wait);
         }
     }
 
-    /// Writes all there is, as often as there is something: what comes meanwhile shares the next fsync.
-    pub(super) fn write(self: &Arc<Self>, mut disk: impl Disk) {
-        let mut took = Duration::ZERO;
-        while self.next(&self.disk, |state| state.has_write().then_some(())).is_some() {
-            self.gather(took);
-            let Some((save, coming)) = self.next(&self.disk, State::take_write) else { return };
-            let tail = save.as_ref().and_then(|save| save.tail.as_ref());
-            let is_one = tail.is_none_or(|tail| tail.entries.len() < 2);
+    /// Writes everything that is unsaved. Entries that arrive meanwhile share the next fsync.
+    pub(super) fn run_disk(self: &Arc<Self>, mut disk: impl Disk) {
+        let mut batch_window = Duration::ZERO;
+        while self.next_job(&self.wake_disk, |state| state.has_disk_job().then_some(())).is_some() {
+            self.collect_batch(batch_window);
+            let Some(job) = self.next_job(&self.wake_disk, State::take_disk_job) else { return };
+            let tail = job.save.as_ref().and_then(|save| save.tail.as_ref());
+            let is_single = tail.is_none_or(|tail| tail.entries.len() < 2);
             let start = Instant::now();
-            if let Err(error) = self.write_next(&mut disk, save, coming) {
-                // Nobody knows what is on the disk now: it is asked for nothing more.
+            if let Err(error) = self.write(&mut disk, job) {
+                // The contents of the disk are now unknown, so it must not be used again.
                 let _ = self.failure.set(error);
                 return;
             }
-            took = if is_one { Duration::ZERO } else { start.elapsed() }; // one client has no company
+            // A single client gains nothing from waiting for others.
+            batch_window = if is_single { Duration::ZERO } else { start.elapsed() };
         }
     }
 
-    /// Who gets an answer often has the next command. So that one fsync of each node serves them all, a leader's next
-    /// write waits until the last one is committed and while commands come, but no longer than the last one took.
-    fn gather(&self, took: Duration) {
-        let until = Instant::now() + took.min(self.heartbeat / 4);
-        let (mut guard, mut end, mut looks) = (self.state.lock(), 0, 0..5);
+    /// Delays a leader's next write, for at most `window`, while the previous one is uncommitted or
+    /// commands keep arriving. A client that gets its answer often sends its next command at once,
+    /// and this lets one fsync serve all of them.
+    fn collect_batch(&self, window: Duration) {
+        let deadline = Instant::now() + window.min(self.heartbeat / 4);
+        let mut guard = self.state.lock();
+        let mut previous_last = 0;
+        let mut idle_yields = 0..5;
         while let Some(state) = &mut *guard {
             let last = state.core.log().last().index;
-            let is_open = state.core.commit() < state.core.durable();
-            let comes_more = is_open || last > end || looks.next().is_some();
-            state.gathers = comes_more && state.core.is_leader() && Instant::now() < until;
-            if !state.gathers {
+            let is_uncommitted = state.core.commit() < state.core.durable();
+            let expects_more =
+                is_uncommitted || last > previous_last || idle_yields.next().is_some();
+            state.is_batching = expects_more && state.core.is_leader() && Instant::now() < deadline;
+            if !state.is_batching {
                 return;
             }
-            end = last;
-            if is_open {
-                self.disk.wait_until(&mut guard, until);
+            previous_last = last;
+            if is_uncommitted {
+                self.wake_disk.wait_until(&mut guard, deadline);
             } else {
                 MutexGuard::unlocked(&mut guard, thread::yield_now);
             }
         }
     }
 
-    fn write_next(
-        self: &Arc<Self>,
-        disk: &mut impl Disk,
-        save: Option<Save>,
-        coming: Option<Snapshot>,
-    ) -> io::Result<()> {
-        // The others get it now, so that all disks write at the same time, and whatever had to wait for it.
+    fn write(self: &Arc<Self>, disk: &mut impl Disk, job: DiskJob) -> io::Result<()> {
+        // Send the new entries first, so that all disks write at the same time.
         self.with(|_, _| {});
-        if let Some(save) = save {
+        if let Some(save) = job.save {
             disk.write(&save)?;
             self.with(|state, now| state.core.saved(now, save.seq));
         }
-        if let Some(snapshot) = coming
-            && disk.prepare(&snapshot)?
-        {
-            let gone = self.with(|state, _| {
-                state.coming = None;
+        let Some(snapshot) = job.snapshot else { return Ok(()) };
+        let is_complete = disk.prepare(&snapshot)?;
+        if is_complete {
+            let index = snapshot.last.index;
+            tracing::info!(node = self.id, index, bytes = snapshot.bytes.len(), "took a snapshot");
+            let garbage = self.with(|state, _| {
+                state.snapshot = SnapshotStep::Idle;
                 state.core.compact(snapshot)
             });
-            // To free so much takes time, and the next save waits for this thread.
-            thread::spawn(|| drop(gone));
+            // Freeing that much memory takes time, and the next write is waiting for this thread.
+            thread::spawn(|| drop(garbage));
         }
         Ok(())
     }
 
-    /// Has the machine do what is committed, in order.
-    pub(super) fn apply(self: &Arc<Self>, mut machine: M) {
-        while let Some(job) = self.next(&self.machine, State::take_job) {
-            let Job { next: Committed { snapshot, first, entries }, mut open, queries } = job;
-            if let Some(snapshot) = snapshot {
-                machine.restore(&snapshot.bytes);
-            }
-            let mut done = first - 1;
-            for entry in entries {
-                done += 1;
-                let mut answer = match &entry.payload {
-                    Payload::Command(command) => Some(machine.apply(done, command)),
-                    Payload::Empty | Payload::Membership(_) => None,
-                };
-                while let Some((at, waits)) = open.pop_front_if(|(at, _)| at.0 <= done) {
-                    // Of what the snapshot holds nobody can tell.
-                    if at.0 == done {
-                        let is_it = at.1 == entry.term;
-                        let told = if is_it { Ok(answer.take()) } else { Err(Error::Superseded) };
-                        let _ = waits.send(told); // unless nobody waits
-                    }
+    /// Applies committed entries in order, and runs the reads that were waiting for them.
+    pub(super) fn run_machine(self: &Arc<Self>, mut machine: M) {
+        while let Some(job) = self.next_job(&self.wake_machine, State::take_machine_job) {
+            let applied = job.committed.last();
+            self.apply(&mut machine, job);
+            self.finish_batch(&machine, applied);
+        }
+    }
+
+    fn apply(&self, machine: &mut M, job: MachineJob<M>) {
+        let MachineJob { committed, mut proposals, queries } = job;
+        let Committed { snapshot, first, entries } = committed;
+        let mut last = None;
+        if let Some(snapshot) = snapshot {
+            machine.restore(&snapshot.bytes);
+            last = Some(snapshot.last);
+            let index = snapshot.last.index;
+            let bytes = snapshot.bytes.len();
+            tracing::info!(node = self.id, index, bytes, "restored a snapshot");
+        }
+        for (index, entry) in (first..).zip(entries) {
+            let position = Position { term: entry.term, index };
+            let mut answer = match &entry.payload {
+                Payload::Command(command) => Some(machine.apply(index, command)),
+                Payload::Empty | Payload::Membership(_) => None,
+            };
+            // A proposal at an earlier index is covered by the snapshot. Its outcome is unknown, so
+            // its sender is dropped. A send fails only if the caller has stopped waiting.
+            while let Some((proposed, sender)) = proposals.pop_front_if(|(at, _)| at.index <= index)
+            {
+                if proposed == position {
+                    let _ = sender.send(Ok(answer.take()));
+                } else if proposed.index == index {
+                    let _ = sender.send(Err(Error::Superseded));
                 }
             }
-            for (_, query) in queries {
-                query(&machine);
-            }
-            let due = self.with(|state, _| {
-                state.applied = done;
-                let is_free = !state.makes && state.coming.is_none();
-                let due = state.core.snapshot_due(done).filter(|_| is_free);
-                state.makes |= due.is_some();
-                due
-            });
-            if let Some(Some((last, members))) = due {
-                let (shared, frozen) = (Arc::clone(self), machine.freeze());
-                thread::spawn(move || {
-                    let stops = guard((), |()| shared.close()); // if it panics
-                    let snapshot = Snapshot { last, members, bytes: frozen().into() };
-                    shared.with(|state, _| (state.makes, state.coming) = (false, Some(snapshot)));
-                    ScopeGuard::into_inner(stops);
-                });
-            }
+            last = Some(position);
         }
+        if let Some(last) = last {
+            machine.applied_through(last);
+        }
+        for query in queries {
+            query(machine);
+        }
+    }
+
+    /// Records what has been applied. If a snapshot is due, serializes it on a thread of its own.
+    fn finish_batch(self: &Arc<Self>, machine: &M, applied: Index) {
+        let due = self.with(|state, _| {
+            state.applied = applied;
+            let SnapshotStep::Idle = state.snapshot else { return None };
+            let due = state.core.snapshot_due(applied)?;
+            state.snapshot = SnapshotStep::Serializing;
+            Some(due)
+        });
+        let Some((last, members)) = due.flatten() else { return };
+        let serialize = machine.freeze();
+        let shared = Arc::clone(self);
+        thread::spawn(move || {
+            let close_on_panic = guard((), |()| shared.close());
+            let snapshot = Snapshot { last, members, bytes: serialize().into() };
+            shared.with(|state, _| state.snapshot = SnapshotStep::Writing(snapshot));
+            ScopeGuard::into_inner(close_on_panic);
+        });
     }
 }

@@ -1,76 +1,109 @@
-//! How a leader brings its log to the others (section 5.3): what it sends, what a follower does with it, and
-//! what the leader learns from the answer.
+//! Log replication (section 5.3): what a leader sends, what a follower does with it, and what the
+//! leader learns from the answer.
 
 use std::time::Duration;
 
 use super::Core;
-use super::role::{Handover, Peer, Role};
+use super::role::{Peer, Role};
 use crate::log::{AppendError, Entry};
 use crate::message::{Answer, AppendRequest, Asked, Context, Request};
 use crate::types::{Index, NodeId, Position};
 
+type Outgoing = (Context, Request);
+
 impl Core {
-    /// What a leader sends next: that it lives, or what the peer lacks.
-    pub(super) fn append_for(&mut self, now: Duration, id: NodeId) -> Option<(Context, Request)> {
-        let (term, last) = (self.hard_state.term, self.log.last().index);
-        let Role::Leader(leader) = &mut self.role else { return None };
-        let peer = leader.peers.get_mut(&id)?;
-        if peer.asked < leader.round && peer.beats_after < now {
-            peer.asked = leader.round;
-            let lost_at = now.saturating_add(self.config.heartbeat / 2);
-            peer.beats_after = lost_at;
-            // Behind what the peer certainly has: its answer waits for no disk.
-            let previous = self.log.position(peer.matched).unwrap_or_default();
-            return Some(self.append(now, lost_at, previous, Vec::new()));
+    /// Returns a leader's next message for a peer. One heartbeat and one other message can be in
+    /// flight at a time, so that heartbeats do not wait for the peer's disk.
+    pub(super) fn next_for_follower(&mut self, now: Duration, id: NodeId) -> Option<Outgoing> {
+        let Role::Leader(leader) = &self.role else { return None };
+        let peer = leader.peers.get(&id)?;
+        let may_beat = peer.beats_after < now;
+        if may_beat && peer.sent_round < leader.round {
+            return self.heartbeat(now, id);
         }
         if peer.sends_after >= now {
             return None;
         }
-        // If nothing comes by then it counts as lost. The next one waits longer, for this one may only be slow.
-        let lost_at = now.saturating_add(peer.pace.patience);
-        let room = peer.pace.room;
-        let patience = (2 * peer.pace.patience).min(8 * self.config.election);
-        let is_due = |it: &&mut Handover| it.to == id && !it.is_told && peer.matched == last;
-        if let Some(handover) = leader.handover.as_mut().filter(is_due) {
-            (handover.is_told, peer.sends_after) = (true, lost_at);
-            return Some((
-                self.context(now, lost_at, Asked::TimeoutNow),
-                Request::TimeoutNow { term },
-            ));
+        let last = self.log.last().index;
+        let handover = leader.handover.as_ref();
+        let is_successor = handover.is_some_and(|handover| handover.to == id && !handover.is_sent);
+        if is_successor && peer.matched == last {
+            self.timeout_now(now, id)
+        } else if peer.snapshot.is_some() || peer.next <= self.log.base().index {
+            self.snapshot_piece(now, id)
+        } else if peer.next <= last {
+            self.entries(now, id)
+        } else if may_beat && self.has_commit_to_announce(peer) {
+            self.heartbeat(now, id)
+        } else {
+            None
         }
-        if peer.snapshot.is_some() || peer.next <= self.log.base().index {
-            let newest = self.snapshot.clone()?;
-            (peer.sends_after, peer.pace.patience) = (lost_at, patience);
-            // One that has begun is sent to its end, though there may be a newer one.
-            let (snapshot, offset) = peer.snapshot.get_or_insert((newest, 0));
-            let piece = snapshot.piece(*offset as usize, self.config.chunk.min(room));
-            let asked = Asked::InstallSnapshot { last: piece.last, size: piece.size };
-            return Some((
-                self.context(now, lost_at, asked),
-                Request::InstallSnapshot { term, piece },
-            ));
-        }
-        let entries = self.log.batch(peer.next, self.config.batch.min(room));
-        let entries = entries.filter(|it| !it.is_empty())?;
-        let previous = self.log.position(peer.next - 1)?;
-        (peer.sends_after, peer.pace.patience) = (lost_at, patience);
-        Some(self.append(now, lost_at, previous, entries))
     }
 
-    fn append(
+    /// Returns whether a heartbeat would let the peer apply more entries.
+    fn has_commit_to_announce(&self, peer: &Peer) -> bool {
+        let can_refer_to_match = peer.matched >= self.log.base().index;
+        let is_news = peer.known_commit < self.commit.min(peer.matched);
+        self.config.announce_commits && can_refer_to_match && is_news
+    }
+
+    fn heartbeat(&mut self, now: Duration, id: NodeId) -> Option<Outgoing> {
+        let Role::Leader(leader) = &mut self.role else { return None };
+        let peer = leader.peers.get_mut(&id)?;
+        let lost_at = now.saturating_add(self.config.heartbeat / 2);
+        peer.sent_round = leader.round;
+        peer.beats_after = lost_at;
+        // It refers to an entry that the peer has already stored, so the answer needs no disk write.
+        let previous = self.log.position(peer.matched).unwrap_or_default();
+        Some(self.append_request(now, lost_at, previous, Vec::new()))
+    }
+
+    /// Tells the successor in a leadership transfer to start an election.
+    fn timeout_now(&mut self, now: Duration, id: NodeId) -> Option<Outgoing> {
+        let Role::Leader(leader) = &mut self.role else { return None };
+        let peer = leader.peers.get_mut(&id)?;
+        let lost_at = now.saturating_add(peer.pace.timeout);
+        peer.sends_after = lost_at;
+        leader.handover.as_mut()?.is_sent = true;
+        let request = Request::TimeoutNow { term: self.hard_state.term };
+        Some((self.context(now, lost_at, Asked::TimeoutNow), request))
+    }
+
+    fn snapshot_piece(&mut self, now: Duration, id: NodeId) -> Option<Outgoing> {
+        let peer = self.role.peer_mut(id)?;
+        let newest = self.snapshot.clone()?;
+        let lost_at = peer.begin_send(&self.config, now);
+        // A transfer that has begun is completed, even if there is a newer snapshot by now.
+        let (snapshot, offset) = peer.snapshot.get_or_insert((newest, 0));
+        let piece = snapshot.piece(*offset as usize, self.config.chunk.min(peer.pace.max_bytes));
+        let asked = Asked::InstallSnapshot { last: piece.last, size: piece.size };
+        let request = Request::InstallSnapshot { term: self.hard_state.term, piece };
+        Some((self.context(now, lost_at, asked), request))
+    }
+
+    fn entries(&mut self, now: Duration, id: NodeId) -> Option<Outgoing> {
+        let peer = self.role.peer_mut(id)?;
+        let entries = self.log.batch(peer.next, self.config.batch.min(peer.pace.max_bytes))?;
+        let previous = self.log.position(peer.next - 1)?;
+        let lost_at = peer.begin_send(&self.config, now);
+        Some(self.append_request(now, lost_at, previous, entries))
+    }
+
+    fn append_request(
         &self,
         now: Duration,
         lost_at: Duration,
         previous: Position,
         entries: Vec<Entry>,
-    ) -> (Context, Request) {
-        let (term, commit, length) = (self.hard_state.term, self.commit, entries.len() as u64);
-        let asked = Asked::Append { previous: previous.index, length, commit };
-        let request = AppendRequest { term, previous, entries, commit };
+    ) -> Outgoing {
+        let commit = self.commit;
+        let asked =
+            Asked::Append { previous: previous.index, length: entries.len() as u64, commit };
+        let request = AppendRequest { term: self.hard_state.term, previous, entries, commit };
         (self.context(now, lost_at, asked), Request::Append(request))
     }
 
-    /// What a follower does. Beside its answer stands the save that must be safe before it leaves.
+    /// Handles a leader's entries. Returns the answer, and the save that must be durable first.
     pub(super) fn on_append(
         &mut self,
         now: Duration,
@@ -89,80 +122,75 @@ impl Core {
             Ok(Some(first)) => self.saves.tail(first),
             _ => {}
         }
-        // Not to the end of the own log: what stands behind the last of *these* may be of another leader.
+        // Commit only up to this request's last entry. Later ones may come from another leader.
         self.commit = self.commit.max(commit.min(last));
         Some((Answer::Yes, self.saves.of_entry(last)))
     }
 
-    pub(super) fn on_append_reply(
+    /// Handles a follower's answer to any of a leader's messages.
+    pub(super) fn on_follower_reply(
         &mut self,
         now: Duration,
-        peer: NodeId,
+        id: NodeId,
         context: Context,
         answer: Answer,
     ) {
-        let Role::Leader(leader) = &mut self.role else { return };
-        let Some(peer) = leader.peers.get_mut(&peer) else { return };
+        let Some(peer) = self.role.peer_mut(id) else { return };
         peer.heard_at = peer.heard_at.max(context.sent_at);
-        peer.round = peer.round.max(context.round);
+        peer.confirmed_round = peer.confirmed_round.max(context.round);
         match (context.asked, answer) {
             (Asked::Append { previous, length, commit }, Answer::Yes) => {
-                peer.has(previous + length);
-                peer.told = peer.told.max(commit.min(previous + length));
+                peer.has_stored(previous + length);
+                peer.known_commit = peer.known_commit.max(commit.min(previous + length));
             }
-            // A heartbeat stands behind what the peer has said to have: it has lost that, and begins anew.
+            // A heartbeat refers to an entry that the peer has acknowledged, so it has lost data.
             (Asked::Append { length: 0, .. }, Answer::Differs(next)) => {
-                (peer.matched, peer.told, peer.next) = (0, 0, next);
+                peer.matched = 0;
+                peer.known_commit = 0;
+                peer.next = next;
             }
             (Asked::Append { previous, .. }, Answer::Differs(next)) => {
-                // An answer to an older question turns nothing back.
-                if previous <= peer.matched || previous + 1 != peer.next {
+                let is_outdated = previous <= peer.matched || previous + 1 != peer.next;
+                if is_outdated {
                     return;
                 }
                 peer.next = next.clamp(peer.matched + 1, previous);
             }
             (Asked::InstallSnapshot { last, size }, Answer::Have(bytes)) => {
-                if let Some((snapshot, offset)) = &mut peer.snapshot
-                    && snapshot.last == last
-                {
-                    *offset = bytes.min(size);
-                }
-                if bytes >= size {
-                    peer.has(last.index);
-                }
+                peer.has_received(last, bytes, size);
             }
             _ => {}
         }
         peer.answered(&self.config, now, context);
-        self.forget_who_left();
-        self.advance(now);
+        self.forget_removed_peers();
+        self.advance_commit(now);
     }
 
-    /// Says that it lives, if a majority still follows.
-    pub(super) fn lead_on(&mut self, now: Duration) {
+    /// Begins the next round of heartbeats, or steps down if this node can no longer do its job.
+    pub(super) fn tick_as_leader(&mut self, now: Duration) {
         let election = self.config.election;
-        let is_over = |heard_at: Duration| heard_at.saturating_add(election) <= now;
+        let is_silent = |heard_at: Duration| heard_at.saturating_add(election) <= now;
         let heard_at = self.majority(|peer| peer.heard_at.as_micros() as u64);
-        if is_over(Duration::from_micros(heard_at)) {
-            // A leader that nobody follows answers nobody (dissertation, 6.2).
+        if is_silent(Duration::from_micros(heard_at)) {
+            // Without a majority it could only keep clients waiting (dissertation, 6.2).
             return self.follow(now, self.hard_state.term, None);
         }
-        let is_idle = self.is_idle();
+        let is_disk_idle = self.is_disk_idle();
         let Role::Leader(leader) = &mut self.role else { return };
-        if is_idle || leader.peers.is_empty() {
+        if is_disk_idle || leader.peers.is_empty() {
             leader.wrote_at = now;
         } else if leader.wrote_at.saturating_add(8 * election) <= now {
-            // Its disk hangs: it can apply nothing, and another could.
+            // Its disk hangs, so it cannot apply anything, but another node could.
             return self.follow(now, self.hard_state.term, None);
         }
         leader.handover.take_if(|handover| handover.ends_at <= now);
-        // Who left and is silent is not told.
-        leader.peers.retain(|_, peer| peer.leaving.is_none() || !is_over(peer.heard_at));
+        // Stop trying to tell a removed peer of its removal if it does not answer.
+        leader.peers.retain(|_, peer| peer.removed_at.is_none() || !is_silent(peer.heard_at));
         leader.round += 1;
         self.wakes_at = now.saturating_add(self.config.heartbeat);
     }
 
-    /// What a majority has reached, if the leader itself is ahead of all.
+    /// Returns the highest value that a majority has reached, counting the leader as ahead of all.
     pub(super) fn majority(&self, reached: impl Fn(&Peer) -> u64) -> u64 {
         let Role::Leader(leader) = &self.role else { return 0 };
         let members = self.log.membership();

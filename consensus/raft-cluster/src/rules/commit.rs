@@ -1,26 +1,27 @@
-//! What a majority has, and what the state machine may apply therefore.
+//! Commits the entries that a majority has stored, and hands them to the state machine.
 
 use std::time::Duration;
 
 use super::Core;
 use super::role::Role;
 use crate::log::Entry;
-use crate::types::{Index, Snapshot};
+use crate::snapshot::Snapshot;
+use crate::types::Index;
 
-/// What the state machine does next.
+/// What the state machine must apply next.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Committed {
-    /// This stands in place of all that it knows.
+    /// A snapshot to restore first.
     pub snapshot: Option<Snapshot>,
-    /// Where the first of the entries stands.
+    /// The index of the first entry.
     pub first: Index,
     pub entries: Vec<Entry>,
 }
 
 impl Core {
-    /// Commits what a majority holds, if the last of it is of this term: a majority with an older last entry
-    /// may still be overruled (figure 8).
-    pub(super) fn advance(&mut self, now: Duration) {
+    /// Commits what a majority has stored, if the last of those entries is from this term. An entry
+    /// from an earlier term can still be overwritten, even if a majority has it (figure 8).
+    pub(super) fn advance_commit(&mut self, now: Duration) {
         let Role::Leader(leader) = &self.role else { return };
         let own = self.durable();
         let held = self.log.membership().committed(|id| match id {
@@ -33,25 +34,27 @@ impl Core {
         }
     }
 
-    /// How far the state machine may go: what is committed, and will not be lost here.
+    /// Returns the last index that may be applied, which must be committed and locally durable.
     pub(crate) fn ready(&self) -> Index {
         let ready = self.commit.min(self.durable());
-        // A snapshot that is not safe yet stands in place of the entries.
+        // The log has been replaced by a snapshot that is not durable yet.
         if ready < self.log.base().index { 0 } else { ready }
     }
 
-    /// What comes next for a state machine that has done the entries up to `done`; of entries at most so many.
-    pub fn committed(&self, done: Index, most: usize) -> Committed {
-        let (base, ready) = (self.log.base().index, self.ready());
-        let snapshot = self.snapshot.clone().filter(|_| done < base && base <= ready);
-        let done = snapshot.as_ref().map_or(done, |snapshot| snapshot.last.index);
-        let entries = self.log.between(done + 1, ready.min(done.saturating_add(most as Index)));
-        Committed { snapshot, first: done + 1, entries }
+    /// Returns what to apply after index `applied`, with at most `max_entries` entries.
+    pub fn committed(&self, applied: Index, max_entries: usize) -> Committed {
+        let base = self.log.base().index;
+        let ready = self.ready();
+        let snapshot = self.snapshot.clone().filter(|_| applied < base && base <= ready);
+        let applied = snapshot.as_ref().map_or(applied, |snapshot| snapshot.last.index);
+        let entries =
+            self.log.between(applied + 1, ready.min(applied.saturating_add(max_entries as Index)));
+        Committed { snapshot, first: applied + 1, entries }
     }
 }
 
 impl Committed {
-    /// How far the state machine is then.
+    /// Returns the last index that will have been applied afterwards.
     pub fn last(&self) -> Index {
         self.first + self.entries.len() as Index - 1
     }

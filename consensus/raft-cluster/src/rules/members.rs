@@ -1,5 +1,5 @@
-//! What changes the cluster itself: who takes part (section 6; dissertation, chapter 4), and who leads
-//! (dissertation, 3.10).
+//! Membership changes (section 6; dissertation, chapter 4) and leadership transfer (dissertation,
+//! 3.10).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,15 +12,15 @@ use crate::membership::{Change, ChangeError, Membership};
 use crate::types::{NodeId, Position};
 
 impl Core {
-    /// Changes who takes part. One voter more or less changes at once; more than one go through a joint
-    /// membership, which the leader ends by itself.
+    /// Appends a membership change. A change of more than one voter goes through a joint
+    /// membership, which the leader ends automatically.
     ///
     /// # Errors
     ///
-    /// When this node does not lead, when another change is under way, when the leader is new, and when
-    /// nobody would be left to vote.
+    /// If this node does not lead or has committed nothing yet, another change is in progress, or
+    /// no voter would be left.
     pub fn propose_change(&mut self, now: Duration, changes: &[Change]) -> Result<Position, Error> {
-        if self.commit < self.stays_leader()?.first {
+        if self.commit < self.active_leader()?.first {
             return Err(Error::TooSoon);
         }
         if self.log.last_change() > self.commit {
@@ -34,23 +34,24 @@ impl Core {
         Ok(self.push_members(now, next))
     }
 
-    /// In force from here on.
+    /// Appends a membership, which takes effect at once.
     fn push_members(&mut self, now: Duration, members: Membership) -> Position {
         let nodes = members.nodes();
         let position = self.push(Payload::Membership(Arc::new(members)));
         if let Role::Leader(leader) = &mut self.role {
             for (_, peer) in leader.peers.iter_mut().filter(|(id, _)| !nodes.contains(id)) {
-                peer.leaving.get_or_insert(position.index);
+                peer.removed_at.get_or_insert(position.index);
             }
             for id in nodes.into_iter().filter(|id| *id != self.config.id) {
                 let peer = leader.peers.entry(id);
-                peer.or_insert_with(|| Peer::new(&self.config, position.index, now)).leaving = None;
+                peer.or_insert_with(|| Peer::new(&self.config, position.index, now)).removed_at =
+                    None;
             }
         }
         position
     }
 
-    /// More is committed. If that ends one half of a change, the other half begins.
+    /// Continues a membership change once its entry is committed.
     pub(super) fn on_commit(&mut self, now: Duration) {
         if self.log.last_change() > self.commit {
             return;
@@ -58,35 +59,35 @@ impl Core {
         let members = self.log.membership();
         if let Ok(left) = members.leave_joint() {
             self.push_members(now, left);
-            self.advance(now);
+            self.advance_commit(now);
         } else if !members.is_voter(self.config.id) {
-            // It has led its own removal to the end.
+            // The leader's own removal is committed, so it steps down.
             self.follow(now, self.hard_state.term, None);
         }
     }
 
-    /// Who left and knows it needs nothing more. It knows when it was told that the change is committed:
-    /// until then it might be needed, and would go on asking for votes.
-    pub(super) fn forget_who_left(&mut self) {
+    /// Stops sending to removed peers once they know that their removal is committed. Until then
+    /// they would keep asking for votes.
+    pub(super) fn forget_removed_peers(&mut self) {
         if let Role::Leader(leader) = &mut self.role {
-            leader.peers.retain(|_, peer| peer.leaving.is_none_or(|at| at > peer.told));
+            leader.peers.retain(|_, peer| peer.removed_at.is_none_or(|at| at > peer.known_commit));
         }
     }
 
-    /// Hands the lead over, to somebody with the whole log. Until it is done no command is taken; if it is not
-    /// done within an election's time, this node leads on.
+    /// Begins a leadership transfer. The leader rejects commands until it ends, and abandons it
+    /// after an election timeout.
     ///
     /// # Errors
     ///
-    /// When this node does not lead, when it hands over already, and when `to` is no other voter.
+    /// If this node does not lead, a transfer is already in progress, or `to` is not another voter.
     pub fn transfer(&mut self, now: Duration, to: NodeId) -> Result<(), Error> {
         let is_voter = to != self.config.id && self.log.membership().is_voter(to);
         let ends_at = now.saturating_add(self.config.election);
-        let leader = self.stays_leader()?;
+        let leader = self.active_leader()?;
         if !is_voter {
             return Err(Error::NoVoter(to));
         }
-        leader.handover = Some(Handover { to, is_told: false, ends_at });
+        leader.handover = Some(Handover { to, is_sent: false, ends_at });
         Ok(())
     }
 }

@@ -1,4 +1,5 @@
-//! A command enters the log here. What became of it tells the entry that is committed at its place.
+//! Appends commands to a leader's log. The entry that is later committed at the same index shows
+//! whether a command has succeeded.
 
 use std::sync::Arc;
 
@@ -6,17 +7,18 @@ use super::Core;
 use super::role::{Leader, Role};
 use crate::error::Error;
 use crate::log::{Entry, Payload};
-use crate::types::Position;
+use crate::types::{Position, Term};
 
 impl Core {
-    /// Puts a command at the end of the log, from where it goes to everybody, and says where it stands.
+    /// Appends a command to the log, and returns its position.
     ///
     /// # Errors
     ///
-    /// When this node does not lead, when it hands over the lead, and when too much waits for a majority
-    /// already, or would by this command alone: no message would hold it, and nothing behind it would be committed.
+    /// If this node does not lead or is transferring leadership, or too many entries are
+    /// uncommitted. Also if the command is too large for a message, because it would block all
+    /// later entries.
     pub fn propose(&mut self, command: Arc<[u8]>) -> Result<Position, Error> {
-        self.stays_leader()?;
+        self.active_leader()?;
         if command.len() > self.config.uncommitted {
             return Err(Error::TooLong(command.len()));
         }
@@ -27,8 +29,20 @@ impl Core {
         Ok(self.push(Payload::Command(command)))
     }
 
-    /// The leader that this is, if it does not hand that over.
-    pub(super) fn stays_leader(&mut self) -> Result<&mut Leader, Error> {
+    /// Checks that `term` is this node's current term.
+    ///
+    /// Call this before you propose a command on behalf of another node. That node then knows that
+    /// the command has failed as soon as it applies an entry of a later term without having seen it.
+    ///
+    /// # Errors
+    ///
+    /// If the node is in another term.
+    pub fn check_term(&self, term: Term) -> Result<(), Error> {
+        if term == self.term() { Ok(()) } else { Err(Error::NotLeader { leader: self.leader() }) }
+    }
+
+    /// Returns the leader's state, unless this node does not lead or is transferring leadership.
+    pub(super) fn active_leader(&mut self) -> Result<&mut Leader, Error> {
         let leader = self.leader();
         match &mut self.role {
             Role::Leader(Leader { handover: Some(_), .. }) => Err(Error::HandingOver),
@@ -37,7 +51,7 @@ impl Core {
         }
     }
 
-    /// Puts an entry of this term at the end of the log.
+    /// Appends an entry of the current term.
     pub(super) fn push(&mut self, payload: Payload) -> Position {
         let position = self.log.push(Entry { term: self.hard_state.term, payload });
         self.saves.tail(position.index);

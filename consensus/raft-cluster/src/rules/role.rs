@@ -1,4 +1,4 @@
-//! What a node is, with what only that role knows (section 5.1).
+//! The roles of a node (section 5.1), each with the state that only that role needs.
 
 use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
@@ -6,90 +6,109 @@ use std::time::Duration;
 
 use crate::config::Config;
 use crate::message::{Asked, Ballot, Context};
-use crate::types::{Index, NodeId, Position, Snapshot, Term};
+use crate::snapshot::Snapshot;
+use crate::types::{Index, NodeId, Position, Term};
+
+/// A message may always contain this many bytes of entries or of a snapshot.
+const MIN_MESSAGE_BYTES: usize = 16 << 10;
+
+/// A node's role.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum RoleName {
+    /// It has no vote: it is still catching up, or is not a member.
+    Learner,
+    Follower,
+    Candidate,
+    Leader,
+}
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) enum Role {
-    /// It answers, and waits.
     Follower {
         leader: Option<NodeId>,
-        /// Until then it helps nobody against its leader (dissertation, 4.2.3).
+        /// Until this time it refuses to vote against its leader (dissertation, 4.2.3).
         loyal_until: Duration,
-        /// What has come of a snapshot, in which term, and where that ends. Another leader's may hold the
-        /// same in other bytes.
-        incoming: (Term, Position, Vec<u8>),
+        incoming: IncomingSnapshot,
     },
-    /// It asks for votes.
     Candidate {
         ballot: Ballot,
-        /// What the others said. Its own vote is none of these: it counts once it is on the disk.
+        /// The other nodes' answers. Its own vote counts only once it is on the disk.
         votes: BTreeMap<NodeId, bool>,
-        /// Those that were asked, and after which time they may be asked again.
+        /// The nodes that have been asked, and when each may be asked again.
         asked: BTreeMap<NodeId, Duration>,
     },
-    /// It decides.
     Leader(Leader),
+}
+
+/// The part of a leader's snapshot that has arrived.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+pub(super) struct IncomingSnapshot {
+    /// The sender's term. Another leader may serialize the same state differently.
+    pub(super) term: Term,
+    pub(super) last: Position,
+    pub(super) bytes: Vec<u8>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct Leader {
     pub(super) peers: BTreeMap<NodeId, Peer>,
-    /// Its first entry. Once that is committed it knows what is.
+    /// The index of its first entry. It knows the commit index only once that entry is committed.
     pub(super) first: Index,
-    /// Counts heartbeats. Each read asks for one, and whoever answers one confirms all reads before it.
+    /// Counts rounds of heartbeats. Each read begins one, and an answer confirms all earlier reads.
     pub(super) round: u64,
     pub(super) handover: Option<Handover>,
-    /// When its disk last had nothing to write, or finished something.
+    /// When its disk was last idle, or finished a write.
     pub(super) wrote_at: Duration,
 }
 
-/// The lead goes to this peer, which is told when it has the whole log (dissertation, 3.10).
+/// A leadership transfer in progress (dissertation, 3.10).
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct Handover {
     pub(super) to: NodeId,
-    pub(super) is_told: bool,
-    /// Then this node leads on.
+    /// Whether `TimeoutNow` has been sent, which happens once the successor has the whole log.
+    pub(super) is_sent: bool,
+    /// When the transfer is abandoned.
     pub(super) ends_at: Duration,
 }
 
-/// One of the others, as its leader sees it.
+/// What a leader knows about one peer.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct Peer {
-    /// Its log is the leader's up to here, on its disk. Rises, whatever order answers come in, until it loses
-    /// its disk.
+    /// The peer has durably stored the leader's log up to this index. Reordered answers never
+    /// lower it.
     pub(super) matched: Index,
-    /// It gets the entries from here on.
+    /// The next entry to send.
     pub(super) next: Index,
-    /// It gets this first, for it lacks entries that are gone. So many bytes are there.
+    /// The snapshot that is being sent because the peer lacks compacted entries, and how many bytes
+    /// of it have arrived.
     pub(super) snapshot: Option<(Snapshot, u64)>,
-    /// It knows that the log is committed up to here.
-    pub(super) told: Index,
-    /// One heartbeat is on its way at a time, and beside it one other message, which may wait for the peer's
-    /// disk: what comes meanwhile goes together in the next. That goes after these times, which are 0 when the
-    /// last one was answered. An answer to an earlier one changes neither: else each that is late would put one
-    /// more on the way, for good.
+    /// The peer knows that the log is committed up to this index.
+    pub(super) known_commit: Index,
+    /// When the heartbeat in flight counts as lost, or zero if it has been answered.
     pub(super) beats_after: Duration,
+    /// The same for the one other message that may be in flight. Entries that arrive meanwhile go
+    /// into the next message together.
     pub(super) sends_after: Duration,
     pub(super) pace: Pace,
-    /// The last heartbeat that it was sent, and the last that it confirmed.
-    pub(super) asked: u64,
-    pub(super) round: u64,
-    /// When the latest message that it answered was sent: it followed then, or later.
+    pub(super) sent_round: u64,
+    pub(super) confirmed_round: u64,
+    /// When the latest message that it answered was sent. It still followed this leader then.
     pub(super) heard_at: Duration,
-    /// It takes part no more; the entry that says so stands here.
-    pub(super) leaving: Option<Index>,
+    /// The index of the entry that removes it from the cluster.
+    pub(super) removed_at: Option<Index>,
 }
 
-/// What the line to a peer bears.
+/// Adapts messages to the speed of the link to a peer.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Pace {
-    /// So long the next answer may take.
-    pub(super) patience: Duration,
-    /// So many bytes go at once. Heartbeats wait behind them, on a slow line for long.
-    pub(super) room: usize,
+    /// How long to wait for the next answer.
+    pub(super) timeout: Duration,
+    /// The limit on one message. On a slow link, a large message would delay the heartbeats.
+    pub(super) max_bytes: usize,
 }
 
-/// No rule asks for it, so nodes that differ in it alone are equal: a model needs that, to see that it was here before.
+/// Safety does not depend on the pace, so states that differ only in it are equal. The model checker
+/// needs that to recognize states that it has already visited.
 impl PartialEq for Pace {
     fn eq(&self, _: &Self) -> bool {
         true
@@ -102,28 +121,19 @@ impl Hash for Pace {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
-/// What a node is.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub enum RoleName {
-    /// It has no vote: it was not taken in yet, or it is no longer part of the cluster.
-    Learner,
-    Follower,
-    Candidate,
-    Leader,
-}
-
-/// A message may always hold so many bytes of entries or of a snapshot.
-const LEAST: usize = 16 << 10;
-
 impl Role {
     pub(super) fn follower(now: Duration) -> Self {
-        Self::Follower { leader: None, loyal_until: now, incoming: <_>::default() }
+        Self::Follower { leader: None, loyal_until: now, incoming: IncomingSnapshot::default() }
     }
 
-    /// Those that a leader sends to.
+    /// Returns a leader's peers. Other roles have none.
     pub(super) fn peers(&self) -> impl Iterator<Item = &Peer> {
         let leader = if let Self::Leader(leader) = self { Some(leader) } else { None };
         leader.into_iter().flat_map(|leader| leader.peers.values())
+    }
+
+    pub(super) fn peer_mut(&mut self, id: NodeId) -> Option<&mut Peer> {
+        if let Self::Leader(leader) = self { leader.peers.get_mut(&id) } else { None }
     }
 }
 
@@ -133,50 +143,71 @@ impl Peer {
             matched: 0,
             next,
             snapshot: None,
-            told: 0,
+            known_commit: 0,
             beats_after: Duration::ZERO,
             sends_after: Duration::ZERO,
-            pace: Pace { patience: config.election, room: LEAST },
-            asked: 0,
-            round: 0,
+            pace: Pace { timeout: config.election, max_bytes: MIN_MESSAGE_BYTES },
+            sent_round: 0,
+            confirmed_round: 0,
             heard_at: now,
-            leaving: None,
+            removed_at: None,
         }
     }
 
-    /// When the next message of this kind may go, if this was the last.
-    pub(super) fn line(&mut self, of: Context) -> Option<&mut Duration> {
-        let line = match of.asked {
+    /// Notes that entries or a snapshot piece are being sent, and returns when they count as lost.
+    pub(super) fn begin_send(&mut self, config: &Config, now: Duration) -> Duration {
+        self.sends_after = now.saturating_add(self.pace.timeout);
+        // If this message times out, it may only have been slow, so the next one waits longer.
+        self.pace.timeout = (2 * self.pace.timeout).min(8 * config.election);
+        self.sends_after
+    }
+
+    /// Returns the timer of the message in flight, if `context` belongs to that message. A late answer
+    /// to an earlier message must not reset it, or one more message would stay in flight forever.
+    pub(super) fn timer_of(&mut self, context: Context) -> Option<&mut Duration> {
+        let timer = match context.asked {
             Asked::Append { length: 0, .. } => &mut self.beats_after,
             _ => &mut self.sends_after,
         };
-        (*line == of.lost_at).then_some(line)
+        (*timer == context.lost_at).then_some(timer)
     }
 
-    /// The answer to a message has come: the next may go, and how this one fared says how large.
+    /// Allows the next message after an answer, and adjusts the pace.
     pub(super) fn answered(&mut self, config: &Config, now: Duration, context: Context) {
-        let took = now.saturating_sub(context.sent_at);
-        let is_beat = matches!(context.asked, Asked::Append { length: 0, .. });
-        if is_beat && took > config.election / 2 {
-            self.pace.room = (self.pace.room / 2).max(LEAST);
+        let round_trip = now.saturating_sub(context.sent_at);
+        let is_heartbeat = matches!(context.asked, Asked::Append { length: 0, .. });
+        if is_heartbeat && round_trip > config.election / 2 {
+            self.pace.max_bytes = (self.pace.max_bytes / 2).max(MIN_MESSAGE_BYTES);
         }
-        let Some(line) = self.line(context) else { return };
-        *line = Duration::ZERO;
-        if !is_beat {
-            self.pace.patience = (2 * took).clamp(config.election, 8 * config.election);
-            self.pace.room = (2 * self.pace.room).min(config.batch.max(config.chunk));
+        let Some(timer) = self.timer_of(context) else { return };
+        *timer = Duration::ZERO;
+        if !is_heartbeat {
+            self.pace.timeout = (2 * round_trip).clamp(config.election, 8 * config.election);
+            self.pace.max_bytes = (2 * self.pace.max_bytes).min(config.batch.max(config.chunk));
         }
     }
 
-    /// What it will have without another snapshot.
+    /// Returns the last index that the peer will have without another snapshot.
     pub(super) fn will_have(&self) -> Index {
         self.snapshot.as_ref().map_or(self.next - 1, |(snapshot, _)| snapshot.last.index)
     }
 
-    /// Its log is the leader's up to here.
-    pub(super) fn has(&mut self, index: Index) {
+    /// Notes that the peer has stored the leader's log up to `index`.
+    pub(super) fn has_stored(&mut self, index: Index) {
         self.matched = self.matched.max(index);
         self.next = self.next.max(self.matched + 1);
         self.snapshot.take_if(|(snapshot, _)| snapshot.last.index <= self.matched);
+    }
+
+    /// Notes that the peer has `bytes` of the snapshot that ends at `last` and has `size` bytes.
+    pub(super) fn has_received(&mut self, last: Position, bytes: u64, size: u64) {
+        if let Some((snapshot, offset)) = &mut self.snapshot
+            && snapshot.last == last
+        {
+            *offset = bytes.min(size);
+        }
+        if bytes >= size {
+            self.has_stored(last.index);
+        }
     }
 }

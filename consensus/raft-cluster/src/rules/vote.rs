@@ -1,4 +1,5 @@
-//! Terms and elections (sections 5.1 and 5.2), with a trial before each (pre-vote; dissertation, 9.6).
+//! Terms and elections (sections 5.1 and 5.2), with a pre-vote before each election (dissertation,
+//! 9.6).
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,10 +12,10 @@ use crate::quorum::Tally;
 use crate::types::{HardState, NodeId, Term};
 
 impl Core {
-    /// Whether it may start an election: its log says that it votes, or that it voted until a change which may
-    /// be uncommitted. The others may need its log to commit that (dissertation, 4.2.2).
+    /// Returns whether this node may start an election. That includes a voter whose removal may be
+    /// uncommitted, because its log may be needed to commit it (dissertation, 4.2.2).
     pub(super) fn may_lead(&self) -> bool {
-        self.log.memberships_since(self.commit).any(|it| it.is_voter(self.config.id))
+        self.log.memberships_since(self.commit).any(|members| members.is_voter(self.config.id))
     }
 
     pub(super) fn campaign(&mut self, now: Duration, ballot: Ballot) {
@@ -24,11 +25,11 @@ impl Core {
             self.saves.hard_state();
         }
         self.role = Role::Candidate { ballot, votes: BTreeMap::new(), asked: BTreeMap::new() };
-        self.wait(now);
+        self.reset_election_timer(now);
         self.count_votes(now);
     }
 
-    /// Starts an election because its leader asks for it, and says whether it does.
+    /// Starts an election if this node's leader asks for it.
     pub(super) fn on_timeout_now(&mut self, now: Duration, from: NodeId, term: Term) -> Answer {
         let is_asked = term == self.hard_state.term && self.leader() == Some(from);
         if !is_asked || !self.may_lead() {
@@ -38,20 +39,22 @@ impl Core {
         Answer::Yes
     }
 
-    /// What a candidate has for a peer. Nobody hears of a term before the own disk has: else a crash could
-    /// bring the candidate back into the same term, with fewer entries than it said.
+    /// Returns a candidate's request for a peer. A new term is announced only once it is durable.
+    /// Otherwise the candidate could crash and return in the same term, with a shorter log than it
+    /// claimed.
     pub(super) fn ask_for_vote(
         &mut self,
         now: Duration,
         peer: NodeId,
     ) -> Option<(Context, Request)> {
-        let (own, last) = (self.hard_state.term, self.log.last());
-        let may_tell = self.is_saved(self.saves.of_hard_state());
+        let own = self.hard_state.term;
+        let last = self.log.last();
+        let is_term_saved = self.is_saved(self.saves.of_hard_state());
         let Role::Candidate { ballot, asked, .. } = &mut self.role else { return None };
         let is_pre_vote = *ballot == Ballot::PreVote;
         let may_ask = peer != self.config.id && self.log.membership().is_voter(peer);
         if !may_ask
-            || !(may_tell || is_pre_vote)
+            || !(is_term_saved || is_pre_vote)
             || asked.get(&peer).is_some_and(|after| *after >= now)
         {
             return None;
@@ -85,13 +88,13 @@ impl Core {
             self.hard_state.vote = Some(from);
             self.saves.hard_state();
         }
-        // Its candidate gets the time to win.
-        self.wait(now);
+        // Give the candidate time to win.
+        self.reset_election_timer(now);
         Answer::Yes
     }
 
-    /// Whether it heard of a leader so lately that no election makes sense (dissertation, 4.2.3). Who was
-    /// removed, or cut off for a while, cannot disturb the others.
+    /// Returns whether this node has heard from a leader too recently to vote (dissertation,
+    /// 4.2.3). This keeps a removed or partitioned node from disrupting the cluster.
     fn is_loyal(&self, now: Duration) -> bool {
         match &self.role {
             Role::Leader(_) => true,
@@ -118,29 +121,30 @@ impl Core {
     pub(super) fn count_votes(&mut self, now: Duration) {
         let Role::Candidate { ballot, votes, .. } = &self.role else { return };
         let is_pre_vote = *ballot == Ballot::PreVote;
-        let is_own_safe = is_pre_vote || self.is_saved(self.saves.of_hard_state());
+        let is_own_vote_saved = is_pre_vote || self.is_saved(self.saves.of_hard_state());
         let vote = |id| match id {
-            id if id == self.config.id => is_own_safe.then_some(true),
+            id if id == self.config.id => is_own_vote_saved.then_some(true),
             id => votes.get(&id).copied(),
         };
-        // Who has lost still waits: nobody else may have won.
+        // A candidate that has lost waits for its timeout, because there may be no winner.
         if self.log.membership().tally(vote) == Tally::Won {
-            if is_pre_vote { self.campaign(now, Ballot::Real) } else { self.lead(now) }
+            if is_pre_vote { self.campaign(now, Ballot::Real) } else { self.become_leader(now) }
         }
     }
 
-    fn lead(&mut self, now: Duration) {
+    fn become_leader(&mut self, now: Duration) {
         let first = self.log.last().index + 1;
         let others = self.log.membership().nodes().into_iter().filter(|id| *id != self.config.id);
         let peers = others.map(|id| (id, Peer::new(&self.config, first, now))).collect();
         self.role = Role::Leader(Leader { peers, first, round: 0, handover: None, wrote_at: now });
         self.wakes_at = now.saturating_add(self.config.heartbeat);
-        // Entries of earlier terms are committed by one of this term (sections 5.4.2 and 8).
+        // Entries of earlier terms are committed along with one of this term (sections 5.4.2 and
+        // 8).
         self.push(Payload::Empty);
-        self.advance(now);
+        self.advance_commit(now);
     }
 
-    /// Follows in a term, which is its own or a later one.
+    /// Becomes a follower in the current term, or in a later one.
     pub(super) fn follow(&mut self, now: Duration, term: Term, from: Option<NodeId>) {
         if term > self.hard_state.term {
             // A new term has no vote yet.
@@ -151,9 +155,10 @@ impl Core {
         if !was_follower {
             self.role = Role::follower(now);
         }
-        // A later term alone puts nothing off: whoever cannot win would keep all others from trying.
+        // A later term alone does not reset the timer, or a candidate that cannot win could keep
+        // all others from trying.
         if !was_follower || from.is_some() {
-            self.wait(now);
+            self.reset_election_timer(now);
         }
         if let Role::Follower { leader, loyal_until, .. } = &mut self.role {
             *leader = from;

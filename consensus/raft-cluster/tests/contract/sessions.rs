@@ -41,7 +41,7 @@ fn the_oldest_is_forgotten_first_and_then_it_is_new() {
 }
 
 #[test]
-#[should_panic(expected = "remembers nothing")]
+#[should_panic(expected = "at least 1")]
 fn a_memory_for_nothing_is_refused() {
     let _ = Sessions::<u32, u32, u32>::new(0);
 }

@@ -15,16 +15,16 @@ fn list(id: NodeId, founders: &[NodeId]) -> String {
 fn a_bad_peer_list_is_refused_and_says_what_to_do() {
     assert_eq!(
         list(4, &[1, 2, 3]),
-        "node 4 is not among the founders; name it too, or let it join"
+        "node 4 is not among the founders; add it to them, or let it join"
     );
-    assert_eq!(list(1, &[1, 2, 2]), "node 2 is named twice; give each its own name");
-    assert_eq!(list(1, &[1, 1]), "node 1 is named twice; give each its own name");
+    assert_eq!(list(1, &[1, 2, 2]), "node 2 is listed twice; give each node its own ID");
+    assert_eq!(list(1, &[1, 1]), "node 1 is listed twice; give each node its own ID");
     assert_eq!(
         list(1, &[]),
-        "nobody founds the cluster; name its nodes, or let this one join an existing cluster"
+        "there are no founders; list them, or let this node join an existing cluster"
     );
     for founders in [&[0, 1, 2][..], &[0]] {
-        assert_eq!(list(1, founders), "0 is no name of a node; count from 1");
+        assert_eq!(list(1, founders), "0 is not a valid node ID; IDs start at 1");
     }
     assert_eq!(Config::joining(0), Err(ConfigError::NoName));
     assert!(Config::new(3, [3, 1, 2]).is_ok(), "the order is nobody's business");
@@ -48,9 +48,9 @@ fn waits_that_make_no_sense_are_refused() {
     ];
     for (heartbeat, election) in cases {
         let said = refused(|config| (config.heartbeat, config.election) = (heartbeat, election));
-        let waits = format!("a heartbeat every {heartbeat:?} and an election after {election:?}");
+        let waits = format!("the heartbeat interval is {heartbeat:?} and the election timeout {election:?}");
         assert!(
-            said.starts_with(&waits) && said.contains("take at least two heartbeats"),
+            said.starts_with(&waits) && said.contains("at least two heartbeats"),
             "{said}"
         );
     }

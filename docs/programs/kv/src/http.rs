@@ -155,7 +155,7 @@ async fn status(State(app): Shared) -> Answer {
 /// In the text form of Prometheus. It waits for nobody, so that a busy node tells too.
 async fn metrics(State(app): Shared) -> Answer {
     let status = app.node.status().ok_or_else(|| Refused::later("this node has stopped"))?;
-    let (nodes, strangers) = app.wire.guests();
+    let (nodes, strangers) = app.wire.incoming_connections();
     for (name, figure) in [
         ("raft_is_leader", u64::from(status.leader == Some(app.id))),
         ("raft_term", status.term),

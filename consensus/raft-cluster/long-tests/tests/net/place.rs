@@ -104,7 +104,7 @@ impl Place {
 
     /// Nobody is connected who has come.
     pub(crate) fn is_alone(&self) {
-        until("all leave", || (self.wire.guests() == (0, 0)).then_some(()));
+        until("all leave", || (self.wire.incoming_connections() == (0, 0)).then_some(()));
     }
 
     pub(crate) fn served(&self) -> usize {

@@ -21,7 +21,7 @@ fn nodes_that_do_not_belong_together_say_why_they_do_not_speak() {
     let [one, third, twin] = [1, 3, 1].map(|id| Place::new(options(id)));
     let other = Place::new(Options { cluster: CLUSTER + 1, ..options(2) });
     for (caller, peer, address, reason) in [
-        (&other, 1, &*one.address, "the peer refused: the node is of another cluster"),
+        (&other, 1, &*one.address, "the peer refused: the node belongs to another cluster"),
         (&one, 2, &other.address, "another cluster"),
         (&third, 2, &one.address, "another node listens at that address"),
         (&twin, 2, &one.address, "another node listens at that address"),
@@ -50,7 +50,7 @@ fn of_two_nodes_under_one_name_the_second_is_refused() {
     drop(two);
     one.loses(2);
     one.wire.connect(2, &second.address);
-    one.is_refused_by(2, "this node refused: a node of that name was seen with another disk");
+    one.is_refused_by(2, "this node refused: a node with that ID was seen with another disk");
     second.is_refused_by(1, "was seen with another disk");
     one.wire.disconnect(2);
     second.has(1);
@@ -71,14 +71,14 @@ fn a_greeting_that_is_none_of_this_version_is_refused() {
     let one = Place::new(options(1));
     for (said, reason) in [
         (head(2, &[7; 300]), "upgrade the older one"),
-        (b"GET / HTTP/1.1\r\nHost: one\r\n\r\n".to_vec(), "no node"),
-        (greeting(CLUSTER, 0, 90, 1), "0 is no name"),
+        (b"GET / HTTP/1.1\r\nHost: one\r\n\r\n".to_vec(), "not a Raft node"),
+        (greeting(CLUSTER, 0, 90, 1), "0 is not a valid"),
         (head(1, &[1; 31]), "Unexpected length"),
         (head(1, &vec![0xff; 60_000]), "Unexpected length"),
         (head(1, &[&greeting(CLUSTER, 9, 90, 1)[12..], &[0xff]].concat()), "Not all bytes"),
         (greeting(CLUSTER + 1, 9, 90, 1), "another cluster"),
         (greeting(CLUSTER, 9, 90, 2), "another node listens"),
-        (greeting(CLUSTER, 1, 90, 1), "one name"),
+        (greeting(CLUSTER, 1, 90, 1), "the same ID"),
     ] {
         let mut raw = Raw::to(&one);
         raw.say(&said);
@@ -93,7 +93,7 @@ fn a_greeting_that_is_none_of_this_version_is_refused() {
 /// And the frames before it count.
 #[test]
 fn a_frame_that_is_none_ends_its_connection() {
-    let one = Place::new(Options { room: 1000, ..options(1) });
+    let one = Place::new(Options { max_pending_bytes: 1000, ..options(1) });
     let flipped = |at: usize| {
         let mut bytes = question(3);
         bytes[at] ^= 0x10;
@@ -133,7 +133,7 @@ fn a_frame_that_is_none_ends_its_connection() {
 
 #[test]
 fn a_peer_that_is_another_one_or_answers_what_nobody_asked_is_left() {
-    let one = Place::new(Options { patience: Duration::from_mins(1), ..options(1) });
+    let one = Place::new(Options { timeout: Duration::from_mins(1), ..options(1) });
     let mad = TcpListener::bind("127.0.0.1:0").expect("a port is free");
     one.wire.connect(9, mad.local_addr().expect("it is bound").to_string());
     let answers = |bytes: &[u8]| {
@@ -145,18 +145,18 @@ fn a_peer_that_is_another_one_or_answers_what_nobody_asked_is_left() {
     let _other = answers(&greeting(CLUSTER, 8, 80, 1));
     one.is_refused_by(9, "this node refused: another node listens");
     let _mad = answers(&[greeting(CLUSTER, 9, 90, 1), frame(REPLY, 3, &[0])].concat());
-    one.is_refused_by(9, "an answer to nothing");
+    one.is_refused_by(9, "never sent");
 }
 
 #[test]
 fn who_stalls_is_let_go() {
-    let one = Place::new(Options { patience: SOON, ..options(1) });
+    let one = Place::new(Options { timeout: SOON, ..options(1) });
     // Before its greeting, or behind it.
     Raw::to(&one).is_ended();
     Raw::greeted(&one).is_ended();
     // Each byte comes in time, and all of them never.
     let (mut drips, start) = (Raw::to(&one), Instant::now());
-    while one.wire.guests() != (0, 0) || start.elapsed() < SOON / 2 {
+    while one.wire.incoming_connections() != (0, 0) || start.elapsed() < SOON / 2 {
         assert!(start.elapsed() < SOON * 10, "it stays");
         drips.say(b"r");
         thread::park_timeout(Duration::from_millis(20));
@@ -171,7 +171,7 @@ fn who_stalls_is_let_go() {
     // It was called, and is silent: before it greets, and behind.
     let silent = TcpListener::bind("127.0.0.1:0").expect("a port is free");
     one.wire.connect(8, silent.local_addr().expect("it is bound").to_string());
-    one.is_refused_by(8, "did not greet");
+    one.is_refused_by(8, "sent no greeting");
     // Some of these calls are over, and it calls again.
     let _open = [(); 3].map(|()| {
         let (mut socket, _) = silent.accept().expect("it calls");
@@ -188,7 +188,7 @@ fn a_thousand_that_never_greet_keep_no_node_out() {
     let mut idle = VecDeque::new();
     for _ in 0..1000 {
         idle.push_back(Raw::to(&one));
-        assert!(one.wire.guests().1 <= 64);
+        assert!(one.wire.incoming_connections().1 <= 64);
         // No more wait in the system's queue: these were let in, and let go.
         if idle.len() > 200 {
             idle.pop_front().expect("there are many").is_ended();

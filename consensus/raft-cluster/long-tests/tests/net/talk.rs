@@ -83,7 +83,7 @@ fn who_is_answered_by_nobody_is_told_so() {
 /// Its answer waits for a slow disk, and meanwhile nobody has anything to say.
 #[test]
 fn a_peer_that_answers_late_lives() {
-    let impatient = |id| Options { patience: Duration::from_millis(400), ..options(id) };
+    let impatient = |id| Options { timeout: Duration::from_millis(400), ..options(id) };
     let [one, two] = [1, 2].map(|id| Place::new(impatient(id)));
     one.join(2, &two);
     *two.board.held.lock() = Some(Vec::new());
@@ -113,7 +113,7 @@ fn peers_come_and_go_while_the_wire_is_up() {
 /// It costs so much memory and no more, and others are answered meanwhile.
 #[test]
 fn a_peer_that_does_not_answer_holds_up_nobody() {
-    let small = Options { room: 1 << 20, ..options(1) };
+    let small = Options { max_pending_bytes: 1 << 20, ..options(1) };
     let [one, two, three] = [small, options(2), options(3)].map(Place::new);
     one.join(2, &two);
     one.join(3, &three);
@@ -134,7 +134,8 @@ fn a_peer_that_does_not_answer_holds_up_nobody() {
 
 #[test]
 fn a_request_above_the_limit_is_not_sent() {
-    let [one, two] = [Options { room: 1000, ..options(1) }, options(2)].map(Place::new);
+    let [one, two] =
+        [Options { max_pending_bytes: 1000, ..options(1) }, options(2)].map(Place::new);
     one.join(2, &two);
     assert_eq!(one.hears(2, append(1000)), None);
     assert_eq!(two.served(), 0);
@@ -153,7 +154,7 @@ fn a_wire_that_is_over_holds_nothing() {
     for Place { board, wire, tcp, .. } in [one, two] {
         drop(tcp);
         assert_eq!((Arc::strong_count(&wire), Arc::strong_count(&board)), (1, 1));
-        assert!(wire.peers().is_empty() && wire.guests() == (0, 0));
+        assert!(wire.peers().is_empty() && wire.incoming_connections() == (0, 0));
     }
     assert_eq!(said.recv_timeout(LIMIT), Ok(None));
 }
@@ -176,10 +177,10 @@ fn options_that_make_no_sense_are_refused() {
         let error = Bound::new(options, "127.0.0.1:0").expect_err("it makes no sense");
         assert!(error.to_string().contains(reason), "{error}");
     };
-    refused(options(0), "count from 1");
+    refused(options(0), "start at 1");
     refused(Options { info: "x".repeat(1025), ..options(1) }, "1,024 bytes");
-    refused(Options { patience: Duration::ZERO, ..options(1) }, "give more");
-    refused(Options { room: 0, ..options(1) }, "need room");
+    refused(Options { timeout: Duration::ZERO, ..options(1) }, "at least a millisecond");
+    refused(Options { max_pending_bytes: 0, ..options(1) }, "between 1 byte and");
     let bound = Bound::new(options(1), "127.0.0.1:0").expect("it is free");
     assert!(Bound::new(options(2), bound.local_addr()).is_err(), "the address is taken");
     drop(bound.serve(&Arc::new(Board::default())));

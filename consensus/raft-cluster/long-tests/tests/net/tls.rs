@@ -183,7 +183,7 @@ fn the_page_makes_certificates_that_nodes_take() {
 fn who_stalls_in_its_handshake_is_let_go() {
     let soon = Duration::from_millis(300);
     let authority = Authority::new("ours");
-    let one = Place::new(Options { patience: soon, ..with(1, authority.tls(1)) });
+    let one = Place::new(Options { timeout: soon, ..with(1, authority.tls(1)) });
     let hello = hello(&authority);
     for begins in [0, hello.len() / 2] {
         let mut stalls = Raw::to(&one);

@@ -1,4 +1,4 @@
-//! Clients of one node: they sit on its machine and ask it alone, whether it leads or not.
+//! Clients of one node: they run on its machine and ask only that node, whether it leads or not.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -122,11 +122,26 @@ impl Node {
         self.client.next = now + self.client.rng.time(&self.client.wishes.gap);
         let is_storm = self.ledger.borrow().is_storm();
         let may_write = self.client.may_write(self.core.term());
+        if let Some(leader) = self.core.leader()
+            && leader != self.core.id()
+            && is_storm
+        {
+            return self.forward(leader, at);
+        }
         match self.client.rng.below(100) {
             0..4 if is_storm => self.hand_over(now),
             4..12 if is_storm && self.client.wishes.members.is_some() => self.change(now),
             ..60 if may_write => self.swap(at),
             _ if self.client.may_read() => self.read(at),
+            _ => {}
+        }
+    }
+
+    fn forward(&mut self, leader: NodeId, at: Duration) {
+        let key = self.client.rng.below(KEYS) as u8;
+        match self.client.rng.below(10) {
+            0 => self.forward_write(leader, key, at),
+            1 => self.forward_read(leader, key, at),
             _ => {}
         }
     }

@@ -5,6 +5,8 @@ use std::fmt;
 use raft_cluster::message::{Reply, Request};
 use raft_cluster::{Position, Save, Stored};
 
+use crate::forward::Forwarded;
+
 /// Names a request.
 pub(crate) type Ticket = u64;
 
@@ -12,6 +14,7 @@ pub(crate) type Ticket = u64;
 pub(crate) enum Message {
     Ask(Ticket, Request),
     Answer(Ticket, Reply),
+    Forwarded(Forwarded),
 }
 
 #[derive(Clone)]
@@ -45,6 +48,7 @@ impl fmt::Display for Message {
         match self {
             Self::Ask(_, request) => write!(f, "{request:?}"),
             Self::Answer(_, reply) => write!(f, "{reply:?}"),
+            Self::Forwarded(message) => write!(f, "{message:?}"),
         }
     }
 }

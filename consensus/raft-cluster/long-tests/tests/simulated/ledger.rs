@@ -10,7 +10,7 @@ use raft_cluster::{Index, NodeId, Position, Term};
 use simnet::judge::Operation;
 
 use crate::machine::Machine;
-use crate::register::Op;
+use crate::register::{Op, Swap};
 
 pub(crate) type Shared = Rc<RefCell<Ledger>>;
 
@@ -39,6 +39,10 @@ pub(crate) struct Ledger {
     calls: Vec<Operation<Op, u64>>,
     /// Those that certainly had no effect.
     void: BTreeSet<Call>,
+    /// The forwarded writes that have reached a node.
+    pub(crate) delivered: BTreeSet<Call>,
+    /// By value, whether a write was applied or declared to have failed.
+    outcomes: BTreeMap<u64, bool>,
     phase: Phase,
 }
 
@@ -64,6 +68,9 @@ pub(crate) struct Counts {
     pub(crate) installs: u64,
     pub(crate) reads: u64,
     pub(crate) lost_reads: u64,
+    pub(crate) forwarded_reads: u64,
+    pub(crate) forwarded_writes: u64,
+    pub(crate) failed_forwards: u64,
 }
 
 impl Counts {
@@ -76,6 +83,9 @@ impl Counts {
         self.installs += other.installs;
         self.reads += other.reads;
         self.lost_reads += other.lost_reads;
+        self.forwarded_reads += other.forwarded_reads;
+        self.forwarded_writes += other.forwarded_writes;
+        self.failed_forwards += other.failed_forwards;
     }
 }
 
@@ -228,6 +238,15 @@ impl Ledger {
 
     pub(crate) fn never_was(&mut self, call: Call) {
         self.void.insert(call);
+    }
+
+    pub(crate) fn may_happen(&mut self, call: Call) {
+        self.void.remove(&call);
+    }
+
+    pub(crate) fn decide(&mut self, swap: Swap, is_applied: bool) {
+        let first = *self.outcomes.entry(swap.value).or_insert(is_applied);
+        assert_eq!(first, is_applied, "{swap:?} was declared to have failed, and was applied");
     }
 
     /// What the judge must look at. A read without an answer says nothing.

@@ -3,6 +3,7 @@
 
 mod client;
 mod disk;
+mod forward;
 mod ledger;
 mod machine;
 mod process;
@@ -65,6 +66,9 @@ impl Totals {
         assert!(rare.iter().all(|count| *count > 20), "what is rare did not occur: {rare:?}");
         assert!(self.elections > 1_500 && self.crashes > 500 && self.unsaved > 50);
         assert!(clients.installs > 500 && clients.transfers > 200);
+        let forwarded =
+            [clients.forwarded_writes, clients.failed_forwards, clients.forwarded_reads];
+        assert!(forwarded.iter().all(|count| *count > 200), "too few forwarded: {forwarded:?}");
         assert!(self.longest > ELECTION, "every leader lived on");
     }
 
@@ -76,6 +80,8 @@ impl Totals {
         say(&format!("COUNT raft_{names}_snapshots={}", clients.installs));
         say(&format!("COUNT raft_{names}_transfers={}", clients.transfers));
         say(&format!("COUNT raft_{names}_reads={}", clients.reads));
+        say(&format!("COUNT raft_{names}_forwarded_reads={}", clients.forwarded_reads));
+        say(&format!("COUNT raft_{names}_forwarded_writes={}", clients.forwarded_writes));
         say(&format!("COUNT raft_{names}_judged={judged}"));
     }
 }

@@ -12,6 +12,7 @@ use simnet::{Input, Outbox, Process};
 
 use crate::client::Client;
 use crate::disk::{Disk, Message, Ticket, Write};
+use crate::forward::Forwarder;
 use crate::ledger::Shared;
 use crate::machine::Machine;
 
@@ -24,6 +25,7 @@ pub(crate) struct Node {
     pub(crate) life: u64,
     pub(crate) machine: Machine,
     pub(crate) client: Client,
+    pub(crate) forwarder: Forwarder,
     pub(crate) ledger: Shared,
     pub(crate) habits: Habits,
     birth: (Config, Stored),
@@ -100,6 +102,7 @@ impl Node {
             life,
             machine: Machine::default(),
             client,
+            forwarder: Forwarder::default(),
             ledger,
             habits,
             tickets: BTreeMap::new(),
@@ -129,6 +132,7 @@ impl Node {
                 let (reply, save) = reply.expect("no honest node contradicts another");
                 self.held.push((save, from, ticket, reply));
             }
+            Message::Forwarded(message) => self.on_forwarded(from, message),
             Message::Answer(ticket, reply) => {
                 if let Some(context) = self.tickets.get(&ticket) {
                     self.core.on_reply(now, from, *context, reply);
@@ -147,6 +151,10 @@ impl Node {
     pub(crate) fn settle(&mut self, now: Duration, out: &mut Outbox<Self>) {
         self.apply(now, out.world_time());
         self.answer_reads(out.world_time());
+        self.answer_forwarded_reads(out.world_time());
+        for (to, message) in self.forwarder.outgoing.drain(..) {
+            out.send(to, Message::Forwarded(message));
+        }
         self.save(out);
         self.tell_reign(out);
         let core = &self.core;
@@ -185,11 +193,13 @@ impl Node {
             self.machine = Machine::from_bytes(&snapshot.bytes);
             assert_eq!(self.machine.upto, snapshot.last.index);
             self.ledger.borrow_mut().installed(&self.machine);
+            self.forwarder.restored();
         }
         for (index, entry) in (next.first..).zip(next.entries) {
             let old = self.machine.apply(index, &entry);
             self.ledger.borrow_mut().applied(&self.machine, &entry);
             self.client.applied(Position { term: entry.term, index }, old, at, &self.ledger);
+            self.forwarder.applied(index, &entry, old, at, &self.ledger);
         }
         let upto = self.machine.upto;
         let is_more = self.core.committed(upto, 1).last() > upto;

@@ -36,6 +36,7 @@ pub(crate) struct Plan {
     /// Whether members come and go.
     pub(crate) changes: bool,
     pub(crate) small: bool,
+    pub(crate) announce_commits: bool,
     pub(crate) habits: Habits,
     pub(crate) down_at_most: usize,
     /// This node's disk holds a term, and nothing else.
@@ -74,6 +75,7 @@ impl Plan {
             nodes: count,
             changes,
             small,
+            announce_commits: false,
             habits,
             down_at_most: 0,
             stranger: None,
@@ -88,7 +90,17 @@ impl Plan {
         };
         let down_at_most = if rng.chance(250) { usize::MAX } else { founders as usize / 2 };
         let small = rng.chance(250);
-        Self { founders, nodes, changes, small, habits, down_at_most, stranger: None }
+        let announce_commits = rng.chance(500);
+        Self {
+            founders,
+            nodes,
+            changes,
+            small,
+            announce_commits,
+            habits,
+            down_at_most,
+            stranger: None,
+        }
     }
 
     fn stored(&self, id: NodeId, disk: &Disk) -> Stored {
@@ -110,6 +122,7 @@ impl Plan {
         .expect("the list is good");
         (config.election, config.heartbeat) = (ELECTION, HEARTBEAT);
         (config.chunk, config.seed) = (16, seed);
+        config.announce_commits = self.announce_commits;
         // A command takes 73 bytes.
         config.snapshot_after = 73 * self.habits.snapshot_every;
         if self.small {

@@ -1,7 +1,7 @@
 //! What is on its way to a peer, and what waits.
 
 use raft_cluster::Stored;
-use raft_cluster::message::Answer;
+use raft_cluster::message::{Answer, Request};
 
 use crate::solo::{Sent, Solo, carried, ms};
 
@@ -84,4 +84,26 @@ fn acknowledged_entries_are_not_sent_again() {
     solo.agree(2, &sent);
     solo.reply(2, &sent, Answer::Differs(1));
     assert_eq!((solo.matched(2), solo.next(2)), (Some(4), None));
+}
+
+#[test]
+fn a_commit_is_announced_once_without_waiting_for_a_heartbeat_if_configured() {
+    for announce_commits in [false, true] {
+        let mut solo = Solo::with(3, Stored::default(), |mut config| {
+            config.announce_commits = announce_commits;
+            config
+        });
+        solo.rule();
+        propose(&mut solo, 1);
+        let mut announced = Vec::new();
+        for _ in 0..5 {
+            for sent in solo.sent(2) {
+                solo.agree(2, &sent);
+                let Request::Append(append) = sent.1 else { panic!("{sent:?}") };
+                announced.push(append.commit);
+            }
+        }
+        let count = announced.iter().filter(|commit| **commit == solo.core.commit()).count();
+        assert_eq!(count, usize::from(announce_commits));
+    }
 }

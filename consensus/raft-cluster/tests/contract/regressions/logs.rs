@@ -210,7 +210,7 @@ fn a_leader_without_a_majority_stops_taking_commands() {
     // One that no message holds would never get to the others, nor anything behind it.
     assert_eq!(solo.core.propose(Arc::from(vec![0; 10_001])), Err(Error::TooLong(10_001)));
     let longest = Config::new(1, [1]).expect("it makes sense").uncommitted;
-    assert!(longest + 1000 < Options::new(1, 1, 1).room);
+    assert!(longest + 1000 < Options::new(1, 1, 1).max_pending_bytes);
 }
 
 /// Row 20, the core's part: a client may send again what certainly was not done (dissertation, 6.3). That

@@ -1,0 +1,33 @@
+//! Whole services on real disks and over TCP, with links that the tests can block.
+
+mod cluster;
+mod identity;
+mod links;
+mod list;
+mod locks;
+mod members;
+mod operation;
+mod requests;
+
+use std::time::Duration;
+
+use tokio::time::{interval, timeout};
+
+/// How long a test waits for something that must happen.
+const LIMIT: Duration = Duration::from_secs(40);
+/// How long a test watches for something that must not happen.
+const BRIEFLY: Duration = Duration::from_millis(300);
+
+async fn within<T>(future: impl Future<Output = T>) -> T {
+    timeout(LIMIT, future).await.expect("it timed out")
+}
+
+async fn until(what: &str, mut condition: impl FnMut() -> bool) {
+    let mut ticks = interval(Duration::from_millis(5));
+    let wait = async {
+        while !condition() {
+            ticks.tick().await;
+        }
+    };
+    timeout(LIMIT, wait).await.unwrap_or_else(|_| panic!("timed out before {what}"));
+}

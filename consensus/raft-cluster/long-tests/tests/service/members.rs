@@ -1,0 +1,69 @@
+//! Adding and removing members, and founding a cluster from a backup.
+
+use raft_cluster::Machine;
+use raft_cluster::service::Error;
+
+use crate::cluster::Cluster;
+use crate::{until, within};
+
+#[tokio::test]
+async fn all_founders_can_be_replaced_and_the_new_members_find_each_other_after_a_restart() {
+    let mut cluster = Cluster::new().await;
+    cluster.write(1, "a").await;
+    let [leader, follower, last] = cluster.roles().await;
+    for id in [4, 5] {
+        within(cluster.node(2).add_member(id, &cluster.addresses[&id])).await.unwrap();
+    }
+    cluster.start([4, 5]);
+    cluster.await_voters(5, &[1, 2, 3, 4, 5]).await;
+    assert_eq!(cluster.node(5).cluster_id(), cluster.node(1).cluster_id());
+
+    for (asked, removed) in [(follower, follower), (4, leader), (5, last)] {
+        within(cluster.node(asked).remove_member(removed)).await.unwrap();
+        cluster.stop([removed]);
+    }
+    cluster.write(4, "b").await;
+
+    cluster.stop([4, 5]);
+    cluster.start([4, 5]);
+    assert_eq!(cluster.read(5).await, ["a", "b"]);
+    cluster.await_voters(5, &[4, 5]).await;
+    assert_eq!(cluster.node(5).members()[0].info.as_deref(), Some("I am 4"));
+}
+
+#[tokio::test]
+async fn a_new_member_has_no_vote_until_it_has_caught_up() {
+    let mut cluster = Cluster::new().await;
+    within(cluster.node(1).add_member(4, &cluster.addresses[&4])).await.unwrap();
+    until("it is a learner", || cluster.node(1).status().unwrap().members.contains(4)).await;
+    // Two nodes are a majority of three, but not of four.
+    cluster.stop([3]);
+    cluster.write(1, "a").await;
+    assert!(!cluster.node(1).members()[3].is_voter);
+    cluster.start([4]);
+    cluster.await_voters(4, &[1, 2, 3, 4]).await;
+}
+
+#[tokio::test]
+async fn nonsensical_changes_are_rejected() {
+    let cluster = Cluster::new().await;
+    let node = cluster.node(1);
+    assert_eq!(node.add_member(0, "host:1").await, Err(Error::InvalidMember));
+    assert_eq!(node.add_member(4, "host").await, Err(Error::InvalidMember));
+    assert_eq!(within(node.add_member(2, "elsewhere:1")).await, Err(Error::MemberExists));
+    for id in [2, 3, 3] {
+        within(node.remove_member(id)).await.unwrap();
+    }
+    assert_eq!(within(node.remove_member(1)).await, Err(Error::LastMember));
+}
+
+#[tokio::test]
+async fn a_cluster_can_be_founded_from_a_backup() {
+    let old = Cluster::new().await;
+    old.write(1, "a").await;
+    let backup = within(old.node(2).read(Machine::freeze)).await.unwrap()();
+    drop(old);
+    let new = Cluster::with(move |options| options.initial_snapshot = Some(backup.clone())).await;
+    new.write(3, "b").await;
+    assert_eq!(new.read(1).await, ["a", "b"]);
+}

@@ -1,0 +1,139 @@
+//! The protocol by which a `Service` serves clients on a follower, under the same faults as the rest.
+//!
+//! A write is sent to the leader of one term, and counts as failed once the follower has applied an
+//! entry of a later term. A read gets an index from the leader, and waits until that is applied.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use raft_cluster::rules::Read;
+use raft_cluster::{Entry, Index, NodeId, Payload, Position, Term};
+
+use crate::ledger::{Call, Shared};
+use crate::process::Node;
+use crate::register::{Op, Swap};
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Forwarded {
+    Propose { call: Call, term: Term, swap: Swap },
+    ReadIndex(Call),
+    ReadAt(Call, Index),
+}
+
+#[derive(Default)]
+pub(crate) struct Forwarder {
+    pub(crate) outgoing: Vec<(NodeId, Forwarded)>,
+    writes: Vec<Write>,
+    /// For each read without an answer, the index that it must see at least.
+    reads: BTreeMap<Call, Index>,
+    /// Reads that wait until an index is applied.
+    ready: Vec<(Call, Index)>,
+    /// On a leader, the reads of other nodes that wait for confirmation.
+    confirming: Vec<(Read, NodeId, Call)>,
+}
+
+struct Write {
+    call: Call,
+    term: Term,
+    swap: Swap,
+}
+
+impl Forwarder {
+    /// Completes the writes whose outcome this entry shows. `old` is its answer.
+    pub(crate) fn applied(
+        &mut self,
+        index: Index,
+        entry: &Entry,
+        old: u64,
+        at: Duration,
+        ledger: &Shared,
+    ) {
+        let mut ledger = ledger.borrow_mut();
+        let swap = match &entry.payload {
+            Payload::Command(bytes) => Some(Swap::read(bytes)),
+            _ => None,
+        };
+        if let Some(swap) = swap {
+            ledger.decide(swap, true);
+        }
+        for write in self.writes.extract_if(.., |write| Some(write.swap) == swap) {
+            ledger.acknowledged(Position { term: entry.term, index }, Some(write.call));
+            ledger.answer(at, write.call, old);
+            ledger.counts.forwarded_writes += 1;
+        }
+        for write in self.writes.extract_if(.., |write| write.term < entry.term) {
+            ledger.decide(write.swap, false);
+            ledger.counts.failed_forwards += 1;
+        }
+    }
+
+    /// A snapshot may contain any of the open writes, so their outcomes stay unknown.
+    pub(crate) fn restored(&mut self) {
+        self.writes.clear();
+    }
+}
+
+impl Node {
+    pub(crate) fn forward_write(&mut self, leader: NodeId, key: u8, at: Duration) {
+        let term = self.core.term();
+        if self.forwarder.writes.iter().any(|write| write.term == term) {
+            return;
+        }
+        let mut ledger = self.ledger.borrow_mut();
+        let swap = Swap { key, value: ledger.next_value() };
+        let call = ledger.call(at, Op::Swap(swap));
+        // The judge need not consider it until a leader has appended it.
+        ledger.never_was(call);
+        self.forwarder.writes.push(Write { call, term, swap });
+        self.forwarder.outgoing.push((leader, Forwarded::Propose { call, term, swap }));
+    }
+
+    pub(crate) fn forward_read(&mut self, leader: NodeId, key: u8, at: Duration) {
+        let mut ledger = self.ledger.borrow_mut();
+        let call = ledger.call(at, Op::Read(key));
+        self.forwarder.reads.insert(call, ledger.floor());
+        self.forwarder.outgoing.push((leader, Forwarded::ReadIndex(call)));
+    }
+
+    pub(crate) fn on_forwarded(&mut self, from: NodeId, message: Forwarded) {
+        match message {
+            Forwarded::Propose { call, term, swap } => {
+                // The simulated network duplicates messages, which a TCP connection does not.
+                let mut ledger = self.ledger.borrow_mut();
+                let is_first_delivery = ledger.delivered.insert(call);
+                if !is_first_delivery || self.core.check_term(term).is_err() {
+                    return;
+                }
+                if self.core.propose(swap.to_bytes().into()).is_ok() {
+                    ledger.may_happen(call);
+                }
+            }
+            Forwarded::ReadIndex(call) => {
+                if let Ok(read) = self.core.read() {
+                    self.forwarder.confirming.push((read, from, call));
+                }
+            }
+            Forwarded::ReadAt(call, index) => {
+                if let Some(floor) = self.forwarder.reads.remove(&call) {
+                    assert!(index >= floor, "a read at {index} began when {floor} was known");
+                    self.forwarder.ready.push((call, index));
+                }
+            }
+        }
+    }
+
+    pub(crate) fn answer_forwarded_reads(&mut self, at: Duration) {
+        let Forwarder { confirming, outgoing, ready, .. } = &mut self.forwarder;
+        let is_decided = |(read, ..): &mut (Read, _, _)| self.core.confirms(read) != Some(false);
+        for (read, from, call) in confirming.extract_if(.., is_decided) {
+            if self.core.confirms(&read) == Some(true) {
+                outgoing.push((from, Forwarded::ReadAt(call, read.index)));
+            }
+        }
+        for (call, _) in ready.extract_if(.., |(_, index)| *index <= self.machine.upto) {
+            let mut ledger = self.ledger.borrow_mut();
+            ledger.read(at, call, &self.machine);
+            ledger.counts.forwarded_reads += 1;
+        }
+    }
+}

@@ -1,0 +1,66 @@
+//! What a service adds to the commands and snapshots of the user's state machine.
+//!
+//! The version in the identity file covers these formats on disk, and the handshake's version
+//! covers them on the network.
+
+use borsh::{BorshDeserialize, BorshSerialize, from_slice, to_vec};
+
+use super::directory::{Directory, Edit};
+
+const OWN_DATA: &str = "it was written by this module, and is covered by a checksum";
+
+/// Identifies one attempt to propose a command.
+#[derive(Debug, Clone, Copy, Default, BorshSerialize, BorshDeserialize)]
+pub(super) struct RequestId {
+    /// A random number that identifies the process in which the caller waits. 0 means none.
+    pub(super) process: u64,
+    pub(super) number: u64,
+}
+
+/// The payload of a log entry.
+#[derive(Debug, Clone)]
+pub(super) enum Command<'a> {
+    User(&'a [u8]),
+    Directory(Edit),
+}
+
+impl<'a> Command<'a> {
+    /// The layout is the ID, an optional edit, and then the user's command if there is no edit.
+    pub(super) fn encode(&self, id: RequestId) -> Vec<u8> {
+        let (edit, body) = match self {
+            Self::User(body) => (None, *body),
+            Self::Directory(edit) => (Some(edit), &[][..]),
+        };
+        let mut bytes = serialize(&(id, edit));
+        bytes.extend_from_slice(body);
+        bytes
+    }
+
+    pub(super) fn decode(mut bytes: &'a [u8]) -> (RequestId, Self) {
+        let (id, edit): (_, Option<Edit>) =
+            BorshDeserialize::deserialize(&mut bytes).expect(OWN_DATA);
+        (id, edit.map_or(Self::User(bytes), Self::Directory))
+    }
+}
+
+/// Appends the directory to the machine's snapshot, which avoids copying that. `None` stands for
+/// the machine's initial state.
+pub(super) fn encode_snapshot(directory: &Directory, machine: Option<Vec<u8>>) -> Vec<u8> {
+    let trailer = serialize(&(directory, machine.is_some()));
+    let mut bytes = machine.unwrap_or_default();
+    bytes.reserve_exact(trailer.len() + 4);
+    bytes.extend_from_slice(&trailer);
+    bytes.extend_from_slice(&(trailer.len() as u32).to_le_bytes());
+    bytes
+}
+
+pub(super) fn decode_snapshot(bytes: &[u8]) -> (Directory, Option<&[u8]>) {
+    let (rest, length) = bytes.split_last_chunk().expect(OWN_DATA);
+    let (machine, trailer) = rest.split_at(rest.len() - u32::from_le_bytes(*length) as usize);
+    let (directory, has_machine): (_, bool) = from_slice(trailer).expect(OWN_DATA);
+    (directory, has_machine.then_some(machine))
+}
+
+pub(super) fn serialize(value: &impl BorshSerialize) -> Vec<u8> {
+    to_vec(value).expect("writing to a Vec cannot fail")
+}
