@@ -48,11 +48,10 @@ fn waits_that_make_no_sense_are_refused() {
     ];
     for (heartbeat, election) in cases {
         let said = refused(|config| (config.heartbeat, config.election) = (heartbeat, election));
-        let waits = format!("the heartbeat interval is {heartbeat:?} and the election timeout {election:?}");
-        assert!(
-            said.starts_with(&waits) && said.contains("at least two heartbeats"),
-            "{said}"
+        let waits = format!(
+            "the heartbeat interval is {heartbeat:?} and the election timeout {election:?}"
         );
+        assert!(said.starts_with(&waits) && said.contains("at least two heartbeats"), "{said}");
     }
     let mut least = Config::new(1, 1..=3).expect("the list is good");
     (least.heartbeat, least.election) = (Duration::from_micros(1), Duration::from_micros(2));
