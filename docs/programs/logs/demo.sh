@@ -1,4 +1,4 @@
-# A shop and its worker, who are not real, so that there is something to see. They end when their folder is gone.
+# Writes the logs of a made-up shop, unless this machine has enough of its own. It ends with the program.
 if [ -S /run/systemd/journal/socket ] || find /var/log/syslog /var/log/messages -mmin -2 2>&1 | grep -q '^/'; then exit; fi
 number=0
 while :; do
@@ -8,13 +8,13 @@ while :; do
     trace=$(printf %08x $((number * 2654435761 % 4294967296)))
     user=$((number * 7 % 40)) ms=$((number * 37 % 400 + 3))
     case $((number % 17)) in
-    0) level=error said='payment was declined' ;;
-    5 | 11) level=warn said='the database is slow' ;;
-    3 | 8 | 14) level=info said='order paid' ;;
-    *) level=info said='page shown' ;;
+    0) level=error message='payment was declined' ;;
+    5 | 11) level=warn message='the database is slow' ;;
+    3 | 8 | 14) level=info message='order paid' ;;
+    *) level=info message='page shown' ;;
     esac
     printf '{"time":"%s","level":"%s","msg":"%s","user":%d,"ms":%d,"trace_id":"%s"}\n' \
-        "$now" $level "$said" $user $ms "$trace" >>shop.log || exit
+        "$now" $level "$message" $user $ms "$trace" >>shop.log || exit
     if [ $((number % 23)) = 0 ]; then
         printf '%s ERROR cannot send the invoice, trace_id=%s\n%s\n\t%s\n' "$now" "$trace" \
             'java.io.IOException: connection reset' 'at shop.Mail.send(Mail.java:42)' >>worker.log

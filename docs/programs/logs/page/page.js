@@ -1,30 +1,43 @@
-import { follow, pause, tellTimes, write } from './live.js';
+// The list always holds every matching line from its first row on, in time order. If older lines
+// exist, a link to them precedes the first row.
+import { follow, pause } from './live.js';
 
-const MOST = 2000;
-const [log, list, more] = ['log', 'list', 'more'].map((id) => document.getElementById(id));
+const MAX_ROWS = 1000;
+const log = document.getElementById('log');
+const list = document.getElementById('list');
+const more = document.getElementById('more');
 const query = new URLSearchParams(location.search).get('q') ?? '';
+
+// The number of the last line that the list accounts for.
+let lastNumber = Number(document.getElementById('status').dataset.last);
+// Whether updates were ignored because the user was reading.
+let isBehind = false;
+let isLoadingOlder = false;
+
 const address = (path, key, value) => `${path}?q=${encodeURIComponent(query)}&${key}=${value}`;
 const rows = () => [...list.querySelectorAll('details')];
-const number = (row) => Number(row?.id.slice(1) ?? 0);
-let unseen = 0;
-let isFar = false;
+const number = (row) => Number(row.id.slice(1));
+const cursor = (row) => `${row.dataset.time}_${number(row)}`;
+const isBefore = (a, b) => (a.dataset.time - b.dataset.time || number(a) - number(b)) < 0;
 
-const clock = new Intl.DateTimeFormat(undefined, { timeStyle: 'medium', hourCycle: 'h23' });
-const day = new Intl.DateTimeFormat(undefined, { day: 'numeric', month: 'short' });
-write.clock = (at) => (Date.now() - at > 12 * 3600_000 ? `${day.format(at)} ` : '') + clock.format(at);
-
-// What was searched for, as it stands in a line.
+// The search terms, as a pattern that finds them in a line.
 const words = [...query.matchAll(/(?<!\S)(?!-|level=|since=|until=)(?:[^\s"=]*=)?("[^"]+"|[^\s"]+)/g)].map(([, word]) => {
   const text = word.replace(/"|\*$/g, '').replace(/[^\p{L}\p{N}]/gu, '\\$&');
   return text + (word.endsWith('*') ? '[a-z0-9]*' : '(?![a-z0-9])');
 });
-const wanted = words.length > 0 && new RegExp(`(?<![a-z0-9])(?:${words.join('|')})`, 'i');
+const wanted = words.length > 0 && new RegExp(words.join('|'), 'gi');
+
+// As on the server, a match starts at a word or at a part of a word in camel case.
+function firstMatch(text) {
+  const startsWord = ({ index }) => !/[a-z0-9]/i.test(text[index - 1] ?? '') || /^[A-Z][a-z]{2}/.test(text.slice(index));
+  return [...text.matchAll(wanted)].find(startsWord);
+}
 
 function mark(root) {
   for (const text of wanted ? root.querySelectorAll('summary span, pre, dd') : []) {
     const nodes = document.createTreeWalker(text, NodeFilter.SHOW_TEXT);
     while (nodes.nextNode()) {
-      const found = wanted.exec(nodes.currentNode.data);
+      const found = firstMatch(nodes.currentNode.data);
       if (!found) continue;
       const hit = nodes.currentNode.splitText(found.index);
       hit.splitText(found[0].length);
@@ -39,11 +52,12 @@ function mark(root) {
 const link = (href, text) => Object.assign(document.createElement('a'), { href, textContent: text });
 const find = (words, text) => link(`./?q=${encodeURIComponent(words)}`, text);
 
-// Whoever opens a line sees its fields, and where to go from there.
+// An opened line shows its fields, and links to related lines.
 function explain(row) {
-  const [text, nav] = [row.querySelector('pre'), document.createElement('nav')];
+  const text = row.querySelector('pre');
+  const nav = document.createElement('nav');
   const trace = /(?:trace_?id|trace|request_?id)"?\s*[:=]\s*"?([\w-]{4,})/i.exec(text.textContent)?.[1];
-  nav.append(link(`./?before=${number(row) + 50}#${row.id}`, 'Lines around it'));
+  nav.append(link(`./?around=${cursor(row)}#${row.id}`, 'Lines around it'));
   if (trace) nav.append(find(trace, `All of ${trace}`));
   for (const name of row.querySelector('b').title.split(' ')) nav.append(find(name, name));
   text.before(nav);
@@ -52,118 +66,112 @@ function explain(row) {
   if (Object(fields) !== fields) return;
   const table = document.createElement('dl');
   for (const [key, value] of Object.entries(fields)) {
-    const said = typeof value === 'string' ? value : JSON.stringify(value);
+    const shown = typeof value === 'string' ? value : JSON.stringify(value);
     table.append(document.createElement('dt'), document.createElement('dd'));
     table.lastChild.previousSibling.textContent = key;
-    table.lastChild.append(find(`${key}="${said}"`, said));
+    table.lastChild.append(find(`${key}="${shown}"`, shown));
   }
   text.replaceWith(table);
   mark(table);
 }
 
-// A link to what is not here. Whoever reads there gets it at once.
-function gap(before) {
-  const above = before.previousElementSibling;
-  const count = number(before) - number(above) - 1;
-  if (count === 0) return;
-  const words = above ? `${query ? 'More' : count.toLocaleString()} lines in between` : 'Older lines';
-  before.before(link(address('./', 'before', number(before)), words));
-  before.previousSibling.className = 'gap';
-}
+// Nothing moves while the user has scrolled up, opened a line or selected text.
+const isReading = () =>
+  isLoadingOlder || log.scrollTop < -8 || list.querySelector('details[open]') || !getSelection().isCollapsed;
 
-async function fill(hole) {
-  if (hole.dataset.busy) return;
-  hole.dataset.busy = 'yes';
-  const url = new URL(hole.href);
-  url.password = ''; // with it, nothing is fetched
-  const answer = await fetch(url).catch(() => null);
-  delete hole.dataset.busy;
-  if (!answer?.ok) return;
-  const page = new DOMParser().parseFromString(await answer.text(), 'text/html');
-  if (!hole.isConnected) return;
-  const [above, below] = [hole.previousElementSibling, hole.nextElementSibling];
-  const found = [...page.querySelectorAll('#list > details')];
-  const missing = found.filter((row) => number(row) > number(above));
-  tellTimes(page);
-  missing.forEach(mark);
-  const top = (row) => row.getBoundingClientRect().top;
-  const fixed = above && top(hole) > top(log) ? above : below;
-  const before = top(fixed);
-  hole.replaceWith(...missing);
-  if (missing.length === found.length && page.querySelector('.gap')) gap(missing[0] ?? below);
-  log.scrollTop += top(fixed) - before;
-}
-
-// Nothing moves while somebody reads: above the end, in an open line, or with words that are marked.
-const isReading = () => log.scrollTop < -8 || list.querySelector('details[open]') || !getSelection().isCollapsed;
-
-function toEnd() {
-  unseen = 0;
-  more.hidden = true;
-  const first = rows().at(-MOST);
-  while (first && list.firstElementChild !== first) list.firstElementChild.remove();
-  if (first?.previousElementSibling === null) gap(first);
-  if (isFar) pause(0);
-  isFar = false;
-}
-
-// What comes is what is new. If that was more than a page has, a gap stands before it.
-function show(parts) {
-  const [reading, height, top] = [isReading(), log.scrollHeight, log.scrollTop];
-  let last = number(rows().at(-1));
-  let isGap = false;
-  for (const part of parts) {
-    if (part.id === 'status') document.getElementById('status').replaceWith(part);
-    else if (part.className === 'gap') isGap = true;
-    else {
-      if (number(part) > last) {
-        list.querySelector('.none')?.remove();
-        mark(part);
-        list.append(part);
-        if (isGap) gap(part);
-        unseen += query || !last ? 1 : number(part) - last;
-        last = number(part);
-      }
-      isGap = false;
-    }
+async function loadOlder() {
+  const gap = list.querySelector('.gap');
+  if (!gap || isLoadingOlder) return;
+  isLoadingOlder = true;
+  const url = new URL(gap.href);
+  url.password = ''; // fetch rejects a URL with credentials
+  const html = await fetch(url).then((response) => response.ok && response.text()).catch(() => null);
+  isLoadingOlder = false;
+  if (html) {
+    const page = new DOMParser().parseFromString(html, 'text/html');
+    const older = [...page.querySelectorAll('#list > :not(.none)')];
+    older.forEach(mark);
+    gap.replaceWith(...older);
   }
-  if (!reading) {
-    toEnd();
-    log.scrollTop = 0;
+  resume();
+}
+
+function insert(row) {
+  let previous = list.lastElementChild;
+  while (previous && (previous.matches('.warning') || (previous.matches('details') && isBefore(row, previous)))) {
+    previous = previous.previousElementSibling;
+  }
+  mark(row);
+  if (previous) previous.after(row);
+  else list.prepend(row);
+}
+
+// Replaces everything before `first` by a link.
+function startAt(first) {
+  while (first.previousElementSibling) first.previousElementSibling.remove();
+  const gap = link(address('./', 'before', cursor(first)), 'Older lines');
+  gap.className = 'gap';
+  first.before(gap);
+}
+
+// An update has the lines that arrived since the previous one. If there were too many, it has only
+// the latest ones, preceded by a gap.
+function show(parts) {
+  const status = parts.find((part) => part.id === 'status');
+  const arrived = parts.filter((part) => part.matches('details'));
+  document.getElementById('status').replaceWith(status);
+  if (isBehind || isReading()) {
+    isBehind ||= arrived.length > 0;
+    more.hidden = !isBehind;
     return;
   }
-  log.scrollTop = top - (log.scrollHeight - height);
-  more.hidden = unseen === 0;
-  more.textContent = unseen === 1 ? '1 new line' : `${unseen.toLocaleString()} new lines`;
-  // Whoever reads for long gets the rest later.
-  isFar = rows().length > 3 * MOST;
-  if (isFar) pause(2 ** 31 - 1);
+  lastNumber = Math.max(lastNumber, Number(status.dataset.last));
+  if (arrived.length === 0) return;
+
+  list.querySelector('.none')?.remove();
+  const first = list.querySelector('.gap') && list.querySelector('details');
+  for (const row of arrived) {
+    if (!document.getElementById(row.id) && !(first && isBefore(row, first))) insert(row);
+  }
+  const afterGap = parts.some((part) => part.matches('.gap')) && document.getElementById(arrived[0].id);
+  if (afterGap) startAt(afterGap);
+  if (rows().length > MAX_ROWS) startAt(rows().at(-MAX_ROWS));
+  list.append(...parts.filter((part) => part.matches('.warning')));
+  log.scrollTop = 0;
 }
 
-tellTimes(document);
+// Reconnecting makes the server send everything after `lastNumber`.
+function resume() {
+  if (!isBehind || isReading()) return;
+  isBehind = false;
+  more.hidden = true;
+  pause(0);
+}
+
 mark(document);
 more.addEventListener('click', () => {
   for (const row of list.querySelectorAll('details[open]')) row.open = false;
   getSelection().empty();
   log.scrollTop = 0;
-  toEnd();
+  resume();
 });
-log.addEventListener('toggle', ({ target }) => target.open && !target.querySelector('nav') && explain(target), true);
+log.addEventListener('toggle', ({ target }) => {
+  if (target.open && !target.querySelector('nav')) explain(target);
+  resume();
+}, true);
 log.addEventListener('click', (event) => {
-  if (event.target.className !== 'gap') return;
+  if (!event.target.matches('.gap')) return;
   event.preventDefault();
-  fill(event.target);
+  loadOlder();
 });
 log.addEventListener('scroll', () => {
-  if (!isReading()) toEnd();
-  else for (const hole of list.querySelectorAll('.gap')) {
-    const { top, bottom } = hole.getBoundingClientRect();
-    if (bottom > -500 && top < innerHeight) fill(hole);
-  }
+  const gap = list.querySelector('.gap');
+  if (isReading() && gap?.getBoundingClientRect().bottom > -500) loadOlder();
+  resume();
 });
 document.addEventListener('keydown', (event) => {
   if (event.key !== '/' || event.target.localName === 'input') return;
   event.preventDefault();
   document.querySelector('input').select();
 });
-follow(show, () => address('events', 'after', number(rows().at(-1))));
+follow(show, () => address('events', 'after', lastNumber));

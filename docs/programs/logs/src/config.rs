@@ -1,59 +1,69 @@
-//! What `logs.toml` says. Without one, it shows what this machine writes, and if that is little, a shop that is not real.
+//! The configuration file, and the demo that runs without one.
 
+use std::fs;
 use std::hash::{BuildHasher as _, RandomState};
 use std::path::{Path, PathBuf};
-use std::{fs, process::Command};
+use std::process::Command;
 
 use anyhow::ensure;
-use live_page::read_config;
 use serde::Deserialize;
 
 #[derive(Debug, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct Config {
-    /// Whoever looks needs it.
+    /// The password for the page.
     pub(crate) token: String,
     pub(crate) listen: String,
     pub(crate) store: PathBuf,
-    /// In megabytes, and in days.
-    pub(crate) keep: usize,
-    pub(crate) days: u64,
-    /// Or folders, with all that is in them.
+    /// The maximum size of the compressed lines, in megabytes.
+    pub(crate) keep: u32,
+    /// The maximum age of the compressed lines.
+    pub(crate) days: u32,
+    /// Files, or folders with everything in them.
     pub(crate) files: Vec<PathBuf>,
     pub(crate) journal: bool,
-    /// The address to which others send it.
+    /// The address on which syslog is received.
     pub(crate) syslog: Option<String>,
 }
 
 impl Default for Config {
     fn default() -> Self {
-        let (listen, store) = ("127.0.0.1:8070".to_owned(), "logs".into());
-        let (token, files, journal) = (String::new(), Vec::new(), false);
-        Self { token, listen, store, keep: 1_000, days: 30, files, journal, syslog: None }
+        Self {
+            token: String::new(),
+            listen: "127.0.0.1:8070".to_owned(),
+            store: "logs".into(),
+            keep: 1_000,
+            days: 30,
+            files: Vec::new(),
+            journal: false,
+            syslog: None,
+        }
     }
 }
 
 impl Config {
     pub(crate) fn read(file: &Path) -> anyhow::Result<Self> {
-        read_config(file, |config: &Self| {
-            ensure!(config.token.len() >= 16, "a `token` of at least 16 characters is missing");
-            ensure!(config.keep >= 20, "`keep` is at least 20 megabytes");
+        live_page::read_config(file, |config: &Self| {
+            ensure!(config.token.len() >= 16, "`token` must have at least 16 characters");
+            ensure!(config.keep >= 5, "`keep` must be at least 5 megabytes");
+            ensure!(config.days >= 1, "`days` must be at least 1");
             Ok(())
         })
     }
 
-    pub(crate) fn demo(folder: &Path, is_piped: bool) -> anyhow::Result<Self> {
-        // Others who work on this machine may not read them.
+    /// Stores into a temporary folder. Other users of this machine do not know the token.
+    pub(crate) fn temporary(folder: &Path) -> Self {
         let token = format!("{:016x}", RandomState::new().hash_one(folder));
-        let (shop, mut files) = (folder.join("shop"), Vec::new());
-        if !is_piped {
-            fs::create_dir(&shop)?;
-            files.extend(["/var/log".into(), shop.clone()]);
-            let mut shell = Command::new("sh");
-            shell.args(["-c", include_str!("../demo.sh")]).current_dir(shop).spawn()?;
-        }
-        let has = |path| !is_piped && Path::new(path).exists();
-        let journal = has("/run/systemd/journal/socket") && !has("/var/log/syslog");
-        Ok(Self { token, files, journal, store: folder.join("logs"), ..Self::default() })
+        Self { token, store: folder.join("logs"), ..Self::default() }
+    }
+
+    /// Reads this machine's logs, and those of a made-up shop if the machine is quiet.
+    pub(crate) fn demo(folder: &Path) -> anyhow::Result<Self> {
+        let shop = folder.join("shop");
+        fs::create_dir(&shop)?;
+        Command::new("sh").args(["-c", include_str!("../demo.sh")]).current_dir(&shop).spawn()?;
+        let has_journal = Path::new("/run/systemd/journal/socket").exists();
+        let journal = has_journal && !Path::new("/var/log/syslog").exists();
+        Ok(Self { files: vec!["/var/log".into(), shop], journal, ..Self::temporary(folder) })
     }
 }

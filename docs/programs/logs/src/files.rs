@@ -1,281 +1,245 @@
-//! Reads files as they grow, and loses no line when they are renamed, or copied and cut off.
-//!
-//! A file is known by its number on the disk, whatever it is called. Whether it still has what was read of it, the bytes
-//! before that place tell. A copy is not read before its file is cut off, and then it goes on where that was read to.
-//! Each gets its turn, so one that grows without end holds up no other.
+//! Finds log files and reads them in turns, so that one that grows without end delays no other.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{HashMap, HashSet};
 use std::fs::{self, File, Metadata};
-use std::os::unix::fs::{FileExt as _, MetadataExt as _};
-use std::path::{Path, PathBuf, absolute};
-use std::time::{Duration, Instant, SystemTime};
-use std::{cmp::Reverse, io, io::ErrorKind::NotFound};
+use std::io;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
-use crc32fast::hash;
+use crate::archive::Archive;
+use crate::intake::Intake;
+use crate::level::Level;
+use crate::position::{Origin, Positions};
+use crate::store::{Chunk, Update};
+use crate::tail::{LINE_TIMEOUT, Name, Tail, Turn};
 
-use crate::entry::{Entry, Joiner, LONGEST, Place};
-use crate::{intake::Intake, net::JOURNAL};
-
-/// So much of a file is read in a turn.
-const TURN: usize = 64 << 10;
-/// So many bytes before a place tell whether it is still the same.
-const MARK: usize = 256;
-/// New files are found so often.
-const LOOK: Duration = Duration::from_secs(1);
-/// A trace may go on for so long.
-pub(crate) const QUIET: Duration = Duration::from_millis(200);
-/// Then a line without an end is one, and a file that was deleted is let go and forgotten.
-const LONG_QUIET: Duration = Duration::from_secs(10);
+const SCAN_INTERVAL: Duration = Duration::from_secs(1);
+const MAX_DEPTH: u32 = 8;
 
 pub(crate) struct Files {
-    intake: Intake,
-    folders: Vec<PathBuf>,
-    tails: Vec<Tail>,
-    /// When a file was there. A look may miss what is renamed just then.
-    seen: BTreeMap<u64, Instant>,
-    /// What cannot be read, and was said.
-    told: BTreeSet<PathBuf>,
-    looked: Option<Instant>,
-    /// Of what was there before us, the end is enough.
-    is_first: bool,
-    room: Vec<u8>,
+    /// The configured files and folders.
+    paths: Vec<PathBuf>,
+    /// `None` until the store has recovered.
+    positions: Option<Positions>,
+    /// Open files by inode. A file stays open when it is renamed, and briefly after it is deleted.
+    tails: HashMap<u64, Tail>,
+    archives: HashMap<u64, Archive>,
+    last_scan: Option<Instant>,
+    /// Whether the next scan is the first one ever, which skips most of what the files hold.
+    is_first_scan: bool,
+    output: Output,
 }
 
-struct Tail {
-    file: File,
-    is_text: bool,
-    joiner: Joiner,
-    /// So far it was read, up to the end of a line. So many bytes behind that are no line yet.
-    at: Place,
-    rest: usize,
-    /// Where it was read to before it was cut off.
-    before: Option<Place>,
-    changed: Instant,
+/// Passes on entries, and problems once per path.
+struct Output {
+    intake: Intake,
+    reported: HashSet<PathBuf>,
 }
 
 impl Files {
-    pub(crate) fn new(intake: Intake, folders: &[PathBuf]) -> Self {
-        let (room, is_first) = (vec![0; MARK + LONGEST + TURN], intake.logs.store.next() == 1);
-        let folders: Vec<_> = folders.iter().filter_map(|it| absolute(it).ok()).collect();
-        let places = intake.logs.store.places(|_| true).into_keys();
-        let seen = places.map(|it| (it, Instant::now())).collect();
-        let (tails, told, looked) = Default::default();
-        Self { intake, folders, tails, seen, told, looked, is_first, room }
+    pub(crate) fn new(intake: Intake, paths: &[PathBuf]) -> io::Result<Self> {
+        Ok(Self {
+            paths: paths.iter().map(std::path::absolute).collect::<io::Result<_>>()?,
+            positions: None,
+            tails: HashMap::new(),
+            archives: HashMap::new(),
+            last_scan: None,
+            is_first_scan: intake.logs.store.is_new(),
+            output: Output { intake, reported: HashSet::new() },
+        })
     }
 
-    /// Reads until nothing is new.
+    /// Reads until no file has more, blocking while the store is busy.
     pub(crate) fn read(&mut self) {
-        let mut is_new = true;
-        while is_new && !self.intake.logs.shutdown.is_stopping() {
-            if self.looked.is_none_or(|it| it.elapsed() >= LOOK) {
-                self.looked = Some(Instant::now());
-                self.find();
+        let logs = Arc::clone(&self.output.intake.logs);
+        let recovered = || Some(Positions::new(logs.store.progress()?.files));
+        let Some(mut positions) = self.positions.take().or_else(recovered) else { return };
+
+        let mut has_more = true;
+        while has_more && !logs.shutdown.is_stopping() {
+            if self.last_scan.is_none_or(|time| time.elapsed() >= SCAN_INTERVAL) {
+                self.scan();
+                self.forget_unused(&mut positions);
             }
-            is_new = false;
-            for tail in &mut self.tails {
-                is_new |= tail.read(&self.intake, &mut self.room, &mut self.looked);
+            has_more = false;
+            for tail in self.tails.values_mut() {
+                let turn = tail.read(&mut positions);
+                has_more |= self.output.send(turn, &tail.name.path);
+            }
+            for archive in self.archives.values_mut() {
+                let turn = archive.read(&mut positions, logs.store.folder());
+                has_more |= self.output.send(turn, &archive.name.path);
             }
         }
+        self.positions = Some(positions);
     }
 
-    fn find(&mut self) {
-        let is_new = self.tails.is_empty(); // later they come and go
-        let mut tell = |path: &Path, error: io::Error| {
-            if (is_new || error.kind() != NotFound) && self.told.insert(path.to_owned()) {
-                self.intake.tell(format!("{} cannot be read: {error}", path.display()));
+    /// Opens new files, notes new names, and closes the files that are gone.
+    fn scan(&mut self) {
+        let mut present = HashSet::new();
+        for (path, metadata) in self.list() {
+            let inode = inode(&metadata);
+            let is_second_name = !present.insert(inode);
+            if is_second_name || self.archives.contains_key(&inode) {
+                continue;
             }
-        };
-        let mut seen = Vec::new();
-        for path in &self.folders {
-            let _ = fs::metadata(path).map_err(|error| tell(path, error));
-            // A file that was renamed stands beside it, and there may be more of it to read.
-            let folder = if path.is_dir() { None } else { path.parent() };
-            let beside = folder.into_iter().flat_map(fs::read_dir).flatten().flatten();
-            let is_it = |it: &PathBuf| Path::new(base(&it.to_string_lossy())) == path;
-            let older = beside.map(|it| it.path()).filter(is_it);
-            older.chain([path.clone()]).for_each(|it| look(&it, 0, &mut seen));
-        }
-        seen.sort(); // copies come after what they may be copies of
-        let there: BTreeMap<_, _> = seen.iter().map(|it| (it.2, it.0)).collect();
-        self.seen.extend(there.keys().chain([&JOURNAL]).map(|it| (*it, Instant::now())));
-        self.seen.retain(|_, at| at.elapsed() < LONG_QUIET);
-        self.tails.retain(|it| {
-            // Another copy may have been written over the last one.
-            let is_cut = it.at.end == 0 && it.before.is_some();
-            let is_used = self.seen.contains_key(&it.at.file) || it.changed.elapsed() < LONG_QUIET;
-            is_used && !(is_cut && there.get(&it.at.file) == Some(&true))
-        });
-        let places = self.intake.logs.store.places(|it| self.seen.contains_key(&it));
-        let mut known: BTreeSet<_> = self.tails.iter().map(|it| it.at.file).collect();
-        for (is_old, _, id, path) in seen {
-            if !known.insert(id) {
-                continue; // it has another name, too
-            }
-            let Ok(file) = File::open(&path).map_err(|error| tell(&path, error)) else { continue };
-            if file.metadata().is_ok_and(|it| number(&it) != id) {
-                self.looked = None;
-                return; // files were renamed meanwhile
-            }
-            let mut tail = Tail::new(id, file, Joiner::new(&source(&path.to_string_lossy())));
-            // A new file may have the number of one that is gone.
-            if let Some(place) = places.get(&id).and_then(|it| tail.has(*it)) {
-                tail.at = place;
-            } else if self.is_first {
-                tail.begin_late(&mut self.room[..TURN]);
-            } else if is_old {
-                let Some(end) = tail.end().filter(|it| it.end > 0) else { continue };
-                let is_gone = |it: &Place| !there.contains_key(&it.file);
-                let place = match self.tails.iter().find(|it| tail.is_copy(it)) {
-                    Some(it) if is_gone(&it.at) && it.at.end >= end.end => Some(end),
-                    Some(_) => continue, // it is cut off soon, or read to its end
-                    None => {
-                        let mut cut = self.tails.iter().filter_map(|it| it.before);
-                        let mut gone = places.values().copied().filter(is_gone);
-                        let place = cut.find_map(|it| tail.follows(it));
-                        place.or_else(|| gone.find_map(|it| tail.has(it)))
-                    }
-                };
-                tail.at = place.unwrap_or(tail.at);
-                // Though no line says so, the store has to know how far it was read.
-                let entry = Entry::new(&tail.joiner.source, String::new());
-                self.intake.put([Entry { place, ..entry }]);
-            } else {
-                tail.before = places.get(&id).copied(); // it was cut off
-            }
-            self.tails.insert(0, tail); // what is oldest is read first
-        }
-        self.is_first = false;
-    }
-}
-
-/// Whether it was rotated, when it was changed, its number on the disk, and where it is.
-type Seen = (bool, Reverse<SystemTime>, u64, PathBuf);
-
-fn look(path: &Path, depth: u32, seen: &mut Vec<Seen>) {
-    let Ok(data) = fs::metadata(path) else { return };
-    let inside = if data.is_dir() && depth < 8 { fs::read_dir(path).ok() } else { None };
-    if let Some(inside) = inside {
-        // A link in a folder leads to what stands elsewhere, too.
-        let inside = inside.flatten().map(|it| it.path()).filter(|it| !it.is_symlink());
-        inside.for_each(|it| look(&it, depth + 1, seen));
-    } else if data.is_file() || data.is_dir() {
-        let changed = Reverse(data.modified().unwrap_or(SystemTime::UNIX_EPOCH));
-        let name = path.to_string_lossy();
-        seen.push((base(&name) != name, changed, number(&data), path.to_owned()));
-    }
-}
-
-/// Its number on the disk, of which there may be several.
-fn number(data: &Metadata) -> u64 {
-    data.dev().rotate_left(32) ^ data.ino()
-}
-
-/// `app.log` for `app.log.1`, and for `app.log-20261221`.
-fn base(name: &str) -> &str {
-    let (base, number) = name.rsplit_once(['.', '-']).unwrap_or((name, "-"));
-    let is_date = number.len() == 8 || name[base.len()..].starts_with('.');
-    if is_date && number.bytes().all(|it| it.is_ascii_digit()) { base } else { name }
-}
-
-/// Kubernetes has `NAMESPACE_POD_ID/CONTAINER/0.log`.
-fn source(path: &str) -> String {
-    let mut parts = path.rsplit('/').skip(1);
-    let container = parts.next().unwrap_or_default();
-    match parts.next().unwrap_or_default().split('_').collect::<Vec<_>>()[..] {
-        [namespace, pod, _] => format!("namespace={namespace} pod={pod} container={container}"),
-        _ => format!("file={}", base(path)),
-    }
-}
-
-/// What was cut off under its writer begins with zeros.
-fn is_text(bytes: &[u8]) -> bool {
-    !bytes.iter().skip_while(|it| **it == 0).any(|it| *it == 0)
-}
-
-impl Tail {
-    fn new(id: u64, file: File, joiner: Joiner) -> Self {
-        let at = Place { file: id, ..Place::default() };
-        Self { file, is_text: true, joiner, at, rest: 0, before: None, changed: Instant::now() }
-    }
-
-    fn place(&self, end: u64) -> Option<Place> {
-        let count = end.min(MARK as u64);
-        let mut bytes = vec![0; count as usize];
-        self.file.read_exact_at(&mut bytes, 0).ok()?;
-        let head = hash(&bytes);
-        self.file.read_exact_at(&mut bytes, end - count).ok()?;
-        Some(Place { file: self.at.file, end, head, mark: hash(&bytes) })
-    }
-
-    /// The same place in this file, if the same stands before it.
-    fn has(&self, it: Place) -> Option<Place> {
-        self.place(it.end).filter(|own| it.end > 0 && own.mark == it.mark)
-    }
-
-    fn end(&self) -> Option<Place> {
-        self.place(self.file.metadata().ok()?.len())
-    }
-
-    /// Whether the other still has all of this, or had it until it was cut off just now.
-    fn is_copy(&self, other: &Self) -> bool {
-        let is_there = |it| other.has(it).is_some();
-        self.end().is_some_and(is_there) || !is_there(other.at) && self.follows(other.at).is_some()
-    }
-
-    /// Where this goes on if it is a copy of what was read to that place.
-    fn follows(&self, it: Place) -> Option<Place> {
-        // What came after the copy was read there, too.
-        let is_whole = |end: &Place| end.end < it.end && end.head == it.head;
-        self.has(it).or_else(|| self.end().filter(is_whole))
-    }
-
-    /// Begins with a line near the end.
-    fn begin_late(&mut self, room: &mut [u8]) {
-        let start = self.end().map_or(0, |it| it.end).saturating_sub(room.len() as u64);
-        let count = self.file.read_at(room, 0).unwrap_or(0);
-        self.is_text = is_text(&room[..count]);
-        let count = self.file.read_at(room, start).unwrap_or(0);
-        let line = room[..count].iter().position(|it| *it == b'\n').filter(|_| start > 0);
-        self.at = self.place(start + line.map_or(0, |it| it as u64 + 1)).unwrap_or(self.at);
-    }
-
-    /// False if nothing is new.
-    fn read(&mut self, intake: &Intake, room: &mut [u8], looked: &mut Option<Instant>) -> bool {
-        let Place { end, mark, .. } = self.at;
-        let mut done = end.min(MARK as u64) as usize;
-        let start = end - done as u64;
-        let Ok(count) = self.file.read_at(room, start) else { return false };
-        let bytes = &room[..count];
-        if count < done || hash(&bytes[..done]) != mark {
-            // It was cut off, and begins anew. First look for a copy.
-            intake.put(self.joiner.take());
-            self.before = Some(self.at);
-            (self.at.end, self.at.mark, self.rest) = (0, 0, 0);
-            (self.changed, *looked) = (Instant::now(), None);
-            return true;
-        }
-        self.is_text &= end > 0 || is_text(bytes);
-        let (is_new, quiet) = (count - done > self.rest, self.changed.elapsed());
-        if !is_new && quiet > QUIET {
-            intake.put(self.joiner.take());
-        }
-        if !self.is_text || !is_new && (self.rest == 0 || quiet < LONG_QUIET) {
-            return false;
-        }
-        let mut entries = Vec::new();
-        for line in bytes[done..].split_inclusive(|it| *it == b'\n') {
-            if line.ends_with(b"\n") || line.len() >= LONGEST || !is_new {
-                done += line.len();
-                self.at.end = start + done as u64;
-                self.at.mark = hash(&bytes[done.saturating_sub(MARK)..done]);
-                if start == 0 {
-                    self.at.head = hash(&bytes[..done.min(MARK)]);
+            if let Some(tail) = self.tails.get_mut(&inode) {
+                if tail.name.path != path {
+                    tail.name = name(path, inode);
+                    tail.is_done = false;
                 }
-                entries.extend(self.joiner.add(line, Some(self.at)));
+            } else if let Err(error) = self.open(&path) {
+                self.output.report_unless_gone(&path, &error);
             }
         }
-        intake.put(entries);
-        (self.rest, self.changed) = (count - done, Instant::now());
-        is_new
+        // The writer of a deleted file may still have it open.
+        self.tails.retain(|inode, tail| {
+            present.contains(inode) || !tail.is_done || tail.changed.elapsed() < LINE_TIMEOUT
+        });
+        self.archives.retain(|inode, archive| present.contains(inode) || archive.is_reading());
+        self.last_scan = Some(Instant::now());
+        self.is_first_scan = false;
     }
+
+    fn open(&mut self, path: &Path) -> io::Result<()> {
+        let file = File::open(path)?;
+        // The path may name another file than it did a moment ago.
+        let inode = inode(&file.metadata()?);
+        let name = name(path.to_owned(), inode);
+        if name.is_rotated && path.extension().is_some_and(|extension| extension == "gz") {
+            self.archives.entry(inode).or_insert(Archive::new(file, name, self.is_first_scan));
+        } else {
+            let mut tail = Tail::new(file, name);
+            tail.skips_history = self.is_first_scan;
+            self.tails.entry(inode).or_insert(tail);
+        }
+        Ok(())
+    }
+
+    fn forget_unused(&self, positions: &mut Positions) {
+        // A file that was not looked at yet may need any position.
+        let tails = self.tails.values().filter(|tail| !tail.is_done || tail.position.is_some());
+        let in_use: Option<Vec<u64>> = tails.map(|tail| tail.position).collect();
+        let Some(in_use) = in_use else { return };
+        let archives = self.archives.values().filter_map(Archive::position);
+        for id in positions.forget_unused(in_use.into_iter().chain(archives)) {
+            let update = Some(Update::ForgetFile(id));
+            self.output.intake.add_blocking(Chunk { entries: Vec::new(), update });
+        }
+    }
+
+    /// The configured files with their rotated versions, and all files in the configured folders.
+    fn list(&mut self) -> Vec<(PathBuf, Metadata)> {
+        let mut files = Vec::new();
+        for path in &self.paths {
+            if self.last_scan.is_none()
+                && let Err(error) = fs::metadata(path)
+            {
+                self.output.report(path, &error);
+            }
+            walk(path, 0, &mut files, &mut self.output);
+            if let Some(folder) = path.parent().filter(|_| !path.is_dir()) {
+                for sibling in fs::read_dir(folder).into_iter().flatten().flatten() {
+                    let sibling = sibling.path();
+                    if Path::new(without_rotation_suffix(&sibling.to_string_lossy())) == path {
+                        walk(&sibling, 0, &mut files, &mut self.output);
+                    }
+                }
+            }
+        }
+        files
+    }
+}
+
+impl Output {
+    /// Returns whether the file has more to read.
+    fn send(&mut self, turn: io::Result<Turn>, path: &Path) -> bool {
+        match turn {
+            Ok(Turn::Read { chunk, has_more }) => {
+                self.intake.add_blocking(chunk);
+                return has_more;
+            }
+            Ok(Turn::Idle) => {}
+            Ok(Turn::Binary) => {
+                self.once(path, Level::Info, "is skipped: it is neither text nor a gzipped log");
+            }
+            Err(error) => self.report_unless_gone(path, &error),
+        }
+        false
+    }
+
+    /// Files being deleted or truncated under us is normal.
+    fn report_unless_gone(&mut self, path: &Path, error: &io::Error) {
+        if !matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::UnexpectedEof) {
+            self.report(path, error);
+        }
+    }
+
+    fn report(&mut self, path: &Path, error: &io::Error) {
+        self.once(path, Level::Warn, &format!("cannot be read: {error}"));
+    }
+
+    fn once(&mut self, path: &Path, level: Level, problem: &str) {
+        if !self.reported.contains(path) {
+            self.reported.insert(path.to_owned());
+            self.intake.report_blocking(level, &format!("{} {problem}", path.display()));
+        }
+    }
+}
+
+fn walk(path: &Path, depth: u32, files: &mut Vec<(PathBuf, Metadata)>, output: &mut Output) {
+    let Ok(metadata) = fs::metadata(path) else { return };
+    if metadata.is_file() {
+        files.push((path.to_owned(), metadata));
+    } else if metadata.is_dir() && depth < MAX_DEPTH {
+        let items = match fs::read_dir(path) {
+            Ok(items) => items,
+            Err(error) => return output.report_unless_gone(path, &error),
+        };
+        // A symbolic link usually leads to a file that is found under its real name too.
+        for child in items.flatten().map(|item| item.path()).filter(|child| !child.is_symlink()) {
+            walk(&child, depth + 1, files, output);
+        }
+    }
+}
+
+/// The inode number, made unique across devices.
+fn inode(metadata: &Metadata) -> u64 {
+    metadata.dev().rotate_left(32) ^ metadata.ino()
+}
+
+fn name(path: PathBuf, inode: u64) -> Name {
+    let text = path.to_string_lossy();
+    let log = without_rotation_suffix(&text);
+    let source = kubernetes_source(log).unwrap_or_else(|| format!("file={log}")).into();
+    let origin = Origin { log: crc32fast::hash(log.as_bytes()), inode };
+    let is_rotated = log != text;
+    Name { path, source, origin, is_rotated }
+}
+
+/// Returns `app.log` for `app.log.1`, `app.log.2.gz`, `app.log-20261221` and `app.log.gz`.
+fn without_rotation_suffix(path: &str) -> &str {
+    let plain = path.strip_suffix(".gz").unwrap_or(path);
+    let is_number = |text: &str| {
+        text.starts_with(|c: char| c.is_ascii_digit())
+            && text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'-')
+    };
+    match (plain.rsplit_once('.'), plain.rsplit_once('-')) {
+        (Some((log, suffix)), _) if is_number(suffix) => log,
+        (_, Some((log, date))) if is_number(date) && date.len() >= 8 => log,
+        (Some((_, "log")), _) => plain,
+        _ => path,
+    }
+}
+
+/// Kubernetes keeps logs in `NAMESPACE_POD_ID/CONTAINER/0.log`.
+fn kubernetes_source(path: &str) -> Option<String> {
+    let mut folders = path.rsplit('/').skip(1);
+    let container = folders.next()?;
+    let [namespace, pod, _] = folders.next()?.split('_').collect::<Vec<_>>()[..] else {
+        return None;
+    };
+    Some(format!("namespace={namespace} pod={pod} container={container}"))
 }

@@ -1,81 +1,106 @@
-//! The way in: all sources put their lines here, and wait while the disk is busy.
+//! All sources send their entries through one batcher, and wait while the disk is busy.
 
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use batcher::{Batcher, Batches, Limits, batcher};
 use metrics::Metrics;
 use parking_lot::Mutex;
 use shutdown::Shutdown;
-use tokio::{runtime::Handle, task::block_in_place, time::timeout};
+use tokio::runtime::Handle;
+use tokio::task::block_in_place;
+use tokio::time::timeout;
 
-use crate::{entry::Entry, entry::LEVELS, store::Store};
+use crate::entry::Entry;
+use crate::level::Level;
+use crate::store::{Chunk, Store};
 
-/// What comes in so much time is one write.
+/// One batch is one write and one `fsync`.
 const LIMITS: Limits = Limits { items: 10_000, bytes: 1 << 20, age: Duration::from_millis(50) };
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// What all parts of the program share.
+/// The state that all parts of the program share.
 #[derive(Debug)]
 pub(crate) struct Logs {
     pub(crate) store: Store,
-    /// Why nothing can be stored just now.
+    /// Why nothing can be stored at the moment.
     pub(crate) problem: Mutex<Option<String>>,
-    /// So many remarks of this program stand among the lines since it started.
-    pub(crate) remarks: AtomicU64,
+    /// The number of warnings about missing input since the program started.
+    pub(crate) warnings: AtomicU64,
     pub(crate) metrics: Metrics,
     pub(crate) shutdown: Shutdown,
 }
 
+/// A source's handle for storing entries.
 #[derive(Clone, Debug)]
 pub(crate) struct Intake {
-    lines: Batcher<Entry>,
+    batcher: Batcher<Chunk>,
     runtime: Handle,
     pub(crate) logs: Arc<Logs>,
 }
 
 impl Intake {
-    /// The store writes until the last source has ended.
-    pub(crate) fn new(store: Store, shutdown: &Shutdown) -> Self {
-        let (lines, batches) = batcher(LIMITS, |it: &Entry| it.text.len() + 100);
-        let (problem, remarks, metrics) = Default::default();
-        let logs = Arc::new(Logs { store, problem, remarks, metrics, shutdown: shutdown.clone() });
-        shutdown.spawn("the store", write(Arc::clone(&logs), batches));
-        Self { lines, runtime: Handle::current(), logs }
+    /// Starts the task that writes to the store. It ends when the last `Intake` is dropped.
+    pub(crate) fn start(store: Store, shutdown: &Shutdown) -> Self {
+        let (batcher, batches) = batcher(LIMITS, Chunk::size);
+        let logs = Arc::new(Logs {
+            store,
+            problem: Mutex::new(None),
+            warnings: AtomicU64::new(0),
+            metrics: Metrics::default(),
+            shutdown: shutdown.clone(),
+        });
+        shutdown.spawn("the store", write_batches(Arc::clone(&logs), batches));
+        Self { batcher, runtime: Handle::current(), logs }
     }
 
-    /// For threads: it may have to wait.
-    pub(crate) fn put(&self, entries: impl IntoIterator<Item = Entry>) {
-        self.runtime.block_on(self.add(entries));
-    }
-
-    pub(crate) async fn add(&self, entries: impl IntoIterator<Item = Entry>) {
-        for entry in entries {
-            let _ = self.lines.add(entry).await; // or else the program ends
+    pub(crate) async fn add(&self, mut chunk: Chunk) {
+        for entry in &mut chunk.entries {
+            entry.text.truncate(entry.text.trim_end().len());
+        }
+        chunk.entries.retain(|entry| !entry.text.is_empty());
+        if !chunk.entries.is_empty() || chunk.update.is_some() {
+            // This fails only if the program stops while the disk is full.
+            let _ = self.batcher.add(chunk).await;
         }
     }
 
-    /// What is missing stands among the lines, and the page leads there.
-    pub(crate) fn tell(&self, text: String) {
-        self.logs.remarks.fetch_add(1, Relaxed);
-        self.put([Entry { level: 2, ..Entry::new(&"from=logs".into(), text) }]);
+    pub(crate) fn add_blocking(&self, chunk: Chunk) {
+        self.runtime.block_on(self.add(chunk));
+    }
+
+    /// Stores a message from this program. The page links to those that are warnings.
+    pub(crate) fn report_blocking(&self, level: Level, text: &str) {
+        if level >= Level::Warn {
+            self.logs.warnings.fetch_add(1, Ordering::Relaxed);
+        }
+        let entry = Entry { level, ..Entry::new(&"from=logs".into(), text, None) };
+        self.add_blocking(Chunk { entries: vec![entry], update: None });
     }
 }
 
-/// What the disk does not take waits, and with it all that comes.
-async fn write(logs: Arc<Logs>, mut batches: Batches<Entry>) {
-    while let Some(batch) = batches.next().await {
+async fn write_batches(logs: Arc<Logs>, mut batches: Batches<Chunk>) {
+    // An empty batch completes a recovery that had to wait for disk space.
+    let is_recovered = logs.store.progress().is_some();
+    let mut next = if is_recovered { batches.next().await } else { Some(Vec::new()) };
+    while let Some(batch) = next {
+        // While this retries, the batcher fills up and the sources stop reading.
         while let Err(error) = block_in_place(|| logs.store.append(&batch)) {
-            if logs.problem.lock().replace(format!("{error:#}")).is_none() {
-                eprintln!("nothing can be stored, and all waits: {error:#}");
+            let previous = logs.problem.lock().replace(format!("{error:#}"));
+            if previous.is_none() {
+                eprintln!("cannot store lines, retrying: {error:#}");
             }
-            if timeout(Duration::from_secs(1), logs.shutdown.stopped()).await.is_ok() {
+            if timeout(RETRY_INTERVAL, logs.shutdown.stopped()).await.is_ok() {
                 return;
             }
         }
-        logs.problem.lock().take();
-        for (level, name) in LEVELS.iter().enumerate() {
-            let count = batch.iter().filter(|it| it.level == level && !it.text.is_empty()).count();
-            logs.metrics.counter("lines_total", &[("level", name)]).add(count as u64);
+        *logs.problem.lock() = None;
+        for level in Level::ALL {
+            let entries = batch.iter().flat_map(|chunk| &chunk.entries);
+            let count = entries.filter(|entry| entry.level == level).count();
+            logs.metrics.counter("lines_total", &[("level", level.name())]).add(count as u64);
         }
+        next = batches.next().await;
     }
 }

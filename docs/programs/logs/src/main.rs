@@ -1,23 +1,37 @@
-//! Collects what your programs write, keeps it, and finds the line.
+//! Collects log lines from files, syslog and the journal, stores them, and searches them.
 
+mod archive;
+mod block;
 mod config;
 mod entry;
 mod files;
 mod intake;
-mod net;
+mod journal;
+mod level;
 mod page;
+mod position;
 mod query;
+mod search;
 mod store;
+mod stream;
+mod syslog;
+mod tail;
+mod timestamp;
 mod web;
+mod words;
 
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
 
-use live_page::{GRACE, TASKS, listen, program, supervisor};
+use anyhow::Context as _;
+use live_page::{GRACE, TASKS};
 use parking_lot::Mutex;
 use scheduler::Scheduler;
 use shutdown::{Shutdown, signal};
 use supervisor::Policy;
-use tokio::{task::block_in_place, time::timeout};
+use tokio::task::block_in_place;
+use tokio::time::timeout;
 
 use config::Config;
 use files::Files;
@@ -25,53 +39,80 @@ use intake::Intake;
 use store::Store;
 use web::App;
 
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const EXPIRY_INTERVAL: Duration = Duration::from_mins(1);
+
 #[tokio::main]
 async fn main() {
-    program(include_str!("../help.txt"), run).await;
+    live_page::program(include_str!("../help.txt"), run).await;
 }
 
-async fn run(file: Option<PathBuf>) -> anyhow::Result<Vec<String>> {
-    let is_piped = file.as_ref().is_some_and(|it| it == "-");
-    let (folder, is_demo) = (tempfile::tempdir()?, is_piped || file.is_none());
-    let config = match file {
-        Some(file) if !is_piped => Config::read(&file)?,
-        _ => Config::demo(folder.path(), is_piped)?,
+/// Returns the names of the tasks that did not stop in time.
+async fn run(argument: Option<PathBuf>) -> anyhow::Result<Vec<String>> {
+    let reads_stdin = argument.as_ref().is_some_and(|argument| argument == "-");
+    let temporary =
+        if reads_stdin || argument.is_none() { Some(tempfile::tempdir()?) } else { None };
+    let config = match &temporary {
+        Some(folder) if reads_stdin => Config::temporary(folder.path()),
+        Some(folder) => Config::demo(folder.path())?,
+        None => Config::read(&argument.unwrap_or_default())?,
     };
-    let listener = listen(&config.listen).await?;
+    let listener = live_page::listen(&config.listen).await?;
     let address = listener.local_addr()?;
+    let store = Store::open(&config.store, u64::from(config.keep) << 20)
+        .with_context(|| format!("cannot open the store {}", config.store.display()))?;
 
     let shutdown = Shutdown::new();
-    let oldest = Duration::from_hours(24 * config.days);
-    let store = Store::open(&config.store, config.keep << 20, oldest)?;
-    let intake = Intake::new(store, &shutdown);
+    let supervisor = live_page::supervisor(&shutdown);
+    let intake = Intake::start(store, &shutdown);
+    let files = Files::new(intake.clone(), &config.files)?;
     let app = App::new(&intake.logs);
     shutdown.spawn("the server", app.clone().serve(listener, config.token.clone()));
-    let supervisor = supervisor(&shutdown);
-    supervisor.spawn("the page", TASKS, move |_| web::paint(app.clone()));
-    if config.journal {
-        let (own, for_ever) = (intake.clone(), Policy { max_restarts: usize::MAX, ..TASKS });
-        supervisor.spawn("the journal", for_ever, move |_| net::follow_journal(own.clone()));
-    }
-    if is_piped {
-        shutdown.spawn("the input", net::follow_input(intake.clone()));
-    }
+    supervisor.spawn("the live page", TASKS, move |_| app.clone().update_feeds());
     println!("http://{address}/");
-    if is_demo {
+    if temporary.is_some() {
         let token = &config.token;
         println!("Open http://:{token}@{address}/ or search with");
         println!("curl -u :{token} 'http://{address}/text?q=error'");
     }
-    if let Some(address) = &config.syslog {
-        println!("syslog {}", net::listen(address, &intake).await?);
+
+    if config.journal {
+        let intake = intake.clone();
+        let forever = Policy { max_restarts: usize::MAX, ..TASKS };
+        supervisor.spawn("the journal", forever, move |_| journal::follow(intake.clone()));
     }
-    let files = Arc::new(Mutex::new(Files::new(intake, &config.files)));
-    let mut jobs = Scheduler::default();
-    jobs.every(Duration::from_millis(100), move || {
+    if reads_stdin {
+        shutdown.spawn("standard input", stream::follow_stdin(intake.clone()));
+    }
+    if let Some(address) = &config.syslog {
+        println!("syslog {}", syslog::listen(address, &intake).await?);
+    }
+    let jobs = schedule(files, intake, Duration::from_hours(24 * u64::from(config.days)));
+
+    tokio::select! {
+        _ = shutdown.run(signal()) => {}
+        _ = shutdown.panicked() => {}
+    }
+    // The jobs own the last handles to the batcher. When they are gone, the store's task writes
+    // what is left and ends.
+    let _ = timeout(GRACE, jobs.stop()).await;
+    Ok(shutdown.finish(GRACE).await)
+}
+
+fn schedule(files: Files, intake: Intake, max_age: Duration) -> Scheduler {
+    let mut jobs = Scheduler::new();
+    let files = Arc::new(Mutex::new(files));
+    jobs.every(POLL_INTERVAL, move || {
         let files = Arc::clone(&files);
         async move { block_in_place(|| files.lock().read()) }
     });
-
-    tokio::select! { _ = shutdown.run(signal()) => {}, _ = shutdown.panicked() => {} }
-    let _ = timeout(GRACE, jobs.stop()).await; // with them the last sources end, and the store writes what it has
-    Ok(shutdown.finish(GRACE).await)
+    jobs.every(EXPIRY_INTERVAL, move || {
+        let logs = Arc::clone(&intake.logs);
+        async move {
+            if let Err(error) = block_in_place(|| logs.store.expire_one(max_age)) {
+                eprintln!("cannot delete old lines: {error}");
+            }
+        }
+    });
+    jobs
 }

@@ -1,129 +1,172 @@
-//! The page, and the lines on it. Each has its number as id, so nobody sees one twice.
+//! The HTML of the page.
+//!
+//! Times are shown in the server's zone, which is also the zone of a time in a query. A time that
+//! is copied from the page therefore means the same in a search.
 
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::Ordering;
 
+use chrono::{DateTime, Local};
 use maud::{Markup, PreEscaped, html};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Map, Value};
 
-use crate::entry::{LEVELS, Line, time};
-use crate::{intake::Logs, query::View, store::Found};
+use crate::entry::Line;
+use crate::intake::Logs;
+use crate::search::Found;
+use crate::timestamp;
 
-/// So many lines at once.
-pub(crate) const MOST: usize = 100;
 const ICON: &str = "data:image/svg+xml,<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 16 16'>\
     <path stroke='%230f9d8a' stroke-width='2.5' stroke-linecap='round' d='M2 3h12M2 8h8M2 13h10'/></svg>";
-const PARTS: [[&str; 2]; 3] = [["", "All"], ["level=warn", "Warnings"], ["level=error", "Errors"]];
+const LEVEL_TABS: [(&str, &str); 3] =
+    [("All", ""), ("Warnings", "level=warn"), ("Errors", "level=error")];
+/// The fields of a JSON line that hold its message, and those that the row shows anyway.
+const MESSAGE_FIELDS: [&str; 4] = ["msg", "message", "event", "log"];
+const SHOWN_FIELDS: [&str; 5] = ["time", "ts", "timestamp", "@timestamp", "level"];
 
-impl View {
-    /// Its lines, after a link to what is before them.
-    pub(crate) fn rows(&self, found: &Found) -> String {
-        let link = |before| format!("{}&before={before}", search_for(&self.words));
-        let before = found.before.map(|it| html! { a.gap href=(link(it)) { "Older lines" } });
-        let rows = found.lines.iter().map(row);
-        before.into_iter().chain(rows).map(Markup::into_string).collect()
-    }
-
-    /// The same, but only what is so bad.
-    fn only(&self, level: &str) -> String {
-        let words = self.words.split(' ').filter(|it| !it.starts_with("level="));
-        search_for(words.chain([level]).collect::<Vec<_>>().join(" ").trim())
-    }
-}
-
-fn search_for(words: &str) -> String {
-    format!("./?q={}", utf8_percent_encode(words, NON_ALPHANUMERIC))
-}
-
-pub(crate) fn whole(view: &View, status: &str, rows: &str) -> String {
-    let is_live = view.before.is_none();
+pub(crate) fn whole(query: &str, status: &str, results: &str, is_live: bool) -> String {
     let head = html! {
-        title { @if !view.words.is_empty() { (view.words) " - " } "logs" }
+        title { @if !query.is_empty() { (query) " - " } "logs" }
         link rel="icon" href=(ICON);
     };
     let body = html! {
         header {
             form role="search" {
                 a href="./" { "logs" }
-                input type="search" name="q" value=(view.words) aria-label="Search"
+                input type="search" name="q" value=(query) aria-label="Search"
                     placeholder="words, user=7, since=15m" autocapitalize="off";
                 button { "Search" }
             }
             nav {
-                @for [level, name] in PARTS {
-                    @let here = view.only(level) == search_for(&view.words);
-                    a href=(view.only(level)) aria-current=[here.then_some("page")] { (name) }
+                @for (name, level) in LEVEL_TABS {
+                    @let link = search_link(&with_level(query, level));
+                    a href=(link) aria-current=[(link == search_link(query)).then_some("page")] { (name) }
                 }
                 (PreEscaped(status))
             }
         }
         main id="log" tabindex="0" {
             div id="list" {
-                (PreEscaped(rows))
-                @if rows.is_empty() {
-                    p.none { @if view.words.is_empty() { "No line has come yet." } @else { "No line has this." } }
+                (PreEscaped(results))
+                @if results.is_empty() {
+                    p.none { @if query.is_empty() { "No lines have arrived yet." } @else { "No line matches." } }
                 }
             }
         }
-        @if !is_live { a.back href=(search_for(&view.words)) { "Newest lines" } }
-        button id="more" hidden {}
+        @if !is_live { a.back href=(search_link(query)) { "Newest lines" } }
+        button id="more" hidden { "Show new lines" }
     };
     live_page::whole(&head, &body, is_live)
 }
 
-pub(crate) fn status(logs: &Logs) -> String {
-    let (lines, bytes) = logs.store.size();
-    let digits = lines.to_string();
+/// A link to older lines if there are any, the lines, and the warnings.
+pub(crate) fn results(query: &str, found: &Found) -> String {
+    let markup = html! {
+        @if let Some(cursor) = found.older() {
+            a.gap href={ (search_link(query)) "&before=" (cursor.to_string()) } { "Older lines" }
+        }
+        @for line in found.lines.values() { (row(line)) }
+        @for warning in &found.warnings { p.warning { (warning) } }
+    };
+    markup.into_string()
+}
+
+pub(crate) fn error(error: &anyhow::Error) -> String {
+    html! { p.warning { (error.to_string()) } }.into_string()
+}
+
+/// `last_number` tells the script where to resume after a lost connection.
+pub(crate) fn status(logs: &Logs, last_number: u64) -> String {
+    let contents = logs.store.contents();
+    let digits = contents.line_count().to_string();
+    let megabytes = contents.size().div_ceil(1 << 20);
+    drop(contents);
     let groups: Vec<_> = digits.as_bytes().rchunks(3).rev().map(String::from_utf8_lossy).collect();
-    let (problem, remarks) = (logs.problem.lock(), logs.remarks.load(Relaxed));
-    html! {
-        p id="status" class=[problem.as_ref().map(|_| "bad")] {
-            @if let Some(problem) = &*problem {
-                b { "Nothing new is stored. " } "It waits, and files are read later: " (problem)
+    let problem = logs.problem.lock().clone();
+    let warnings = logs.warnings.load(Ordering::Relaxed);
+    let markup = html! {
+        p id="status" class=[problem.as_ref().map(|_| "bad")] data-last=(last_number) {
+            @if let Some(problem) = &problem {
+                b { "Nothing new is stored. " } "Files will be read when this is fixed: " (problem)
             } @else {
-                (groups.join(",")) " lines, " (bytes.div_ceil(1 << 20)) " MB"
+                (groups.join(",")) " lines, " (megabytes) " MB, times in UTC" (Local::now().format("%:z").to_string())
             }
-            @if remarks > 0 { " " a href="./?q=from%3Dlogs" { (remarks) " missing" } }
+            @if warnings > 0 {
+                " " a href=(search_link("from=logs level=warn")) { (warnings) " missing" }
+            }
         }
-    }
-    .into_string()
+    };
+    markup.into_string()
 }
 
-/// The script adds links when somebody opens it.
-fn row(line: &Line<String>) -> Markup {
-    let names: Vec<_> = line.source.split(' ').filter_map(|it| it.split_once('=')).collect();
-    // Of a file its name, of a pod its container.
-    let short = names.last().map_or("", |it| it.1.rsplit('/').next().unwrap_or_default());
-    let hue = 150 + crc32fast::hash(line.source.as_bytes()) % 8 * 25;
-    let (first, rest) = summary(&line.text);
+fn search_link(query: &str) -> String {
+    format!("./?q={}", utf8_percent_encode(query, NON_ALPHANUMERIC))
+}
+
+fn with_level(query: &str, level: &str) -> String {
+    let others = query.split(' ').filter(|word| !word.starts_with("level="));
+    others.chain([level]).collect::<Vec<_>>().join(" ").trim().to_owned()
+}
+
+fn row(line: &Line) -> Markup {
+    let Line { number, entry } = line;
+    let time =
+        DateTime::from_timestamp_millis(entry.time).unwrap_or_default().with_timezone(&Local);
+    let hue = 150 + crc32fast::hash(entry.source.as_bytes()) % 8 * 25;
+    let summary = Summary::of_json(&entry.text).unwrap_or_else(|| Summary::of_text(&entry.text));
     html! {
-        details id={ "n" (line.number) } class=(LEVELS[line.level]) {
+        details id={ "n" (number) } class=(entry.level.name()) data-time=(entry.time) {
             summary {
-                (live_page::time(line.time, "clock"))
-                b title=(line.source) style={ "--hue:" (hue) } {
-                    @if names.len() > 2 { (names[1].1) "/" } (short)
-                }
-                span { (first) @if !rest.is_empty() { " " i { (rest) } } }
+                small { (time.format("%F %T%.3f").to_string()) }
+                b title=(entry.source) style={ "--hue:" (hue) } { (short_source(&entry.source)) }
+                span { (summary.message) @if !summary.extra.is_empty() { " " i { (summary.extra) } } }
             }
-            pre { (line.text) }
+            pre { (entry.text) }
         }
     }
 }
 
-/// What is told, without the time, which stands before it anyway; and the fields besides.
-fn summary(text: &str) -> (String, String) {
-    const MESSAGES: [&str; 4] = ["msg", "message", "event", "log"];
-    const KNOWN: [&str; 5] = ["time", "ts", "timestamp", "@timestamp", "level"];
-    let plain = |it: &Value| it.as_str().map_or_else(|| it.to_string(), str::to_owned);
-    let mut fields = serde_json::from_str::<Map<String, Value>>(text).unwrap_or_default();
-    if let Some(message) = MESSAGES.iter().find_map(|it| fields.remove(*it)) {
-        let others = fields.iter().filter(|it| !KNOWN.contains(&&**it.0));
-        let others: Vec<_> = others.map(|(key, value)| format!("{key}={}", plain(value))).collect();
-        return (plain(&message), others.join(" "));
+/// A file's name, a program's name, or `pod/container`.
+fn short_source(source: &str) -> String {
+    if let Some(path) = source.strip_prefix("file=") {
+        return path.rsplit('/').next().unwrap_or(path).to_owned();
     }
-    let start = time(text).map_or(0, |it| it.1);
-    let (first, rest) = text[start..].split_once('\n').unwrap_or((&text[start..], ""));
-    let first = first.trim_start_matches([' ', ']', ':']).chars().take(500).collect();
-    let count = rest.lines().count();
-    (first, if count > 0 { format!("+{count} lines") } else { String::new() })
+    let values: Vec<&str> = source.split(' ').filter_map(|field| field.split('=').nth(1)).collect();
+    match values[..] {
+        [_, pod, container] => format!("{pod}/{container}"),
+        [.., last] => last.to_owned(),
+        [] => String::new(),
+    }
+}
+
+/// What a closed row shows.
+struct Summary {
+    message: String,
+    extra: String,
+}
+
+impl Summary {
+    fn of_json(text: &str) -> Option<Self> {
+        let plain = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+        let mut fields: Map<String, Value> = serde_json::from_str(text).ok()?;
+        let key = MESSAGE_FIELDS.into_iter().find(|key| fields.contains_key(*key))?;
+        let message = plain(&fields.remove(key)?);
+        fields.retain(|key, _| !SHOWN_FIELDS.contains(&key.as_str()));
+        let extra: Vec<_> =
+            fields.iter().map(|(key, value)| format!("{key}={}", plain(value))).collect();
+        Some(Self { message, extra: extra.join(" ") })
+    }
+
+    /// The first line, without a leading timestamp.
+    fn of_text(text: &str) -> Self {
+        let (first, rest) = text.split_once('\n').unwrap_or((text, ""));
+        let leading = timestamp::find(first, Local::now()).filter(|found| found.span.start < 2);
+        let message = &first[leading.map_or(0, |found| found.span.end)..];
+        let message = message.trim_start_matches([' ', ']', ':']).chars().take(500).collect();
+        let extra = match rest.lines().count() {
+            0 => String::new(),
+            1 => "+1 line".to_owned(),
+            count => format!("+{count} lines"),
+        };
+        Self { message, extra }
+    }
 }

@@ -1,143 +1,181 @@
-//! What somebody looks for, and the filter that tells which blocks cannot have it.
+//! The search language: `payment user=7 "card declined" -health time* level=warn since=2h`.
 
-use chrono::Utc;
-use serde::Deserialize;
+use anyhow::{Context as _, ensure};
+use chrono::{DateTime, Local, NaiveDate, NaiveDateTime, NaiveTime};
 
-use crate::entry::{Line, level, time};
+use crate::entry::Entry;
+use crate::level::Level;
+use crate::timestamp;
+use crate::words::{self, Filter};
 
-/// What somebody looks at, as the address says it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Deserialize)]
-#[serde(default)]
-pub(crate) struct View {
-    #[serde(rename = "q")]
-    pub(crate) words: String,
-    /// Lines with numbers between these.
-    pub(crate) after: u64,
-    pub(crate) before: Option<u64>,
-}
-
-/// A line must have all that is said here.
-#[derive(Debug, Default)]
+/// An entry matches if it meets every condition.
+#[derive(Clone, Debug)]
 pub(crate) struct Query {
     terms: Vec<Term>,
-    /// So bad, or worse.
-    level: usize,
-    since: Option<i64>,
-    until: Option<i64>,
+    min_level: Level,
+    since: i64,
+    /// Exclusive.
+    until: i64,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Term {
-    /// In `user=7` the user. Without one it is empty, and the word may stand anywhere.
-    key: String,
-    word: String,
-    /// `time*` finds a timeout.
-    is_open: bool,
-    /// `-health` leaves it out.
-    is_not: bool,
+    /// `user` in `user=7`. Without a key, the phrase may be anywhere.
+    key: Option<String>,
+    /// In lowercase, and never empty.
+    phrase: String,
+    is_prefix: bool,
+    is_negated: bool,
 }
 
 impl Query {
-    /// `payment user=7 "card declined" -health time* since=2026-12-21T17:00`
-    pub(crate) fn parse(text: &str) -> Self {
-        let (mut query, mut is_quoted) = (Self::default(), false);
-        let ends = |it: char| {
-            is_quoted ^= it == '"';
-            it.is_whitespace() && !is_quoted
-        };
-        for said in text.split(ends) {
-            let said = said.replace('"', "");
-            let is_not = said.len() > 1 && said.starts_with('-');
-            let said = &said[usize::from(is_not)..];
-            let (key, word) = said.split_once('=').unwrap_or(("", said));
-            let (is_open, word) = (word.ends_with('*'), word.trim_end_matches('*'));
-            match (key, level(word), time(word)) {
-                ("level", Some(level), _) => query.level = level,
-                ("since", _, Some((time, _))) => query.since = Some(time),
-                ("since", ..) => query.since = ago(word),
-                ("until", _, Some((time, _))) => query.until = Some(time),
-                _ if word.is_empty() => {}
-                _ => query.terms.push(Term { key: key.into(), word: word.into(), is_open, is_not }),
+    /// Fails if `since` or `until` is not a time, or if no time lies between them.
+    pub(crate) fn parse(text: &str) -> anyhow::Result<Self> {
+        let now = Local::now();
+        let mut query =
+            Self { terms: Vec::new(), min_level: Level::Debug, since: i64::MIN, until: i64::MAX };
+        for token in tokens(text) {
+            let level = token.strip_prefix("level=").and_then(Level::from_word);
+            if let Some(level) = level {
+                query.min_level = level;
+            } else if let Some(value) = token.strip_prefix("since=") {
+                query.since = parse_time(value, now)?;
+            } else if let Some(value) = token.strip_prefix("until=") {
+                query.until = parse_time(value, now)?;
+            } else {
+                query.terms.extend(Term::parse(&token));
             }
         }
-        query
+        ensure!(query.since < query.until, "`since` must be earlier than `until`");
+        Ok(query)
     }
 
-    pub(crate) fn finds(&self, line: &Line<&str>) -> bool {
-        line.level >= self.level
-            && self.is_in_time(line.time, line.time)
-            && self.terms.iter().all(|it| it.is_in(line) != it.is_not)
+    pub(crate) fn matches(&self, entry: &Entry) -> bool {
+        entry.level >= self.min_level
+            && self.overlaps(entry.time, entry.time)
+            && self.terms.iter().all(|term| term.is_in(entry) != term.is_negated)
     }
 
-    pub(crate) fn is_in_time(&self, from: i64, until: i64) -> bool {
-        self.since.is_none_or(|it| until >= it) && self.until.is_none_or(|it| from < it)
+    /// Whether some time from `earliest` to `latest`, inclusive, is in the query's range.
+    pub(crate) fn overlaps(&self, earliest: i64, latest: i64) -> bool {
+        latest >= self.since && earliest < self.until
     }
 
-    /// False if no line of a block with this filter can have all words.
-    pub(crate) fn may_be_in(&self, filter: &[u8]) -> bool {
-        self.terms.iter().filter(|it| !it.is_not).all(|it| {
-            // What may go on is not the whole word that the filter knows.
-            let others = it.word.trim_end_matches(|it: char| it.is_ascii_alphanumeric());
-            let whole = if it.is_open { others } else { &it.word };
-            let mut bits = [&*it.key, whole].into_iter().flat_map(|it| bits(it, filter.len()));
-            bits.all(|(at, bit)| filter[at] & bit != 0)
+    /// Returns false only if no line of the block with this filter can match.
+    pub(crate) fn may_match(&self, filter: &Filter) -> bool {
+        self.terms.iter().filter(|term| !term.is_negated).all(|term| {
+            // The filter knows only whole words, so it cannot be asked about a prefix.
+            let whole_words = if term.is_prefix {
+                term.phrase.trim_end_matches(|c: char| c.is_ascii_alphanumeric())
+            } else {
+                &term.phrase
+            };
+            let key = term.key.as_deref().unwrap_or_default();
+            filter.may_contain(key) && filter.may_contain(whole_words)
         })
     }
-}
-
-/// `15m`, `2h` or `7d`.
-fn ago(word: &str) -> Option<i64> {
-    let units = [("m", 60_000), ("h", 3_600_000), ("d", 86_400_000)];
-    let (count, ms) = units.iter().find_map(|it| Some((word.strip_suffix(it.0)?, it.1)))?;
-    Some(Utc::now().timestamp_millis() - count.parse::<i64>().ok()?.saturating_mul(ms))
 }
 
 impl Term {
-    fn is_in(&self, line: &Line<&str>) -> bool {
-        let find = |text| find(text, &self.word, self.is_open).next();
-        [line.text, line.source].into_iter().any(|text| match &*self.key {
-            "" => find(text).is_some(),
-            key => values(text, key).any(|it| find(it) == Some(0)),
-        })
+    fn parse(token: &str) -> Option<Self> {
+        let negated = token.strip_prefix('-').filter(|rest| !rest.is_empty());
+        let token = negated.unwrap_or(token);
+        let field =
+            token.split_once('=').filter(|(key, value)| !key.is_empty() && !value.is_empty());
+        let value = field.map_or(token, |(_, value)| value);
+        let phrase = value.trim_end_matches('*').to_ascii_lowercase();
+        let term = Self {
+            key: field.map(|(key, _)| key.to_owned()),
+            phrase,
+            is_prefix: value.ends_with('*'),
+            is_negated: negated.is_some(),
+        };
+        if term.phrase.is_empty() {
+            // `user=*` finds the lines that mention the key, and `*` alone finds everything.
+            let phrase = term.key?.to_ascii_lowercase();
+            return Some(Self { key: None, phrase, is_prefix: false, ..term });
+        }
+        Some(term)
+    }
+
+    fn is_in(&self, entry: &Entry) -> bool {
+        self.is_in_text(&entry.text) || self.is_in_text(&entry.source)
+    }
+
+    fn is_in_text(&self, text: &str) -> bool {
+        // This uses SIMD, and rules out most lines far faster than the exact test below.
+        if !text.to_ascii_lowercase().contains(&self.phrase) {
+            return false;
+        }
+        let first_in = |text| words::find(text, &self.phrase, self.is_prefix).next();
+        match &self.key {
+            None => first_in(text).is_some(),
+            Some(key) => words::field_values(text, key).any(|value| first_in(value) == Some(0)),
+        }
     }
 }
 
-/// Where the word stands, in whatever case, but not as part of another.
-fn find<'a>(text: &'a str, word: &'a str, is_open: bool) -> impl Iterator<Item = usize> + use<'a> {
-    let (text, word) = (text.as_bytes(), word.as_bytes());
-    let goes_on = |at: usize| {
-        let signs = text.get(at.wrapping_sub(1)..=at);
-        signs.is_some_and(|it| it.iter().all(u8::is_ascii_alphanumeric))
-    };
-    // The first letter tells most, and sooner.
-    let is_it = |it: &[u8]| it[0] | 32 == word[0] | 32 && it.eq_ignore_ascii_case(word);
-    let found = text.windows(word.len()).enumerate().filter(move |it| is_it(it.1)).map(|it| it.0);
-    found.filter(move |at| !goes_on(*at) && (is_open || !goes_on(at + word.len())))
+/// Splits at whitespace outside quotes.
+fn tokens(text: &str) -> Vec<String> {
+    let mut tokens = vec![String::new()];
+    let mut is_quoted = false;
+    for (position, character) in text.char_indices() {
+        let token = tokens.last_mut().expect("there is always a current token");
+        if character == '"' {
+            is_quoted = !is_quoted;
+        } else if !character.is_whitespace()
+            || is_quoted
+            || continues_time(token, &text[position..])
+        {
+            token.push(character);
+        } else {
+            tokens.push(String::new());
+        }
+    }
+    tokens
 }
 
-/// What stands behind a key, as in `user=7`, `user: "7"` or `{"user":7}`.
-pub(crate) fn values<'a>(text: &'a str, key: &'a str) -> impl Iterator<Item = &'a str> + use<'a> {
-    find(text, key, false).filter_map(move |at| {
-        if text[..at].ends_with(['_', '-']) {
-            return None; // `id` is no `user_id`
-        }
-        let rest = text[at + key.len()..].trim_start_matches(['"', ' ']);
-        let rest = rest.strip_prefix([':', '='])?.trim_start_matches(' ');
-        match rest.strip_prefix('"') {
-            Some(quoted) => quoted.split('"').next(),
-            None => rest.split([' ', ',', ';', '}', ']', '\t', '\n']).next(),
-        }
+/// The page shows `2026-12-21 17:57:46.123`, which should work when pasted without quotes.
+fn continues_time(token: &str, rest: &str) -> bool {
+    let date = token.strip_prefix("since=").or_else(|| token.strip_prefix("until="));
+    let clock = rest.split_whitespace().next().unwrap_or_default();
+    date.is_some_and(|date| date.parse::<NaiveDate>().is_ok()) && clock.parse::<NaiveTime>().is_ok()
+}
+
+fn parse_time(value: &str, now: DateTime<Local>) -> anyhow::Result<i64> {
+    if let Some(millis) = parse_duration(value) {
+        return Ok(now.timestamp_millis().saturating_sub(millis));
+    }
+    if let Ok(time) = DateTime::parse_from_rfc3339(value) {
+        return Ok(time.timestamp_millis());
+    }
+    parse_wall_clock(value, now.date_naive()).and_then(timestamp::local).with_context(|| {
+        format!(
+            "`{value}` is not a time: write 30s, 1h30m, 7d, 17:00, 2026-12-21 or 2026-12-21T17:00"
+        )
     })
 }
 
-/// Three bits for each word, which is what stands between signs and spaces.
-pub(crate) fn bits(text: &str, length: usize) -> impl Iterator<Item = (usize, u8)> {
-    let words = text.as_bytes().split(|it| !it.is_ascii_alphanumeric());
-    words.filter(|it| !it.is_empty()).flat_map(move |word| {
-        let mix =
-            |hash: u64, byte: &u8| (hash ^ u64::from(byte | 32)).wrapping_mul(0x0100_0000_01b3);
-        let hash = word.iter().fold(0xcbf2_9ce4_8422_2325, mix).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        let bit = |it| hash.rotate_left(it) as usize % (8 * length);
-        [0, 21, 42].map(bit).map(|it| (it / 8, 1 << (it % 8)))
-    })
+/// A date means its start, and a clock time means today.
+fn parse_wall_clock(value: &str, today: NaiveDate) -> Option<NaiveDateTime> {
+    if let Some((date, clock)) = value.split_once(['T', ' ']) {
+        return Some(NaiveDateTime::new(date.parse().ok()?, clock.parse().ok()?));
+    }
+    if let Ok(clock) = value.parse() {
+        return Some(today.and_time(clock));
+    }
+    Some(NaiveDateTime::new(value.parse().ok()?, NaiveTime::MIN))
+}
+
+/// Converts `30s` or `1h30m` to milliseconds.
+fn parse_duration(value: &str) -> Option<i64> {
+    const UNITS: [(char, i64); 5] =
+        [('s', 1), ('m', 60), ('h', 3600), ('d', 86_400), ('w', 604_800)];
+    let mut millis = None;
+    for part in value.split_inclusive(char::is_alphabetic) {
+        let (unit, seconds) = UNITS.into_iter().find(|(unit, _)| part.ends_with(*unit))?;
+        let count: u32 = part.strip_suffix(unit)?.parse().ok()?;
+        millis = Some((i64::from(count) * seconds * 1000).saturating_add(millis.unwrap_or(0)));
+    }
+    millis
 }

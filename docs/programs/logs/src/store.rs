@@ -1,275 +1,350 @@
-//! What is kept. New lines go to a write-ahead log, and with them how far their files were read: both or none survive.
+//! The store: a write-ahead log of recent lines, and compressed blocks of older ones.
 //!
-//! Once there are two megabytes of them, they get a file, behind a filter of the words in it. So a search reads few
-//! files, and what is too old or too much goes by deleting one.
+//! A batch of lines and the positions up to which their files were read are one record of the
+//! log, so a crash keeps both or neither. That is why no line is lost or stored twice.
+//!
+//! When enough lines have collected, they are written to blocks, and then a checkpoint record says
+//! so. Blocks without their checkpoint are deleted on recovery, because the log still has the
+//! lines. A source with many lines gets blocks of its own, and a full store evicts from the owner
+//! that takes the most space. A flood therefore pushes out its own lines and not the others'.
 
-use std::collections::{BTreeMap, VecDeque};
-use std::fs::{self, File};
-use std::io::{self, BufRead as _, BufReader, Read as _};
+use std::collections::{BTreeMap, HashMap};
+use std::fs::{self, File, Permissions};
+use std::io;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
-use std::{mem, ops::Range};
+use std::sync::Arc;
+use std::time::Duration;
 
-use anyhow::Context as _;
-use parking_lot::{Mutex, RwLock};
-use serde::{Deserialize, Serialize};
-use wal::{Options, Record, Wal};
+use anyhow::{Context as _, bail, ensure};
+use borsh::{BorshDeserialize, BorshSerialize};
+use parking_lot::{Mutex, RwLock, RwLockReadGuard};
+use wal::{OpenError, Options, Wal};
 
-use crate::entry::{Entry, Line, Place};
-use crate::query::{Query, View, bits};
+use crate::block::Block;
+use crate::entry::{Entry, Line};
+use crate::position::Position;
 
-const FILE: usize = 2 << 20;
-/// A search that takes longer, or finds more, tells how far it came.
-const PATIENCE: Duration = Duration::from_secs(2);
-const LARGEST: usize = 8 << 20;
-const LOG: Options = Options { segment_bytes: 1 << 20, ..Options::new(0x6c6f_6773) };
+/// The contents of the file `format`. It covers the blocks and the records of the log.
+const FORMAT: &str = "logs store, version 2\n";
+const WAL: Options =
+    Options { segment_bytes: 1 << 20, max_record: 64 << 20, ..Options::new(0x6c6f_6773) };
+/// Recent lines are moved to blocks when they reach this size.
+const RECENT_SIZE: usize = 4 << 20;
+/// A source with this much of the recent lines gets its own block.
+const OWN_BLOCK_SIZE: usize = RECENT_SIZE / 16;
 
 #[derive(Debug)]
 pub(crate) struct Store {
     folder: PathBuf,
-    most: usize,
-    oldest: Duration,
-    /// None after an error: nobody knows what of the last batch is on the disk.
-    log: Mutex<Option<Wal>>,
-    state: RwLock<State>,
+    max_size: u64,
+    /// Held for every change, including its disk writes. Searches never take it.
+    writer: Mutex<Writer>,
+    contents: RwLock<Contents>,
 }
 
 #[derive(Debug, Default)]
-struct State {
-    files: VecDeque<Block>,
-    /// What has no file yet.
-    new: Block,
-    lines: String,
+struct Writer {
+    /// `None` after an error, when only recovery can tell what reached the disk.
+    wal: Option<Wal>,
+    /// The first line number of a batch whose write failed, and may have succeeded nevertheless.
+    in_doubt: Option<u64>,
 }
 
-/// What is known of some lines without reading them. It stands before them, as a line of JSON.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-struct Block {
-    first: u64,
-    count: u64,
-    /// The times of its lines.
-    from: i64,
-    until: i64,
-    filter: usize,
-    lines: usize,
-    /// How far the sources were read by then.
-    places: BTreeMap<u64, Place>,
-}
-
-/// In the order in which they came.
 #[derive(Debug, Default)]
-pub(crate) struct Found {
-    pub(crate) lines: Vec<Line<String>>,
-    bytes: usize,
-    /// There may be more before this one.
-    pub(crate) before: Option<u64>,
+pub(crate) struct Contents {
+    /// The oldest first.
+    pub(crate) blocks: Vec<Arc<Block>>,
+    /// The lines that are not in a block yet, ordered by number.
+    pub(crate) recent: Vec<Line>,
+    recent_size: usize,
+    pub(crate) last_number: u64,
+    progress: Progress,
+    is_recovered: bool,
+}
+
+/// How far the sources have been read.
+#[derive(Clone, Debug, Default, BorshSerialize, BorshDeserialize)]
+pub(crate) struct Progress {
+    pub(crate) files: BTreeMap<u64, Position>,
+    /// The timestamp of the last message from systemd's journal, in microseconds.
+    pub(crate) journal: Option<u64>,
+}
+
+/// Entries from one source, stored atomically with the progress that they represent.
+#[derive(Clone, Debug, Default, BorshSerialize, BorshDeserialize)]
+pub(crate) struct Chunk {
+    pub(crate) entries: Vec<Entry>,
+    pub(crate) update: Option<Update>,
+}
+
+#[derive(Clone, Debug, BorshSerialize, BorshDeserialize)]
+pub(crate) enum Update {
+    File(Position),
+    ForgetFile(u64),
+    Journal(u64),
+}
+
+#[derive(BorshSerialize, BorshDeserialize)]
+enum Record {
+    Batch {
+        first_number: u64,
+        chunks: Vec<Chunk>,
+    },
+    /// All lines up to this number are in blocks.
+    Checkpoint {
+        last_number: u64,
+        progress: Progress,
+    },
 }
 
 impl Store {
-    pub(crate) fn open(folder: &Path, most: usize, oldest: Duration) -> anyhow::Result<Self> {
-        let (log, state) = Default::default();
-        let store = Self { folder: folder.to_owned(), most, oldest, log, state };
-        *store.log.lock() = Some(store.load().with_context(|| folder.display().to_string())?);
+    /// Opens or creates a store.
+    ///
+    /// If the disk is full, the store opens for searching only, and [`Store::append`] finishes the
+    /// recovery once there is space.
+    pub(crate) fn open(folder: &Path, max_size: u64) -> anyhow::Result<Self> {
+        prepare_folder(folder)?;
+        let writer = Mutex::default();
+        let store =
+            Self { folder: folder.to_owned(), max_size, writer, contents: RwLock::default() };
+        match store.recover() {
+            Ok(wal) => store.writer.lock().wal = Some(wal),
+            Err(error) if matches!(error.downcast_ref(), Some(OpenError::Failed(_))) => {}
+            Err(error) => return Err(error),
+        }
         Ok(store)
     }
 
-    /// Reads what is there.
-    fn load(&self) -> anyhow::Result<Wal> {
-        fs::create_dir_all(&self.folder)?;
+    /// Stores a batch, and returns once it is durable.
+    ///
+    /// After an error, call this again with the same batch. It is stored only once.
+    pub(crate) fn append(&self, chunks: &[Chunk]) -> anyhow::Result<()> {
+        let mut writer = self.writer.lock();
+        let wal = match writer.wal.take() {
+            Some(wal) => wal,
+            None => self.recover()?,
+        };
+        let first_number = self.contents().last_number + 1;
+        let in_doubt = writer.in_doubt.take();
+        let is_stored = in_doubt.is_some_and(|number| number < first_number);
+        if !is_stored {
+            if self.contents().recent_size >= RECENT_SIZE {
+                self.move_recent_to_blocks(&wal)?;
+                self.evict()?;
+            }
+            let record = Record::Batch { first_number, chunks: chunks.to_vec() };
+            writer.in_doubt = Some(first_number);
+            force(&wal, &record)?;
+            writer.in_doubt = None;
+            self.contents.write().apply(record);
+        }
+        writer.wal = Some(wal);
+        Ok(())
+    }
+
+    /// Deletes the oldest block if it is older than `max_age`.
+    ///
+    /// Deleting only one per call limits the damage if the clock jumps ahead for a while.
+    pub(crate) fn expire_one(&self, max_age: Duration) -> io::Result<()> {
+        let _writer = self.writer.lock();
+        let age = self.contents().blocks.first().and_then(|block| block.written.elapsed().ok());
+        if age.is_some_and(|age| age > max_age) { self.delete_block(0) } else { Ok(()) }
+    }
+
+    pub(crate) fn contents(&self) -> RwLockReadGuard<'_, Contents> {
+        self.contents.read()
+    }
+
+    /// Where the sources resume, or `None` while recovery is waiting for disk space.
+    pub(crate) fn progress(&self) -> Option<Progress> {
+        let contents = self.contents();
+        contents.is_recovered.then(|| contents.progress.clone())
+    }
+
+    /// Whether nothing has ever been stored.
+    pub(crate) fn is_new(&self) -> bool {
+        let contents = self.contents();
+        contents.last_number == 0 && contents.progress.files.is_empty()
+    }
+
+    pub(crate) fn folder(&self) -> &Path {
+        &self.folder
+    }
+
+    /// Replaces the contents with what is on the disk.
+    fn recover(&self) -> anyhow::Result<Wal> {
         let mut records = Vec::new();
-        // It has one owner, and so have the files beside it.
-        let new = self.folder.join("new");
-        let (log, _) = Wal::open(new, &LOG, |it| records.push(it.body.to_vec()))?;
-        let paths = fs::read_dir(&self.folder)?.map(|it| Ok(it?.path()));
-        let paths = paths.collect::<io::Result<Vec<_>>>()?;
-        let files = paths.iter().filter(|it| it.extension().is_some_and(|it| it == "lines"));
-        let mut files = files.map(|it| Ok(open(it)?.0)).collect::<io::Result<Vec<_>>>()?;
-        files.sort_by_key(|it| it.first);
-        let new = files.last_mut().map_or(Block { first: 1, ..Block::default() }, Block::next);
-        let mut state = State { files: files.into(), new, lines: String::new() };
-        for record in records {
-            let (head, lines) = str::from_utf8(&record)?.split_once('\n').context("no head")?;
-            let block: Block = serde_json::from_str(head)?;
-            // Others have a file.
-            if block.first == state.new.end() {
-                state.add(block.places, lines);
-            }
-        }
-        *self.state.write() = state;
-        Ok(log)
-    }
-
-    /// Returns when they survive a crash. After an error, call it again with the same ones: each is stored once.
-    pub(crate) fn append(&self, batch: &[Entry]) -> anyhow::Result<()> {
-        let (mut log, first) = (self.log.lock(), self.next());
-        let wal = log.take().map_or_else(|| self.load(), Ok)?;
-        if self.next() > first {
-            *log = Some(wal);
-            return Ok(()); // they are there
-        }
-        if self.state.read().lines.len() >= FILE {
-            self.pack()?;
-            wal.release(wal.counts().durable + 1)?;
-        }
-        let places = batch.iter().filter_map(|it| it.place).map(|it| (it.file, it)).collect();
-        let block = Block { first, places, ..Block::default() };
-        let lines: String = batch.iter().filter(|it| !it.text.is_empty()).map(encode).collect();
-        let record = [&*serde_json::to_vec(&block)?, b"\n", lines.as_bytes()].concat();
-        wal.force(&[Record::new(1, &record)])?;
-        self.state.write().add(block.places, &lines);
-        *log = Some(wal);
-        Ok(())
-    }
-
-    /// Makes a file of what is new. If this fails, nothing has changed.
-    fn pack(&self) -> anyhow::Result<()> {
-        let state = self.state.read();
-        // Three bytes for a hundred: then hardly one of a hundred words seems to be there that is not.
-        let (lines, mut filter) = (state.lines.len(), vec![0; state.lines.len() / 32]);
-        for text in decode(u64::MAX, &state.lines).flat_map(|it| [it.source, it.text]) {
-            bits(text, lines / 32).for_each(|(at, bit)| filter[at] |= bit);
-        }
-        let mut block = Block { filter: filter.len(), lines, ..state.new.clone() };
-        let all = [&*serde_json::to_vec(&block)?, b"\n", &filter, state.lines.as_bytes()].concat();
-        drop(state); // the disk may be slow, and nobody else writes
-        let path = self.folder.join("unfinished");
-        fs::write(&path, all)?;
-        File::open(&path)?.sync_all()?;
-        fs::rename(path, block.path(&self.folder))?;
-        File::open(&self.folder)?.sync_all()?;
-
-        let state = &mut *self.state.write();
-        state.lines.clear();
-        state.new = block.next();
-        state.files.push_back(block);
-        let since =
-            |it: &Block| fs::metadata(it.path(&self.folder)).ok()?.modified().ok()?.elapsed().ok();
-        // One at a time, as the clock may have jumped.
-        let mut is_old = state.files.front().and_then(since).is_some_and(|it| it > self.oldest);
-        while mem::take(&mut is_old) || state.bytes() > self.most {
-            let gone = state.files.pop_front().context("nothing may be kept")?;
-            fs::remove_file(gone.path(&self.folder))?;
-        }
-        Ok(())
-    }
-
-    /// The last of those that somebody wants to see. None only if there are none, however long that takes.
-    pub(crate) fn search(&self, view: &View, most: usize) -> io::Result<Found> {
-        let query = Query::parse(&view.words);
-        let of = view.after.saturating_add(1)..view.before.unwrap_or(u64::MAX);
-        let (start, mut found, state) = (Instant::now(), Found::default(), self.state.read());
-        found.take(&query, &of, most, state.new.end(), &state.lines);
-        let files = state.files.iter().rev().filter(|it| {
-            let is_asked = it.first < of.end && it.end() > of.start;
-            is_asked && query.is_in_time(it.from, it.until)
+        // Opening the log also locks it, which keeps a second process out of the folder.
+        let opened = Wal::open(self.folder.join("wal"), &WAL, |entry| {
+            records.push(borsh::from_slice::<Record>(entry.body));
         });
-        let files: Vec<_> = files.map(|it| Block { places: BTreeMap::new(), ..*it }).collect();
-        drop(state);
-        for block in files {
-            let is_late = start.elapsed() > PATIENCE && !found.lines.is_empty();
-            if is_late || found.before.is_some() || found.lines.len() >= most {
-                found.before.get_or_insert(block.end());
-                break;
-            }
-            let (_, mut reader) = match open(&block.path(&self.folder)) {
-                Err(error) if error.kind() == io::ErrorKind::NotFound => break, // it was too old
-                file => file?,
-            };
-            let (mut filter, mut lines) = (vec![0; block.filter], String::new());
-            reader.read_exact(&mut filter)?;
-            if query.may_be_in(&filter) {
-                reader.read_to_string(&mut lines)?;
-                found.take(&query, &of, most, block.end(), &lines);
+        let mut contents = Contents { is_recovered: opened.is_ok(), ..Contents::default() };
+        for record in records {
+            contents.apply(record?);
+        }
+        let first_recent = contents.recent.first().map_or(u64::MAX, |line| line.number);
+        for block in Block::list(&self.folder)? {
+            if block.header.first_number < first_recent {
+                contents.last_number = contents.last_number.max(block.header.last_number);
+                contents.blocks.push(Arc::new(block));
+            } else if opened.is_ok() {
+                fs::remove_file(&block.path)?;
             }
         }
-        found.lines.reverse();
-        Ok(found)
+        // What a failed recovery has read is good enough for searching, if there is nothing else.
+        if opened.is_ok() || !self.contents().is_recovered {
+            *self.contents.write() = contents;
+        }
+        Ok(opened?.0)
     }
 
-    pub(crate) fn next(&self) -> u64 {
-        self.state.read().new.end()
+    fn move_recent_to_blocks(&self, wal: &Wal) -> anyhow::Result<()> {
+        // This read lock delays no search: a writer would first need the lock that we hold.
+        let contents = self.contents();
+        let mut blocks = Vec::new();
+        for (owner, lines) in by_owner(&contents.recent) {
+            blocks.push(Arc::new(Block::write(&self.folder, owner, &lines)?));
+        }
+        blocks.sort_by_key(|block| block.header.first_number);
+        File::open(&self.folder)?.sync_all()?;
+        let progress = contents.progress.clone();
+        let checkpoint = Record::Checkpoint { last_number: contents.last_number, progress };
+        drop(contents);
+        let sequence = force(wal, &checkpoint)?;
+
+        let mut contents = self.contents.write();
+        contents.apply(checkpoint);
+        contents.blocks.extend(blocks);
+        drop(contents);
+        Ok(wal.release(sequence)?)
     }
 
-    /// So many lines are kept, and so many bytes.
-    pub(crate) fn size(&self) -> (u64, usize) {
-        let state = self.state.read();
-        let first = state.files.front().unwrap_or(&state.new).first;
-        (state.new.end() - first, state.bytes() + state.lines.len())
+    fn evict(&self) -> io::Result<()> {
+        loop {
+            let victim = self.contents().next_to_evict(self.max_size);
+            let Some(index) = victim else { return Ok(()) };
+            self.delete_block(index)?;
+        }
     }
 
-    /// How far files were read. Of those that are gone, nothing has to be known.
-    pub(crate) fn places(&self, mut is_there: impl FnMut(u64) -> bool) -> BTreeMap<u64, Place> {
-        let places = &mut self.state.write().new.places;
-        places.retain(|file, _| is_there(*file));
-        places.clone()
-    }
-}
-
-fn open(path: &Path) -> io::Result<(Block, BufReader<File>)> {
-    let (mut reader, mut head) = (BufReader::new(File::open(path)?), String::new());
-    reader.read_line(&mut head)?;
-    Ok((serde_json::from_str(&head)?, reader))
-}
-
-impl State {
-    fn bytes(&self) -> usize {
-        self.files.iter().map(|it| it.filter + it.lines).sum()
-    }
-
-    fn add(&mut self, places: BTreeMap<u64, Place>, lines: &str) {
-        self.lines += lines;
-        self.new.places.extend(places);
-        for line in decode(u64::MAX, lines) {
-            let Block { count, from, until, .. } = &mut self.new;
-            *from = if *count == 0 { line.time } else { line.time.min(*from) };
-            *until = line.time.max(*until);
-            *count += 1;
+    fn delete_block(&self, index: usize) -> io::Result<()> {
+        let block = self.contents.write().blocks.remove(index);
+        match fs::remove_file(&block.path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            result => result,
         }
     }
 }
 
-impl Block {
-    fn path(&self, folder: &Path) -> PathBuf {
-        folder.join(format!("{}.lines", self.first))
+impl Contents {
+    pub(crate) fn line_count(&self) -> u64 {
+        self.blocks.iter().map(|block| block.header.count).sum::<u64>() + self.recent.len() as u64
     }
 
-    fn end(&self) -> u64 {
-        self.first + self.count
+    pub(crate) fn size(&self) -> u64 {
+        self.blocks.iter().map(|block| block.size).sum::<u64>() + self.recent_size as u64
     }
 
-    /// What comes after it, and keeps the places.
-    fn next(&mut self) -> Self {
-        Self { first: self.end(), places: mem::take(&mut self.places), ..Self::default() }
-    }
-}
-
-impl Found {
-    fn take(&mut self, query: &Query, numbers: &Range<u64>, most: usize, end: u64, lines: &str) {
-        let lines = decode(end, lines).skip_while(|it| it.number >= numbers.end);
-        for line in lines.take_while(|it| it.number >= numbers.start).filter(|it| query.finds(it)) {
-            if self.lines.len() == most || self.bytes > LARGEST {
-                self.before = self.lines.last().map(|it| it.number);
-                return;
+    fn apply(&mut self, record: Record) {
+        match record {
+            Record::Batch { first_number, chunks } => {
+                self.last_number = first_number - 1;
+                for chunk in chunks {
+                    self.add(chunk);
+                }
             }
-            let Line { number, time, level, source, text } = line;
-            self.bytes += text.len();
-            self.lines.push(Line { number, time, level, source: source.into(), text: text.into() });
+            Record::Checkpoint { last_number, progress } => {
+                self.recent.clear();
+                self.recent_size = 0;
+                self.last_number = last_number;
+                self.progress = progress;
+            }
         }
     }
+
+    fn add(&mut self, chunk: Chunk) {
+        self.recent_size += chunk.size();
+        for entry in chunk.entries {
+            self.last_number += 1;
+            self.recent.push(Line { number: self.last_number, entry });
+        }
+        match chunk.update {
+            Some(Update::File(position)) => drop(self.progress.files.insert(position.id, position)),
+            Some(Update::ForgetFile(id)) => drop(self.progress.files.remove(&id)),
+            Some(Update::Journal(time)) => self.progress.journal = Some(time),
+            None => {}
+        }
+    }
+
+    /// If the blocks are too large, the index of the oldest block of the largest owner.
+    fn next_to_evict(&self, max_size: u64) -> Option<usize> {
+        let mut sizes: HashMap<_, u64> = HashMap::new();
+        for block in &self.blocks {
+            *sizes.entry(&block.header.owner).or_default() += block.size;
+        }
+        if sizes.values().sum::<u64>() <= max_size {
+            return None;
+        }
+        let (largest, _) = sizes.into_iter().max_by_key(|(_, size)| *size)?;
+        self.blocks.iter().position(|block| block.header.owner == *largest)
+    }
 }
 
-/// `1766339866123 3 file=app.log`, and then the text, between signs that ASCII has for that.
-fn encode(it: &Entry) -> String {
-    let line = format!("{} {} {}\x1f{}", it.time, it.level, it.source, it.text);
-    line.replace('\x1e', " ") + "\x1e"
+impl Chunk {
+    /// Roughly how many bytes the chunk takes in the log.
+    pub(crate) fn size(&self) -> usize {
+        let update = match &self.update {
+            Some(Update::File(position)) => position.head.len(),
+            _ => 0,
+        };
+        self.entries.iter().map(Entry::size).sum::<usize>() + update + 32
+    }
 }
 
-/// The newest first. `end` is the number after it.
-fn decode(end: u64, lines: &str) -> impl Iterator<Item = Line<&str>> {
-    lines.rsplit_terminator('\x1e').zip((0..end).rev()).filter_map(|(line, number)| {
-        let (head, text) = line.split_once('\x1f')?;
-        let mut words = head.splitn(3, ' ');
-        let (time, level) = (words.next()?.parse().ok()?, words.next()?.parse().ok()?);
-        Some(Line { number, time, level, source: words.next()?, text }).filter(|it| it.level < 4)
-    })
+fn force(wal: &Wal, record: &Record) -> anyhow::Result<u64> {
+    Ok(wal.force(&[wal::Record::new(1, &borsh::to_vec(record)?)])?)
+}
+
+/// Groups lines into the blocks that they go to.
+fn by_owner(lines: &[Line]) -> HashMap<Option<Arc<str>>, Vec<&Line>> {
+    let runs = || lines.chunk_by(|a, b| a.entry.source == b.entry.source);
+    let mut sizes: HashMap<&str, usize> = HashMap::new();
+    for run in runs() {
+        let size: usize = run.iter().map(|line| line.entry.size()).sum();
+        *sizes.entry(&run[0].entry.source).or_default() += size;
+    }
+    let mut groups: HashMap<_, Vec<_>> = HashMap::new();
+    for run in runs() {
+        let source = &run[0].entry.source;
+        let owner = (sizes[&**source] >= OWN_BLOCK_SIZE).then(|| Arc::clone(source));
+        groups.entry(owner).or_default().extend(run);
+    }
+    groups
+}
+
+/// Checks the format of an existing store, or turns an empty folder into a new one.
+fn prepare_folder(folder: &Path) -> anyhow::Result<()> {
+    fs::create_dir_all(folder)?;
+    let marker = folder.join("format");
+    match fs::read_to_string(&marker) {
+        Ok(format) if format == FORMAT => {}
+        Ok(format) if !format.is_empty() => {
+            bail!("it is a \"{}\", but this program needs a \"{}\"", format.trim(), FORMAT.trim());
+        }
+        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error.into()),
+        _ => {
+            for item in fs::read_dir(folder)? {
+                let name = item?.file_name();
+                ensure!(
+                    name == "format" || name == "lost+found",
+                    "it holds other files or an older store; set `store` to an empty folder"
+                );
+            }
+            fs::write(&marker, FORMAT)?;
+            File::open(&marker)?.sync_all()?;
+        }
+    }
+    // The lines may come from files that only root can read.
+    fs::set_permissions(folder, Permissions::from_mode(0o700)).context("cannot make it private")
 }

@@ -1,139 +1,248 @@
-//! The live page. Those who look for the same share one search, however many they are.
+//! The HTTP server. Viewers with the same query share one live search, however many they are.
 
+use std::collections::HashMap;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
-use std::{collections::HashMap, sync::Arc};
 
-use axum::extract::{Extension, Query, State};
+use axum::Router;
+use axum::body::Bytes;
+use axum::extract::{self, Extension, State};
 use axum::http::StatusCode;
+use axum::middleware::from_fn_with_state;
 use axum::response::{IntoResponse, Response};
-use axum::{Router, body::Bytes, middleware::from_fn_with_state, routing::get};
+use axum::routing::get;
 use broadcast_hub::Hub;
 use chrono::DateTime;
-use live_page::{Follows, Server, event, files, fresh, guard, numbers};
+use live_page::{Follows, Server};
 use parking_lot::Mutex;
 use semaphore::Semaphore;
-use tokio::{net::TcpListener, task::block_in_place, time::timeout};
+use serde::Deserialize;
+use tokio::net::TcpListener;
+use tokio::sync::oneshot;
+use tokio::task::{block_in_place, spawn_blocking};
+use tokio::time::timeout;
 
-use crate::entry::{LEVELS, Line};
-use crate::page::{self, MOST};
-use crate::{intake::Logs, query::View, store::Found};
+use crate::entry::Line;
+use crate::intake::Logs;
+use crate::page;
+use crate::query::Query;
+use crate::search::{Found, Search, Window};
 
-const PAINT: Duration = Duration::from_millis(200);
-
-type Answer<T = Response> = Result<T, (StatusCode, String)>;
+const PAGE_LINES: usize = 100;
+const TEXT_LINES: usize = 10_000;
+const CONCURRENT_SEARCHES: usize = 4;
+const UPDATE_INTERVAL: Duration = Duration::from_millis(200);
 
 #[derive(Clone)]
 pub(crate) struct App {
     logs: Arc<Logs>,
     server: Server,
     searches: Semaphore,
-    feeds: Arc<Mutex<HashMap<View, Arc<Feed>>>>,
+    /// By query.
+    feeds: Arc<Mutex<HashMap<String, Arc<Feed>>>>,
 }
 
-/// What those see who look for the same.
+/// The updates for everyone who is watching one query.
 struct Feed {
-    /// After the last line that all have, and what was said of all.
-    next: Mutex<(View, String)>,
-    changes: Hub<Bytes>,
+    query: String,
+    sent: Mutex<Sent>,
+    updates: Hub<Bytes>,
+}
+
+struct Sent {
+    last_number: u64,
+    status: String,
+}
+
+/// The parameters in a URL.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Parameters {
+    q: String,
+    /// A cursor: show the lines before it.
+    before: Option<String>,
+    /// A cursor: show the lines on both sides of it.
+    around: Option<String>,
+    /// A line number: show only what arrived after it.
+    after: u64,
+}
+
+impl Parameters {
+    fn search(&self, limit: usize) -> anyhow::Result<Search> {
+        let window = match self.before.as_ref().or(self.around.as_ref()) {
+            Some(cursor) => Window::Before(cursor.parse()?),
+            None => Window::Newest,
+        };
+        Ok(Search { query: Query::parse(&self.q)?, window, after_number: self.after, limit })
+    }
 }
 
 impl App {
     pub(crate) fn new(logs: &Arc<Logs>) -> Self {
-        let (server, searches) = (Server::new(&logs.shutdown), Semaphore::new(4));
-        Self { logs: Arc::clone(logs), server, searches, feeds: Arc::default() }
+        Self {
+            logs: Arc::clone(logs),
+            server: Server::new(&logs.shutdown),
+            searches: Semaphore::new(CONCURRENT_SEARCHES),
+            feeds: Arc::default(),
+        }
     }
 
     pub(crate) async fn serve(self, listener: TcpListener, token: String) {
         let server = self.server.clone();
-        let site = Router::new()
+        let assets =
+            live_page::files(include_str!("../page/style.css"), include_str!("../page/page.js"));
+        let router = Router::new()
             .route("/", get(page))
             .route("/text", get(text))
             .route("/events", get(events))
             .route("/metrics", get(metrics))
-            .layer(from_fn_with_state(Some(token.into()), guard))
-            .merge(files(include_str!("../page/style.css"), include_str!("../page/page.js")))
+            .layer(from_fn_with_state(Some(token.into()), live_page::guard))
+            .merge(assets)
             .route("/health", get(health))
             .with_state(self);
-        server.serve(listener, site).await;
+        server.serve(listener, router).await;
     }
 
-    async fn search(&self, view: &View, most: usize) -> Answer<Found> {
-        let _place = self.searches.acquire().await;
-        let found = block_in_place(|| self.logs.store.search(view, most));
-        found.map_err(|it| (StatusCode::SERVICE_UNAVAILABLE, format!("{it}\n")))
-    }
-
-    /// What came since. The view goes on behind it.
-    fn rows(&self, view: &mut View) -> String {
-        let last = self.logs.store.next() - 1;
-        // If it cannot be read, it is looked for again.
-        let Ok(found) = self.logs.store.search(view, MOST) else { return String::new() };
-        view.after = found.lines.last().map_or(last, |it| last.max(it.number));
-        view.rows(&found)
-    }
-
-    /// Shows what is new to all who look. True if more came than fits.
-    fn paint(&self, feed: &Feed) -> bool {
-        let ((next, said), status) = (&mut *feed.next.lock(), page::status(&self.logs));
-        let rows = self.rows(next);
-        if status != *said || !rows.is_empty() {
-            feed.changes.publish(event(&format!("{status}{rows}")));
-            *said = status;
+    /// Sends new lines to all viewers, using at most a tenth of a core.
+    pub(crate) async fn update_feeds(self) {
+        while !self.logs.shutdown.is_stopping() {
+            let start = Instant::now();
+            self.feeds.lock().retain(|_, feed| Arc::strong_count(feed) > 1);
+            let feeds: Vec<Arc<Feed>> = self.feeds.lock().values().cloned().collect();
+            let mut interval = UPDATE_INTERVAL;
+            for feed in feeds {
+                let is_flooded = block_in_place(|| self.update(&feed));
+                if is_flooded {
+                    interval = 5 * UPDATE_INTERVAL; // nobody could read it any faster
+                }
+            }
+            let pause = interval.max(9 * start.elapsed());
+            let _ = timeout(pause, self.logs.shutdown.stopped()).await;
         }
-        rows.starts_with("<a")
+    }
+
+    /// Returns whether more lines arrived than one update holds.
+    fn update(&self, feed: &Feed) -> bool {
+        let mut sent = feed.sent.lock();
+        let found = self.arrived_after(&feed.query, sent.last_number);
+        let status = page::status(&self.logs, found.last_number);
+        if status != sent.status || !found.lines.is_empty() {
+            feed.updates
+                .publish(live_page::event(&(status.clone() + &page::results(&feed.query, &found))));
+        }
+        *sent = Sent { last_number: found.last_number, status };
+        found.has_more
+    }
+
+    /// The query is parsed each time, because `since=15m` moves.
+    fn arrived_after(&self, query: &str, after_number: u64) -> Found {
+        let Ok(query) = Query::parse(query) else { return Found::default() };
+        let search = Search { query, window: Window::Newest, after_number, limit: PAGE_LINES };
+        search.run(&self.logs.store, || false)
+    }
+
+    /// Runs a search on a blocking thread.
+    ///
+    /// A thread cannot be cancelled. But if the client disconnects, this future is dropped, and
+    /// the thread sees the channel close. It holds the permit until it has really stopped.
+    async fn search(&self, search: Search) -> Found {
+        let permit = self.searches.acquire().await;
+        let logs = Arc::clone(&self.logs);
+        let (sender, receiver) = oneshot::channel();
+        spawn_blocking(move || {
+            let found = search.run(&logs.store, || sender.is_closed());
+            let _ = sender.send(found);
+            drop(permit);
+        });
+        receiver.await.expect("the search panicked")
     }
 }
 
-async fn page(State(app): State<App>, Query(view): Query<View>) -> Answer {
-    let found = app.search(&view, MOST).await?;
-    Ok(fresh(page::whole(&view, &page::status(&app.logs), &view.rows(&found))))
-}
-
-/// For `curl`: number, time, level, source and text.
-async fn text(State(app): State<App>, Query(view): Query<View>) -> Answer {
-    let line = |Line { number, time, level, source, text }: &Line<String>| {
-        let time = DateTime::from_timestamp_millis(*time).unwrap_or_default();
-        format!("{number} {} {} {source} {text}\n", time.format("%FT%T%.3fZ"), LEVELS[*level])
+async fn page(
+    State(app): State<App>,
+    extract::Query(parameters): extract::Query<Parameters>,
+) -> Response {
+    let is_around = parameters.around.is_some();
+    let search = match parameters.search(if is_around { PAGE_LINES / 2 } else { PAGE_LINES }) {
+        Ok(search) => search,
+        Err(error) => {
+            let status = page::status(&app.logs, 0);
+            let html = page::whole(&parameters.q, &status, &page::error(&error), false);
+            return (StatusCode::BAD_REQUEST, live_page::fresh(html)).into_response();
+        }
     };
-    let found = app.search(&view, 10_000).await?;
-    Ok(found.lines.iter().map(line).collect::<String>().into_response())
+    let later = match search.window {
+        Window::Before(cursor) if is_around => {
+            Some(Search { window: Window::From(cursor), query: search.query.clone(), ..search })
+        }
+        _ => None,
+    };
+    let is_live = matches!(search.window, Window::Newest);
+    let mut found = app.search(search).await;
+    if let Some(later) = later {
+        let later = app.search(later).await;
+        found.lines.extend(later.lines);
+        found.warnings.extend(later.warnings);
+    }
+    let status = page::status(&app.logs, found.last_number);
+    let results = page::results(&parameters.q, &found);
+    live_page::fresh(page::whole(&parameters.q, &status, &results, is_live))
 }
 
-/// All after the last line that somebody has seen, and then what comes.
+/// The lines for `curl`. If they are not all that match, lines that start with `#` say so.
+async fn text(
+    State(app): State<App>,
+    extract::Query(parameters): extract::Query<Parameters>,
+) -> Response {
+    let found = match parameters.search(TEXT_LINES) {
+        Ok(search) => app.search(search).await,
+        Err(error) => return (StatusCode::BAD_REQUEST, format!("{error}\n")).into_response(),
+    };
+    let mut body = String::new();
+    for Line { number, entry } in found.lines.values() {
+        let time = DateTime::from_timestamp_millis(entry.time).unwrap_or_default();
+        let time = time.format("%FT%T%.3fZ");
+        body +=
+            &format!("{number} {time} {} {} {}\n", entry.level.name(), entry.source, entry.text);
+    }
+    for warning in &found.warnings {
+        body += &format!("# {warning}\n");
+    }
+    if let Some(cursor) = found.older() {
+        body += &format!("# Older lines match too. To get them, add &before={cursor}\n");
+    }
+    let is_complete = found.warnings.is_empty() && !found.has_more;
+    ([("logs-complete", is_complete.to_string())], body).into_response()
+}
+
+/// Server-sent events: what arrived after the viewer's last line, and then each update.
 async fn events(
     State(app): State<App>,
     Extension(follows): Extension<Follows>,
-    Query(view): Query<View>,
+    extract::Query(parameters): extract::Query<Parameters>,
 ) -> Response {
-    let same = |after| View { after, ..view.clone() };
-    let next = Mutex::new((same(app.logs.store.next() - 1), String::new()));
-    let new = Arc::new(Feed { next, changes: Hub::new(30) });
-    let feed = Arc::clone(app.feeds.lock().entry(same(0)).or_insert(new));
-    let own = app.clone();
-    app.server.follow(follows, move || {
-        let changes = feed.changes.subscribe(); // and what came before that is in the store
-        let rows = block_in_place(|| own.rows(&mut view.clone()));
-        (event(&(page::status(&own.logs) + &rows)), changes)
+    let Parameters { q: query, after, .. } = parameters;
+    if let Err(error) = Query::parse(&query) {
+        return (StatusCode::BAD_REQUEST, format!("{error}\n")).into_response();
+    }
+    let sent = Sent { last_number: app.logs.store.contents().last_number, status: String::new() };
+    let new = Feed { query: query.clone(), sent: Mutex::new(sent), updates: Hub::new(30) };
+    let feed = Arc::clone(app.feeds.lock().entry(query).or_insert(Arc::new(new)));
+    let server = app.server.clone();
+    server.follow(follows, move || {
+        // Subscribing before searching may deliver a line twice, but cannot miss one.
+        let updates = feed.updates.subscribe();
+        let found = block_in_place(|| app.arrived_after(&feed.query, after));
+        let status = page::status(&app.logs, found.last_number);
+        (live_page::event(&(status + &page::results(&feed.query, &found))), updates)
     })
 }
 
 async fn metrics(State(app): State<App>) -> Response {
-    numbers(app.logs.metrics.text())
+    live_page::numbers(app.logs.metrics.text())
 }
 
 async fn health(State(app): State<App>) -> Response {
-    let problem = app.logs.problem.lock();
-    live_page::health(problem.as_ref().map(|_| "nothing can be stored"))
-}
-
-/// So often the page changes, unless that takes longer than a tenth of the time, or nobody could read it.
-pub(crate) async fn paint(app: App) {
-    while !app.logs.shutdown.is_stopping() {
-        let start = Instant::now();
-        app.feeds.lock().retain(|_, it| Arc::strong_count(it) > 1);
-        let feeds: Vec<_> = app.feeds.lock().values().cloned().collect();
-        let floods = block_in_place(|| feeds.iter().filter(|it| app.paint(it)).count());
-        let pause = if floods > 0 { 5 * PAINT } else { PAINT };
-        let _ = timeout(pause.max(9 * start.elapsed()), app.logs.shutdown.stopped()).await;
-    }
+    let has_problem = app.logs.problem.lock().is_some();
+    live_page::health(has_problem.then_some("nothing can be stored"))
 }

@@ -1,4 +1,4 @@
-//! Looks at the page in Chromium, while lines come, more than anybody can read, and the program is away for a moment.
+//! Uses the page in Chromium, during a flood of lines and a restart of the program.
 
 use std::cell::RefCell;
 use std::fs::{self, File};
@@ -9,7 +9,7 @@ use std::process::Command;
 use fantoccini::Client;
 use fantoccini::Locator::XPath;
 use live_page::browser::{Guard, finds, look, start};
-use serde_json::json;
+use serde_json::{Value, json};
 
 const TOKEN: &str = "hunter2hunter2hunter2";
 
@@ -21,69 +21,89 @@ fn program(folder: &Path, port: &str) -> (Guard, String) {
 }
 
 /// Waits until the last line on the page is this one.
-async fn ends(client: &Client, words: &str) {
+async fn ends_with(client: &Client, words: &str) {
     finds(client, XPath(&format!("//details[last()]//span[starts-with(., '{words}')]"))).await;
 }
 
+async fn run(client: &Client, script: &str) -> Value {
+    client.execute(script, vec![]).await.unwrap()
+}
+
+/// Loads older lines back to `first`, and checks that the page has every line since, in order.
+async fn assert_complete_from(client: &Client, first: &str) {
+    let clicker = "window.clicker = setInterval(() => document.querySelector('.gap')?.click(), 50)";
+    run(client, clicker).await;
+    finds(client, XPath(&format!("//details[contains(., '{first}')]"))).await;
+    let holes = "clearInterval(window.clicker);
+        const numbers = [...document.querySelectorAll('details')].map((row) => Number(row.id.slice(1)));
+        return numbers.filter((number, index) => index > 0 && number !== numbers[index - 1] + 1)";
+    assert_eq!(run(client, holes).await, json!([]));
+}
+
+fn orders(count: usize, round: u32) -> String {
+    let order = |number| json!({ "level": "warn", "msg": format!("order {number} {round}") });
+    (0..count).map(|number| order(number).to_string() + "\n").collect()
+}
+
 #[tokio::test]
-async fn nothing_is_missed_and_nothing_moves_under_the_readers_eyes() {
+async fn the_live_page_misses_nothing_and_stands_still_while_it_is_read() {
     let folder = tempfile::tempdir().unwrap();
     fs::create_dir(folder.path().join("in")).unwrap();
     let log = File::create(folder.path().join("in/shop.log")).unwrap();
-    let write = |lines: String| (&log).write_all(lines.as_bytes()).unwrap();
-    let orders = |count: usize, width: u32| {
-        let line =
-            |it| format!("{{\"level\":\"warn\",\"msg\":\"order {it} {width}\",\"user\":7}}\n");
-        (0..count).map(line).collect::<String>()
-    };
-    write("it is there\n".to_owned());
+    let write = |lines: &str| (&log).write_all(lines.as_bytes()).unwrap();
     let (running, port) = program(folder.path(), "0");
     let running = RefCell::new(Some(running));
+    let home = format!("http://:{TOKEN}@127.0.0.1:{port}/");
 
     look(async |client, width| {
-        client.goto(&format!("http://:{TOKEN}@127.0.0.1:{port}/")).await.unwrap();
-        let run = async |script: &str| client.execute(script, vec![]).await.unwrap();
-        write(format!("begins {width}\n"));
-        ends(client, &format!("begins {width}")).await;
+        client.goto(&home).await.unwrap();
+        write(&format!("begins {width}\n"));
+        ends_with(client, &format!("begins {width}")).await;
 
-        // Whoever opens a line reads, and what comes moves nothing.
-        run("document.querySelector('details:last-child').open = true").await;
-        let place = "return document.querySelector('details[open]').getBoundingClientRect().top";
-        let place = async || run(place).await.as_f64().unwrap();
-        let before = place().await;
-        write(orders(1_000, width));
-        ends(client, &format!("order 999 {width}")).await;
-        assert!((place().await - before).abs() < 5.0, "the line moved");
+        // An opened line stays where it is, however many lines arrive.
+        run(client, "document.querySelector('details:last-child').open = true").await;
+        finds(client, XPath("//details/nav")).await;
+        let top = "return document.querySelector('details[open]').getBoundingClientRect().top";
+        let before = run(client, top).await;
+        write(&orders(400, width));
+        let more = finds(client, XPath("//button[@id = 'more'][not(@hidden)]")).await;
+        assert_eq!(run(client, top).await, before);
+        more.click().await.unwrap();
+        ends_with(client, &format!("order 399 {width}")).await;
+        assert_complete_from(client, &format!("begins {width}")).await;
 
-        // More came than a page shows at once. The rest is behind a link.
-        run("document.getElementById('more').click()").await;
-        let fill = "setInterval(() => document.querySelector('details ~ .gap')?.click(), 50)";
-        run(fill).await;
-        finds(client, XPath(&format!("//details[contains(., 'order 0 {width}')]"))).await;
-
-        // While it is away, others write.
+        // Lines that are written while the program is down appear when it is back.
         drop(running.take());
         finds(client, XPath("//p[@id = 'connection'][contains(., 'No connection')]")).await;
-        write(orders(300, width + 1));
+        write(&orders(300, width + 1));
         running.replace(Some(program(folder.path(), &port).0));
-        ends(client, &format!("order 299 {}", width + 1)).await;
-        finds(client, XPath(&format!("//details[contains(., 'order 0 {}')]", width + 1))).await;
-        let gaps = "const all = [...document.querySelectorAll('details')].map((it) => Number(it.id.slice(1)));
-            return all.filter((it, at) => at > 0 && it !== all[at - 1] + 1)";
-        let is_whole = async || run(gaps).await == json!([]);
-        while !is_whole().await {
-            tokio::task::yield_now().await;
-        }
+        ends_with(client, &format!("order 299 {}", width + 1)).await;
+        assert_complete_from(client, &format!("order 0 {}", width + 1)).await;
 
-        // What was searched for is marked, and a value leads to all that have it.
-        client.goto(&format!("http://:{TOKEN}@127.0.0.1:{port}/?q=order+7+{width}")).await.unwrap();
+        // Search terms are marked, and a field's value links to all lines that have it.
+        client.goto(&format!("{home}?q=order+7+{width}")).await.unwrap();
         finds(client, XPath("//mark[. = '7']")).await;
-        run("document.querySelector('details:last-child').open = true").await;
+        run(client, "document.querySelector('details:last-child').open = true").await;
         finds(client, XPath("//dd/a[. = 'warn']")).await.click().await.unwrap();
-        ends(client, &format!("order 299 {}", width + 1)).await;
-        if let Some(picture) = std::env::var_os("LOGS_PICTURE") {
-            fs::write(picture, client.screenshot().await.unwrap()).unwrap();
+        ends_with(client, &format!("order 299 {}", width + 1)).await;
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_late_line_is_inserted_at_its_time() {
+    let folder = tempfile::tempdir().unwrap();
+    fs::create_dir(folder.path().join("in")).unwrap();
+    let (_running, port) = program(folder.path(), "0");
+    look(async |client, width| {
+        client.goto(&format!("http://:{TOKEN}@127.0.0.1:{port}/?q={width}")).await.unwrap();
+        for millis in [300, 100, 200] {
+            let line = format!("2025-12-21T17:57:46.{millis}Z at {millis} of {width}\n");
+            fs::write(folder.path().join(format!("in/{millis}x{width}.log")), line).unwrap();
+            finds(client, XPath(&format!("//details[contains(., 'at {millis}')]"))).await;
         }
+        let millis = "return [...document.querySelectorAll('small')].map((time) => time.textContent.slice(-3))";
+        assert_eq!(run(client, millis).await, json!(["100", "200", "300"]));
     })
     .await;
 }

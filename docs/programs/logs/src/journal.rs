@@ -1,0 +1,51 @@
+//! Follows systemd's journal through `journalctl`.
+
+use std::process::Stdio;
+
+use anyhow::{Context as _, bail};
+use serde_json::Value;
+use tokio::process::Command;
+
+use crate::intake::Intake;
+use crate::store::Update;
+use crate::stream::{self, Message};
+use crate::syslog;
+
+const FIELDS: &str = "--output-fields=MESSAGE,PRIORITY,SYSLOG_IDENTIFIER,_HOSTNAME";
+
+/// Resumes after the last stored message, and fails when `journalctl` ends.
+pub(crate) async fn follow(intake: Intake) -> anyhow::Result<()> {
+    let progress = intake.logs.store.progress().context("the store is waiting for disk space")?;
+    let mut command = Command::new("journalctl");
+    command.args(["--follow", "--all", "--output=json", FIELDS]);
+    if let Some(micros) = progress.journal {
+        let since = format!("--since=@{}.{:06}", micros / 1_000_000, micros % 1_000_000);
+        command.args(["--no-tail", &since]);
+    } else {
+        command.arg("--lines=1000");
+    }
+    let mut child = command.stdout(Stdio::piped()).kill_on_drop(true).spawn()?;
+    let output = child.stdout.take().expect("stdout is piped");
+    stream::follow(output, intake, |line| parse(line, progress.journal)).await;
+    bail!("journalctl ended: {:?}", child.try_wait())
+}
+
+/// Returns `None` for the message at `resumed_at`, which is already stored.
+fn parse(line: &str, resumed_at: Option<u64>) -> Option<Message> {
+    let fields: Value = serde_json::from_str(line).unwrap_or_default();
+    let field = |key| fields[key].as_str().unwrap_or_default();
+    let Ok(micros) = field("__REALTIME_TIMESTAMP").parse::<u64>() else {
+        // A very long message arrives in pieces, which are not valid JSON.
+        return Some(Message::plain("from=journal", line));
+    };
+    if Some(micros) == resumed_at {
+        return None;
+    }
+    // A message that is not plain text, such as a coloured one, is an array of bytes.
+    let bytes: Vec<u8> = serde_json::from_value(fields["MESSAGE"].clone()).unwrap_or_default();
+    let text = [field("MESSAGE"), &String::from_utf8_lossy(&bytes)].concat();
+    let app = field("SYSLOG_IDENTIFIER").replace(' ', "-");
+    let time = Some((micros / 1000).cast_signed());
+    let entry = syslog::entry(field("_HOSTNAME"), &app, field("PRIORITY"), &text, time);
+    Some(Message { entry, tag_length: 0, update: Some(Update::Journal(micros)) })
+}

@@ -1,0 +1,104 @@
+//! Sources that cannot be read again: syslog, systemd's journal and standard input.
+//!
+//! They deliver a stack trace line by line, perhaps mixed with the lines of other programs.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, BufReader, stdin};
+use tokio::time::timeout;
+
+use crate::entry::{Entry, MAX_LENGTH};
+use crate::intake::Intake;
+use crate::store::{Chunk, Update};
+use crate::tail::ENTRY_TIMEOUT;
+
+/// A stream that never pauses is passed on after this time or size, even in a stack trace.
+const MAX_DELAY: Duration = Duration::from_secs(1);
+const MAX_SIZE: usize = 256 << 10;
+
+/// One line of a stream.
+pub(crate) struct Message {
+    pub(crate) entry: Entry,
+    /// The length of a prefix of the text, such as `cron[9]: `, that is repeated on every line.
+    pub(crate) tag_length: usize,
+    pub(crate) update: Option<Update>,
+}
+
+/// Collects messages, and joins those that continue the previous entry of the same source.
+#[derive(Default)]
+pub(crate) struct Joiner {
+    chunk: Chunk,
+    /// The index of each source's last entry in the chunk.
+    last: HashMap<Arc<str>, usize>,
+    started: Option<Instant>,
+    size: usize,
+}
+
+impl Message {
+    pub(crate) fn plain(source: &str, line: &str) -> Self {
+        Self { entry: Entry::new(&source.into(), line, None), tag_length: 0, update: None }
+    }
+}
+
+impl Joiner {
+    pub(crate) fn add(&mut self, message: Message) {
+        let Message { entry, tag_length, update } = message;
+        self.started.get_or_insert_with(Instant::now);
+        self.size += entry.size();
+        if update.is_some() {
+            self.chunk.update = update;
+        }
+        let line = entry.text.get(tag_length..).unwrap_or(&entry.text);
+        let last = self.last.get(&entry.source).map(|index| &mut self.chunk.entries[*index]);
+        if let Some(last) = last.filter(|last| last.is_continued_by(line)) {
+            last.push_line(line);
+        } else {
+            self.last.insert(Arc::clone(&entry.source), self.chunk.entries.len());
+            self.chunk.entries.push(entry);
+        }
+    }
+
+    pub(crate) fn is_due(&self) -> bool {
+        self.size > MAX_SIZE || self.started.is_some_and(|time| time.elapsed() > MAX_DELAY)
+    }
+
+    pub(crate) fn take(&mut self) -> Chunk {
+        std::mem::take(self).chunk
+    }
+}
+
+/// Stores the lines of `reader` until it ends or the program stops.
+pub(crate) async fn follow(
+    reader: impl AsyncRead + Unpin,
+    intake: Intake,
+    parse: impl Fn(&str) -> Option<Message>,
+) {
+    let mut reader = BufReader::with_capacity(MAX_LENGTH, reader);
+    let mut joiner = Joiner::default();
+    let mut line = Vec::new();
+    let mut is_open = true;
+    while is_open {
+        // When the timeout cancels `read_until`, what it has read stays in `line`.
+        let mut limited = (&mut reader).take((MAX_LENGTH - line.len()) as u64);
+        let next = timeout(ENTRY_TIMEOUT, limited.read_until(b'\n', &mut line));
+        let outcome = intake.logs.shutdown.run(next).await;
+        let is_silent = matches!(outcome, Some(Err(_)));
+        is_open = is_silent || (matches!(outcome, Some(Ok(Ok(_)))) && !line.is_empty());
+
+        if !is_silent && !line.is_empty() {
+            if let Some(message) = parse(String::from_utf8_lossy(&line).trim_end()) {
+                joiner.add(message);
+            }
+            line.clear();
+        }
+        if is_silent || !is_open || joiner.is_due() {
+            intake.add(joiner.take()).await;
+        }
+    }
+}
+
+pub(crate) async fn follow_stdin(intake: Intake) {
+    follow(stdin(), intake, |line| Some(Message::plain("from=input", line))).await;
+}

@@ -1,0 +1,140 @@
+//! Receives syslog over UDP and TCP.
+
+use std::net::{SocketAddr, UdpSocket};
+use std::time::{Duration, Instant};
+use std::{fs, thread};
+
+use anyhow::Context as _;
+use byte_queue::{Reader, Writer, byte_queue};
+use chrono::Local;
+use tokio::net::TcpListener;
+
+use crate::entry::{Entry, MAX_LENGTH};
+use crate::intake::Intake;
+use crate::level::Level;
+use crate::stream::{Joiner, Message, follow};
+use crate::tail::ENTRY_TIMEOUT;
+use crate::timestamp;
+
+const MAX_CONNECTIONS: usize = 200;
+/// UDP has no backpressure, so packets are queued while the disk is busy.
+const QUEUE_BYTES: usize = 4 << 20;
+const LOSS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Starts receiving, and returns the address that was bound.
+pub(crate) async fn listen(address: &str, intake: &Intake) -> anyhow::Result<SocketAddr> {
+    let context = || format!("cannot receive syslog on {address}");
+    let listener = TcpListener::bind(address).await.with_context(context)?;
+    let address = listener.local_addr()?;
+    let socket = UdpSocket::bind(address).with_context(context)?;
+    socket.set_read_timeout(Some(ENTRY_TIMEOUT))?;
+
+    let (writer, reader) = byte_queue(QUEUE_BYTES);
+    let shutdown = intake.logs.shutdown.clone();
+    thread::spawn(move || receive_packets(&socket, writer, &shutdown));
+    let udp_intake = intake.clone();
+    thread::spawn(move || store_packets(reader, address.port(), &udp_intake));
+
+    let tcp_intake = intake.clone();
+    intake.logs.shutdown.spawn("syslog", async move {
+        let connection = |stream, _| follow(stream, tcp_intake.clone(), |line| Some(parse(line)));
+        live_page::accept(listener, &tcp_intake.logs.shutdown, MAX_CONNECTIONS, connection).await;
+    });
+    Ok(address)
+}
+
+/// Receives straight into the queue. A pause is queued as an empty line.
+fn receive_packets(socket: &UdpSocket, mut queue: Writer, shutdown: &shutdown::Shutdown) {
+    while !shutdown.is_stopping() {
+        let Ok(mut grant) = queue.grant(MAX_LENGTH) else { return };
+        let buffer = grant.as_mut();
+        buffer[0] = b'\n';
+        let length = socket.recv(buffer).unwrap_or(1);
+        if grant.commit(length).is_err() {
+            return;
+        }
+    }
+}
+
+fn store_packets(mut queue: Reader, port: u16, intake: &Intake) {
+    let mut joiner = Joiner::default();
+    let mut reported_losses = 0;
+    let mut last_check = Instant::now();
+    while let Some(packet) = queue.read() {
+        let packet = String::from_utf8_lossy(packet);
+        let line = packet.trim_end_matches(['\n', '\r', '\0']);
+        if !line.is_empty() {
+            joiner.add(parse(line));
+        }
+        if line.is_empty() || joiner.is_due() {
+            intake.add_blocking(joiner.take());
+        }
+        if last_check.elapsed() > LOSS_CHECK_INTERVAL {
+            last_check = Instant::now();
+            let lost = dropped_by_kernel(port).saturating_sub(reported_losses);
+            if lost > 0 {
+                let text = format!("{lost} syslog packets arrived too fast and were lost");
+                intake.report_blocking(Level::Warn, &text);
+                reported_losses += lost;
+            }
+        }
+    }
+    intake.add_blocking(joiner.take());
+}
+
+/// Linux counts the packets that did not fit into a socket's buffer.
+fn dropped_by_kernel(port: u16) -> u64 {
+    let suffix = format!(":{port:04X}");
+    let mut dropped = 0;
+    for table in ["/proc/net/udp", "/proc/net/udp6"] {
+        for row in fs::read_to_string(table).unwrap_or_default().lines() {
+            if let [_, local_address, .., drops] = row.split_whitespace().collect::<Vec<_>>()[..]
+                && local_address.ends_with(&suffix)
+            {
+                dropped += drops.parse().unwrap_or(0);
+            }
+        }
+    }
+    dropped
+}
+
+/// Parses `<34>Dec 21 17:57:46 db1 postgres[7]: text` (RFC 3164) or
+/// `<34>1 2026-12-21T17:57:46Z db1 postgres 7 - - text` (RFC 5424).
+fn parse(line: &str) -> Message {
+    let Some((priority, rest)) = line.strip_prefix('<').and_then(|rest| rest.split_once('>'))
+    else {
+        return Message::plain("from=syslog", line);
+    };
+    let is_rfc_5424 = rest.starts_with("1 ");
+    let rest = rest.strip_prefix("1 ").unwrap_or(rest);
+    let timestamp = timestamp::find(rest, Local::now()).filter(|found| found.span.start == 0);
+    let rest = rest[timestamp.as_ref().map_or(0, |found| found.span.end)..].trim_start();
+    let (host, rest) = rest.split_once(' ').unwrap_or(("", rest));
+    let app = rest.split([':', '[', ' ']).next().unwrap_or_default();
+
+    let mut text = rest;
+    let mut tag_length = 0;
+    if is_rfc_5424 {
+        let after_ids = rest.splitn(4, ' ').last().unwrap_or(rest);
+        text = after_ids.strip_prefix("- ").unwrap_or(after_ids);
+    } else if let Some((tag, _)) = rest.split_once(' ').filter(|(tag, _)| tag.ends_with(':')) {
+        tag_length = tag.len() + 1;
+    }
+    // rsyslog escapes tabs and newlines.
+    let text = text.replace("#011", "\t").replace("#012", "\n");
+    let time = timestamp.map(|found| found.time);
+    Message { entry: entry(host, app, priority, &text, time), tag_length, update: None }
+}
+
+/// Builds an entry from the fields of syslog or the journal.
+pub(crate) fn entry(host: &str, app: &str, priority: &str, text: &str, time: Option<i64>) -> Entry {
+    let mut entry = Entry::new(&format!("host={host} app={app}").into(), text, time);
+    match priority.parse::<u8>().map(|priority| priority % 8) {
+        Ok(0..=3) => entry.level = Level::Error,
+        Ok(4) => entry.level = Level::Warn,
+        Ok(7) => entry.level = Level::Debug,
+        // Everything that a service prints has the default priority, so the text knows better.
+        _ => {}
+    }
+    entry
+}

@@ -1,0 +1,205 @@
+//! Reads one file as it grows.
+//!
+//! A tail buffers nothing. If the last entry may still continue, the position stays at its start
+//! and it is read again next time, so the stored position never passes a line that is not stored.
+
+use std::fs::{File, Metadata};
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::{Duration, Instant, SystemTime};
+
+use chrono::DateTime;
+
+use crate::entry::{Entry, MAX_LENGTH};
+use crate::position::{Origin, Position, Positions, Snapshot};
+use crate::store::{Chunk, Update};
+
+/// The most that is read from a file in one turn. It is enough for the longest entry.
+const TURN_BYTES: usize = 2 * MAX_LENGTH;
+const TURN_ENTRIES: usize = 2000;
+/// How much is read of a file that existed before the program's very first start.
+const HISTORY: u64 = 64 << 10;
+/// How long to wait for the next line of a stack trace.
+pub(crate) const ENTRY_TIMEOUT: Duration = Duration::from_millis(200);
+/// How long to wait for the rest of a line.
+pub(crate) const LINE_TIMEOUT: Duration = Duration::from_secs(10);
+
+pub(crate) struct Tail {
+    file: File,
+    pub(crate) name: Name,
+    /// Whether the next read skips everything but the end of the file.
+    pub(crate) skips_history: bool,
+    /// The id of the position that matched last time.
+    pub(crate) position: Option<u64>,
+    padding: u64,
+    version: Option<Version>,
+    pub(crate) changed: Instant,
+    /// Whether there is nothing to do until the file changes.
+    pub(crate) is_done: bool,
+}
+
+/// What a file's path says about it.
+#[derive(Clone)]
+pub(crate) struct Name {
+    pub(crate) path: PathBuf,
+    pub(crate) source: Arc<str>,
+    pub(crate) origin: Origin,
+    pub(crate) is_rotated: bool,
+}
+
+/// Changes whenever a file is written to.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Version {
+    pub(crate) modified: Option<SystemTime>,
+    pub(crate) size: u64,
+}
+
+pub(crate) enum Turn {
+    Idle,
+    Binary,
+    Read { chunk: Chunk, has_more: bool },
+}
+
+impl Version {
+    pub(crate) fn of(metadata: &Metadata) -> Self {
+        Self { modified: metadata.modified().ok(), size: metadata.len() }
+    }
+}
+
+impl Tail {
+    pub(crate) fn new(file: File, name: Name) -> Self {
+        Self {
+            file,
+            name,
+            skips_history: false,
+            position: None,
+            padding: 0,
+            version: None,
+            changed: Instant::now(),
+            is_done: false,
+        }
+    }
+
+    /// Reads what is new. Fails with `UnexpectedEof` if the file is truncated meanwhile.
+    pub(crate) fn read(&mut self, positions: &mut Positions) -> io::Result<Turn> {
+        let version = Version::of(&self.file.metadata()?);
+        if self.version != Some(version) {
+            self.version = Some(version);
+            self.changed = Instant::now();
+            self.is_done = false;
+        }
+        if self.is_done {
+            return Ok(Turn::Idle);
+        }
+        let skips_history = std::mem::take(&mut self.skips_history);
+        let snapshot = Snapshot::new(&self.file, version.size, self.padding)?;
+        self.padding = snapshot.padding;
+        if snapshot.length == 0 || snapshot.is_binary() {
+            self.is_done = true;
+            return Ok(if snapshot.length == 0 { Turn::Idle } else { Turn::Binary });
+        }
+
+        let Name { origin, is_rotated, .. } = self.name;
+        let known = positions.recognize(&snapshot, origin, is_rotated, self.position)?;
+        self.position = Some(known.id);
+        if known.offset > snapshot.length {
+            self.is_done = true; // a copy of lines that were read in the original
+            return Ok(Turn::Idle);
+        }
+        let mut position = known.clone();
+        position.origin = origin;
+        if skips_history && position.offset == 0 {
+            skip_history(&snapshot, &mut position)?;
+        }
+
+        let excerpt = snapshot.read(&position, TURN_BYTES)?;
+        let silence = excerpt.is_end.then(|| self.changed.elapsed());
+        let (entries, count) = split_entries(excerpt.new_bytes(), &self.name.source, silence);
+        snapshot.advance(&mut position, &excerpt, count);
+        self.is_done = position.offset == snapshot.length;
+        if position.offset == known.offset && position.origin.log == known.origin.log {
+            return Ok(Turn::Idle);
+        }
+        positions.insert(position.clone());
+        let has_more = !excerpt.is_end || entries.len() == TURN_ENTRIES;
+        Ok(Turn::Read { chunk: Chunk { entries, update: Some(Update::File(position)) }, has_more })
+    }
+}
+
+fn skip_history(snapshot: &Snapshot<'_>, position: &mut Position) -> io::Result<()> {
+    let Some(start) = snapshot.length.checked_sub(HISTORY) else { return Ok(()) };
+    let history = snapshot.read_exact(start, HISTORY)?;
+    let partial_line = history.iter().position(|byte| *byte == b'\n').map_or(0, |end| end + 1);
+    snapshot.skip_to(position, start + partial_line as u64)
+}
+
+/// Returns the complete entries in `bytes`, and the number of bytes that they take.
+///
+/// If the bytes reach the end of the file, `silence` is how long the file has been unchanged.
+fn split_entries(
+    bytes: &[u8],
+    source: &Arc<str>,
+    silence: Option<Duration>,
+) -> (Vec<Entry>, usize) {
+    let is_silent_for = |timeout| silence.is_some_and(|silence| silence > timeout);
+    let mut entries: Vec<Entry> = Vec::new();
+    let mut last_start = 0;
+    let mut end = 0;
+    let mut is_cut = false;
+    let lines = bytes.split_inclusive(|byte| *byte == b'\n');
+    for raw in lines.flat_map(|line| line.chunks(MAX_LENGTH)) {
+        if !raw.ends_with(b"\n") && raw.len() < MAX_LENGTH && !is_silent_for(LINE_TIMEOUT) {
+            break;
+        }
+        let mut text = String::from_utf8_lossy(raw);
+        if raw.contains(&0) {
+            text = text.replace('\0', "").into();
+        }
+        let line = ContainerLine::parse(text.trim_end_matches(['\r', '\n']));
+        match entries.last_mut() {
+            Some(last) if is_cut && last.text.len() + line.text.len() < MAX_LENGTH => {
+                *last = Entry::new(source, &(last.text.clone() + line.text), Some(last.time));
+            }
+            Some(last) if last.is_continued_by(line.text) => last.push_line(line.text),
+            _ => {
+                if entries.len() == TURN_ENTRIES {
+                    return (entries, end);
+                }
+                last_start = end;
+                entries.push(Entry::new(source, line.text, line.time));
+            }
+        }
+        is_cut = line.is_cut;
+        end += raw.len();
+    }
+    // An entry that fills a whole turn is cut there, or the file would never advance.
+    let fills_turn = silence.is_none() && last_start == 0;
+    if fills_turn || is_silent_for(ENTRY_TIMEOUT) {
+        return (entries, end);
+    }
+    entries.pop();
+    (entries, last_start)
+}
+
+/// Kubernetes writes `2026-12-21T17:57:46.123Z stdout F ` before each line. `P` instead of `F`
+/// marks a line that is continued by the next.
+struct ContainerLine<'a> {
+    time: Option<i64>,
+    is_cut: bool,
+    text: &'a str,
+}
+
+impl<'a> ContainerLine<'a> {
+    /// Passes any other line through.
+    fn parse(line: &'a str) -> Self {
+        let parse = || {
+            let (time, rest) = line.split_once(' ')?;
+            let rest = rest.strip_prefix("stdout ").or_else(|| rest.strip_prefix("stderr "))?;
+            let (tag, text) = rest.split_once(' ')?;
+            let time = DateTime::parse_from_rfc3339(time).ok()?.timestamp_millis();
+            Some(Self { time: Some(time), is_cut: tag == "P", text })
+        };
+        parse().unwrap_or(Self { time: None, is_cut: false, text: line })
+    }
+}

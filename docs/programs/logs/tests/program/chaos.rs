@@ -1,0 +1,77 @@
+//! Rotates logs in every usual way, while the program is killed and its disk fills up.
+
+use std::io::Write as _;
+use std::path::Path;
+use std::time::{Duration, Instant};
+use std::{env, fs, thread};
+
+use crate::harness::{FULL_DISK, Program, append, gzip, numbered, pause, truncate};
+
+#[derive(Clone, Copy)]
+struct Log {
+    key: &'static str,
+    file: &'static str,
+    copies: bool,
+    compresses: bool,
+}
+
+const LOGS: [Log; 4] = [
+    Log { key: "renamed", file: "alone.log", copies: false, compresses: false },
+    Log { key: "copied", file: "in/b.log", copies: true, compresses: false },
+    Log { key: "zipped", file: "in/c.log", copies: false, compresses: true },
+    Log { key: "both", file: "in/d.log", copies: true, compresses: true },
+];
+
+#[test]
+fn every_line_is_stored_once_despite_rotations_kills_and_a_full_disk() {
+    let seconds = env::var("CHAOS_SECONDS").map_or(4, |seconds| seconds.parse().unwrap());
+    let duration = Duration::from_secs(seconds);
+    let deadline = Instant::now() + duration;
+    let mut program = Program::start();
+    let writers = LOGS.map(|log| {
+        let path = program.path(log.file);
+        thread::spawn(move || write(log, &path, duration))
+    });
+
+    let mut kills = 0;
+    while Instant::now() < deadline {
+        // Longer runs also let the program live long enough to catch up.
+        pause(fastrand::u64(100..600 + seconds.min(120) * 50));
+        program.restart_after(if kills % 4 == 2 { FULL_DISK } else { "" });
+        kills += 1;
+    }
+    program.restart();
+    for (log, writer) in LOGS.into_iter().zip(writers) {
+        let count = writer.join().unwrap();
+        program.assert_each_once(log.key, count);
+        println!("COUNT logs: {count} {} lines stored once, across {kills} kills", log.key);
+    }
+}
+
+/// Writes and rotates a log, and returns the number of lines.
+fn write(log: Log, path: &Path, duration: Duration) -> usize {
+    let start = Instant::now();
+    let mean_rounds_per_rotation = 4 + duration.as_secs() / 20;
+    let mut count = 0;
+    let mut rotations = 0;
+    while start.elapsed() < duration {
+        let more = fastrand::usize(1..20);
+        append(path).write_all(numbered(log.key, count..count + more).as_bytes()).unwrap();
+        count += more;
+        if fastrand::u64(..mean_rounds_per_rotation) == 0 {
+            rotations += 1;
+            let rotated = path.with_added_extension(rotations.to_string());
+            if log.copies {
+                fs::copy(path, &rotated).unwrap();
+                truncate(path);
+            } else {
+                fs::rename(path, &rotated).unwrap();
+            }
+            if log.compresses {
+                gzip(&rotated);
+            }
+        }
+        pause(100);
+    }
+    count
+}

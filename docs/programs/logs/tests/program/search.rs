@@ -1,0 +1,131 @@
+//! What a search finds, and in which order.
+
+use std::io::BufRead as _;
+
+use chrono::{TimeDelta, Utc};
+
+use crate::harness::{Program, TOKEN, filler, numbered};
+
+#[test]
+fn words_and_fields_are_found_in_recent_lines_and_in_blocks() {
+    let program = Program::start();
+    let lines = "{\"level\":\"warn\",\"msg\":\"card declined\",\"user\":7,\"trace_id\":\"4bf92f\"}\n\
+                 timeout for user_id=7\n\
+                 caught an IllegalStateException\n";
+    program.write("in/app.log", lines);
+    program.wait_for("caught", "caught");
+    let cases = [
+        ("user=7", Some("declined")),
+        ("trace_id=4BF*", Some("declined")),
+        ("\"card declined\"", Some("declined")),
+        ("user -timeout level=warn", Some("declined")),
+        ("time*", Some("timeout")),
+        ("exception", Some("caught")),
+        ("StateException", Some("caught")),
+        ("illegalstateexception", Some("caught")),
+        ("time", None),
+        ("id=7", None),
+        ("\"declined card\"", None),
+    ];
+    for is_in_block in [false, true] {
+        if is_in_block {
+            program.write("in/filler.log", filler("filler", 7));
+            program.wait_for("\"filler 1791\"", "filler");
+        }
+        for (query, expected) in cases {
+            let result = program.search(&format!("app.log {query}"));
+            assert_eq!(
+                result.lines().count(),
+                usize::from(expected.is_some()),
+                "{query}: {result}"
+            );
+            assert!(result.contains(expected.unwrap_or_default()), "{query}: {result}");
+        }
+    }
+}
+
+#[test]
+fn lines_are_in_time_order_across_sources_and_blocks() {
+    let program = Program::start();
+    let step = |number: usize| format!("2025-12-21T17:57:46.{number:03}Z step {number} of trace\n");
+    program.write("in/even.log", (0..300).step_by(2).map(step).collect::<String>());
+    program.wait_for("trace", "step 298 ");
+    program.write("in/filler.log", filler("filler", 7));
+    program.wait_for("\"filler 1791\"", "filler");
+    program.write("in/odd.log", (1..300).step_by(2).map(step).collect::<String>());
+
+    let result = program.wait_for("trace", "step 299 ");
+    let steps: Vec<usize> =
+        result.lines().map(|line| line.split(' ').nth(6).unwrap().parse().unwrap()).collect();
+    assert_eq!(steps, (0..300).collect::<Vec<_>>());
+
+    // The page has the latest hundred, with milliseconds, in the program's zone.
+    let page = program.get("/?q=trace");
+    assert!(page.contains("<small>2025-12-21 19:57:46.200</small>") && !page.contains("step 199 "));
+    let around = program.get("/?around=1766339866150_0");
+    assert!(
+        around.contains("step 100 ")
+            && around.contains("step 199 ")
+            && !around.contains("step 200 ")
+    );
+}
+
+#[test]
+fn a_result_that_is_cut_short_says_so_and_can_be_continued() {
+    let program = Program::start();
+    program.write("in/app.log", numbered("app", 0..10_001));
+    let result = program.wait_for("app", "app 10000 ");
+    assert!(result.lines().last().unwrap().starts_with("# Older lines match too."));
+    assert_eq!(program.numbers("app"), (0..10_001).collect::<Vec<_>>());
+}
+
+#[test]
+fn time_ranges_are_understood_or_rejected() {
+    let program = Program::start();
+    for minutes in [10, 80, 100, 180] {
+        let time = (Utc::now() - TimeDelta::minutes(minutes)).to_rfc3339();
+        program.write("in/app.log", format!("{time} age {minutes} minutes\n"));
+    }
+    program.write("in/app.log", "2025-12-21T17:57:46.123Z age 999 minutes\n");
+    program.wait_for("age", "age 999");
+    let cases: [(&str, &[usize]); 7] = [
+        ("since=2h until=1h", &[100, 80]),
+        ("since=1h30m", &[80, 10]),
+        ("since=30s", &[]),
+        ("since=2025-12-21 until=2025-12-22", &[999]),
+        ("until=2025-12-21T17:57:47Z", &[999]),
+        // As the page shows it.
+        ("since=2025-12-21 19:57:46.123 until=2025-12-21 19:57:46.124", &[999]),
+        ("since=2025-12-21T19:58 until=2025-12-22", &[]),
+    ];
+    for (range, expected) in cases {
+        let result = program.search(&format!("age {range}"));
+        let ages: Vec<usize> =
+            result.lines().map(|line| line.rsplit(' ').nth(1).unwrap().parse().unwrap()).collect();
+        assert_eq!(ages, expected, "{range}");
+    }
+    assert!(program.search("since=yesterday").starts_with("`yesterday` is not a time"));
+    assert!(program.search("since=1h until=2h").contains("must be earlier"));
+    assert!(program.get("/?q=until%3D5").contains("is not a time"));
+}
+
+#[test]
+fn a_viewer_gets_what_it_missed_and_then_what_is_new() {
+    let program = Program::start();
+    program.write("in/app.log", "payment missed\n");
+    program.wait_for("payment", "missed");
+    let mut events =
+        program.request("/events?q=payment&after=1", TOKEN).lines().map(Result::unwrap);
+    assert!(events.any(|event| event.contains("payment missed")));
+    program.write("in/app.log", "<b>payment</b>\n");
+    assert!(events.any(|event| event.contains("&lt;b&gt;payment&lt;/b&gt;")));
+}
+
+#[test]
+fn nothing_can_be_read_without_the_token() {
+    let program = Program::start();
+    for path in ["/", "/text", "/events", "/metrics"] {
+        let status = program.request(path, "wrong").lines().next().unwrap().unwrap();
+        assert!(status.contains("401"), "{path}: {status}");
+    }
+}
