@@ -1,12 +1,19 @@
-/* Preloaded into a process, this shifts its wall clock by CLOCK_SHIFT_SECONDS. */
+/* Preloaded into a process, this shifts its wall clock by the seconds in CLOCK_SHIFT_FILE. */
 #define _GNU_SOURCE
+#include <fcntl.h>
 #include <stdlib.h>
 #include <sys/syscall.h>
 #include <sys/time.h>
 #include <time.h>
 #include <unistd.h>
 
-static long shift(void) { return atol(getenv("CLOCK_SHIFT_SECONDS")); }
+static long shift(void) {
+    char text[32] = {0};
+    int file = open(getenv("CLOCK_SHIFT_FILE"), O_RDONLY);
+    if (file < 0 || read(file, text, sizeof text - 1) < 0) abort();
+    close(file);
+    return atol(text);
+}
 
 int clock_gettime(clockid_t clock, struct timespec *now) {
     int result = syscall(SYS_clock_gettime, clock, now);

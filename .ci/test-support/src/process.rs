@@ -116,7 +116,7 @@ impl Drop for Process {
 #[derive(Debug)]
 pub struct ClockShift {
     library: String,
-    seconds: String,
+    file: String,
     _folder: TempDir,
 }
 
@@ -132,11 +132,21 @@ impl ClockShift {
         let status = compiler.args(["-shared", "-fPIC", "-o", &library]).arg(&source).status();
         assert!(status.unwrap().success());
 
-        Self { library, seconds: seconds.to_string(), _folder: folder }
+        let file = folder.path().join("seconds").display().to_string();
+        let shift = Self { library, file, _folder: folder };
+        shift.set(seconds);
+        shift
+    }
+
+    /// Changes the shift, which makes the clocks of running processes jump.
+    pub fn set(&self, seconds: i64) {
+        let draft = format!("{}.new", self.file);
+        fs::write(&draft, seconds.to_string()).unwrap();
+        fs::rename(draft, &self.file).unwrap();
     }
 
     /// Returns the environment variables to start the process with.
     pub fn variables(&self) -> [(&str, &str); 2] {
-        [("LD_PRELOAD", &self.library), ("CLOCK_SHIFT_SECONDS", &self.seconds)]
+        [("LD_PRELOAD", &self.library), ("CLOCK_SHIFT_FILE", &self.file)]
     }
 }

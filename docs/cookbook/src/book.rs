@@ -41,6 +41,7 @@ const LAST: &[&str] = &[
     "docs/book/src/cancel-safety.md",
     "docs/book/src/hangs.md",
     "docs/book/src/speed.md",
+    "docs/book/src/postgresql.md",
     "docs/programs/engines/README.md",
     "docs/book/src/faults.md",
     "docs/book/src/found.md",

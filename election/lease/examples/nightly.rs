@@ -68,7 +68,7 @@ async fn run_machine(url: &str, name: &str) -> Result<(), Box<dyn Error>> {
     let mut database = AnyConnection::connect(url).await?;
     loop {
         // All machines but one wait here.
-        let guard = lease.acquire().await;
+        let guard = lease.acquire(name).await?;
         let work = write_reports(&mut database, name, guard.fencing_token());
         if let Some(result) = guard.run(work).await {
             result?;

@@ -1,56 +1,70 @@
 //! A lease stored as one row in SQLite or PostgreSQL.
 //!
 //! The holder regularly increments a heartbeat counter in the row. Candidates watch the row, and
-//! if it has not changed for the duration of the lease, one of them takes it over with a
-//! conditional update.
+//! if it has not changed for the duration that the holder has stored there, one of them takes it
+//! over with a conditional update.
 //!
 //! The holder starts its timer before it sends a heartbeat, and a candidate starts its timer after
 //! it has seen that heartbeat, so the holder always gives up first. Both only measure elapsed time,
 //! so their clocks do not need to agree.
 
-use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 
-use sqlx::any::install_default_drivers;
-use sqlx::{AnyConnection, Connection as _, Error, Row as _, query};
+use sqlx::any::AnyRow;
+use sqlx::{Error, Row as _};
 use tokio::sync::{oneshot, watch};
 use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 
-/// `token` is the fencing token. `count` counts heartbeats, and is 0 while the lease is free.
+use super::connection::{Access, Database, Table, is_permanent};
+
+const FORMAT_VERSION: i64 = 1;
+/// `token` is the fencing token. `heartbeats` is 0 while the lease is free.
 const SCHEMA: &str = "
-    CREATE TABLE IF NOT EXISTS leases (
+    CREATE TABLE leases (
         name TEXT PRIMARY KEY,
         token BIGINT NOT NULL,
-        count BIGINT NOT NULL
+        heartbeats BIGINT NOT NULL,
+        holder TEXT NOT NULL,
+        duration_millis BIGINT NOT NULL
     )";
 
-// Each of the following statements takes the name and a `Version`, and returns the row's version
-// if its condition matched.
-
-/// Takes the lease if it is new or free, or if it still has the given version.
+const READ: &str = "SELECT * FROM leases WHERE name = $1 AND heartbeats > 0";
+/// Takes the lease if it is new or free, or if it still has the given token and heartbeat count.
 const ACQUIRE: &str = "
-    INSERT INTO leases VALUES ($1, 1, 1)
-    ON CONFLICT (name) DO UPDATE SET token = leases.token + 1, count = 1
-    WHERE leases.count = 0 OR (leases.token = $2 AND leases.count = $3)
-    RETURNING token, count";
-const READ_IF_CHANGED: &str = "
-    SELECT token, count FROM leases
-    WHERE name = $1 AND (token <> $2 OR count <> $3)";
+    INSERT INTO leases VALUES ($1, 1, 1, $2, CAST($3 AS BIGINT))
+    ON CONFLICT (name) DO UPDATE
+    SET token = leases.token + 1, heartbeats = 1,
+        holder = excluded.holder, duration_millis = excluded.duration_millis
+    WHERE leases.heartbeats = 0
+        OR (leases.token = CAST($4 AS BIGINT) AND leases.heartbeats = CAST($5 AS BIGINT))
+    RETURNING token";
 const RENEW: &str = "
-    UPDATE leases SET count = count + 1
-    WHERE name = $1 AND token = $2 AND count > $3
-    RETURNING token, count";
-const RELEASE: &str = "
-    UPDATE leases SET count = 0
-    WHERE name = $1 AND token = $2 AND count > $3
-    RETURNING token, count";
+    UPDATE leases SET heartbeats = heartbeats + 1
+    WHERE name = $1 AND token = CAST($2 AS BIGINT) AND heartbeats > 0
+    RETURNING token";
+const RELEASE: &str =
+    "UPDATE leases SET heartbeats = 0 WHERE name = $1 AND token = CAST($2 AS BIGINT)";
 
 /// A named lock that one process at a time can hold, and that expires if the holder goes silent.
 #[derive(Clone, Debug)]
 pub struct Lease {
-    url: String,
+    database: Arc<Database>,
     name: String,
     duration: Duration,
+}
+
+/// The process that has a lease, according to the database.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Holder {
+    /// The name that it passed to [`Lease::acquire`].
+    pub name: String,
+    /// How long it may be silent before it loses the lease.
+    pub duration: Duration,
+    /// Its fencing token.
+    pub fencing_token: i64,
+    /// A counter that grows three times per `duration` for as long as the holder is alive.
+    pub heartbeats: i64,
 }
 
 /// A lease that this process has acquired. It is renewed in the background and released on drop.
@@ -67,12 +81,13 @@ pub struct LeaseGuard {
 impl Lease {
     /// Opens the lease `name` at `sqlite:app.db` or `postgres://user:password@host/database`.
     ///
-    /// `duration` is how long a silent holder keeps the lease. All processes must pass the same
-    /// value. The table `leases` is created if it is missing.
+    /// `duration` is how long this process keeps the lease if it goes silent. Other processes may
+    /// pass other values. The table `leases` is created if it is missing.
     ///
     /// # Errors
     ///
-    /// If the database is unavailable.
+    /// If the database is unavailable, if its settings would let it lose commits, or if the table
+    /// has a format that this version does not know.
     ///
     /// # Panics
     ///
@@ -84,38 +99,72 @@ impl Lease {
     pub async fn open(url: &str, name: &str, duration: Duration) -> Result<Self, Error> {
         assert!(!duration.is_zero(), "a lease must last for several database round trips");
 
-        install_default_drivers();
-        let mut url = url.to_owned();
-        if url.starts_with("sqlite:") && !url.contains('?') {
-            // This makes SQLite create the file if it is missing.
-            url += "?mode=rwc";
-        }
-
-        let mut connection = AnyConnection::connect(&url).await?;
-        let created = query(SCHEMA).execute(&mut connection).await;
-        if created.is_err() {
-            // If two processes create the table at once, one fails despite `IF NOT EXISTS`.
-            query(SCHEMA).execute(&mut connection).await?;
-        }
-        connection.close().await?;
-
-        Ok(Self { url, name: name.to_owned(), duration })
+        let table = Table {
+            name: "leases".to_owned(),
+            format_version: FORMAT_VERSION,
+            schema: SCHEMA,
+            placeholders: &[],
+            postgres_settings: "",
+        };
+        // A statement times out early enough to try a new connection within the lease.
+        let database = Database::open(url, table, duration / 4).await?;
+        Ok(Self { database: Arc::new(database), name: name.to_owned(), duration })
     }
 
-    /// Waits until the lease is free or has expired, and takes it. Database errors are retried.
+    /// Waits until the lease is free or has expired, and takes it. Outages are waited out.
     ///
-    /// # Panics
+    /// `holder` tells others who has the lease, so a host name is a good choice. It does not have
+    /// to be unique.
     ///
-    /// If the runtime shuts down.
+    /// # Errors
+    ///
+    /// If waiting cannot help, for example because a permission is missing or the table has been
+    /// converted to another format.
     ///
     /// # Cancel safety
     ///
     /// This method is cancel safe: if the lease was just being acquired, it is released again.
-    pub async fn acquire(&self) -> LeaseGuard {
+    pub async fn acquire(&self, holder: &str) -> Result<LeaseGuard, Error> {
         let (sender, receiver) = oneshot::channel();
-        let keeper = Keeper { lease: self.clone(), connection: None };
+        let keeper = Keeper { lease: self.clone(), holder: holder.to_owned() };
         tokio::spawn(keeper.run(sender));
-        receiver.await.expect("the runtime is running")
+        receiver.await.unwrap_or(Err(Error::WorkerCrashed))
+    }
+
+    /// Returns who has the lease, or `None` if it is free.
+    ///
+    /// A holder that has crashed is returned until another process takes over.
+    ///
+    /// # Errors
+    ///
+    /// If the database fails, or is silent for a quarter of the duration.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe.
+    pub async fn holder(&self) -> Result<Option<Holder>, Error> {
+        let Some(row) = self.execute(Access::Read, READ, &[&self.name]).await? else {
+            return Ok(None);
+        };
+        let millis: i64 = row.try_get("duration_millis")?;
+        Ok(Some(Holder {
+            name: row.try_get("holder")?,
+            duration: Duration::from_millis(millis as u64),
+            fencing_token: row.try_get("token")?,
+            heartbeats: row.try_get("heartbeats")?,
+        }))
+    }
+
+    async fn execute(
+        &self,
+        access: Access,
+        statement: &str,
+        parameters: &[&str],
+    ) -> Result<Option<AnyRow>, Error> {
+        let mut transaction = self.database.begin(access).await?;
+        let mut rows = transaction.query(statement, parameters).await?;
+        transaction.commit().await?;
+        Ok(rows.pop())
     }
 }
 
@@ -163,16 +212,10 @@ impl LeaseGuard {
     }
 }
 
-/// The state of the row, which changes with every heartbeat and every new holder.
-#[derive(Clone, Copy)]
-struct Version {
-    token: i64,
-    heartbeats: i64,
-}
-
-impl Version {
-    /// No row has this version, because tokens start at 1.
-    const NONE: Self = Self { token: 0, heartbeats: 0 };
+/// What a candidate last saw in the row, and since when.
+struct Observation {
+    holder: Option<Holder>,
+    since: Instant,
 }
 
 struct Acquired {
@@ -183,57 +226,71 @@ struct Acquired {
 /// The background task that acquires, renews and releases the lease for one guard.
 struct Keeper {
     lease: Lease,
-    /// `None` at first and after an error.
-    connection: Option<AnyConnection>,
+    holder: String,
 }
 
 impl Keeper {
-    async fn run(mut self, mut caller: oneshot::Sender<LeaseGuard>) {
-        let Some(acquired) = self.acquire(&mut caller).await else { return };
-
-        let (expiry, receiver) = watch::channel(acquired.expiry);
-        // If the caller has stopped waiting, this drops the guard, which releases the lease.
-        let _ = caller.send(LeaseGuard { fencing_token: acquired.token, expiry: receiver });
-
-        // This matches the row for as long as it has our token and has not been released.
-        let ours = Version { token: acquired.token, heartbeats: 0 };
-        self.keep_renewing(ours, &expiry).await;
-
-        // The guard must learn of the loss before another process can acquire the lease.
-        drop(expiry);
-        self.release(ours).await;
-    }
-
-    /// Polls the row until the lease is ours. Returns `None` if the caller stops waiting first.
-    async fn acquire(&mut self, caller: &mut oneshot::Sender<LeaseGuard>) -> Option<Acquired> {
-        let duration = self.lease.duration;
-        // The extra tenth allows for clocks that run at slightly different speeds.
-        let takeover_after = duration + duration / 10;
-        let mut last_seen = Version::NONE;
-        let mut last_change = Instant::now();
-
-        loop {
-            let sent_at = Instant::now();
-            let has_expired = last_change.elapsed() > takeover_after;
-            let replace = if has_expired { last_seen } else { Version::NONE };
-            if let Ok(Some(version)) = self.execute(ACQUIRE, replace).await {
-                return Some(Acquired { token: version.token, expiry: sent_at + duration });
-            }
-
-            if let Ok(Some(version)) = self.execute(READ_IF_CHANGED, last_seen).await {
-                last_seen = version;
-                last_change = Instant::now();
+    async fn run(self, mut caller: oneshot::Sender<Result<LeaseGuard, Error>>) {
+        let mut observation = Observation { holder: None, since: Instant::now() };
+        let acquired = loop {
+            match self.try_acquire(&mut observation).await {
+                Ok(Some(acquired)) => break acquired,
+                Err(error) if is_permanent(&error) => {
+                    let _ = caller.send(Err(error));
+                    return;
+                }
+                Ok(None) | Err(_) => {}
             }
 
             let cancelled = timeout(self.retry_interval(), caller.closed()).await;
             if cancelled.is_ok() {
-                return None;
+                return;
             }
+        };
+
+        let (expiry, receiver) = watch::channel(acquired.expiry);
+        // If the caller has stopped waiting, this drops the guard, which releases the lease.
+        let _ = caller.send(Ok(LeaseGuard { fencing_token: acquired.token, expiry: receiver }));
+        self.keep_renewing(acquired.token, &expiry).await;
+
+        // The guard must learn of the loss before another process can acquire the lease.
+        drop(expiry);
+        self.release(acquired.token).await;
+    }
+
+    /// Reads the row, and takes the lease if it is free or its holder has been silent for too long.
+    async fn try_acquire(&self, observation: &mut Observation) -> Result<Option<Acquired>, Error> {
+        let holder = self.lease.holder().await?;
+        if holder != observation.holder {
+            *observation = Observation { holder, since: Instant::now() };
         }
+
+        // No row has these values, because tokens start at 1.
+        let mut token = 0;
+        let mut heartbeats = 0;
+        if let Some(holder) = &observation.holder {
+            // It is the holder's duration that counts, because it may differ from ours. The extra
+            // tenth allows for clocks that run at slightly different speeds.
+            if observation.since.elapsed() <= holder.duration + holder.duration / 10 {
+                return Ok(None);
+            }
+            token = holder.fencing_token;
+            heartbeats = holder.heartbeats;
+        }
+
+        let Lease { name, duration, .. } = &self.lease;
+        let millis = duration.as_micros().div_ceil(1_000).to_string();
+        let parameters: [&str; _] =
+            [name, &self.holder, &millis, &token.to_string(), &heartbeats.to_string()];
+        let sent_at = Instant::now();
+        let Some(row) = self.lease.execute(Access::Write, ACQUIRE, &parameters).await? else {
+            return Ok(None);
+        };
+        Ok(Some(Acquired { token: row.try_get("token")?, expiry: sent_at + *duration }))
     }
 
     /// Sends heartbeats until the guard is dropped or the lease is lost.
-    async fn keep_renewing(&mut self, ours: Version, expiry: &watch::Sender<Instant>) {
+    async fn keep_renewing(&self, token: i64, expiry: &watch::Sender<Instant>) {
         let duration = self.lease.duration;
         let heartbeat_interval = duration / 3;
         let mut delay = heartbeat_interval;
@@ -246,7 +303,7 @@ impl Keeper {
                 return;
             }
 
-            match timeout_at(deadline, self.execute(RENEW, ours)).await {
+            match timeout_at(deadline, self.update(RENEW, token)).await {
                 Ok(Ok(Some(_))) => {
                     expiry.send_replace(sent_at + duration);
                     delay = heartbeat_interval;
@@ -259,10 +316,10 @@ impl Keeper {
     }
 
     /// Marks the lease as free, unless it has a new holder. Gives up once it has expired anyway.
-    async fn release(&mut self, ours: Version) {
+    async fn release(&self, token: i64) {
         let duration = self.lease.duration;
         let retry_until_released = async {
-            while let Err(_error) = self.execute(RELEASE, ours).await {
+            while let Err(_error) = self.update(RELEASE, token).await {
                 sleep(self.retry_interval()).await;
             }
         };
@@ -273,30 +330,7 @@ impl Keeper {
         self.lease.duration / 20
     }
 
-    /// Runs one statement. It times out early enough to try a new connection within the lease.
-    async fn execute(
-        &mut self,
-        statement: &'static str,
-        version: Version,
-    ) -> Result<Option<Version>, Error> {
-        let limit = self.lease.duration / 4;
-        let attempt = async {
-            // The connection is only put back on success, so an error or a timeout discards it.
-            let mut connection = match self.connection.take() {
-                Some(connection) => connection,
-                None => AnyConnection::connect(&self.lease.url).await?,
-            };
-            let row = query(statement)
-                .bind(&self.lease.name)
-                .bind(version.token)
-                .bind(version.heartbeats)
-                .fetch_optional(&mut connection)
-                .await?;
-            self.connection = Some(connection);
-
-            let Some(row) = row else { return Ok(None) };
-            Ok(Some(Version { token: row.try_get("token")?, heartbeats: row.try_get("count")? }))
-        };
-        timeout(limit, attempt).await.map_err(io::Error::from)?
+    async fn update(&self, statement: &str, token: i64) -> Result<Option<AnyRow>, Error> {
+        self.lease.execute(Access::Write, statement, &[&self.lease.name, &token.to_string()]).await
     }
 }

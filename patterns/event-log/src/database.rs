@@ -4,66 +4,69 @@
 //! become visible in the order of their positions. A reader that continues after the last position
 //! it has seen therefore misses nothing.
 //!
+//! If the database loses its latest events, in a failover or by restoring a backup, a reader may be
+//! at a position that no longer exists. Positions grow in random steps, so new events are very
+//! unlikely to reuse it, and the reader gets an error instead of silently skipping them.
+//!
 //! A waiting reader is woken by appends through the same `EventLog`, and polls for all others.
 
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use sqlx::any::{AnyPoolOptions, AnyRow, install_default_drivers};
-use sqlx::{Any, AnyPool, Error, Row as _, Transaction, query, query_scalar, raw_sql};
-use tokio::sync::Notify;
+use sqlx::any::AnyRow;
+use sqlx::{Error, Row as _};
+use tokio::sync::{Notify, Semaphore};
 use tokio::time::{self, Instant};
+
+use super::connection::{Access, Database, Table};
 
 /// How often a waiting reader checks for events that another process has appended.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How long the database may take to answer a call.
 const CALL_TIMEOUT: Duration = Duration::from_secs(10);
+/// A writer that is paused while it holds the lock is disconnected after half of this.
+const STATEMENT_TIMEOUT: Duration = Duration::from_secs(6);
+const MAX_CONNECTIONS: usize = 10;
+/// The number is arbitrary, but all writers must use the same one.
+const APPEND_LOCK: i64 = 7881;
+/// A lost position is reused with a chance of one in eight million, and 10^12 events fit in the log.
+const MAX_POSITION_STEP: i64 = 1 << 24;
 
-const POSTGRES_SCHEMA: &str = "
-    CREATE TABLE IF NOT EXISTS events (
-        position BIGSERIAL PRIMARY KEY,
+const FORMAT_VERSION: i64 = 1;
+const SCHEMA: &str = "
+    CREATE TABLE events (
+        position BIGINT NOT NULL PRIMARY KEY,
         stream TEXT NOT NULL,
         version BIGINT NOT NULL,
-        time BIGINT NOT NULL DEFAULT (extract(epoch FROM clock_timestamp()) * 1000),
+        time BIGINT NOT NULL DEFAULT ({now}),
         body TEXT NOT NULL,
         UNIQUE (stream, version)
     )";
-const SQLITE_SCHEMA: &str = "
-    CREATE TABLE IF NOT EXISTS events (
-        position INTEGER PRIMARY KEY AUTOINCREMENT,
-        stream TEXT NOT NULL,
-        version INTEGER NOT NULL,
-        time INTEGER NOT NULL DEFAULT (CAST(1000 * unixepoch('subsec') AS INTEGER)),
-        body TEXT NOT NULL,
-        UNIQUE (stream, version)
-    )";
-
-/// A writer that is paused while it holds the lock is disconnected before the others time out.
-const POSTGRES_SETTINGS: &str =
-    "SET statement_timeout = 5000; SET idle_in_transaction_session_timeout = 3000";
-const SQLITE_SETTINGS: &str = "PRAGMA synchronous = FULL";
 
 const CURRENT_VERSION: &str = "SELECT coalesce(max(version), 0) FROM events WHERE stream = $1";
-const INSERT: &str = "INSERT INTO events (stream, version, body) VALUES ($1, $2, $3)";
+const INSERT: &str = "
+    INSERT INTO events (position, stream, version, body)
+    SELECT coalesce(max(position), 0) + CAST($1 AS BIGINT), $2, CAST($3 AS BIGINT), $4 FROM events";
 const READ_STREAM: &str = "
     SELECT position, stream, version, time, body FROM events
     WHERE stream = $1 ORDER BY version";
+const FIND_POSITION: &str = "SELECT 1 FROM events WHERE position = CAST($1 AS BIGINT)";
 const READ_AFTER: &str = "
     SELECT position, stream, version, time, body FROM events
-    WHERE position > $1 ORDER BY position LIMIT 1000";
+    WHERE position > CAST($1 AS BIGINT) ORDER BY position LIMIT 1000";
 
-/// A durable, append-only sequence of events. Clones share a connection pool.
+/// A durable, append-only sequence of events. Clones share their connections.
 #[derive(Clone, Debug)]
 pub struct EventLog {
-    pool: AnyPool,
-    is_postgres: bool,
+    database: Arc<Database>,
+    connections: Arc<Semaphore>,
     appended: Arc<Notify>,
 }
 
 /// One entry of the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Event {
-    /// The event's place in the whole log. Positions start at 1 and increase, possibly with gaps.
+    /// The event's place in the whole log. Positions are positive and increase, with large gaps.
     pub position: i64,
     /// The stream that the event belongs to, such as `order 7`.
     pub stream: String,
@@ -82,21 +85,25 @@ impl EventLog {
     ///
     /// # Errors
     ///
-    /// If the database is unavailable.
+    /// If the database is unavailable, if its settings would let it lose commits, or if the table
+    /// has a format that this version does not know.
     ///
     /// # Cancel safety
     ///
     /// This method is cancel safe.
     pub async fn open(url: &str) -> Result<Self, Error> {
-        let is_postgres = url.starts_with("postgres");
-        let pool = connect(url, is_postgres).await?;
-        let log = Self { pool, is_postgres, appended: Arc::default() };
-
-        let schema = if is_postgres { POSTGRES_SCHEMA } else { SQLITE_SCHEMA };
-        let mut transaction = log.begin_exclusive().await?;
-        query(schema).execute(&mut *transaction).await?;
-        transaction.commit().await?;
-        Ok(log)
+        let table = Table {
+            name: "events".to_owned(),
+            format_version: FORMAT_VERSION,
+            schema: SCHEMA,
+            placeholders: &[],
+            postgres_settings: "",
+        };
+        Ok(Self {
+            database: Arc::new(Database::open(url, table, STATEMENT_TIMEOUT).await?),
+            connections: Arc::new(Semaphore::new(MAX_CONNECTIONS)),
+            appended: Arc::default(),
+        })
     }
 
     /// Appends events to a stream, provided that it has exactly `expected_version` events so far.
@@ -118,7 +125,7 @@ impl EventLog {
         expected_version: i64,
         bodies: &[&str],
     ) -> Result<bool, Error> {
-        let was_appended = with_timeout(self.insert(stream, expected_version, bodies)).await?;
+        let was_appended = self.call(self.insert(stream, expected_version, bodies)).await?;
         self.appended.notify_waiters();
         Ok(was_appended)
     }
@@ -133,7 +140,13 @@ impl EventLog {
     ///
     /// This method is cancel safe.
     pub async fn read_stream(&self, stream: &str) -> Result<Vec<Event>, Error> {
-        let rows = with_timeout(query(READ_STREAM).bind(stream).fetch_all(&self.pool)).await?;
+        let read = async {
+            let mut transaction = self.database.begin(Access::Read).await?;
+            let rows = transaction.query(READ_STREAM, &[stream]).await?;
+            transaction.commit().await?;
+            Ok(rows)
+        };
+        let rows = self.call(read).await?;
         rows.iter().map(event_from_row).collect()
     }
 
@@ -144,7 +157,9 @@ impl EventLog {
     ///
     /// # Errors
     ///
-    /// If the database fails or takes more than 10 seconds for one query.
+    /// [`Error::InvalidArgument`] if no event has this position. If one had it before, the database
+    /// has lost events that you have seen, so rebuild your view from position 0. Other errors mean
+    /// that the database has failed or has taken more than 10 seconds for one query.
     ///
     /// # Cancel safety
     ///
@@ -155,7 +170,7 @@ impl EventLog {
             // Created before the query, so that an append during the query is not missed.
             let appended = self.appended.notified();
 
-            let rows = with_timeout(query(READ_AFTER).bind(position).fetch_all(&self.pool)).await?;
+            let rows = self.call(self.rows_after(position)).await?;
             let remaining = timeout.saturating_sub(start.elapsed());
             if !rows.is_empty() || remaining.is_zero() {
                 return rows.iter().map(event_from_row).collect();
@@ -171,65 +186,48 @@ impl EventLog {
         expected_version: i64,
         bodies: &[&str],
     ) -> Result<bool, Error> {
-        let mut transaction = self.begin_exclusive().await?;
+        let mut transaction = self.database.begin(Access::Write).await?;
+        transaction.lock(APPEND_LOCK).await?;
 
-        let current_version: i64 =
-            query_scalar(CURRENT_VERSION).bind(stream).fetch_one(&mut *transaction).await?;
+        let rows = transaction.query(CURRENT_VERSION, &[stream]).await?;
+        let current_version: i64 = rows[0].try_get(0)?;
         if current_version != expected_version {
-            transaction.rollback().await?;
+            transaction.commit().await?;
             return Ok(false);
         }
 
         for (version, body) in (expected_version + 1..).zip(bodies) {
-            query(INSERT).bind(stream).bind(version).bind(*body).execute(&mut *transaction).await?;
+            let step = fastrand::i64(1..=MAX_POSITION_STEP).to_string();
+            transaction.query(INSERT, &[&step, stream, &version.to_string(), body]).await?;
         }
         transaction.commit().await?;
         Ok(true)
     }
 
-    /// Starts a transaction that excludes all other writers until it ends.
-    async fn begin_exclusive(&self) -> Result<Transaction<'static, Any>, Error> {
-        if !self.is_postgres {
-            return self.pool.begin_with("BEGIN IMMEDIATE").await;
+    async fn rows_after(&self, position: i64) -> Result<Vec<AnyRow>, Error> {
+        let parameter = position.to_string();
+        let mut transaction = self.database.begin(Access::Read).await?;
+        let found = transaction.query(FIND_POSITION, &[&parameter]).await?;
+        let rows = transaction.query(READ_AFTER, &[&parameter]).await?;
+        transaction.commit().await?;
+
+        if position != 0 && found.is_empty() {
+            return Err(Error::InvalidArgument(format!(
+                "no event has the position {position}: if the database has lost events, in a \
+                failover or by restoring a backup, rebuild the view from position 0"
+            )));
         }
-
-        let mut transaction = self.pool.begin().await?;
-        // The number is arbitrary, but all writers must use the same one.
-        query("SELECT 1 FROM pg_advisory_xact_lock(7881)").execute(&mut *transaction).await?;
-        Ok(transaction)
-    }
-}
-
-async fn connect(url: &str, is_postgres: bool) -> Result<AnyPool, Error> {
-    install_default_drivers();
-    let mut url = url.to_owned();
-    if !is_postgres && !url.contains('?') {
-        // This makes SQLite create the file if it is missing.
-        url += "?mode=rwc";
+        Ok(rows)
     }
 
-    let settings = if is_postgres { POSTGRES_SETTINGS } else { SQLITE_SETTINGS };
-    let pool = AnyPoolOptions::new()
-        .acquire_timeout(CALL_TIMEOUT)
-        .after_connect(move |connection, _| {
-            Box::pin(async move {
-                raw_sql(settings).execute(connection).await?;
-                Ok(())
-            })
-        })
-        .connect(&url)
-        .await?;
-
-    if !is_postgres {
-        // WAL mode lets readers run during a write. Switching fails if another process is opening
-        // the same new file, but the mode is stored in the file, so one success is enough.
-        let _ = query("PRAGMA journal_mode = WAL").execute(&pool).await;
+    /// Runs a transaction once a connection is free, and gives up after the call timeout.
+    async fn call<T>(&self, work: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+        let call = async {
+            let _permit = self.connections.acquire().await;
+            work.await
+        };
+        time::timeout(CALL_TIMEOUT, call).await.map_err(|elapsed| Error::Io(elapsed.into()))?
     }
-    Ok(pool)
-}
-
-async fn with_timeout<T>(call: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
-    time::timeout(CALL_TIMEOUT, call).await.map_err(|elapsed| Error::Io(elapsed.into()))?
 }
 
 fn event_from_row(row: &AnyRow) -> Result<Event, Error> {

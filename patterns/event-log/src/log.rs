@@ -10,16 +10,25 @@ use std::path::Path;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use parking_lot::{Condvar, Mutex};
-use rusqlite::{Connection, Result, Row, ToSql, TransactionBehavior, params};
+use rusqlite::{
+    Connection, Error, OptionalExtension as _, Result, Row, ToSql, TransactionBehavior, ffi, params,
+};
 
 /// How often a waiting reader checks for events that another process has appended.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a writer waits for another process to finish its transaction.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// Increase this with every change that an older program would misunderstand.
+const FORMAT_VERSION: i64 = 1;
+const CREATE_VERSIONS: &str =
+    "CREATE TABLE IF NOT EXISTS format_versions (name TEXT PRIMARY KEY, version BIGINT NOT NULL)";
+const RECORD_VERSION: &str = "INSERT OR IGNORE INTO format_versions VALUES ('events', ?)";
+const READ_VERSION: &str = "SELECT version FROM format_versions WHERE name = 'events'";
+
 const SCHEMA: &str = "
-    CREATE TABLE IF NOT EXISTS events (
-        position INTEGER PRIMARY KEY AUTOINCREMENT,
+    CREATE TABLE events (
+        position INTEGER PRIMARY KEY,
         stream TEXT NOT NULL,
         version INTEGER NOT NULL,
         time INTEGER NOT NULL DEFAULT (CAST(1000 * unixepoch('subsec') AS INTEGER)),
@@ -27,7 +36,9 @@ const SCHEMA: &str = "
         UNIQUE (stream, version)
     )";
 const CURRENT_VERSION: &str = "SELECT coalesce(max(version), 0) FROM events WHERE stream = ?";
-const INSERT: &str = "INSERT INTO events (stream, version, body) VALUES (?, ?, ?)";
+const INSERT: &str = "
+    INSERT INTO events (position, stream, version, body)
+    SELECT coalesce(max(position), 0) + 1, ?, ?, ? FROM events";
 const READ_STREAM: &str = "SELECT * FROM events WHERE stream = ? ORDER BY version";
 const READ_AFTER: &str = "SELECT * FROM events WHERE position > ? ORDER BY position LIMIT 1000";
 
@@ -62,14 +73,15 @@ impl EventLog {
     ///
     /// # Errors
     ///
-    /// If the file cannot be opened or is not a SQLite database.
+    /// If the file cannot be opened or is not a SQLite database, or if the log has a format that
+    /// this version does not know.
     pub fn open(path: impl AsRef<Path>) -> Result<Self> {
-        let writer = connect(path.as_ref())?;
+        let mut writer = connect(path.as_ref())?;
+        writer.execute_batch("PRAGMA synchronous = FULL")?;
+        create_table_if_missing(&mut writer)?;
         // WAL mode lets readers run during a write. Switching fails if another process is opening
         // the same new file, but the mode is stored in the file, so one success is enough.
         let _ = writer.execute_batch("PRAGMA journal_mode = WAL");
-        writer.execute_batch("PRAGMA synchronous = FULL")?;
-        writer.execute_batch(SCHEMA)?;
 
         let is_file = writer.path().is_some_and(|path| !path.is_empty());
         let reader = if is_file { Some(connect(path.as_ref())?) } else { None };
@@ -94,6 +106,7 @@ impl EventLog {
         let mut writer = self.writer.lock();
         // This takes the write lock right away, so the version cannot change after the check.
         let transaction = writer.transaction_with_behavior(TransactionBehavior::Immediate)?;
+        check_format(&transaction)?;
 
         let current_version: i64 =
             transaction.prepare_cached(CURRENT_VERSION)?.query_row([stream], |row| row.get(0))?;
@@ -148,6 +161,7 @@ impl EventLog {
 
     fn query(&self, sql: &str, parameter: impl ToSql) -> Result<Vec<Event>> {
         let connection = self.reader.as_ref().unwrap_or(&self.writer).lock();
+        check_format(&connection)?;
         let mut statement = connection.prepare_cached(sql)?;
         statement.query_map([parameter], event_from_row)?.collect()
     }
@@ -157,6 +171,33 @@ fn connect(path: &Path) -> Result<Connection> {
     let connection = Connection::open(path)?;
     connection.busy_timeout(BUSY_TIMEOUT)?;
     Ok(connection)
+}
+
+fn create_table_if_missing(connection: &mut Connection) -> Result<()> {
+    // If the format is unknown, this transaction is rolled back, so the file does not change.
+    let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
+    transaction.execute_batch(CREATE_VERSIONS)?;
+    if !transaction.table_exists(None, "events")? {
+        transaction.execute_batch(SCHEMA)?;
+        transaction.execute(RECORD_VERSION, [FORMAT_VERSION])?;
+    }
+    check_format(&transaction)?;
+    transaction.commit()
+}
+
+/// Every call checks this, because a newer program may convert the file while this one has it open.
+fn check_format(connection: &Connection) -> Result<()> {
+    let mut statement = connection.prepare_cached(READ_VERSION)?;
+    let found = match statement.query_row([], |row| row.get(0)).optional()? {
+        Some(FORMAT_VERSION) => return Ok(()),
+        Some(version) => format!("format version {version}"),
+        None => "no format version".to_owned(),
+    };
+    let message = format!(
+        "the table `events` has {found}, but this program only knows version {FORMAT_VERSION}: \
+        run a program that matches the file, or convert it"
+    );
+    Err(Error::SqliteFailure(ffi::Error::new(ffi::SQLITE_MISMATCH), Some(message)))
 }
 
 fn event_from_row(row: &Row<'_>) -> Result<Event> {

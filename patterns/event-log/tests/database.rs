@@ -6,7 +6,7 @@ use std::env;
 use std::time::{Duration, SystemTime};
 
 use event_log::database::{Event, EventLog};
-use sqlx::{AssertSqlSafe, Connection as _, PgConnection, raw_sql};
+use sqlx::{AnyConnection, AssertSqlSafe, Connection as _, Error, PgConnection, raw_sql};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
@@ -89,6 +89,24 @@ async fn an_append_with_the_wrong_version_writes_nothing() {
         let events = log.read_stream("seat 7").await.unwrap();
         assert_eq!(events.len(), 1);
         assert!(log.read_after(events[0].position, Duration::ZERO).await.unwrap().is_empty());
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_reader_is_told_when_the_events_that_it_has_seen_are_lost() {
+    for_each_backend("log_lost", async |url| {
+        let log = EventLog::open(&url).await.unwrap();
+        assert!(log.append("order 1", 0, &["placed", "paid"]).await.unwrap());
+        let position = log.read_stream("order 1").await.unwrap()[1].position;
+
+        // Restoring a backup has the same effect.
+        let mut connection = AnyConnection::connect(&url).await.unwrap();
+        raw_sql("DELETE FROM events WHERE version = 2").execute(&mut connection).await.unwrap();
+        assert!(log.append("order 2", 0, &["placed", "paid"]).await.unwrap());
+
+        let result = log.read_after(position, Duration::ZERO).await;
+        assert!(matches!(result, Err(Error::InvalidArgument(_))), "{result:?}");
     })
     .await;
 }

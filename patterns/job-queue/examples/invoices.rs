@@ -9,11 +9,11 @@ use std::process::Command;
 use std::time::Duration;
 use std::{env, process};
 
-use job_queue::database::{self, JobQueue, Options, Policy, Priority};
+use job_queue::database::{self, JobQueue, Options, Policy, Priority, Stats};
 use tokio::time::timeout;
 
 const POLICY: Policy = Policy {
-    // The lease must be longer than sending a mail ever takes.
+    // The job of a crashed worker comes back after this time.
     lease: Duration::from_secs(2),
     max_attempts: 5,
     retry_delay: Duration::from_millis(100),
@@ -30,7 +30,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
 
     let folder = tempfile::tempdir()?;
     let url = format!("sqlite:{}", folder.path().join("jobs.db").display());
-    let queue = JobQueue::open(&url, POLICY).await?;
+    let queue = JobQueue::open(&url, "mail", POLICY).await?;
 
     push_once(&queue, Priority::Low, "newsletter").await?;
     for number in 1..=20 {
@@ -46,9 +46,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let second = Command::new(&program).arg(&url).status()?;
     assert!(second.success());
 
-    let leftover = timeout(Duration::from_secs(1), queue.next()).await;
-    assert!(leftover.is_err(), "every mail was sent");
-    assert!(queue.dead_letters().await?.is_empty());
+    assert_eq!(queue.stats().await?, Stats::default(), "every mail was sent");
     Ok(())
 }
 
@@ -64,10 +62,11 @@ async fn push_once(
 
 /// Sends mails until the queue has been empty for longer than a crashed worker's lease.
 async fn run_worker(url: &str, should_crash: bool) -> Result<(), Box<dyn Error>> {
-    let queue = JobQueue::<String>::open(url, POLICY).await?;
+    let queue = JobQueue::<String>::open(url, "mail", POLICY).await?;
     let mut sent = 0;
 
-    while let Ok(mail) = timeout(2 * POLICY.lease, queue.next()).await {
+    while let Ok(mail) = timeout(3 * POLICY.lease, queue.next()).await {
+        let mail = mail?;
         // A crash before `done` sends the mail twice. The receiver can detect that by its ID.
         println!("sending {} (ID {}, attempt {})", *mail, mail.id(), mail.attempt());
         if should_crash && sent == 7 {

@@ -1,31 +1,41 @@
 //! A durable job queue in a SQLite or PostgreSQL table, which several processes can share.
 //!
-//! Taking a job does not delete its row. It records when the lease expires, so the job of a worker
-//! that crashes comes back by itself. Every lease has a new fencing token, and an update with an
-//! old token has no effect, so a worker that was paused for too long cannot disturb the next one.
+//! Taking a job does not delete its row. The worker sends heartbeats while it has the job, and if
+//! they stop, the job comes back by itself. Every lease has a new fencing token, and an update with
+//! an old token has no effect, so a worker that was paused for too long cannot disturb the next one.
 //!
-//! This file is the API. `super::writer` batches the calls into transactions, and `super::sql` has
-//! the schema and the statements.
+//! This file is the API. Each of the others uses only those that follow it in this list:
+//!
+//! - `super::writer` is the task that runs the transactions.
+//! - `super::claim` renews a lease and ends it.
+//! - `super::backlog` groups calls into transactions.
+//! - `super::sql` has the schema and the statements.
+//! - `super::connection` talks to either backend.
 
+use std::fmt::Display;
 use std::marker::PhantomData;
 use std::ops::Deref;
-use std::sync::Arc;
 use std::time::Duration;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use sqlx::Error;
+use sqlx::any::AnyRow;
+use sqlx::{Error, Row as _};
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout_at};
 
+use super::backlog::Call;
+pub use super::backlog::Result;
+pub use super::claim::Policy;
+use super::claim::{Claim, Outcome, WriterHandle};
 use super::sql::{self, millis};
-use super::writer::WriterHandle;
+use super::writer;
 
-const MAX_BACKOFF: Duration = Duration::from_hours(1);
 /// Keys are indexed, and PostgreSQL limits the size of an index entry.
 const MAX_KEY_BYTES: usize = 1_000;
-
-/// The result of a call. The error is shared, because a failed batch affects several callers.
-pub type Result<T, E = Arc<Error>> = std::result::Result<T, E>;
+/// Lease renewals wait while a row is being written, so it must not take long.
+const MAX_ROW_BYTES: usize = 16_000_000;
 
 /// How urgent a job is. A job that has waited long enough goes first whatever its priority.
 #[derive(Clone, Copy, Debug)]
@@ -36,22 +46,6 @@ pub enum Priority {
     Normal = 100,
     /// At most 1,000 jobs that are pushed later overtake this one.
     Low = 1_000,
-}
-
-/// How a queue leases and retries its jobs.
-#[derive(Clone, Copy, Debug)]
-pub struct Policy {
-    /// How long a worker may keep a job before it is handed to another worker.
-    ///
-    /// This is also the *call timeout*, but at least 10 seconds: how long a call keeps retrying
-    /// while the database is unavailable.
-    pub lease: Duration,
-    /// The number of failed attempts after which a job is moved to the dead-letter queue.
-    pub max_attempts: u32,
-    /// The delay before the first retry. It doubles with every further failure, up to an hour.
-    pub retry_delay: Duration,
-    /// How long a finished job's idempotency key is remembered, but at least for the call timeout.
-    pub key_retention: Duration,
 }
 
 /// The settings of one job, as in `Options { delay, ..Priority::High.into() }`.
@@ -68,7 +62,29 @@ pub struct Options {
     pub ordering_key: Option<String>,
 }
 
-/// A durable priority queue, shared by its clones and by all processes that open the database.
+/// A job that has used up its attempts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DeadLetter {
+    /// The value that was pushed, as JSON.
+    pub body: String,
+    /// Why the last attempt failed.
+    pub last_error: String,
+}
+
+/// The figures to monitor a queue with.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Stats {
+    /// The number of jobs that are waiting or running.
+    pub length: u64,
+    /// How long ago the oldest of them was first due, or zero if none is due.
+    pub oldest_age: Duration,
+    /// How many of them some process could not decode. The column `last_error` says why.
+    pub undecodable: u64,
+    /// The number of dead letters.
+    pub dead_letters: u64,
+}
+
+/// A durable priority queue, shared by its clones and by all processes that open the same name.
 #[derive(Debug)]
 pub struct JobQueue<T> {
     writer: WriterHandle,
@@ -77,36 +93,43 @@ pub struct JobQueue<T> {
 
 /// A job that a worker is working on. It dereferences to the value that was pushed.
 ///
-/// Dropping the lease without calling [`done`](Self::done) counts as a failed attempt.
+/// The lease is renewed in the background for as long as it exists. It can still be lost, for
+/// example in an outage, so do the work in [`run`](Self::run). Dropping the lease counts as a
+/// failed attempt.
 #[derive(Debug)]
 #[must_use = "dropping a lease counts as a failed attempt"]
 pub struct Lease<T> {
     body: T,
     claim: Claim,
+    expiry: watch::Receiver<Instant>,
 }
 
 impl<T: Serialize + DeserializeOwned> JobQueue<T> {
-    /// Opens the queue at `sqlite:jobs.db` or `postgres://user:password@host/database`.
+    /// Opens the queue `name` at `sqlite:jobs.db` or `postgres://user:password@host/database`.
     ///
-    /// The table `jobs` is created if it is missing. With SQLite, a process that is paused in the
-    /// middle of a write blocks all others until it resumes.
+    /// The queue `mail` is kept in the table `mail_jobs`, which is created if it is missing. With
+    /// SQLite, a process that is paused in the middle of a write blocks all others until it resumes.
     ///
     /// # Errors
     ///
-    /// If the database is unavailable, or has an unrelated table named `jobs`.
+    /// If the database is unavailable, if its settings would let it lose commits, or if the table
+    /// has a format that this version does not know.
     ///
     /// # Panics
     ///
-    /// If `lease` or `max_attempts` is zero.
+    /// If `max_attempts` is zero, if `lease` is zero or longer than a day, or if `name` is not a
+    /// lowercase letter followed by at most 39 lowercase letters, digits and underscores.
     ///
     /// # Cancel safety
     ///
     /// This method is cancel safe.
-    pub async fn open(url: &str, policy: Policy) -> Result<Self> {
-        assert!(!policy.lease.is_zero(), "the lease must be long enough to finish a job");
+    pub async fn open(url: &str, name: &str, policy: Policy) -> Result<Self> {
+        assert!(is_valid_name(name), "a queue's name must match [a-z][a-z0-9_]{{0,39}}");
+        assert!(!policy.lease.is_zero(), "the lease must be long enough to be renewed");
+        assert!(policy.lease <= Duration::from_hours(24), "the lease must be at most a day");
         assert!(policy.max_attempts > 0, "a job needs at least one attempt");
 
-        let writer = WriterHandle::spawn(url, policy).await?;
+        let writer = writer::spawn(url, name, policy).await?;
         Ok(Self { writer, body_type: PhantomData })
     }
 
@@ -114,9 +137,10 @@ impl<T: Serialize + DeserializeOwned> JobQueue<T> {
     ///
     /// # Errors
     ///
-    /// If a key is longer than 1,000 bytes or contains a NUL, if the body cannot be serialized, or
-    /// if the call times out. After a timeout the job may or may not have been added, so give it
-    /// an idempotency key if you want to push it again.
+    /// If a key is longer than 1,000 bytes or contains a NUL, if the body cannot be serialized or
+    /// takes more than 16 MB, if the database rejects the job, or if the call times out. After a
+    /// timeout the job may or may not have been added, so give it an idempotency key if you want to
+    /// push it again.
     ///
     /// # Cancel safety
     ///
@@ -130,45 +154,55 @@ impl<T: Serialize + DeserializeOwned> JobQueue<T> {
         // Every job gets a key, so that the writer can safely repeat the insert.
         let key = idempotency_key.unwrap_or_else(|| format!("{:032x}", fastrand::u128(..)));
         let state = match ordering_key {
-            Some(_) => "behind",
+            Some(_) => "blocked",
             None if delay.is_zero() => "ready",
-            None => "away",
+            None => "delayed",
         };
         let row = json!({
-            "key": key,
-            "line": ordering_key,
+            "idempotency_key": key,
+            "ordering_key": ordering_key,
             "body": body,
-            "handicap": priority as i64,
+            "priority": priority as i64,
             "state": state,
             "delay": millis(delay),
         });
-        self.write(sql::INSERT_JOBS, row).await
+
+        let mut call = self.call(sql::INSERT_JOBS, &row)?;
+        call.lane.clone_from(&ordering_key);
+        call.ordering_key = ordering_key;
+        self.writer.submit(call).await?;
+        Ok(())
     }
 
     /// Leases the next job, waiting until one is ready and the database is available.
     ///
-    /// # Panics
+    /// A job whose body is not a valid `T` stays in the queue for other processes, which may run a
+    /// newer version of the program. It keeps its place and its attempts.
     ///
-    /// If the runtime that the queue was opened in has shut down.
+    /// # Errors
+    ///
+    /// If waiting cannot help, for example because a permission is missing or the table has been
+    /// converted to another format.
     ///
     /// # Cancel safety
     ///
     /// This method is cancel safe: a job that was already on its way returns to the queue, and no
     /// attempt is counted.
-    pub async fn next(&self) -> Lease<T> {
+    pub async fn next(&self) -> Result<Lease<T>> {
         loop {
-            let mut claim = self.writer.claim().await;
-            claim.fail_on_drop(self.writer.policy.backoff(claim.attempt));
-
-            // A body that does not parse is a failed attempt. Another version of the program may
-            // understand it.
-            if let Ok(body) = serde_json::from_str(&claim.json) {
-                return Lease { body, claim };
+            let mut claim = self.writer.claim().await?;
+            match serde_json::from_str(&claim.json) {
+                Ok(body) => {
+                    claim.on_drop = Some(Outcome::Failed("the lease was dropped".to_owned()));
+                    let expiry = claim.start_renewing();
+                    return Ok(Lease { body, claim, expiry });
+                }
+                Err(error) => claim.on_drop = Some(Outcome::Undecodable(error.to_string())),
             }
         }
     }
 
-    /// Returns the jobs that used up their attempts, as JSON, and leaves them where they are.
+    /// Counts the jobs in the queue, which takes time in proportion to their number.
     ///
     /// # Errors
     ///
@@ -177,8 +211,28 @@ impl<T: Serialize + DeserializeOwned> JobQueue<T> {
     /// # Cancel safety
     ///
     /// This method is cancel safe.
-    pub async fn dead_letters(&self) -> Result<Vec<String>> {
-        self.execute(sql::LIST_DEAD_LETTERS, json!({})).await
+    pub async fn stats(&self) -> Result<Stats> {
+        let rows = self.run_alone(sql::STATS).await?;
+        let number = |column| rows[0].try_get(column).map(|number: i64| number.max(0) as u64);
+        Ok(Stats {
+            length: number("length")?,
+            oldest_age: Duration::from_millis(number("oldest_age")?),
+            undecodable: number("undecodable")?,
+            dead_letters: number("dead_letters")?,
+        })
+    }
+
+    /// Returns the jobs that used up their attempts, and leaves them where they are.
+    ///
+    /// # Errors
+    ///
+    /// If the call times out.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe.
+    pub async fn dead_letters(&self) -> Result<Vec<DeadLetter>> {
+        self.run_alone(sql::LIST_DEAD_LETTERS).await?.iter().map(dead_letter).collect()
     }
 
     /// Moves all dead letters back into the queue, with a fresh set of attempts.
@@ -191,10 +245,13 @@ impl<T: Serialize + DeserializeOwned> JobQueue<T> {
     ///
     /// If the future is dropped, the jobs may still be moved.
     pub async fn replay_dead_letters(&self) -> Result<()> {
-        self.write(sql::REPLAY_DEAD_LETTERS, json!({})).await
+        self.run_alone(sql::REPLAY_DEAD_LETTERS).await?;
+        Ok(())
     }
 
-    /// Removes the dead letters and returns them as JSON.
+    /// Removes the dead letters and returns them.
+    ///
+    /// If the connection breaks during the commit, they may be removed without being returned.
     ///
     /// # Errors
     ///
@@ -203,33 +260,44 @@ impl<T: Serialize + DeserializeOwned> JobQueue<T> {
     /// # Cancel safety
     ///
     /// This method is not cancel safe: the jobs may be deleted without being returned.
-    pub async fn take_dead_letters(&self) -> Result<Vec<String>> {
-        self.execute(sql::DELETE_DEAD_LETTERS, json!({})).await
+    pub async fn take_dead_letters(&self) -> Result<Vec<DeadLetter>> {
+        self.run_alone(sql::DELETE_DEAD_LETTERS).await?.iter().map(dead_letter).collect()
     }
 
     /// Runs your own statement in the queue's next transaction, where it needs no extra `fsync`.
     ///
-    /// Concurrent calls with the same statement are combined. The statement reads their rows from
-    /// `ROWS`, in a JSON column named `value`: `INSERT INTO notes SELECT value ->> 'text' FROM
-    /// ROWS`. Of rows that have the same integer `id` field, only the last is passed.
-    ///
-    /// The statement should be idempotent, because it is repeated after a connection error.
+    /// Concurrent calls with the same statement are combined, in order. The statement reads their
+    /// rows from `ROWS`, in a JSON column named `value`: `INSERT INTO notes SELECT value ->> 'text'
+    /// FROM ROWS`. It should be idempotent, because it is repeated after a connection error.
     ///
     /// # Errors
     ///
-    /// If the call times out. A statement that the database rejects is retried until then, and
-    /// fails the other calls in its transaction too.
+    /// If the row takes more than 16 MB, if the database rejects it, or if the call times out.
     ///
     /// # Cancel safety
     ///
     /// If the future is dropped, the statement may still run.
     pub async fn write(&self, statement: &'static str, row: Value) -> Result<()> {
-        self.execute(statement, row).await?;
+        let mut call = self.call(statement, &row)?;
+        call.lane = Some(statement.to_owned());
+        self.writer.submit(call).await?;
         Ok(())
     }
 
-    async fn execute(&self, statement: &'static str, row: Value) -> Result<Vec<String>> {
-        self.writer.submit(statement, row, self.writer.policy.call_timeout()).await
+    /// Runs a statement whose output must not be shared with other callers.
+    async fn run_alone(&self, statement: &'static str) -> Result<Vec<AnyRow>> {
+        let mut call = self.call(statement, &Value::Null)?;
+        call.alone_at = Some(Instant::now());
+        self.writer.submit(call).await
+    }
+
+    fn call(&self, statement: &'static str, row: &Value) -> Result<Call, Error> {
+        let call = Call::new(statement, row, self.writer.policy.call_timeout());
+        if call.row.len() > MAX_ROW_BYTES {
+            let message = "a row must be at most 16 MB: store the data elsewhere and refer to it";
+            return Err(Error::InvalidArgument(message.into()));
+        }
+        Ok(call)
     }
 }
 
@@ -242,7 +310,7 @@ impl<T> Clone for JobQueue<T> {
 impl<T> Lease<T> {
     /// Returns the job's ID, which is the same in every attempt. Use it to detect duplicates.
     pub fn id(&self) -> i64 {
-        self.claim.id
+        self.claim.lease.job
     }
 
     /// Returns the number of this attempt, starting at 1.
@@ -250,16 +318,44 @@ impl<T> Lease<T> {
         self.claim.attempt
     }
 
+    /// Returns why the job last failed, if it has.
+    pub fn last_error(&self) -> Option<&str> {
+        self.claim.last_error.as_deref()
+    }
+
     /// Returns the ordering key that the job was pushed with.
     pub fn ordering_key(&self) -> Option<&str> {
         self.claim.ordering_key.as_deref()
+    }
+
+    /// Runs `work`. As soon as another worker may have the job, drops `work` and returns `None`.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is as cancel safe as `work`.
+    pub async fn run<F: Future>(&self, work: F) -> Option<F::Output> {
+        let mut expiry = self.expiry.clone();
+        let lost = async {
+            let mut deadline = *expiry.borrow_and_update();
+            while Instant::now() < deadline {
+                let Ok(Ok(())) = timeout_at(deadline, expiry.changed()).await else { return };
+                deadline = *expiry.borrow_and_update();
+            }
+        };
+        tokio::select! {
+            // The lease is checked first, so that `work` is not polled after it has been lost.
+            biased;
+            () = lost => None,
+            output = work => Some(output),
+        }
     }
 
     /// Marks the job as done. Returns `false` if the lease expired and another worker took it.
     ///
     /// # Errors
     ///
-    /// If the database is unavailable for longer than both `key_retention` and the call timeout.
+    /// If the database rejects the update, or is unavailable for longer than both `key_retention`
+    /// and the call timeout.
     ///
     /// # Cancel safety
     ///
@@ -267,25 +363,18 @@ impl<T> Lease<T> {
     /// Dropping it before that drops the lease, which counts as a failed attempt.
     pub async fn done(mut self) -> Result<bool> {
         self.claim.on_drop = None;
-        self.claim.update(Update::Done).await
+        self.claim.end(&Outcome::Done).await
     }
 
-    /// Restarts the lease from now. Returns `false` if it expired and the job was lost.
-    ///
-    /// # Errors
-    ///
-    /// If the call times out.
-    ///
-    /// # Cancel safety
-    ///
-    /// Once the future has been polled, the lease is renewed even if the future is dropped.
-    pub async fn renew(&self) -> Result<bool> {
-        self.claim.update(Update::Renew).await
+    /// Fails this attempt, and stores the first 1,000 characters of `error` with the job.
+    pub fn fail(mut self, error: impl Display) {
+        self.claim.on_drop = Some(Outcome::Failed(error.to_string()));
     }
 
-    /// Fails this attempt, and retries after `delay` instead of the policy's backoff.
+    /// Gives the job back, to be tried again after `delay`. This is not a failure, so it does not
+    /// count towards `max_attempts`. Use it at shutdown, or when a server asks you to come back later.
     pub fn retry_after(mut self, delay: Duration) {
-        self.claim.fail_on_drop(delay);
+        self.claim.on_drop = Some(Outcome::RetryAfter(delay));
     }
 }
 
@@ -303,89 +392,16 @@ impl From<Priority> for Options {
     }
 }
 
-impl Policy {
-    pub(super) fn call_timeout(&self) -> Duration {
-        self.lease.max(Duration::from_secs(10))
-    }
-
-    /// Returns the delay after the given attempt has failed.
-    fn backoff(&self, attempt: u32) -> Duration {
-        let factor = 2_u32.saturating_pow(attempt - 1);
-        let limit = self.retry_delay.max(MAX_BACKOFF);
-        self.retry_delay.saturating_mul(factor).min(limit)
-    }
+fn dead_letter(row: &AnyRow) -> Result<DeadLetter> {
+    let last_error: Option<String> = row.try_get("last_error")?;
+    Ok(DeadLetter { body: row.try_get("body")?, last_error: last_error.unwrap_or_default() })
 }
 
-/// A row that this process has leased. Dropping the claim gives the job back.
-#[derive(Debug)]
-pub(super) struct Claim {
-    pub(super) id: i64,
-    pub(super) attempt: u32,
-    pub(super) fencing_token: i64,
-    pub(super) ordering_key: Option<String>,
-    pub(super) json: String,
-    pub(super) on_drop: Option<Update>,
-    pub(super) writer: WriterHandle,
-}
-
-/// What can happen to a leased job.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum Update {
-    Done,
-    Renew,
-    RetryAfter(Duration),
-    DeadLetter,
-    /// The job never reached a worker, so the attempt does not count.
-    Unclaim,
-}
-
-impl Claim {
-    fn fail_on_drop(&mut self, retry_delay: Duration) {
-        self.on_drop = if self.attempt < self.writer.policy.max_attempts {
-            Some(Update::RetryAfter(retry_delay))
-        } else {
-            Some(Update::DeadLetter)
-        };
-    }
-
-    /// Submits the update immediately. The future tells whether the job was still ours.
-    fn update(&self, update: Update) -> impl Future<Output = Result<bool>> + use<> {
-        let policy = self.writer.policy;
-        let retention = policy.key_retention.max(policy.call_timeout());
-
-        let (state, delay) = match update {
-            Update::Done => ("done", retention),
-            Update::Renew => ("away", policy.lease),
-            Update::RetryAfter(delay) => ("away", delay),
-            Update::DeadLetter => ("dead", Duration::ZERO),
-            Update::Unclaim => ("away", Duration::ZERO),
-        };
-        let row = json!({
-            "id": self.id,
-            "token": self.fencing_token,
-            "line": self.ordering_key,
-            "state": state,
-            "delay": millis(delay),
-            "refund": i64::from(matches!(update, Update::Unclaim)),
-        });
-
-        // Giving up on `Done` means that the job runs twice, so it is retried for longer.
-        let timeout = if state == "done" { retention } else { policy.call_timeout() };
-        let reply = self.writer.submit(sql::UPDATE_JOBS, row, timeout);
-        async {
-            let updated_rows = reply.await?;
-            Ok(!updated_rows.is_empty())
-        }
-    }
-}
-
-impl Drop for Claim {
-    fn drop(&mut self) {
-        if let Some(update) = self.on_drop {
-            // If the update fails, the job comes back when its lease expires.
-            drop(self.update(update));
-        }
-    }
+/// The name becomes part of the statements, so it must not need quotes.
+fn is_valid_name(name: &str) -> bool {
+    name.len() <= 40
+        && name.starts_with(|first: char| first.is_ascii_lowercase())
+        && name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_'))
 }
 
 fn check_key(key: Option<&str>) -> Result<(), Error> {

@@ -1,12 +1,17 @@
 #![doc = include_str!("../README.md")]
 
+#[cfg(feature = "database")]
+mod backlog;
 #[expect(clippy::disallowed_methods, reason = "`Drop` cannot wait for space in a channel")]
 pub mod channel;
+#[cfg(feature = "database")]
+mod claim;
+#[cfg(feature = "database")]
+mod connection;
 #[cfg(feature = "database")]
 pub mod database;
 pub mod lock;
 #[cfg(feature = "database")]
-#[expect(clippy::disallowed_methods, reason = "SQLite does not announce that a file is unlocked")]
 mod sql;
 #[cfg(feature = "database")]
 #[expect(

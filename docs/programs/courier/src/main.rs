@@ -72,7 +72,7 @@ async fn run(file: Option<PathBuf>) -> anyhow::Result<Vec<String>> {
 async fn open(config: Config, example: String, shutdown: &Shutdown) -> anyhow::Result<Courier> {
     let is_server = config.store.starts_with("postgres");
     let url = if is_server { config.store } else { format!("sqlite:{}", config.store) };
-    let queue = JobQueue::open(&url, QUEUE).await.context("cannot open the store")?;
+    let queue = JobQueue::open(&url, "courier", QUEUE).await.context("cannot open the store")?;
     let store = Store::open(&url, &queue).await.context("cannot open the store")?;
     // Whoever could redirect could aim at the network inside.
     let client =

@@ -10,14 +10,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::pending;
-use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::StatusCode;
 use chrono::Utc;
 use circuit_breaker::State::{Closed, HalfOpen, Open};
-use futures_util::future::{FutureExt as _, try_join_all};
+use futures_util::future::try_join_all;
 use job_queue::database::{JobQueue, Options, Policy, Priority};
 use live_page::Board;
 use metrics::Metrics;
@@ -198,17 +197,11 @@ impl Courier {
     }
 
     /// Does one step after the other.
-    pub(crate) async fn work(self: Arc<Self>) {
+    pub(crate) async fn work(self: Arc<Self>) -> job_queue::database::Result<()> {
         while let Some(job) = self.shutdown.run(self.queue.next()).await {
-            let next = {
-                let mut step = pin!(self.step(&job));
-                loop {
-                    match timeout(QUEUE.lease / 3, &mut step).await {
-                        Ok(next) => break next,
-                        Err(_) => drop(job.renew().now_or_never()), // it is asked for, and that is enough
-                    }
-                }
-            };
+            let job = job?;
+            // The step goes on even if the lease is lost. Cancelling it would forget that a message has arrived.
+            let next = self.step(&job).await;
             match next {
                 Ok(None) => drop(job.done().await), // if that fails, it comes back, and all is done
                 Ok(Some(pause)) => job.retry_after(pause),
@@ -218,6 +211,7 @@ impl Courier {
                 }
             }
         }
+        Ok(())
     }
 
     /// Returns after how long the step is to be done again, if it is.
@@ -282,7 +276,7 @@ impl Courier {
         it.body.clear(); // it stays as it is
         // If the store is away, it is remembered here, or the receiver would get it once more.
         while self.store.write(NOTE, json!(it)).await.is_err() {
-            if self.shutdown.is_stopping() {
+            if timeout(SECOND, self.shutdown.stopped()).await.is_ok() {
                 // The job must stay in the queue, because the store still has the message as waiting.
                 return Some(Duration::ZERO);
             }

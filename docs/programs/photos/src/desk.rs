@@ -3,6 +3,7 @@
 //! There is no half of anything: a row names files only once all of them are on disk. Each step may be done twice, and
 //! begins with what the row says, so a crash in between repeats a step and loses none.
 
+use std::convert::Infallible;
 use std::io::{self, Write as _};
 use std::{collections::HashMap, fs::remove_file, sync::Arc, time::Instant};
 
@@ -16,7 +17,8 @@ use parking_lot::Mutex;
 use serde_json::json;
 use shutdown::Shutdown;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _};
-use tokio::{select, sync::RwLock, task::block_in_place, time::timeout};
+use tokio::time::{interval, timeout};
+use tokio::{select, sync::RwLock, task::block_in_place};
 use tokio_util::io::StreamReader;
 
 use crate::store::{FORGET, Job, LEASE, New, PLAN, Picture, SAVE, Step, Store, TAKE_IN};
@@ -85,8 +87,9 @@ impl Desk {
         loop {
             let lease = select! {
                 biased;
-                lease = self.store.now.next() => lease,
-                lease = self.store.later.next(), if !is_urgent => lease,
+                lease = self.store.now.next() => lease?,
+                lease = self.store.later.next(), if !is_urgent => lease?,
+                never = self.take_back_from_silent_workers() => match never {},
             };
             let is_open = "WHERE hash = $1 AND step IN ('Quick', 'Avif')";
             let Some(mut it) = self.store.find(is_open, &[&lease.hash]).await?.pop() else {
@@ -99,11 +102,20 @@ impl Desk {
                 continue;
             }
             let ticket = format!("{:032x}", fastrand::u128(..));
-            let mut given = self.given.lock();
-            given.retain(|_, (heard, _)| heard.elapsed() < 2 * LEASE);
-            given.insert(ticket.clone(), (Instant::now(), Arc::new(Some(lease).into())));
+            self.given
+                .lock()
+                .insert(ticket.clone(), (Instant::now(), Arc::new(Some(lease).into())));
             let (hash, bytes, step, plan) = (it.hash, it.bytes, it.step, self.plan.clone());
             return Ok(Offer { ticket, hash, bytes, step, plan });
+        }
+    }
+
+    /// The leases are held here and renew themselves, so a silent worker's must be dropped.
+    async fn take_back_from_silent_workers(&self) -> Infallible {
+        let mut checks = interval(LEASE / 15);
+        loop {
+            self.given.lock().retain(|_, (heard, _)| heard.elapsed() < LEASE);
+            checks.tick().await;
         }
     }
 
@@ -114,10 +126,11 @@ impl Desk {
             Arc::clone(given)
         });
         let Some(given) = given else { return Ok(false) };
-        Ok(if let Some(lease) = &*given.lock().await { lease.renew().await? } else { false })
+        let Some(lease) = &*given.lock().await else { return Ok(false) };
+        Ok(lease.run(async {}).await.is_some())
     }
 
-    /// Whoever comes back has the picture for another lease, in which all is written down.
+    /// Takes the lease from a worker that has come back, to hold it while the results are saved.
     async fn back(&self, ticket: &str) -> Result<Option<(Lease<Job>, Picture)>> {
         let is_theirs = self.renew(ticket).await?;
         let given = self.given.lock().remove(ticket).filter(|_| is_theirs);

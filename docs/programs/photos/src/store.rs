@@ -114,8 +114,8 @@ impl Store {
             retry_delay: Duration::ZERO,
             key_retention: Duration::ZERO,
         };
-        let now = JobQueue::open(&url("now.db"), policy).await?;
-        let later = JobQueue::open(&url("later.db"), policy).await?;
+        let now = JobQueue::open(&url("now.db"), "pictures", policy).await?;
+        let later = JobQueue::open(&url("later.db"), "pictures", policy).await?;
         let readers = AnyPoolOptions::new().max_connections(4).connect(&url("later.db")).await?;
         for statement in include_str!("../tables.sql").split_terminator(";\n") {
             query(statement).execute(&readers).await?;

@@ -23,7 +23,7 @@ use crate::page::lasting;
 
 /// No news are given up.
 const POLICY: Policy = Policy {
-    lease: Duration::from_secs(15), // longer than a receiver may take; after a crash its news wait for as long
+    lease: Duration::from_secs(15), // After a crash, the news that were being sent wait this long.
     max_attempts: u32::MAX,
     retry_delay: PAUSE,
     key_retention: Duration::from_hours(24 * 30),
@@ -122,7 +122,8 @@ impl Alerts {
                 _ if store.starts_with("postgres") => format!("uptime.{number:08x}.news"),
                 _ => format!("{store}.{number:08x}.news"),
             };
-            let queue = JobQueue::open(&format!("sqlite:{file}"), POLICY).await.context(file)?;
+            let queue =
+                JobQueue::open(&format!("sqlite:{file}"), "news", POLICY).await.context(file)?;
             let messenger =
                 Messenger { receiver, client: client.clone(), shutdown: shutdown.clone() };
             let (unsaved, _) = actor::spawn(messenger.clone(), MAILBOX);
@@ -158,6 +159,15 @@ impl Line {
     /// Until the program stops.
     async fn work(self: Arc<Self>) {
         while let Some(job) = self.messenger.shutdown.run(self.queue.next()).await {
+            let job = match job {
+                Ok(job) => job,
+                Err(error) => {
+                    let host = self.messenger.receiver.host();
+                    eprintln!("the saved news for {host} cannot be read: {error}");
+                    let _ = timeout(LONGEST_PAUSE, self.messenger.shutdown.stopped()).await;
+                    continue;
+                }
+            };
             if self.messenger.is_taken(job.clone()).await {
                 drop(job.done().await);
             } else {

@@ -1,13 +1,13 @@
 //! Tests of the lease, on SQLite and on the PostgreSQL server at `POSTGRES_URL`.
 
 use std::collections::BTreeMap;
-use std::env;
 use std::time::Duration;
+use std::{env, process};
 
 use cancel_anywhere::cancel_anywhere;
 use job_queue_long_tests::{
-    ClockShift, Postgres, Process, Proxy, chaos_duration, execute, for_each_backend,
-    holds_on_each_backend, holds_on_sqlite, report, sleep, unix_time,
+    ClockShift, Deployment, Postgres, Process, Proxy, chaos_duration, execute, for_each_backend,
+    holds_on_each_backend, holds_on_sqlite, report, sleep, unix_time, wait_until,
 };
 use lease::{Lease, LeaseGuard};
 use sqlx::{AnyConnection, Connection as _, query};
@@ -21,7 +21,10 @@ async fn open(url: &str, duration: Duration) -> Lease {
 }
 
 async fn acquire(lease: &Lease) -> LeaseGuard {
-    timeout(30 * SECOND, lease.acquire()).await.expect("the lease should become free")
+    timeout(30 * SECOND, lease.acquire("test"))
+        .await
+        .expect("the lease should become free")
+        .unwrap()
 }
 
 async fn is_lost_within(guard: &LeaseGuard, time: Duration) -> bool {
@@ -38,7 +41,10 @@ async fn dropping_the_guard_passes_the_lease_on_with_a_higher_token() {
         for _ in 0..5 {
             let guard = acquire(&first).await;
             assert!(guard.fencing_token() > last_token);
-            assert!(timeout(SECOND / 2, second.acquire()).await.is_err(), "there are two holders");
+            assert!(
+                timeout(SECOND / 2, second.acquire("test")).await.is_err(),
+                "there are two holders"
+            );
             assert!(!is_lost_within(&guard, Duration::ZERO).await);
 
             let start = Instant::now();
@@ -56,8 +62,42 @@ async fn a_live_holder_keeps_the_lease() {
         let lease = open(&url, SECOND).await;
         let guard = acquire(&lease).await;
 
-        assert!(timeout(4 * SECOND, lease.acquire()).await.is_err(), "there are two holders");
+        assert!(timeout(4 * SECOND, lease.acquire("test")).await.is_err(), "there are two holders");
         assert!(!is_lost_within(&guard, Duration::ZERO).await);
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_candidate_with_a_shorter_duration_respects_the_holders() {
+    for_each_backend("a_shorter_duration", async |url| {
+        // The holder's first heartbeat is due after 4 seconds.
+        let guard = acquire(&open(&url, 12 * SECOND).await).await;
+        let impatient = open(&url, 3 * SECOND).await;
+
+        let stolen = timeout(5 * SECOND, impatient.acquire("test")).await;
+        assert!(stolen.is_err(), "there are two holders");
+        assert!(!is_lost_within(&guard, Duration::ZERO).await);
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn the_holder_and_its_duration_can_be_queried() {
+    for_each_backend("the_holder", async |url| {
+        let observer = open(&url, 20 * SECOND).await;
+        assert_eq!(observer.holder().await.unwrap(), None);
+
+        for (name, duration) in [("alpha", 30 * SECOND), ("beta", 40 * SECOND)] {
+            let guard = open(&url, duration).await.acquire(name).await.unwrap();
+            let holder = observer.holder().await.unwrap().unwrap();
+            assert_eq!(holder.name, name);
+            assert_eq!(holder.duration, duration);
+            assert_eq!(holder.fencing_token, guard.fencing_token());
+
+            drop(guard);
+            wait_until("it is free", async || observer.holder().await.unwrap().is_none()).await;
+        }
     })
     .await;
 }
@@ -95,12 +135,24 @@ fn a_cancelled_open_leaves_a_database_that_can_be_opened() {
 fn a_cancelled_acquire_releases_the_lease() {
     holds_on_each_backend(async |url| {
         let lease = open(&url, 20 * SECOND).await;
-        drop(cancel_anywhere(lease.acquire()).await);
+        drop(cancel_anywhere(lease.acquire("test")).await.transpose().unwrap());
 
         // The background task of the cancelled call gets a head start.
         sleep(SECOND / 10).await;
-        let next = timeout(15 * SECOND, lease.acquire()).await;
-        assert!(next.is_ok(), "the lease was not released");
+        let next = timeout(15 * SECOND, lease.acquire("test")).await;
+        drop(next.expect("the lease was not released").unwrap());
+    });
+}
+
+#[test]
+#[ignore = "slow, so `.ci/nightly cancel` runs it"]
+fn a_cancelled_holder_query_affects_no_later_call() {
+    holds_on_each_backend(async |url| {
+        let lease = open(&url, 20 * SECOND).await;
+        cancel_anywhere(lease.holder()).await.transpose().unwrap();
+
+        let _guard = acquire(&lease).await;
+        assert_eq!(lease.holder().await.unwrap().unwrap().name, "test");
     });
 }
 
@@ -138,7 +190,7 @@ async fn a_holder_that_is_cut_off_gives_up_before_another_takes_over() {
     let behind_proxy = open(&proxy.url(), 9 * SECOND).await;
     let direct = open(&postgres.url(), 9 * SECOND).await;
     let guard = acquire(&behind_proxy).await;
-    let candidate = tokio::spawn(async move { direct.acquire().await });
+    let candidate = tokio::spawn(async move { direct.acquire("test").await.unwrap() });
 
     proxy.hang_connections();
     assert!(!is_lost_within(&guard, 12 * SECOND).await, "the holder should have reconnected");
@@ -160,26 +212,20 @@ async fn create_fenced_table(url: &str) {
     execute(url, "INSERT INTO fenced VALUES (0)").await;
 }
 
-/// Holds the lease and keeps writing. It reports `held TOKEN MICROSECONDS` after each write. When
-/// it has lost the lease, it writes once more and reports `lost TOKEN WAS_ACCEPTED`.
+/// Holds the lease and keeps writing. It reports `held TOKEN` after each write. When it has lost
+/// the lease, it writes once more and reports `lost TOKEN WAS_ACCEPTED`.
 #[tokio::test]
-#[ignore = "the tests below run this in separate processes"]
+#[ignore = "the test below runs this in separate processes"]
 async fn holder() {
     let url = env::var("URL").unwrap();
-    let releases_voluntarily = env::var_os("NEVER_RELEASE").is_none();
     let lease = open(&url, SECOND).await;
     let mut storage = AnyConnection::connect(&url).await.unwrap();
 
     loop {
-        let guard = lease.acquire().await;
+        let guard = lease.acquire("test").await.unwrap();
         let token = guard.fencing_token();
-        let release_at = Instant::now() + Duration::from_millis(fastrand::u64(100..3_000));
-
         loop {
-            // The time is read first, so the lease was still held at the time that is reported.
-            let now = unix_time().as_micros();
             let is_lost = is_lost_within(&guard, Duration::ZERO).await;
-
             let write = query("UPDATE fenced SET token = $1 WHERE token <= $1").bind(token);
             let result = write.execute(&mut storage).await;
             if is_lost {
@@ -188,30 +234,25 @@ async fn holder() {
                 break;
             }
 
-            report(&format!("held {token} {now}"));
-            if releases_voluntarily && Instant::now() > release_at {
-                break;
-            }
-            sleep(Duration::from_millis(5)).await;
+            report(&format!("held {token}"));
+            sleep(Duration::from_millis(100)).await;
         }
     }
 }
 
 async fn wait_until_held(holder: &mut Process) -> i64 {
-    let line = holder.wait_for("held ").await;
-    let (token, _time) = line.split_once(' ').unwrap();
-    token.parse().unwrap()
+    holder.wait_for("held ").await.parse().unwrap()
 }
 
 #[tokio::test]
 async fn a_paused_holder_is_replaced_and_fenced_off() {
     for_each_backend("a_paused_holder", async |url| {
         create_fenced_table(&url).await;
-        let variables = [("URL", url.as_str()), ("NEVER_RELEASE", "1")];
+        let variables = [("URL", url.as_str())];
 
         // The first holder's clock is an hour ahead, which must make no difference.
         let clock = ClockShift::new(3_600);
-        let mut first = Process::start("holder", &[variables, clock.variables()].concat());
+        let mut first = Process::start("holder", &[&variables[..], &clock.variables()].concat());
         let first_token = wait_until_held(&mut first).await;
 
         first.pause();
@@ -229,61 +270,114 @@ async fn a_paused_holder_is_replaced_and_fenced_off() {
     .await;
 }
 
-/// The first and last time at which a token's holder reported that it had the lease.
-#[derive(Debug)]
-struct Tenure {
-    first: u128,
-    last: u128,
-}
+/// Holds the lease for a while, again and again, and keeps reporting `TOKEN PID MICROSECONDS`.
+#[tokio::test]
+#[ignore = "the tests below run this in separate processes"]
+async fn competitor() {
+    let url = env::var("URL").unwrap();
+    let duration = Duration::from_secs(env::var("SECONDS").unwrap().parse().unwrap());
+    let lease = loop {
+        match Lease::open(&url, "report", duration).await {
+            Ok(lease) => break lease,
+            Err(_outage) => sleep(SECOND / 4).await,
+        }
+    };
 
-fn record_tenures(tenures: &mut BTreeMap<i64, Tenure>, lines: Vec<String>) {
-    for line in lines {
-        let Some(line) = line.strip_prefix("held ") else { continue };
-        let (token, time) = line.split_once(' ').unwrap();
-        let token = token.parse().unwrap();
-        let time = time.parse().unwrap();
-
-        let tenure = tenures.entry(token).or_insert(Tenure { first: time, last: time });
-        tenure.first = tenure.first.min(time);
-        tenure.last = tenure.last.max(time);
+    loop {
+        let guard = lease.acquire("test").await;
+        let guard = guard.inspect_err(|error| report(&error.to_string())).unwrap();
+        for _ in 0..fastrand::u32(2..60) {
+            // The time is read first, so the lease was still held at the time that is reported.
+            let now = unix_time().as_micros();
+            if is_lost_within(&guard, Duration::ZERO).await {
+                break;
+            }
+            report(&format!("{} {} {now}", guard.fencing_token(), process::id()));
+            sleep(Duration::from_millis(50)).await;
+        }
+        drop(guard);
+        sleep(SECOND / 4).await;
     }
 }
 
-/// Four processes compete for the lease while they are killed, paused and resumed at random.
+/// The first and last time at which a token's holder reported that it had the lease.
+#[derive(Debug)]
+struct Tenure {
+    pid: u64,
+    first: u64,
+    last: u64,
+}
+
+fn record_tenures(tenures: &mut BTreeMap<u64, Tenure>, lines: Vec<String>) {
+    for line in lines {
+        let numbers: Vec<_> = line.split(' ').map_while(|word| word.parse().ok()).collect();
+        let [token, pid, time] = numbers[..] else { panic!("a competitor has failed: {line}") };
+
+        let tenure = tenures.entry(token).or_insert(Tenure { pid, first: time, last: time });
+        assert_eq!(tenure.pid, pid, "two processes had the token {token}");
+        tenure.last = time;
+    }
+}
+
+/// Four processes with two different durations compete while they are killed, paused and resumed.
+async fn run_chaos_test(mut deployment: Deployment) {
+    let url = deployment.url();
+    let start = |index: usize| {
+        let seconds = if index < 2 { "1" } else { "4" };
+        Process::start("competitor", &[("URL", &url), ("SECONDS", seconds)])
+    };
+    let mut competitors = [0, 1, 2, 3].map(start);
+    let mut tenures = BTreeMap::new();
+    let mut faults = 0;
+
+    let end = Instant::now() + chaos_duration(10);
+    // The last check also shows that the lease still changes hands after all the faults.
+    let mut tenures_to_see = 4;
+    while Instant::now() < end || tenures.len() < tenures_to_see {
+        assert!(end.elapsed() < 120 * SECOND, "the lease hardly changes hands");
+        if Instant::now() < end {
+            tenures_to_see = tenures_to_see.max(tenures.len() + 1);
+        }
+
+        let index = fastrand::usize(..competitors.len());
+        match fastrand::u8(..20) {
+            0 => deployment.inject_fault().await,
+            1..6 => {
+                record_tenures(&mut tenures, competitors[index].kill().await);
+                competitors[index] = start(index);
+            }
+            6..10 => competitors[index].pause(),
+            _ => competitors[index].resume(),
+        }
+        faults += 1;
+
+        sleep(Duration::from_millis(fastrand::u64(50..1_500))).await;
+        for competitor in &mut competitors {
+            record_tenures(&mut tenures, competitor.take_lines());
+        }
+    }
+
+    let tenures: Vec<_> = tenures.into_values().collect();
+    for [earlier, later] in tenures.array_windows() {
+        assert!(earlier.last < later.first, "{earlier:?} overlaps {later:?}");
+    }
+    let holders = tenures.len();
+    eprintln!("COUNT {holders} holders, one at a time, despite {faults} faults on {deployment}");
+}
+
 #[tokio::test]
-async fn at_most_one_process_holds_the_lease_under_chaos() {
-    for_each_backend("at_most_one_process", async |url| {
-        create_fenced_table(&url).await;
-        let start_holder = || Process::start("holder", &[("URL", &url)]);
-        let mut holders = [(); 4].map(|()| start_holder());
-        let mut tenures = BTreeMap::new();
-        let mut faults = 0;
+async fn at_most_one_process_holds_the_lease_under_chaos_on_sqlite() {
+    run_chaos_test(Deployment::sqlite()).await;
+}
 
-        let end = Instant::now() + chaos_duration(10);
-        while Instant::now() < end {
-            sleep(Duration::from_millis(fastrand::u64(50..1_500))).await;
-            for holder in &mut holders {
-                record_tenures(&mut tenures, holder.take_lines());
-            }
+#[tokio::test]
+async fn at_most_one_process_holds_the_lease_under_chaos_on_one_server() {
+    let Some(deployment) = Deployment::single("the lease's chaos test").await else { return };
+    run_chaos_test(deployment).await;
+}
 
-            let victim = &mut holders[fastrand::usize(..4)];
-            match fastrand::u8(..4) {
-                0 => {
-                    record_tenures(&mut tenures, victim.kill().await);
-                    *victim = start_holder();
-                }
-                1 => victim.pause(),
-                _ => victim.resume(),
-            }
-            faults += 1;
-        }
-
-        let tenures: Vec<_> = tenures.into_values().collect();
-        for [earlier, later] in tenures.array_windows() {
-            assert!(earlier.last < later.first, "{earlier:?} overlaps {later:?}");
-        }
-        assert!(tenures.len() > 3, "the lease hardly changed hands: {tenures:?}");
-        eprintln!("COUNT {} holders, one at a time, despite {faults} faults", tenures.len());
-    })
-    .await;
+#[tokio::test]
+#[ignore = "needs a standby and pgbouncer, so `.ci/nightly sql-chaos` runs it"]
+async fn at_most_one_process_holds_the_lease_under_chaos_with_failovers() {
+    run_chaos_test(Deployment::replicated().await).await;
 }

@@ -1,8 +1,8 @@
 //! One test per guarantee.
 
 use std::sync::Barrier;
-use std::thread;
 use std::time::{Duration, Instant, SystemTime};
+use std::{fs, thread};
 
 use event_log::{Event, EventLog};
 use rusqlite::Connection;
@@ -210,4 +210,34 @@ fn memory_use_does_not_grow_with_the_log() {
     let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap();
     let peak_kb: u32 = peak.trim().trim_end_matches(" kB").parse().unwrap();
     assert!(peak_kb < 70_000, "the process used {peak_kb} kB");
+}
+
+#[test]
+fn a_file_in_an_older_format_is_refused_and_left_untouched() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("log");
+    let old_schema = "CREATE TABLE events (position INTEGER PRIMARY KEY, stream, version, body)";
+    Connection::open(&path).unwrap().execute_batch(old_schema).unwrap();
+    let before = fs::read(&path).unwrap();
+
+    let error = EventLog::open(&path).unwrap_err();
+    assert!(error.to_string().contains("no format version"), "{error}");
+    assert!(fs::read(&path).unwrap() == before, "the file has changed");
+}
+
+#[test]
+fn a_conversion_to_a_newer_format_stops_new_and_running_programs() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("log");
+    let log = EventLog::open(&path).unwrap();
+    let newer_program = Connection::open(&path).unwrap();
+    newer_program.execute_batch("UPDATE format_versions SET version = 2").unwrap();
+
+    for error in [
+        log.append("order 1", 0, &["placed"]).unwrap_err(),
+        log.read_after(0, NO_WAIT).unwrap_err(),
+        EventLog::open(&path).unwrap_err(),
+    ] {
+        assert!(error.to_string().contains("format version 2"), "{error}");
+    }
 }

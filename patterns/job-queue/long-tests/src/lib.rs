@@ -3,8 +3,10 @@
 //! A helper that needs a missing server prints a line that starts with `SKIP`, which fails CI.
 
 mod cancellation;
+mod deployment;
 
 pub use cancellation::{holds_on_each_backend, holds_on_sqlite, server_checker};
+pub use deployment::Deployment;
 pub use test_support::*;
 
 use std::env;

@@ -1,18 +1,21 @@
-//! Writers and readers share an event log in PostgreSQL.
+//! Writers and readers share an event log while processes and servers crash.
 
 use std::collections::HashSet;
 use std::env;
 use std::time::Duration;
 
 use event_log::database::{Event, EventLog};
-use job_queue_long_tests::{Postgres, chaos_duration, report, sleep, unix_time};
+use job_queue_long_tests::{Deployment, chaos_duration, report, sleep, unix_time, wait_until};
+use sqlx::Error;
 use tokio::time::Instant;
 
 use super::{Group, RETRY_DELAY, SECOND, open_with_retries, sleep_up_to};
 
+const WRITE_INTERVAL: Duration = Duration::from_millis(200);
+
 /// Reports the body of each event that it has appended.
 #[tokio::test]
-#[ignore = "the test below runs this in separate processes"]
+#[ignore = "the tests below run this in separate processes"]
 async fn writer() {
     let log = open_with_retries(EventLog::open).await;
     loop {
@@ -26,13 +29,31 @@ async fn writer() {
                 report(&body);
             }
         }
-        sleep(Duration::from_millis(5)).await;
+        sleep(WRITE_INTERVAL).await;
+    }
+}
+
+/// Does the same with the blocking variant, which shares the async one's SQLite file.
+#[tokio::test]
+#[ignore = "the tests below run this in separate processes"]
+async fn blocking_writer() {
+    let open = async |url: &str| event_log::EventLog::open(url.trim_start_matches("sqlite:"));
+    let log = open_with_retries(open).await;
+    loop {
+        let stream = unix_time().as_secs().to_string();
+        let body = format!("{:x}", fastrand::u64(..));
+        let events = log.read_stream(&stream).unwrap_or_default();
+        let version = events.last().map_or(0, |event| event.version);
+        if let Ok(true) = log.append(&stream, version, &[&body]) {
+            report(&body);
+        }
+        sleep(WRITE_INTERVAL).await;
     }
 }
 
 /// Reports each event that it reads, starting after the last one that its predecessor reported.
 #[tokio::test]
-#[ignore = "the test below runs this in separate processes"]
+#[ignore = "the tests below run this in separate processes"]
 async fn reader() {
     let log = open_with_retries(EventLog::open).await;
     let last_line = env::var("LAST_LINE").unwrap_or_default();
@@ -42,9 +63,13 @@ async fn reader() {
     };
 
     loop {
-        let Ok(events) = log.read_after(position, SECOND).await else {
-            sleep(RETRY_DELAY).await;
-            continue;
+        let events = match log.read_after(position, SECOND).await {
+            Ok(events) => events,
+            Err(Error::InvalidArgument(message)) => return report(&format!("0 {message}")),
+            Err(_outage) => {
+                sleep(WRITE_INTERVAL).await;
+                continue;
+            }
         };
         for event in events {
             report(&describe(&event));
@@ -70,34 +95,49 @@ async fn read_whole_log(url: &str) -> Vec<Event> {
     }
 }
 
-#[tokio::test]
-async fn every_reader_sees_every_event_in_the_same_order() {
-    let Some(mut postgres) = Postgres::start("the event log's chaos test").await else { return };
-    let mut writers = Group::start("event_log::writer", postgres.url(), 3);
-    let mut readers = Group::start("event_log::reader", postgres.url(), 3);
+async fn run(mut deployment: Deployment) {
+    let url = deployment.url();
+    let is_sqlite = matches!(deployment, Deployment::Sqlite(_));
+    let other_writer = if is_sqlite { "event_log::blocking_writer" } else { "event_log::writer" };
+    let mut writers = [
+        Group::start("event_log::writer", url.clone(), 2),
+        Group::start(other_writer, url.clone(), 1),
+    ];
+    let mut readers = Group::start("event_log::reader", url.clone(), 3);
     let mut faults = 0;
 
-    let end = Instant::now() + chaos_duration(15);
-    while Instant::now() < end {
-        match fastrand::u32(..30) {
-            0 => postgres.crash_and_restart().await,
-            1..15 => writers.inject_fault().await,
+    let end = Instant::now() + chaos_duration(12);
+    let reported = |writers: &[Group]| writers.iter().flat_map(Group::all_lines).count();
+    while Instant::now() < end || reported(&writers) < 50 {
+        assert!(end.elapsed() < 120 * SECOND, "too few events for a meaningful test");
+        match fastrand::u32(..20) {
+            0 => deployment.inject_fault().await,
+            1..8 => writers[0].inject_fault().await,
+            8..11 => writers[1].inject_fault().await,
             _ => readers.inject_fault().await,
         }
         faults += 1;
 
-        sleep_up_to(600).await;
-        writers.collect_lines();
+        sleep_up_to(1_500).await;
+        writers.iter_mut().for_each(Group::collect_lines);
         readers.collect_lines();
     }
-    writers.kill_all().await;
     readers.resume_all();
+    for group in &mut writers {
+        group.kill_all().await;
+    }
 
-    let events = read_whole_log(&postgres.url()).await;
+    // This waits for an append that a killed writer has left behind, and for the server to return.
+    wait_until("the log accepts events", async || {
+        let Ok(log) = EventLog::open(&url).await else { return false };
+        log.append("end", 0, &["end"]).await.is_ok()
+    })
+    .await;
+    let events = read_whole_log(&url).await;
     let bodies: HashSet<_> = events.iter().map(|event| &event.body).collect();
     assert_eq!(bodies.len(), events.len(), "an event was appended twice");
-    assert!(writers.all_lines().all(|body| bodies.contains(body)), "an event was lost");
-    assert!(writers.all_lines().count() > 100, "too few events for a meaningful test");
+    let mut appended = writers.iter().flat_map(Group::all_lines);
+    assert!(appended.all(|body| bodies.contains(body)), "an event was lost");
 
     let expected: Vec<_> = events.iter().map(describe).collect();
     let deadline = Instant::now() + 60 * SECOND;
@@ -109,5 +149,26 @@ async fn every_reader_sees_every_event_in_the_same_order() {
     for reader in &readers.members {
         assert!(reader.lines == expected, "a reader missed, repeated or reordered events");
     }
-    eprintln!("COUNT three readers agree on {} events despite {faults} faults", events.len());
+    let events = events.len();
+    eprintln!(
+        "COUNT three readers agree on {events} events despite {faults} faults on {deployment}"
+    );
+}
+
+#[tokio::test]
+async fn readers_agree_under_chaos_on_one_server() {
+    let Some(deployment) = Deployment::single("the event log's chaos test").await else { return };
+    run(deployment).await;
+}
+
+#[tokio::test]
+#[ignore = "slow, so `.ci/nightly sql-chaos` runs it"]
+async fn readers_agree_under_chaos_on_sqlite() {
+    run(Deployment::sqlite()).await;
+}
+
+#[tokio::test]
+#[ignore = "needs a standby and pgbouncer, so `.ci/nightly sql-chaos` runs it"]
+async fn readers_agree_under_chaos_with_failovers() {
+    run(Deployment::replicated().await).await;
 }

@@ -3,8 +3,9 @@
 use cancel_anywhere::cancel_anywhere;
 use job_queue::database::Priority::High;
 use job_queue::database::{JobQueue, Options, Policy, Result};
-use job_queue_long_tests::{execute, holds_on_each_backend};
+use job_queue_long_tests::{execute, holds_on_each_backend, holds_on_sqlite};
 use serde_json::json;
+use tokio::sync::mpsc;
 
 use super::{POLICY, fail_next, finish_next, lease_next, open, query_number};
 
@@ -42,7 +43,7 @@ async fn cancel_call<T>(call: impl Future<Output = Result<T>>) -> bool {
 #[ignore = "slow, so `.ci/nightly cancel` runs it"]
 fn a_cancelled_open_leaves_a_database_that_can_be_opened() {
     holds_on_each_backend(async |url| {
-        cancel_call(JobQueue::<u32>::open(&url, POLICY)).await;
+        cancel_call(JobQueue::<u32>::open(&url, "test", POLICY)).await;
         queue_with_job(&url).await;
     });
 }
@@ -56,7 +57,7 @@ fn a_cancelled_push_can_be_repeated_with_an_idempotency_key() {
         queue.push(options, 2).await.unwrap();
 
         assert_eq!(finish_next(&queue).await, if was_polled { 1 } else { 2 });
-        assert_eq!(query_number(&url, "SELECT count(*) FROM jobs").await, 1);
+        assert_eq!(query_number(&url, "SELECT count(*) FROM test_jobs").await, 1);
     });
 }
 
@@ -65,7 +66,7 @@ fn a_cancelled_next_loses_no_job_and_no_attempt() {
     holds_on_each_backend(async |url| {
         let queue = queue_with_job(&url).await;
         let job = match cancel_anywhere(queue.next()).await {
-            Some(job) => job,
+            Some(job) => job.unwrap(),
             None => lease_next(&queue).await,
         };
 
@@ -75,10 +76,11 @@ fn a_cancelled_next_loses_no_job_and_no_attempt() {
 }
 
 #[test]
-fn a_cancelled_dead_letters_leaves_them_where_they_are() {
+fn cancelled_queries_leave_the_dead_letters_where_they_are() {
     holds_on_each_backend(async |url| {
         let queue = queue_with_dead_letter(&url).await;
         cancel_call(queue.dead_letters()).await;
+        cancel_call(queue.stats()).await;
         assert_eq!(count_dead_letters(&queue).await, 1);
     });
 }
@@ -127,22 +129,24 @@ fn a_cancelled_done_finishes_the_job_once_it_has_been_polled() {
         let was_polled = cancel_call(lease_next(&queue).await.done()).await;
 
         assert_eq!(count_dead_letters(&queue).await, usize::from(!was_polled));
-        let done = query_number(&url, "SELECT count(*) FROM jobs WHERE state = 'done'").await;
+        let done = query_number(&url, "SELECT count(*) FROM test_jobs WHERE state = 'done'").await;
         assert_eq!(done, i64::from(was_polled));
     });
 }
 
+/// `run` never talks to the database, so one backend is enough.
 #[test]
-fn a_cancelled_renew_renews_the_lease_once_it_has_been_polled() {
-    holds_on_each_backend(async |url| {
-        let queue = queue_with_job(&url).await;
-        let job = lease_next(&queue).await;
-        // A renewal sets this column to the current time.
-        execute(&url, "UPDATE jobs SET since = 0").await;
+fn a_cancelled_run_keeps_the_lease_and_loses_no_output_of_cancel_safe_work() {
+    holds_on_sqlite(async |url| {
+        let job = lease_next(&queue_with_job(&url).await).await;
+        let (sender, mut receiver) = mpsc::channel(1);
+        tokio::spawn(async move { sender.send("output").await });
 
-        let was_polled = cancel_call(job.renew()).await;
-        assert_eq!(count_dead_letters(&queue).await, 0);
-        assert_eq!(query_number(&url, "SELECT since FROM jobs").await > 0, was_polled);
+        let result = match cancel_anywhere(job.run(receiver.recv())).await {
+            Some(result) => result,
+            None => job.run(receiver.recv()).await,
+        };
+        assert_eq!(result, Some(Some("output")));
         assert!(job.done().await.unwrap());
     });
 }

@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::env;
+use std::future::pending;
 use std::time::Duration;
 
 use job_queue::database::Priority::{High, Normal};
 use job_queue::database::{Options, Policy};
 use job_queue_long_tests::{
-    ClockShift, Postgres, Process, Proxy, chaos_duration, for_each_backend, on_postgres, report,
-    sleep, unix_time,
+    ClockShift, Postgres, Process, Proxy, for_each_backend, on_postgres, report, sleep, unix_time,
 };
 use sqlx::{AnyConnection, Connection as _, query_scalar, raw_sql};
 use tokio::sync::mpsc;
@@ -36,7 +36,8 @@ async fn worker() {
     };
     let consume = async {
         // The timeout is long enough for the job of a crashed worker to come back.
-        while let Ok(job) = timeout(3 * lease, queue.next()).await {
+        while let Ok(job) = timeout(2 * lease + 2 * SECOND, queue.next()).await {
+            let job = job.unwrap();
             let body = *job;
             let attempt = job.attempt();
             report(&format!("started {body} {attempt}"));
@@ -153,7 +154,7 @@ async fn a_worker_that_was_paused_beyond_its_lease_cannot_finish_the_job() {
 #[tokio::test]
 async fn advancing_an_ordering_key_does_not_revive_a_finished_job() {
     const FINISH_SECOND_JOB: &str =
-        "BEGIN; UPDATE jobs SET state = 'done', at = 1::BIGINT << 50 WHERE body = '2'";
+        "BEGIN; UPDATE test_jobs SET state = 'done', due_at = 1::BIGINT << 50 WHERE body = '2'";
     const COUNT_BLOCKED: &str =
         "SELECT count(*) FROM pg_stat_activity WHERE pg_backend_pid() = ANY(pg_blocking_pids(pid))";
 
@@ -228,14 +229,18 @@ async fn crashes_of_the_database_lose_no_job_and_fail_no_call() {
     let (sender, mut results) = mpsc::channel(1_000);
     let mut tasks = JoinSet::new();
     for task in 0..50 {
+        let producer = queue.clone();
+        tasks.spawn(async move {
+            for round in 0..20 {
+                producer.push(Normal, task * 20 + round).await.unwrap();
+            }
+        });
+
         let queue = queue.clone();
         let sender = sender.clone();
         tasks.spawn(async move {
-            for round in 0.. {
-                if round < 20 {
-                    queue.push(Normal, task * 20 + round).await.unwrap();
-                }
-                let job = queue.next().await;
+            loop {
+                let job = queue.next().await.unwrap();
                 let body = *job;
                 let was_ours = job.done().await.unwrap();
                 sender.send(was_ours.then_some(body)).await.unwrap();
@@ -247,7 +252,7 @@ async fn crashes_of_the_database_lose_no_job_and_fail_no_call() {
     let mut runs = 0;
     let mut crashes = 0;
     while done.len() < 1_000 {
-        let result = timeout(60 * SECOND, results.recv()).await.expect("a job was lost");
+        let result = timeout(120 * SECOND, results.recv()).await.expect("a job was lost");
         done.extend(result.unwrap());
         runs += 1;
 
@@ -269,7 +274,7 @@ async fn done_outlasts_an_outage_that_fails_other_calls() {
         // The table is unavailable until this connection is dropped.
         let mut blocker = AnyConnection::connect(&url).await.unwrap();
         let is_sqlite = url.starts_with("sqlite:");
-        let lock = if is_sqlite { "BEGIN EXCLUSIVE" } else { "BEGIN; LOCK TABLE jobs" };
+        let lock = if is_sqlite { "BEGIN EXCLUSIVE" } else { "BEGIN; LOCK TABLE test_jobs" };
         raw_sql(lock).execute(&mut blocker).await.unwrap();
 
         let done = tokio::spawn(job.done());
@@ -295,7 +300,7 @@ async fn a_connection_that_hangs_is_replaced() {
             proxy.hang_connections();
         }
 
-        let job = timeout(5 * SECOND, queue.next()).await.expect("the queue should reconnect");
+        let job = lease_next(&queue).await;
         assert_eq!(*job, body);
         if body % 10 == 6 {
             proxy.hang_connections();
@@ -309,77 +314,19 @@ async fn a_connection_that_hangs_is_replaced() {
 }
 
 #[tokio::test]
-async fn no_job_is_lost_under_chaos() {
-    let folder = tempfile::tempdir().unwrap();
-    let url = format!("sqlite:{}", folder.path().join("jobs.db").display());
-    run_chaos_test("SQLite", &url, None).await;
-
-    let Some(postgres) = Postgres::start("no_job_is_lost_under_chaos").await else { return };
+async fn a_worker_that_is_cut_off_stops_before_another_gets_the_job() {
+    let Some(postgres) = Postgres::start("a_worker_that_is_cut_off").await else { return };
     let proxy = Proxy::start(&postgres).await;
-    run_chaos_test("PostgreSQL", &proxy.url(), Some(Server { postgres, proxy })).await;
-}
+    let cut_off = open(&proxy.url(), Policy { lease: 3 * SECOND, ..POLICY }).await;
+    let other = open(&postgres.url(), POLICY).await;
+    cut_off.push(High, 7).await.unwrap();
+    let job = lease_next(&cut_off).await;
 
-struct Server {
-    postgres: Postgres,
-    proxy: Proxy,
-}
-
-/// Pushes jobs to four workers and kills them at random. With a server, it also pauses workers,
-/// crashes the server and hangs connections.
-async fn run_chaos_test(backend: &str, url: &str, mut server: Option<Server>) {
-    let queue = open(url, Policy { lease: 3 * SECOND, ..POLICY }).await;
-    let new_worker = || start_worker(&[("URL", url), ("LEASE_MS", "3000"), ("WORK_MS", "3")]);
-    let mut workers = [(); 4].map(|()| new_worker());
-    let mut history = History::default();
-    let mut faults = 0;
-
-    let end = Instant::now() + chaos_duration(15);
-    while Instant::now() < end {
-        for _ in 0..fastrand::u32(1..40) {
-            let body = history.pushed.len() as u32;
-            let options = Options {
-                priority: Normal,
-                delay: Duration::from_millis(fastrand::u64(..300)),
-                idempotency_key: Some(body.to_string()),
-                ordering_key: body.is_multiple_of(3).then(|| (body % 7).to_string()),
-            };
-            while let Err(_outage) = queue.push(options.clone(), body).await {}
-            history.pushed.insert(body);
-        }
-
-        let victim = &mut workers[fastrand::usize(..4)];
-        match (fastrand::u32(..20), &mut server) {
-            (0, Some(server)) => server.postgres.crash_and_restart().await,
-            (1 | 2, Some(server)) => server.proxy.hang_connections(),
-            (0..8, _) => {
-                history.record(&victim.kill().await);
-                *victim = new_worker();
-            }
-            // On SQLite, a worker that is paused during a transaction would block all others.
-            (8..11, Some(_)) => victim.pause(),
-            _ => victim.resume(),
-        }
-        faults += 1;
-
-        for worker in &mut workers {
-            history.record(&worker.take_lines());
-        }
+    drop(proxy);
+    tokio::select! {
+        biased;
+        result = job.run(pending::<()>()) => assert_eq!(result, None),
+        _ = lease_next(&other) => panic!("two workers have the job"),
     }
-
-    for worker in &workers {
-        worker.resume();
-    }
-    for worker in &mut workers {
-        history.record(&worker.wait().await);
-    }
-    // A last worker picks up any job that was still leased when the others exited.
-    history.record(&new_worker().wait().await);
-
-    history.assert_nothing_was_lost_or_revived();
-    assert!(is_empty(&queue).await);
-    assert!(queue.dead_letters().await.unwrap().is_empty());
-
-    let jobs = history.pushed.len();
-    let retried = history.retried_jobs();
-    eprintln!("COUNT {jobs} jobs survived {faults} faults on {backend}, {retried} were retried");
+    assert_eq!(finish_next(&other).await, 7);
 }

@@ -1,18 +1,19 @@
 //! One test per guarantee. A queue that is opened twice behaves like two processes.
 
+use std::future::pending;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::SeqCst};
 use std::time::Duration;
 
 use job_queue::database::Priority::{High, Low, Normal};
-use job_queue::database::{JobQueue, Options, Policy};
-use job_queue_long_tests::for_each_backend;
+use job_queue::database::{DeadLetter, JobQueue, Options, Policy, Stats};
+use job_queue_long_tests::{execute, for_each_backend, wait_until};
 use tokio::task::{JoinSet, yield_now};
 use tokio::time::{Instant, timeout};
 
 use super::{
-    POLICY, SECOND, fail_next, finish_next, is_empty, lease_next, open, query_number,
-    with_ordering_key,
+    POLICY, SECOND, crash_with_job, fail_next, finish_next, is_empty, lease_next, open,
+    query_number, with_ordering_key,
 };
 
 #[tokio::test]
@@ -55,14 +56,13 @@ async fn the_retry_delay_stops_growing_at_an_hour() {
     for_each_backend("the_retry_delay_stops_growing", async |url| {
         let queue = open(&url, Policy { retry_delay: SECOND, max_attempts: 99, ..POLICY }).await;
         queue.push(High, 7).await.unwrap();
-        for _ in 0..14 {
-            lease_next(&queue).await.retry_after(Duration::ZERO);
-        }
+        execute(&url, "UPDATE test_jobs SET failures = 14").await;
 
         fail_next(&queue).await;
         // Calls are handled in order, so after this one the failure has been written.
         queue.dead_letters().await.unwrap();
-        assert_eq!(query_number(&url, "SELECT at - since FROM jobs").await, 3_600_000);
+        let minutes = "SELECT (due_at - first_due_at) / 60000 FROM test_jobs";
+        assert_eq!(query_number(&url, minutes).await, 60);
     })
     .await;
 }
@@ -71,23 +71,24 @@ async fn the_retry_delay_stops_growing_at_an_hour() {
 async fn dead_letters_can_be_listed_replayed_and_taken() {
     for_each_backend("dead_letters", async |url| {
         let queue = open(&url, POLICY).await;
+        let dead = [DeadLetter { body: "7".into(), last_error: "the lease was dropped".into() }];
         for options in [High.into(), with_ordering_key("a")] {
             queue.push(options, 7).await.unwrap();
             for _ in 0..POLICY.max_attempts {
                 assert!(queue.dead_letters().await.unwrap().is_empty());
                 fail_next(&queue).await;
             }
-            assert_eq!(queue.dead_letters().await.unwrap(), ["7"]);
+            assert_eq!(queue.dead_letters().await.unwrap(), dead);
             assert!(is_empty(&queue).await);
 
             queue.replay_dead_letters().await.unwrap();
             assert!(queue.dead_letters().await.unwrap().is_empty());
             for _ in 0..POLICY.max_attempts {
                 let job = timeout(9 * SECOND, queue.next()).await;
-                drop(job.expect("a replayed job should be ready right away"));
+                drop(job.expect("a replayed job should be ready right away").unwrap());
             }
 
-            assert_eq!(queue.take_dead_letters().await.unwrap(), ["7"]);
+            assert_eq!(queue.take_dead_letters().await.unwrap(), dead);
             queue.replay_dead_letters().await.unwrap();
             assert!(is_empty(&queue).await);
         }
@@ -96,34 +97,107 @@ async fn dead_letters_can_be_listed_replayed_and_taken() {
 }
 
 #[tokio::test]
-async fn a_worker_whose_lease_expired_cannot_renew_or_finish_the_job() {
-    for_each_backend("a_worker_whose_lease_expired", async |url| {
-        let queue = open(&url, Policy { lease: SECOND, ..POLICY }).await;
-        queue.push(High, 7).await.unwrap();
-        let expired = lease_next(&queue).await;
-        let current = lease_next(&queue).await;
-        assert_eq!(current.id(), expired.id());
+async fn a_job_remembers_its_last_error() {
+    for_each_backend("last_error", async |url| {
+        let queue = open(&url, POLICY).await;
+        crash_with_job(&url, 7).await;
+        let job = lease_next(&queue).await;
+        assert_eq!(job.last_error(), Some("the lease expired"));
 
-        assert!(!expired.renew().await.unwrap());
-        assert!(!expired.done().await.unwrap());
-        assert!(current.done().await.unwrap());
+        job.fail("no such\0 address");
+        let job = lease_next(&queue).await;
+        assert_eq!(job.last_error(), Some("no such address"));
+
+        job.fail("x".repeat(5_000));
+        assert_eq!(queue.dead_letters().await.unwrap()[0].last_error, "x".repeat(1_000));
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_job_that_crashes_its_last_worker_becomes_a_dead_letter() {
+    for_each_backend("crashes_its_last_worker", async |url| {
+        crash_with_job(&url, 7).await;
+        let queue = open(&url, Policy { max_attempts: 1, ..POLICY }).await;
+        wait_until("it is dead", async || queue.stats().await.unwrap().dead_letters == 1).await;
         assert!(is_empty(&queue).await);
     })
     .await;
 }
 
 #[tokio::test]
-async fn renewing_keeps_the_lease() {
-    for_each_backend("renewing_keeps_the_lease", async |url| {
-        let queue = open(&url, Policy { lease: SECOND, ..POLICY }).await;
+async fn stats_count_the_jobs_and_give_the_age_of_the_oldest() {
+    for_each_backend("stats", async |url| {
+        let queue = open(&url, Policy { max_attempts: 1, ..POLICY }).await;
+        queue.push(High, 1).await.unwrap();
+        queue.push(High, 2).await.unwrap();
+        finish_next(&queue).await;
+        fail_next(&queue).await;
+        queue.push(Options { delay: 600 * SECOND, ..High.into() }, 3).await.unwrap();
+        let expected = Stats { length: 1, dead_letters: 1, ..Stats::default() };
+        assert_eq!(queue.stats().await.unwrap(), expected, "a job that is not due has no age");
+
+        for options in [with_ordering_key("a"), with_ordering_key("a"), Low.into()] {
+            queue.push(options, 4).await.unwrap();
+        }
+        let job = lease_next(&queue).await;
+        let id = job.id();
+        let age =
+            format!("UPDATE test_jobs SET first_due_at = first_due_at - 60000 WHERE id = {id}");
+        execute(&url, &age).await;
+
+        let stats = queue.stats().await.unwrap();
+        assert_eq!(stats.length, 4);
+        assert!((60..120).contains(&stats.oldest_age.as_secs()), "{stats:?}");
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn queues_with_different_names_are_independent() {
+    for_each_backend("different_names", async |url| {
+        let mail = JobQueue::open(&url, "mail", POLICY).await.unwrap();
+        let order = JobQueue::open(&url, "order", POLICY).await.unwrap();
+        let options = Options { idempotency_key: Some("same".into()), ..with_ordering_key("same") };
+
+        mail.push(options.clone(), 1).await.unwrap();
+        assert!(is_empty(&order).await);
+        order.push(options, 2).await.unwrap();
+        assert_eq!(finish_next(&order).await, 2);
+        assert_eq!(finish_next(&mail).await, 1);
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn work_is_cancelled_when_another_worker_takes_the_job() {
+    for_each_backend("work_is_cancelled", async |url| {
+        let queue = open(&url, Policy { lease: 3 * SECOND, ..POLICY }).await;
+        queue.push(High, 7).await.unwrap();
+        let expired = lease_next(&queue).await;
+        // This is what happens to the job of a worker that has been silent for too long.
+        execute(&url, "UPDATE test_jobs SET state = 'ready'").await;
+        let current = lease_next(&queue).await;
+        assert_eq!(current.id(), expired.id());
+
+        assert_eq!(timeout(30 * SECOND, expired.run(pending::<()>())).await, Ok(None));
+        // Both updates share a transaction, and each must get its own answer.
+        assert_eq!(tokio::try_join!(current.done(), expired.done()).unwrap(), (true, false));
+        assert!(is_empty(&queue).await);
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_lease_renews_itself_and_is_respected_by_a_process_with_a_shorter_one() {
+    for_each_backend("a_lease_renews_itself", async |url| {
+        let queue = open(&url, Policy { lease: 4 * SECOND, ..POLICY }).await;
+        let impatient = open(&url, Policy { lease: SECOND / 2, ..POLICY }).await;
         queue.push(High, 7).await.unwrap();
         let job = lease_next(&queue).await;
 
-        let start = Instant::now();
-        while start.elapsed() < 2 * SECOND {
-            assert!(is_empty(&queue).await);
-            assert!(job.renew().await.unwrap());
-        }
+        let stolen = job.run(timeout(7 * SECOND, impatient.next())).await;
+        assert!(stolen.expect("the lease was lost").is_err(), "there are two workers");
         assert!(job.done().await.unwrap());
     })
     .await;
@@ -179,6 +253,23 @@ async fn retry_after_overrides_the_retry_delay() {
     .await;
 }
 
+#[tokio::test]
+async fn retry_after_uses_up_no_attempts() {
+    for_each_backend("retry_after_uses_up", async |url| {
+        let queue = open(&url, POLICY).await;
+        queue.push(High, 7).await.unwrap();
+        for _deploy in 0..5 {
+            lease_next(&queue).await.retry_after(Duration::ZERO);
+        }
+
+        for _ in 1..POLICY.max_attempts {
+            fail_next(&queue).await;
+        }
+        assert_eq!(finish_next(&queue).await, 7);
+    })
+    .await;
+}
+
 #[derive(Debug, Default)]
 struct KeyProgress {
     is_running: AtomicBool,
@@ -188,6 +279,7 @@ struct KeyProgress {
 /// Job 47 is job number 4 of key 7. A fifth of all attempts fail.
 async fn run_jobs_in_order(queue: JobQueue<u32>, keys: Arc<[KeyProgress; 10]>) {
     while let Ok(job) = timeout(3 * SECOND, queue.next()).await {
+        let job = job.unwrap();
         let key: usize = job.ordering_key().unwrap().parse().unwrap();
         let progress = &keys[key];
         let was_running = progress.is_running.swap(true, SeqCst);
@@ -239,6 +331,7 @@ async fn every_job_runs_once_with_many_workers_in_several_processes() {
 
                 let mut finished = Vec::new();
                 while let Ok(job) = timeout(3 * SECOND, queue.next()).await {
+                    let job = job.unwrap();
                     finished.push(*job);
                     assert!(job.done().await.unwrap());
                 }
@@ -271,11 +364,16 @@ async fn an_idle_worker_quickly_gets_a_job_from_another_process() {
             latencies.push(start.elapsed());
         }
 
-        // Without notifications, a worker on PostgreSQL would only poll once per second.
         latencies.sort();
         assert!(latencies[4] < SECOND / 4, "the median is too high: {latencies:?}");
     })
     .await;
+}
+
+#[tokio::test]
+#[should_panic(expected = "a queue's name must match")]
+async fn a_name_that_would_need_quotes_panics() {
+    let _ = JobQueue::<u32>::open("sqlite::memory:", "a; DROP TABLE b", POLICY).await;
 }
 
 #[tokio::test]

@@ -1,8 +1,11 @@
 //! Tests of the database variant, on SQLite and on the PostgreSQL server at `POSTGRES_URL`.
 
+mod batches;
 mod cancellation;
+mod chaos;
 mod faults;
 mod guarantees;
+mod servers;
 mod storage;
 mod throughput;
 
@@ -10,6 +13,8 @@ use std::time::Duration;
 
 use job_queue::database::{JobQueue, Lease, Options, Policy, Priority};
 use sqlx::{AnyConnection, Connection as _, query_scalar};
+use tokio::runtime::Builder;
+use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -21,7 +26,7 @@ const POLICY: Policy = Policy {
 };
 
 async fn open(url: &str, policy: Policy) -> JobQueue<u32> {
-    JobQueue::open(url, policy).await.unwrap()
+    JobQueue::open(url, "test", policy).await.unwrap()
 }
 
 fn with_ordering_key(key: &str) -> Options {
@@ -29,7 +34,7 @@ fn with_ordering_key(key: &str) -> Options {
 }
 
 async fn lease_next(queue: &JobQueue<u32>) -> Lease<u32> {
-    timeout(30 * SECOND, queue.next()).await.expect("a job should be ready")
+    timeout(30 * SECOND, queue.next()).await.expect("a job should be ready").unwrap()
 }
 
 async fn finish_next(queue: &JobQueue<u32>) -> u32 {
@@ -41,6 +46,20 @@ async fn finish_next(queue: &JobQueue<u32>) -> u32 {
 
 async fn fail_next(queue: &JobQueue<u32>) {
     drop(lease_next(queue).await);
+}
+
+/// Pushes a job and leases it for a second, in a runtime that ends without giving it back.
+async fn crash_with_job(url: &str, body: u32) {
+    let url = url.to_owned();
+    let crash = move || {
+        let runtime = Builder::new_current_thread().enable_all().build().unwrap();
+        runtime.block_on(async {
+            let queue = open(&url, Policy { lease: SECOND, ..POLICY }).await;
+            queue.push(Priority::High, body).await.unwrap();
+            std::mem::forget(lease_next(&queue).await);
+        });
+    };
+    spawn_blocking(crash).await.unwrap();
 }
 
 /// Waits only briefly, so it can miss a job that another process has just added.

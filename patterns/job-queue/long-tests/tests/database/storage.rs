@@ -1,15 +1,15 @@
 //! How the queue shares its database with other programs, and what it does with unusual data.
 
-use std::{fs, mem};
+use std::fs;
 
 use job_queue::database::Priority::{High, Low};
 use job_queue::database::{JobQueue, Options, Policy};
 use job_queue_long_tests::{execute, for_each_backend, on_postgres};
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use super::{POLICY, SECOND, finish_next, is_empty, lease_next, open, query_number};
+use super::{POLICY, SECOND, finish_next, is_empty, open, query_number};
 
 #[tokio::test]
 async fn custom_statements_are_batched_with_the_queues_own() {
@@ -31,23 +31,7 @@ async fn custom_statements_are_batched_with_the_queues_own() {
 async fn a_job_can_be_added_with_plain_sql() {
     for_each_backend("plain_sql", async |url| {
         let queue = open(&url, POLICY).await;
-        execute(&url, "INSERT INTO jobs (body) VALUES ('7')").await;
-        assert_eq!(finish_next(&queue).await, 7);
-    })
-    .await;
-}
-
-#[tokio::test]
-async fn setting_the_database_clock_back_does_not_extend_a_lease() {
-    for_each_backend("the_database_clock", async |url| {
-        let queue = open(&url, Policy { lease: SECOND, ..POLICY }).await;
-        queue.push(High, 7).await.unwrap();
-        // The worker crashes, and then the clock is set back by an hour.
-        mem::forget(lease_next(&queue).await);
-        execute(&url, "UPDATE jobs SET at = at + 3600000, since = since + 3600000").await;
-
-        // A new queue notices right away. The running one would take up to a minute.
-        let queue = open(&url, POLICY).await;
+        execute(&url, "INSERT INTO test_jobs (body) VALUES ('7')").await;
         assert_eq!(finish_next(&queue).await, 7);
     })
     .await;
@@ -56,27 +40,37 @@ async fn setting_the_database_clock_back_does_not_extend_a_lease() {
 #[tokio::test]
 async fn a_body_may_contain_any_character() {
     for_each_backend("any_character", async |url| {
-        let queue = JobQueue::<String>::open(&url, POLICY).await.unwrap();
+        let queue = JobQueue::<String>::open(&url, "test", POLICY).await.unwrap();
         let body = "\0 \\u0000 ' \" \u{1F600}";
         queue.push(High, body.to_owned()).await.unwrap();
 
-        let job = timeout(30 * SECOND, queue.next()).await.unwrap();
+        let job = timeout(30 * SECOND, queue.next()).await.unwrap().unwrap();
         assert_eq!(*job, body);
     })
     .await;
 }
 
 #[tokio::test]
-async fn a_body_that_does_not_parse_becomes_a_dead_letter() {
-    for_each_backend("does_not_parse", async |url| {
-        let strings = JobQueue::<String>::open(&url, POLICY).await.unwrap();
-        strings.push(High, "not a number".to_owned()).await.unwrap();
-        let numbers = open(&url, POLICY).await;
-        numbers.push(Low, 7).await.unwrap();
+async fn a_job_that_cannot_be_decoded_is_left_for_a_newer_version() {
+    for_each_backend("cannot_be_decoded", async |url| {
+        let policy = Policy { max_attempts: 1, ..POLICY };
+        let new_version = JobQueue::<Value>::open(&url, "test", policy).await.unwrap();
+        let old_versions = [open(&url, policy).await, open(&url, policy).await];
+        new_version.push(High, json!("not a number")).await.unwrap();
 
-        assert_eq!(finish_next(&numbers).await, 7);
-        assert!(is_empty(&numbers).await);
-        assert_eq!(numbers.dead_letters().await.unwrap(), [r#""not a number""#]);
+        for old_version in &old_versions {
+            new_version.push(Low, json!(7)).await.unwrap();
+            assert_eq!(finish_next(old_version).await, 7);
+        }
+        assert!(is_empty(&old_versions[0]).await);
+        assert_eq!(new_version.stats().await.unwrap().undecodable, 1);
+        let leases = query_number(&url, "SELECT token FROM test_jobs WHERE id = 1").await;
+        assert_eq!(leases, 2, "each process should try the job only once");
+
+        let job = timeout(30 * SECOND, new_version.next()).await.unwrap().unwrap();
+        assert_eq!(*job, "not a number");
+        assert_eq!(job.attempt(), 1);
+        assert!(job.last_error().unwrap().contains("expected u32"));
     })
     .await;
 }
@@ -93,25 +87,14 @@ async fn a_key_that_cannot_be_stored_is_rejected() {
     .await;
 }
 
-async fn assert_open_fails_quickly(url: &str) {
-    let result = timeout(9 * SECOND, JobQueue::<u32>::open(url, POLICY)).await;
-    assert!(result.expect("`open` should not keep retrying").is_err());
-}
-
 #[tokio::test]
 async fn opening_a_file_that_is_not_a_database_fails() {
     let file = tempfile::NamedTempFile::new().unwrap();
     fs::write(&file, "not a database ".repeat(99)).unwrap();
-    assert_open_fails_quickly(&format!("sqlite:{}", file.path().display())).await;
-}
+    let url = format!("sqlite:{}", file.path().display());
 
-#[tokio::test]
-async fn opening_a_database_with_an_unrelated_jobs_table_fails() {
-    for_each_backend("an_unrelated_jobs_table", async |url| {
-        execute(&url, "CREATE TABLE jobs (id BIGINT PRIMARY KEY, body TEXT)").await;
-        assert_open_fails_quickly(&url).await;
-    })
-    .await;
+    let result = timeout(9 * SECOND, JobQueue::<u32>::open(&url, "test", POLICY)).await;
+    assert!(result.expect("`open` should not keep retrying").is_err());
 }
 
 #[tokio::test]
@@ -136,15 +119,15 @@ async fn several_processes_can_open_a_new_database_at_once() {
 #[tokio::test]
 async fn polling_does_not_read_jobs_that_are_not_due() {
     const ADD_JOBS_FOR_THE_FAR_FUTURE: &str = "
-        INSERT INTO jobs (body, state, at)
+        INSERT INTO test_jobs (body, state, due_at)
         SELECT 7, state, 4e12
-        FROM generate_series(1, 5000), (VALUES ('away'), ('done')) AS states (state)";
+        FROM generate_series(1, 5000), (VALUES ('delayed'), ('done')) AS states (state)";
     const SCANS: &str = "
         SELECT CAST(min(idx_scan) AS BIGINT) FROM pg_stat_user_indexes
-        WHERE schemaname = current_schema() AND indexrelname IN ('jobs_away', 'jobs_done')";
+        WHERE schemaname = current_schema() AND indexrelname ~ '_(delayed|done)$'";
     const ENTRIES_PER_SCAN: &str = "
         SELECT CAST(max(idx_tup_read / idx_scan) AS BIGINT) FROM pg_stat_user_indexes
-        WHERE schemaname = current_schema() AND indexrelname IN ('jobs_away', 'jobs_done')";
+        WHERE schemaname = current_schema() AND indexrelname ~ '_(delayed|done)$'";
 
     on_postgres("polling", async |url| {
         let queue = open(&url, POLICY).await;

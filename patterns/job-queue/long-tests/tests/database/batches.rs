@@ -1,0 +1,153 @@
+//! Calls share transactions, but one caller's problem must not become everybody's.
+
+use job_queue::database::Priority::{High, Low};
+use job_queue::database::{JobQueue, Options, Policy};
+use job_queue_long_tests::{execute, for_each_backend, on_postgres};
+use serde_json::json;
+use sqlx::{AnyConnection, Connection as _, query_scalar, raw_sql};
+use tokio::task::JoinSet;
+use tokio::time::timeout;
+
+use super::{POLICY, SECOND, finish_next, is_empty, lease_next, open, query_number};
+
+const ADD_NOTE: &str = "INSERT INTO notes SELECT value ->> 'text' FROM ROWS";
+
+#[tokio::test]
+async fn a_rejected_write_fails_only_its_own_caller() {
+    for_each_backend("a_rejected_write", async |url| {
+        execute(&url, "CREATE TABLE notes (text TEXT NOT NULL)").await;
+        let queue = open(&url, POLICY).await;
+        queue.push(High, 7).await.unwrap();
+        let job = lease_next(&queue).await;
+
+        let batch = async {
+            tokio::join!(
+                queue.write(ADD_NOTE, json!({ "text": "before" })),
+                queue.write(ADD_NOTE, json!({ "text": null })),
+                queue.write("INSERT INTO missing SELECT value FROM ROWS", json!(1)),
+                queue.write(ADD_NOTE, json!({ "text": "after" })),
+                queue.push(High, 8),
+                job.done(),
+            )
+        };
+        let results = timeout(POLICY.lease / 2, batch).await.expect("the queue has stalled");
+
+        let (before, null, missing, after, push, done) = results;
+        assert!(null.unwrap_err().to_string().to_lowercase().contains("null"));
+        assert!(missing.unwrap_err().to_string().contains("missing"));
+        before.and(after).and(push).unwrap();
+        assert!(done.unwrap());
+        assert_eq!(query_number(&url, "SELECT count(*) FROM notes").await, 2);
+        assert_eq!(finish_next(&queue).await, 8);
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_write_that_is_rejected_at_the_commit_fails_only_its_own_caller() {
+    on_postgres("rejected_at_the_commit", async |url| {
+        execute(&url, "CREATE TABLE notes (text TEXT UNIQUE INITIALLY DEFERRED)").await;
+        let queue = open(&url, POLICY).await;
+        let add_note = || queue.write(ADD_NOTE, json!({ "text": "the same" }));
+
+        let (first, second, push) = tokio::join!(add_note(), add_note(), queue.push(High, 7));
+        first.and(push).unwrap();
+        assert!(second.is_err());
+    })
+    .await;
+}
+
+/// On SQLite, an open transaction blocks all writers anyway.
+#[tokio::test]
+async fn a_key_that_another_transaction_holds_delays_only_its_own_ordering_key() {
+    const HOLD_KEY: &str = "BEGIN; INSERT INTO test_jobs (idempotency_key, body) VALUES ('k', '0')";
+
+    on_postgres("a_held_key", async |url| {
+        let queue = open(&url, POLICY).await;
+        queue.push(High, 1).await.unwrap();
+        let job = lease_next(&queue).await;
+        let mut other = AnyConnection::connect(&url).await.unwrap();
+        raw_sql(HOLD_KEY).execute(&mut other).await.unwrap();
+
+        let ordered = Options { ordering_key: Some("a".into()), ..High.into() };
+        let held = Options { idempotency_key: Some("k".into()), ..ordered.clone() };
+        let unaffected = async {
+            queue.push(High, 2).await.unwrap();
+            assert!(job.done().await.unwrap());
+            assert_eq!(finish_next(&queue).await, 2);
+            assert!(is_empty(&queue).await, "a job has overtaken one with the same ordering key");
+            raw_sql("ROLLBACK").execute(&mut other).await.unwrap();
+        };
+        let all = async { tokio::join!(queue.push(held, 3), queue.push(ordered, 4), unaffected) };
+        let (third, fourth, ()) = timeout(30 * SECOND, all).await.expect("the queue has stalled");
+
+        third.and(fourth).unwrap();
+        assert_eq!(finish_next(&queue).await, 3);
+        assert_eq!(finish_next(&queue).await, 4);
+    })
+    .await;
+}
+
+/// Pushes large jobs all at once, and then takes them all at once.
+async fn push_and_take_large_jobs(url: &str, count: usize, bytes: usize) {
+    // Rows that one transaction wrote have the same `xmin`.
+    const TRANSACTIONS: &str = "SELECT count(DISTINCT xmin::text) FROM test_jobs WHERE state = $1";
+    let queue = JobQueue::<String>::open(url, "test", POLICY).await.unwrap();
+    let count_transactions = async |state| {
+        let mut connection = AnyConnection::connect(url).await.unwrap();
+        let query = query_scalar(TRANSACTIONS).bind(state);
+        query.fetch_one(&mut connection).await.map(|count: i64| count as usize).unwrap()
+    };
+
+    let mut pushes = JoinSet::new();
+    for _ in 0..count {
+        let queue = queue.clone();
+        pushes.spawn(async move { queue.push(Low, "x".repeat(bytes)).await.unwrap() });
+    }
+    pushes.join_all().await;
+    assert_eq!(count_transactions("ready").await, count);
+
+    let mut workers = JoinSet::new();
+    for _ in 0..count {
+        let queue = queue.clone();
+        workers.spawn(async move { queue.next().await.unwrap() });
+    }
+    let jobs = timeout(120 * SECOND, workers.join_all()).await.unwrap();
+    assert!(jobs.iter().all(|job| job.len() == bytes && job.attempt() == 1));
+    // Renewals may have merged some of the transactions by now.
+    assert!(count_transactions("leased").await > 1);
+}
+
+#[tokio::test]
+async fn a_transaction_is_full_after_a_megabyte() {
+    on_postgres("a_megabyte", async |url| push_and_take_large_jobs(&url, 3, 1_000_000).await).await;
+}
+
+#[tokio::test]
+#[ignore = "slow, so `.ci/nightly sql-recipes` runs it"]
+async fn fifty_concurrent_pushes_of_five_megabytes_succeed() {
+    on_postgres("fifty_pushes", async |url| push_and_take_large_jobs(&url, 50, 5_000_000).await)
+        .await;
+}
+
+#[tokio::test]
+async fn ending_a_lease_does_not_wait_behind_large_pushes() {
+    on_postgres("behind_large_pushes", async |url| {
+        let queue = JobQueue::<String>::open(&url, "test", POLICY).await.unwrap();
+        queue.push(High, String::new()).await.unwrap();
+        let job = queue.next().await.unwrap();
+
+        let push = || queue.push(Low, "x".repeat(1_000_000));
+        tokio::try_join!(push(), push(), job.done()).unwrap();
+        let transactions = "SELECT count(DISTINCT xmin::text) FROM test_jobs WHERE id <= 2";
+        assert_eq!(query_number(&url, transactions).await, 1, "it should join the first push");
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_row_of_more_than_16_megabytes_is_rejected() {
+    let queue = open("sqlite::memory:", Policy { lease: SECOND, ..POLICY }).await;
+    let error = queue.write(ADD_NOTE, json!("x".repeat(16_000_000))).await.unwrap_err();
+    assert!(error.to_string().contains("at most 16 MB"), "{error}");
+}
