@@ -34,7 +34,10 @@ impl NewCrate {
 
         let output = self.cargo("run").arg(url).output().unwrap();
         let error = String::from_utf8_lossy(&output.stderr);
-        assert!(!output.status.success() && error.contains("certificate"), "{error}");
+        assert!(
+            !output.status.success() && error.to_lowercase().contains("certificate"),
+            "{error}"
+        );
     }
 
     fn cargo(&self, subcommand: &str) -> Command {
@@ -97,6 +100,34 @@ async fn the_documented_dependencies_connect_with_tls() {
     assert_redis_variant_connects("pub-sub", &["lock", "redis", "topic"], code).await;
 
     assert_two_phase_commit_connects().await;
+    assert_sql_recipes_connect().await;
+}
+
+async fn assert_sql_recipes_connect() {
+    let mut postgres = Postgres::start_with(&[], &[]).await;
+    let root_certificate = postgres.require_tls().await;
+    let url = format!("{}?sslmode=verify-full", postgres.url());
+
+    // The three pages have the same line for sqlx, and the same file connects for all of them.
+    let pages = ["election/lease", "patterns/event-log", "patterns/job-queue"]
+        .map(|recipe| read(&format!("{recipe}/README.md")));
+    let lines = code_spans(&pages[0]).filter_map(|code| code.strip_prefix("cargo add "));
+    let dependencies: Vec<_> = lines.filter(|line| !line.starts_with("lease")).collect();
+    let sqlx = dependencies.iter().find(|line| line.starts_with("sqlx")).unwrap();
+    assert!(pages.iter().all(|page| page.contains(sqlx)));
+
+    let main = "mod connection; pub mod lease;
+        #[tokio::main(flavor = \"current_thread\")]
+        async fn main() {
+            let url = std::env::args().nth(1).unwrap();
+            let duration = std::time::Duration::from_secs(15);
+            lease::Lease::open(&url, \"report\", duration).await.unwrap();
+        }";
+    let program = NewCrate::new(dependencies, main);
+    let source = program.folder.path().join("src");
+    fs::write(source.join("lease.rs"), read("election/lease/src/database.rs")).unwrap();
+    fs::write(source.join("connection.rs"), read("patterns/job-queue/src/connection.rs")).unwrap();
+    program.assert_connects(&url, &root_certificate);
 }
 
 async fn assert_two_phase_commit_connects() {

@@ -193,18 +193,6 @@ async fn a_server_that_requires_tls_can_be_used() {
     Recipes::open(&url).await.use_each().await;
 }
 
-/// CI builds the files with the pages' dependencies, and the test above uses those of the crates.
-#[test]
-fn the_pages_name_the_same_tls_feature_as_the_crates() {
-    for recipe in ["patterns/job-queue", "patterns/event-log", "election/lease"] {
-        for file in ["README.md", "Cargo.toml"] {
-            let path = format!("{}/../../../{recipe}/{file}", env!("CARGO_MANIFEST_DIR"));
-            let text = fs::read_to_string(&path).unwrap();
-            assert!(text.contains("tls-rustls-aws-lc-rs-native-roots"), "{path}");
-        }
-    }
-}
-
 #[tokio::test]
 #[ignore = "needs pgbouncer, so `.ci/nightly sql-recipes` runs it"]
 async fn nothing_is_left_on_the_connections_of_a_pooler() {
