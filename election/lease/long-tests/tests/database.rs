@@ -7,7 +7,8 @@ use std::{env, process};
 use cancel_anywhere::cancel_anywhere;
 use job_queue_long_tests::{
     ClockShift, Deployment, Postgres, Process, Proxy, chaos_duration, execute, for_each_backend,
-    holds_on_each_backend, holds_on_sqlite, report, sleep, unix_time, wait_until,
+    holds_on_each_backend, holds_on_sqlite, pause_between_writes, report, sleep, unix_time,
+    wait_until,
 };
 use lease::{Lease, LeaseGuard};
 use sqlx::{AnyConnection, Connection as _, query};
@@ -255,7 +256,7 @@ async fn a_paused_holder_is_replaced_and_fenced_off() {
         let mut first = Process::start("holder", &[&variables[..], &clock.variables()].concat());
         let first_token = wait_until_held(&mut first).await;
 
-        first.pause();
+        pause_between_writes(&first, &url).await;
         let mut second = Process::start("holder", &variables);
         let second_token = wait_until_held(&mut second).await;
         assert!(second_token > first_token);

@@ -47,3 +47,14 @@ pub async fn execute(url: &str, statement: &str) {
     query(AssertSqlSafe(statement)).execute(&mut connection).await.unwrap();
     connection.close().await.unwrap();
 }
+
+/// Pauses a process at a moment when it is not writing to SQLite, where it would block all others.
+pub async fn pause_between_writes(process: &Process, url: &str) {
+    install_default_drivers();
+    let mut connection = AnyConnection::connect(url).await.unwrap();
+    if url.starts_with("sqlite:") {
+        query("BEGIN IMMEDIATE").execute(&mut connection).await.unwrap();
+    }
+    process.pause();
+    connection.close().await.unwrap();
+}

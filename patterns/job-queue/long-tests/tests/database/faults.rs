@@ -8,7 +8,8 @@ use std::time::Duration;
 use job_queue::database::Priority::{High, Normal};
 use job_queue::database::{Options, Policy};
 use job_queue_long_tests::{
-    ClockShift, Postgres, Process, Proxy, for_each_backend, on_postgres, report, sleep, unix_time,
+    ClockShift, Postgres, Process, Proxy, for_each_backend, on_postgres, pause_between_writes,
+    report, sleep, unix_time,
 };
 use sqlx::{AnyConnection, Connection as _, query_scalar, raw_sql};
 use tokio::sync::mpsc;
@@ -134,11 +135,11 @@ async fn killing_workers_loses_no_job_and_revives_none() {
 async fn a_worker_that_was_paused_beyond_its_lease_cannot_finish_the_job() {
     for_each_backend("a_worker_that_was_paused", async |url| {
         open(&url, POLICY).await.push(High, 7).await.unwrap();
-        let variables = [("URL", url.as_str()), ("LEASE_MS", "1500"), ("WORK_MS", "100")];
+        let variables = [("URL", url.as_str()), ("LEASE_MS", "1500"), ("WORK_MS", "2000")];
 
         let mut paused = start_worker(&variables);
         paused.wait_for("started 7 1").await;
-        paused.pause();
+        pause_between_writes(&paused, &url).await;
 
         let mut other = start_worker(&variables);
         other.wait_for("done 7 2").await;
