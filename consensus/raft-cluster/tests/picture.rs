@@ -8,7 +8,7 @@ mod film;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use film::Sign::{Moment, Passed, Waits, Works};
+use film::Sign::{Follows, Moment, Passed, Waits, Works};
 use film::{lanes, now, shot};
 use raft_cluster::rules::Core;
 use raft_cluster::{Config, Stored};
@@ -66,7 +66,7 @@ async fn each_node_is_restarted_and_no_client_waits() {
             (asked, wants) = (now() + Duration::from_millis(60), None);
         }
         for id in ids {
-            let is = nodes.get(&id).map(|node| if node.is_leader() { Works } else { Waits });
+            let is = nodes.get(&id).map(|node| if node.is_leader() { Works } else { Follows });
             let (was, from) = *since.entry(id).or_insert((is, now()));
             if was != is || time == 299 {
                 since.insert(id, (is, now()));
@@ -76,7 +76,9 @@ async fn each_node_is_restarted_and_no_client_waits() {
             }
         }
     }
-    film::draw("raft-cluster");
+    let legend =
+        [(Works, "leader"), (Follows, "follower"), (Waits, "write pending"), (Passed, "committed")];
+    film::draw("raft-cluster", &legend);
 }
 
 /// No disk is faster.

@@ -1,430 +1,244 @@
-// Shows what the book's server plays, and has it play on with what one does here.
-'use strict';
+// The page "Break Raft yourself": it plays recorded runs, and asks the book's server for a new one after each action.
 
-(() => {
-    const NODES = [1, 2, 3, 4, 5], MAJORITY = 3, LONGEST = 10000;
-    // Milliseconds of a run in a second before the screen.
-    const SPEEDS = { Slow: 60, Fast: 240 };
-    const TOOLS = { stop: 'stop or start it', ask: 'give it a command', rush: 'end its patience', erase: 'erase its disk' };
+import { narrate } from './events.js';
+import { MAX_COMMAND, MAX_DURATION, NODES, Run, describe, linkName } from './run.js';
+import { isSolved, markSolved } from './solved.js';
+import { Stage, termColor } from './stage.js';
 
-    const lab = document.getElementById('lab');
-    const main = lab.closest('main');
-    const letter = command => String.fromCharCode(64 + command);
-    const colour = term => `var(--lab-${term ? (term - 1) % 6 + 1 : 0})`;
-    const list = ids => ids.join(', ').replace(/, (\d)$/, ' and $1');
-    const at = id => {
-        const angle = (id - 1) * 2 * Math.PI / 5 - Math.PI / 2;
-        return [200 + 146 * Math.cos(angle), 188 + 146 * Math.sin(angle)];
-    };
+// Simulated milliseconds per real second.
+const SLOW = 60, FAST = 240;
+// How far the server simulates beyond the current time.
+const LOOKAHEAD = 2000;
+const TOOLS = { stop: 'Stop or restart', propose: 'Send a command', timeout: 'Force an election', erase: 'Erase the disk' };
 
-    // The page tells of each scene below a heading; here they are buttons.
-    const scenes = new Map();
-    for (const head of main.querySelectorAll('h2')) {
-        const look = head.nextElementSibling;
-        if (look.tagName !== 'P') continue;
-        scenes.set(head.id, { name: head.textContent, look: look.innerHTML });
-        head.hidden = look.hidden = true;
-    }
-    const buttons = [...scenes].map(([id, { name }]) => `<button data-scene="${id}">${name}</button>`);
-    const tools = Object.entries(TOOLS).map(([id, name]) =>
-        `<label><input type="radio" name="tool" value="${id}" ${id === 'stop' ? 'checked' : ''}><span>${name}</span></label>`);
-    lab.innerHTML = `
-        <div class="lab-scenes">${buttons.join('')}</div>
-        <p class="lab-look"></p>
-        <div class="lab-desk">
-            <div class="lab-stage">
-                <svg viewBox="-6 0 412 402" role="group" aria-label="Five nodes, their lines and their logs">
-                    <g class="lines"></g><g class="messages"></g><g class="nodes"></g><path class="swipe"/>
-                </svg>
-                <p class="lab-key"><b class="is-done">A</b> committed <b>A</b> not yet. A colour is a term.</p>
+const lab = document.getElementById('lab');
+const challenges = [...document.querySelectorAll('[data-challenge]')];
+
+// The page describes each scene below a heading. Here the scenes become tabs.
+const scenes = new Map();
+for (const heading of document.querySelectorAll('.lab-source h2')) {
+    scenes.set(heading.id, { title: heading.textContent, description: heading.nextElementSibling.innerHTML });
+}
+document.querySelector('.lab-source').remove();
+
+const tabs = [...scenes].map(([id, { title }]) => `<button data-scene="${id}">${title}</button>`);
+const tools = Object.entries(TOOLS).map(([id, name]) =>
+    `<label><input type="radio" name="tool" value="${id}" ${id === 'stop' ? 'checked' : ''}><span>${name}</span></label>`);
+lab.innerHTML = `
+    <div class="cb-tabs">${tabs.join('')}</div>
+    <p class="lab-description"></p>
+    <div class="lab-columns">
+        <div class="lab-stage">
+            <svg viewBox="-6 0 412 402" role="group" aria-label="Five nodes, their links and their logs"></svg>
+            <p class="lab-legend">
+                <span><b class="is-round is-filled"></b>leader</span><span><b class="is-round is-dashed"></b>candidate</span>
+                <span><b class="is-round"></b>follower</span><span><b class="is-round is-timer"></b>election timeout</span>
+                <span><b class="is-filled">A</b>committed</span><span><b>A</b>not committed</span>
+                <span>Each term has a color.</span>
+            </p>
+        </div>
+        <div class="lab-side">
+            <div class="lab-time">
+                <div class="lab-timeline"><svg preserveAspectRatio="none"></svg><input type="range" min="0" aria-label="Time"></div>
+                <small>Each node has a lane, which is thick while it leads.</small>
             </div>
-            <div class="lab-side">
-                <div class="lab-times"><svg preserveAspectRatio="none"></svg><input type="range" min="0" aria-label="Time"></div>
-                <div class="lab-bar">
-                    <button data-key="play"></button><button data-key="back">Back</button><button
-                    data-key="next">Next</button><button data-key="speed">Fast</button>
-                </div>
-                <fieldset class="lab-tools"><legend>Touch a node to</legend>${tools.join('')}</fieldset>
-                <p class="lab-hint">Touch a line to cut or mend it. Swipe across lines to cut them all.</p>
-                <ol class="lab-story" aria-live="polite"></ol>
+            <div class="lab-controls">
+                <button data-control="play"></button><button data-control="back">Back</button>
+                <button data-control="next">Next</button><button data-control="speed" aria-pressed="false">Fast</button>
             </div>
-        </div>`;
-    const $ = selector => lab.querySelector(selector);
-    const wishes = main.querySelectorAll('#now-you + ul > li');
-    const [stage, lanes] = lab.querySelectorAll('svg');
-    const [look, hint, story, slider] = ['.lab-look', '.lab-hint', '.lab-story', 'input[type=range]'].map($);
+            <ol class="lab-events" aria-live="polite"></ol>
+            <fieldset class="lab-tools"><legend>Choose an action, then click a node.</legend>${tools.join('')}</fieldset>
+            <p class="lab-hint">Click a link to cut or restore it. Drag across several links to cut them all.</p>
+        </div>
+    </div>`;
+const find = selector => lab.querySelector(selector);
+const timeline = find('.lab-timeline');
+const slider = find('.lab-timeline input');
+const stage = new Stage(find('.lab-stage svg'), { onNode: useTool, onLink: toggleLink, onSwipe: cutLinks });
 
-    let run = { seed: 1, deeds: [], end: 0 };
-    let nodes, timers, messages, events = [], goals = [];
-    let now = 0, isPlaying = false, speed = 'Slow', told = null;
-    let touched = Infinity; // since then the run is the reader's own
+let run;
+let events = [];
+let shownEvents; // The number of events in the list on the page.
+let now = 0;
+let isPlaying = false;
+let speed = SLOW;
+let firstAction = Infinity; // From this time on the run is the reader's own, and can solve challenges.
+let latestRequest = 0;
+let isLoading = false;
 
-    // What a record says at a time: its lists are in order.
-    const last = (items, time) => {
-        let low = 0, high = items.length;
-        while (low < high) {
-            const middle = (low + high) >> 1;
-            if (items[middle][0] <= time) low = middle + 1; else high = middle;
-        }
-        return items[low - 1];
-    };
-    const state = (id, time) => {
-        const [role, term, vote, commit, others, log] = last(nodes[id], time)[2];
-        return { id, role, term, vote, commit, others, log };
-    };
-    const isSame = (one, other) => one && other && one[0] === other[0] && one[1] === other[1];
-    const holders = (entry, index, time) => NODES.filter(id => isSame(state(id, time).log[index], entry));
-    const cuts = time => {
-        const cut = new Set();
-        for (const [when, deed, one, other] of run.deeds) {
-            const line = [one, other].sort().join('-');
-            if (when <= time && deed === 'cut') cut.add(line);
-            if (when <= time && deed === 'mend') cut.delete(line);
-        }
-        return cut;
-    };
-
-    const write = (end = run.end) => `${run.seed}/${end}/${run.deeds.map(deed => deed.join('.')).join(',')}`;
-
-    async function load(url) {
-        const answer = await fetch(url, { headers: { 'x-lab': '1' } });
-        if (!answer.ok) throw new Error(answer.status);
-        const record = await answer.json();
-        const [seed, end, deeds] = record.run.split('/');
-        const parse = deed => deed.split('.').map((part, at) => at === 1 ? part : +part);
-        run = { seed: +seed, end: +end, deeds: deeds ? deeds.split(',').map(parse) : [] };
-        const byNode = items => Object.fromEntries(NODES.map(id => [id, items.filter(item => item[1] === id)]));
-        [nodes, timers, messages] = [byNode(record.nodes), byNode(record.timers), record.messages];
-        slider.max = run.end;
-        tell();
-        drawLanes();
-        told = null;
-        draw();
+// Loads a run. Returns false if the reader has asked for another one in the meantime.
+async function load(url) {
+    const request = ++latestRequest;
+    isLoading = true;
+    try {
+        const loaded = await Run.load(url);
+        if (request !== latestRequest) return false;
+        run = loaded;
+    } finally {
+        if (request === latestRequest) isLoading = false;
     }
+    events = narrate(run);
+    shownEvents = undefined;
+    slider.max = run.duration;
+    drawTimeline();
+    return true;
+}
 
-    async function show(id) {
-        for (const button of lab.querySelectorAll('[data-scene]')) {
-            button.classList.toggle('is-on', button.dataset.scene === id);
-        }
-        look.innerHTML = scenes.get(id)?.look ?? 'Somebody broke this one.';
-        touched = Infinity;
-        if (!id) return;
-        await load(`../lab/${id}.json`);
-        go(events[0].time - 60);
+function simulate(actions, from) {
+    const duration = Math.min(from + LOOKAHEAD, MAX_DURATION);
+    return load(`../lab/play?${describe({ seed: run.seed, duration, actions })}`);
+}
+
+// Applies the reader's actions at the current time. They replace whatever was going to happen later.
+async function act(...added) {
+    const time = Math.floor(now) + 1;
+    if (added.length === 0) return;
+    if (time >= MAX_DURATION) return showHint('A run ends after ten simulated seconds. Go back in time, or choose a scene.', true);
+    const actions = [...run.actions.filter(action => action.time < time), ...added.map(action => ({ time, ...action }))];
+    try {
+        if (!await simulate(actions, time)) return;
+    } catch {
+        return showHint('Your own actions need the book\'s server. Start it with <code>cargo run --release</code> in the repository.', true);
     }
+    firstAction = Math.min(firstAction, time);
+    isPlaying = true;
+    history.replaceState(null, '', `#${describe(run)}@${time}`);
+    showHint('This is now your own run. Copy the page\'s address to share it.', false);
+    seek(time);
+}
 
-    // Whoever touches something goes on from there: what came later is gone.
-    async function act(...deeds) {
-        const time = Math.floor(now) + 1;
-        const before = [run, touched];
-        const rest = run.deeds.filter(([when]) => when < time);
-        run = { ...run, deeds: [...rest, ...deeds.map(deed => [time, ...deed])] };
-        touched = Math.min(touched, time);
-        try {
-            await load(`../lab/play?${write(Math.min(time + 2000, LONGEST))}`);
-            isPlaying = true;
-            history.replaceState(null, '', `#${write()}@${time}`);
-            hint.textContent = 'This run is yours now. The address of the page holds all of it.';
-            hint.classList.remove('is-bad');
-        } catch {
-            [run, touched] = before;
-            hint.innerHTML = 'Here the scenes are recorded. In the repository, <code>cargo run --release</code> lets you break it yourself.';
-            hint.classList.add('is-bad');
-        }
+function showHint(html, isError) {
+    find('.lab-hint').innerHTML = html;
+    find('.lab-hint').classList.toggle('is-bad', isError);
+}
+
+function useTool(node) {
+    const kind = find('[name=tool]:checked').value;
+    if (kind === 'stop' && run.state(node, now).role === 'stopped') return act({ kind: 'start', node });
+    if (kind !== 'propose') return act({ kind, node });
+    const used = run.actions.filter(action => action.kind === 'propose' && action.time <= now).map(action => action.argument);
+    return act({ kind, node, argument: Math.min(Math.max(0, ...used) + 1, MAX_COMMAND) });
+}
+
+function toggleLink([node, peer]) {
+    act({ kind: run.cutLinks(now).has(linkName(node, peer)) ? 'heal' : 'cut', node, argument: peer });
+}
+
+function cutLinks(links) {
+    const intact = links.filter(link => !run.cutLinks(now).has(linkName(...link)));
+    act(...intact.map(([node, peer]) => ({ kind: 'cut', node, argument: peer })));
+}
+
+// Draws a lane for each node, which is thickest while the node leads, and a line for each action.
+function drawTimeline() {
+    const lanes = NODES.flatMap((node, lane) => run.states[node].map(({ time, value: { role, term } }, index, changes) => {
+        const end = changes[index + 1]?.time ?? run.duration;
+        const height = { leader: 8, candidate: 4, follower: 1.5, stopped: 0 }[role];
+        return `<rect x="${time}" y="${lane * 10 + 5 - height / 2}" width="${end - time}" height="${height}" fill="${termColor(term)}"/>`;
+    }));
+    const actions = run.actions.map(({ time }) => `<rect class="action" x="${time}" y="0" width="${run.duration / 400}" height="50"/>`);
+    const svg = timeline.querySelector('svg');
+    svg.setAttribute('viewBox', `0 0 ${run.duration} 50`);
+    svg.innerHTML = actions.join('') + lanes.join('');
+}
+
+function drawEvents() {
+    const past = events.filter(event => event.time <= now);
+    if (past.length === shownEvents) return;
+    shownEvents = past.length;
+    const items = past.map(({ time, text, why, isBad, challenge }, index) => {
+        const solves = challenge && time >= firstAction;
+        if (solves) markSolved(challenge);
+        // If several nodes do the same in a row, only the latest event has the explanation.
+        const explanation = why && why !== past[index + 1]?.why ? `<p>${why}</p>` : '';
+        return `<li class="${isBad ? 'is-bad' : ''}"><button data-time="${time}">${time} ms</button>
+            <b>${text}.</b> ${solves ? '<em>Challenge solved</em>' : ''}${explanation}</li>`;
+    });
+    find('.lab-events').innerHTML = items.reverse().join('');
+    find('.lab-events').scrollTop = 0;
+    for (const challenge of challenges) challenge.classList.toggle('is-solved', isSolved(challenge.dataset.challenge));
+}
+
+function seek(time) {
+    now = Math.max(0, Math.min(time, run.duration));
+    stage.draw(run, now);
+    slider.value = now;
+    find('[data-control=play]').textContent = isPlaying ? 'Pause' : 'Play';
+    drawEvents();
+}
+
+function pauseAt(time) {
+    isPlaying = false;
+    seek(time);
+}
+
+const controls = {
+    play() {
+        isPlaying = !isPlaying;
+        seek(now >= run.duration ? 0 : now);
+    },
+    next: () => pauseAt(events.find(event => event.time > now)?.time ?? run.duration),
+    back: () => pauseAt(events.findLast(event => event.time < Math.floor(now))?.time ?? 0),
+    speed() {
+        speed = speed === SLOW ? FAST : SLOW;
+        find('[data-control=speed]').setAttribute('aria-pressed', speed === FAST);
+    },
+};
+
+let previousFrame = 0;
+function animate(frame) {
+    if (isPlaying) {
+        const canContinue = firstAction < Infinity && run.duration < MAX_DURATION;
+        if (canContinue && !isLoading && now > run.duration - 300) simulate(run.actions, run.duration).catch(() => pauseAt(now));
+        if (!canContinue && now >= run.duration) isPlaying = false;
+        seek(now + Math.min(100, frame - previousFrame) * speed / 1000);
     }
+    previousFrame = frame;
+    requestAnimationFrame(animate);
+}
 
-    function touch(id) {
-        const tool = $('[name=tool]:checked').value;
-        const { role } = state(id, now);
-        if (tool === 'stop') return act([role ? 'stop' : 'start', id]);
-        if (tool !== 'ask') return act([tool, id]);
-        const given = run.deeds.filter(([when, deed]) => when <= now && deed === 'ask').map(deed => deed[3]);
-        return act(['ask', id, Math.min(Math.max(0, ...given) + 1, 26)]);
-    }
+// Opens what the address names: a scene, or a shared run and a time in it.
+async function openAddress() {
+    const [wanted, time] = location.hash.slice(1).split('@');
+    const isShared = wanted.includes('/');
+    if (run && !isShared && !scenes.has(wanted)) return; // It is another heading of the page.
+    const [firstScene] = scenes.keys();
+    let scene = scenes.has(wanted) ? wanted : firstScene;
+    if (isShared && await load(`../lab/play?${wanted}`).catch(() => false)) scene = undefined;
+    else if (!await load(`../lab/${scene}.json`)) return;
 
-    // The run in words.
-    function tell() {
-        events = [];
-        const say = (time, text, kind = '') => events.push({ time, text, kind });
-        const groups = new Map();
-        for (const [time, deed, one, other] of run.deeds) {
-            if (deed === 'rush') continue;
-            const key = `${time} ${deed}`;
-            groups.set(key, [...groups.get(key) ?? [], [one, other]]);
-        }
-        for (const [key, pairs] of groups) {
-            const [time, deed] = key.split(' ');
-            const [ones, others] = [0, 1].map(side => [...new Set(pairs.map(pair => pair[side]))]);
-            const who = list(ones), are = ones.length > 1 ? 'are' : 'is', isAll = ones.length * others.length === pairs.length;
-            say(+time, {
-                stop: () => `${who} ${are} stopped`,
-                start: () => `${who} ${are} back, with what the disk has`,
-                erase: () => `The disk of ${who} is erased`,
-                cut: () => isAll ? `${who} ${are} cut off from ${list(others)}` : `${pairs.length} lines are cut`,
-                mend: () => isAll ? `${who} ${ones.length > 1 ? 'hear' : 'hears'} ${list(others)} again` : `${pairs.length} lines are mended`,
-                ask: () => state(ones[0], +time).role === 'Leader' ? `${who} is given ${letter(others[0])}` : `${who} does not lead, and refuses ${letter(others[0])}`,
-            }[deed]());
-        }
-        for (const [, , from, to, , , , fate, end] of messages) {
-            if (fate === 'newer') say(end, `${to} does not vote for ${from}: its own log is newer`);
-        }
-        const all = NODES.flatMap(id => nodes[id].map(([time], at) => ({ id, time, at }))).sort((a, b) => a.time - b.time);
-        const done = [], roles = {};
-        goals = [];
-        const reach = (goal, time) => {
-            if (time < touched || goals[goal]) return;
-            goals[goal] = time;
-            say(time, `Done: ${wishes[goal].textContent.split('.')[0]}`, 'goal');
-        };
-        let idle;
-        for (const { id, time, at: place } of all) {
-            const [is, was] = [place, place - 1].map(at => nodes[id][at]?.[2] ?? ['', 0, null, 0, [], []]);
-            const [role, term, , commit, , log] = is;
-            const isNew = role !== was[0] || term !== was[1];
-            roles[id] = role;
-            const leaders = NODES.filter(other => roles[other] === 'Leader').length;
-            if (leaders > 1) reach(0, time);
-            if (idle + 600 <= time) reach(1, idle + 600);
-            idle = leaders || NODES.some(other => !roles[other]) ? undefined : idle ?? time;
-            if (role === 'Candidate' && isNew) {
-                const isRushed = run.deeds.some(deed => deed.slice(0, 3).join() === `${time},rush,${id}`);
-                say(time, `${id} ${isRushed ? 'loses patience' : 'hears no leader'}, and asks for votes in term ${term}`);
-            }
-            if (role === 'Leader' && isNew) {
-                const voters = NODES.filter(other => state(other, time).term === term && state(other, time).vote === id);
-                say(time, `${id} leads term ${term}: ${list(voters)} voted for it`, 'lead');
-            }
-            for (let index = 0; index < commit; index++) {
-                const entry = log[index];
-                if (!entry || isSame(done[index], entry)) continue;
-                const name = letter(entry[1]);
-                if (done[index]) reach(2, time);
-                if (isSame(entry, [2, 2])) reach(3, time);
-                if (done[index]) say(time, `${letter(done[index][1])} was committed, and is lost: ${id} has ${name} there`, 'bad');
-                else say(time, `${name} is on ${holders(entry, index, time).length} of 5 disks, and committed`, 'done');
-                done[index] = entry;
-            }
-            const gone = was[5].findIndex((entry, index) => log[index] && !isSame(entry, log[index]));
-            if (gone >= 0) say(time, `${id} drops ${letter(was[5][gone][1])}: its leader has ${letter(log[gone][1])} there`);
-        }
-        if (idle + 600 <= run.end) reach(1, idle + 600);
-        events.sort((a, b) => a.time - b.time);
-    }
+    for (const tab of lab.querySelectorAll('[data-scene]')) tab.classList.toggle('is-on', tab.dataset.scene === scene);
+    find('.lab-description').innerHTML = scenes.get(scene)?.description ?? 'This run comes from the page\'s address.';
+    firstAction = scene ? Infinity : Number(time) || 0;
+    isPlaying = !matchMedia('(prefers-reduced-motion: reduce)').matches;
+    seek(scene ? events[0].time - 60 : firstAction);
+}
 
-    // Who leads, asks or follows, in time.
-    function drawLanes() {
-        const parts = NODES.flatMap((id, lane) => nodes[id].map(([time, , [role, term]], at) => {
-            const end = nodes[id][at + 1]?.[0] ?? run.end;
-            const height = { Leader: 8, Candidate: 4, Follower: 1.5 }[role] ?? 0;
-            return `<rect x="${time}" y="${lane * 10 + 5 - height / 2}" width="${end - time}" height="${height}" fill="${colour(term)}"/>`;
-        }));
-        const marks = run.deeds.map(([time]) => `<rect class="deed" x="${time}" y="0" width="${run.end / 400}" height="50"/>`);
-        lanes.setAttribute('viewBox', `0 0 ${run.end} 50`);
-        lanes.innerHTML = marks.join('') + parts.join('');
-    }
+await openAddress();
+requestAnimationFrame(animate);
+addEventListener('hashchange', openAddress);
 
-    const lines = NODES.flatMap(one => NODES.filter(other => other > one).map(other => [one, other]));
-    stage.querySelector('.lines').innerHTML = lines.map(([one, other]) => {
-        const [[x1, y1], [x2, y2]] = [at(one), at(other)];
-        return `<line data-line="${one}-${other}" tabindex="0" role="button" x1="${x1}" y1="${y1}" x2="${x2}" y2="${y2}"/>`;
-    }).join('');
-    stage.querySelector('.nodes').innerHTML = NODES.map(id =>
-        `<g data-node="${id}" tabindex="0" role="button" transform="translate(${at(id)})"></g>`).join('');
-
-    // What a node would say, below it.
-    function words({ id, role, term, vote, commit, others, log }) {
-        const refusal = messages.findLast(([, , , to, , , , fate, end]) =>
-            to === id && ['newer', 'voted'].includes(fate) && end <= now && end > now - 90);
-        if (!role) return 'stopped';
-        if (refusal && role === 'Follower') {
-            return `<tspan class="no">No: ${refusal[7] === 'newer' ? 'my log is newer' : `I chose ${vote}`}</tspan>`;
-        }
-        if (role === 'Candidate') return `${others.length === 1 ? '1 vote' : `${others.length} votes`}, needs ${MAJORITY}`;
-        if (role === 'Follower') return others.length ? `follows ${others[0]}` : 'knows no leader';
-        if (commit === log.length) return 'leads';
-        const count = holders(log.at(-1), log.length - 1, now).length;
-        const isOld = count >= MAJORITY && log.at(-1)[0] < term;
-        return `${letter(log.at(-1)[1])} is on ${count}, ${isOld ? `but of term ${log.at(-1)[0]}` : `needs ${MAJORITY}`}`;
-    }
-
-    function drawNode(id) {
-        const it = state(id, now);
-        const { role, term, commit, log } = it;
-        const end = last(timers[id], now)[2];
-        const left = role && end ? Math.max(0, Math.min(1, (end - now) / 400)) : 0;
-        const first = Math.max(0, log.length - 6);
-        const cells = log.slice(first).map(([of, command], index) => {
-            const x = (index - (log.length - first) / 2) * 19;
-            return `<g class="cell ${first + index < commit ? 'is-done' : ''}" style="--it:${colour(of)}"><rect x="${x + 1}" y="54" width="17"
-                height="17" rx="3"/><text x="${x + 9.5}" y="67">${letter(command)}</text></g>`;
-        });
-        return `<circle class="target" r="46"/><circle class="body is-${role || 'off'}" r="31" style="--it:${colour(role && term)}"/>
-            <circle class="timer" r="36.5" pathLength="1" stroke-dasharray="${left} 2" transform="rotate(-90)"/>
-            <text class="name is-${role}" y="3">${id}</text><text class="term is-${role}" y="18">${term ? `term ${term}` : ''}</text>
-            <text class="words cb-halo" y="49">${words(it)}</text>${cells.join('')}`;
-    }
-
-    function drawMessage([sent, arrival, from, to, term, kind, commands, fate, end]) {
-        const lost = fate === 'cut' && now >= end;
-        if (now < sent || now > end + (lost ? 25 : 0)) return '';
-        const [[x1, y1], [x2, y2]] = [at(from), at(to)];
-        const way = (Math.min(now, end) - sent) / (arrival - sent), length = Math.hypot(x2 - x1, y2 - y1);
-        // From edge to edge, on the right of the line.
-        const part = (36 + way * (length - 72)) / length;
-        const x = x1 + (x2 - x1) * part - (y2 - y1) / length * 8, y = y1 + (y2 - y1) * part + (x2 - x1) / length * 8;
-        const put = (what, kind = '') => `<g class="${kind}" style="--it:${colour(term)}" transform="translate(${x} ${y})">${what}</g>`;
-        if (lost) return put('<path d="M-5-5L5 5M5-5L-5 5"/>', 'lost');
-        if (kind === 'ask') return put('<circle r="9"/><text y="4.5">?</text>', 'big');
-        if (kind === 'vote') return put('<circle r="9"/><path d="M-4 0l3 3.5 5-7"/>', 'big');
-        if (commands.length) return put(`<rect x="-9" y="-9" width="18" height="18" rx="4"/><text y="4.5">${letter(commands.at(-1))}</text>`, 'big');
-        return put(`<circle r="${kind === 'append' ? 3 : 2}"/>`, 'small');
-    }
-
-    function draw() {
-        const cut = cuts(now);
-        for (const line of stage.querySelectorAll('[data-line]')) {
-            line.classList.toggle('is-cut', cut.has(line.dataset.line));
-            line.setAttribute('aria-label', `Line ${line.dataset.line}${cut.has(line.dataset.line) ? ', cut' : ''}`);
-        }
-        for (const node of stage.querySelectorAll('[data-node]')) node.innerHTML = drawNode(+node.dataset.node);
-        stage.querySelector('.messages').innerHTML = messages.map(drawMessage).join('');
-        wishes.forEach((wish, at) => { if (goals[at] <= now) wish.classList.add('is-done'); });
-        slider.value = now;
-        $('[data-key=play]').textContent = isPlaying ? 'Pause' : 'Play';
-        const past = events.filter(event => event.time <= now);
-        if (past.length === told) return;
-        told = past.length;
-        story.innerHTML = past.reverse().map(({ time, text, kind }) => `<li class="${kind}"><button data-time="${time}">${time}</button>${text}</li>`).join('');
-    }
-
-    function go(time) {
-        now = Math.max(0, Math.min(time, run.end));
-        draw();
-    }
-    const keys = {
-        play() {
-            if (now >= run.end) now = 0;
-            isPlaying = !isPlaying;
-            draw();
-        },
-        next() { isPlaying = false; go(events.find(({ time }) => time > now)?.time ?? run.end); },
-        back() { isPlaying = false; go(events.findLast(({ time }) => time < Math.floor(now))?.time ?? 0); },
-        speed() {
-            $('[data-key=speed]').textContent = speed;
-            speed = speed === 'Slow' ? 'Fast' : 'Slow';
-        },
-    };
-
-    lab.addEventListener('click', ({ target }) => {
-        const { scene, key, time } = target.dataset;
-        if (key) keys[key]();
-        if (time) go(+time);
-        if (!scene) return;
+lab.addEventListener('click', ({ target }) => {
+    const { scene, control, time } = target.dataset;
+    if (control) controls[control]();
+    if (time) pauseAt(Number(time));
+    if (scene) {
         history.replaceState(null, '', `#${scene}`);
-        open();
-    });
-    // Before the book, which would turn the page.
-    addEventListener('keydown', event => {
-        const it = event.target;
-        if (event.altKey || event.ctrlKey || event.metaKey || /^(search|text)$/.test(it.type)) return;
-        const key = { ArrowLeft: 'back', ArrowRight: 'next' }[event.key];
-        const isPressed = [' ', 'Enter'].includes(event.key) && it.dataset && (it.dataset.node || it.dataset.line);
-        if (!isPressed && (!key || it.name === 'tool')) return;
-        event.preventDefault();
-        event.stopPropagation();
-        if (!isPressed) keys[key]();
-        else if (it.dataset.node) touch(+it.dataset.node);
-        else toggle(it.dataset.line);
-    }, true);
-
-    const seek = event => {
-        const { left, width } = lanes.getBoundingClientRect();
-        if (event.buttons) go((event.clientX - left) / width * run.end);
-    };
-    for (const kind of ['pointerdown', 'pointermove']) $('.lab-times').addEventListener(kind, seek);
-    slider.addEventListener('input', () => go(+slider.value));
-
-    // What a finger means: the nearest, or all lines that it crosses.
-    const toggle = line => act([cuts(now).has(line) ? 'mend' : 'cut', ...line.split('-').map(Number)]);
-    const distance = ([x, y], line) => {
-        const [[x1, y1], [x2, y2]] = line.map(at), length = (x2 - x1) ** 2 + (y2 - y1) ** 2;
-        const part = Math.max(0, Math.min(1, ((x - x1) * (x2 - x1) + (y - y1) * (y2 - y1)) / length));
-        return Math.hypot(x - x1 - part * (x2 - x1), y - y1 - part * (y2 - y1));
-    };
-    const side = ([x, y], [x1, y1], [x2, y2]) => (x2 - x1) * (y - y1) > (y2 - y1) * (x - x1);
-    const crosses = ([from, to], line) => {
-        const [one, other] = line.map(at);
-        return side(from, one, other) !== side(to, one, other) && side(one, from, to) !== side(other, from, to);
-    };
-    const point = ({ clientX, clientY }) => {
-        const { left, top, width } = stage.getBoundingClientRect();
-        return [(clientX - left) / width * 412 - 6, (clientY - top) / width * 412];
-    };
-    const aim = spot => {
-        const node = NODES.find(id => Math.hypot(spot[0] - at(id)[0], spot[1] - at(id)[1]) < 42);
-        const near = lines.map(line => [distance(spot, line), line.join('-')]).sort((a, b) => a[0] - b[0])[0];
-        return { node, line: !node && near[0] < 22 && near[1] };
-    };
-    let from = null;
-    const swipe = stage.querySelector('.swipe');
-    stage.addEventListener('touchstart', event => event.stopPropagation(), { passive: true }); // it would open the sidebar
-    stage.addEventListener('pointerdown', event => {
-        from = point(event);
-        stage.setPointerCapture(event.pointerId);
-    });
-    stage.addEventListener('pointermove', event => {
-        const to = point(event), { node, line } = aim(to);
-        for (const it of stage.querySelectorAll('[data-line]')) {
-            it.classList.toggle('is-near', from ? crosses([from, to], it.dataset.line.split('-')) : it.dataset.line === line);
-        }
-        stage.style.cursor = node || line ? 'pointer' : '';
-        if (from) swipe.setAttribute('d', `M${from}L${to}`);
-    });
-    stage.addEventListener('pointercancel', () => { from = null; swipe.removeAttribute('d'); });
-    stage.addEventListener('pointerup', event => {
-        for (const it of stage.querySelectorAll('.is-near')) it.classList.remove('is-near');
-        if (!from) return;
-        const to = point(event), start = from;
-        from = null;
-        swipe.removeAttribute('d');
-        if (Math.hypot(to[0] - start[0], to[1] - start[1]) > 25) {
-            const crossed = lines.filter(line => crosses([start, to], line) && !cuts(now).has(line.join('-')));
-            if (crossed.length) act(...crossed.map(line => ['cut', ...line]));
-            return;
-        }
-        const { node, line } = aim(to);
-        if (node) touch(node);
-        else if (line) toggle(line);
-    });
-
-    let frame = 0, isAsking = false;
-    function step(time) {
-        if (isPlaying) {
-            go(now + Math.min(100, time - frame) * SPEEDS[speed] / 1000);
-            if (touched < Infinity && now > run.end - 300 && run.end < LONGEST && !isAsking) {
-                isAsking = true;
-                load(`../lab/play?${write(Math.min(run.end + 2000, LONGEST))}`).finally(() => { isAsking = false; });
-            } else if (now >= run.end) {
-                isPlaying = false;
-                draw();
-            }
-        }
-        frame = time;
-        requestAnimationFrame(step);
+        openAddress();
     }
-
-    async function open() {
-        const [wanted, time] = decodeURIComponent(location.hash.slice(1)).split('@');
-        const first = scenes.keys().next().value;
-        if (wanted.includes('/')) {
-            await show();
-            touched = 0;
-            await load(`../lab/play?${wanted}`).then(() => go(+time), () => show(first));
-        } else {
-            await show(scenes.has(wanted) ? wanted : first);
-        }
-        isPlaying = !matchMedia('(prefers-reduced-motion: reduce)').matches;
-    }
-    addEventListener('hashchange', open);
-    open().then(() => requestAnimationFrame(step));
-})();
+});
+slider.addEventListener('input', () => pauseAt(Number(slider.value)));
+for (const kind of ['pointerdown', 'pointermove']) {
+    timeline.addEventListener(kind, ({ buttons, clientX }) => {
+        const { left, width } = timeline.getBoundingClientRect();
+        if (buttons) pauseAt((clientX - left) / width * run.duration);
+    });
+}
+// Capture the arrow keys, or mdBook would turn the page.
+addEventListener('keydown', event => {
+    const control = { ArrowLeft: 'back', ArrowRight: 'next' }[event.key];
+    if (!control || event.altKey || event.ctrlKey || event.metaKey || event.target.closest('dialog, fieldset')) return;
+    event.preventDefault();
+    event.stopPropagation();
+    controls[control]();
+}, true);

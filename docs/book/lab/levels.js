@@ -1,119 +1,214 @@
-// "You are the scheduler": whoever reads chooses which thread runs its next line. All that can happen is in levels.json,
-// by `docs/book/src/levels`: where each thread stands, and what follows if it goes on.
-'use strict';
+// The game "You are the scheduler". `docs/book/src/levels` has recorded every state that its programs can reach.
 
-(async () => {
-    const desk = document.getElementById('levels');
-    const levels = await (await fetch('../lab/levels.json')).json();
-    const names = ['Thread 1', 'Thread 2'];
-    const titles = [...document.querySelectorAll('main h2')].filter(title => {
-        const link = title.nextElementSibling.querySelector('a[href*="levels/"]');
-        title.level = link && levels[link.href.match(/levels\/(\w+)/)[1]];
-        return title.level;
-    });
-    desk.innerHTML = `<p class="levels-tabs"></p><p class="levels-task"></p>
-        <div class="story"><div class="story-code"><p></p><div class="cb-source">
-        <pre class="cb-lines"></pre><pre><code class="rust"></code></pre></div></div><ol></ol></div>
-        <div class="story-bar"></div>`;
-    const [tabs, task, story, bar] = desk.children;
-    const [panel, list] = story.children, shows = panel.firstChild;
-    const [numbers, code] = panel.querySelectorAll('pre');
-    let level, lines, states, steps, player;
+import { isSolved, markSolved } from './solved.js';
 
-    const button = (text, act, type = '') => {
-        const it = document.createElement('button');
-        Object.assign(it, { textContent: text, onclick: act, className: type, disabled: !act });
-        return it;
+const THREADS = [0, 1];
+const DEMO_STEP_MS = 900;
+
+// The page describes each level below a heading: its task, a link to its file, and an explanation.
+const descriptions = document.querySelector('.game-source');
+descriptions.remove();
+
+const recordings = await (await fetch('../lab/levels.json')).json();
+const levels = [...descriptions.querySelectorAll('h2')].map(heading => {
+    const task = heading.nextElementSibling;
+    const [, name] = task.querySelector('a[href*="levels/"]').href.match(/levels\/(\w+)\.rs/);
+    const { source, states } = recordings[name];
+    return {
+        name,
+        id: heading.id,
+        title: heading.textContent,
+        task: task.innerHTML.replace(/ \(<a .*/s, ''),
+        explanation: [...task.nextElementSibling.querySelectorAll('p')].map(paragraph => paragraph.outerHTML).join(''),
+        code: visibleLines(source),
+        states,
+        start: states.at(-1),
     };
-    const node = () => level.nodes[states.at(-1)];
+});
 
-    function choose(title) {
-        stop();
-        level = title.level;
-        lines = level.code.trimEnd().split('\n');
-        [states, steps] = [[level.nodes.length - 1], []];
-        tabs.replaceChildren(...titles.map(it =>
-            button(it.textContent, () => choose(it), it === title ? 'is-on' : '')));
-        task.innerHTML = title.nextElementSibling.innerHTML.replace(/ \(<a.*/, '');
-        numbers.innerHTML = lines.map((_, at) => `<a>${at + 1}</a>`).join('\n');
-        code.firstChild.textContent = lines.join('\n');
-        window.hljs?.highlightBlock(code.firstChild);
-        draw();
-    }
+const game = document.getElementById('game');
+game.innerHTML = `
+    <div class="cb-tabs"></div>
+    <p class="game-task"></p>
+    <div class="game-board">
+        <div class="game-program">
+            <p class="game-shared"></p>
+            <ol class="game-code"></ol>
+        </div>
+        <div class="game-controls">
+            ${THREADS.map(thread => `<button class="t${thread}" data-thread="${thread}"></button>`).join('')}
+            <button data-control="undo">Undo</button>
+            <button data-control="restart">Restart</button>
+            <button data-control="demonstrate">Show me</button>
+        </div>
+        <div class="game-progress">
+            <ol class="game-steps" aria-live="polite"></ol>
+            <div class="game-result" role="status"></div>
+        </div>
+    </div>`;
+const find = selector => game.querySelector(selector);
 
-    function go(thread) {
-        steps.push([thread, node().at[thread]]);
-        states.push(node().next[thread + 1]);
-        draw();
-    }
+let level;
+let steps; // Each has the thread that ran, and the states before and after.
+let demo; // The timer of "Show me".
+let hadHelp;
 
-    function back() {
-        stop();
-        states.pop();
-        steps.pop();
-        draw();
-    }
+const current = () => steps.at(-1)?.after ?? level.start;
+const runnable = state => THREADS.filter(thread => state.next[thread] !== null);
+const successor = (state, thread) => level.states[state.next[thread]];
+const escape = text => text.replaceAll('&', '&amp;').replaceAll('<', '&lt;');
 
-    /// The shortest way from here to a failure.
-    function way(from) {
-        const ways = new Map([[from, []]]);
-        for (const [at, way] of ways) {
-            if (level.nodes[at].fails) return way;
-            for (const [task, next] of Object.entries(level.nodes[at].next ?? {})) {
-                if (!ways.has(next)) ways.set(next, [...way, task - 1]);
-            }
+// Returns the lines of a file that the game shows, each with its number in the file.
+function visibleLines(source) {
+    const lines = source.trimEnd().split('\n').map((text, index) => ({ text, inFile: index + 1 }));
+    const shown = lines.filter(({ text }) => !/^use |^\s*note!/.test(text));
+    return shown.slice(shown.findIndex(({ text }) => text));
+}
+
+// Returns the index in `level.code` of the line that a thread runs next, or -1 if it has finished.
+const nextLine = (state, thread) => level.code.findIndex(line => line.inFile === state.lines[thread]);
+
+// Returns the shortest sequence of threads that leads from a state to a failure, if there is one.
+function pathToFailure(from) {
+    const paths = new Map([[from, []]]);
+    for (const [state, path] of paths) {
+        if (state.failure) return path;
+        for (const thread of runnable(state)) {
+            if (!paths.has(successor(state, thread))) paths.set(successor(state, thread), [...path, thread]);
         }
     }
+}
 
-    function play() {
-        if (!way(states.at(-1))) [states, steps] = [states.slice(0, 1), []];
-        const threads = way(states.at(-1));
-        player = setInterval(() => threads.length ? go(threads.shift()) : stop(), 700);
-        draw();
+function countSchedules(state) {
+    return runnable(state).reduce((sum, thread) => sum + countSchedules(successor(state, thread)), 0) || 1;
+}
+
+// A level that cannot fail is solved by playing it to the end.
+function isWon() {
+    return runnable(current()).length === 0 && Boolean(current().failure || !pathToFailure(level.start));
+}
+
+function step(thread) {
+    steps.push({ thread, before: current(), after: successor(current(), thread) });
+    if (isWon() && !hadHelp) markSolved(level.name);
+    draw();
+}
+
+function stopDemo() {
+    clearInterval(demo);
+    demo = undefined;
+}
+
+const controls = {
+    undo() {
+        steps.pop();
+    },
+    restart() {
+        steps = [];
+        hadHelp = false;
+    },
+    demonstrate() {
+        if (!pathToFailure(current())) steps = [];
+        const path = pathToFailure(current());
+        hadHelp = true;
+        demo = setInterval(() => {
+            if (path.length === 1) stopDemo();
+            step(path.shift());
+        }, DEMO_STEP_MS);
+    },
+};
+
+function drawTabs() {
+    find('.cb-tabs').innerHTML = levels.map(({ id, name, title }) =>
+        `<a href="#${id}" class="${name === level.name ? 'is-on' : ''} ${isSolved(name) ? 'is-solved' : ''}">${title}</a>`).join('');
+}
+
+function drawCode() {
+    find('.game-shared').innerHTML = current().shared ? `Shared memory: <code>${current().shared}</code>` : '';
+    find('.game-code').innerHTML = level.code.map(({ text }, index) => {
+        const here = THREADS.filter(thread => nextLine(current(), thread) === index);
+        const markers = here.map(thread => `<b class="t${thread}" title="Thread ${thread + 1} is here">${thread + 1}</b>`);
+        return `<li class="${here.map(thread => `t${thread}`).join(' ')}" style="--indent: ${text.search(/\S|$/)}">
+            <span>${markers.join('')}</span><code>${hljs.highlight('rust', text.trim()).value}</code></li>`;
+    }).join('');
+}
+
+function drawControls() {
+    for (const thread of THREADS) {
+        const line = nextLine(current(), thread) + 1;
+        const canRun = runnable(current()).includes(thread);
+        const waiting = line ? `is blocked in line ${line}` : 'has finished';
+        const button = find(`[data-thread="${thread}"]`);
+        button.innerHTML = `<b>Thread ${thread + 1}</b> ${canRun ? `Run line ${line}` : waiting}`;
+        button.disabled = !canRun;
     }
-    const stop = () => player = clearInterval(player);
+    find('[data-control=undo]').disabled = steps.length === 0;
+    find('[data-control=restart]').disabled = steps.length === 0;
+    find('[data-control=demonstrate]').disabled = Boolean(demo || current().failure || !pathToFailure(level.start));
+}
 
-    function draw() {
-        const { at = [0, 0], next, fails } = node();
-        shows.textContent = level.nodes[states.findLast(at => level.nodes[at].next)].shows ?? '';
-        [...numbers.children].forEach((number, line) => {
-            const here = at.flatMap((it, thread) => it === line + 1 ? [thread] : []);
-            number.className = here.length ? `at is-on t${here.length > 1 ? '0 t1 both' : here[0]}` : '';
-        });
-        const mark = numbers.querySelector('.at');
-        if (mark) panel.scrollTop += mark.getBoundingClientRect().top - panel.getBoundingClientRect().top - panel.clientHeight / 3;
-        const step = ([thread, line]) =>
-            `<li class="t${thread}" style="--at: ${thread}"><a><code></code></a></li>`;
-        list.innerHTML = `<li class="heads">${names.map((name, at) =>
-            `<b class="t${at}" style="--at: ${at}">${name}</b>`).join('')}</li>${steps.map(step).join('')}`;
-        list.querySelectorAll('code').forEach((it, at) => {
-            const text = lines[steps[at][1] - 1].trim();
-            it.textContent = text === '}' ? '}  // and unlocks' : text;
-        });
-        const threads = names.map((name, thread) => {
-            const can = next && thread + 1 in next;
-            const does = can ? `runs line ${at[thread]}` : at[thread] ? 'waits' : 'has ended';
-            return button(`${name} ${does}`, can && (() => { stop(); go(thread); }), `t${thread}`);
-        });
-        const end = document.createElement('p');
-        end.className = fails ? 'end' : 'is-well';
-        const why = fails?.startsWith('deadlock') ? 'somebody waits for ever' : fails;
-        end.textContent = fails ? `You broke it: ${why}.` : 'It went well. Go back, and try another order.';
-        const can = way(level.nodes.length - 1);
-        const help = can ? button('Show me', !fails && !player && play)
-            : button(`None of ${count(level.nodes.length - 1)} orders breaks it`);
-        list.lastChild.scrollIntoView({ block: 'nearest' });
-        bar.replaceChildren(...next ? threads : [end], button('Back', steps.length > 0 && back), help);
-    }
-
-    const count = at => Object.values(level.nodes[at].next ?? {}).reduce((sum, next) => sum + count(next), 0) || 1;
-
-    addEventListener('keydown', event => {
-        const says = { 1: names[0], 2: names[1], Backspace: 'Back' }[event.key];
-        const pressed = says && [...bar.children].find(it => it.textContent.startsWith(says));
-        if (!pressed || event.target.matches('input') || event.ctrlKey || event.metaKey) return;
-        event.preventDefault();
-        pressed.click();
+function drawSteps() {
+    const items = steps.map(({ thread, before, after }) => {
+        const line = nextLine(before, thread);
+        const notes = [...after.notes];
+        if (after.lines[thread] && after.next[thread] === null) notes.push(`blocks in line ${nextLine(after, thread) + 1}`);
+        const text = level.code[line].text.trim();
+        return `<li class="t${thread}"><code>${text === '}' ? '} // unlocks' : escape(text)}</code><b>${notes.join(', ')}</b></li>`;
     });
-    choose(titles[0]);
-})();
+    const hint = '<li class="is-hint">Choose a thread. Its steps appear here, with the values that it reads.</li>';
+    find('.game-steps').innerHTML = items.join('') || hint;
+}
+
+function drawResult() {
+    const result = find('.game-result');
+    const { failure } = current();
+    result.classList.toggle('is-won', isWon());
+    if (runnable(current()).length > 0) {
+        result.replaceChildren();
+    } else if (isWon()) {
+        const verdict = failure
+            ? `${hadHelp ? 'This order breaks it' : 'You broke it'}: ${failure}.`
+            : `The seat was sold once, as in all ${countSchedules(level.start)} possible orders.`;
+        const next = levels[levels.indexOf(level) + 1];
+        const link = next ? `<a class="game-next" href="#${next.id}">Next level: ${next.title}</a>` : '';
+        result.innerHTML = `<h3>${verdict}</h3>${level.explanation}${link}`;
+    } else {
+        result.innerHTML = '<h3>The program worked this time.</h3><p>That is why tests miss such bugs. Restart, and try another order.</p>';
+    }
+    if (result.firstChild) result.firstChild.scrollIntoView({ block: 'nearest' });
+}
+
+function draw() {
+    drawTabs();
+    drawCode();
+    drawControls();
+    drawSteps();
+    drawResult();
+}
+
+// Opens the level that the address names.
+function openLevel() {
+    const named = levels.find(({ id }) => location.hash === `#${id}`);
+    if (level && !named && location.hash) return; // It is another heading of the page.
+    stopDemo();
+    level = named ?? levels[0];
+    controls.restart();
+    find('.game-task').innerHTML = level.task;
+    draw();
+    if (game.getBoundingClientRect().top < 0) game.scrollIntoView();
+}
+
+find('.game-controls').addEventListener('click', ({ target }) => {
+    const button = target.closest('button:enabled');
+    if (!button) return;
+    stopDemo();
+    if (button.dataset.thread) return step(Number(button.dataset.thread));
+    controls[button.dataset.control]();
+    draw();
+});
+addEventListener('keydown', event => {
+    const selector = { 1: '[data-thread="0"]', 2: '[data-thread="1"]', Backspace: '[data-control=undo]' }[event.key];
+    if (selector && !event.ctrlKey && !event.metaKey && !event.altKey) find(selector).click();
+});
+addEventListener('hashchange', openLevel);
+openLevel();

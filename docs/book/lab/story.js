@@ -52,7 +52,7 @@
     // Capture the keys, or the book would turn the page.
     addEventListener('keydown', event => {
         const by = { ArrowLeft: -1, ArrowRight: 1 }[event.key];
-        if (!by || event.altKey || event.ctrlKey || event.metaKey || event.target.matches('input')) return;
+        if (!by || event.altKey || event.ctrlKey || event.metaKey || event.target.closest('dialog')) return;
         event.preventDefault();
         event.stopPropagation();
         move(by);

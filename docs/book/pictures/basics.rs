@@ -28,7 +28,7 @@ fn threads() {
         }
         shot("main", Waits, start);
         works("main", 60);
-        draw("threads");
+        draw("threads", &[(Works, "running"), (Waits, "waiting in join")]);
     });
 }
 
@@ -56,7 +56,7 @@ fn arc_mutex() {
         for handle in handles {
             handle.join().unwrap();
         }
-        draw("arc-mutex");
+        draw("arc-mutex", &[(Works, "holding the lock"), (Waits, "waiting for the lock")]);
     });
 }
 
@@ -79,7 +79,8 @@ fn message_passing() {
             works("consumer", 130);
         }
         producer.join().unwrap();
-        draw("message-passing");
+        let legend = [(Passed, "message sent"), (Waits, "channel full"), (Works, "handling one")];
+        draw("message-passing", &legend);
     });
 }
 
@@ -107,7 +108,7 @@ async fn deadlock() {
     let a = Account::new("A");
     let b = Account::new("B");
     tokio::join!(transfer("Ann", 0, &a, &b, "B"), transfer("Ben", 80, &b, &a, "A"));
-    draw("deadlock");
+    draw("deadlock", &[(Works, "holding the lock"), (Waits, "waiting for the lock")]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -126,5 +127,5 @@ async fn async_basics() {
         compute(name);
     };
     join_all(["task 1", "task 2", "task 3"].map(fetch)).await;
-    draw("async-basics");
+    draw("async-basics", &[(Works, "running on the thread"), (Waits, "waiting at an await")]);
 }

@@ -1,22 +1,25 @@
-//! Recipes for several machines. What one sends reaches the other some milliseconds later.
+//! Recipes for several machines. A message takes a few milliseconds to arrive.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::spawn;
-use tokio::time::sleep;
+use tokio::sync::{Mutex, Notify};
+use tokio::time::{sleep, timeout};
 
-use super::film::Sign::{self, Failed, Moment, Passed, Refused, Waits, Works};
-use super::film::{draw, during, lanes, now, shot};
+use super::film::Sign::{
+    self, Announces, Answers, Asks, Failed, Follows, Moment, Passed, Refused, Waits, Works,
+};
+use super::film::{draw, during, lanes, message, now, shot};
 use super::ms;
 
-/// What each node is at: whoever leads has a bar, and whoever only lives a dotted line.
+/// Draws each node's role for as long as it lasts.
 #[derive(Default)]
 struct Roles(BTreeMap<u64, (Option<Sign>, Duration)>);
 
 impl Roles {
-    fn look(&mut self, node: u64, sign: Option<Sign>) {
+    fn set(&mut self, node: u64, sign: Option<Sign>) {
         let (before, since) = *self.0.entry(node).or_insert((sign, now()));
         if before != sign {
             self.0.insert(node, (sign, now()));
@@ -26,66 +29,93 @@ impl Roles {
         }
     }
 
-    fn end(mut self, recipe: &str) {
+    fn end(mut self) {
         for node in self.0.clone().into_keys() {
-            self.look(node, None);
+            self.set(node, None);
         }
-        draw(recipe);
     }
 }
 
-/// Draws the picture for Bully or the ring, which have the same methods.
-macro_rules! election {
-    ($algorithm:ident, $name:literal) => {
-        #[tokio::test(start_paused = true)]
-        async fn $algorithm() {
-            use $algorithm::{Core, Node};
+const ELECTION_ROLES: [(Sign, &str); 3] =
+    [(Follows, "running"), (Works, "leader"), (Refused, "crashed")];
 
-            let nodes = Arc::new(tokio::sync::Mutex::new(BTreeMap::<u64, Node>::new()));
-            let start = async |id: u64, saved_epoch| {
-                let network = Arc::clone(&nodes);
-                let send = move |to, message| {
-                    let network = Arc::clone(&network);
-                    spawn(async move {
-                        sleep(ms(5)).await;
-                        if let Some(node) = network.lock().await.get(&to) {
-                            node.receive(id, message);
-                        }
-                    });
-                };
-                let core = Core::new(id, 1..=5, ms(10), saved_epoch);
-                let node = Node::start(core, send, |_| sleep(ms(5)));
-                nodes.lock().await.insert(id, node);
+/// Records the election after node 5 has crashed, for Bully or the ring, which have the same methods.
+///
+/// `$sign` returns the arrow for a message, or `None` to leave the message out.
+macro_rules! record_election {
+    ($algorithm:ident, $sign:expr) => {
+        let nodes = Arc::new(Mutex::new(BTreeMap::<u64, $algorithm::Node>::new()));
+        let first_message = Arc::new(Notify::new());
+        let crash = ms(1000);
+        lanes((1..=5).map(|id| format!("node {id}")));
+
+        for from in 1..=5_u64 {
+            let network = Arc::clone(&nodes);
+            let first_message = Arc::clone(&first_message);
+            let send = move |to: u64, packet| {
+                let sign = $sign(&packet).filter(|_| now() > crash);
+                if sign.is_some() {
+                    first_message.notify_one();
+                }
+                let network = Arc::clone(&network);
+                let sent = now();
+                spawn(async move {
+                    sleep(ms(5 + from.abs_diff(to))).await;
+                    if let Some(sign) = sign {
+                        message(format!("node {from}"), format!("node {to}"), sign, sent);
+                    }
+                    if let Some(node) = network.lock().await.get(&to) {
+                        node.receive(from, packet);
+                    }
+                });
             };
-            for id in 1..=5 {
-                start(id, 0).await;
-            }
-
-            let mut roles = Roles::default();
-            lanes((1..=5).map(|id| format!("node {id}")));
-            for step in 0..250 {
-                if step == 80 {
-                    nodes.lock().await.remove(&5);
-                    shot("node 5 stops", Moment, now());
-                } else if step == 190 {
-                    start(5, 9).await;
-                    shot("it restarts", Moment, now());
-                }
-                for id in 1..=5 {
-                    let sign = nodes.lock().await.get(&id).map(|node| {
-                        let is_leader = node.leader().borrow().is_some_and(|token| token.id == id);
-                        if is_leader { Works } else { Waits }
-                    });
-                    roles.look(id, sign);
-                }
-                sleep(ms(10)).await;
-            }
-            roles.end($name);
+            let core = $algorithm::Core::new(from, 1..=5, ms(10), 0);
+            let node = $algorithm::Node::start(core, send, |_| sleep(ms(2)));
+            nodes.lock().await.insert(from, node);
         }
+        sleep(crash.saturating_sub(now())).await;
+        nodes.lock().await.remove(&5);
+        first_message.notified().await;
+
+        let mut roles = Roles::default();
+        shot("node 5", Refused, now());
+        for id in 1..=4 {
+            roles.set(id, Some(Follows));
+        }
+        let mut leader = nodes.lock().await[&4].leader();
+        let is_node_4 =
+            |token: &Option<$algorithm::Token>| token.is_some_and(|token| token.id == 4);
+        timeout(ms(1000), leader.wait_for(is_node_4)).await.unwrap().unwrap();
+        roles.set(4, Some(Works));
+        sleep(ms(15)).await;
+        roles.end();
     };
 }
-election!(bully, "bully");
-election!(ring, "ring");
+
+#[tokio::test(start_paused = true)]
+async fn bully() {
+    let sign = |message: &bully::Message| match message {
+        bully::Message::Election => Some(Asks),
+        bully::Message::Ok => Some(Answers),
+        bully::Message::Coordinator { .. } => Some(Announces),
+        bully::Message::Stale { .. } => None,
+    };
+    record_election!(bully, sign);
+    let messages = [(Asks, "Election"), (Answers, "Ok"), (Announces, "Coordinator")];
+    draw("bully", &[&messages[..], &ELECTION_ROLES].concat());
+}
+
+#[tokio::test(start_paused = true)]
+async fn ring() {
+    let sign = |message: &ring::Message| match message {
+        ring::Message::Claim(claim) if claim.token.id == 4 => Some(Announces),
+        ring::Message::Claim(claim) if claim.token.id < 4 => Some(Asks),
+        _ => None,
+    };
+    record_election!(ring, sign);
+    let messages = [(Asks, "claim with a lower id"), (Announces, "claim with id 4")];
+    draw("ring", &[&messages[..], &ELECTION_ROLES].concat());
+}
 
 #[tokio::test(start_paused = true)]
 async fn failure_detector() {
@@ -113,7 +143,7 @@ async fn failure_detector() {
         }
         sleep(ms(20)).await;
     }
-    draw("failure-detector");
+    draw("failure-detector", &[(Passed, "heartbeat"), (Failed, "suspected")]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -149,7 +179,7 @@ async fn raft() {
 
         for id in CLUSTER {
             let Some(node) = nodes.get_mut(&id) else {
-                roles.look(id, None);
+                roles.set(id, None);
                 continue;
             };
             node.tick();
@@ -162,9 +192,9 @@ async fn raft() {
 
             if matches!(node.role(), Role::Leader { .. }) {
                 leader = id;
-                roles.look(id, Some(Works));
+                roles.set(id, Some(Works));
             } else {
-                roles.look(id, Some(Waits));
+                roles.set(id, Some(Follows));
             }
             if node.committed().iter().any(|entry| entry.command == command) {
                 shot("client", Waits, proposed_at);
@@ -174,7 +204,14 @@ async fn raft() {
             }
         }
     }
-    roles.end("raft");
+    roles.end();
+    let legend = [
+        (Works, "leader"),
+        (Follows, "follower or candidate"),
+        (Waits, "write pending"),
+        (Passed, "committed"),
+    ];
+    draw("raft", &legend);
 }
 
 #[tokio::test(start_paused = true)]
@@ -228,7 +265,7 @@ async fn replication() {
             nodes[packet.to as usize - 1].receive(packet.from, packet.message);
         }
     }
-    draw("replication");
+    draw("replication", &[(Passed, "write added to the node's log")]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -243,17 +280,16 @@ async fn two_phase_commit() {
     }
     let yes = |from, millis| Vote { from, after: ms(millis), is_yes: true };
     let no = |from, millis| Vote { from, after: ms(millis), is_yes: false };
-    let transactions =
-        [[yes(0, 90), yes(2, 180), yes(1, 260)], [yes(1, 70), yes(0, 120), no(2, 200)]];
+    let transactions = [[yes(0, 90), yes(1, 220)], [yes(0, 80), no(1, 190)]];
 
     let mut coordinator = CoordinatorState::recover(Vec::new(), 1).unwrap();
-    let names = ["orders", "stock", "bank"];
-    lanes(names.into_iter().chain(["decision"]));
+    let names = ["orders", "stock"];
+    lanes(names.into_iter().chain(["coordinator"]));
 
     for (number, votes) in (0..).zip(transactions) {
         let tx = TxId { number, ..coordinator.first_tx() };
         let start = now();
-        coordinator.begin(tx, [0, 1, 2].into());
+        coordinator.begin(tx, [0, 1].into());
 
         let mut voted = Vec::new();
         let mut outcome = Refused;
@@ -269,7 +305,7 @@ async fn two_phase_commit() {
             let action = coordinator.on_yes_vote(tx, vote.from as u64);
             if let Action::LogCommit(_) = action {
                 // This is the time that the commit record takes to reach the disk.
-                during("decision", Works, sleep(ms(50))).await;
+                during("coordinator", Works, sleep(ms(50))).await;
                 coordinator.on_commit_logged(tx);
                 outcome = Passed;
             }
@@ -283,5 +319,12 @@ async fn two_phase_commit() {
         }
         sleep(ms(120)).await;
     }
-    draw("two-phase-commit");
+    let legend = [
+        (Works, "preparing or logging"),
+        (Failed, "votes no"),
+        (Waits, "in doubt"),
+        (Passed, "commits"),
+        (Refused, "rolls back"),
+    ];
+    draw("two-phase-commit", &legend);
 }

@@ -1,7 +1,7 @@
-//! The picture on each recipe's page: the recipe at work, as it ships, on a clock that is paused.
+//! Draws the picture on each recipe's page by running the recipe's own code on a paused clock.
 //!
-//! `DRAW=1 cargo test -p book -p raft-cluster --test 'picture*'` draws them all; without `DRAW`, a picture that is no
-//! longer what its run gives fails.
+//! `DRAW=1 cargo test -p book -p raft-cluster --test 'picture*'` draws them all. Without `DRAW`, a test
+//! fails if its picture is out of date.
 
 #![allow(dead_code, unreachable_pub, reason = "what is public in a recipe's file is private here")]
 #![expect(clippy::disallowed_methods, reason = "what is shown is time itself")]

@@ -29,7 +29,7 @@ async fn semaphore() {
         works(&name, 200 + n * 73 % 190).await;
     };
     join_all((1..=8).map(download)).await;
-    draw("semaphore");
+    draw("semaphore", &[(Waits, "waiting for a permit"), (Works, "downloading")]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -41,7 +41,7 @@ async fn rate_limiter() {
         shot(&name, Passed, now());
     };
     join_all((1..=8).map(call)).await;
-    draw("rate-limiter");
+    draw("rate-limiter", &[(Waits, "waiting for a token"), (Passed, "call allowed")]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -59,7 +59,9 @@ async fn fan_out() {
     while let Some((_, result)) = results.next().await {
         shot("results", if result.is_ok() { Passed } else { Refused }, now());
     }
-    draw("fan-out");
+    let legend =
+        [(Works, "downloading"), (Failed, "panics"), (Passed, "result"), (Refused, "error")];
+    draw("fan-out", &legend);
 }
 
 #[tokio::test(start_paused = true)]
@@ -89,7 +91,7 @@ async fn fork_join() {
         let _ = join!(pool.run(|| finished.blocking_recv()), clock);
     };
     join!(heartbeat, requests);
-    draw("fork-join");
+    draw("fork-join", &[(Works, "computing"), (Passed, "timer fires"), (Waits, "timer is late")]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -117,7 +119,7 @@ async fn actor() {
         }
     };
     join_all((1..=3).map(caller)).await;
-    draw("actor");
+    draw("actor", &[(Waits, "waiting"), (Passed, "reply"), (Works, "handling a message")]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -144,7 +146,7 @@ async fn batcher() {
         }
     };
     join!(producer, consumer);
-    draw("batcher");
+    draw("batcher", &[(Passed, "row added"), (Works, "writing the batch")]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -171,7 +173,7 @@ async fn keyed_queue() {
         queue.close();
     };
     join!(producer, join_all((0..3).map(worker)));
-    draw("keyed-queue");
+    draw("keyed-queue", &[(Works, "one of three workers runs a job of this key")]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -198,7 +200,14 @@ async fn single_flight() {
     let first_wave = [(1, 0, 1000), (2, 70, 1000), (3, 160, 1000)];
     let second_wave = [(4, 420, 200), (5, 480, 1000), (6, 550, 1000)];
     join_all(first_wave.into_iter().chain(second_wave).map(call)).await;
-    draw("single-flight");
+    let legend = [
+        (Works, "running the query"),
+        (Waits, "waiting for it"),
+        (Passed, "result"),
+        (Failed, "query cancelled"),
+        (Refused, "timeout"),
+    ];
+    draw("single-flight", &legend);
 }
 
 #[tokio::test(start_paused = true)]
@@ -228,7 +237,8 @@ async fn broadcast_hub() {
         prices.close();
     };
     join!(publish, fast, slow);
-    draw("broadcast-hub");
+    let legend = [(Passed, "message"), (Works, "handling it"), (Refused, "missed message")];
+    draw("broadcast-hub", &legend);
 }
 
 #[tokio::test(start_paused = true)]
@@ -249,7 +259,7 @@ async fn pub_sub() {
         orders.publish(&format!("orders/{region}"), "3 apples");
         sleep(ms(100)).await;
     }
-    draw("pub-sub");
+    draw("pub-sub", &[(Passed, "message published or received")]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -290,7 +300,7 @@ async fn job_queue() {
         sleep(ms(40)).await;
     }
     sleep(ms(800)).await;
-    draw("job-queue");
+    draw("job-queue", &[(Waits, "queued"), (Works, "running"), (Failed, "failed attempt")]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -315,13 +325,13 @@ async fn pool() {
         pool.run(work).await
     };
     join_all((1..=18).map(request)).await;
-    draw("pool");
+    draw("pool", &[(Waits, "connecting"), (Works, "in use"), (Failed, "breaks")]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn shutdown() {
     let shutdown = shutdown::Shutdown::new();
-    for (name, idle, busy) in [("orders", 60, 90), ("mails", 90, 180), ("report", 60, 420)] {
+    for (name, idle, busy) in [("orders", 60, 90), ("emails", 90, 180), ("report", 60, 420)] {
         let clone = shutdown.clone();
         shutdown.spawn(name, async move {
             while let Some(()) = during(name, Waits, clone.run(sleep(ms(idle)))).await {
@@ -334,7 +344,7 @@ async fn shutdown() {
     shot("SIGTERM", Moment, now());
     shutdown.finish(ms(5000)).await;
     shot("exit", Moment, now());
-    draw("shutdown");
+    draw("shutdown", &[(Waits, "waiting for work"), (Works, "working")]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -349,8 +359,8 @@ async fn deadline() {
         shot("invoices", Refused, now());
     };
     during("report", Works, report).await;
-    shot("time is up", Moment, now());
-    draw("deadline");
+    shot("deadline", Moment, now());
+    draw("deadline", &[(Works, "running"), (Failed, "timed out"), (Refused, "not started")]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -376,7 +386,7 @@ async fn retry() {
     };
     join_all((1..=5).map(call)).await;
     shot("recovery", Moment, ms(900));
-    draw("retry");
+    draw("retry", &[(Failed, "failed attempt"), (Waits, "backoff"), (Works, "success")]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -402,7 +412,12 @@ async fn circuit_breaker() {
         }
     };
     join!(service, join_all((1..=3).map(call)));
-    draw("circuit-breaker");
+    let legend = [
+        (Works, "up, or success"),
+        (Failed, "down, or failure"),
+        (Refused, "rejected by the breaker"),
+    ];
+    draw("circuit-breaker", &legend);
 }
 
 #[tokio::test(start_paused = true)]
@@ -429,7 +444,7 @@ async fn load_balancer() {
         }
     };
     join_all([run_client(), run_client()]).await;
-    draw("load-balancer");
+    draw("load-balancer", &[(Works, "successful call"), (Failed, "failed call")]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -446,7 +461,7 @@ async fn scheduler() {
         shot(time, Moment, now());
         sleep(ms(30 * minute)).await;
     }
-    draw("scheduler");
+    draw("scheduler", &[(Works, "job running")]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -457,7 +472,7 @@ async fn supervisor() {
     let policy = supervisor::Policy { backoff: ms(60), max_restarts: 10, window: ms(10_000) };
 
     // The numbers say how long each failing run lasts. The run after those lasts to the end.
-    for (name, runs) in [("web", &[][..]), ("mails", &[500]), ("prices", &[200, 0, 0, 0, 0])] {
+    for (name, runs) in [("web", &[][..]), ("emails", &[500]), ("prices", &[200, 0, 0, 0, 0])] {
         let mut runs = runs.iter().copied();
         supervisor.spawn(name, policy, move |_| {
             let run_time = runs.next().unwrap_or(1_500 - now().as_millis() as u64);
@@ -469,7 +484,7 @@ async fn supervisor() {
         });
     }
     sleep(ms(1_510)).await;
-    draw("supervisor");
+    draw("supervisor", &[(Works, "running"), (Failed, "panic")]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -488,7 +503,7 @@ async fn request_reply() {
         shot("connection", Passed, now());
     };
     join_all((1..).zip([420, 90, 230, 60, 150]).map(call)).await;
-    draw("request-reply");
+    draw("request-reply", &[(Passed, "request or reply sent"), (Works, "server working")]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -516,5 +531,5 @@ async fn metrics() {
     };
 
     join!(prometheus, join_all((1..=4).map(thread)));
-    draw("metrics");
+    draw("metrics", &[(Passed, "counter incremented"), (Moment, "exported total")]);
 }

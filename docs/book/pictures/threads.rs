@@ -46,7 +46,8 @@ fn worker_pool() {
         }
 
         drop(pool);
-        draw("worker-pool");
+        let legend = [(Passed, "job queued"), (Waits, "queue full"), (Works, "running a job")];
+        draw("worker-pool", &legend);
     });
 }
 
@@ -66,7 +67,7 @@ fn pipeline() {
         for _ in thumbnails {
             works("upload", 80);
         }
-        draw("pipeline");
+        draw("pipeline", &[(Works, "working on one photo")]);
     });
 }
 
@@ -114,7 +115,7 @@ fn rw_lock() {
         for thread in threads {
             thread.join().unwrap();
         }
-        draw("rw-lock");
+        draw("rw-lock", &[(Waits, "waiting for the lock"), (Works, "holding the lock")]);
     });
 }
 
@@ -145,7 +146,8 @@ fn byte_queue() {
             works(name, 80);
         }
         socket.join().unwrap();
-        draw("byte-queue");
+        let legend = [(Passed, "arrives"), (Waits, "in the queue"), (Works, "written to disk")];
+        draw("byte-queue", &legend);
     });
 }
 
@@ -177,6 +179,6 @@ fn event_log() {
         for view in views {
             view.join().unwrap();
         }
-        draw("event-log");
+        draw("event-log", &[(Passed, "event appended"), (Works, "view applies an event")]);
     });
 }

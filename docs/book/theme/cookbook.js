@@ -1,14 +1,63 @@
-// A run plays once as it comes into view. Whoever moves over it goes back and forth in time.
+// Small additions to every page.
+'use strict';
 
-const eye = new IntersectionObserver(seen => {
-    for (const { target, isIntersecting } of seen) target.classList.toggle('cb-plays', isIntersecting);
+// The picture of a run plays once when it scrolls into view. Moving the pointer over it moves through time.
+const runObserver = new IntersectionObserver(entries => {
+    for (const { target, isIntersecting } of entries) target.classList.toggle('cb-plays', isIntersecting);
 }, { threshold: 0.6 });
 
 for (const run of document.querySelectorAll('.cb-run')) {
-    eye.observe(run);
+    runObserver.observe(run);
     run.addEventListener('pointermove', ({ clientX }) => {
         const { left, width } = run.getBoundingClientRect();
         run.style.setProperty('--cb-now', `${100 * (clientX - left) / width}%`);
     });
     run.addEventListener('pointerleave', () => run.style.removeProperty('--cb-now'));
 }
+
+// A table that is too wide for the screen becomes a list of its rows, in which each cell shows its column's heading.
+function fitTables() {
+    for (const table of document.querySelectorAll('main table')) {
+        table.classList.remove('is-stacked');
+        table.classList.toggle('is-stacked', table.offsetWidth > table.parentElement.clientWidth + 1);
+    }
+}
+
+for (const table of document.querySelectorAll('main table')) {
+    const headings = [...table.querySelectorAll('thead th')];
+    for (const cell of table.querySelectorAll('td')) {
+        const heading = headings[cell.cellIndex];
+        if (cell.cellIndex === 0 || !heading?.textContent || !cell.textContent) continue;
+        const label = document.createElement('span');
+        label.className = 'cb-label';
+        label.innerHTML = heading.innerHTML;
+        cell.prepend(label);
+    }
+}
+
+// A text diagram must not wrap, so its font shrinks until it fits. Below a readable size it scrolls instead.
+function fitDiagrams() {
+    const SMALLEST_FONT = 8.5;
+    for (const diagram of document.querySelectorAll('main > pre > code.language-text')) {
+        diagram.style.fontSize = '';
+        let size = parseFloat(getComputedStyle(diagram).fontSize);
+        while (diagram.scrollWidth > diagram.clientWidth && size > SMALLEST_FONT) {
+            size -= 0.25;
+            diagram.style.fontSize = `${size}px`;
+        }
+        if (diagram.scrollWidth > diagram.clientWidth) diagram.style.fontSize = '';
+    }
+}
+
+function fitToScreen() {
+    fitTables();
+    fitDiagrams();
+}
+
+let fittedWidth;
+new ResizeObserver(([{ contentRect }]) => {
+    if (contentRect.width !== fittedWidth) requestAnimationFrame(fitToScreen);
+    fittedWidth = contentRect.width;
+}).observe(document.querySelector('main'));
+document.fonts.addEventListener('loadingdone', fitToScreen);
+fitToScreen();

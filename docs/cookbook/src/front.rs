@@ -1,24 +1,35 @@
-//! The front page: each row of its tables becomes a card, which shows the recipe at work.
+//! Turns the README into the front page, where each row of its tables becomes a card with a picture.
 
 use std::fs;
 use std::path::Path;
 
-/// The cards are the contents, so the list of contents waits until it is called.
-const WIDE: &str = "<script>
-sidebar_toggle.checked = false;
-html.classList.remove('sidebar-visible');
-</script>
+use crate::html::HIDE_SIDEBAR;
 
-";
+/// `search.js` makes this button open the search.
+const SEARCH: &str = "<button class=\"cb-open-search\"></button>\n\n";
 
 /// Turns each table row of the form `| [Name](page.md) | problem |` into a card.
 pub(crate) fn cards(root: &Path, text: &str) -> String {
-    // Table headers and the galleries are only for readers outside the book.
-    const HIDDEN: [&str; 8] =
-        ["<a ", "<p>", "</p>", "[![", "|--", "| Pattern |", "| Tool |", "| Program |"];
+    // Table headers, galleries and the command that starts the book are only for readers outside it.
+    const HIDDEN: &[&str] = &[
+        "<a ",
+        "<p>",
+        "</p>",
+        "[![",
+        "|--",
+        "| Pattern |",
+        "| Tool |",
+        "| Program |",
+        "cargo run --release ",
+    ];
     let is_shown = |line: &&str| !HIDDEN.iter().any(|start| line.starts_with(start));
 
-    let mut page = WIDE.to_owned();
+    // The search button goes below the title and the first paragraph.
+    let mut paragraphs: Vec<_> = text.split_inclusive("\n\n").collect();
+    paragraphs.insert(2, SEARCH);
+    let text = &paragraphs.concat();
+
+    let mut page = HIDE_SIDEBAR.to_owned();
     let mut is_in_grid = false;
     for line in text.lines().filter(is_shown) {
         let card = card(root, line);

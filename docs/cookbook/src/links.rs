@@ -1,4 +1,4 @@
-//! Links: on the pages they are those of the repository, in the book they lead to its pages.
+//! Turns links between the repository's files into links between the book's pages, and checks them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -6,11 +6,12 @@ use std::path::Path;
 use anyhow::ensure;
 
 use crate::book::Site;
+use crate::html;
 
-/// Of each page.
+/// The ids of the elements on each page.
 type Ids<'a> = BTreeMap<&'a str, BTreeSet<&'a str>>;
 
-/// The files below `root` that a document in `folder` links, but for pages and drawings.
+/// Returns the files that a document in `folder` links to, except for pages and drawings.
 pub(crate) fn to_files(root: &Path, folder: &Path, text: &str) -> Vec<String> {
     let folder = format!("{}/", folder.display());
     let targets = text.split("](").skip(1).filter_map(|rest| rest.split([')', '#']).next());
@@ -19,17 +20,37 @@ pub(crate) fn to_files(root: &Path, folder: &Path, text: &str) -> Vec<String> {
     files.filter(|file| !is_page(file) && root.join(file).is_file()).collect()
 }
 
-/// Has each link to a file or a folder lead to its page. Those that lead nowhere are an error.
+/// Gives every folder an `index.html`, which redirects to the README in it or the nearest one above it.
+pub(crate) fn add_folder_pages(site: &mut Site) {
+    let folders = site.keys().flat_map(|file| Path::new(file).ancestors().skip(1));
+    let folders: BTreeSet<_> = folders.map(Path::to_owned).collect();
+    for folder in folders {
+        let has_readme =
+            |folder: &Path| site.contains_key(&*folder.join("README.html").to_string_lossy());
+        let Some(levels) = folder.ancestors().position(has_readme) else { continue };
+        let url = "../".repeat(levels) + "README.html";
+        let page = format!(
+            "<!DOCTYPE html>\n<title>Concurrency Cookbook</title>\n\
+             <script>location.replace('{url}' + location.search + location.hash)</script>\n\
+             <meta http-equiv=\"refresh\" content=\"0; url={url}\">\n"
+        );
+        site.entry(folder.join("index.html").display().to_string()).or_insert(page.into_bytes());
+    }
+}
+
+/// Points each link to a file or a folder at its page. Broken links are an error.
 pub(crate) fn settle(site: &mut Site) -> anyhow::Result<()> {
     let pages = site.iter().filter(|(path, _)| path.rsplit('.').next() == Some("html"));
     let pages: BTreeMap<String, String> = pages
         .map(|(path, html)| (path.clone(), String::from_utf8_lossy(html).into_owned()))
         .collect();
-    let ids = pages.iter().map(|(path, html)| (&**path, values(html, " id=\"").collect()));
-    let ids: Ids<'_> = ids.collect();
+    let mut ids = Ids::new();
+    for (path, html) in &pages {
+        ids.insert(path, html::between(html, " id=\"", "\"").collect());
+    }
     let mut dead = BTreeSet::new();
     for (path, html) in &pages {
-        // A `<` in a text is written in another way, so this is a tag.
+        // A `<` in text is escaped, so this finds only tags.
         let mut settled = String::with_capacity(html.len());
         for (at, part) in html.split("<a ").enumerate() {
             if at > 0 {
@@ -56,14 +77,14 @@ pub(crate) fn settle(site: &mut Site) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The link to what a page names: a file of the book, the page of a file, or that of a folder.
+/// Returns the link that `url` becomes on the page `from`, or `None` if it is broken.
 fn target(site: &Site, ids: &Ids<'_>, from: &str, url: &str) -> Option<String> {
     if url.contains("://") || url.starts_with("mailto:") {
         return Some(url.to_owned());
     }
     let (path, place) = url.split_once('#').unwrap_or((url, ""));
     let full = if path.is_empty() { from.to_owned() } else { resolve(from, path)? };
-    // A test that tells a story has a page of its own.
+    // A test that shows a mistake has a page of its own.
     if let Some((folder, _)) = full.strip_suffix(".rs").and_then(|file| file.rsplit_once('/'))
         && site.contains_key(&format!("{folder}/{place}.html"))
     {
@@ -91,11 +112,6 @@ fn resolve(from: &str, url: &str) -> Option<String> {
         }
     }
     Some(parts.join("/"))
-}
-
-/// What stands between `start` and the next quotation mark, wherever it does.
-fn values<'a>(html: &'a str, start: &'a str) -> impl Iterator<Item = &'a str> {
-    html.split(start).skip(1).filter_map(|rest| rest.split('"').next())
 }
 
 #[cfg(test)]

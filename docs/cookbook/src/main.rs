@@ -3,7 +3,9 @@
 mod book;
 mod chart;
 mod comparisons;
+mod contents;
 mod front;
+mod html;
 mod lab;
 mod line_links;
 mod links;
@@ -14,6 +16,7 @@ mod report;
 #[path = "../../../benches/src/results.rs"]
 #[expect(unreachable_pub, reason = "the file is also a public module of `benches`")]
 mod results;
+mod search;
 mod serve;
 mod source;
 mod story;
@@ -30,7 +33,7 @@ The Concurrency Cookbook
 cargo run --release                       serves the book on http://127.0.0.1:7878 until Ctrl-C
 cargo run --release -- --port 8000        on another port
 cargo run --release -- build FOLDER       writes the book into a folder, for a web server
-cargo run --release -- report RECIPE..    measures recipes beside other crates, some minutes each,
+cargo run --release -- report RECIPE..    compares recipes with other crates, for a few minutes each,
                                           and draws their charts
 cargo run --release -- report channel-or-lock study
                                           measures what the chapter \"Channel or lock?\" shows
@@ -40,7 +43,7 @@ cargo run --release -- links              updates the line numbers in links to R
 
 fn main() -> ExitCode {
     let arguments: Vec<_> = env::args_os().skip(1).collect();
-    let arguments: Vec<_> = arguments.iter().map(|it| it.to_string_lossy()).collect();
+    let arguments: Vec<_> = arguments.iter().map(|argument| argument.to_string_lossy()).collect();
     match run(&arguments.iter().map(AsRef::as_ref).collect::<Vec<_>>()) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
@@ -55,18 +58,18 @@ fn run(arguments: &[&str]) -> anyhow::Result<()> {
         ["--help" | "-h", ..] | [_, "--help" | "-h"] => print!("{HELP}"),
         [] => serve::run(7878)?,
         ["--port", port] => {
-            serve::run(port.parse().with_context(|| format!("`{port}` is no port"))?)?;
+            serve::run(port.parse().with_context(|| format!("`{port}` is not a port"))?)?;
         }
         ["build", folder] => build(Path::new(folder))?,
         ["redraw"] => report::redraw(&root()?)?,
         ["links"] => update_links()?,
         ["report", recipes @ ..] if !recipes.is_empty() => report::run(&root()?, recipes)?,
-        _ => bail!("`{}` is no command; --help shows all", arguments.join(" ")),
+        _ => bail!("`{}` is not a command; --help lists them", arguments.join(" ")),
     }
     Ok(())
 }
 
-/// The workspace around the current folder.
+/// Finds the workspace that contains the current folder.
 fn root() -> anyhow::Result<PathBuf> {
     let here = env::current_dir()?;
     let mut folders = here.ancestors();
@@ -83,9 +86,14 @@ fn update_links() -> anyhow::Result<()> {
 }
 
 fn build(folder: &Path) -> anyhow::Result<()> {
-    let is_free = fs::read_dir(folder).map_or(!folder.exists(), |mut it| it.next().is_none());
+    let is_free =
+        fs::read_dir(folder).map_or(!folder.exists(), |mut entries| entries.next().is_none());
     let is_book = folder.join("llms.txt").is_file();
-    ensure!(is_free || is_book, "{} holds something else: name another", folder.display());
+    ensure!(
+        is_free || is_book,
+        "{} is neither empty nor an earlier book; choose another folder",
+        folder.display()
+    );
     let site = book::render(&root()?)?;
     for (path, bytes) in &site {
         let file = folder.join(path);

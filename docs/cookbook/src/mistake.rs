@@ -1,9 +1,10 @@
-//! A mistake that needs no schedule: its test, with what it uses of its file, and the line that proves it marked.
+//! Builds the page of a mistake that has no trace. It shows the test and the items that it uses, and
+//! highlights the assertion that demonstrates the bug.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use crate::source::declared;
+use crate::source::{declared, identifiers};
 use crate::story::{Page, excerpt};
 
 /// Makes a page for each test in a `mistakes.rs` that does not have one yet.
@@ -17,7 +18,7 @@ pub(crate) fn pages(path: &str, code: &str, known: &[Page]) -> Vec<Page> {
         let line = (start..test.end).find(|line| !lines[*line].starts_with("#["))?;
         let name = declared(lines[line])?;
         let page = format!("{folder}/{name}.md");
-        if known.iter().any(|it| it.path == page) {
+        if known.iter().any(|known| known.path == page) {
             return None;
         }
         let about = lines[test.start..start].iter().filter_map(|line| line.strip_prefix("///"));
@@ -27,14 +28,14 @@ pub(crate) fn pages(path: &str, code: &str, known: &[Page]) -> Vec<Page> {
         let proof = proof(&lines, test);
         let is_test = |block: &Range<usize>| block.start == test.start;
         let used = used(&lines, &blocks, test).into_iter();
-        let used = used.map(|it| if is_test(&it) { start..it.end } else { it });
+        let used = used.map(|block| if is_test(&block) { start..block.end } else { block });
         let mut shown: String = used.map(|block| excerpt("", code, 0, block)).collect();
         for line in proof {
             let id = format!("id=\"l0-{}\"", line + 1);
             shown = shown.replace(&id, &format!("class=\"at is-on is-bad\" {id}"));
         }
         let markdown = format!(
-            "# {title}\n\n{about}\n\nThis test passes, so what the red line says is what happens.\n\n\
+            "# {title}\n\n{about}\n\nThe highlighted assertion shows the bug. The test passes, so this is what really happens.\n\n\
              <div class=\"story-code is-alone\">\n\n{shown}</div>\n\n[The whole file](mistakes.rs#L{})\n\n\
              <link rel=\"stylesheet\" href=\"{}docs/book/lab/story.css\">\n",
             line + 1,
@@ -45,23 +46,22 @@ pub(crate) fn pages(path: &str, code: &str, known: &[Page]) -> Vec<Page> {
     tests.collect()
 }
 
-/// What stands together, and what belongs to it: a new one begins behind an empty line, at the margin.
+/// Splits a file into its top-level items. Each starts with an unindented line after an empty one.
 fn blocks(lines: &[&str]) -> Vec<Range<usize>> {
     let is_start = |at: &usize| {
-        let is_behind = *at == 0 || lines[at - 1].is_empty();
-        is_behind && lines[*at].starts_with(|it: char| !it.is_whitespace() && it != '}')
+        let follows_gap = *at == 0 || lines[at - 1].is_empty();
+        follows_gap && lines[*at].starts_with(|first: char| !first.is_whitespace() && first != '}')
     };
     let starts: Vec<_> = (0..lines.len()).filter(is_start).collect();
     let ends = starts.iter().skip(1).map(|start| start - 1).chain([lines.len()]);
     starts.iter().zip(ends).map(|(start, end)| *start..end).collect()
 }
 
-/// The test, and all that it names, in the file's order.
+/// Returns the test and every item that it uses, directly or not, in the file's order.
 fn used(lines: &[&str], blocks: &[Range<usize>], test: &Range<usize>) -> Vec<Range<usize>> {
     let words = |block: &Range<usize>| {
         let code = lines[block.clone()].iter().filter(|line| !line.trim().starts_with("//"));
-        code.flat_map(|line| line.split(|it: char| !it.is_alphanumeric() && it != '_'))
-            .collect::<BTreeSet<_>>()
+        code.flat_map(|line| identifiers(line)).collect::<BTreeSet<_>>()
     };
     let mut seen = BTreeSet::from([test.start]);
     let mut names = words(test);
@@ -69,7 +69,7 @@ fn used(lines: &[&str], blocks: &[Range<usize>], test: &Range<usize>) -> Vec<Ran
         let next = blocks.iter().find(|block| {
             let items = lines[(*block).clone()].iter().filter(|line| !line.starts_with([' ', '/']));
             !seen.contains(&block.start)
-                && items.filter_map(|it| item(it)).any(|it| names.contains(it))
+                && items.filter_map(|line| item(line)).any(|name| names.contains(name))
         });
         let Some(block) = next else { break };
         seen.insert(block.start);
@@ -78,14 +78,14 @@ fn used(lines: &[&str], blocks: &[Range<usize>], test: &Range<usize>) -> Vec<Ran
     blocks.iter().filter(|block| seen.contains(&block.start)).cloned().collect()
 }
 
-/// What a line declares, or the type of an `impl`.
+/// Returns the name that a line declares, or the type of an `impl`.
 fn item(line: &str) -> Option<&str> {
     let Some(of) = line.strip_prefix("impl") else { return declared(line) };
     let of = of.rsplit(" for ").next()?.trim_start();
-    of.split(|it: char| !it.is_alphanumeric() && it != '_').next()
+    identifiers(of).next()
 }
 
-/// The last thing that a test asserts.
+/// Returns the lines of a test's last assertion.
 fn proof(lines: &[&str], test: &Range<usize>) -> Range<usize> {
     let is_proof = |line: &usize| lines[*line].trim().starts_with("assert");
     let start = test.clone().rev().find(is_proof).unwrap_or(test.end);

@@ -1,8 +1,8 @@
-//! A file as a page: its text, and beside each line its number, which is a link to it.
+//! Shows a source file as a page, with line numbers that can be linked to.
 
 use std::collections::BTreeSet;
 
-/// The page's Markdown. The first line that declares a name can also be reached by it, as in
+/// Returns the page's Markdown. The first line that declares a name can also be reached by it, as in
 /// `lock.rs#acquire`.
 pub(crate) fn page(path: &str, text: &str) -> String {
     let (mut numbers, mut names) = (Vec::new(), BTreeSet::new());
@@ -21,14 +21,18 @@ pub(crate) fn page(path: &str, text: &str) -> String {
     )
 }
 
-/// What a line of Rust declares: `acquire` of `pub(crate) async fn acquire(`.
+/// Returns the name that a line of Rust declares, such as `acquire` for `pub(crate) async fn acquire(`.
 pub(crate) fn declared(line: &str) -> Option<&str> {
     const KINDS: [&str; 9] =
         ["const", "static", "fn", "struct", "enum", "trait", "type", "mod", "macro_rules"];
     let line = line.split("//").next()?;
-    let words = line.split(|it: char| !it.is_alphanumeric() && it != '_');
-    let mut words = words.filter(|word| !word.is_empty()).skip_while(|word| !KINDS.contains(word));
-    words.find(|word| !KINDS.contains(word))
+    identifiers(line).skip_while(|word| !KINDS.contains(word)).find(|word| !KINDS.contains(word))
+}
+
+/// Splits code into its identifiers, keywords and numbers.
+pub(crate) fn identifiers(code: &str) -> impl Iterator<Item = &str> {
+    let words = code.split(|letter: char| !letter.is_alphanumeric() && letter != '_');
+    words.filter(|word| !word.is_empty())
 }
 
 #[cfg(test)]

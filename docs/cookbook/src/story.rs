@@ -12,6 +12,7 @@ use std::{fs, iter};
 use anyhow::Context as _;
 
 use crate::book;
+use crate::html::HIDE_SIDEBAR;
 use crate::source::declared;
 
 pub(crate) struct Page {
@@ -26,7 +27,7 @@ pub(crate) fn pages(root: &Path, path: &str, code: &str) -> anyhow::Result<Vec<P
     let mut pages = Vec::new();
     for (at, line) in code.lines().enumerate() {
         let stored = line.trim().strip_prefix("schedule.matches(\"");
-        let Some(stored) = stored.and_then(|it| it.strip_suffix("\");")) else { continue };
+        let Some(stored) = stored.and_then(|rest| rest.strip_suffix("\");")) else { continue };
         let stored = format!("{package}/{stored}");
         let page = fs::read_to_string(root.join(&stored)).map_err(anyhow::Error::from);
         let page = page.and_then(|trace| {
@@ -34,7 +35,7 @@ pub(crate) fn pages(root: &Path, path: &str, code: &str) -> anyhow::Result<Vec<P
             // A step may also be in any other source file of the package.
             for file in book::files(&root.join(package))? {
                 let other = file.strip_prefix(root)?.display().to_string();
-                if file.extension().is_some_and(|it| it == "rs") && other != path {
+                if file.extension().is_some_and(|extension| extension == "rs") && other != path {
                     files.push(File { path: other, text: fs::read_to_string(file)? });
                 }
             }
@@ -115,7 +116,7 @@ fn render(files: &[File], at: usize, trace: &str) -> anyhow::Result<Page> {
     let title = name.replace('_', " ");
     let title = title[..1].to_uppercase() + &title[1..];
     let markdown = format!(
-        "# {title}\n\n{what}\n\n<div class=\"story\">\n<ol>\n{steps}<li class=\"end\">{}</li>\n</ol>\n\
+        "{HIDE_SIDEBAR}# {title}\n\n{what}\n\n<div class=\"story\">\n<ol>\n{steps}<li class=\"end\">{}</li>\n</ol>\n\
          <div class=\"story-code\">\n\n{code}</div>\n</div>\n\n{why}\n\n[The whole test]({file}#L{})\n\n\
          <link rel=\"stylesheet\" href=\"{up}docs/book/lab/story.css\">\n\
          <script src=\"{up}docs/book/lab/story.js\"></script>\n",
@@ -158,7 +159,7 @@ fn find(files: &[File], own: &Range<usize>, function: &str, text: &str) -> Optio
         let lines: Vec<_> = file.text.lines().collect();
         let functions = lines.iter().enumerate().filter(|(_, line)| line.contains("fn "));
         let functions =
-            functions.filter(|(_, line)| name.is_none_or(|it| declared(line) == Some(it)));
+            functions.filter(|(_, line)| name.is_none_or(|name| declared(line) == Some(name)));
         let blocks = functions.map(|(start, line)| {
             let end = format!("{}}}", &line[..line.len() - line.trim_start().len()]);
             let length = lines[start..].iter().position(|line| *line == end);
@@ -188,7 +189,7 @@ fn length(lines: &[&str], text: &str) -> Option<usize> {
     // A trace has only the body of a one-line closure or async block.
     let starts = iter::once(0).chain(line.match_indices(['|', '{']).map(|(index, _)| index + 1));
     let mut rests = starts.map(|start| &line[start..]).filter(|rest| !rest.is_empty());
-    let mut seen = rests.find(|it| text.starts_with(it) || it.starts_with(&text))?.to_owned();
+    let mut seen = rests.find(|rest| text.starts_with(rest) || rest.starts_with(&text))?.to_owned();
     let mut length = 1;
     while seen.len() < text.len() && text.starts_with(&seen) {
         seen += &squeeze(lines.get(length)?);

@@ -12,7 +12,7 @@ use live_page::browser::{Guard, start};
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 /// Far more than anything here takes.
-const PATIENCE: Duration = Duration::from_mins(1);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 fn cookbook(folder: impl AsRef<Path>, arguments: &[&str]) -> Output {
     let program = env!("CARGO_BIN_EXE_cookbook");
@@ -30,7 +30,7 @@ impl Server {
         Self(program, format!("127.0.0.1:{port}"))
     }
 
-    /// One that tests share which only read, since each builds the book.
+    /// Returns a server for tests that only read. They share it, because each start builds the book.
     fn shared() -> Arc<Self> {
         static OPEN: Mutex<Weak<Server>> = Mutex::new(Weak::new());
         let mut open = OPEN.lock().unwrap();
@@ -43,7 +43,7 @@ impl Server {
 
     fn connect(&self) -> TcpStream {
         let stream = TcpStream::connect(&self.1).unwrap();
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
+        stream.set_read_timeout(Some(TIMEOUT)).unwrap();
         stream
     }
 
@@ -53,8 +53,11 @@ impl Server {
 
     fn ask(&self, path: &str, header: &str) -> Vec<u8> {
         let mut stream = self.connect();
-        write!(stream, "GET {path} HTTP/1.1\r\nHost: it\r\n{header}Connection: close\r\n\r\n")
-            .unwrap();
+        write!(
+            stream,
+            "GET {path} HTTP/1.1\r\nHost: localhost\r\n{header}Connection: close\r\n\r\n"
+        )
+        .unwrap();
         let mut answer = Vec::new();
         stream.read_to_end(&mut answer).unwrap();
         answer
@@ -160,10 +163,10 @@ fn each_mistake_gets_one_clear_line() {
     std::fs::write(elsewhere.path().join("thesis.txt"), "years of work").unwrap();
     let thesis = elsewhere.path().to_str().unwrap();
     for (folder, arguments, words) in [
-        (ROOT, &["choose"][..], "`choose` is no command"),
-        (ROOT, &["--port", "x"], "`x` is no port"),
+        (ROOT, &["choose"][..], "`choose` is not a command"),
+        (ROOT, &["--port", "x"], "`x` is not a port"),
         (ROOT, &["report", "interleave"], "cannot measure interleave: it has no benchmark"),
-        (ROOT, &["build", thesis], "holds something else"),
+        (ROOT, &["build", thesis], "neither empty nor an earlier book"),
         (thesis, &[], "not in a clone of the cookbook"),
     ] {
         let output = cookbook(folder, arguments);

@@ -1,22 +1,17 @@
 use std::sync::{Condvar, Mutex};
 
-#[derive(Default)]
-pub struct Letterbox {
-    has_mail: Mutex<bool>,
-    bell: Condvar,
+pub fn wait(mail: &Mutex<bool>, bell: &Condvar) {
+    let has_mail = *mail.lock().unwrap();
+    note!("has_mail = {has_mail}");
+    if !has_mail {
+        let guard = mail.lock().unwrap();
+        drop(bell.wait(guard).unwrap());
+        note!("wakes up");
+    }
 }
 
-impl Letterbox {
-    pub fn wait(&self) {
-        let has_mail = *self.has_mail.lock().unwrap();
-        if !has_mail {
-            let ear = self.has_mail.lock().unwrap();
-            drop(self.bell.wait(ear).unwrap());
-        }
-    }
-
-    pub fn deliver(&self) {
-        *self.has_mail.lock().unwrap() = true;
-        self.bell.notify_one();
-    }
+pub fn deliver(mail: &Mutex<bool>, bell: &Condvar) {
+    *mail.lock().unwrap() = true;
+    bell.notify_one();
+    note!("rings the bell");
 }

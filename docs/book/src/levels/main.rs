@@ -1,79 +1,77 @@
-//! "You are the scheduler": small programs, run as they stand under every schedule. What a reader can do to them is
-//! stored for the page; `DRAW=1 cargo test -p book --test levels` writes it anew.
+//! The levels of the game "You are the scheduler": small programs, recorded under every schedule.
+//!
+//! `DRAW=1 cargo test -p book --test levels` writes the recording that the page loads.
 
-#![allow(unreachable_pub, reason = "the programs are shown as anybody would write them")]
+#![allow(unreachable_pub, reason = "the programs are shown as a reader would write them")]
 
-// The files below get threads, locks and atomics that the recorder can switch between.
+// This gives the programs threads, locks and atomics that the recorder can switch between.
 extern crate shuttle as std;
 extern crate std as real;
+
+/// Adds a remark to the current step. The game does not show the lines that call this.
+macro_rules! note {
+    ($($argument:tt)*) => { $crate::recorder::note(format!($($argument)*)) };
+}
 
 mod letter;
 mod light;
 mod recorder;
 mod seat;
-mod sold_right;
+mod seat_fixed;
 mod transfer;
 
 use real::sync::Arc;
-use std::sync::atomic::Ordering::SeqCst;
-use std::sync::{Mutex, atomic::AtomicU32};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::SeqCst};
+use std::sync::{Condvar, Mutex};
 
-use recorder::{Level, level, run, watch};
+use recorder::{Level, record, run_two_threads, watch};
 
-fn levels() -> [Level; 5] {
-    [
-        level("seat", || {
-            let hall = Arc::new(seat::Hall { free: AtomicU32::new(1) });
-            watch(&hall, |hall| format!("free: {:?}", hall.free));
-            let sold = run([&hall, &hall].map(|hall| {
-                let hall = Arc::clone(hall);
-                move || hall.sell()
-            }));
-            assert!(sold != [true, true], "the one seat is sold twice");
-        }),
-        level("light", || {
-            let room = light::Room { guests: AtomicU32::new(2), lamp: AtomicU32::new(0) };
-            let room = Arc::new(room);
-            watch(&room, |room| format!("guests: {:?}, lamp: {:?}", room.guests, room.lamp));
-            run([&room, &room].map(|room| {
-                let room = Arc::clone(room);
-                move || room.leave()
-            }));
-            assert!(room.lamp.load(SeqCst) == 1, "the switch was pressed twice: the light is on");
-        }),
-        level("transfer", || {
-            let accounts = Arc::new([100, 100].map(Mutex::new));
-            run([(0, 1), (1, 0)].map(|(from, to)| {
-                let accounts = Arc::clone(&accounts);
-                move || transfer::transfer(&accounts[from], &accounts[to])
-            }));
-        }),
-        level("letter", || {
-            let letterbox = Arc::new(letter::Letterbox::default());
-            run([letter::Letterbox::wait, letter::Letterbox::deliver].map(|act| {
-                let letterbox = Arc::clone(&letterbox);
-                move || act(&letterbox)
-            }));
-        }),
-        level("sold_right", || {
-            let hall = Arc::new(sold_right::Hall { free: AtomicU32::new(1) });
-            watch(&hall, |hall| format!("free: {:?}", hall.free));
-            let sold = run([&hall, &hall].map(|hall| {
-                let hall = Arc::clone(hall);
-                move || hall.sell()
-            }));
-            assert!(sold != [true, true], "the one seat is sold twice");
-        }),
-    ]
+fn last_seat(sell: fn(&AtomicU32) -> bool) {
+    let seats = Arc::new(AtomicU32::new(1));
+    watch(&seats, |seats| format!("seats = {seats:?}"));
+    let sold = run_two_threads(&seats, move |seats, _| {
+        let has_sold = sell(seats);
+        note!("returns {has_sold}");
+        has_sold
+    });
+    assert!(sold != [true, true], "the last seat was sold twice");
+}
+
+fn last_guest() {
+    struct Room {
+        guests: AtomicU32,
+        light: AtomicBool,
+    }
+    let room = Arc::new(Room { guests: AtomicU32::new(2), light: AtomicBool::new(true) });
+    watch(&room, |room| format!("guests = {:?}, light = {:?}", room.guests, room.light));
+    run_two_threads(&room, |room, _| light::leave(&room.guests, &room.light));
+    assert!(!room.light.load(SeqCst), "the switch was pressed twice, so the light is on again");
+}
+
+fn two_transfers() {
+    let accounts = ['A', 'B'].map(|name| transfer::Account { name, balance: Mutex::new(100) });
+    run_two_threads(&Arc::new(accounts), |accounts, thread| {
+        transfer::transfer(&accounts[thread], &accounts[1 - thread]);
+    });
+}
+
+fn one_letter() {
+    let mailbox = Arc::new((Mutex::new(false), Condvar::new()));
+    run_two_threads(&mailbox, |(mail, bell), thread| match thread {
+        0 => letter::wait(mail, bell),
+        _ => letter::deliver(mail, bell),
+    });
 }
 
 #[test]
-fn the_page_has_what_these_programs_do() {
-    recorder::compare(&levels());
-}
-
-#[test]
-fn all_can_be_broken_but_the_last() {
-    let can_break = levels().map(|level| level.can_break());
-    assert_eq!(can_break, [true, true, true, true, false]);
+fn the_page_has_what_these_programs_do_and_all_but_the_last_can_fail() {
+    let levels = [
+        record("seat", || last_seat(seat::sell)),
+        record("light", last_guest),
+        record("transfer", two_transfers),
+        record("letter", one_letter),
+        record("seat_fixed", || last_seat(seat_fixed::sell)),
+    ];
+    assert_eq!(levels.each_ref().map(Level::can_fail), [true, true, true, true, false]);
+    recorder::compare_with_page(&levels);
 }

@@ -1,138 +1,187 @@
-//! Runs a program under every schedule, and keeps where each thread stands in between.
+//! Runs a program with two threads under every schedule, and records the state between any two steps.
+//!
+//! A step is one line that uses shared memory, together with the local work after it.
 
+use real::any::Any;
 use real::cell::RefCell;
 use real::collections::{BTreeMap, HashMap};
 use real::panic::{self, AssertUnwindSafe};
 use real::rc::Rc;
 use real::sync::Arc;
-use real::{env, fs, thread};
+use real::{env, fs, mem, thread};
 
 use serde_json::{Value, json};
 use shuttle::scheduler::{Schedule, Scheduler, Task, TaskId};
 use shuttle::{Config, FailurePersistence, Runner};
 
+/// The task that starts the program. Tasks 1 and 2 are its threads.
+const MAIN: usize = 0;
+
+// All tasks of a run share one real thread.
+thread_local! {
+    static WATCH: RefCell<Option<Box<dyn Fn() -> String>>> = const { RefCell::new(None) };
+    static NOTES: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
+}
+
+/// Makes each state include a description of the shared variables.
+pub fn watch<T: 'static>(shared: &Arc<T>, describe: impl Fn(&T) -> String + 'static) {
+    let shared = Arc::clone(shared);
+    WATCH.set(Some(Box::new(move || describe(&shared))));
+}
+
+pub fn note(text: String) {
+    NOTES.with_borrow_mut(|notes| notes.push(text));
+}
+
+/// Calls `body` on two threads, each with its index, and waits for both.
+pub fn run_two_threads<S: Send + Sync + 'static, T: Send + 'static>(
+    shared: &Arc<S>,
+    body: impl Fn(&S, usize) -> T + Copy + Send + 'static,
+) -> [T; 2] {
+    let threads = [0, 1].map(|index| {
+        let shared = Arc::clone(shared);
+        shuttle::thread::spawn(move || body(&shared, index))
+    });
+    threads.map(|thread| thread.join().unwrap())
+}
+
+#[derive(Clone, PartialEq)]
+struct State {
+    /// The line that each thread runs next, or 0 if it has finished.
+    lines: [usize; 2],
+    /// For each thread that can run, the index of the state that follows. [`number`] fills in the indices.
+    next: [Option<usize>; 2],
+    shared: Option<String>,
+    /// The notes of the step that led to this state.
+    notes: Vec<String>,
+    failure: Option<String>,
+}
+
+/// The state after each sequence of steps, where a step is named by its task.
+type Tree = BTreeMap<Vec<usize>, State>;
+
 pub struct Level {
     name: &'static str,
-    nodes: Vec<Value>,
+    /// The last state is the initial one.
+    states: Vec<State>,
 }
 
-thread_local! {
-    static SHOWS: RefCell<Option<Box<dyn Fn() -> String>>> = const { RefCell::new(None) };
+/// Runs the program in `NAME.rs` under every schedule.
+pub fn record(name: &'static str, program: fn()) -> Level {
+    let mut tree = Tree::new();
+    let mut prefixes = vec![Vec::new()];
+    while let Some(prefix) = prefixes.pop() {
+        // A run that fails leaves its tasks behind, so each run gets a fresh thread.
+        let run = thread::spawn(move || run_once(name, program, prefix)).join().unwrap();
+        tree.extend(run.tree);
+        prefixes.extend(run.alternatives);
+    }
+    let mut states = Vec::new();
+    number(&tree, &[], &mut states);
+    Level { name, states }
 }
 
-/// What stands beside the code while it runs.
-pub fn watch<T: 'static>(it: &Arc<T>, shows: impl Fn(&T) -> String + 'static) {
-    let it = Arc::downgrade(it);
-    SHOWS.set(Some(Box::new(move || it.upgrade().map(|it| shows(&it)).unwrap_or_default())));
+fn run_once(name: &'static str, program: fn(), prefix: Vec<usize>) -> Run {
+    let run = Rc::new(RefCell::new(Run { name, prefix, ..Run::default() }));
+    let mut config = Config::new();
+    config.failure_persistence = FailurePersistence::None;
+    config.stack_size = 1 << 21; // Resolving a backtrace needs a large stack.
+    let runner = Runner::new(SharedRun(Rc::clone(&run)), config);
+    let result = panic::catch_unwind(AssertUnwindSafe(|| runner.run(program)));
+
+    let mut run = run.take();
+    let failure = result.err().map(|panic| describe_failure(&*panic));
+    let state = State { failure, ..run.state(&[]) };
+    run.tree.insert(run.steps.clone(), state);
+    run
 }
 
-/// Runs each on a thread of its own.
-pub fn run<T: Send + 'static, const N: usize>(
-    threads: [impl FnOnce() -> T + Send + 'static; N],
-) -> [T; N] {
-    threads.map(shuttle::thread::spawn).map(|thread| thread.join().unwrap())
+fn describe_failure(panic: &dyn Any) -> String {
+    let formatted = panic.downcast_ref::<String>().map(String::as_str);
+    let message = formatted.or_else(|| panic.downcast_ref().copied()).unwrap();
+    if message.starts_with("deadlock") { "the program hangs forever" } else { message }.to_owned()
 }
 
-/// Tries every schedule.
-pub fn level(name: &'static str, scenario: fn()) -> Level {
-    let (mut path, mut tree) = (Vec::new(), BTreeMap::new());
-    loop {
-        // A thread of its own: a run that fails leaves its tasks behind.
-        let run = thread::spawn(move || {
-            let run = Rc::new(RefCell::new(Run { name, path, tree, ..Run::default() }));
-            let mut config = Config::new();
-            config.failure_persistence = FailurePersistence::None;
-            config.stack_size = 1 << 21; // to look up lines on it
-            let runner = Runner::new(Shared(Rc::clone(&run)), config);
-            let end = panic::catch_unwind(AssertUnwindSafe(|| runner.run(scenario)));
-            SHOWS.take();
-            let Run { path, mut tree, steps, .. } = run.take();
-            let fails = end.err().map(|why| {
-                let text = why.downcast_ref().copied().map(str::to_owned);
-                text.or_else(|| why.downcast().ok().map(|text| *text)).unwrap_or_default()
-            });
-            tree.insert(steps, json!({ "fails": fails }));
-            (path, tree)
-        });
-        (path, tree) = run.join().unwrap();
-        while path.last().is_some_and(|(options, taken): &(Vec<_>, _)| taken + 1 == options.len()) {
-            path.pop();
+/// Adds the state after `steps` and all later ones to `states`, without duplicates, and returns its index.
+fn number(tree: &Tree, steps: &[usize], states: &mut Vec<State>) -> usize {
+    let mut state = tree[steps].clone();
+    for (thread, next) in state.next.iter_mut().enumerate() {
+        if next.is_some() {
+            *next = Some(number(tree, &[steps, &[thread + 1]].concat(), states));
         }
-        let Some(last) = path.last_mut() else { break };
-        last.1 += 1;
     }
-    let mut nodes = Vec::new();
-    number(&tree, &mut Vec::new(), &mut nodes);
-    Level { name, nodes }
+    if let Some(index) = states.iter().position(|known| *known == state) {
+        return index;
+    }
+    states.push(state);
+    states.len() - 1
 }
 
-/// Which threads went on so far, and what there is then.
-type Tree = BTreeMap<Vec<usize>, Value>;
-
-/// The number of a node. States from which the same can follow are one.
-fn number(tree: &Tree, steps: &mut Vec<usize>, nodes: &mut Vec<Value>) -> usize {
-    let mut node = tree[steps].clone();
-    for (task, next) in node.get_mut("next").and_then(Value::as_object_mut).into_iter().flatten() {
-        steps.push(task.parse().unwrap());
-        *next = number(tree, steps, nodes).into();
-        steps.pop();
-    }
-    nodes.iter().position(|it| *it == node).unwrap_or_else(|| {
-        nodes.push(node);
-        nodes.len() - 1
-    })
-}
-
+/// One run, which takes the steps in `prefix` and from there on always the first task that can run.
 #[derive(Default)]
 struct Run {
     name: &'static str,
-    /// The choices, and the alternative that each run takes.
-    path: Vec<(Vec<usize>, usize)>,
-    tree: Tree,
+    prefix: Vec<usize>,
     steps: Vec<usize>,
-    /// The line that each thread is about to run; 0 when it has ended.
-    at: BTreeMap<usize, usize>,
-    lines: HashMap<usize, Option<usize>>,
-    is_begun: bool,
+    /// The prefixes of the runs that branch off from this one.
+    alternatives: Vec<Vec<usize>>,
+    tree: Tree,
+    /// The line that each task runs next, once it has started.
+    lines: [Option<usize>; 3],
+    line_of_address: HashMap<usize, Option<usize>>,
+    has_started: bool,
 }
 
 impl Run {
-    fn next(&mut self, can: &[usize], current: Option<usize>) -> usize {
-        let before = current.and_then(|task| self.at.get(&task).copied());
+    fn choose(&mut self, runnable: &[usize], current: Option<usize>) -> usize {
+        let mut is_within_line = false;
         if let Some(task) = current {
-            let line = self.line();
-            self.at.insert(task, line);
+            let line = Some(self.current_line());
+            is_within_line = self.lines[task] == line;
+            self.lines[task] = line;
         }
-        // Nobody chooses when the program begins and ends, and a line is one step.
-        let is_same = |task: &usize| Some(*task) == current && before == Some(self.at[task]);
-        let fixed =
-            can.iter().find(|task| **task == 0 || !self.at.contains_key(task) || is_same(task));
-        if let Some(task) = fixed {
-            return *task;
+        // The player has no choice while the threads start and end, or in the middle of a line.
+        for &task in runnable {
+            if task == MAIN || self.lines[task].is_none() || is_within_line && current == Some(task)
+            {
+                return task;
+            }
         }
-        let at: Vec<_> = self.at.range(1..).map(|(_, line)| *line).collect();
-        let next: BTreeMap<_, _> = can.iter().map(|task| (task.to_string(), 0)).collect();
-        let shows = SHOWS.with_borrow(|shows| shows.as_ref().map(|shows| shows()));
-        self.tree.insert(self.steps.clone(), json!({ "at": at, "next": next, "shows": shows }));
-        if self.path.len() == self.steps.len() {
-            self.path.push((can.to_vec(), 0));
+
+        self.tree.insert(self.steps.clone(), self.state(runnable));
+        let task = self.prefix.get(self.steps.len()).copied().unwrap_or(runnable[0]);
+        if self.steps.len() >= self.prefix.len() {
+            for &other in &runnable[1..] {
+                self.alternatives.push([&self.steps[..], &[other]].concat());
+            }
         }
-        let (options, taken) = &self.path[self.steps.len()];
-        let task = options[*taken];
         self.steps.push(task);
         task
     }
 
-    /// The line of the program that the current thread has come to.
-    fn line(&mut self) -> usize {
+    fn state(&self, runnable: &[usize]) -> State {
+        State {
+            lines: [1, 2].map(|task| self.lines[task].unwrap_or(0)),
+            next: [1, 2].map(|task| runnable.contains(&task).then_some(0)),
+            shared: WATCH.with_borrow(|watch| watch.as_ref().map(|describe| describe())),
+            notes: NOTES.take(),
+            failure: None,
+        }
+    }
+
+    /// Finds the current task's line in the program by walking its stack.
+    fn current_line(&mut self) -> usize {
         let file = format!("levels/{}.rs", self.name);
         let mut line = None;
         backtrace::trace(|frame| {
-            line = *self.lines.entry(frame.ip() as usize).or_insert_with(|| {
+            line = *self.line_of_address.entry(frame.ip() as usize).or_insert_with(|| {
                 let mut found = None;
                 backtrace::resolve_frame(frame, |symbol| {
-                    let is_own = symbol.filename().is_some_and(|it| it.ends_with(&file));
-                    found = found.or(symbol.lineno().filter(|_| is_own).map(|it| it as usize));
+                    if found.is_none()
+                        && symbol.filename().is_some_and(|path| path.ends_with(&file))
+                    {
+                        found = symbol.lineno().map(|line| line as usize);
+                    }
                 });
                 found
             });
@@ -142,17 +191,17 @@ impl Run {
     }
 }
 
-struct Shared(Rc<RefCell<Run>>);
+struct SharedRun(Rc<RefCell<Run>>);
 
-impl Scheduler for Shared {
+impl Scheduler for SharedRun {
     fn new_execution(&mut self) -> Option<Schedule> {
-        let is_begun = real::mem::replace(&mut self.0.borrow_mut().is_begun, true);
-        (!is_begun).then(|| Schedule::new(0))
+        let has_started = mem::replace(&mut self.0.borrow_mut().has_started, true);
+        (!has_started).then(|| Schedule::new(0))
     }
 
-    fn next_task(&mut self, can: &[&Task], current: Option<TaskId>, _: bool) -> Option<TaskId> {
-        let can: Vec<usize> = can.iter().map(|task| task.id().into()).collect();
-        Some(self.0.borrow_mut().next(&can, current.map(Into::into)).into())
+    fn next_task(&mut self, tasks: &[&Task], current: Option<TaskId>, _: bool) -> Option<TaskId> {
+        let runnable: Vec<usize> = tasks.iter().map(|task| task.id().into()).collect();
+        Some(self.0.borrow_mut().choose(&runnable, current.map(Into::into)).into())
     }
 
     fn next_u64(&mut self) -> u64 {
@@ -161,22 +210,27 @@ impl Scheduler for Shared {
 }
 
 impl Level {
-    pub fn can_break(&self) -> bool {
-        self.nodes.iter().any(|node| node.get("fails").is_some_and(Value::is_string))
+    pub fn can_fail(&self) -> bool {
+        self.states.iter().any(|state| state.failure.is_some())
+    }
+
+    fn to_json(&self) -> Value {
+        let source = fs::read_to_string(format!("src/levels/{}.rs", self.name)).unwrap();
+        let states = self.states.iter().map(|State { lines, next, shared, notes, failure }| {
+            json!({ "lines": lines, "next": next, "shared": shared, "notes": notes, "failure": failure })
+        });
+        json!({ "source": source, "states": states.collect::<Vec<_>>() })
     }
 }
 
-/// With what is stored for the page.
-pub fn compare(levels: &[Level]) {
-    let levels = levels.iter().map(|Level { name, nodes }| {
-        let code = fs::read_to_string(format!("src/levels/{name}.rs")).unwrap();
-        (*name, json!({ "code": code, "nodes": nodes }))
-    });
-    let now = serde_json::to_string(&levels.collect::<BTreeMap<_, _>>()).unwrap() + "\n";
+/// Fails if the page's recording differs from these levels. With `DRAW` set, it replaces the recording.
+pub fn compare_with_page(levels: &[Level]) {
+    let levels: BTreeMap<_, _> = levels.iter().map(|level| (level.name, level.to_json())).collect();
+    let recording = serde_json::to_string(&levels).unwrap() + "\n";
     let file = "lab/levels.json";
     if env::var_os("DRAW").is_some() {
-        fs::write(file, &now).unwrap();
+        fs::write(file, &recording).unwrap();
     }
-    let is_same = fs::read_to_string(file).is_ok_and(|stored| stored == now);
-    assert!(is_same, "{file} is old: `DRAW=1 cargo test -p book --test levels` writes it anew");
+    let is_current = fs::read_to_string(file).is_ok_and(|stored| stored == recording);
+    assert!(is_current, "{file} is out of date: run `DRAW=1 cargo test -p book --test levels`");
 }

@@ -1,16 +1,11 @@
 use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
 
-pub struct Hall {
-    pub free: AtomicU32,
-}
-
-impl Hall {
-    pub fn sell(&self) -> bool {
-        let free = self.free.load(SeqCst);
-        if free == 0 {
-            return false;
-        }
-        self.free.store(free - 1, SeqCst);
-        true
+pub fn sell(seats: &AtomicU32) -> bool {
+    let free = seats.load(SeqCst);
+    note!("free = {free}");
+    if free == 0 {
+        return false;
     }
+    seats.store(free - 1, SeqCst);
+    true
 }

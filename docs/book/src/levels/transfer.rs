@@ -1,8 +1,15 @@
 use std::sync::Mutex;
 
-pub fn transfer(from: &Mutex<i64>, to: &Mutex<i64>) {
-    let mut from = from.lock().unwrap();
-    let mut to = to.lock().unwrap();
-    *from -= 10;
-    *to += 10;
+pub struct Account {
+    pub name: char,
+    pub balance: Mutex<i64>,
+}
+
+pub fn transfer(from: &Account, to: &Account) {
+    let mut debit = from.balance.lock().unwrap();
+    note!("locks account {}", from.name);
+    let mut credit = to.balance.lock().unwrap();
+    note!("locks account {}", to.name);
+    *debit -= 10;
+    *credit += 10;
 }

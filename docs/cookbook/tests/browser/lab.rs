@@ -1,0 +1,121 @@
+//! The page "Break Raft yourself".
+
+use anyhow::ensure;
+use fantoccini::key::Key;
+use serde_json::json;
+
+use crate::reader::Reader;
+
+const PAGE: &str = "docs/book/src/lab.html";
+const EVENTS: &str = ".lab-events";
+/// Heights for a swipe.
+const BELOW_NODE_1: f64 = -0.27;
+const ABOVE_NODES_3_AND_4: f64 = 0.07;
+
+pub(crate) async fn watch_every_scene(reader: &Reader<'_>) -> anyhow::Result<()> {
+    reader.open(PAGE).await?;
+    for (scene, turning_point, explanation) in [
+        ("an-election", "Node 2 becomes the leader of term 2", "No candidate won term 1"),
+        ("the-leader-crashes", "Node 2 refuses to vote for node 4", "whose log is behind its own"),
+        ("a-network-partition", "Node 1 replaces B with C", "only 2 of the 5 nodes"),
+        ("a-lost-disk", "B was committed, and is lost", "An erased disk"),
+        ("figure-8", "B is on a majority, but is not committed", "entries of its own term"),
+    ] {
+        choose_scene(reader, scene).await?;
+        skip_to_end(reader).await?;
+        reader.sees(".lab-events b", turning_point).await?;
+        reader.sees(".lab-events p", explanation).await?;
+        reader.screenshot(scene).await?;
+    }
+    let solved = reader.texts("[data-challenge].is-solved").await?;
+    ensure!(solved.is_empty(), "watching the scenes has solved {solved:?}");
+    Ok(())
+}
+
+pub(crate) async fn solve_challenges(reader: &Reader<'_>) -> anyhow::Result<()> {
+    reader.open(PAGE).await?;
+
+    pause_at(reader, "figure-8", "B is on a majority").await?;
+    reader.press("[value=propose] + span").await?;
+    act(reader, "[data-node='1']", "Node 1 appends D").await?;
+    expect_solved(reader, "save-b").await?;
+
+    // After any action, the rest of the scene counts as the reader's own.
+    pause_at(reader, "a-lost-disk", "Node 5 appends C").await?;
+    act(reader, "[data-link='1-2']", "Node 1 is cut off from 2").await?;
+    expect_solved(reader, "lost-command").await?;
+
+    pause_at(reader, "a-network-partition", "A is committed").await?;
+    swipe(reader, BELOW_NODE_1).await?;
+    reader.sees(EVENTS, "Node 1 is cut off from 2, 3, 4 and 5").await?;
+    expect_solved(reader, "two-leaders").await?;
+
+    pause_at(reader, "an-election", "asks for votes in term 1").await?;
+    swipe(reader, BELOW_NODE_1).await?;
+    reader.sees(EVENTS, "Node 1 is cut off").await?;
+    rewind_to(reader, "Node 1 is cut off").await?;
+    swipe(reader, ABOVE_NODES_3_AND_4).await?;
+    reader.sees(EVENTS, "4 links are cut").await?;
+    expect_solved(reader, "no-leader").await?;
+
+    // The address holds the whole run, and the browser remembers the challenges.
+    reader.client.refresh().await?;
+    reader.sees(EVENTS, "4 links are cut").await?;
+    let solved = reader.texts("[data-challenge].is-solved").await?;
+    ensure!(solved.len() == 4, "after a reload, only {solved:?} are solved");
+    Ok(())
+}
+
+async fn choose_scene(reader: &Reader<'_>, scene: &str) -> anyhow::Result<()> {
+    // The first scene opens by itself, and the tabs work from then on.
+    reader.find("[data-control=play]:not(:empty)").await?;
+    // The tab may be selected already. Unmark it, to see when its scene has been loaded again.
+    reader
+        .run::<()>(
+            "document.querySelector('[data-scene].is-on')?.classList.remove('is-on')",
+            json!(null),
+        )
+        .await?;
+    reader.press(&format!("[data-scene='{scene}']")).await?;
+    reader.find(&format!("[data-scene='{scene}'].is-on")).await?;
+    Ok(())
+}
+
+/// This also pauses the run.
+async fn skip_to_end(reader: &Reader<'_>) -> anyhow::Result<()> {
+    Ok(reader.find(".lab-timeline input").await?.send_keys(&Key::End).await?)
+}
+
+/// Pauses at the first event that contains `event`, by pressing its time.
+async fn rewind_to(reader: &Reader<'_>, event: &str) -> anyhow::Result<()> {
+    skip_to_end(reader).await?;
+    let script = "return [...document.querySelectorAll('.lab-events li')]
+        .findLast(item => item.textContent.includes(arguments[0])).firstChild.dataset.time";
+    let time: String = reader.run(script, json!(event)).await?;
+    reader.press(&format!("[data-time='{time}']")).await?;
+    reader.find(&format!(".lab-events li:first-child [data-time='{time}']")).await?;
+    Ok(())
+}
+
+async fn pause_at(reader: &Reader<'_>, scene: &str, event: &str) -> anyhow::Result<()> {
+    choose_scene(reader, scene).await?;
+    rewind_to(reader, event).await
+}
+
+async fn act(reader: &Reader<'_>, selector: &str, event: &str) -> anyhow::Result<()> {
+    reader.press(selector).await?;
+    reader.sees(EVENTS, event).await
+}
+
+/// Swipes across the picture of the nodes, at a height relative to its middle and its size.
+async fn swipe(reader: &Reader<'_>, height: f64) -> anyhow::Result<()> {
+    let picture = ".lab-stage svg";
+    let (_, _, _, size) = reader.find(picture).await?.rectangle().await?;
+    reader.drag(picture, [-0.45, 0.45].map(|x| [x * size, height * size])).await
+}
+
+async fn expect_solved(reader: &Reader<'_>, challenge: &str) -> anyhow::Result<()> {
+    skip_to_end(reader).await?;
+    reader.find(&format!("[data-challenge='{challenge}'].is-solved")).await?;
+    Ok(())
+}

@@ -1,0 +1,72 @@
+//! The search dialog, and how well it ranks pages.
+
+use anyhow::{Context as _, ensure};
+use fantoccini::key::Key;
+use serde_json::json;
+
+use crate::reader::Reader;
+
+const INPUT: &str = "#search input";
+
+pub(crate) async fn use_the_dialog(reader: &Reader<'_>) -> anyhow::Result<()> {
+    reader.open("patterns/retry/README.html").await?;
+    reader.press(".cb-open-search").await?;
+    reader.find(INPUT).await?.send_keys("circut breaker").await?;
+    reader.sees("#search p", "\"circuit\" instead of \"circut\"").await?;
+    reader.sees("#search li:first-child b", "Circuit breaker").await?;
+    reader.screenshot("search").await?;
+    reader.find(INPUT).await?.send_keys(&Key::Enter).await?;
+    reader.sees("main h1", "Circuit breaker").await?;
+
+    // A result leads to the section that matches, if the page as a whole does not.
+    reader.open("?search=cannot+start+a+runtime+from+within+a+runtime").await?;
+    reader.press("#search a[href*='symptoms.html#cannot-start']").await?;
+    reader.sees(":target", "Cannot start a runtime").await?;
+
+    reader.open("?search=semaphore+xylophonist").await?;
+    reader.sees("#search p", "No page contains \"xylophonist\"").await?;
+    reader.sees("#search li:first-child b", "Semaphore").await?;
+
+    reader.open("?search=semmafoorz").await?;
+    reader.sees("#search p", "Nothing matches").await?;
+    reader.sees("#search ol", "Semaphore").await
+}
+
+/// Types each query into the dialog, and returns the names of the first three pages that it finds.
+const TOP_PAGES: &str = r"
+    const input = document.querySelector('#search input'), list = document.querySelector('#search ol');
+    const name = link => link.pathname.replace(/(\/README)?\.html$/, '').split('/').at(-1);
+    const found = [];
+    for (const query of arguments[0]) {
+        input.value = query;
+        input.dispatchEvent(new Event('input'));
+        while (list.dataset.query !== query) await new Promise(resolve => setTimeout(resolve));
+        found.push([...list.querySelectorAll('a:first-child')].slice(0, 3).map(name));
+    }
+    return found;
+";
+
+pub(crate) async fn check_the_ranking(reader: &Reader<'_>) -> anyhow::Result<()> {
+    if reader.is_on_phone() {
+        return Ok(()); // The ranking is the same at any width.
+    }
+    reader.open("?search=mutex").await?;
+    reader.find("#search li").await?;
+
+    let lines = include_str!("searches.tsv").lines().filter(|line| !line.starts_with('#'));
+    let searches: Option<Vec<_>> = lines.map(|line| line.split_once('\t')).collect();
+    let script = format!("return (async () => {{ {TOP_PAGES} }})()");
+    let mut misses = Vec::new();
+    // Small batches stay within the browser's timeout for a script on a slow machine.
+    for batch in searches.context("a line has no tab")?.chunks(10) {
+        let queries: Vec<_> = batch.iter().map(|(query, _)| query).collect();
+        let results: Vec<Vec<String>> = reader.run(&script, json!(queries)).await?;
+        for ((query, expected), found) in batch.iter().zip(results) {
+            if !found.iter().any(|page| expected.split(' ').any(|name| name == page)) {
+                misses.push(format!("{query}: found {found:?} instead of {expected}"));
+            }
+        }
+    }
+    ensure!(misses.is_empty(), "add keywords to the pages that these searches miss: {misses:#?}");
+    Ok(())
+}
