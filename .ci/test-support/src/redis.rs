@@ -137,13 +137,17 @@ impl ReplicatedRedis {
     }
 
     /// Injects one of the faults that can hit Redis, at random.
-    pub async fn inject_fault(&mut self) {
-        match fastrand::u32(..4) {
+    ///
+    /// Returns whether the replica was promoted.
+    pub async fn inject_fault(&mut self) -> bool {
+        let fault = fastrand::u32(..4);
+        match fault {
             0 => self.switch_over().await,
             1 => self.fail_over().await,
             2 => self.hang_connections(),
             _ => self.primary.crash_and_restart(),
         }
+        fault < 2
     }
 
     /// Stops forwarding on all open connections, without closing them. New connections work.

@@ -67,6 +67,15 @@ pub trait Session: Send + Sized {
     /// If the operation fails or cannot be prepared, or the server is unreachable.
     fn prepare(&mut self, name: &str, operation: &str) -> Result<(), BoxError>;
 
+    /// Checks that a transaction which the server no longer lists has really ended.
+    ///
+    /// # Errors
+    ///
+    /// If it has not, or the server is unreachable.
+    fn confirm_finished(&mut self, _name: &str) -> Result<(), BoxError> {
+        Ok(())
+    }
+
     /// Clears any session settings that an earlier operation left behind.
     ///
     /// # Errors
@@ -140,28 +149,28 @@ impl<S: Session> Database<S> {
         };
 
         let owner = self.owners.lock().remove(&tx);
-        let mut session = match owner {
-            Some(owner) => owner,
-            None => self.take_session()?,
-        };
-        let first_attempt = session.run(&sql);
-        if first_attempt.is_ok() {
-            self.return_session(session);
+        if let Some(mut owner) = owner {
+            // An error closes the connection, which lets the next attempt use another one.
+            owner.run(&sql)?;
+            self.return_session(owner);
             return Ok(true);
         }
 
-        // Either the connection is broken or the transaction is not prepared. Close the connection,
-        // which may own the transaction, and find out on a new one.
-        drop(session);
-        let mut session = (self.connect)()?;
-        // An earlier attempt may have taken effect without reaching the standby. The statements are
-        // sent together, so that a pooler cannot send them to different servers.
-        let prepared = session.run(&format!("{WAIT_FOR_STANDBY}; {}", S::LIST_PREPARED))?;
-        if !prepared.contains(&name) {
-            return Ok(false);
+        let mut session = self.take_session()?;
+        let result = session.run(&sql);
+        let was_prepared = result.is_ok();
+        if let Err(error) = result {
+            // An earlier attempt may have taken effect without reaching the standby. The statements
+            // are sent together, so that a pooler cannot send them to different servers.
+            let prepared = session.run(&format!("{WAIT_FOR_STANDBY}; {}", S::LIST_PREPARED))?;
+            if prepared.contains(&name) {
+                return Err(error);
+            }
         }
-        session.run(&sql)?;
-        Ok(true)
+
+        session.confirm_finished(&name)?;
+        self.return_session(session);
+        Ok(was_prepared)
     }
 
     /// Names a transaction on the server, where all databases share one namespace.

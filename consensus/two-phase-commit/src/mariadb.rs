@@ -74,7 +74,12 @@ impl Session for Conn {
     }
 
     fn prepare(&mut self, name: &str, operation: &str) -> Result<(), BoxError> {
-        self.run(&format!("XA START '{name}'"))?;
+        // This leaves no row behind, only a lock for `confirm_finished`.
+        self.run(&format!(
+            "XA START '{name}'; \
+             INSERT INTO two_phase_commit VALUES ('{name}', ''); \
+             DELETE FROM two_phase_commit WHERE tx = '{name}'"
+        ))?;
         self.run(operation)?;
 
         // This rollback undoes nothing, but it warns if the transaction made a change that cannot
@@ -87,6 +92,18 @@ impl Session for Conn {
         }
 
         self.run(&format!("XA END '{name}'; XA PREPARE '{name}'"))?;
+        Ok(())
+    }
+
+    /// If `XA COMMIT` arrives while the connection that prepared the transaction is closing, MariaDB
+    /// can report success and commit nothing. The transaction keeps its locks, but `XA RECOVER`
+    /// does not list it until the server is restarted.
+    fn confirm_finished(&mut self, name: &str) -> Result<(), BoxError> {
+        let probe =
+            format!("SELECT tx FROM two_phase_commit WHERE tx = '{name}' FOR UPDATE NOWAIT");
+        self.run(&probe).map_err(|error| {
+            format!("it may still hold its locks: if this persists, restart MariaDB ({error})")
+        })?;
         Ok(())
     }
 

@@ -285,6 +285,29 @@ fn mariadb_votes_no_after_a_write_that_cannot_be_rolled_back() {
     }
 }
 
+/// MariaDB gets into this state only through a rare race, so an ordinary transaction stands in for
+/// the hidden one.
+#[test]
+fn mariadb_does_not_acknowledge_a_transaction_that_is_unlisted_but_holds_its_locks() {
+    let Some(bank) = Bank::<Conn>::create() else { return };
+    let participant = bank.participant();
+    let mut hidden = Conn::connect(&bank.url);
+    let database_id = hidden.run(Conn::DATABASE_ID).unwrap().concat();
+    let name = format!("2pc {} {database_id}", tx(1));
+    let probe = format!("SELECT tx FROM two_phase_commit WHERE tx = '{name}' FOR UPDATE NOWAIT");
+
+    participant.prepare(tx(1), &add(-30)).unwrap();
+    hidden.run(&probe).expect_err("a prepared transaction locks its name");
+    participant.decide(tx(1), Outcome::Aborted).unwrap();
+
+    hidden.run(&format!("BEGIN; INSERT INTO two_phase_commit VALUES ('{name}', '')")).unwrap();
+    let error = participant.decide(tx(1), Outcome::Committed).unwrap_err().to_string();
+    assert!(error.contains("restart MariaDB"), "{error}");
+
+    hidden.run("ROLLBACK").unwrap();
+    participant.decide(tx(1), Outcome::Committed).unwrap();
+}
+
 #[test]
 fn an_invalid_url_is_rejected_with_an_explanation() {
     let error = Postgres::open("nonsense").unwrap_err().to_string();

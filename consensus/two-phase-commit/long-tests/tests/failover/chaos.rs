@@ -31,7 +31,10 @@ fn coordinator() {
     let participants = loop {
         match connect() {
             Ok(participants) => break participants,
-            Err(_server_is_down) => pause(Duration::from_millis(200)),
+            Err(error) => {
+                report(&format!("waiting {error:?}"));
+                pause(Duration::from_millis(200));
+            }
         }
     };
 
@@ -50,7 +53,7 @@ fn connect() -> Result<Participants, BoxError> {
     Ok(vec![(1, Arc::new(postgres)), (2, Arc::new(mariadb))])
 }
 
-/// Reports `committed ID` or `aborted ID` for each transfer.
+/// Reports `committed ID` or `aborted ID REASON` for each transfer.
 fn run_clients(commit: impl Fn(Operations) -> Result<(), CommitError> + Sync) {
     let interval = Duration::from_millis(env::var("INTERVAL_MS").unwrap().parse().unwrap());
     let client = || {
@@ -59,7 +62,7 @@ fn run_clients(commit: impl Fn(Operations) -> Result<(), CommitError> + Sync) {
             let id = fastrand::i64(0..);
             match commit(vec![(1, book(id, -1)), (2, book(id, 1))]) {
                 Ok(()) => report(&format!("committed {id}")),
-                Err(CommitError::Aborted(_)) => report(&format!("aborted {id}")),
+                Err(CommitError::Aborted(reason)) => report(&format!("aborted {id} {reason:?}")),
                 Err(error) => panic!("{error}"),
             }
         }
@@ -142,9 +145,11 @@ impl System {
     fn record(&mut self, lines: &[String]) -> usize {
         let before = self.committed.len();
         for line in lines {
-            match line.split_once(' ').unwrap() {
-                ("committed", id) => self.committed.insert(id.to_owned()),
-                (_, id) => self.aborted.insert(id.to_owned()),
+            let words: Vec<_> = line.split(' ').collect();
+            match words[..] {
+                ["committed", id] => self.committed.insert(id.to_owned()),
+                ["aborted", id, ..] => self.aborted.insert(id.to_owned()),
+                _ => continue,
             };
         }
         self.committed.len() - before
@@ -153,10 +158,14 @@ impl System {
     /// Waits until each coordinator has reported `count` more commits.
     async fn wait_for_commits(&mut self, count: usize) {
         let mut counts = [0; VARIANTS.len()];
+        let start = Instant::now();
         wait_until("both coordinators make progress", async || {
             for (index, count) in counts.iter_mut().enumerate() {
                 let lines = self.coordinators[index].take_lines();
                 *count += self.record(&lines);
+                if start.elapsed() > Duration::from_secs(30) && !lines.is_empty() {
+                    eprintln!("progress is slow, and {} reports {lines:?}", VARIANTS[index]);
+                }
             }
             counts.iter().all(|commits| *commits >= count)
         })
@@ -176,6 +185,8 @@ impl System {
         for index in 0..VARIANTS.len() {
             self.restart_coordinator(index).await;
         }
+        // This brings back any transaction that MariaDB has hidden. See `confirm_finished`.
+        self.mariadb.crash_and_restart().await;
         wait_until("nothing is in doubt", async || {
             self.postgres.primary.sql("SELECT gid FROM pg_prepared_xacts").await.is_empty()
                 && self.mariadb.sql("XA RECOVER").await.is_empty()

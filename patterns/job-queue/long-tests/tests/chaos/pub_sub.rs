@@ -1,17 +1,24 @@
 //! Publishers and subscribers share topics in Redis.
 
 use std::collections::HashMap;
+use std::ops::Range;
 use std::time::Duration;
 
-use job_queue_long_tests::{ReplicatedRedis, chaos_duration, report, sleep, wait_until};
+use job_queue_long_tests::{ReplicatedRedis, chaos_duration, report, sleep, unix_time, wait_until};
 use pub_sub::redis::PubSub;
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout};
 
 use super::{Group, SECOND, open_with_retries, sleep_up_to};
 
-/// Publishes its random ID and a sequence number. It is a newer version than the subscribers, which
-/// cannot decode one message in fifty.
+/// The publisher's random ID, a sequence number, and the time of sending in milliseconds.
+type Body = (u32, u32, u64);
+
+fn now() -> u64 {
+    unix_time().as_millis() as u64
+}
+
+/// This is a newer version than the subscribers, which cannot decode one message in fifty.
 #[tokio::test]
 #[ignore = "the test below runs this in separate processes"]
 async fn publisher() {
@@ -20,7 +27,8 @@ async fn publisher() {
     let id = fastrand::u32(..);
     let mut sequence = 0;
     loop {
-        let body = if sequence % 50 == 49 { json!({ "id": id }) } else { json!([id, sequence]) };
+        let body =
+            if sequence % 50 == 49 { json!({ "id": id }) } else { json!([id, sequence, now()]) };
         // After an error the message is repeated, although it may have been delivered.
         let result = topics.publish("orders", body).await;
         if result.is_ok() {
@@ -30,12 +38,12 @@ async fn publisher() {
     }
 }
 
-/// Reports `PUBLISHER SEQUENCE` for each message, and `gap` when it is told that it missed some.
+/// Reports the body of each message, and `gap` when it is told that it missed some.
 #[tokio::test]
 #[ignore = "the test below runs this in separate processes"]
 async fn subscriber() {
     let topics =
-        open_with_retries(async |url| PubSub::<(u32, u32)>::open(url, "shop", 1_000).await).await;
+        open_with_retries(async |url| PubSub::<Body>::open(url, "shop", 1_000).await).await;
     let mut subscription = topics.subscribe("orders").unwrap();
     // Messages that were published before the subscription are not delivered.
     report("gap");
@@ -44,25 +52,33 @@ async fn subscriber() {
         if missed > 0 {
             report("gap");
         }
-        let (publisher, sequence) = message.body;
-        report(&format!("{publisher} {sequence}"));
+        report(&json!(message.body).to_string());
     }
 }
 
-fn assert_no_unreported_gap(lines: &[String]) {
-    let mut last_sequences = HashMap::new();
+/// Redis acknowledges a message before the replica has it. If no subscriber has it either, a
+/// promotion leaves no trace of it. Any other unreported gap fails the test.
+fn count_unreported_gaps(lines: &[String], promotions: &[Range<u64>]) -> usize {
+    let mut unreported = 0;
+    let mut latest = HashMap::new();
     for line in lines {
         if line == "gap" {
-            last_sequences.clear();
+            latest.clear();
             continue;
         }
 
-        let (publisher, sequence) = line.split_once(' ').unwrap();
-        let sequence: u32 = sequence.parse().unwrap();
-        if let Some(last) = last_sequences.insert(publisher, sequence) {
-            assert!(sequence == last || sequence == last + 1, "{sequence} came after {last}");
+        let (publisher, sequence, sent): Body = serde_json::from_str(line).unwrap();
+        let Some((last, last_sent)) = latest.insert(publisher, (sequence, sent)) else { continue };
+        if sequence == last || sequence == last + 1 {
+            continue;
         }
+
+        let spans_promotion =
+            promotions.iter().any(|time| last_sent <= time.end && time.start <= sent);
+        assert!(sequence > last && spans_promotion, "{sequence} came after {last}");
+        unreported += 1;
     }
+    unreported
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -87,13 +103,20 @@ async fn subscribers_are_told_about_every_gap() {
     let mut publishers = Group::start("pub_sub::publisher", redis.url(), 2);
     let mut subscribers = Group::start("pub_sub::subscriber", redis.url(), 3);
     // This process is never restarted, so it has to recover from every fault by itself.
-    let topics = PubSub::<(u32, u32)>::open(&redis.url(), "shop", 10).await.unwrap();
+    let topics = PubSub::<Body>::open(&redis.url(), "shop", 10).await.unwrap();
     let mut faults = 0;
+    let mut promotions = Vec::new();
 
     let end = Instant::now() + chaos_duration(15);
     while Instant::now() < end {
         match fastrand::u32(..30) {
-            0..3 => redis.inject_fault().await,
+            0..3 => {
+                let start = now();
+                let promoted = redis.inject_fault().await;
+                if promoted {
+                    promotions.push(start..now());
+                }
+            }
             3..10 => publishers.inject_fault().await,
             _ => subscribers.inject_fault().await,
         }
@@ -105,16 +128,18 @@ async fn subscribers_are_told_about_every_gap() {
 
     let mut probes = topics.subscribe("probes").unwrap();
     wait_until("a message makes the round trip", async || {
-        topics.publish("probes", (0, 0)).await.is_ok()
+        topics.publish("probes", (0, 0, 0)).await.is_ok()
             && timeout(SECOND, probes.recv()).await.is_ok()
     })
     .await;
 
+    let mut unreported = 0;
     for subscriber in &subscribers.members {
-        assert_no_unreported_gap(&subscriber.lines);
+        unreported += count_unreported_gaps(&subscriber.lines, &promotions);
     }
     let gaps = subscribers.all_lines().filter(|line| *line == "gap").count();
     let messages = subscribers.all_lines().count() - gaps;
     assert!(messages > 20, "too few messages for a meaningful test");
     eprintln!("COUNT {messages} messages and {gaps} reported gaps during {faults} faults");
+    eprintln!("COUNT {unreported} unreported gaps during {} promotions", promotions.len());
 }
