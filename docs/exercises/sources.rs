@@ -73,3 +73,164 @@ mod exercise_10 {
     mod solution;
     mod two_customers;
 }
+
+#[path = "11-start-gate"]
+mod exercise_11 {
+    mod judge;
+    mod solution;
+    mod start_gate;
+}
+
+#[path = "12-one-slot-queue"]
+mod exercise_12 {
+    mod judge;
+    mod one_slot_queue;
+    mod solution;
+}
+
+#[path = "13-barrier"]
+mod exercise_13 {
+    mod barrier;
+    mod judge;
+    mod solution;
+}
+
+#[path = "14-word-count"]
+mod exercise_14 {
+    mod judge;
+    mod solution;
+    mod word_count;
+}
+
+#[path = "15-worker-shutdown"]
+mod exercise_15 {
+    mod judge;
+    mod solution;
+    mod worker_shutdown;
+}
+
+#[path = "16-thumbnails"]
+mod exercise_16 {
+    mod judge;
+    mod solution;
+    mod thumbnails;
+}
+
+#[path = "17-retry-queue"]
+mod exercise_17 {
+    mod judge;
+    mod retry_queue;
+    mod solution;
+}
+
+#[path = "18-log-writer"]
+mod exercise_18 {
+    mod judge;
+    mod log_writer;
+    mod solution;
+}
+
+#[path = "19-last-batch"]
+mod exercise_19 {
+    mod judge;
+    mod last_batch;
+    mod solution;
+}
+
+#[path = "20-slow-subscriber"]
+mod exercise_20 {
+    mod judge;
+    mod slow_subscriber;
+    mod solution;
+}
+
+#[path = "21-connection-limit"]
+mod exercise_21 {
+    mod connection_limit;
+    mod judge;
+    mod solution;
+}
+
+#[path = "22-rate-limit"]
+mod exercise_22 {
+    mod judge;
+    mod rate_limit;
+    mod solution;
+}
+
+#[path = "23-circuit-breaker"]
+mod exercise_23 {
+    mod circuit_breaker;
+    mod judge;
+    mod solution;
+}
+
+#[path = "24-stale-cache"]
+mod exercise_24 {
+    mod judge;
+    mod solution;
+    mod stale_cache;
+}
+
+#[path = "25-shared-download"]
+mod exercise_25 {
+    mod judge;
+    mod shared_download;
+    mod solution;
+}
+
+#[path = "26-async-downloads"]
+mod exercise_26 {
+    mod async_downloads;
+    mod judge;
+    mod solution;
+}
+
+#[path = "27-job-timeout"]
+mod exercise_27 {
+    mod job_timeout;
+    mod judge;
+    mod solution;
+}
+
+#[path = "28-double-charge"]
+mod exercise_28 {
+    mod double_charge;
+    mod judge;
+    mod solution;
+}
+
+#[path = "29-trip-booking"]
+mod exercise_29 {
+    mod judge;
+    mod solution;
+    mod trip_booking;
+}
+
+#[path = "30-replica-updates"]
+mod exercise_30 {
+    mod judge;
+    mod replica_updates;
+    mod solution;
+}
+
+#[path = "31-expired-lease"]
+mod exercise_31 {
+    mod expired_lease;
+    mod judge;
+    mod solution;
+}
+
+#[path = "32-raft-vote"]
+mod exercise_32 {
+    mod judge;
+    mod raft_vote;
+    mod solution;
+}
+
+#[path = "33-raft-commit"]
+mod exercise_33 {
+    mod judge;
+    mod raft_commit;
+    mod solution;
+}

@@ -28,8 +28,11 @@ pub mod task {
 pub mod sync {
     use std::ops::Deref;
 
+    use interleave::note;
     #[doc(no_inline)]
     pub use tokio::sync::*;
+
+    use crate::report::WAIT_MARKER;
 
     /// Tokio's mutex, with a switch point in `lock` so that traces show the call.
     #[derive(Debug, Default)]
@@ -48,7 +51,10 @@ pub mod sync {
         /// Dropping the future only loses its place in the queue.
         pub async fn lock(&self) -> MutexGuard<'_, T> {
             crate::take_time();
-            self.0.lock().await
+            note!("{WAIT_MARKER}for the lock");
+            let guard = self.0.lock().await;
+            note!("{WAIT_MARKER}");
+            guard
         }
     }
 

@@ -1,0 +1,15 @@
+use exercises::Judge;
+
+use super::word_count::count_words;
+
+pub(crate) fn scenarios(judge: &mut Judge) {
+    judge.spawned_threads = "worker";
+    judge.check("There are two texts, with five words in all.", || {
+        let total = count_words(vec!["to be".to_owned(), "or not to".to_owned()]);
+        assert!(total == 5, "it counts {total} words");
+    });
+    judge.check("There are no texts.", || {
+        let total = count_words(Vec::new());
+        assert!(total == 0, "it counts {total} words");
+    });
+}

@@ -1,0 +1,22 @@
+use std::sync::Arc;
+
+use exercises::{Judge, Tally, take_time};
+
+use super::worker_shutdown::Worker;
+
+pub(crate) fn scenarios(judge: &mut Judge) {
+    judge.spawned_threads = "worker";
+    judge.check("`main` submits two jobs, and shuts the worker down.", || {
+        let worker = Worker::start();
+        let finished = Arc::new(Tally::default());
+        for _ in 0..2 {
+            let finished = Arc::clone(&finished);
+            worker.submit(Box::new(move || {
+                take_time();
+                finished.increment();
+            }));
+        }
+        worker.shut_down();
+        assert!(finished.get() == 2, "`shut_down` returns after {} of 2 jobs", finished.get());
+    });
+}

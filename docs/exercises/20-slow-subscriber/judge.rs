@@ -1,0 +1,52 @@
+use std::sync::mpsc;
+
+use exercises::{Judge, calm, note, role, together};
+
+use super::slow_subscriber::Feed;
+
+pub(crate) fn scenarios(judge: &mut Judge) {
+    judge.check(
+        "Three prices are published. The first subscriber never reads. The second reads each \
+         price before the next is published.",
+        || publish(3),
+    );
+    judge.preemptions = 0;
+    judge.check(
+        "200 prices are published. The first subscriber never reads, and the second keeps up.",
+        || calm(|| publish(200)),
+    );
+    judge.check(
+        "The first subscriber has dropped its receiver. Then a price is published.",
+        || {
+            let mut feed = Feed::default();
+            drop(feed.subscribe());
+            let second = feed.subscribe();
+            feed.publish(1);
+            assert!(second.recv() == Ok(1), "the second subscriber does not get the price");
+        },
+    );
+}
+
+fn publish(prices: u32) {
+    let mut feed = Feed::default();
+    let stalled = feed.subscribe();
+    let active = feed.subscribe();
+    let (confirm, confirmations) = mpsc::channel();
+    together([
+        role("publisher", move || {
+            for price in 1..=prices {
+                feed.publish(price);
+                confirmations.recv().unwrap();
+            }
+        }),
+        role("subscriber-2", move || {
+            for price in 1..=prices {
+                assert!(active.recv() == Ok(price), "the second subscriber misses price {price}");
+                note!("receives price {price}");
+                confirm.send(()).unwrap();
+            }
+        }),
+    ]);
+    let queued = stalled.try_iter().count();
+    assert!(queued < 200, "all {queued} prices are kept in memory for the first subscriber");
+}

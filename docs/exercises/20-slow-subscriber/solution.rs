@@ -1,0 +1,19 @@
+use std::sync::mpsc::{self, Receiver, SyncSender};
+
+#[derive(Default)]
+pub struct Feed {
+    subscribers: Vec<SyncSender<u32>>,
+}
+
+impl Feed {
+    pub fn subscribe(&mut self) -> Receiver<u32> {
+        let (sender, receiver) = mpsc::sync_channel(2);
+        self.subscribers.push(sender);
+        receiver
+    }
+
+    pub fn publish(&mut self, price: u32) {
+        // A subscriber whose channel is full or closed is removed.
+        self.subscribers.retain(|subscriber| subscriber.try_send(price).is_ok());
+    }
+}

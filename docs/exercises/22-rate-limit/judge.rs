@@ -1,0 +1,45 @@
+use std::thread;
+use std::time::Duration;
+
+use exercises::{Judge, calm, note, role, together};
+
+use super::rate_limit::RateLimiter;
+
+pub(crate) fn scenarios(judge: &mut Judge) {
+    judge.check(
+        "Two requests come 59 seconds after the start, and two more at 61 seconds.",
+        || {
+            requests_at(&[59, 59, 61, 61]);
+        },
+    );
+    judge.check("Requests come at irregular times.", || {
+        requests_at(&[1, 50, 55, 62, 63, 100, 111, 112, 300, 300, 300]);
+    });
+    judge.check("One request has been allowed. Then two workers ask at the same time.", || {
+        let limiter = RateLimiter::start();
+        assert!(calm(|| limiter.allow()), "the first request is refused");
+        let [first, second] =
+            together([role("worker-1", || limiter.allow()), role("worker-2", || limiter.allow())]);
+        assert!(first || second, "both are refused");
+        assert!(first != second, "both are allowed, which makes three requests");
+    });
+}
+
+fn requests_at(seconds: &[u64]) {
+    let limiter = RateLimiter::start();
+    let mut allowed = Vec::new();
+    let mut before = 0;
+    for &now in seconds {
+        thread::sleep(Duration::from_secs(now - before));
+        before = now;
+        allowed.retain(|earlier| now - earlier < 60);
+        let is_allowed = limiter.allow();
+        let answer = if is_allowed { "allowed" } else { "refused" };
+        note!("the request at {now} s is {answer}");
+        assert!(
+            is_allowed == (allowed.len() < 2),
+            "it is {answer}, although the last minute has requests at {allowed:?}"
+        );
+        allowed.extend(is_allowed.then_some(now));
+    }
+}

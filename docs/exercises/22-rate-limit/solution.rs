@@ -1,0 +1,27 @@
+use std::collections::VecDeque;
+use std::sync::Mutex;
+use std::time::{Duration, Instant};
+
+const LIMIT: usize = 2;
+const MINUTE: Duration = Duration::from_mins(1);
+
+pub struct RateLimiter {
+    /// When the recent requests were allowed, oldest first.
+    allowed: Mutex<VecDeque<Instant>>,
+}
+
+impl RateLimiter {
+    pub fn start() -> Self {
+        Self { allowed: Mutex::default() }
+    }
+
+    pub fn allow(&self) -> bool {
+        let mut allowed = self.allowed.lock().unwrap();
+        allowed.retain(|time| time.elapsed() < MINUTE);
+        if allowed.len() == LIMIT {
+            return false;
+        }
+        allowed.push_back(Instant::now());
+        true
+    }
+}

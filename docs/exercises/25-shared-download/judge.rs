@@ -1,0 +1,33 @@
+use exercises::{Judge, Tally, note, role, take_time, together};
+
+use super::shared_download::SharedFile;
+
+pub(crate) fn scenarios(judge: &mut Judge) {
+    judge.check(
+        "Alice and Bob need the file. The first download fails, and the second succeeds.",
+        || get_together(["alice", "bob"], 1),
+    );
+    judge.preemptions = 1;
+    judge.check(
+        "Three threads need the file. The first download fails, and the second succeeds.",
+        || get_together(["alice", "bob", "carol"], 1),
+    );
+    judge.check("Alice and Bob need the file, and the download succeeds.", || {
+        get_together(["alice", "bob"], 0);
+    });
+}
+
+fn get_together<const N: usize>(threads: [&str; N], failures: usize) {
+    let file = SharedFile::default();
+    let downloads = Tally::default();
+    let download = || {
+        take_time();
+        let succeeds = downloads.increment() > failures;
+        note!("the download {}", if succeeds { "succeeds" } else { "fails" });
+        succeeds.then(|| "text".to_owned())
+    };
+    let results = together(threads.map(|name| role(name, || file.get(download))));
+    let successes = results.iter().flatten().filter(|text| *text == "text").count();
+    assert!(successes == N - failures, "the callers get {results:?}");
+    assert!(downloads.get() == failures + 1, "the file is downloaded again after a success");
+}

@@ -1,0 +1,38 @@
+use std::sync::{Condvar, Mutex};
+
+#[derive(Default)]
+pub struct SharedFile {
+    state: Mutex<State>,
+    changed: Condvar,
+}
+
+#[derive(Default, PartialEq)]
+enum State {
+    #[default]
+    Missing,
+    Downloading,
+    Ready(String),
+}
+
+impl SharedFile {
+    /// Returns the file, or `None` if this caller's `download` fails.
+    pub fn get(&self, download: impl FnOnce() -> Option<String>) -> Option<String> {
+        let mut state = self.state.lock().unwrap();
+        while *state == State::Downloading {
+            state = self.changed.wait(state).unwrap();
+        }
+        if let State::Ready(file) = &*state {
+            return Some(file.clone());
+        }
+        *state = State::Downloading;
+        drop(state);
+
+        let file = download();
+        *self.state.lock().unwrap() = match &file {
+            Some(file) => State::Ready(file.clone()),
+            None => State::Missing,
+        };
+        self.changed.notify_all();
+        file
+    }
+}

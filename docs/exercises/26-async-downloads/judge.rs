@@ -1,0 +1,29 @@
+use exercises::{Judge, Signal, block_on, role, together};
+
+use super::async_downloads::Crawler;
+
+pub(crate) fn scenarios(judge: &mut Judge) {
+    judge.check(
+        "Two tasks fetch a page each. The first one's download is slow: the judge lets it end \
+         only after the second task has finished.",
+        || {
+            let crawler = Crawler::default();
+            let second_is_done = Signal::default();
+            let slow_download = async {
+                second_is_done.wait("for the slow download");
+                "slow".to_owned()
+            };
+            let [slow, fast] = together([
+                role("task-1", || block_on(crawler.fetch(slow_download))),
+                role("task-2", || {
+                    let index = block_on(crawler.fetch(async { "fast".to_owned() }));
+                    second_is_done.set();
+                    index
+                }),
+            ]);
+            assert!(slow != fast, "both pages get the index {slow}");
+            let pages = [slow, fast].map(|index| block_on(crawler.page(index)));
+            assert!(pages == ["slow", "fast"], "the indices lead to the pages {pages:?}");
+        },
+    );
+}

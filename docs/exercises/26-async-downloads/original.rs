@@ -1,0 +1,26 @@
+//! The tasks of a crawler download pages and add them to a shared list. Although they are async,
+//! only one download runs at a time.
+//!
+//! Fix `fetch`, so that the downloads overlap.
+
+use tokio::sync::Mutex;
+
+#[derive(Default)]
+pub struct Crawler {
+    // While a task waits for tokio's mutex, its thread can run other tasks.
+    pages: Mutex<Vec<String>>,
+}
+
+impl Crawler {
+    /// Adds the downloaded page to the list, and returns its index there.
+    pub async fn fetch(&self, download: impl Future<Output = String>) -> usize {
+        let mut pages = self.pages.lock().await;
+        let index = pages.len();
+        pages.push(download.await);
+        index
+    }
+
+    pub async fn page(&self, index: usize) -> String {
+        self.pages.lock().await[index].clone()
+    }
+}

@@ -1,0 +1,13 @@
+use std::time::Duration;
+
+use tokio::sync::mpsc::Receiver;
+use tokio::time::timeout;
+
+const MINUTE: Duration = Duration::from_mins(1);
+
+/// Runs the next job, or returns after a minute without one.
+pub async fn run_next(queue: &mut Receiver<u32>, run: impl AsyncFn(u32)) {
+    if let Ok(Some(job)) = timeout(MINUTE, queue.recv()).await {
+        run(job).await;
+    }
+}

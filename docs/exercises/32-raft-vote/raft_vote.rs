@@ -1,0 +1,29 @@
+//! In Raft, time is divided into numbered terms. A candidate becomes the leader of a term if a
+//! majority of the nodes vote for it. Here, two candidates sometimes win the same term.
+//!
+//! Fix `request_vote`. A candidate whose answer was lost asks again, and must get the same answer.
+
+use std::sync::Mutex;
+
+#[derive(Default)]
+pub struct Node {
+    last_vote: Mutex<Vote>,
+}
+
+#[derive(Default)]
+struct Vote {
+    term: u64,
+    candidate: String,
+}
+
+impl Node {
+    /// Returns whether this node votes for the candidate. Terms start at 1.
+    pub fn request_vote(&self, term: u64, candidate: &str) -> bool {
+        let mut last_vote = self.last_vote.lock().unwrap();
+        if term < last_vote.term {
+            return false;
+        }
+        *last_vote = Vote { term, candidate: candidate.to_owned() };
+        true
+    }
+}
