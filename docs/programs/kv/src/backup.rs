@@ -1,48 +1,78 @@
-//! All that a cluster holds in one file, and a new cluster from it: a title, the SHA-256 of the rest, and the rest:
-//! keys, values, and the answers to writes that may be repeated. Who takes part in the old cluster is none of it.
+//! Backups: an encoded store, padded with zeros to a multiple of 512 bytes, and its SHA-256.
+//!
+//! The padding and the checksum are what `etcdctl snapshot save` expects at the end of a file. The
+//! content is kv's own, so etcd cannot restore it.
 
-use std::collections::BTreeMap;
 use std::fs;
-use std::iter::once;
+use std::mem::take;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
-use anyhow::Context as _;
-use axum::body::Bytes;
-use raft_cluster::{HardState, Membership, NodeId, Position, Save, Snapshot};
+use anyhow::{Context as _, ensure};
+use futures_util::{StreamExt as _, stream};
 use sha2::{Digest as _, Sha256};
+use tokio::runtime::Handle;
+use tokio::sync::mpsc;
+use tokio::task::spawn_blocking;
 
-use crate::store::All;
+use crate::api::Replies;
+use crate::error::Error;
+use crate::node::Node;
+use crate::proto::etcd::SnapshotResponse;
+use crate::store::Store;
 
-const TITLE: &[u8] = b"kv backup 2\n";
+/// The number of backups that a node sends at once. Each keeps an old store alive.
+pub(crate) const MAX_BACKUPS: usize = 4;
+const CHUNK_BYTES: usize = 64 << 10;
+/// A backup is abandoned if its client reads nothing for this long.
+const SEND_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// How long it is, and its pieces. They are made when they are asked for, so that a slow client takes no memory.
-pub(crate) fn pack(all: &All) -> (usize, impl Iterator<Item = Bytes> + use<>) {
-    let (mut size, mut sum) = (0, Sha256::new());
-    for piece in all.clone().backup() {
-        size += piece.len();
-        sum.update(piece);
-    }
-    let head = Bytes::from([TITLE, &sum.finalize()].concat());
-    (head.len() + size, once(head).chain(all.clone().backup()))
+/// Streams a backup that has every write that was acknowledged before this call.
+pub(crate) async fn send(node: &Node) -> Result<Replies<SnapshotResponse>, Error> {
+    let permit = Arc::clone(&node.backups).try_acquire_owned();
+    let permit = permit.map_err(|_| Error::TooManyRequests)?;
+    let store = node.read().await?;
+    let (sender, mut chunks) = mpsc::channel(1);
+    let writer = spawn_blocking(move || {
+        let _permit = permit;
+        write(&store, |chunk| {
+            let response = Ok(SnapshotResponse { blob: chunk.into() });
+            let sent = Handle::current().block_on(sender.send_timeout(response, SEND_TIMEOUT));
+            sent.map_err(|_| Error::TimedOut)
+        })
+    });
+    // An abandoned backup must end with an error, or the client would take it for complete.
+    let failure = stream::once(writer).filter_map(|result| async {
+        result.unwrap_or(Err(Error::Stopped)).err().map(|error| Err(error.into()))
+    });
+    Ok(stream::poll_fn(move |context| chunks.poll_recv(context)).chain(failure).boxed())
 }
 
-/// Reads a backup: a number that follows from it, and the snapshot with which the logs of the founders begin.
-pub(crate) fn read(
-    file: &Path,
-    founders: &BTreeMap<NodeId, String>,
-) -> anyhow::Result<(u64, Save)> {
+fn write(store: &Store, mut send: impl FnMut(Vec<u8>) -> Result<(), Error>) -> Result<(), Error> {
+    let mut checksum = Sha256::new();
+    let mut chunk = Vec::new();
+    let mut length = 0;
+    for piece in store.encode() {
+        length += piece.len();
+        chunk.extend_from_slice(&piece);
+        if chunk.len() >= CHUNK_BYTES {
+            checksum.update(&chunk);
+            send(take(&mut chunk))?;
+        }
+    }
+    chunk.resize(chunk.len() + length.next_multiple_of(512) - length, 0);
+    checksum.update(&chunk);
+    chunk.extend_from_slice(&checksum.finalize());
+    send(chunk)
+}
+
+/// Reads and checks a backup, and returns the snapshot with which a new cluster starts.
+pub(crate) fn read(file: &Path) -> anyhow::Result<Vec<u8>> {
     let name = file.display();
-    let bytes = fs::read(file).with_context(|| format!("cannot read {name}"))?;
-    let rest = bytes.strip_prefix(TITLE);
-    let rest = rest.with_context(|| format!("{name} is no backup of this version of kv"))?;
-    let whole = rest.split_first_chunk::<32>().filter(|(sum, rest)| **sum == *Sha256::digest(rest));
-    let damaged = || format!("{name} is damaged, or not all of it is there: take another copy");
-    let (sum, rest) = whole.with_context(damaged)?;
-    let members = Arc::new(Membership::new(founders.keys().copied()));
-    let last = Position { term: 1, index: 1 };
-    let snapshot = Some(Snapshot { last, members, bytes: rest.into() });
-    let hard_state = Some(HardState { term: last.term, vote: None });
-    let number = sum.first_chunk().map_or(0, |first| u64::from_le_bytes(*first));
-    Ok((number, Save { hard_state, snapshot, ..Save::default() }))
+    let mut snapshot = fs::read(file).with_context(|| format!("cannot read {name}"))?;
+    let checksum = snapshot.split_off(snapshot.len().saturating_sub(32));
+    ensure!(checksum == *Sha256::digest(&snapshot), "{name} is damaged or incomplete");
+    Store::decode(&snapshot).with_context(|| format!("cannot restore {name}"))?;
+    Ok(snapshot)
 }

@@ -1,65 +1,63 @@
-//! A replicated key-value store: what it has acknowledged survives the death of any node.
+//! A replicated key-value store with etcd's v3 API.
 
-mod app;
+mod admin;
+mod admission;
+mod api;
+mod auth;
 mod backup;
-mod cluster;
-mod http;
-mod identity;
-mod leader;
-mod members;
+mod error;
+mod gateway;
+mod lease;
+mod local_cluster;
 mod node;
-mod repair;
+mod options;
+mod proto;
 mod server;
+mod start;
 mod store;
+mod watch;
 
 use std::path::PathBuf;
 use std::process::exit;
 
-use clap::{CommandFactory as _, Parser, Subcommand, error::ErrorKind};
+use clap::error::ErrorKind;
+use clap::{CommandFactory as _, Parser, Subcommand};
 
-/// A replicated key-value store.
+/// A replicated key-value store with etcd's v3 API.
 ///
-/// Without a command it starts three nodes on this machine, and says how to write and read.
-#[derive(Debug, Parser)]
-#[command(name = "kv", args_conflicts_with_subcommands = true, after_help = REQUESTS)]
+/// Without a command, it starts three nodes on this machine. Use it with etcdctl or with any etcd
+/// client library. Each node also serves /metrics, /health and /version over HTTP.
+#[derive(Parser)]
+#[command(name = "kv", args_conflicts_with_subcommands = true)]
 struct Args {
-    /// Keep the three nodes' data in this folder, and go on with what is there
+    /// Keep the data of the three nodes in this folder, instead of a temporary one
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
     #[command(subcommand)]
     command: Option<Command>,
 }
 
-#[derive(Debug, Subcommand)]
+#[derive(Subcommand)]
 enum Command {
-    /// Run one node of a cluster, on this machine or on several
-    Node(Box<node::Args>),
+    /// Run one node of a cluster
+    Node(Box<options::Options>),
 }
-
-const REQUESTS: &str = "\
-Requests, to any node:
-  GET, PUT and DELETE /kv/KEY    ?stale=1 reads this node's own copy, which may be old
-  POST /kv/KEY/cas               {\"expect\": \"old\", \"value\": \"new\"}; null stands for no value
-  GET /status, /metrics, /backup
-  POST /members                  {\"id\": 4, \"raft\": \"HOST:PORT\"}
-  DELETE /members/ID
-  POST /transfer/ID              hands the lead to that node";
 
 #[tokio::main]
 async fn main() {
-    let Args { data, command } = Args::parse();
-    let done = match command {
-        None => cluster::run(data).await,
-        Some(Command::Node(args)) => {
-            if let Err(wrong) = args.check() {
-                Args::command().error(ErrorKind::ValueValidation, wrong).exit();
+    let args = Args::parse();
+    let result = match args.command {
+        None => local_cluster::run(args.data).await,
+        Some(Command::Node(options)) => {
+            if let Err(problem) = options.check() {
+                Args::command().error(ErrorKind::ValueValidation, problem).exit();
             }
-            node::run(*args).await
+            start::run(*options).await
         }
     };
-    if let Err(error) = done {
+    if let Err(error) = &result {
         eprintln!("kv: {error:#}");
-        exit(1);
     }
-    exit(0) // requests that still wait for the cluster would hold the runtime up
+    // Returning would wait for the thread that blocks on stdin.
+    exit(i32::from(result.is_err()));
 }

@@ -1,170 +1,176 @@
-//! Connections of clients. Each has its end, however slow its client is, and there is always room for one more:
-//! when all together hold too much, that one goes whose client has kept this node waiting the longest. Those of other
-//! nodes, which send on what their clients ask, stay.
+//! Accepts the connections of clients. HTTP/1 and HTTP/2, which carries gRPC, share one port.
+//!
+//! The number of connections is limited. At the limit, a new connection replaces the one that has
+//! been idle for the longest time, so idle and slow clients cannot lock the others out.
 
-use std::collections::BTreeMap;
-use std::convert::Infallible;
+use std::path::Path;
 use std::pin::pin;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use anyhow::Context as _;
 use axum::Router;
-use axum::body::Body;
-use axum::http::{Request, StatusCode};
-use axum::response::{IntoResponse as _, Response};
 use axum::serve::Listener;
-use http_body_util::BodyExt as _;
+use hyper::Request;
 use hyper::body::Incoming;
-use hyper::server::conn::http1;
 use hyper::service::{Service as _, service_fn};
-use hyper_util::rt::TokioIo;
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper_util::server::conn::auto::Builder;
 use hyper_util::service::TowerToHyperService;
 use parking_lot::Mutex;
-use raft_cluster::NodeId;
-use raft_cluster::net::Stream;
+use rustls::crypto::aws_lc_rs;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::server::WebPkiClientVerifier;
+use rustls::{RootCertStore, ServerConfig};
 use shutdown::Shutdown;
-use tokio::net::TcpListener;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::{TcpListener, TcpStream};
 use tokio::select;
-use tokio::sync::mpsc::Receiver;
-use tokio::task::AbortHandle;
-use tokio::time::{Instant, timeout};
+use tokio::task::JoinHandle;
+use tokio_rustls::TlsAcceptor;
 
-/// Bytes for all together, which is 512 connections with nothing but their buffers.
-const ROOM: usize = 64 << 20;
-/// It holds the longest key that is refused with an answer.
-const BUFFER: usize = 128 << 10;
-/// Two values as JSON, and the rest.
-const LONGEST: usize = 3 << 20;
-/// When its client took no answer for so long, nor a part of one, a connection takes no further request. After as long
-/// again it is cut off. Proxies keep theirs no longer than that, so that none has a request on its way then.
-const IDLE: Duration = Duration::from_mins(1);
+/// Leaves file descriptors for the log and for other nodes under the usual limit of 1,024.
+const MAX_CONNECTIONS: usize = 800;
+/// HTTP/2 pings detect clients that have vanished, which releases their watches.
+const PING_INTERVAL: Duration = Duration::from_mins(1);
 
-/// Stands in the extensions of a request that another node sends on.
+/// Tracks whether a connection is serving requests. Each request has it as an extension.
 #[derive(Clone)]
-pub(crate) struct ByNode;
+pub(crate) struct Activity(Arc<Mutex<Usage>>);
 
-struct Connection {
-    is_node: bool,
-    held: usize,
-    /// Answers and pieces of them that its client took.
-    taken: u64,
-    /// Since when its client keeps this node waiting; `None` while it is the other way round.
-    waits: Option<Instant>,
-    task: AbortHandle,
+struct Usage {
+    requests: usize,
+    last_used: Instant,
 }
 
-#[derive(Default)]
-struct Connections(Mutex<BTreeMap<u64, Connection>>);
+/// Protects a connection from being replaced until it is dropped.
+pub(crate) struct Busy(Activity);
 
-/// Never ends. The connections are tasks of `shutdown`. Those of other nodes come by `nodes`.
+struct Connection {
+    activity: Activity,
+    task: JoinHandle<()>,
+}
+
+/// Accepts connections until it is dropped. Each connection is a task of `shutdown`.
 pub(crate) async fn serve(
     mut listener: TcpListener,
-    mut nodes: Receiver<(NodeId, Box<dyn Stream>)>,
+    tls: Option<TlsAcceptor>,
     router: Router,
     shutdown: &Shutdown,
 ) {
-    let connections = Arc::new(Connections::default());
-    for number in 0.. {
-        let (stream, from, is_node): (Box<dyn Stream>, _, _) = select! {
-            (stream, from) = Listener::accept(&mut listener) => {
-                let _ = stream.set_nodelay(true);
-                (Box::new(stream), from.to_string(), false)
-            }
-            Some((node, stream)) = nodes.recv() => (stream, format!("node {node}"), true),
-        };
-        let (service, stopped) =
-            ((Arc::clone(&connections), number, router.clone()), shutdown.stopped());
-        let mut all = connections.0.lock(); // so that the task finds itself there
-        all.retain(|_, it| !it.task.is_finished());
-        let task = shutdown.spawn(from, attend(stream, service, stopped)).abort_handle();
-        let waits = Some(Instant::now());
-        all.insert(number, Connection { is_node, held: 0, taken: 0, waits, task });
-        drop(all);
-        connections.update(number, |it| it.held = BUFFER);
+    let mut connections: Vec<Connection> = Vec::new();
+    loop {
+        let (socket, client) = Listener::accept(&mut listener).await;
+        connections.retain(|connection| !connection.task.is_finished());
+        if connections.len() >= MAX_CONNECTIONS {
+            let Some(index) = longest_idle(&connections) else { continue };
+            let task = connections.swap_remove(index).task;
+            task.abort();
+            // Its file descriptor is free only when the task has ended.
+            let _ = task.await;
+        }
+        let usage = Usage { requests: 0, last_used: Instant::now() };
+        let activity = Activity(Arc::new(Mutex::new(usage)));
+        let connection =
+            accept(socket, tls.clone(), router.clone(), activity.clone(), shutdown.stopped());
+        let task = shutdown.spawn(client.to_string(), connection);
+        connections.push(Connection { activity, task });
     }
 }
 
-async fn attend(
-    stream: Box<dyn Stream>,
-    (connections, number, router): (Arc<Connections>, u64, Router),
+fn longest_idle(connections: &[Connection]) -> Option<usize> {
+    let idle = connections.iter().enumerate().filter_map(|(index, connection)| {
+        let usage = connection.activity.0.lock();
+        (usage.requests == 0).then_some((usage.last_used, index))
+    });
+    idle.min().map(|(_, index)| index)
+}
+
+async fn accept(
+    socket: TcpStream,
+    tls: Option<TlsAcceptor>,
+    router: Router,
+    activity: Activity,
     stopped: impl Future<Output = ()>,
 ) {
-    let service = service_fn(|request| {
-        let answer = connections.answer(number, router.clone(), request);
-        async { Ok::<_, Infallible>(answer.await) }
-    });
-    let stream = TokioIo::new(stream);
-    let connection = http1::Builder::new().max_buf_size(BUFFER).serve_connection(stream, service);
-    let mut connection = pin!(connection);
-    let mut stopped = pin!(stopped);
-    let taken = || connections.0.lock().get(&number).map(|it| it.taken);
-    let mut before = None;
-    while taken() != before {
-        before = taken();
-        select! {
-            ended = timeout(IDLE, connection.as_mut()) => if ended.is_ok() { return },
-            () = stopped.as_mut() => break,
-        }
+    // A gRPC response is several small writes. With Nagle's algorithm, each would wait until the
+    // client has acknowledged the previous one.
+    let _ = socket.set_nodelay(true);
+    let Some(tls) = tls else { return serve_http(socket, router, activity, stopped).await };
+    if let Ok(stream) = tls.accept(socket).await {
+        serve_http(stream, router, activity, stopped).await;
     }
-    connection.as_mut().graceful_shutdown();
-    let _ = timeout(IDLE, connection).await;
 }
 
-impl Connections {
-    /// Notes a change, and makes room if there is none.
-    fn update(&self, number: u64, change: impl FnOnce(&mut Connection)) {
-        let mut all = self.0.lock();
-        if let Some(connection) = all.get_mut(&number) {
-            change(connection);
-        }
-        while all.values().map(|it| it.held).sum::<usize>() > ROOM {
-            let clients = all.iter().filter(|(_, it)| !it.is_node);
-            let waits = clients.filter_map(|(number, it)| Some((it.waits?, *number)));
-            let Some(slowest) = waits.min().and_then(|(_, number)| all.remove(&number)) else {
-                return;
-            };
-            slowest.task.abort();
-        }
+async fn serve_http(
+    stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    router: Router,
+    activity: Activity,
+    stopped: impl Future<Output = ()>,
+) {
+    let router = TowerToHyperService::new(router);
+    let service = service_fn(move |mut request: Request<Incoming>| {
+        request.extensions_mut().insert(activity.clone());
+        router.call(request)
+    });
+    let mut builder = Builder::new(TokioExecutor::new());
+    builder.http1().max_buf_size(64 << 10);
+    // `admission.rs` limits the streams. A limit here would make clients wait without an error.
+    builder.http2().max_concurrent_streams(10_000);
+    builder.http2().timer(TokioTimer::new()).keep_alive_interval(PING_INTERVAL);
+    let mut connection = pin!(builder.serve_connection(TokioIo::new(stream), service));
+    select! {
+        _ = connection.as_mut() => return,
+        () = stopped => connection.as_mut().graceful_shutdown(),
     }
+    let _ = connection.await;
+}
 
-    /// A request is read as a whole first: so it is known who keeps whom waiting.
-    async fn answer(
-        self: &Arc<Self>,
-        number: u64,
-        router: Router,
-        request: Request<Incoming>,
-    ) -> Response {
-        let (head, mut incoming) = request.into_parts();
-        let mut body = Vec::new();
-        while let Some(frame) = incoming.frame().await {
-            let Ok(frame) = frame else {
-                let wrong = "the body is not what its headers say: send it again\n";
-                return (StatusCode::BAD_REQUEST, wrong).into_response();
-            };
-            body.extend_from_slice(frame.data_ref().map_or(&[], |data| data));
-            if body.len() > LONGEST {
-                return (StatusCode::PAYLOAD_TOO_LARGE, "a request has at most 3 MiB\n")
-                    .into_response();
-            }
-            self.update(number, |it| it.held = BUFFER + body.len());
-        }
-        let mut request = Request::from_parts(head, Body::from(body));
-        self.update(number, |it| {
-            it.waits = None;
-            if it.is_node {
-                request.extensions_mut().insert(ByNode);
-            }
-        });
-        let Ok(response) = TowerToHyperService::new(router).call(request).await;
-        self.update(number, |it| {
-            (it.held, it.taken, it.waits) = (BUFFER, it.taken + 1, Some(Instant::now()));
-        });
-        let connections = Arc::clone(self);
-        response.map(|body| {
-            Body::new(body.map_frame(move |frame| {
-                connections.update(number, |it| it.taken += 1);
-                frame
-            }))
-        })
+impl Activity {
+    pub(crate) fn begin(&self) -> Busy {
+        self.0.lock().requests += 1;
+        Busy(self.clone())
     }
+}
+
+impl Drop for Busy {
+    fn drop(&mut self) {
+        let mut usage = self.0.0.lock();
+        usage.requests -= 1;
+        usage.last_used = Instant::now();
+    }
+}
+
+/// Sets up TLS. With an authority, clients must present a certificate that it has signed.
+pub(crate) fn tls(
+    cert: &Path,
+    key: &Path,
+    authority: Option<&Path>,
+) -> anyhow::Result<TlsAcceptor> {
+    let provider = Arc::new(aws_lc_rs::default_provider());
+    let mut verifier = WebPkiClientVerifier::no_client_auth();
+    if let Some(authority) = authority {
+        let mut roots = RootCertStore::empty();
+        for certificate in certificates(authority)? {
+            roots.add(certificate)?;
+        }
+        let provider = Arc::clone(&provider);
+        verifier = WebPkiClientVerifier::builder_with_provider(roots.into(), provider).build()?;
+    }
+    let key = PrivateKeyDer::from_pem_file(key)
+        .with_context(|| format!("cannot read a private key from {}", key.display()))?;
+    let mut config = ServerConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()?
+        .with_client_cert_verifier(verifier)
+        .with_single_cert(certificates(cert)?, key)
+        .with_context(|| format!("cannot use {}", cert.display()))?;
+    config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
+    Ok(Arc::new(config).into())
+}
+
+fn certificates(file: &Path) -> anyhow::Result<Vec<CertificateDer<'static>>> {
+    CertificateDer::pem_file_iter(file)
+        .and_then(Iterator::collect)
+        .with_context(|| format!("cannot read certificates from {}", file.display()))
 }

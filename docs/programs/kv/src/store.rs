@@ -1,222 +1,221 @@
-//! The state machine: keys and values, and what was answered to writes that may be repeated. It does what the log says,
-//! in the same order on every node.
+//! The replicated state: keys, the history of their changes, and leases.
+//!
+//! Every node applies the same commands in the same order, so nothing here may depend on a clock, a
+//! random number or a setting of one node.
+//!
+//! All collections are persistent maps: a clone takes constant time and shares its memory with the
+//! original, and a write copies only the path to the entry that it changes. Reads, watches and
+//! snapshots each work on their own clone, and therefore never block a write.
 
-use std::collections::BTreeMap;
-use std::hash::{DefaultHasher, Hash as _, Hasher as _};
-use std::iter::once;
+mod range;
+mod snapshot;
+mod txn;
+
 use std::sync::Arc;
 
-use axum::body::Bytes;
-use borsh::{BorshDeserialize, BorshSerialize, from_slice, to_vec};
-use metrics::{Gauge, Metrics};
-use raft_cluster::{Entry, Frozen, Index, Machine, NodeId, Payload, Sessions};
-use sha2::{Digest as _, Sha256};
+use bytes::Bytes;
+use imbl::{OrdMap, OrdSet};
 
-/// So many answers are remembered. Whoever repeats a write later than that does it again.
-const REMEMBERED: usize = 100_000;
+use crate::error::Error;
+use crate::proto::etcd::{KeyValue, LeaseGrantRequest, TxnResponse};
+use crate::proto::internal::Expire;
+use crate::proto::internal::command::Operation;
 
-/// `None` stands for a key that is absent.
-pub(crate) type Value = Option<Bytes>;
+pub(crate) use range::KeyRange;
+pub(crate) use txn::{has_puts, validate};
 
-/// What stands in the log.
-#[derive(Debug, BorshSerialize, BorshDeserialize)]
-pub(crate) enum Command {
-    Write {
-        /// By which its client may repeat it.
-        name: Option<Bytes>,
-        key: Bytes,
-        value: Value,
-        /// Only if this is the present value.
-        expect: Option<Value>,
-    },
-    /// A node is found there.
-    Place { id: NodeId, address: String },
-    /// It takes part no more. It was so if it has left since that entry: then it may be back.
-    Left { id: NodeId, since: Index },
-}
+/// The history is compacted automatically when it takes more memory than this.
+const MAX_HISTORY_BYTES: usize = 64 << 20;
+/// Roughly the memory that a key or a change takes in addition to its bytes.
+const OVERHEAD_BYTES: usize = 256;
 
-/// Whether a write was done: it was not if the present value is not the expected one. `None` says that its name was given
-/// to another write.
-pub(crate) type Outcome = Option<bool>;
-
-/// What the log says of nodes that were introduced to the cluster.
-pub(crate) type Places = BTreeMap<NodeId, Place>;
-
-#[derive(Debug, Clone, Default, BorshSerialize, BorshDeserialize)]
-pub(crate) struct Place {
-    /// The entry by which it left for the last time: who has its number now is another.
-    pub(crate) left: Index,
-    /// `None` of somebody who has left.
-    pub(crate) address: Option<String>,
-}
-
-pub(crate) struct Store {
-    all: All,
-    /// Is told whenever `places` changes.
-    tell: Box<dyn Fn(&Places) + Send>,
-    /// How many keys there are, and how many bytes with their values.
-    sizes: [Gauge; 2],
-}
-
-/// All that the log comes to. To clone it takes no time, however much it holds: what is written while a clone is there
-/// is copied first, a small part at a time.
 #[derive(Clone)]
-pub(crate) struct All {
-    /// Each key is in the part that follows from its hash. Whoever reads a value shares its bytes.
-    parts: Vec<Part>,
-    /// By the name of a write: its fingerprint, and whether it was done.
-    answers: Arc<Sessions<Bytes, [u8; 32], bool>>,
-    places: Places,
+pub(crate) struct Store {
+    /// Grows by one with each command that changes at least one key.
+    revision: i64,
+    /// Revisions before this one can no longer be read or watched.
+    compacted: i64,
+    keys: OrdMap<Bytes, Arc<KeyValue>>,
+    /// What each revision changed.
+    history: OrdMap<i64, Arc<[Change]>>,
+    leases: OrdMap<i64, Lease>,
+    leases_granted: u64,
+    highest_retired_member: u64,
+    key_bytes: usize,
+    history_bytes: usize,
 }
 
-type Part = Arc<BTreeMap<Bytes, Bytes>>;
+/// What one revision did to one key. `None` means that the key does not exist.
+pub(crate) struct Change {
+    pub(crate) key: Bytes,
+    pub(crate) before: Option<Arc<KeyValue>>,
+    pub(crate) after: Option<Arc<KeyValue>>,
+}
 
-/// Of a million keys each part holds a thousand.
-const PARTS: u64 = 1024;
+#[derive(Clone)]
+pub(crate) struct Lease {
+    /// In seconds.
+    pub(crate) ttl: i64,
+    /// Distinguishes this lease from an earlier one for which a client chose the same ID.
+    pub(crate) serial: u64,
+    pub(crate) keys: OrdSet<Bytes>,
+}
 
 impl Store {
-    pub(crate) fn new(metrics: &Metrics, tell: impl Fn(&Places) + Send + 'static) -> Self {
-        let sizes = ["kv_keys", "kv_bytes"].map(|name| metrics.gauge(name, &[]));
-        Self { all: All::default(), tell: Box::new(tell), sizes }
-    }
-
-    pub(crate) fn get(&self, key: &str) -> Value {
-        self.all.parts[part(key.as_bytes())].get(key.as_bytes()).cloned()
-    }
-
-    pub(crate) fn places(&self) -> &Places {
-        &self.all.places
-    }
-
-    /// As of now; the rest can be done elsewhere.
-    pub(crate) fn all(&self) -> All {
-        self.all.clone()
-    }
-}
-
-/// Says whether the present value was the expected one.
-fn write(
-    parts: &mut [Part],
-    [keys, bytes]: &[Gauge; 2],
-    (key, value): (Bytes, Value),
-    expect: Option<&Value>,
-) -> bool {
-    let part = &mut parts[part(&key)];
-    if expect.is_some_and(|expect| part.get(&key) != expect.as_ref()) {
-        return false;
-    }
-    let (part, length, new) = (Arc::make_mut(part), key.len(), value.as_ref().map(Bytes::len));
-    let old = match value {
-        Some(value) => part.insert(key, value),
-        None => part.remove(&key),
-    };
-    for (value, sign) in [(new, 1.0), (old.map(|old| old.len()), -1.0)] {
-        if let Some(value) = value {
-            keys.add(sign);
-            bytes.add(sign * (length + value) as f64);
+    pub(crate) fn new() -> Self {
+        Self {
+            revision: 1,
+            compacted: 0,
+            keys: OrdMap::new(),
+            history: OrdMap::new(),
+            leases: OrdMap::new(),
+            leases_granted: 0,
+            highest_retired_member: 0,
+            key_bytes: 0,
+            history_bytes: 0,
         }
     }
-    true
-}
 
-fn part(key: &[u8]) -> usize {
-    let mut hasher = DefaultHasher::new();
-    key.hash(&mut hasher);
-    (hasher.finish() % PARTS) as usize
-}
-
-impl Default for All {
-    fn default() -> Self {
-        let parts = (0..PARTS).map(|_| Arc::default()).collect();
-        Self { parts, answers: Arc::new(Sessions::new(REMEMBERED)), places: Places::new() }
-    }
-}
-
-impl All {
-    /// A backup, piece by piece. It has no places, which are of one cluster alone.
-    pub(crate) fn backup(self) -> impl Iterator<Item = Bytes> {
-        Self { places: Places::new(), ..self }.pieces()
-    }
-
-    /// First the answers and the places, then one part after the other.
-    fn pieces(self) -> impl Iterator<Item = Bytes> {
-        let answers: Vec<_> = self.answers.answers().collect();
-        let head = to_vec(&(answers, &self.places));
-        let parts = self.parts.into_iter().map(|part| to_vec(&part));
-        once(head).chain(parts).map(|piece| piece.expect("memory takes all").into())
-    }
-}
-
-impl Machine for Store {
-    type Answer = Outcome;
-
-    fn apply(&mut self, index: Index, command: &[u8]) -> Outcome {
-        let Self { all: All { parts, answers, places }, tell, sizes } = self;
-        match from_slice(command).expect("this version's own command") {
-            Command::Write { name, key, value, expect } => {
-                let write = || write(parts, sizes, (key, value), expect.as_ref());
-                let Some(name) = name else { return Some(write()) };
-                let print = Sha256::digest(command).into();
-                return Arc::make_mut(answers).once(&name, print, |_| write()).ok().copied();
+    /// Applies one committed command, and returns the response if it is a transaction. A command
+    /// that fails changes nothing.
+    pub(crate) fn apply(&mut self, operation: &Operation) -> Result<Option<TxnResponse>, Error> {
+        match operation {
+            Operation::Txn(txn) => return self.txn(txn).map(Some),
+            Operation::Compact(request) => self.compact(request.revision)?,
+            Operation::Grant(request) => self.grant(request)?,
+            Operation::Revoke(request) => self.revoke(request.id)?,
+            Operation::RetireMember(id) => {
+                self.highest_retired_member = self.highest_retired_member.max(*id);
             }
-            Command::Place { id, address } => {
-                places.entry(id).or_default().address = Some(address);
-            }
-            Command::Left { id, since } => {
-                let place = places.entry(id).or_default();
-                if place.left == since {
-                    *place = Place { left: index, address: None };
-                }
+            Operation::Expire(expire) => self.expire(expire)?,
+        }
+        Ok(None)
+    }
+
+    pub(crate) fn revision(&self) -> i64 {
+        self.revision
+    }
+
+    pub(crate) fn compacted(&self) -> i64 {
+        self.compacted
+    }
+
+    pub(crate) fn leases(&self) -> &OrdMap<i64, Lease> {
+        &self.leases
+    }
+
+    pub(crate) fn highest_retired_member(&self) -> u64 {
+        self.highest_retired_member
+    }
+
+    pub(crate) fn key_count(&self) -> usize {
+        self.keys.len()
+    }
+
+    /// Estimates the memory of the keys and leases, without the history.
+    pub(crate) fn live_bytes(&self) -> usize {
+        self.key_bytes + self.leases.len() * OVERHEAD_BYTES
+    }
+
+    /// Estimates the memory of the whole store.
+    pub(crate) fn total_bytes(&self) -> usize {
+        self.live_bytes() + self.history_bytes
+    }
+
+    /// Returns the changes of `revision` and of each later revision, oldest first.
+    pub(crate) fn history_from(&self, revision: i64) -> impl Iterator<Item = (i64, &[Change])> {
+        self.history.range(revision..).map(|(revision, changes)| (*revision, &changes[..]))
+    }
+
+    /// Sets or deletes a key. The caller passes the change on to [`Self::commit`].
+    fn write(&mut self, key: Bytes, after: Option<KeyValue>) -> Change {
+        let after = after.map(Arc::new);
+        let before = self.keys.remove(&key);
+        if let Some(old) = &before {
+            self.key_bytes -= size_of_key(old);
+            if let Some(lease) = self.leases.get_mut(&old.lease) {
+                lease.keys.remove(&key);
             }
         }
-        tell(places);
-        Some(true)
-    }
-
-    fn snapshot(&self) -> Vec<u8> {
-        self.freeze()()
-    }
-
-    fn freeze(&self) -> Frozen {
-        let all = self.all();
-        Box::new(move || {
-            // Not all pieces and then the whole: each copy of a large state takes seconds, and memory.
-            all.pieces().fold(Vec::new(), |mut whole, piece| {
-                whole.extend_from_slice(&piece);
-                whole
-            })
-        })
-    }
-
-    fn restore(&mut self, mut snapshot: &[u8]) {
-        let ours = "the snapshot is this program's";
-        self.all = All::default();
-        self.sizes.iter().for_each(|size| size.set(0.0));
-        let answers: Vec<(Bytes, _, _)>;
-        (answers, self.all.places) = BorshDeserialize::deserialize(&mut snapshot).expect(ours);
-        for (name, print, is_done) in answers {
-            Arc::make_mut(&mut self.all.answers).remember(name, print, is_done);
-        }
-        while !snapshot.is_empty() {
-            let part: BTreeMap<_, _> = BorshDeserialize::deserialize(&mut snapshot).expect(ours);
-            for (key, value) in part {
-                write(&mut self.all.parts, &self.sizes, (key, Some(value)), None);
+        if let Some(new) = &after {
+            self.keys.insert(key.clone(), Arc::clone(new));
+            self.key_bytes += size_of_key(new);
+            if let Some(lease) = self.leases.get_mut(&new.lease) {
+                lease.keys.insert(key.clone());
             }
         }
-        (self.tell)(&self.all.places);
+        Change { key, before, after }
+    }
+
+    /// Makes the changes of one command the next revision, unless there are none.
+    fn commit(&mut self, changes: Vec<Change>) {
+        if changes.is_empty() {
+            return;
+        }
+        self.revision += 1;
+        self.history_bytes += size_of_changes(&changes);
+        self.history.insert(self.revision, changes.into());
+        while self.history_bytes > MAX_HISTORY_BYTES && self.compacted < self.revision {
+            self.forget_before(self.compacted + 1);
+        }
+    }
+
+    fn compact(&mut self, revision: i64) -> Result<(), Error> {
+        if revision <= self.compacted {
+            return Err(Error::Compacted);
+        }
+        if revision > self.revision {
+            return Err(Error::FutureRevision);
+        }
+        self.forget_before(revision);
+        Ok(())
+    }
+
+    fn forget_before(&mut self, revision: i64) {
+        for old in self.compacted..revision {
+            if let Some(changes) = self.history.remove(&old) {
+                self.history_bytes -= size_of_changes(&changes);
+            }
+        }
+        self.compacted = revision;
+    }
+
+    fn grant(&mut self, request: &LeaseGrantRequest) -> Result<(), Error> {
+        if self.leases.contains_key(&request.id) {
+            return Err(Error::LeaseExists);
+        }
+        self.leases_granted += 1;
+        let lease = Lease { ttl: request.ttl, serial: self.leases_granted, keys: OrdSet::new() };
+        self.leases.insert(request.id, lease);
+        Ok(())
+    }
+
+    /// Ends a lease and deletes its keys in one revision.
+    fn revoke(&mut self, id: i64) -> Result<(), Error> {
+        let lease = self.leases.remove(&id).ok_or(Error::LeaseNotFound)?;
+        let mut changes = Vec::new();
+        for key in lease.keys {
+            changes.push(self.write(key, None));
+        }
+        self.commit(changes);
+        Ok(())
+    }
+
+    /// Revokes a lease that ran out, unless it has been replaced by one with the same ID.
+    fn expire(&mut self, expire: &Expire) -> Result<(), Error> {
+        let serial = self.leases.get(&expire.lease).map(|lease| lease.serial);
+        if serial != Some(expire.serial) {
+            return Err(Error::LeaseNotFound);
+        }
+        self.revoke(expire.lease)
     }
 }
 
-/// Where nodes are, by a log of which nobody knows yet how far it is committed. When all were down, somebody must be
-/// found before anything can be committed.
-pub(crate) fn announced(log: &[Entry]) -> BTreeMap<NodeId, Option<String>> {
-    let places = log.iter().filter_map(|entry| match &entry.payload {
-        Payload::Command(bytes) => match from_slice(bytes).ok()? {
-            Command::Place { id, address } => Some((id, Some(address))),
-            Command::Left { id, .. } => Some((id, None)),
-            Command::Write { .. } => None,
-        },
-        Payload::Empty | Payload::Membership(_) => None,
-    });
-    places.collect()
+fn size_of_key(entry: &KeyValue) -> usize {
+    entry.key.len() + entry.value.len() + OVERHEAD_BYTES
+}
+
+/// Counts the old values, which only the history keeps alive.
+fn size_of_changes(changes: &[Change]) -> usize {
+    changes.iter().map(|change| change.before.as_deref().map_or(OVERHEAD_BYTES, size_of_key)).sum()
 }

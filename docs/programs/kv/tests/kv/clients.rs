@@ -1,131 +1,189 @@
-//! What clients ask, and what they may get wrong.
+//! Real clients over gRPC, wrong requests, and who may connect.
 
-use std::collections::BTreeMap;
-use std::io::{Read as _, Write as _};
-use std::net::{SocketAddr, TcpStream};
+use std::fs;
+use std::io::{BufRead as _, BufReader};
+use std::process::{Command, Stdio};
 
-use crate::cluster::{Cluster, ask, send};
+use serde_json::json;
+
+use crate::client::{encode, put};
+use crate::cluster::{Cluster, FOUNDERS, PROGRAM, is_installed, others, until, wait_for};
+
+fn etcdctl(cluster: &Cluster, id: u16, arguments: &str) -> Command {
+    let mut command = Command::new("etcdctl");
+    command.arg(format!("--endpoints={}", cluster.client(id).address));
+    command.args(arguments.split(' ')).current_dir(&cluster.folder);
+    command
+}
+
+/// Returns what etcdctl printed to stdout if it succeeded, and to stderr otherwise.
+fn run(cluster: &Cluster, id: u16, arguments: &str) -> Result<String, String> {
+    let output = etcdctl(cluster, id, arguments).output().unwrap();
+    let text = |bytes| String::from_utf8(bytes).unwrap();
+    if output.status.success() { Ok(text(output.stdout)) } else { Err(text(output.stderr)) }
+}
 
 #[test]
-fn every_wrong_request_gets_its_answer_and_changes_nothing() {
-    let cluster = Cluster::start();
-    let key = |length| format!("PUT /kv/{}", "k".repeat(length));
-    let value = |length| "v".repeat(length);
-    for (line, body, wanted) in [
-        ("PUT /kv/", "1", 404),
-        ("GET /what", "", 404),
-        (&*key(4096), "1", 204),
-        (&key(4097), "1", 414),
-        (&key(64 << 10), "1", 414),
-        ("PUT /kv/long", &value(1 << 20), 204),
-        ("PUT /kv/long", &value((1 << 20) + 1), 413),
-        ("PUT /kv/long", &value(4 << 20), 413),
-        ("GET /kv/none", "", 404),
-        ("DELETE /kv/none", "", 204),
-        ("PATCH /kv/first", "", 405),
-        ("POST /kv/first", "", 400),
-        ("POST /kv/first/cas", "", 400),
-        ("POST /kv/first/cas", "[1]", 400),
-        ("POST /kv/first/cas", "{\"value\": \"2\"}", 400),
-        ("POST /kv/first/cas", "{\"expect\": 1, \"value\": \"2\"}", 400),
-        ("POST /kv/first/cas", "{\"expect\": null, \"value\": \"2\"}", 409),
-        ("POST /members", "{\"id\": 0}", 400),
-        ("DELETE /members/x", "", 400),
-        ("POST /transfer/99", "", 409),
-    ] {
-        let (status, said) = cluster.ask(1, line, body);
-        assert_eq!(status, wanted, "{}: {said}", &line[..line.len().min(40)]);
+fn etcdctl_works_over_grpc() {
+    if !is_installed("etcdctl") {
+        return;
     }
-    assert_eq!(cluster.ask(1, "GET /kv/first", ""), (200, "1".to_owned()));
-}
-
-#[test]
-fn a_write_that_is_repeated_under_its_name_is_done_once() {
-    let cluster = Cluster::start();
-    let leader = cluster.http[cluster.leader()];
-    let head = "PUT /kv/first HTTP/1.1\r\nHost: localhost\r\nIdempotency-Key: a";
-    let named = |body: &[u8]| send(leader, head, body).unwrap().unwrap().status;
-    assert_eq!(named(b"named"), 204);
-    cluster.write(0, "first");
-    assert_eq!(named(b"named"), 204);
-    assert_eq!(cluster.ask(0, "GET /kv/first", ""), (200, "1".to_owned()));
-    assert_eq!(named(b"another"), 422);
-    let long = format!("{head}{}", "a".repeat(256));
-    assert_eq!(send(leader, &long, b"1").unwrap().unwrap().status, 431);
-}
-
-#[test]
-fn a_page_of_another_site_neither_writes_nor_reads() {
-    let cluster = Cluster::start();
-    let node = cluster.http[cluster.leader()];
-    let (own, rebound) = (node.to_string(), format!("evil.example:{}", node.port()));
-    let (foreign, same) = ("http://evil.example", format!("http://{own}"));
-    for (line, host, origin, wanted) in [
-        ("PUT /kv/first", &*own, foreign, 403),
-        ("PUT /kv/first", &own, "null", 403),
-        ("POST /members", &own, foreign, 403),
-        ("OPTIONS /kv/first", &own, foreign, 403),
-        // Its name leads here now: to the browser this is its own site.
-        ("GET /backup", &rebound, "", 403),
-        ("PUT /kv/first", &rebound, &format!("http://{rebound}"), 403),
-        ("PUT /kv/first", &own, "", 204),
-        ("PUT /kv/first", &own, &same, 204),
-        ("PUT /kv/first", "[::1]:8101", "https://[::1]:8101", 204),
-        ("PUT /kv/first", "LOCALHOST", "", 204),
-    ] {
-        let origin =
-            if origin.is_empty() { String::new() } else { format!("\r\nOrigin: {origin}") };
-        let answer = send(node, &format!("{line} HTTP/1.1\r\nHost: {host}{origin}"), b"1");
-        assert_eq!(answer.unwrap().unwrap().status, wanted, "{line} of {host} by {origin}");
-    }
-}
-
-fn exchange(node: SocketAddr, request: &str) -> String {
-    let (mut socket, mut answer) = (TcpStream::connect(node).unwrap(), String::new());
-    socket.write_all(request.as_bytes()).unwrap();
-    socket.read_to_string(&mut answer).unwrap();
-    answer
-}
-
-#[test]
-fn a_broken_body_is_refused() {
-    let cluster = Cluster::start();
-    let head = "PUT /kv/first HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked";
-    let answer = exchange(cluster.http[0], &format!("{head}\r\n\r\nno number\r\n"));
-    assert!(answer.starts_with("HTTP/1.1 400"), "{answer}");
-}
-
-#[test]
-fn metrics_are_what_prometheus_reads() {
-    let cluster = Cluster::start();
-    let metrics = |node: usize| {
-        assert_eq!(ask(cluster.http[node], "GET /status", "").0, 200);
-        let (status, text) = ask(cluster.http[node], "GET /metrics", "");
-        assert_eq!(status, 200, "{text}");
-        let mut kinds = BTreeMap::new();
-        for line in text.lines() {
-            let (name, value) = line.rsplit_once(' ').unwrap();
-            if let Some(name) = name.strip_prefix("# TYPE ") {
-                kinds.insert(name.to_owned(), value.to_owned());
-                continue;
-            }
-            let name = name.split('{').next().unwrap();
-            let family =
-                ["_bucket", "_sum", "_count"].iter().find_map(|end| name.strip_suffix(end));
-            let is_known = kinds.contains_key(name) || kinds.contains_key(family.unwrap_or(""));
-            assert!(is_known && value.parse::<f64>().is_ok(), "{line} in {text}");
-        }
-        for name in [
-            "raft_leader_changes_total",
-            "raft_disk_seconds",
-            "kv_request_seconds",
-            "kv_keys",
-            "kv_bytes",
-        ] {
-            assert!(kinds.contains_key(name), "{name} is missing: {text}");
-        }
-        text
+    let cluster = Cluster::start("--election 3000");
+    let succeeds = |id, arguments: &str| {
+        run(&cluster, id, &format!("--dial-timeout=60s --command-timeout=60s {arguments}")).unwrap()
     };
-    let leads = |text: &String| text.contains("\nraft_is_leader 1.0\n");
-    assert_eq!((0..3).map(metrics).filter(leads).count(), 1);
+    assert_eq!(succeeds(1, "put sky blue"), "OK\n");
+    assert_eq!(succeeds(2, "get s --prefix"), "sky\nblue\n");
+    assert_eq!(succeeds(3, "lock door echo locked"), "locked\n");
+    assert_eq!(succeeds(1, "member list").matches("started").count(), 3);
+
+    let mut watch =
+        etcdctl(&cluster, 3, "watch sky --rev 1").stdout(Stdio::piped()).spawn().unwrap();
+    assert_eq!(succeeds(1, "del sky"), "1\n");
+    let lines = BufReader::new(watch.stdout.take().unwrap()).lines();
+    let events: Vec<_> = lines.take(5).map(Result::unwrap).collect();
+    watch.kill().unwrap();
+    watch.wait().unwrap();
+    assert_eq!(events, ["PUT", "sky", "blue", "DELETE", "sky"]);
+
+    let granted = succeeds(2, "lease grant 600");
+    let lease = granted.split(' ').nth(1).unwrap();
+    assert!(succeeds(3, &format!("lease keep-alive --once {lease}")).contains("TTL(600)"));
+    let leader = cluster.leader();
+    let [next, _] = others(leader);
+    succeeds(leader, &format!("move-leader {next}"));
+    assert_eq!(cluster.leader(), next);
+    assert!(run(&cluster, 1, "role list").unwrap_err().contains("kv does not implement"));
+}
+
+#[test]
+fn a_client_needs_its_certificate_and_its_password() {
+    if !is_installed("etcdctl") {
+        return;
+    }
+    let mut cluster = Cluster::new(
+        "--client-tls-cert server.pem --client-tls-key server.key --client-tls-ca ca.pem --user-file user",
+    );
+    cluster.issue_certificates(["server", "client"].map(String::from));
+    fs::write(cluster.folder.path().join("user"), "ada:secret\n").unwrap();
+    cluster.start_nodes(&FOUNDERS);
+    let tls = "--cacert ca.pem --cert client.pem --key client.key";
+    wait_for("a put", || run(&cluster, 1, &format!("{tls} --user ada:secret put sky blue")).ok());
+    let refusal = |flags: &str| run(&cluster, 1, &format!("{flags} get sky"));
+    until("the wrong password is refused", || {
+        refusal(&format!("{tls} --user ada:guess")).unwrap_err().contains("authentication failed")
+    });
+    until("no password is refused", || refusal(tls).unwrap_err().contains("user name is empty"));
+    refusal("--cacert ca.pem --user ada:secret").unwrap_err();
+    assert!(!cluster.output(1).contains("secret"));
+}
+
+#[test]
+fn a_token_from_one_node_is_valid_at_the_others() {
+    let mut cluster = Cluster::new("--user-file user");
+    fs::write(cluster.folder.path().join("user"), "ada:secret").unwrap();
+    cluster.start_nodes(&FOUNDERS);
+    let login = json!({ "name": "ada", "password": "secret" });
+    let token = cluster.client(1).retry("auth/authenticate", login).unwrap()["token"].take();
+    let status = |token: &str| {
+        let header = format!("Authorization: {token}\r\n");
+        let response =
+            cluster.client(2).send("POST /v3/kv/put", &header, &put("a", "1").to_string());
+        response.map_or(0, |response| response.status)
+    };
+    until("the token is accepted", || status(token.as_str().unwrap()) == 200);
+    assert_eq!(status("Zm9yZ2Vk"), 401);
+}
+
+#[test]
+fn wrong_requests_get_the_errors_of_etcd() {
+    let cluster = Cluster::start("");
+    let reads = vec![json!({ "request_range": { "key": encode("a") } }); 129];
+    for (path, request, code, text) in [
+        ("kv/put", put("large", &"v".repeat(1536 << 10)), 3, "etcdserver: request is too large"),
+        (
+            "kv/txn",
+            json!({ "success": reads }),
+            3,
+            "etcdserver: too many operations in txn request",
+        ),
+        ("lease/grant", json!({ "TTL": i64::MAX }), 11, "etcdserver: too large lease TTL"),
+        ("cluster/member/remove", json!({ "ID": 9 }), 5, "etcdserver: member not found"),
+        ("cluster/member/add", json!({ "peerURLs": ["x"] }), 3, "member URLs are invalid"),
+        ("auth/authenticate", json!({}), 9, "etcdserver: authentication is not enabled"),
+        ("kv/put", json!({ "key": 1 }), 3, "invalid type"),
+        (
+            "maintenance/defragment",
+            json!({}),
+            12,
+            "kv does not implement /v3/maintenance/defragment",
+        ),
+    ] {
+        let failure = cluster.client(1).retry(path, request).unwrap_err();
+        assert!(failure.code == code && failure.message.contains(text), "{path}: {failure:?}");
+    }
+}
+
+#[test]
+fn a_web_page_can_neither_read_nor_write() {
+    let cluster = Cluster::start("--advertise-client store.example:2379");
+    for (headers, status) in [
+        ("Origin: http://evil.example\r\n", 403),
+        ("Origin: null\r\n", 403),
+        ("Host: evil.example:2379\r\n", 403),
+        ("Host: store.example:2379\r\n", 200),
+        ("Host: LOCALHOST\r\n", 200),
+        ("Host: [::1]:2379\r\n", 200),
+    ] {
+        let response = cluster.client(1).send("POST /v3/cluster/member/list", headers, "").unwrap();
+        assert_eq!(response.status, status, "{headers}");
+    }
+}
+
+#[test]
+fn the_metrics_describe_the_node() {
+    let cluster = Cluster::start("");
+    until("one node says that it leads", || {
+        let leads = |id: &&u16| cluster.client(**id).metrics().contains("\nraft_is_leader 1");
+        FOUNDERS.iter().filter(leads).count() == 1
+    });
+    let metrics = cluster.client(1).metrics();
+    for line in [
+        "kv_keys 1",
+        "raft_leader_changes_total",
+        "raft_disk_seconds_count",
+        "kv_request_seconds_count",
+    ] {
+        assert!(metrics.contains(&format!("\n{line}")), "{line} is missing from {metrics}");
+    }
+}
+
+#[test]
+fn a_wrong_command_line_gets_a_clear_error() {
+    let folder = tempfile::tempdir().unwrap();
+    for (flags, code, expected) in [
+        ("--peers 1:127.0.0.1", 2, "ID=HOST:PORT"),
+        ("--peers 1=127.0.0.1", 2, "ID=HOST:PORT"),
+        ("--peers 1=127.0.0.1:1,1=127.0.0.1:2", 2, "the same ID twice"),
+        ("--peers 2=127.0.0.1:1", 2, "--peers lacks this node"),
+        ("--join --listen 0.0.0.0:0", 2, "add --tls-cert, or --insecure-remote"),
+        ("--join --client 0.0.0.0:0 --user-file user", 2, "add --client-tls-cert"),
+        ("--join --tls-cert none.pem", 2, "--tls-key"),
+        ("--join --tls-cert none.pem --tls-key x --tls-ca x", 1, "cannot read none.pem"),
+        ("--join --user-file /dev/null", 1, "must contain NAME:PASSWORD"),
+        ("--join --data /dev/null/folder", 1, "/dev/null/folder"),
+    ] {
+        let mut command = Command::new(PROGRAM);
+        command.args(["node", "--id=1"]).args(flags.split(' ')).current_dir(&folder);
+        for default in
+            [["--listen", "127.0.0.1:0"], ["--client", "127.0.0.1:0"], ["--data", "data"]]
+        {
+            if !flags.contains(default[0]) {
+                command.args(default);
+            }
+        }
+        let output = command.output().unwrap();
+        let error = String::from_utf8(output.stderr).unwrap();
+        assert!(output.status.code() == Some(code) && error.contains(expected), "{flags}: {error}");
+    }
 }

@@ -1,265 +1,262 @@
-//! Processes of `kv`, what is done to them, and what they are asked.
+//! Starts and stops the processes of a cluster. Nodes are numbered from 1, like their IDs.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::io::{Read as _, Write as _};
-use std::net::{SocketAddr, TcpListener, TcpStream};
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Output, Stdio};
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::PathBuf;
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::thread;
 use std::time::{Duration, Instant};
-use std::{io, thread};
 
-use serde_json::Value;
+use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
+use serde_json::json;
 use tempfile::TempDir;
 
-use crate::faults::{Line, damage, disk_that_hangs};
+use crate::client::{Client, items, number};
+use crate::faults::{Network, build_hanging_fsync};
 
-/// So many found the cluster.
-pub(crate) const FOUNDERS: usize = 3;
 pub(crate) const PROGRAM: &str = env!("CARGO_BIN_EXE_kv");
+pub(crate) const FOUNDERS: [u16; 3] = [1, 2, 3];
 
 pub(crate) struct Cluster {
     pub(crate) folder: TempDir,
-    /// Where nodes listen, and where the others reach them.
-    listen: Vec<SocketAddr>,
-    pub(crate) raft: Vec<SocketAddr>,
-    /// If its lines and disks can fail.
-    lines: Vec<Line>,
-    pub(crate) http: Vec<SocketAddr>,
-    /// Of each node: `--peers` or `--join`, and more.
-    pub(crate) flags: Vec<Vec<String>>,
-    pub(crate) nodes: Vec<Option<Child>>,
+    pub(crate) ip: Ipv4Addr,
+    /// Added to each node's command line. `{id}` is replaced, and paths are relative to `folder`.
+    pub(crate) flags: String,
+    /// If this is set, nodes reach each other through proxies, and their disks can hang.
+    network: Option<Network>,
+    processes: BTreeMap<u16, Child>,
 }
 
 impl Cluster {
-    /// Three nodes that have taken a first write.
-    pub(crate) fn start() -> Self {
-        let cluster = Self::with(0, |_, _| Vec::new());
-        cluster.write(0, "first");
-        cluster
-    }
-
-    /// There are addresses for so many others, too. `flags` gets the cluster's folder, and a number.
-    pub(crate) fn with(others: usize, flags: impl Fn(&Path, usize) -> Vec<String>) -> Self {
-        Self::build(others, flags, false)
-    }
-
-    /// Three nodes whose lines and disks can fail.
-    pub(crate) fn frail(others: usize, flags: impl Fn(&Path, usize) -> Vec<String>) -> Self {
-        let cluster = Self::build(others, flags, true);
-        cluster.write(0, "first");
-        cluster
-    }
-
-    fn build(others: usize, flags: impl Fn(&Path, usize) -> Vec<String>, is_frail: bool) -> Self {
-        let count = FOUNDERS + others;
-        // Held together, so that all differ.
-        let held: Vec<_> = (0..2 * count).map(|_| TcpListener::bind("127.0.0.1:0")).collect();
-        let address = |it: io::Result<TcpListener>| it.and_then(|it| it.local_addr());
-        let mut listen: Vec<_> = held.into_iter().map(address).collect::<io::Result<_>>().unwrap();
-        let http = listen.split_off(count);
-        let lines: Vec<_> = listen.iter().filter(|_| is_frail).map(|it| Line::to(*it)).collect();
-        let raft =
-            if is_frail { lines.iter().map(|it| it.address).collect() } else { listen.clone() };
-        let peers = raft[..FOUNDERS].iter().zip(1..).map(|(address, id)| format!("{id}={address}"));
-        let founds = vec!["--peers".to_owned(), peers.collect::<Vec<_>>().join(",")];
+    /// Prepares a cluster without starting a node.
+    pub(crate) fn new(flags: &str) -> Self {
         let folder = TempDir::new().unwrap();
-        let flags = |node| {
-            let first = if node < FOUNDERS { founds.clone() } else { vec!["--join".to_owned()] };
-            [first, flags(folder.path(), node + 1)].concat()
-        };
-        let (flags, nodes) = ((0..count).map(flags).collect(), (0..count).map(|_| None).collect());
-        let mut cluster = Self { folder, listen, raft, lines, http, flags, nodes };
-        (0..FOUNDERS).for_each(|node| cluster.revive(node));
-        cluster
+        let flags = flags.to_owned();
+        Self { folder, ip: private_loopback(), flags, network: None, processes: BTreeMap::new() }
     }
 
-    pub(crate) fn data(&self, node: usize) -> PathBuf {
-        self.folder.path().join(node.to_string())
+    /// Starts three nodes, and writes the key `first`.
+    pub(crate) fn start(flags: &str) -> Self {
+        Self::new(flags).found()
     }
 
-    /// Starts a node with what its folder holds, unless it runs.
-    pub(crate) fn revive(&mut self, node: usize) {
-        if self.nodes[node].is_some() {
-            return;
+    pub(crate) fn with_faults(mut self) -> Self {
+        build_hanging_fsync(self.folder.path());
+        self.network = Some(Network::default());
+        self
+    }
+
+    pub(crate) fn found(mut self) -> Self {
+        self.start_nodes(&FOUNDERS);
+        self.client(1).put("first", "1");
+        until("all nodes have the first key", || {
+            FOUNDERS.iter().all(|id| self.client(*id).has("first"))
+        });
+        self
+    }
+
+    pub(crate) fn client(&self, id: u16) -> Client {
+        Client::new((self.ip, 11_000 + id).into())
+    }
+
+    fn listen_address(&self, id: u16) -> SocketAddr {
+        (self.ip, 12_000 + id).into()
+    }
+
+    /// Where the other nodes reach a node.
+    pub(crate) fn peer_address(&self, id: u16) -> SocketAddr {
+        if self.network.is_some() { (self.ip, 13_000 + id).into() } else { self.listen_address(id) }
+    }
+
+    pub(crate) fn network(&self) -> &Network {
+        self.network.as_ref().expect("the cluster was built with faults")
+    }
+
+    pub(crate) fn data(&self, id: u16) -> PathBuf {
+        self.folder.path().join(id.to_string())
+    }
+
+    pub(crate) fn start_nodes(&mut self, ids: &[u16]) {
+        for id in ids {
+            let child = self.command(*id).spawn().unwrap();
+            assert!(self.processes.insert(*id, child).is_none(), "node {id} was running");
         }
-        let log =
-            File::options().create(true).append(true).open(self.data(node).with_extension("log"));
-        let log = log.unwrap();
-        // A file that may not grow is an error to it then, and not its end.
+    }
+
+    fn command(&self, id: u16) -> Command {
+        // With XFSZ ignored, a file that may not grow is an error instead of a fatal signal.
         let mut command = Command::new("sh");
         command.args(["-c", "trap '' XFSZ; exec \"$0\" \"$@\"", PROGRAM, "node", "--child"]);
-        command.args(["--id", &(node + 1).to_string(), "--http", &self.http[node].to_string()]);
-        command.args(["--listen", &self.listen[node].to_string()]).args(&self.flags[node]);
-        command.arg("--data").arg(self.data(node));
-        if !self.lines.is_empty() {
-            command.env("LD_PRELOAD", disk_that_hangs(self.folder.path()));
-            command.env("HANGS", self.data(node).with_extension("hangs"));
+        command.args(["--id", &id.to_string(), "--data", &id.to_string()]);
+        command.args(["--client", &self.client(id).address.to_string()]);
+        command.args(["--listen", &self.listen_address(id).to_string()]);
+        if FOUNDERS.contains(&id) {
+            let peers = FOUNDERS.map(|id| format!("{id}={}", self.peer_address(id)));
+            command.args(["--peers", &peers.join(",")]);
+        } else {
+            command.arg("--join");
         }
-        let command = command.stdin(Stdio::piped()).stdout(log.try_clone().unwrap()).stderr(log);
-        self.nodes[node] = Some(command.spawn().unwrap());
+        command.args(self.flags.replace("{id}", &id.to_string()).split_whitespace());
+        if let Some(network) = &self.network {
+            network.proxy(id, self.peer_address(id), self.listen_address(id));
+            command.env("LD_PRELOAD", self.folder.path().join("hangs.so"));
+            command.env("HANGS", self.data(id).with_extension("hangs"));
+        }
+        let output = self.data(id).with_extension("out");
+        let output = File::options().create(true).append(true).open(output).unwrap();
+        command.stdin(Stdio::piped()).stdout(output.try_clone().unwrap()).stderr(output);
+        command.current_dir(&self.folder);
+        command
     }
 
-    /// With -9: it has no time for anything.
-    pub(crate) fn kill(&mut self, node: usize) {
-        if let Some(mut child) = self.nodes[node].take() {
+    pub(crate) fn kill(&mut self, ids: &[u16]) {
+        for id in ids {
+            let mut child = self.processes.remove(id).unwrap();
             child.kill().unwrap();
             child.wait().unwrap();
         }
     }
 
-    pub(crate) fn signal(&self, node: usize, signal: &str) {
-        if let Some(child) = &self.nodes[node] {
-            signal_to(child.id(), signal);
-        }
+    pub(crate) fn pid(&self, id: u16) -> u32 {
+        self.processes[&id].id()
     }
 
-    /// Its lines carry so many bytes a second from now on.
-    pub(crate) fn slow(&self, node: usize, per_second: u64) {
-        self.lines[node].bears(per_second);
+    pub(crate) fn terminate(&mut self, id: u16) {
+        signal(self.pid(id), "-TERM");
+        assert!(self.wait(id).success(), "{}", self.output(id));
     }
 
-    /// From now on its disk finishes nothing, or all.
-    pub(crate) fn hang(&self, node: usize, hangs: bool) {
-        let file = self.data(node).with_extension("hangs");
+    pub(crate) fn has_exited(&mut self, id: u16) -> bool {
+        self.processes.get_mut(&id).unwrap().try_wait().unwrap().is_some()
+    }
+
+    /// Waits until a node exits by itself.
+    pub(crate) fn wait(&mut self, id: u16) -> ExitStatus {
+        until("the node exits", || self.has_exited(id));
+        self.processes.remove(&id).unwrap().wait().unwrap()
+    }
+
+    pub(crate) fn hang_disk(&self, id: u16, hangs: bool) {
+        let file = self.data(id).with_extension("hangs");
         if hangs { fs::write(file, "").unwrap() } else { fs::remove_file(file).unwrap() }
     }
 
-    /// Kills a node, and spoils the last that it has written.
-    pub(crate) fn spoil(&mut self, node: usize) {
-        self.kill(node);
-        damage(&self.data(node).join("log"));
+    /// Returns what a node has printed.
+    pub(crate) fn output(&self, id: u16) -> String {
+        fs::read_to_string(self.data(id).with_extension("out")).unwrap()
     }
 
-    /// Asks it to end, and waits until it has.
-    pub(crate) fn terminate(&mut self, node: usize) {
-        self.signal(node, "-TERM");
-        assert!(self.ends(node).success(), "{}", self.said(node));
+    pub(crate) fn leader(&self) -> u16 {
+        wait_for("a leader", || {
+            self.processes.keys().copied().find(|id| self.client(*id).is_leader())
+        })
     }
 
-    /// Waits until a node has ended by itself.
-    pub(crate) fn ends(&mut self, node: usize) -> ExitStatus {
-        let mut child = self.nodes[node].take().unwrap();
-        let mut ended = None;
-        until("it ends", || {
-            ended = child.try_wait().unwrap();
-            ended.is_some()
-        });
-        ended.unwrap()
+    /// Adds a member through another node, and starts it.
+    pub(crate) fn join(&mut self, id: u16, through: u16) {
+        self.add_member(id, through);
+        self.start_nodes(&[id]);
     }
 
-    /// What a node has printed.
-    pub(crate) fn said(&self, node: usize) -> String {
-        fs::read_to_string(self.data(node).with_extension("log")).unwrap()
+    pub(crate) fn add_member(&self, id: u16, through: u16) {
+        let request = json!({ "peerURLs": [format!("http://{}", self.peer_address(id))] });
+        // If an attempt succeeds but times out, the next one fails. The list tells the truth.
+        let result = self.client(through).retry("cluster/member/add", request.clone());
+        let list = self.client(through).retry("cluster/member/list", json!({})).unwrap();
+        let added =
+            items(&list["members"]).iter().find(|member| member["peerURLs"] == request["peerURLs"]);
+        assert_eq!(added.map(|member| number(&member["ID"])), Some(id.into()), "{result:?}");
     }
 
-    /// Asks for as long as nobody leads.
-    pub(crate) fn ask(&self, node: usize, line: &str, body: impl AsRef<[u8]>) -> (u16, String) {
-        let mut answer = None;
-        until(line, || {
-            answer = Some(ask(self.http[node], line, &body))
-                .filter(|(status, _)| !matches!(status, 503 | 504));
-            answer.is_some()
-        });
-        answer.unwrap()
+    pub(crate) fn remove_member(&self, id: u16, through: u16) {
+        if let Err(failure) =
+            self.client(through).retry("cluster/member/remove", json!({ "ID": id }))
+        {
+            assert_eq!(failure.message, "etcdserver: member not found");
+        }
     }
 
-    pub(crate) fn write(&self, node: usize, key: &str) {
-        assert_eq!(self.ask(node, &format!("PUT /kv/{key}"), "1").0, 204);
-    }
-
-    /// Whether the own copy of a node has a key.
-    pub(crate) fn has(&self, node: usize, key: &str) -> bool {
-        ask(self.http[node], &format!("GET /kv/{key}?stale=1"), "").0 == 200
-    }
-
-    pub(crate) fn leader(&self) -> usize {
-        let mut leader = None;
-        until("somebody leads", || {
-            leader = leader_of(&self.http);
-            leader.is_some()
-        });
-        leader.unwrap()
+    /// Writes `ca.pem`, and `NAME.pem` and `NAME.key` for each name. They are also valid for the IP.
+    pub(crate) fn issue_certificates(&self, names: impl IntoIterator<Item = String>) {
+        let write =
+            |file: String, text: String| fs::write(self.folder.path().join(file), text).unwrap();
+        let mut params = CertificateParams::default();
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        params.distinguished_name.push(DnType::CommonName, "authority");
+        let authority = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
+        write("ca.pem".to_owned(), authority.pem());
+        for name in names {
+            let key = KeyPair::generate().unwrap();
+            let params = CertificateParams::new([name.clone(), self.ip.to_string()]).unwrap();
+            write(format!("{name}.pem"), params.signed_by(&key, &authority).unwrap().pem());
+            write(format!("{name}.key"), key.serialize_pem());
+        }
     }
 }
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        for node in (0..self.nodes.len()).filter(|_| thread::panicking()) {
-            let said = fs::read_to_string(self.data(node).with_extension("log"));
-            let known = fs::read_to_string(self.data(node).join("identity"));
-            let last = said.iter().flat_map(|it| it.lines().rev().take(20)).collect::<Vec<_>>();
-            eprintln!("node {}: {}\n{known:?}\n{last:#?}", node + 1, look(self.http[node]));
+        let running: Vec<_> = self.processes.keys().copied().collect();
+        self.kill(&running);
+        for id in running.into_iter().filter(|_| thread::panicking()) {
+            let output = self.output(id);
+            let lines: Vec<_> = output.lines().collect();
+            eprintln!("node {id}:\n{}", lines[lines.len().saturating_sub(20)..].join("\n"));
         }
-        (0..self.nodes.len()).for_each(|node| self.kill(node));
     }
 }
 
-pub(crate) fn signal_to(process: u32, signal: &str) {
-    assert!(Command::new("kill").args([signal, &process.to_string()]).status().unwrap().success());
+/// Returns the two founders other than `id`.
+pub(crate) fn others(id: u16) -> [u16; 2] {
+    [id % 3 + 1, (id + 1) % 3 + 1]
 }
 
-/// What a node says of itself; `Null` if it does not answer.
-pub(crate) fn look(node: SocketAddr) -> Value {
-    serde_json::from_str(&ask(node, "GET /status", "").1).unwrap_or_default()
+/// Returns a loopback address that nothing else uses, so its ports stay free while a node is down.
+pub(crate) fn private_loopback() -> Ipv4Addr {
+    Ipv4Addr::new(127, fastrand::u8(2..255), fastrand::u8(..), fastrand::u8(1..255))
 }
 
-pub(crate) fn leader_of(nodes: &[SocketAddr]) -> Option<usize> {
-    nodes.iter().position(|node| look(*node)["role"] == "leader")
+pub(crate) fn signal(pid: u32, signal: &str) {
+    assert!(Command::new("kill").args([signal, &pid.to_string()]).status().unwrap().success());
 }
 
-/// Runs `kv` with these arguments; it must end by itself.
-pub(crate) fn kv(arguments: &[&str]) -> (Option<i32>, String) {
-    let Output { status, stdout, stderr } = Command::new(PROGRAM).args(arguments).output().unwrap();
-    (status.code(), String::from_utf8([stdout, stderr].concat()).unwrap())
+/// Returns the resident memory of a process in MiB.
+pub(crate) fn memory(pid: u32) -> f64 {
+    let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap();
+    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).unwrap();
+    line.trim().trim_end_matches(" kB").parse::<f64>().unwrap() / 1024.0
 }
 
-#[expect(clippy::disallowed_methods, reason = "other processes tell nobody how far they are")]
-pub(crate) fn pause(time: Duration) {
-    thread::sleep(time);
+/// Reports a skipped test if a program is missing.
+pub(crate) fn is_installed(program: &str) -> bool {
+    let found = Command::new(program).arg("--help").output().is_ok();
+    if !found {
+        eprintln!("SKIP {program} is not installed");
+    }
+    found
 }
 
-pub(crate) fn until(what: &str, mut is_so: impl FnMut() -> bool) {
+pub(crate) fn setting(variable: &str) -> Option<u64> {
+    std::env::var(variable).ok().map(|value| value.parse().expect(variable))
+}
+
+pub(crate) fn pause(milliseconds: u64) {
+    #[expect(clippy::disallowed_methods, reason = "other processes can only be polled")]
+    thread::sleep(Duration::from_millis(milliseconds));
+}
+
+pub(crate) fn wait_for<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) -> T {
     let start = Instant::now();
-    while !is_so() {
-        assert!(start.elapsed() < Duration::from_mins(3), "not within three minutes: {what}");
-        pause(Duration::from_millis(5));
+    loop {
+        if let Some(value) = attempt() {
+            return value;
+        }
+        assert!(start.elapsed() < Duration::from_mins(2), "timed out waiting for: {what}");
+        pause(20);
     }
 }
 
-/// What came back.
-#[derive(Debug)]
-pub(crate) struct Answer {
-    pub(crate) status: u16,
-    pub(crate) head: String,
-    pub(crate) body: Vec<u8>,
-}
-
-/// Sends a request of which `head` is the first line and the headers but for two. `None` if no whole answer came.
-pub(crate) fn send(node: SocketAddr, head: &str, body: &[u8]) -> io::Result<Option<Answer>> {
-    let mut socket = TcpStream::connect_timeout(&node, Duration::from_millis(500))?;
-    let mut bytes = Vec::new();
-    // It may be refused before all of it was sent.
-    let _ = write!(socket, "{head}\r\nContent-Length: {}\r\nConnection: close\r\n\r\n", body.len())
-        .and_then(|()| socket.write_all(body));
-    let _ = socket.set_read_timeout(Some(Duration::from_secs(8)));
-    let _ = socket.read_to_end(&mut bytes);
-    Ok((|| {
-        let end = bytes.windows(4).position(|it| it == b"\r\n\r\n")?;
-        let body = bytes.split_off(end + 4);
-        let head = String::from_utf8(bytes).ok()?.to_lowercase();
-        let length =
-            head.split("content-length: ").nth(1).map_or("0", |it| it.lines().next().unwrap());
-        let status = head.split(' ').nth(1)?.parse().ok()?;
-        (length.parse() == Ok(body.len())).then_some(Answer { status, head, body })
-    })())
-}
-
-/// Asks a node. 503 stands for nobody there, and 504 for an answer that broke off: as nodes
-/// say it, nothing was done, and nobody knows.
-pub(crate) fn ask(node: SocketAddr, line: &str, body: impl AsRef<[u8]>) -> (u16, String) {
-    match send(node, &format!("{line} HTTP/1.1\r\nHost: localhost"), body.as_ref()) {
-        Ok(Some(answer)) => (answer.status, String::from_utf8_lossy(&answer.body).into_owned()),
-        Ok(None) => (504, String::new()),
-        Err(_) => (503, String::new()),
-    }
+pub(crate) fn until(what: &str, mut condition: impl FnMut() -> bool) {
+    wait_for(what, || condition().then_some(()));
 }

@@ -1,98 +1,119 @@
-//! What goes wrong outside a node: its lines are slow or cut, its disk hangs, and what it has written is damaged.
+//! Faults outside a node: a network that is slow or cut, a disk that hangs, and a damaged log.
 
-use std::fs;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read as _, Write as _};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
-use std::thread;
-use std::time::Duration;
+use std::{fs, thread};
+
+use parking_lot::Mutex;
 
 use crate::cluster::pause;
 
-/// What a line carries when nothing is wrong with it.
-pub(crate) const USUAL: u64 = 5_000_000;
-
-/// The way to one node. It carries so many bytes a second on each connection, each way; or nothing, if that is 0.
-#[derive(Clone)]
-pub(crate) struct Line {
-    pub(crate) address: SocketAddr,
-    per_second: Arc<AtomicU64>,
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(crate) enum Link {
+    /// The node can send, but receives nothing.
+    Deaf,
+    /// The node receives, but nothing that it sends arrives.
+    Mute,
+    Isolated,
+    Slow,
 }
 
-/// It arrives so much later.
-const LATENCY: Duration = Duration::from_millis(2);
+/// A TCP proxy in front of each node. Its threads last as long as the process.
+#[derive(Clone, Default)]
+pub(crate) struct Network {
+    proxied: Arc<Mutex<BTreeSet<u16>>>,
+    faults: Arc<Mutex<BTreeMap<u16, Link>>>,
+}
 
-impl Line {
-    /// It lasts as long as the process.
-    pub(crate) fn to(node: SocketAddr) -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let (address, per_second) =
-            (listener.local_addr().unwrap(), Arc::new(AtomicU64::new(USUAL)));
-        let line = Self { address, per_second };
-        let carries = line.clone();
+impl Network {
+    pub(crate) fn impair(&self, id: u16, link: Link) {
+        self.faults.lock().insert(id, link);
+    }
+
+    /// Data that was held back arrives now, as it would after TCP's retransmissions.
+    pub(crate) fn heal(&self) {
+        self.faults.lock().clear();
+    }
+
+    pub(crate) fn proxy(&self, id: u16, front: SocketAddr, node: SocketAddr) {
+        if !self.proxied.lock().insert(id) {
+            return;
+        }
+        let listener = TcpListener::bind(front).unwrap();
+        let network = self.clone();
         thread::spawn(move || {
             for caller in listener.incoming().flatten() {
-                // Who calls sees that nobody is there.
-                let Ok(called) = TcpStream::connect(node) else { continue };
-                for (from, to) in [(&caller, &called), (&called, &caller)] {
-                    let (from, to) = (from.try_clone().unwrap(), to.try_clone().unwrap());
-                    let line = carries.clone();
-                    thread::spawn(move || {
-                        let _ = line.carry(&from, &to);
-                        let _ = (from.shutdown(Shutdown::Both), to.shutdown(Shutdown::Both));
-                    });
-                }
+                let network = network.clone();
+                thread::spawn(move || network.connect(&caller, id, node));
             }
         });
-        line
     }
 
-    pub(crate) fn bears(&self, per_second: u64) {
-        self.per_second.store(per_second, SeqCst);
+    fn connect(&self, mut caller: &TcpStream, id: u16, node: SocketAddr) -> io::Result<()> {
+        // The caller's ID follows a header of 12 bytes and the cluster's ID in its greeting. With
+        // TLS it is hidden, and a fault affects only the connections that others open to a node.
+        let mut greeting = [0; 22];
+        caller.read_exact(&mut greeting)?;
+        let is_plain = greeting.starts_with(b"raft");
+        let caller_id = if is_plain { u16::from_le_bytes([greeting[20], greeting[21]]) } else { 0 };
+        let mut callee = &TcpStream::connect(node)?;
+        callee.write_all(&greeting)?;
+        let relay = |from, to, sender, receiver| {
+            let _ = self.relay(from, to, sender, receiver);
+            let _ = caller.shutdown(Shutdown::Both);
+            let _ = callee.shutdown(Shutdown::Both);
+        };
+        thread::scope(|scope| {
+            scope.spawn(|| relay(caller, callee, caller_id, id));
+            relay(callee, caller, id, caller_id);
+        });
+        Ok(())
     }
 
-    fn carry(&self, mut from: &TcpStream, mut to: &TcpStream) -> io::Result<()> {
+    fn relay(
+        &self,
+        mut from: &TcpStream,
+        mut to: &TcpStream,
+        sender: u16,
+        receiver: u16,
+    ) -> io::Result<()> {
         to.set_nodelay(true)?;
-        let mut bytes = vec![0; 16 << 10];
-        loop {
-            let read = from.read(&mut bytes)?;
-            if read == 0 {
-                return Ok(());
+        let link = |id| self.faults.lock().get(&id).copied();
+        let mut buffer = vec![0; 16 << 10];
+        while let length @ 1.. = from.read(&mut buffer)? {
+            while matches!(link(sender), Some(Link::Mute | Link::Isolated))
+                || matches!(link(receiver), Some(Link::Deaf | Link::Isolated))
+            {
+                pause(20);
             }
-            // Where more comes at once, it is on its way already.
-            if read < bytes.len() {
-                pause(LATENCY);
+            if [link(sender), link(receiver)].contains(&Some(Link::Slow)) {
+                pause(150);
             }
-            while self.per_second.load(SeqCst) == 0 {
-                pause(LATENCY);
-            }
-            pause(Duration::from_secs_f64(read as f64 / self.per_second.load(SeqCst) as f64));
-            to.write_all(&bytes[..read])?;
+            to.write_all(&buffer[..length])?;
         }
+        Ok(())
     }
 }
 
-/// A library that stands before the system's own: while the file `$HANGS` is there, no fsync returns.
-pub(crate) fn disk_that_hangs(folder: &Path) -> String {
-    let (source, library) = (folder.join("hangs.c"), folder.join("hangs.so"));
-    if !library.exists() {
-        fs::write(&source, include_str!("hangs.c")).unwrap();
-        let cc =
-            Command::new("cc").args(["-shared", "-fPIC", "-o"]).args([&library, &source]).status();
-        assert!(cc.unwrap().success());
-    }
-    library.to_str().unwrap().to_owned()
+/// Compiles `hangs.so` into a folder, for `LD_PRELOAD`.
+pub(crate) fn build_hanging_fsync(folder: &Path) {
+    fs::write(folder.join("hangs.c"), include_str!("hangs.c")).unwrap();
+    let arguments = ["-shared", "-fPIC", "-o", "hangs.so", "hangs.c"];
+    assert!(Command::new("cc").args(arguments).current_dir(folder).status().unwrap().success());
 }
 
-/// Flips a bit in the last record that a node has written.
-pub(crate) fn damage(log: &Path) {
-    let files = fs::read_dir(log).unwrap().flatten().map(|file| file.path());
-    let newest = files.filter(|file| file.extension().is_some_and(|it| it == "wal")).max().unwrap();
+/// Flips a bit in the first record of a node's log that contains `key`.
+pub(crate) fn damage_log(data: &Path, key: &str) {
+    let files = fs::read_dir(data.join("log")).unwrap().flatten().map(|file| file.path());
+    let segments =
+        files.filter(|file| file.extension().is_some_and(|extension| extension == "wal"));
+    let newest = segments.max().unwrap();
     let mut bytes = fs::read(&newest).unwrap();
-    let last = bytes.iter().rposition(|byte| *byte != 0).unwrap();
-    bytes[last] ^= 1;
+    let offset = bytes.windows(key.len()).position(|window| window == key.as_bytes()).unwrap();
+    bytes[offset] ^= 1;
     fs::write(newest, bytes).unwrap();
 }

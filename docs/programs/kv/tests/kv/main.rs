@@ -1,14 +1,16 @@
-//! The store as real processes. A node ends with the stdin that it was started with, and so with these tests.
+//! Tests kv from the outside, as real processes. They need Linux.
 
+mod backups;
+mod chaos;
+mod client;
 mod clients;
 mod cluster;
+mod comparison;
+mod differential;
 mod faults;
-mod folders;
 mod leaders;
+mod leases;
 mod limits;
-mod load;
 mod members;
-mod nemesis;
 mod pages;
-#[path = "../../src/server.rs"]
-mod server;
+mod watches;

@@ -1,75 +1,58 @@
-//! What the pages say: the commands run as they stand, on other ports.
+//! The commands on the pages work as they are written.
 
 use std::io::{BufRead as _, BufReader};
-use std::process::{self, Command, Stdio};
+use std::process::{Command, Stdio};
 
-use crate::cluster::{PROGRAM, ask, signal_to, until};
+use crate::client::Client;
+use crate::cluster::{PROGRAM, is_installed, private_loopback, signal};
 
 const PAGE: &str = include_str!("../../../../book/src/run-a-cluster.md");
 
-/// The blocks of one kind, in order.
-fn blocks(kind: &str) -> impl Iterator<Item = &str> {
-    let begins = move |block: &'static str| block.strip_prefix(kind)?.strip_prefix('\n');
-    PAGE.split("```").skip(1).step_by(2).filter_map(begins)
-}
-
-/// What addresses begin with, so that those which end in 1 to 5 are free. Below the ports that the system gives to
-/// others.
-fn free(first: u32) -> String {
-    let is_free = |prefix: &u32| {
-        (1..=5)
-            .all(|digit| std::net::TcpListener::bind(format!("127.0.0.1:{prefix}{digit}")).is_ok())
-    };
-    format!("127.0.0.1:{}", (first..9_999).find(is_free).unwrap())
+/// Returns the page's code blocks in one language.
+fn blocks(language: &str) -> impl Iterator<Item = &str> {
+    let blocks = PAGE.split("```").skip(1).step_by(2);
+    blocks.filter_map(move |block| block.strip_prefix(language)?.strip_prefix('\n'))
 }
 
 #[test]
-fn the_page_run_a_cluster_says_what_happens() {
+fn the_commands_of_run_a_cluster_print_what_the_page_shows() {
+    if !is_installed("etcdctl") {
+        return;
+    }
     // The first block builds the program.
-    let commands = blocks("sh").skip(1).collect::<String>();
-    let commands = commands
-        .replace("target/release/kv", PROGRAM)
-        .replace("127.0.0.1:710", &free(1_100 + process::id() % 900))
-        .replace("127.0.0.1:810", &free(2_100 + process::id() % 900));
-    // Job control, as in a terminal; whatever happens, no node stays behind.
-    let script =
-        format!("set -m; trap 'kill -9 $(jobs -p) 2>/dev/null' EXIT\n{commands}\necho end");
-    let run = Command::new("bash").args(["-c", &script]).output().unwrap();
-    let (said, errors) =
-        (String::from_utf8_lossy(&run.stdout), String::from_utf8_lossy(&run.stderr));
-    let mut lines = said.lines();
-    for line in blocks("text").flat_map(str::lines).chain(["end"]) {
-        assert!(lines.any(|it| it == line), "`{line}` is missing in\n{said}\n{errors}");
+    let commands: String = blocks("sh").skip(1).collect();
+    let commands = commands.replace("target/release/kv", PROGRAM);
+    let commands = commands.replace("127.0.0.1", &private_loopback().to_string());
+    let script = format!("trap 'kill -9 $(jobs -p) 2>/dev/null' EXIT\n{commands}\necho end");
+    let run = Command::new("timeout").args(["300", "bash", "-c", &script]).output().unwrap();
+    let output = String::from_utf8_lossy(&run.stdout);
+    let errors = String::from_utf8_lossy(&run.stderr);
+    let mut lines = output.lines();
+    for expected in blocks("text").flat_map(str::lines).chain(["end"]) {
+        // The page cuts long lines short with two dots.
+        let words = |line: &str| line.split_whitespace().collect::<Vec<_>>().join(" ");
+        let found = lines.any(|line| words(line).starts_with(expected.trim_end_matches("..")));
+        assert!(found, "`{expected}` is missing from\n{output}\n{errors}");
     }
-}
-
-/// The lines up to one that contains this.
-fn read_to(lines: &mut impl Iterator<Item = std::io::Result<String>>, last: &str) -> Vec<String> {
-    let mut read = Vec::new();
-    while read.last().is_none_or(|line: &String| !line.contains(last)) {
-        read.push(lines.next().expect(last).unwrap());
-    }
-    read
 }
 
 #[test]
-fn three_nodes_start_without_a_word_and_the_one_that_dies_comes_back() {
-    let mut cluster = Command::new(PROGRAM).stdout(Stdio::piped()).spawn().unwrap();
-    let mut lines = BufReader::new(cluster.stdout.take().unwrap()).lines();
-    let said = read_to(&mut lines, "Ctrl-C");
-    // As in `  Node 1 serves clients at http://127.0.0.1:8101, process 4711`.
-    let nodes =
-        said.iter().filter_map(|line| line.split_once("http://")?.1.split_once(", process "));
-    let nodes: Vec<(_, u32)> =
-        nodes.map(|(http, id)| (http.parse().unwrap(), id.parse().unwrap())).collect();
-    let (first, _) = nodes[0];
-    until("a write", || ask(first, "PUT /kv/sky", "blue").0 == 204);
-    for (_, process) in &nodes {
-        signal_to(*process, "-9");
-        read_to(&mut lines, ", process ");
-        until("it is read", || ask(first, "GET /kv/sky", "") == (200, "blue".to_owned()));
+fn kv_without_arguments_starts_three_nodes_and_restarts_those_that_die() {
+    let mut launcher = Command::new(PROGRAM).stdout(Stdio::piped()).spawn().unwrap();
+    let lines = BufReader::new(launcher.stdout.take().unwrap()).lines();
+    // As in "Node 1 serves clients at http://127.0.0.1:2379, process 4711".
+    let mut started = lines.map(Result::unwrap).filter_map(|line| {
+        let (address, pid) = line.split_once("http://")?.1.split_once(", process ")?;
+        Some((Client::new(address.parse().unwrap()), pid.parse::<u32>().unwrap()))
+    });
+    let nodes: Vec<_> = started.by_ref().take(3).collect();
+    nodes[0].0.put("sky", "blue");
+    for (client, pid) in &nodes {
+        signal(*pid, "-KILL");
+        started.next().unwrap();
+        assert_eq!(client.get("sky").unwrap(), "blue");
     }
-    signal_to(cluster.id(), "-TERM");
-    assert!(cluster.wait().unwrap().success());
-    until("all have ended", || ask(first, "GET /status", "").0 == 503);
+    signal(launcher.id(), "-TERM");
+    assert!(launcher.wait().unwrap().success());
+    assert!(nodes.iter().all(|(client, _)| client.status().is_null()));
 }

@@ -1,0 +1,177 @@
+//! Decides whether a request is served: it must be authorized, and the node must have capacity.
+//!
+//! An overloaded node refuses requests instead of queueing them. A refused request has not reached
+//! Raft, so the client may safely send it again.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use axum::body::Body;
+use axum::extract::{Request, State};
+use axum::http::header::{AUTHORIZATION, CONTENT_TYPE, HOST, ORIGIN};
+use axum::http::uri::Authority;
+use axum::http::{HeaderMap, Uri};
+use axum::middleware::Next;
+use axum::response::Response;
+use http_body_util::BodyExt as _;
+use metrics::{Histogram, SECONDS};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::timeout;
+use tonic::{Code, Status};
+
+use crate::error::Error;
+use crate::gateway;
+use crate::node::Node;
+use crate::server::Activity;
+
+/// The number of requests in progress. Streams have a second limit of the same size, so that they
+/// cannot take all the capacity for good.
+const MAX_REQUESTS: usize = 4096;
+/// Enough for the largest write in base64.
+const MAX_BODY_BYTES: usize = 3 << 20;
+/// The memory for all request bodies together.
+const BODY_BUDGET_BYTES: usize = 128 << 20;
+const BODY_TIMEOUT: Duration = Duration::from_secs(30);
+
+const GRPC_STREAMS: [&str; 2] = ["/etcdserverpb.Watch/Watch", "/etcdserverpb.Lease/LeaseKeepAlive"];
+/// Clients find the nodes and log in with these calls, so they need no token, as in etcd.
+const PUBLIC_CALLS: [&str; 6] = [
+    "/etcdserverpb.Auth/Authenticate",
+    "/etcdserverpb.Cluster/MemberList",
+    "/etcdserverpb.Maintenance/Status",
+    "/v3/auth/authenticate",
+    "/v3/cluster/member/list",
+    "/v3/maintenance/status",
+];
+
+pub(crate) struct Admission {
+    node: Arc<Node>,
+    requests: Arc<Semaphore>,
+    streams: Arc<Semaphore>,
+    body_bytes: Arc<Semaphore>,
+    latency: Histogram,
+}
+
+/// The middleware in front of every call.
+pub(crate) async fn admit(
+    State(admission): State<Arc<Admission>>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let headers = request.headers().clone();
+    admission.serve(request, next).await.unwrap_or_else(|status| refuse(&headers, status))
+}
+
+/// Returns an error in the protocol that the client speaks.
+fn refuse(headers: &HeaderMap, status: Status) -> Response {
+    let content_type = headers.get(CONTENT_TYPE);
+    if content_type.is_some_and(|value| value.as_bytes().starts_with(b"application/grpc")) {
+        status.into_http()
+    } else {
+        gateway::error_response(&status)
+    }
+}
+
+impl Admission {
+    pub(crate) fn new(node: Arc<Node>) -> Self {
+        Self {
+            requests: Arc::new(Semaphore::new(MAX_REQUESTS)),
+            streams: Arc::new(Semaphore::new(MAX_REQUESTS)),
+            body_bytes: Arc::new(Semaphore::new(BODY_BUDGET_BYTES)),
+            latency: node.metrics.histogram("kv_request_seconds", &[], &SECONDS),
+            node,
+        }
+    }
+
+    async fn serve(&self, request: Request, next: Next) -> Result<Response, Status> {
+        let start = Instant::now();
+        let (head, mut body) = request.into_parts();
+        let uri = head.uri.clone();
+        let path = uri.path();
+        self.check_site(&head.headers)?;
+        if !PUBLIC_CALLS.contains(&path) {
+            self.check_token(&head.headers)?;
+        }
+
+        // The body is read first, so that a client that sends it slowly occupies no request slot.
+        let mut memory = acquire(&self.body_bytes, 0)?;
+        let is_grpc_stream = GRPC_STREAMS.contains(&path);
+        if !is_grpc_stream {
+            let read = timeout(BODY_TIMEOUT, self.read_body(body, &mut memory)).await;
+            body = read.map_err(|_| Error::TimedOut)??.into();
+        }
+        let is_stream = is_grpc_stream || path == "/v3/watch";
+        let slot = acquire(if is_stream { &self.streams } else { &self.requests }, 1)?;
+        let busy = head.extensions.get::<Activity>().map(Activity::begin);
+
+        let response = next.run(Request::from_parts(head, body)).await;
+        self.latency.observe(start.elapsed().as_secs_f64());
+        if is_unknown_call(&response) {
+            return Err(Status::unimplemented(format!("kv does not implement {path}")));
+        }
+        // The closure owns the guards, so they are released when the response has been sent.
+        Ok(response.map(|body| {
+            Body::new(body.map_err(move |error| {
+                let _guards = (&memory, &slot, &busy);
+                error
+            }))
+        }))
+    }
+
+    async fn read_body(
+        &self,
+        mut body: Body,
+        memory: &mut OwnedSemaphorePermit,
+    ) -> Result<Vec<u8>, Status> {
+        let mut bytes = Vec::new();
+        while let Some(frame) = body.frame().await {
+            let frame = frame.map_err(|error| Status::invalid_argument(error.to_string()))?;
+            let Some(data) = frame.data_ref() else { continue };
+            if bytes.len() + data.len() > MAX_BODY_BYTES {
+                return Err(Error::RequestTooLarge.into());
+            }
+            memory.merge(acquire(&self.body_bytes, data.len() as u32)?);
+            bytes.extend_from_slice(data);
+        }
+        Ok(bytes)
+    }
+
+    fn check_token(&self, headers: &HeaderMap) -> Result<(), Error> {
+        let Some(user) = &self.node.user else { return Ok(()) };
+        let token = headers.get("token").or(headers.get(AUTHORIZATION));
+        user.check(token.ok_or(Error::MissingToken)?.as_bytes())
+    }
+
+    /// Refuses requests from web pages, which could otherwise reach a store on loopback.
+    ///
+    /// A browser sends `Origin` with every POST. A site can also point its own name at this machine
+    /// (DNS rebinding); then that name is in `Host`. With TLS the browser itself refuses that.
+    fn check_site(&self, headers: &HeaderMap) -> Result<(), Status> {
+        if headers.contains_key(ORIGIN) {
+            return Err(Status::permission_denied("kv does not serve web pages"));
+        }
+        let Some(host) = headers.get(HOST) else { return Ok(()) };
+        let own_url = self.node.client_url.parse::<Uri>().unwrap_or_default();
+        let is_own = Authority::try_from(host.as_bytes()).is_ok_and(|authority| {
+            let name = authority.host();
+            name.trim_matches(['[', ']']).parse::<IpAddr>().is_ok()
+                || name.eq_ignore_ascii_case("localhost")
+                || name.eq_ignore_ascii_case(own_url.host().unwrap_or_default())
+        });
+        if is_own || own_url.scheme_str() == Some("https") {
+            return Ok(());
+        }
+        Err(Status::permission_denied("unknown host name: start the node with --advertise-client"))
+    }
+}
+
+/// tonic answers a path that it does not know with `Unimplemented` and no message.
+fn is_unknown_call(response: &Response) -> bool {
+    let status = Status::from_header_map(response.headers());
+    status.is_some_and(|status| status.code() == Code::Unimplemented && status.message().is_empty())
+}
+
+fn acquire(semaphore: &Arc<Semaphore>, count: u32) -> Result<OwnedSemaphorePermit, Error> {
+    Arc::clone(semaphore).try_acquire_many_owned(count).map_err(|_| Error::TooManyRequests)
+}

@@ -1,0 +1,247 @@
+//! Transactions: if all comparisons hold, run one list of operations, and otherwise the other.
+//!
+//! A transaction writes to a clone of the store, which is dropped if an operation fails. That makes
+//! it atomic. All comparisons, including those of nested transactions, see the original.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+
+use super::{Change, KeyRange, Store};
+use crate::error::Error;
+use crate::proto::etcd::compare::{CompareResult, CompareTarget, Operand};
+use crate::proto::etcd::request_op::Op;
+use crate::proto::etcd::response_op::OpResult;
+use crate::proto::etcd::{
+    Compare, DeleteRangeRequest, DeleteRangeResponse, KeyValue, PutRequest, PutResponse,
+    RangeResponse, RequestOp, ResponseHeader, ResponseOp, TxnRequest, TxnResponse,
+};
+
+/// The longest list of comparisons or operations.
+const MAX_OPERATIONS: usize = 128;
+
+struct Transaction<'a> {
+    before: &'a Store,
+    after: Store,
+    changes: Vec<Change>,
+}
+
+impl Store {
+    /// Runs a transaction that has passed [`validate`].
+    pub(super) fn txn(&mut self, request: &TxnRequest) -> Result<TxnResponse, Error> {
+        self.check_puts(request)?;
+        let mut transaction =
+            Transaction { before: self, after: self.clone(), changes: Vec::new() };
+        let response = transaction.run(request)?;
+        let Transaction { mut after, changes, .. } = transaction;
+        after.commit(changes);
+        *self = after;
+        Ok(response)
+    }
+
+    /// Evaluates the comparisons, and returns their result and the operations to run.
+    fn branch<'a>(&self, request: &'a TxnRequest) -> (bool, &'a [RequestOp]) {
+        let succeeded = request.compare.iter().all(|compare| self.holds(compare));
+        (succeeded, if succeeded { &request.success } else { &request.failure })
+    }
+
+    fn holds(&self, compare: &Compare) -> bool {
+        let mut entries = self.current(KeyRange::new(&compare.key, &compare.range_end)).peekable();
+        if entries.peek().is_none() {
+            // A missing key has version 0 and revision 0, but no value, not even an empty one.
+            return compare.target() != CompareTarget::Value
+                && holds_for(compare, &KeyValue::default());
+        }
+        entries.all(|entry| holds_for(compare, entry))
+    }
+
+    fn check_puts(&self, request: &TxnRequest) -> Result<(), Error> {
+        let (_, branch) = self.branch(request);
+        for op in ops(branch) {
+            match op {
+                Op::RequestPut(put) => {
+                    if (put.ignore_value || put.ignore_lease) && !self.keys.contains_key(&put.key) {
+                        return Err(Error::KeyNotFound);
+                    }
+                    if put.lease != 0 && !self.leases.contains_key(&put.lease) {
+                        return Err(Error::LeaseNotFound);
+                    }
+                }
+                Op::RequestTxn(nested) => self.check_puts(nested)?,
+                Op::RequestRange(_) | Op::RequestDeleteRange(_) => {}
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Transaction<'_> {
+    fn run(&mut self, request: &TxnRequest) -> Result<TxnResponse, Error> {
+        let (succeeded, branch) = self.before.branch(request);
+        let mut responses = Vec::new();
+        for op in ops(branch) {
+            let result = match op {
+                Op::RequestPut(put) => OpResult::ResponsePut(self.put(put)),
+                Op::RequestDeleteRange(range) => OpResult::ResponseDeleteRange(self.delete(range)),
+                Op::RequestTxn(nested) => OpResult::ResponseTxn(self.run(nested)?),
+                Op::RequestRange(range) => {
+                    // The history does not have this transaction's changes yet.
+                    let store = if range.revision > 0 { self.before } else { &self.after };
+                    let header = Some(self.header());
+                    OpResult::ResponseRange(RangeResponse { header, ..store.range(range)? })
+                }
+            };
+            responses.push(ResponseOp { op_result: Some(result) });
+        }
+        Ok(TxnResponse { header: Some(ResponseHeader::default()), succeeded, responses })
+    }
+
+    fn put(&mut self, put: &PutRequest) -> PutResponse {
+        let revision = self.before.revision + 1;
+        let old = self.after.keys.get(&put.key).map(|old| KeyValue::clone(old));
+        let mut new = old.clone().unwrap_or_else(|| KeyValue {
+            key: put.key.clone(),
+            create_revision: revision,
+            ..KeyValue::default()
+        });
+        new.mod_revision = revision;
+        new.version += 1;
+        if !put.ignore_value {
+            new.value = put.value.clone();
+        }
+        if !put.ignore_lease {
+            new.lease = put.lease;
+        }
+        self.changes.push(self.after.write(new.key.clone(), Some(new)));
+        PutResponse { header: Some(self.header()), prev_kv: old.filter(|_| put.prev_kv) }
+    }
+
+    fn delete(&mut self, request: &DeleteRangeRequest) -> DeleteRangeResponse {
+        let range = KeyRange::new(&request.key, &request.range_end);
+        let entries: Vec<_> = self.after.current(range).cloned().collect();
+        for entry in &entries {
+            self.changes.push(self.after.write(entry.key.clone(), None));
+        }
+        DeleteRangeResponse {
+            header: Some(self.header()),
+            deleted: i64::try_from(entries.len()).unwrap_or(i64::MAX),
+            prev_kvs: if request.prev_kv { entries } else { Vec::new() },
+        }
+    }
+
+    /// Reports the new revision from the first change on.
+    fn header(&self) -> ResponseHeader {
+        let revision = self.before.revision + i64::from(!self.changes.is_empty());
+        ResponseHeader { revision, ..ResponseHeader::default() }
+    }
+}
+
+fn holds_for(compare: &Compare, entry: &KeyValue) -> bool {
+    // An operand that does not belong to the target counts as zero.
+    let order = match (compare.target(), &compare.operand) {
+        (CompareTarget::Version, Some(Operand::Version(n))) => entry.version.cmp(n),
+        (CompareTarget::Create, Some(Operand::CreateRevision(n))) => entry.create_revision.cmp(n),
+        (CompareTarget::Mod, Some(Operand::ModRevision(n))) => entry.mod_revision.cmp(n),
+        (CompareTarget::Lease, Some(Operand::Lease(n))) => entry.lease.cmp(n),
+        (CompareTarget::Value, Some(Operand::Value(value))) => entry.value.cmp(value),
+        (CompareTarget::Version, _) => entry.version.cmp(&0),
+        (CompareTarget::Create, _) => entry.create_revision.cmp(&0),
+        (CompareTarget::Mod, _) => entry.mod_revision.cmp(&0),
+        (CompareTarget::Lease, _) => entry.lease.cmp(&0),
+        (CompareTarget::Value, _) => entry.value.len().cmp(&0),
+    };
+    match compare.result() {
+        CompareResult::Equal => order.is_eq(),
+        CompareResult::NotEqual => order.is_ne(),
+        CompareResult::Greater => order.is_gt(),
+        CompareResult::Less => order.is_lt(),
+    }
+}
+
+fn ops(branch: &[RequestOp]) -> impl Iterator<Item = &Op> {
+    branch.iter().filter_map(|request| request.op.as_ref())
+}
+
+/// Returns whether either branch has a put, which could make the store grow.
+pub(crate) fn has_puts(request: &TxnRequest) -> bool {
+    ops(&request.success).chain(ops(&request.failure)).any(|op| match op {
+        Op::RequestPut(_) => true,
+        Op::RequestTxn(nested) => has_puts(nested),
+        Op::RequestRange(_) | Op::RequestDeleteRange(_) => false,
+    })
+}
+
+/// Rejects a transaction that is wrong whatever the store contains, before it reaches the log.
+pub(crate) fn validate(request: &TxnRequest) -> Result<(), Error> {
+    validate_fields(request, MAX_OPERATIONS)?;
+    Writes::of(&request.success)?;
+    Writes::of(&request.failure)?;
+    Ok(())
+}
+
+fn validate_fields(request: &TxnRequest, max_operations: usize) -> Result<(), Error> {
+    let longest = request.compare.len().max(request.success.len()).max(request.failure.len());
+    let left_for_nested = max_operations.checked_sub(longest).ok_or(Error::TooManyOperations)?;
+    if request.compare.iter().any(|compare| compare.key.is_empty()) {
+        return Err(Error::EmptyKey);
+    }
+    for op in ops(&request.success).chain(ops(&request.failure)) {
+        match op {
+            Op::RequestRange(range) if range.key.is_empty() => return Err(Error::EmptyKey),
+            Op::RequestDeleteRange(range) if range.key.is_empty() => return Err(Error::EmptyKey),
+            Op::RequestPut(put) if put.key.is_empty() => return Err(Error::EmptyKey),
+            Op::RequestPut(put) if put.ignore_value && !put.value.is_empty() => {
+                return Err(Error::ValueProvided);
+            }
+            Op::RequestPut(put) if put.ignore_lease && put.lease != 0 => {
+                return Err(Error::LeaseProvided);
+            }
+            Op::RequestTxn(nested) => validate_fields(nested, left_for_nested)?,
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
+/// What a branch may write. No key may be put twice, or both put and deleted.
+#[derive(Default)]
+struct Writes<'a> {
+    puts: BTreeSet<&'a Bytes>,
+    deletes: Vec<KeyRange<'a>>,
+}
+
+impl<'a> Writes<'a> {
+    fn of(branch: &'a [RequestOp]) -> Result<Self, Error> {
+        let mut all = Self::default();
+        for op in ops(branch) {
+            let mut next = Self::default();
+            match op {
+                Op::RequestRange(_) => {}
+                Op::RequestPut(put) => next.puts = BTreeSet::from([&put.key]),
+                Op::RequestDeleteRange(range) => {
+                    next.deletes.push(KeyRange::new(&range.key, &range.range_end));
+                }
+                Op::RequestTxn(nested) => {
+                    // Only one of the two branches runs, so they may write the same key.
+                    next = Self::of(&nested.success)?;
+                    next.merge(Self::of(&nested.failure)?);
+                }
+            }
+            if all.touches_puts_of(&next) || next.touches_puts_of(&all) {
+                return Err(Error::DuplicateKey);
+            }
+            all.merge(next);
+        }
+        Ok(all)
+    }
+
+    fn touches_puts_of(&self, other: &Self) -> bool {
+        let is_deleted = |key| self.deletes.iter().any(|range| range.contains(key));
+        other.puts.iter().any(|key| self.puts.contains(key) || is_deleted(key))
+    }
+
+    fn merge(&mut self, other: Self) {
+        self.puts.extend(other.puts);
+        self.deletes.extend(other.deletes);
+    }
+}

@@ -1,0 +1,259 @@
+//! Watches: a client receives each change of a range of keys once, in the order of the revisions.
+//!
+//! Nothing is pushed to a watch. It remembers the next revision that it needs, and reads the
+//! store's history from there whenever the store has changed and the client has capacity. A slow
+//! client therefore neither blocks writes nor fills a queue, and a node that skips many commands by
+//! installing a snapshot skips no event. A watch that falls behind the history is canceled.
+
+use std::collections::BTreeMap;
+use std::future::ready;
+use std::ops::RangeBounds;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::stream::{self, BoxStream};
+use futures_util::{Stream, StreamExt as _};
+use prost::Message as _;
+use tokio::select;
+use tokio::sync::{SemaphorePermit, mpsc};
+use tokio::time::{Instant, MissedTickBehavior, interval_at};
+use tonic::Status;
+
+use crate::error::Error;
+use crate::node::Node;
+use crate::proto::etcd::watch_create_request::FilterType;
+use crate::proto::etcd::watch_request::Action;
+use crate::proto::etcd::{Event, WatchCreateRequest, WatchRequest, WatchResponse};
+use crate::store::{Change, KeyRange, Store};
+
+/// The number of watches that one node serves.
+pub(crate) const MAX_WATCHES: usize = 10_000;
+/// A watch keeps its request in memory.
+const MAX_REQUEST_BYTES: usize = 8 << 10;
+/// How often a watch that asked for it is told the current revision. Without that, the client of a
+/// quiet watch would resume at an old revision, which may have been compacted.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
+/// A response ends with the revision that makes it larger than this. Revisions are never split.
+const RESPONSE_BYTES: usize = 256 << 10;
+/// The ID in a response that is about the whole stream, or about a watch that was refused.
+const NO_WATCH: i64 = -1;
+
+/// Starts the task that serves one client's stream. It ends when the responses are dropped.
+pub(crate) fn spawn(
+    node: Arc<Node>,
+    requests: impl Stream<Item = Result<WatchRequest, Status>> + Send + 'static,
+    requires_leader: bool,
+) -> BoxStream<'static, Result<WatchResponse, Status>> {
+    let (responses, mut receiver) = mpsc::channel(1);
+    tokio::spawn(async move {
+        let status = select! {
+            Err(status) = serve(&node, requests, &responses) => status,
+            error = node.stream_interrupted(requires_leader) => error.into(),
+            () = responses.closed() => return,
+        };
+        // This fails only if the client has gone.
+        let _ = responses.send(Err(status)).await;
+    });
+    stream::poll_fn(move |context| receiver.poll_recv(context)).boxed()
+}
+
+async fn serve(
+    node: &Node,
+    requests: impl Stream<Item = Result<WatchRequest, Status>>,
+    responses: &mpsc::Sender<Result<WatchResponse, Status>>,
+) -> Result<(), Status> {
+    node.read_local().await?;
+    let mut stores = node.stores.clone();
+    let mut watches = Watches::new(node);
+    // A client may close its half of the stream and keep listening.
+    let mut requests = pin!(requests.chain(stream::pending()));
+    // The timer is created once, so that writes, which also wake this loop, do not postpone it.
+    let mut timer = interval_at(Instant::now() + PROGRESS_INTERVAL, PROGRESS_INTERVAL);
+    timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut may_have_more = false;
+    // Waiting for the client comes first, so that a slow client keeps no old store alive.
+    while let Ok(slot) = responses.reserve().await {
+        let mut reply = None;
+        select! {
+            Some(request) = requests.next() => reply = watches.handle(request?),
+            changed = stores.changed() => changed.map_err(|_| Error::Stopped)?,
+            _ = timer.tick() => watches.schedule_progress(),
+            () = ready(()), if may_have_more => {}
+        }
+        let store = Arc::clone(&stores.borrow_and_update());
+        let response = reply.or_else(|| watches.next_response(&store));
+        may_have_more = response.is_some();
+        if let Some(response) = response {
+            slot.send(Ok(response));
+        }
+    }
+    Ok(())
+}
+
+/// The watches of one stream.
+struct Watches<'a> {
+    node: &'a Node,
+    by_id: BTreeMap<i64, Watch<'a>>,
+    next_id: i64,
+    /// The watches take turns, so that a busy one cannot starve the others. This ID is next.
+    turn: i64,
+    /// The client has asked how far the whole stream is.
+    owes_progress: bool,
+}
+
+struct Watch<'a> {
+    request: WatchCreateRequest,
+    /// All events before this revision have been sent.
+    next_revision: i64,
+    owes_progress: bool,
+    _permit: SemaphorePermit<'a>,
+}
+
+impl<'a> Watches<'a> {
+    fn new(node: &'a Node) -> Self {
+        Self { node, by_id: BTreeMap::new(), next_id: 0, turn: 0, owes_progress: false }
+    }
+
+    /// Handles a request, and returns the reply if one is due at once.
+    fn handle(&mut self, request: WatchRequest) -> Option<WatchResponse> {
+        let revision = self.node.store().revision();
+        match request.action? {
+            Action::CreateRequest(request) => {
+                let response = match self.create(request, revision) {
+                    Ok(id) => self.response(id, revision),
+                    Err(reason) => WatchResponse {
+                        canceled: true,
+                        cancel_reason: reason.to_owned(),
+                        ..self.response(NO_WATCH, revision)
+                    },
+                };
+                Some(WatchResponse { created: true, ..response })
+            }
+            Action::CancelRequest(request) => {
+                self.by_id.remove(&request.watch_id)?;
+                Some(WatchResponse { canceled: true, ..self.response(request.watch_id, revision) })
+            }
+            Action::ProgressRequest(_) => {
+                self.owes_progress = true;
+                None
+            }
+        }
+    }
+
+    fn create(&mut self, mut request: WatchCreateRequest, now: i64) -> Result<i64, &'static str> {
+        if request.key.is_empty() {
+            request.key = vec![0].into();
+        }
+        if request.encoded_len() > MAX_REQUEST_BYTES {
+            return Err("etcdserver: request is too large");
+        }
+        if !KeyRange::new(&request.key, &request.range_end).contains(&request.key) {
+            return Err("mvcc: watcher range is empty");
+        }
+        let permit =
+            self.node.watches.try_acquire().map_err(|_| "etcdserver: too many requests")?;
+        let mut id = request.watch_id;
+        if id == 0 {
+            while self.by_id.contains_key(&self.next_id) {
+                self.next_id += 1;
+            }
+            id = self.next_id;
+            self.next_id += 1;
+        } else if self.by_id.contains_key(&id) {
+            return Err("mvcc: duplicate watch ID provided on the WatchStream");
+        }
+        let next_revision =
+            if request.start_revision > 0 { request.start_revision } else { now + 1 };
+        self.by_id
+            .insert(id, Watch { request, next_revision, owes_progress: false, _permit: permit });
+        Ok(id)
+    }
+
+    fn schedule_progress(&mut self) {
+        for watch in self.by_id.values_mut() {
+            watch.owes_progress = watch.request.progress_notify;
+        }
+    }
+
+    /// Returns the next response, or `None` if the client knows everything in `store`.
+    fn next_response(&mut self, store: &Store) -> Option<WatchResponse> {
+        let turn = self.turn;
+        let found = self.poll(turn.., store).or_else(|| self.poll(..turn, store));
+        if let Some(response) = found {
+            self.turn = response.watch_id.wrapping_add(1);
+            if response.canceled {
+                self.by_id.remove(&response.watch_id);
+            }
+            return Some(response);
+        }
+        // Progress tells the client that it has all events up to a revision, and Kubernetes serves
+        // lists from its cache on that word. So it is sent only here, after all those events.
+        if self.owes_progress && self.by_id.values().all(|watch| watch.is_level_with(store)) {
+            self.owes_progress = false;
+            return Some(self.response(NO_WATCH, store.revision()));
+        }
+        None
+    }
+
+    /// Returns the response of the first watch among `ids` that has one.
+    fn poll(&mut self, ids: impl RangeBounds<i64>, store: &Store) -> Option<WatchResponse> {
+        for (id, watch) in self.by_id.range_mut(ids) {
+            let mut response = WatchResponse { watch_id: *id, ..WatchResponse::default() };
+            if watch.next_revision < store.compacted() {
+                response.header = Some(self.node.header(store.revision()));
+                response.canceled = true;
+                response.compact_revision = store.compacted();
+                return Some(response);
+            }
+            response.events = watch.read_events(store);
+            if !response.events.is_empty() || watch.owes_progress && watch.is_level_with(store) {
+                watch.owes_progress = false;
+                response.header = Some(self.node.header(watch.next_revision - 1));
+                return Some(response);
+            }
+        }
+        None
+    }
+
+    fn response(&self, watch_id: i64, revision: i64) -> WatchResponse {
+        let header = Some(self.node.header(revision));
+        WatchResponse { header, watch_id, ..WatchResponse::default() }
+    }
+}
+
+impl Watch<'_> {
+    /// Reads the next events from the history, and moves past them.
+    fn read_events(&mut self, store: &Store) -> Vec<Event> {
+        let mut events = Vec::new();
+        let mut bytes = 0;
+        for (revision, changes) in store.history_from(self.next_revision) {
+            for change in changes.iter().filter(|change| self.wants(change)) {
+                let mut event = change.event(revision);
+                if self.request.prev_kv {
+                    event.prev_kv = change.before.as_deref().cloned();
+                }
+                bytes += event.encoded_len();
+                events.push(event);
+            }
+            if bytes > RESPONSE_BYTES {
+                self.next_revision = revision + 1;
+                return events;
+            }
+        }
+        self.next_revision = self.next_revision.max(store.revision() + 1);
+        events
+    }
+
+    fn wants(&self, change: &Change) -> bool {
+        let filter = if change.after.is_some() { FilterType::Noput } else { FilterType::Nodelete };
+        KeyRange::new(&self.request.key, &self.request.range_end).contains(&change.key)
+            && !self.request.filters.contains(&filter.into())
+    }
+
+    /// A watch that a client has moved here from another node can be ahead of this node. Reporting
+    /// progress to it would move the client back, and it would receive events twice.
+    fn is_level_with(&self, store: &Store) -> bool {
+        self.next_revision == store.revision() + 1
+    }
+}

@@ -1,0 +1,152 @@
+//! Watches and their progress responses.
+
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::SeqCst;
+use std::thread;
+
+use serde_json::{Value, json};
+
+use crate::chaos::SetOnDrop;
+use crate::client::{Response, encode, items, number, revision, watch_from};
+use crate::cluster::{Cluster, others, pause, until};
+use crate::faults::Link;
+
+fn revisions(response: &Value) -> impl Iterator<Item = i64> {
+    items(&response["events"]).iter().map(|event| number(&event["kv"]["mod_revision"]))
+}
+
+/// Reads events up to a revision, and returns their revisions.
+fn read_until(watch: &mut Response, last: i64) -> Vec<i64> {
+    let mut seen = Vec::new();
+    while seen.last() < Some(&last) {
+        seen.extend(revisions(&watch.next().unwrap()));
+    }
+    seen
+}
+
+#[test]
+fn progress_never_overtakes_the_events_that_it_covers() {
+    let cluster = Cluster::start("");
+    let client = cluster.client(1);
+    // These events need many responses, so the request for progress arrives in their midst.
+    let value = "v".repeat(100_000);
+    let last = (0..30).map(|_| client.put("key", &value)).max().unwrap();
+    let requests = [watch_from(2), watch_from(2), json!({ "progress_request": {} })];
+    let mut watch = client.stream("watch", &requests).unwrap();
+    let mut positions = [0, 0];
+    loop {
+        let response = watch.next().unwrap();
+        let id = number(&response["watch_id"]);
+        if id == -1 {
+            assert_eq!(revision(&response), last);
+            assert_eq!(positions, [last, last]);
+            return;
+        }
+        positions[id as usize] = revisions(&response).last().unwrap_or(0);
+    }
+}
+
+/// A client that moves its watch to a node that lags behind would be sent back by such a response.
+#[test]
+fn a_watch_that_is_ahead_of_the_node_gets_no_progress() {
+    let cluster = Cluster::start("");
+    let client = cluster.client(1);
+    let start = client.put("key", "1") + 3;
+    let requests = [watch_from(start), json!({ "progress_request": {} })];
+    let mut watch = client.stream("watch", &requests).unwrap();
+    assert_eq!(watch.next().unwrap()["created"], true);
+    for _ in 0..3 {
+        client.put("key", "2");
+    }
+    assert!(revision(&watch.next().unwrap()) >= start - 1);
+}
+
+#[test]
+fn writes_to_other_keys_do_not_postpone_periodic_progress() {
+    let cluster = Cluster::start("");
+    let client = cluster.client(1);
+    let request = json!({ "create_request": { "key": encode("quiet"), "progress_notify": true } });
+    let mut watch = client.stream("watch", &[request]).unwrap();
+    let created = watch.next().unwrap();
+    let stop = AtomicBool::new(false);
+    thread::scope(|scope| {
+        let _guard = SetOnDrop(&stop);
+        scope.spawn(|| {
+            while !stop.load(SeqCst) {
+                client.put("busy", "1");
+                pause(100);
+            }
+        });
+        while revision(&watch.next().unwrap()) == revision(&created) {}
+    });
+}
+
+#[test]
+fn a_watch_misses_nothing_when_its_node_installs_a_snapshot() {
+    let cluster = Cluster::new("--snapshot-after 4").with_faults().found();
+    let [follower, other] = others(cluster.leader());
+    let mut watch = cluster.client(follower).stream("watch", &[watch_from(2)]).unwrap();
+    assert_eq!(watch.next().unwrap()["created"], true);
+    cluster.network().impair(follower, Link::Isolated);
+    // The partition must outlast the connections, or the proxy would deliver the entries later.
+    let value = "v".repeat(1_000);
+    let mut last = 0;
+    for _ in 0..80 {
+        last = cluster.client(other).put("key", &value);
+        pause(100);
+    }
+    cluster.network().heal();
+    assert_eq!(read_until(&mut watch, last), (2..=last).collect::<Vec<_>>());
+    // The first is the one with which the cluster was founded.
+    let snapshots = cluster.output(follower).matches("restored a snapshot").count();
+    assert!(snapshots > 1, "the node caught up from the log");
+}
+
+#[test]
+fn a_client_that_does_not_read_blocks_no_write_and_is_told_what_it_lost() {
+    let cluster = Cluster::start("");
+    let client = cluster.client(1);
+    let mut watch = client.stream("watch", &[watch_from(2)]).unwrap();
+    // This is more than the socket buffers hold.
+    let value = "v".repeat(500_000);
+    let last = (0..40).map(|_| client.put("key", &value)).max().unwrap();
+    client.retry("kv/compaction", json!({ "revision": last })).unwrap();
+    let mut seen = Vec::new();
+    let canceled = loop {
+        let response = watch.next().unwrap();
+        seen.extend(revisions(&response));
+        if response["canceled"] == true {
+            break response;
+        }
+    };
+    assert_eq!(number(&canceled["compact_revision"]), last);
+    assert!(seen.iter().zip(2..).all(|(seen, expected)| *seen == expected), "{seen:?}");
+}
+
+#[test]
+fn a_watch_that_requires_a_leader_ends_on_a_partitioned_node() {
+    let cluster = Cluster::new("").with_faults().found();
+    let header = "Grpc-Metadata-hasleader: true\r\n";
+    let request = watch_from(100).to_string();
+    let mut watch = cluster.client(1).send("POST /v3/watch", header, &request).unwrap();
+    cluster.network().impair(1, Link::Isolated);
+    let failure = (0..2).find_map(|_| watch.next().err()).unwrap();
+    assert_eq!(failure.message, "etcdserver: no leader");
+}
+
+#[test]
+fn watches_beyond_the_limit_are_refused() {
+    let cluster = Cluster::start("");
+    let mut streams = Vec::new();
+    for _ in 0..100 {
+        let mut stream = cluster.client(1).stream("watch", &vec![watch_from(100); 100]).unwrap();
+        for _ in 0..100 {
+            assert_ne!(stream.next().unwrap()["canceled"], true);
+        }
+        streams.push(stream);
+    }
+    let create = || cluster.client(1).call("watch", watch_from(100)).unwrap();
+    assert_eq!(create()["cancel_reason"], "etcdserver: too many requests");
+    drop(streams);
+    until("closed streams release their watches", || create()["canceled"] != true);
+}
