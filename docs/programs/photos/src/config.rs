@@ -12,7 +12,7 @@ use crate::store::Step;
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct Config {
     pub(crate) listen: String,
-    /// Whoever adds pictures or works needs it. None: whoever is on this machine may.
+    /// The password for uploads and workers. Without one, a random one is printed at the start.
     pub(crate) token: Option<String>,
     /// The folder with everything.
     pub(crate) store: PathBuf,

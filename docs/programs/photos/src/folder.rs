@@ -14,7 +14,11 @@ use crate::desk::Desk;
 use crate::page;
 use crate::store::{New, Step};
 
-const KNOWN: [&str; 5] = ["jpg", "jpeg", "png", "webp", "gif"];
+/// This includes formats that cannot be read, so that each such file is named with the reason.
+const KNOWN: [&str; 13] = [
+    "jpg", "jpeg", "png", "webp", "gif", "heic", "heif", "avif", "tif", "tiff", "svg", "bmp", "jxl",
+];
+const INDEX_HEAD: &str = "<!doctype html>\n<meta charset=\"utf-8\">\n<title>Photos</title>\n\n";
 const BAR: usize = 30;
 
 /// All pictures in it, and in the folders in it.
@@ -61,7 +65,8 @@ pub(crate) async fn work(desk: &Desk, files: Vec<PathBuf>) -> anyhow::Result<usi
         }
     }
     eprintln!("\r{all} pictures in {:.1?}{:BAR$}", start.elapsed(), "");
-    let (mut tags, mut aside) = (String::new(), 0);
+    let mut tags = INDEX_HEAD.to_owned();
+    let mut aside = 0;
     for it in desk.store.find("ORDER BY name", &[]).await? {
         if it.step == Step::Done {
             tags += &format!("{}\n\n", page::tag(&it, &desk.url));

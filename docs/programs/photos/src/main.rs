@@ -10,6 +10,8 @@ mod store;
 mod web;
 mod worker;
 
+use std::fs::File;
+use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 use std::thread::available_parallelism;
 use std::{env, future::pending, process::ExitCode, sync::Arc, time::Duration};
@@ -63,9 +65,12 @@ fn run() -> anyhow::Result<ExitCode> {
 async fn serve(config: Config, is_demo: bool, photos: Vec<PathBuf>) -> anyhow::Result<ExitCode> {
     let listener = listen(&config.listen).await?;
     let address = listener.local_addr()?;
-    let (plan, token) = (config.picture, config.token);
-    let is_safe = address.ip().is_loopback() || token.is_some();
-    ensure!(is_safe, "others can reach {address}: that needs a `token`");
+    let plan = config.picture;
+    let is_generated = config.token.is_none();
+    let is_private = address.ip().is_loopback();
+    ensure!(is_private || !is_generated, "others can reach {address}: that needs a `token`");
+    // Even loopback needs a token, because a reverse proxy makes every request look local.
+    let token = config.token.map_or_else(random_token, Ok)?;
     let here = format!("http://{address}/");
     let (url, shutdown) = (config.url.unwrap_or_else(|| here.clone()), Shutdown::new());
     let store = Store::open(&config.store).await?;
@@ -77,10 +82,12 @@ async fn serve(config: Config, is_demo: bool, photos: Vec<PathBuf>) -> anyhow::R
     let supervisor = supervisor(&shutdown);
     let shown = Arc::clone(&desk);
     supervisor.spawn("the page", TASKS, move |_| web::paint(Arc::clone(&shown)));
-    let password = if token.is_some() { "-u :TOKEN " } else { "" };
-    employ(&supervisor, &Worker::new(&here, token, &shutdown)?, config.workers);
+    employ(&supervisor, &Worker::new(&here, Some(token.clone()), &shutdown)?, config.workers);
 
-    println!("{here}\nDrop pictures there, or: curl {password}-T photo.jpg {here}");
+    let password = if is_generated { &token } else { "TOKEN" };
+    println!("{here}");
+    println!("Drop pictures on http://:{password}@{address}/ or upload one with");
+    println!("curl -u :{password} -T photo.jpg {here}");
     let work = async {
         if !photos.is_empty() {
             return folder::work(&desk, photos).await;
@@ -100,6 +107,12 @@ async fn serve(config: Config, is_demo: bool, photos: Vec<PathBuf>) -> anyhow::R
         let _ = timeout(Duration::from_secs(1), queue.dead_letters()).await; // it is answered after all that was said before
     }
     Ok(if stopped.is_none_or(|aside| aside == 0) { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+fn random_token() -> io::Result<String> {
+    let mut bytes = [0; 16];
+    File::open("/dev/urandom")?.read_exact(&mut bytes)?;
+    Ok(format!("{:032x}", u128::from_le_bytes(bytes)))
 }
 
 /// Works for another machine, until it is told to stop.

@@ -9,7 +9,8 @@ use std::thread::{available_parallelism, spawn};
 
 use anyhow::{Context as _, anyhow, ensure};
 use fast_image_resize::Resizer;
-use image::codecs::avif::AvifEncoder;
+use image::AnimationDecoder as _;
+use image::codecs::{avif::AvifEncoder, gif::GifDecoder};
 use image::metadata::Orientation::{self, Rotate90, Rotate90FlipH, Rotate270, Rotate270FlipH};
 use image::{DynamicImage, ImageDecoder as _, ImageEncoder as _, ImageFormat, ImageReader};
 use image::{Rgb, RgbImage, Rgba, RgbaImage, imageops::overlay};
@@ -120,9 +121,10 @@ fn sizes(width: u32, height: u32, widths: &[u32]) -> Vec<(u32, u32)> {
 /// Returns how to turn it, too.
 fn read(bytes: Vec<u8>) -> anyhow::Result<(DynamicImage, Orientation)> {
     ensure!(bytes.get(4..8) != Some(b"ftyp"), "HEIC and AVIF cannot be read: save it as JPEG");
+    ensure!(!is_animated_gif(&bytes), "an animated GIF would lose its frames: use it as it is");
     let is_whole = is_whole(&bytes);
     let mut reader = ImageReader::new(Cursor::new(bytes)).with_guessed_format()?;
-    let format = reader.format().context("this is no picture")?;
+    let format = reader.format().context("this is no picture in JPEG, PNG, WebP or GIF format")?;
     ensure!(format != ImageFormat::Jpeg || is_whole, "the file is cut off");
     reader.no_limits(); // the process has its own
     let mut decoder = reader.into_decoder()?;
@@ -131,6 +133,9 @@ fn read(bytes: Vec<u8>) -> anyhow::Result<(DynamicImage, Orientation)> {
     ensure!(pixels <= MOST_PIXELS, "{width} x {height} pixels are too many");
     let turn = decoder.orientation().unwrap_or(Orientation::NoTransforms);
     let profile = decoder.icc_profile().ok().flatten();
+    // The decoder converts CMYK to RGB without the profile, which gives wrong colours.
+    let colour_space = profile.as_ref().and_then(|profile| profile.get(16..20));
+    ensure!(colour_space != Some(b"CMYK"), "CMYK with a profile is not supported: save it as RGB");
     let mut image = DynamicImage::from_decoder(decoder)?;
     if image.color().has_alpha() {
         image = image.into_rgba8().into();
@@ -144,6 +149,11 @@ fn read(bytes: Vec<u8>) -> anyhow::Result<(DynamicImage, Orientation)> {
         image = to_srgb(image, &profile);
     }
     Ok((image, turn))
+}
+
+fn is_animated_gif(bytes: &[u8]) -> bool {
+    let decoder = GifDecoder::new(Cursor::new(bytes));
+    decoder.is_ok_and(|gif| matches!(gif.into_frames().nth(1), Some(Ok(_))))
 }
 
 /// Decoders paint grey what is missing in a JPEG.

@@ -36,7 +36,7 @@ struct App {
     places: Semaphore,
 }
 
-pub(crate) fn site(desk: &Arc<Desk>, server: &Server, token: Option<String>) -> Router {
+pub(crate) fn site(desk: &Arc<Desk>, server: &Server, token: String) -> Router {
     let places = Semaphore::new(AT_ONCE);
     let app = App { desk: Arc::clone(desk), server: server.clone(), places };
     Router::new()
@@ -49,7 +49,7 @@ pub(crate) fn site(desk: &Arc<Desk>, server: &Server, token: Option<String>) -> 
         .route("/events", get(events))
         .route("/originals/{hash}", get(original))
         .route("/jobs/{which}", post(give))
-        .layer(from_fn_with_state(token.map(Arc::<str>::from), guard))
+        .layer(from_fn_with_state(Some(Arc::<str>::from(token)), guard))
         .route("/files/{name}", get(result))
         .merge(files(include_str!("../page/style.css"), include_str!("../page/page.js")))
         .route("/health", get(health))

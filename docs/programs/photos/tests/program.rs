@@ -32,7 +32,7 @@ static CLIENT: LazyLock<Client> =
 struct Program {
     child: Child,
     url: String,
-    _output: BufReader<ChildStdout>,
+    output: BufReader<ChildStdout>,
 }
 
 impl Program {
@@ -53,7 +53,7 @@ impl Program {
         output.read_line(&mut line).unwrap();
         let url = line.split_whitespace().last().unwrap_or_default().to_owned();
         assert!(url.starts_with("http"), "{}", errors(folder));
-        Self { child, url, _output: output }
+        Self { child, url, output }
     }
 
     fn address(&self) -> &str {
@@ -372,6 +372,57 @@ async fn strangers_see_files_and_nothing_else() {
     assert_eq!(CLIENT.get(format!("{url}health")).send().await.unwrap().status(), StatusCode::OK);
 }
 
+/// Behind nginx's `proxy_pass`, a request from the internet looks just like this one.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_local_request_needs_the_printed_token_if_none_is_configured() {
+    let folder = tempdir().unwrap();
+    fs::write(folder.path().join("photos.toml"), "listen = '127.0.0.1:0'\nworkers = 0").unwrap();
+    let mut program = Program::run(folder.path(), "photos.toml");
+    let mut line = String::new();
+    program.output.read_line(&mut line).unwrap();
+    let token = line.split([':', '@']).nth(2).unwrap();
+
+    let upload = || {
+        let request = CLIENT.put(format!("{}1.jpg", program.url));
+        request.header("prefer", "respond-async").body(photo(1))
+    };
+    assert_eq!(upload().body("").send().await.unwrap().status(), StatusCode::UNAUTHORIZED);
+    assert_eq!(upload().bearer_auth(token).send().await.unwrap().status(), StatusCode::ACCEPTED);
+}
+
+#[test]
+fn unsupported_pictures_in_a_folder_are_named() {
+    let folder = tempdir().unwrap();
+    let write = |name: &str, bytes: &[u8]| fs::write(folder.path().join(name), bytes).unwrap();
+    write("phone.HEIC", b"\0\0\0\x18ftypheic");
+    write("logo.svg", b"<svg xmlns='http://www.w3.org/2000/svg'/>");
+
+    let mut gif = Vec::new();
+    let frames = [0, 255].map(|red| image::RgbaImage::from_pixel(20, 20, [red, 0, 0, 255].into()));
+    let frames = frames.map(image::Frame::new);
+    image::codecs::gif::GifEncoder::new(&mut gif).encode_frames(frames).unwrap();
+    write("dance.gif", &gif);
+
+    let mut jpeg = Vec::new();
+    let mut profile = [0; 128];
+    profile[16..20].copy_from_slice(b"CMYK");
+    let mut encoder = Encoder::new(&mut jpeg, 90);
+    encoder.add_icc_profile(&profile).unwrap();
+    encoder.encode(&[99; 20 * 20 * 4], 20, 20, ColorType::Cmyk).unwrap();
+    write("print.jpg", &jpeg);
+
+    let (ended, errors) = run(folder.path(), ".");
+    assert!(!ended.status.success());
+    for expected in [
+        "phone.HEIC was set aside: HEIC",
+        "logo.svg was set aside: this is no picture in JPEG",
+        "dance.gif was set aside: an animated GIF",
+        "print.jpg was set aside: CMYK",
+    ] {
+        assert!(errors.contains(expected), "{errors}");
+    }
+}
+
 fn run(folder: &Path, argument: &str) -> (Output, String) {
     let mut program = Command::new(env!("CARGO_BIN_EXE_photos"));
     let ended = program.arg(argument).current_dir(folder).output().unwrap();
@@ -392,6 +443,7 @@ fn a_folder_is_done_at_once_and_only_what_is_new_the_next_time() {
     assert!(ended.status.success() && said.contains("3 pictures in"), "{said}");
     let tags = || fs::read_to_string(here.join("holidays #1?/photos/index.html")).unwrap();
     assert_eq!(tags().matches("<picture>").count(), 3);
+    assert!(tags().starts_with("<!doctype html>"));
     fs::write(here.join("holidays #1?/4.png"), "nor this").unwrap();
     let (ended, said) = run(here, "holidays #1?");
     assert!(!ended.status.success(), "{said}");
