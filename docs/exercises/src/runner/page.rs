@@ -58,9 +58,12 @@ fn code(source: &str, errors: &[CompileError]) -> String {
     // The task is already shown above.
     let lines = (1..).zip(source.lines());
     for (number, line) in lines.skip_while(|(_, line)| line.starts_with("//!") || line.is_empty()) {
-        let class = if line.trim_start().starts_with("//") { "soft" } else { "" };
+        // The indentation is a separate element, so that a line that wraps stays indented.
+        let (indent, line) = line.split_at(line.len() - line.trim_start().len());
+        let class = if line.starts_with("//") { "soft" } else { "" };
         html += &format!(
-            r#"<div class="line" id="line-{number}"><i>{number}</i><code class="{class}">{}</code></div>"#,
+            r#"<div class="line" id="line-{number}"><i>{number}</i>
+            <span class="indent">{indent}</span><code class="{class}">{}</code></div>"#,
             escape(line)
         );
         for error in errors.iter().filter(|error| error.line == Some(number)) {
