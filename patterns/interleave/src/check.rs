@@ -3,7 +3,7 @@
 
 use std::cell::Cell;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use std::{env, thread};
 
 use crate::environment;
@@ -16,7 +16,7 @@ use crate::search::random::Random;
 use crate::search::shrink::shrink;
 use crate::search::systematic::Systematic;
 use crate::search::{MAX_SCHEDULES, Outcome, diagnose};
-use crate::source;
+use crate::{source, stopwatch};
 
 /// [`fails`] gives up after trying every schedule with this number of preemptions.
 const MAX_PREEMPTIONS: usize = 4;
@@ -151,7 +151,7 @@ fn run_with_progress(
     let seconds = environment::number("INTERLEAVE_PROGRESS_SECONDS", 10);
     let mut passed = 0;
     loop {
-        let deadline = Instant::now().checked_add(Duration::from_secs(seconds as u64));
+        let deadline = stopwatch::now().checked_add(Duration::from_secs(seconds as u64));
         let failed = executor.run(systematic, Limit { runs: max_schedules - passed, deadline });
         passed = systematic.passed_up_to(usize::MAX);
         let queued = systematic.queued();

@@ -7,7 +7,7 @@ use std::cell::RefCell;
 use std::panic::{self, AssertUnwindSafe};
 use std::rc::Rc;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::Duration;
 use std::{mem, thread};
 
 use shuttle::scheduler::{Task, TaskId};
@@ -17,7 +17,7 @@ use crate::models::{self, panics};
 use crate::plan::Plan;
 use crate::record::Mode;
 use crate::scheduler::{Ending, Request, Rules, Run, Scheduler};
-use crate::tasks;
+use crate::{stopwatch, tasks};
 
 /// Under adversarial rules, a run with more steps than this is reported as endless.
 pub(crate) const MAX_STEPS: usize = 20_000;
@@ -41,7 +41,8 @@ pub(crate) trait Strategy: Default + Send + 'static {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Limit {
     pub(crate) runs: usize,
-    pub(crate) deadline: Option<Instant>,
+    /// A reading of the [`stopwatch`].
+    pub(crate) deadline: Option<Duration>,
 }
 
 impl Limit {
@@ -50,7 +51,7 @@ impl Limit {
     }
 
     pub(crate) fn is_reached(self, runs: usize) -> bool {
-        runs >= self.runs || self.deadline.is_some_and(|deadline| deadline <= Instant::now())
+        runs >= self.runs || self.deadline.is_some_and(|deadline| deadline <= stopwatch::now())
     }
 }
 

@@ -20,6 +20,7 @@ mod schedule;
 mod scheduler;
 pub mod search;
 mod source;
+mod stopwatch;
 mod tasks;
 pub mod trace;
 

@@ -15,14 +15,14 @@ use std::env;
 use std::fmt::Debug;
 use std::panic::catch_unwind;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// The built-in attribute, which the checker's `#[test]` expands to.
 pub use std::prelude::v1::test;
 
 use crate::models::panics::message_of;
 use crate::search::{self, Config, Outcome, Scenario};
-use crate::{Schedule, threads_may_panic};
+use crate::{Schedule, stopwatch, threads_may_panic};
 use process::{in_child, report};
 
 /// What a test can return.
@@ -78,7 +78,8 @@ pub fn run<T: TestResult + 'static>(test: fn() -> T, expected_panic: Option<&'st
     process::prepare(&config);
     search_in_one_process(&config, &scenario);
     config.isolate = Some(in_child);
-    report_outcome(&config, Instant::now(), &search::explore(&config, &scenario));
+    let start = stopwatch::now();
+    report_outcome(&config, start, &search::explore(&config, &scenario));
 }
 
 /// Ends the test as skipped, because it does something that the checker cannot control.
@@ -98,11 +99,10 @@ fn assert_panics<T>(test: fn() -> T, expected: &str) {
 
 /// Reports the test's result, unless it can only be found with a new process for every run.
 fn search_in_one_process(config: &Config, scenario: &Scenario) {
-    let start = Instant::now();
     let failing_id = in_child(&mut || match search::explore(config, scenario) {
         Outcome::Failed(schedule) => schedule.id().into_bytes(),
         Outcome::Nondeterministic(_) => Vec::new(),
-        outcome => report_outcome(config, start, &outcome),
+        outcome => report_outcome(config, Duration::ZERO, &outcome), // A child starts at zero.
     });
     let Ok(id) = failing_id.as_deref().map(String::from_utf8_lossy) else { return };
     if id.is_empty() {
@@ -115,16 +115,18 @@ fn search_in_one_process(config: &Config, scenario: &Scenario) {
     });
 }
 
-fn report_outcome(config: &Config, start: Instant, outcome: &Outcome) -> ! {
+fn report_outcome(config: &Config, start: Duration, outcome: &Outcome) -> ! {
     match outcome {
         Outcome::SingleThreaded if tokio::could_switch_flavor() => report(&["current-thread"]),
         Outcome::SingleThreaded => report(&["single-threaded"]),
         Outcome::Exhaustive { schedules, preemptions } => {
             report(&["exhaustive", &schedules.to_string(), &preemptions.to_string()])
         }
-        Outcome::Random { schedules } => {
-            report(&["random", &schedules.to_string(), &start.elapsed().as_millis().to_string()])
-        }
+        Outcome::Random { schedules } => report(&[
+            "random",
+            &schedules.to_string(),
+            &stopwatch::since(start).as_millis().to_string(),
+        ]),
         Outcome::Failed(schedule) => report_failure(schedule),
         Outcome::Nondeterministic(difference) => {
             skip(&format!("it is not deterministic: {difference}"))

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::mem;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use shuttle::scheduler::{Task, TaskId};
 
@@ -12,10 +12,11 @@ use crate::models::{self, calm, locks};
 use crate::plan::{Plan, Switch};
 use crate::priorities::{Priorities, Rng};
 use crate::record::{self, Action, Entry, Mode, Stack, State};
+use crate::stopwatch;
 use crate::tasks::{self, WATCHDOG};
 
-/// Reading the real clock at every step would slow the search down.
-const STEPS_PER_TIMEOUT_CHECK: usize = 256;
+/// Reading the stopwatch at every step would slow the search down.
+const STEPS_PER_TIMEOUT_CHECK: usize = 1024;
 
 /// The settings that all runs of a search share. [`Config`](crate::search::Config) explains them.
 #[derive(Clone, Copy, Debug)]
@@ -110,7 +111,7 @@ encode!(enum Ending { Passed, Failed { 0: message }, TimedOut, Diverged { 0: sta
 #[derive(Debug)]
 pub(crate) struct Scheduler {
     request: Request,
-    deadline: Option<Instant>,
+    deadline: Option<Duration>,
     priorities: Option<Priorities>,
     step: usize,
     /// How many switch points each thread has reached.
@@ -130,7 +131,7 @@ impl Scheduler {
         models::reset(rules.is_adversarial, preempts_unlock);
         request.plan.switches.sort_unstable();
         Self {
-            deadline: rules.timeout.and_then(|timeout| Instant::now().checked_add(timeout)),
+            deadline: rules.timeout.and_then(|timeout| stopwatch::now().checked_add(timeout)),
             priorities: request.plan.random.map(Priorities::new),
             request,
             step: 0,
@@ -239,7 +240,7 @@ impl Scheduler {
 
     fn is_past_deadline(&self) -> bool {
         self.step.is_multiple_of(STEPS_PER_TIMEOUT_CHECK)
-            && self.deadline.is_some_and(|deadline| deadline <= Instant::now())
+            && self.deadline.is_some_and(|deadline| deadline <= stopwatch::now())
     }
 
     /// Makes a step in which `current` receives one of `count` values, and continues.

@@ -24,7 +24,7 @@ pub(crate) mod shrink;
 pub(crate) mod systematic;
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use crate::executor::{Executor, Limit};
 pub use crate::executor::{Isolate, Scenario};
@@ -34,6 +34,7 @@ use crate::record::Mode;
 use crate::schedule::Schedule;
 use crate::scheduler::{Ending, Rules, Run};
 use crate::source::Sources;
+use crate::stopwatch;
 use random::Random;
 use shrink::shrink;
 use systematic::Systematic;
@@ -94,7 +95,7 @@ impl Config {
     }
 
     /// Returns the limit that is reached `budgets` times the budget after `start`.
-    fn limit(&self, start: Instant, budgets: f64, runs: usize) -> Limit {
+    fn limit(&self, start: Duration, budgets: f64, runs: usize) -> Limit {
         let time = Duration::try_from_secs_f64(self.budget.as_secs_f64() * budgets);
         Limit { runs, deadline: time.ok().and_then(|time| start.checked_add(time)) }
     }
@@ -140,7 +141,7 @@ pub fn explore(config: &Config, scenario: &Scenario) -> Outcome {
     if first.threads == 1 && first.choices == 0 {
         return Outcome::SingleThreaded;
     }
-    let start = Instant::now();
+    let start = stopwatch::now();
     let second = executor.run_plan(Plan::default(), Mode::Searching);
     if second.ending == Ending::TimedOut {
         return Outcome::TooSlow;
@@ -150,7 +151,7 @@ pub fn explore(config: &Config, scenario: &Scenario) -> Outcome {
     }
 
     // The factor is generous, because a single run is much slower than one in a batch.
-    let capacity = 20.0 * config.budget.div_duration_f64(start.elapsed());
+    let capacity = 20.0 * config.budget.div_duration_f64(stopwatch::since(start));
     let capacity = (capacity as usize).clamp(1_000, MAX_SCHEDULES);
     let mut search = Search {
         config,
@@ -188,7 +189,7 @@ pub fn replay(
 struct Search<'a> {
     config: &'a Config,
     executor: &'a Executor,
-    start: Instant,
+    start: Duration,
     systematic: Systematic,
     random: Random,
 }
@@ -222,7 +223,7 @@ impl Search<'_> {
         let limit = self.config.limit(self.start, budgets, runs);
         let Some(mut run) = self.executor.run(&mut self.random, limit) else { return Ok(()) };
         if matches!(run.ending, Ending::Failed(_)) {
-            let limit = self.config.limit(Instant::now(), OVERTIME, MAX_SCHEDULES / 10);
+            let limit = self.config.limit(stopwatch::now(), OVERTIME, MAX_SCHEDULES / 10);
             run = shrink(self.executor, run, self.systematic.completed(), limit);
         }
         Err(Box::new(run))

@@ -11,7 +11,7 @@ Usage: cargo interleave test [--budget SECONDS] [--multi-thread] [OPTIONS] [FILT
        cargo interleave replay TEST SCHEDULE [OPTIONS]
        cargo interleave confirm TEST [FILE:LINE[:COLUMN]]... [OPTIONS]
 
-  test      Explores each test for the budget, 0.2 s by default
+  test      Explores each test for the budget, 0.2 s of CPU time by default
   replay    Runs one schedule again and shows the test's output, for dbg! or a debugger
   confirm   Repeats the test on real threads, with short sleeps at the given lines
 

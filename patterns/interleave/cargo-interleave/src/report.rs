@@ -58,7 +58,8 @@ impl Report {
                 format!("ok      all {schedules} with up to {}", plural(*preemptions, "preemption"))
             }
             Self::Random { schedules, milliseconds } if *schedules < FEW_SCHEDULES as usize => {
-                let each = milliseconds / schedules.max(&1);
+                // The search begins with two runs of the default schedule.
+                let each = milliseconds / (schedules + 2);
                 let schedules = plural(*schedules, "random schedule");
                 format!("ok      only {schedules}: one run takes {each} ms")
             }

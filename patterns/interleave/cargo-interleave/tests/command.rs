@@ -31,7 +31,7 @@ impl Run {
 }
 
 fn interleave(args: &str) -> Run {
-    // The runs share a target directory, and their budgets are in real time.
+    // The runs share a target directory.
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
     let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
     let output = Command::new(env!("CARGO_BIN_EXE_cargo-interleave"))
