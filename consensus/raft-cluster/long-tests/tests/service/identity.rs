@@ -56,27 +56,29 @@ async fn a_wiped_node_is_refused_even_after_all_nodes_were_restarted() {
     assert_eq!(cluster.read(3).await, ["100", "900"]);
 }
 
-/// Node 3 knows nothing of the lost write, but it has seen node 2 since the copy was made.
+/// The witness knows nothing of the lost write, but it has seen the node since the copy was made.
 #[tokio::test]
 async fn a_copy_from_before_a_restart_is_refused_however_often_it_is_started() {
     let mut cluster = Cluster::new().await;
-    cluster.stop([2]);
-    let copy = back_up(&cluster, 2);
-    cluster.start([2]);
+    // Restarting a follower writes nothing, so only the restart itself can give the copy away.
+    let [leader, node, witness] = cluster.roles().await;
+    cluster.stop([node]);
+    let copy = back_up(&cluster, node);
+    cluster.start([node]);
     cluster.settle().await;
-    cluster.stop([3]);
-    cluster.write(1, "a").await;
-    cluster.stop([1, 2]);
-    put_back(&cluster, 2, &copy);
+    cluster.stop([witness]);
+    cluster.write(leader, "a").await;
+    cluster.stop([leader, node]);
+    put_back(&cluster, node, &copy);
     for _ in 0..3 {
-        cluster.start([2]);
-        cluster.stop([2]);
+        cluster.start([node]);
+        cluster.stop([node]);
     }
 
-    cluster.start([2, 3]);
-    assert_refused(&cluster, 2, "is an old copy").await;
-    cluster.start([1]);
-    assert_eq!(cluster.read(3).await, ["a"]);
+    cluster.start([node, witness]);
+    assert_refused(&cluster, node, "is an old copy").await;
+    cluster.start([leader]);
+    assert_eq!(cluster.read(witness).await, ["a"]);
 }
 
 /// Copies the folder of the running node 2. Then nodes 1 and 2 acknowledge a write while node 3 is

@@ -2,9 +2,10 @@
 
 use raft_cluster::Machine;
 use raft_cluster::service::Error;
+use tokio::time::timeout;
 
 use crate::cluster::Cluster;
-use crate::{until, within};
+use crate::{BRIEFLY, until, within};
 
 #[tokio::test]
 async fn all_founders_can_be_replaced_and_the_new_members_find_each_other_after_a_restart() {
@@ -36,10 +37,11 @@ async fn a_new_member_has_no_vote_until_it_has_caught_up() {
     let mut cluster = Cluster::new().await;
     within(cluster.node(1).add_member(4, &cluster.addresses[&4])).await.unwrap();
     until("it is a learner", || cluster.node(1).status().unwrap().members.contains(4)).await;
+    let is_promoted = until("", || cluster.node(1).members()[3].is_voter);
+    assert!(timeout(BRIEFLY, is_promoted).await.is_err(), "it is not even running");
     // Two nodes are a majority of three, but not of four.
     cluster.stop([3]);
     cluster.write(1, "a").await;
-    assert!(!cluster.node(1).members()[3].is_voter);
     cluster.start([4]);
     cluster.await_voters(4, &[1, 2, 3, 4]).await;
 }

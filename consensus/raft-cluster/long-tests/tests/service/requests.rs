@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use cancel_anywhere::{Checker, cancel_anywhere};
 use raft_cluster::service::{Error, Options, Service};
+use tempfile::TempDir;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -189,16 +190,45 @@ async fn a_restarted_node_serves_no_stale_read_until_it_has_caught_up() {
     until("it says that it has caught up", || node.has_caught_up()).await;
 }
 
+/// Starts a cluster of one, which echoes calls.
+fn single_node(folder: &TempDir) -> Service<List> {
+    let mut options = Options::new(1, folder.path(), ([127, 0, 0, 1], 0).into());
+    options.founders.insert(1, "127.0.0.1:1".to_owned());
+    options.raft.election = Duration::from_millis(10);
+    options.raft.heartbeat = Duration::from_millis(5);
+    options.request_timeout = LIMIT;
+    let (sender, mut calls) = mpsc::channel(1);
+    options.calls = Some(sender);
+    std::thread::spawn(move || {
+        while let Some(call) = calls.blocking_recv() {
+            let echo = call.request.clone();
+            call.respond(echo);
+        }
+    });
+    Service::start(options, List::default()).unwrap()
+}
+
+#[test]
+fn cancelled_calls_and_additions_of_members_can_be_repeated() {
+    Checker::new().real_clock().holds(async || {
+        let folder = TempDir::new().unwrap();
+        let node = single_node(&folder);
+
+        cancel_anywhere(node.read_barrier()).await.transpose().unwrap();
+        cancel_anywhere(node.call_leader(b"first")).await.transpose().unwrap();
+        assert_eq!(node.call_leader(b"second").await.unwrap(), b"second");
+
+        cancel_anywhere(node.add_member(2, "127.0.0.1:1")).await.transpose().unwrap();
+        node.add_member(2, "127.0.0.1:1").await.unwrap();
+        assert_eq!(node.members().len(), 2);
+    });
+}
+
 #[test]
 fn cancelled_requests_affect_no_others_and_apply_at_most_once() {
     Checker::new().real_clock().holds(async || {
-        let folder = tempfile::TempDir::new().unwrap();
-        let mut options = Options::new(1, folder.path(), ([127, 0, 0, 1], 0).into());
-        options.founders.insert(1, "127.0.0.1:1".to_owned());
-        options.raft.election = Duration::from_millis(10);
-        options.raft.heartbeat = Duration::from_millis(5);
-        options.request_timeout = LIMIT;
-        let node = Service::start(options, List::default()).unwrap();
+        let folder = TempDir::new().unwrap();
+        let node = single_node(&folder);
 
         cancel_anywhere(node.caught_up()).await.transpose().unwrap();
         let first = cancel_anywhere(node.propose(b"first")).await.transpose().unwrap();
