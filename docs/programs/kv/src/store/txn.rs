@@ -211,37 +211,39 @@ struct Writes<'a> {
 }
 
 impl<'a> Writes<'a> {
+    /// The order of the three passes is etcd's, so that both accept the same transactions. It lets
+    /// a nested transaction delete what an earlier nested one has put.
     fn of(branch: &'a [RequestOp]) -> Result<Self, Error> {
         let mut all = Self::default();
         for op in ops(branch) {
-            let mut next = Self::default();
-            match op {
-                Op::RequestRange(_) => {}
-                Op::RequestPut(put) => next.puts = BTreeSet::from([&put.key]),
-                Op::RequestDeleteRange(range) => {
-                    next.deletes.push(KeyRange::new(&range.key, &range.range_end));
-                }
-                Op::RequestTxn(nested) => {
-                    // Only one of the two branches runs, so they may write the same key.
-                    next = Self::of(&nested.success)?;
-                    next.merge(Self::of(&nested.failure)?);
-                }
+            if let Op::RequestDeleteRange(range) = op {
+                all.deletes.push(KeyRange::new(&range.key, &range.range_end));
             }
-            if all.touches_puts_of(&next) || next.touches_puts_of(&all) {
-                return Err(Error::DuplicateKey);
+        }
+        for op in ops(branch) {
+            if let Op::RequestTxn(nested) = op {
+                let success = Self::of(&nested.success)?;
+                let failure = Self::of(&nested.failure)?;
+                // Only one of the two branches runs, so they may write the same key.
+                for key in success.puts.union(&failure.puts) {
+                    all.add_put(key)?;
+                }
+                all.deletes.extend(success.deletes.into_iter().chain(failure.deletes));
             }
-            all.merge(next);
+        }
+        for op in ops(branch) {
+            if let Op::RequestPut(put) = op {
+                all.add_put(&put.key)?;
+            }
         }
         Ok(all)
     }
 
-    fn touches_puts_of(&self, other: &Self) -> bool {
-        let is_deleted = |key| self.deletes.iter().any(|range| range.contains(key));
-        other.puts.iter().any(|key| self.puts.contains(key) || is_deleted(key))
-    }
-
-    fn merge(&mut self, other: Self) {
-        self.puts.extend(other.puts);
-        self.deletes.extend(other.deletes);
+    fn add_put(&mut self, key: &'a Bytes) -> Result<(), Error> {
+        if self.puts.contains(key) || self.deletes.iter().any(|range| range.contains(key)) {
+            return Err(Error::DuplicateKey);
+        }
+        self.puts.insert(key);
+        Ok(())
     }
 }
