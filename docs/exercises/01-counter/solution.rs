@@ -2,9 +2,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 #[derive(Default)]
 pub struct Counter {
-    // An atomic is a number that threads can share without a lock. Each call of one of its methods
-    // is a single step, which no other thread can interrupt. The methods also take an `Ordering`.
-    // `SeqCst` is always a safe choice for that, and it is not the bug.
+    // An atomic is a number that threads can share without a lock. Each call of a method, such as
+    // `load`, `store`, `swap` or `fetch_add`, is one step that no other thread can interrupt. The
+    // `Ordering` lets experts trade guarantees for speed. `SeqCst` is safe, and is not the bug.
     bytes: AtomicU64,
 }
 

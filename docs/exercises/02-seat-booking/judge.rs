@@ -3,13 +3,17 @@ use exercises::{Judge, role, together};
 use super::seat_booking::Cinema;
 
 pub(crate) fn scenarios(judge: &mut Judge) {
-    judge.check("Seats 11 and 12 are free. Alice and Bob each book one at the same time.", || {
-        let cinema = Cinema::new(vec![11, 12]);
-        let mut seats = book_together(&cinema);
-        seats.sort_unstable();
-        assert!(seats == [Some(11), Some(12)], "they should get 11 and 12, but get {seats:?}");
-        assert!(cinema.book().is_none(), "a third seat is sold afterwards");
-    });
+    judge.check(
+        "Seats 11 and 12 are free. Alice and Bob each book one at the same time. Afterwards, \
+         `main` tries to book a third.",
+        || {
+            let cinema = Cinema::new(vec![11, 12]);
+            let mut seats = book_together(&cinema);
+            seats.sort_unstable();
+            assert!(seats == [Some(11), Some(12)], "they should get 11 and 12, but get {seats:?}");
+            assert!(cinema.book().is_none(), "a third seat is sold afterwards");
+        },
+    );
     judge.check("Only seat 7 is free. Alice and Bob try to book at the same time.", || {
         let seats = book_together(&Cinema::new(vec![7]));
         assert!(seats.contains(&Some(7)), "one of them should get seat 7, but they get {seats:?}");

@@ -4,8 +4,8 @@ use super::slow_payment::Shop;
 
 pub(crate) fn scenarios(judge: &mut Judge) {
     judge.check(
-        "Two tickets are left. Alice's payment is slow: the judge lets it end only after Bob \
-         has bought his ticket.",
+        "Two tickets are left. Alice's payment is slow, and ends only after Bob has bought his \
+         ticket.",
         || {
             let shop = Shop::new(2);
             let sold = slow_and_fast(&shop, true);
@@ -45,7 +45,7 @@ pub(crate) fn scenarios(judge: &mut Judge) {
 fn slow_and_fast(shop: &Shop, is_accepted: bool) -> [bool; 2] {
     let bob_is_done = Signal::default();
     let slow_payment = || {
-        bob_is_done.wait("for the slow payment");
+        bob_is_done.wait("in the payment, which ends after Bob's purchase");
         is_accepted
     };
     together([

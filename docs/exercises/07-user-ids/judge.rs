@@ -1,4 +1,4 @@
-use exercises::{Judge, role, together};
+use exercises::{Judge, note, role, together};
 
 use super::user_ids::Registry;
 
@@ -11,7 +11,11 @@ pub(crate) fn scenarios(judge: &mut Judge) {
     });
     judge.check("Two workers ask for the ID of the same new name at the same time.", || {
         let registry = Registry::default();
-        let ask = || registry.id("ada");
+        let ask = || {
+            let id = registry.id("ada");
+            note!("gets the ID {id}");
+            id
+        };
         let [first, second] = together([role("worker-1", ask), role("worker-2", ask)]);
         assert!(first == second, "the name gets two IDs, {first} and {second}");
         assert!(registry.id("ada") == first, "the name gets another ID afterwards");

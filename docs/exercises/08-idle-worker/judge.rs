@@ -7,13 +7,13 @@ use super::idle_worker::{Job, run_all};
 pub(crate) fn scenarios(judge: &mut Judge) {
     judge.spawned_threads = "worker";
     judge.check(
-        "There are three jobs. The one that starts first is slow: the judge lets it end only \
-         after the other two have run.",
+        "There are three jobs. The one that starts first is slow, and ends only after the other \
+         two have run.",
         || {
             let others_are_done = Signal::default();
             let started = Tally::default();
             run_three(move || match started.increment() {
-                1 => others_are_done.wait("for the slow job to end"),
+                1 => others_are_done.wait("in its job, which ends after the other two"),
                 2 => {}
                 _ => others_are_done.set(),
             });

@@ -11,6 +11,7 @@ pub type Job = Box<dyn FnOnce() + Send>;
 
 /// Runs the jobs on two workers, and returns when all have finished.
 pub fn run_all(jobs: Vec<Job>) {
+    // A `VecDeque` is like a `Vec` that can also be popped at the front.
     let queue = Mutex::new(VecDeque::from(jobs));
     // Threads in a scope can borrow local variables. The scope waits for them at its end.
     thread::scope(|scope| {

@@ -16,8 +16,7 @@ pub(crate) fn scenarios(judge: &mut Judge) {
         || ask_during_change(true),
     );
     judge.check(
-        "A customer's query is slow: the judge lets it end only after `invalidate` has \
-         returned.",
+        "A customer's query is slow, and ends only after `invalidate` has returned.",
         || {
             let cache = Cache::default();
             let invalidated = Signal::default();

@@ -4,8 +4,8 @@ use super::async_downloads::Crawler;
 
 pub(crate) fn scenarios(judge: &mut Judge) {
     judge.check(
-        "Two tasks fetch a page each. The first one's download is slow: the judge lets it end \
-         only after the second task has finished.",
+        "Two tasks fetch a page each. The first one's download is slow, and ends only after the \
+         second task has finished.",
         || {
             let crawler = Crawler::default();
             let second_is_done = Signal::default();

@@ -13,6 +13,9 @@ pub const RUN_MARKER: &str = "-- the judge starts a run --";
 /// A note that starts with this says what its thread waits for from now on, and is not shown.
 pub(crate) const WAIT_MARKER: &str = "waits: ";
 
+/// The checker's message for a run that does not end starts with this.
+const ENDLESS: &str = "no end after";
+
 /// A longer trace keeps this number of steps at its start and at its end.
 const STEPS_AT_EACH_END: usize = 18;
 
@@ -56,7 +59,10 @@ impl Failure {
         let names = Names { threads: schedule.threads(), spawned };
         let trace = schedule.steps_in(file);
         let mut steps = translate(&trace, &names);
-        if steps.len() > 2 * STEPS_AT_EACH_END + 1 {
+        if schedule.message().starts_with(ENDLESS) {
+            steps.truncate(STEPS_AT_EACH_END);
+            steps.push(Step { remark: "and so on".to_owned(), ..Step::default() });
+        } else if steps.len() > 2 * STEPS_AT_EACH_END + 1 {
             let middle = STEPS_AT_EACH_END..steps.len() - STEPS_AT_EACH_END;
             let remark = format!("{} steps are not shown", middle.len());
             steps.splice(middle, [Step { remark, ..Step::default() }]);
@@ -142,8 +148,8 @@ fn conclusion(message: &str, trace: &[trace::Step], names: &Names<'_>) -> String
         .map(|step| names.of(&step.name))
         .collect();
     match &blocked[..] {
-        [] if message.starts_with("no end after") => {
-            "a loop never ends, or it keeps the CPU busy where it should block".to_owned()
+        [] if message.starts_with(ENDLESS) => {
+            "a loop never ends, or it keeps the CPU busy instead of blocking or yielding".to_owned()
         }
         [] => message.to_owned(),
         [thread] => format!("{thread} blocks forever"),

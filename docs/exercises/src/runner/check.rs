@@ -237,6 +237,7 @@ fn compile_errors(exercise: &Exercise, output: &str) -> Vec<CompileError> {
         let place = text.lines().nth(1).and_then(|line| line.trim().strip_prefix(&own_place));
         let line = place.and_then(|place| place.split(':').next()?.parse().ok());
         let mut text = text.replace(&own_place, &format!("--> {}:", shown(&path)));
+        text = text.replace("std::models::atomic", "std::sync::atomic"); // The checker's own path.
         if line.is_none() && text.contains("--> judge.rs:") {
             let judge = shown(&path.with_file_name("judge.rs"));
             text = text.replace("--> judge.rs:", &format!("--> {judge}:"));
