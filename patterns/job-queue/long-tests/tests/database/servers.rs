@@ -161,6 +161,8 @@ async fn a_jump_of_the_servers_clock_neither_ends_nor_extends_a_lease() {
     let other = open(&url, POLICY).await;
     worker.push(High, 7).await.unwrap();
     let job = lease_next(&worker).await;
+    // This lets the other process see the lease before the jump.
+    assert!(timeout(2 * SECOND, other.next()).await.is_err());
 
     let now = "SELECT CAST(extract(epoch FROM now()) AS BIGINT)";
     let before = query_number(&url, now).await;
