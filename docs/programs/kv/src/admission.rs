@@ -32,6 +32,8 @@ const MAX_REQUESTS: usize = 4096;
 const MAX_BODY_BYTES: usize = 3 << 20;
 /// The memory for all request bodies together.
 const BODY_BUDGET_BYTES: usize = 128 << 20;
+/// Calls that need no token have their own budget, so that they cannot lock out the others.
+const PUBLIC_BODY_BUDGET_BYTES: usize = 4 << 20;
 const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 
 const GRPC_STREAMS: [&str; 2] = ["/etcdserverpb.Watch/Watch", "/etcdserverpb.Lease/LeaseKeepAlive"];
@@ -50,6 +52,7 @@ pub(crate) struct Admission {
     requests: Arc<Semaphore>,
     streams: Arc<Semaphore>,
     body_bytes: Arc<Semaphore>,
+    public_body_bytes: Arc<Semaphore>,
     latency: Histogram,
 }
 
@@ -79,6 +82,7 @@ impl Admission {
             requests: Arc::new(Semaphore::new(MAX_REQUESTS)),
             streams: Arc::new(Semaphore::new(MAX_REQUESTS)),
             body_bytes: Arc::new(Semaphore::new(BODY_BUDGET_BYTES)),
+            public_body_bytes: Arc::new(Semaphore::new(PUBLIC_BODY_BUDGET_BYTES)),
             latency: node.metrics.histogram("kv_request_seconds", &[], &SECONDS),
             node,
         }
@@ -90,15 +94,17 @@ impl Admission {
         let uri = head.uri.clone();
         let path = uri.path();
         self.check_site(&head.headers)?;
-        if !PUBLIC_CALLS.contains(&path) {
+        let is_public = PUBLIC_CALLS.contains(&path);
+        if !is_public {
             self.check_token(&head.headers)?;
         }
 
         // The body is read first, so that a client that sends it slowly occupies no request slot.
-        let mut memory = acquire(&self.body_bytes, 0)?;
+        let budget = if is_public { &self.public_body_bytes } else { &self.body_bytes };
+        let mut memory = acquire(budget, 0)?;
         let is_grpc_stream = GRPC_STREAMS.contains(&path);
         if !is_grpc_stream {
-            let read = timeout(BODY_TIMEOUT, self.read_body(body, &mut memory)).await;
+            let read = timeout(BODY_TIMEOUT, read_body(body, &mut memory)).await;
             body = read.map_err(|_| Error::TimedOut)??.into();
         }
         let is_stream = is_grpc_stream || path == "/v3/watch";
@@ -117,24 +123,6 @@ impl Admission {
                 error
             }))
         }))
-    }
-
-    async fn read_body(
-        &self,
-        mut body: Body,
-        memory: &mut OwnedSemaphorePermit,
-    ) -> Result<Vec<u8>, Status> {
-        let mut bytes = Vec::new();
-        while let Some(frame) = body.frame().await {
-            let frame = frame.map_err(|error| Status::invalid_argument(error.to_string()))?;
-            let Some(data) = frame.data_ref() else { continue };
-            if bytes.len() + data.len() > MAX_BODY_BYTES {
-                return Err(Error::RequestTooLarge.into());
-            }
-            memory.merge(acquire(&self.body_bytes, data.len() as u32)?);
-            bytes.extend_from_slice(data);
-        }
-        Ok(bytes)
     }
 
     fn check_token(&self, headers: &HeaderMap) -> Result<(), Error> {
@@ -164,6 +152,22 @@ impl Admission {
         }
         Err(Status::permission_denied("unknown host name: start the node with --advertise-client"))
     }
+}
+
+/// Reads a whole body, and adds its size to `memory`.
+async fn read_body(mut body: Body, memory: &mut OwnedSemaphorePermit) -> Result<Vec<u8>, Status> {
+    let budget = Arc::clone(memory.semaphore());
+    let mut bytes = Vec::new();
+    while let Some(frame) = body.frame().await {
+        let frame = frame.map_err(|error| Status::invalid_argument(error.to_string()))?;
+        let Some(data) = frame.data_ref() else { continue };
+        if bytes.len() + data.len() > MAX_BODY_BYTES {
+            return Err(Error::RequestTooLarge.into());
+        }
+        memory.merge(acquire(&budget, data.len() as u32)?);
+        bytes.extend_from_slice(data);
+    }
+    Ok(bytes)
 }
 
 /// tonic answers a path that it does not know with `Unimplemented` and no message.

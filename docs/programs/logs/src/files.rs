@@ -119,12 +119,12 @@ impl Files {
     }
 
     fn forget_unused(&self, positions: &mut Positions) {
-        // A file that was not looked at yet may need any position.
+        // A file or an archive that was not recognized yet may need any position.
         let tails = self.tails.values().filter(|tail| !tail.is_done || tail.position.is_some());
-        let in_use: Option<Vec<u64>> = tails.map(|tail| tail.position).collect();
+        let archives = self.archives.values().map(Archive::position);
+        let in_use: Option<Vec<u64>> = tails.map(|tail| tail.position).chain(archives).collect();
         let Some(in_use) = in_use else { return };
-        let archives = self.archives.values().filter_map(Archive::position);
-        for id in positions.forget_unused(in_use.into_iter().chain(archives)) {
+        for id in positions.forget_unused(in_use.into_iter()) {
             let update = Some(Update::ForgetFile(id));
             self.output.intake.add_blocking(Chunk { entries: Vec::new(), update });
         }

@@ -35,12 +35,12 @@ impl Query {
         let mut query =
             Self { terms: Vec::new(), min_level: Level::Debug, since: i64::MIN, until: i64::MAX };
         for token in tokens(text) {
-            let level = token.strip_prefix("level=").and_then(Level::from_word);
-            if let Some(level) = level {
+            let setting = |name: &str| Some(token.strip_prefix(name)?.trim_matches('"'));
+            if let Some(level) = setting("level=").and_then(Level::from_word) {
                 query.min_level = level;
-            } else if let Some(value) = token.strip_prefix("since=") {
+            } else if let Some(value) = setting("since=") {
                 query.since = parse_time(value, now)?;
-            } else if let Some(value) = token.strip_prefix("until=") {
+            } else if let Some(value) = setting("until=") {
                 query.until = parse_time(value, now)?;
             } else {
                 query.terms.extend(Term::parse(&token));
@@ -79,9 +79,11 @@ impl Query {
 impl Term {
     fn parse(token: &str) -> Option<Self> {
         let negated = token.strip_prefix('-').filter(|rest| !rest.is_empty());
-        let token = negated.unwrap_or(token);
-        let field =
-            token.split_once('=').filter(|(key, value)| !key.is_empty() && !value.is_empty());
+        let quoted = negated.unwrap_or(token);
+        let token = &*quoted.replace('"', "");
+        let is_field = |(key, value): &(&str, &str)| !key.is_empty() && !value.is_empty();
+        // `"user=7 failed"` is a phrase, not a field.
+        let field = token.split_once('=').filter(is_field).filter(|_| !quoted.starts_with('"'));
         let value = field.map_or(token, |(_, value)| value);
         let phrase = value.trim_end_matches('*').to_ascii_lowercase();
         let term = Self {
@@ -107,15 +109,21 @@ impl Term {
         if !text.to_ascii_lowercase().contains(&self.phrase) {
             return false;
         }
-        let first_in = |text| words::find(text, &self.phrase, self.is_prefix).next();
         match &self.key {
-            None => first_in(text).is_some(),
-            Some(key) => words::field_values(text, key).any(|value| first_in(value) == Some(0)),
+            None => words::find(text, &self.phrase, self.is_prefix).next().is_some(),
+            Some(key) => words::field_values(text, key).any(|value| self.is_value(value)),
         }
+    }
+
+    /// `host=db1` does not match `db1-replica`, but a value may end a sentence.
+    fn is_value(&self, value: &str) -> bool {
+        let Some((start, rest)) = value.split_at_checked(self.phrase.len()) else { return false };
+        start.eq_ignore_ascii_case(&self.phrase)
+            && (self.is_prefix || matches!(rest, "" | "." | ":"))
     }
 }
 
-/// Splits at whitespace outside quotes.
+/// Splits at whitespace outside quotes, and keeps the quotes.
 fn tokens(text: &str) -> Vec<String> {
     let mut tokens = vec![String::new()];
     let mut is_quoted = false;
@@ -123,10 +131,8 @@ fn tokens(text: &str) -> Vec<String> {
         let token = tokens.last_mut().expect("there is always a current token");
         if character == '"' {
             is_quoted = !is_quoted;
-        } else if !character.is_whitespace()
-            || is_quoted
-            || continues_time(token, &text[position..])
-        {
+        }
+        if !character.is_whitespace() || is_quoted || continues_time(token, &text[position..]) {
             token.push(character);
         } else {
             tokens.push(String::new());

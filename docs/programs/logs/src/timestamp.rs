@@ -111,7 +111,7 @@ fn date(text: &str) -> Option<(NaiveDate, usize)> {
     DATES.iter().find_map(|(example, format)| {
         let start = text.len().checked_sub(example.len())?;
         let date = NaiveDate::parse_from_str(text.get(start..)?, format).ok()?;
-        (date.year() >= 1970).then_some((date, start))
+        (1970..=9999).contains(&date.year()).then_some((date, start))
     })
 }
 

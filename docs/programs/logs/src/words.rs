@@ -30,17 +30,23 @@ pub(crate) fn find<'a>(
 
 /// The values of a field, written as `user=7`, `user: "7"` or `{"user":7}`.
 pub(crate) fn field_values<'a>(text: &'a str, key: &'a str) -> impl Iterator<Item = &'a str> {
+    // Skipping keys inside the previous value keeps a line like `t:t:t:..` from taking quadratic time.
+    let mut previous_end = 0;
     find(text, key, false).filter_map(move |start| {
         // `id` is neither `user_id` nor `userIdentity`.
-        if text[..start].ends_with(|c: char| c.is_ascii_alphanumeric() || c == '_' || c == '-') {
+        let is_suffix =
+            text[..start].ends_with(|c: char| c.is_ascii_alphanumeric() || c == '_' || c == '-');
+        if is_suffix || start < previous_end {
             return None;
         }
         let after_key = text[start + key.len()..].trim_start_matches(['"', ' ']);
-        let value = after_key.strip_prefix([':', '='])?.trim_start_matches(' ');
-        match value.strip_prefix('"') {
-            Some(quoted) => quoted.split('"').next(),
-            None => value.split([' ', ',', ';', '}', ']', '\t', '\n']).next(),
-        }
+        let rest = after_key.strip_prefix([':', '='])?.trim_start_matches(' ');
+        let value = match rest.strip_prefix('"') {
+            Some(quoted) => quoted.split('"').next()?,
+            None => rest.split([' ', ',', ';', '}', ']', ')', '\t', '\n']).next()?,
+        };
+        previous_end = text.len() - rest.len() + value.len();
+        Some(value)
     })
 }
 

@@ -19,6 +19,9 @@ use crate::proto::etcd::{
 
 /// The longest list of comparisons or operations.
 const MAX_OPERATIONS: usize = 128;
+/// How deeply transactions may be nested. The decoder has a recursion limit, and a command that is
+/// committed but cannot be decoded would stop every node.
+const MAX_DEPTH: usize = 16;
 
 struct Transaction<'a> {
     before: &'a Store,
@@ -173,13 +176,16 @@ pub(crate) fn has_puts(request: &TxnRequest) -> bool {
 
 /// Rejects a transaction that is wrong whatever the store contains, before it reaches the log.
 pub(crate) fn validate(request: &TxnRequest) -> Result<(), Error> {
-    validate_fields(request, MAX_OPERATIONS)?;
+    validate_fields(request, MAX_OPERATIONS, 0)?;
     Writes::of(&request.success)?;
     Writes::of(&request.failure)?;
     Ok(())
 }
 
-fn validate_fields(request: &TxnRequest, max_operations: usize) -> Result<(), Error> {
+fn validate_fields(request: &TxnRequest, max_operations: usize, depth: usize) -> Result<(), Error> {
+    if depth > MAX_DEPTH {
+        return Err(Error::TooManyOperations);
+    }
     let longest = request.compare.len().max(request.success.len()).max(request.failure.len());
     let left_for_nested = max_operations.checked_sub(longest).ok_or(Error::TooManyOperations)?;
     if request.compare.iter().any(|compare| compare.key.is_empty()) {
@@ -196,7 +202,7 @@ fn validate_fields(request: &TxnRequest, max_operations: usize) -> Result<(), Er
             Op::RequestPut(put) if put.ignore_lease && put.lease != 0 => {
                 return Err(Error::LeaseProvided);
             }
-            Op::RequestTxn(nested) => validate_fields(nested, left_for_nested)?,
+            Op::RequestTxn(nested) => validate_fields(nested, left_for_nested, depth + 1)?,
             _ => {}
         }
     }

@@ -60,6 +60,32 @@ fn unfinished_bodies_share_one_memory_budget() {
 }
 
 #[test]
+fn unfinished_logins_do_not_use_up_the_budget_of_writes() {
+    let cluster = Cluster::start("");
+    let client = cluster.client(1);
+    let head = "POST /v3/auth/authenticate HTTP/1.1\r\nContent-Length: 3000000\r\n\r\n";
+    let unfinished = format!("{head}{}", " ".repeat(1 << 20));
+    let _sockets: Vec<_> = (0..140).map(|_| begin(client.address, unfinished.as_bytes())).collect();
+    until("a put is not refused for lack of memory", || {
+        let result = client.call("kv/put", put("key", &"v".repeat(1 << 20)));
+        assert!(!result.as_ref().is_err_and(|failure| failure.message.contains("too many")));
+        result.is_ok()
+    });
+}
+
+/// At 50 levels, a request can be decoded but the command around it cannot.
+#[test]
+fn deeply_nested_transactions_are_refused() {
+    let cluster = Cluster::start("");
+    let nested = |depth| {
+        (0..depth).fold(json!({}), |inner, _| json!({ "success": [{ "request_txn": inner }] }))
+    };
+    cluster.client(1).retry("kv/txn", nested(16)).unwrap();
+    let failure = cluster.client(1).retry("kv/txn", nested(17)).unwrap_err();
+    assert_eq!(failure.message, "etcdserver: too many operations in txn request");
+}
+
+#[test]
 fn a_full_store_refuses_puts_until_keys_are_deleted() {
     let cluster = Cluster::start("--quota 1");
     let client = cluster.client(1);

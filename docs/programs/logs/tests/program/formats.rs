@@ -43,6 +43,16 @@ fn timestamps_and_levels_are_recognized() {
     }
 }
 
+#[test]
+fn hostile_lines_stop_nothing() {
+    let program = Program::start();
+    program.write("in/app.log", "31Dec+26214223:59:59-01:00\n");
+    // Parsing each of these once took a billion steps.
+    program.write("in/app.log", format!("{{{}\n", "t:".repeat(32_000)).repeat(20));
+    program.write("in/app.log", "survived\n");
+    program.wait_for("survived", "survived");
+}
+
 /// This is what happens to a line from 31 December that is read on 1 January.
 #[test]
 fn a_date_without_a_year_is_never_in_the_future() {

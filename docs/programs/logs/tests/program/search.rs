@@ -10,7 +10,7 @@ use crate::harness::{Program, TOKEN, filler, numbered};
 fn words_and_fields_are_found_in_recent_lines_and_in_blocks() {
     let program = Program::start();
     let lines = "{\"level\":\"warn\",\"msg\":\"card declined\",\"user\":7,\"trace_id\":\"4bf92f\"}\n\
-                 timeout for user_id=7\n\
+                 timeout for user_id=7 on host=db1-replica with --force\n\
                  caught an IllegalStateException\n";
     program.write("in/app.log", lines);
     program.wait_for("caught", "caught");
@@ -23,6 +23,10 @@ fn words_and_fields_are_found_in_recent_lines_and_in_blocks() {
         ("exception", Some("caught")),
         ("StateException", Some("caught")),
         ("illegalstateexception", Some("caught")),
+        ("\"user_id=7 on\"", Some("timeout")),
+        ("\"--force\"", Some("timeout")),
+        ("host=db1*", Some("timeout")),
+        ("host=db1", None),
         ("time", None),
         ("id=7", None),
         ("\"declined card\"", None),
