@@ -143,13 +143,17 @@ fn small(config: &mut Config) {
 #[test]
 fn a_node_puts_in_its_snapshot_once() {
     let mut cluster = Cluster::with(1, small);
-    let done: Vec<_> = (0..60).map(|number| cluster.one([number], 1)).collect();
-    let (taken, put) = cluster.shelf.snapshots(1);
-    assert!(taken > 0 && put == 0);
+    // A snapshot is written in the background. The second starts only when the first is on disk.
+    let mut last: u64 = 0;
+    while cluster.shelf.snapshots(1).0 < 2 {
+        assert!(last < 100_000, "no second snapshot was taken");
+        last = cluster.one(last.to_le_bytes(), 1);
+    }
+    assert_eq!(cluster.shelf.snapshots(1).1, 0);
     cluster.restart(1);
     // Whoever reads the first state of a node reads at least its snapshot.
     assert!(cluster.node(1).read_stale(Tape::last).unwrap() > 0);
-    cluster.until_done(done[59], 1);
+    cluster.until_done(last, 1);
     assert_eq!(cluster.shelf.snapshots(1).1, 1);
 }
 
