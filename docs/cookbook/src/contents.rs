@@ -30,7 +30,7 @@ const GUIDES: &[&str] = &[
     "docs/book/src/cancel-safety.md",
     "docs/book/src/hangs.md",
     "docs/book/src/speed.md",
-    "docs/programs/engines/README.md",
+    "docs/book/src/backends.md",
     "docs/book/src/postgresql.md",
     "docs/book/src/faults.md",
     "docs/book/src/found.md",
@@ -38,7 +38,7 @@ const GUIDES: &[&str] = &[
 const BENCHMARKS: &[&str] =
     &["benches/README.md", "docs/book/src/costs.md", "docs/book/src/measured.md"];
 const PROGRAMS: &[&str] = &[
-    "docs/programs/uptime/README.md",
+    "docs/programs/sitewatch/README.md",
     "docs/programs/courier/README.md",
     "docs/programs/photos/README.md",
     "docs/programs/logs/README.md",

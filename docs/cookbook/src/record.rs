@@ -152,7 +152,7 @@ pub(crate) fn tables(root: &Path) -> anyhow::Result<String> {
         text.push('\n');
     }
     // What programs measure, they write themselves.
-    for program in ["photos", "uptime"] {
+    for program in ["photos", "sitewatch"] {
         let record = root.join(format!("benches/record/{program}.md"));
         text += &fs::read_to_string(record).unwrap_or_default();
     }

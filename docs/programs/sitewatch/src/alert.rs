@@ -119,7 +119,7 @@ impl Alerts {
             let number = crc32fast::hash(receiver.url.as_str().as_bytes()); // the address is secret
             let file = match store {
                 ":memory:" => store.to_owned(),
-                _ if store.starts_with("postgres") => format!("uptime.{number:08x}.news"),
+                _ if store.starts_with("postgres") => format!("sitewatch.{number:08x}.news"),
                 _ => format!("{store}.{number:08x}.news"),
             };
             let queue =

@@ -1,6 +1,6 @@
 //! Looks at the page in Chromium, behind nginx as it comes, while a site goes down and comes back.
 //!
-//! `UPTIME_PICTURE=status.png` keeps a picture, which is the one in the README.
+//! `SITEWATCH_PICTURE=status.png` keeps a picture, which is the one in the README.
 
 use std::fs;
 use std::path::Path;
@@ -20,7 +20,7 @@ use tokio::net::TcpListener;
 /// 90 days of two sites, with an hour here and there in which they were down.
 async fn fill(folder: &Path) {
     sqlx::any::install_default_drivers();
-    let url = format!("sqlite:{}?mode=rwc", folder.join("uptime.db").display());
+    let url = format!("sqlite:{}?mode=rwc", folder.join("sitewatch.db").display());
     let mut history = sqlx::AnyConnection::connect(&url).await.unwrap();
     let fill = "CREATE TABLE hours (site TEXT NOT NULL, hour BIGINT NOT NULL, watched BIGINT NOT NULL,
          down BIGINT NOT NULL, PRIMARY KEY (site, hour));
@@ -71,7 +71,7 @@ async fn a_site_goes_down_and_comes_back_before_the_readers_eyes() {
         sites += &format!("[[site]]\nname = '{name}'\nurl = '{url}'\nevery = 0.1\n");
     }
     fs::write(folder.path().join("sites.toml"), sites).unwrap();
-    let mut program = Command::new(env!("CARGO_BIN_EXE_uptime"));
+    let mut program = Command::new(env!("CARGO_BIN_EXE_sitewatch"));
     let (_program, page) = start(program.arg("sites.toml").current_dir(&folder), "127.0.0.1:");
     let (_nginx, page) = nginx(folder.path(), &page);
 
@@ -98,7 +98,7 @@ async fn a_site_goes_down_and_comes_back_before_the_readers_eyes() {
         let is_open = "return document.querySelector('#s0 figure').checkVisibility()";
         let is_open = client.execute(is_open, vec![]).await.unwrap();
         assert_eq!(is_open, json!(true), "what was open is closed");
-        if let Some(picture) = std::env::var_os("UPTIME_PICTURE") {
+        if let Some(picture) = std::env::var_os("SITEWATCH_PICTURE") {
             fs::write(picture, client.screenshot().await.unwrap()).unwrap();
         }
     })

@@ -44,7 +44,7 @@ async fn times(State(app): State<App>, Path(number): Path<usize>) -> impl IntoRe
 }
 
 async fn events(State(app): State<App>, Extension(follows): Extension<Follows>) -> Response {
-    let viewers = app.board.metrics.gauge("uptime_viewers", &[]);
+    let viewers = app.board.metrics.gauge("sitewatch_viewers", &[]);
     viewers.add(1.0);
     let viewer = Arc::new(scopeguard::guard(viewers, |viewers| viewers.add(-1.0)));
     app.server.follow(follows, move || {

@@ -82,7 +82,7 @@ fn banner(sites: &[Site]) -> Markup {
     html! {
         header id="summary" class=(class) {
             h1 { (words) }
-            @if sites.is_empty() { p { "Write a " code { "[[site]]" } " into the file that uptime was started with." } }
+            @if sites.is_empty() { p { "Write a " code { "[[site]]" } " into the file that sitewatch was started with." } }
             @else { p { "Last checked " (seen(sites, &BTreeSet::new())) } }
         }
     }

@@ -38,7 +38,8 @@ pub(crate) async fn start(
     shutdown: &Shutdown,
 ) -> anyhow::Result<Scheduler> {
     // Each check has a connection of its own: an old one may live when no new one can be made.
-    let client = || Client::builder().user_agent("uptime").pool_max_idle_per_host(0).tls_info(true);
+    let client =
+        || Client::builder().user_agent("sitewatch").pool_max_idle_per_host(0).tls_info(true);
     let (follows, stays) =
         (client().build()?, client().redirect(redirect::Policy::none()).build()?);
     let alerts = Alerts::open(config.tell, &config.store, &follows, shutdown).await?;
@@ -103,8 +104,8 @@ impl Watch {
         drop(permit);
         let (is_up, name) = (problem.is_none(), &self.site.name);
         let (result, metrics) = (if is_up { "up" } else { "down" }, &self.board.metrics);
-        metrics.counter("uptime_checks_total", &[("result", result), ("site", name)]).add(1);
-        let seconds = metrics.histogram("uptime_check_seconds", &[("site", name)], &SECONDS);
+        metrics.counter("sitewatch_checks_total", &[("result", result), ("site", name)]).add(1);
+        let seconds = metrics.histogram("sitewatch_check_seconds", &[("site", name)], &SECONDS);
         seconds.observe(took.as_secs_f64());
 
         let change = self.board.judge(self.number, (at, took, problem), self.site.failures);
@@ -129,7 +130,7 @@ impl Watch {
 
     async fn look_at_certificate(&self, ends: i64) {
         let (name, days, at) = (&self.site.name, days_left(ends), now());
-        let gauge = self.board.metrics.gauge("uptime_certificate_days", &[("site", name)]);
+        let gauge = self.board.metrics.gauge("sitewatch_certificate_days", &[("site", name)]);
         gauge.set(days as f64);
         let is_known = self.board.certificate(self.number, ends);
         if !is_known && ends - at < LAST_DAYS * DAY {

@@ -27,7 +27,7 @@ pub(crate) struct Config {
 
 impl Default for Config {
     fn default() -> Self {
-        let [title, listen, store] = ["Status", "127.0.0.1:8080", "uptime.db"].map(String::from);
+        let [title, listen, store] = ["Status", "127.0.0.1:8080", "sitewatch.db"].map(String::from);
         Self { title, listen, store, tell: Vec::new(), sites: Vec::new() }
     }
 }

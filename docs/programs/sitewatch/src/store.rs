@@ -172,12 +172,12 @@ mod tests {
     /// On SQLite, and on PostgreSQL if there is one, which then wants TLS.
     async fn each(test: impl AsyncFn(&str, String)) {
         let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("uptime.db");
+        let file = folder.path().join("sitewatch.db");
         let site = format!("shop {}", fastrand::u64(..));
         test(file.to_str().unwrap(), site.clone()).await;
         match std::env::var("POSTGRES_URL") {
             Ok(url) => test(&format!("{url}?sslmode=require"), site).await,
-            Err(_) => eprintln!("SKIP uptime_postgres: POSTGRES_URL is not set"),
+            Err(_) => eprintln!("SKIP sitewatch_postgres: POSTGRES_URL is not set"),
         }
     }
 

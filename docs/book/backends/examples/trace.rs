@@ -1,18 +1,18 @@
 //! A customer buys a lamp: the shop asks the warehouse. Each could run on a machine of its own. The header `traceparent`
 //! goes from one to the next, so that what all of them did stands in one trace. Where did the time go?
 //!
-//! `cargo run -p engines --example trace`
+//! `cargo run -p backends --example trace`
 
 use std::collections::HashMap;
 use std::error::Error;
 use std::iter::successors;
 use std::time::Duration;
 
-use engines::shop::shop_client::ShopClient;
-use engines::shop::shop_server::{self, ShopServer};
-use engines::shop::warehouse_client::WarehouseClient;
-use engines::shop::warehouse_server::{self, WarehouseServer};
-use engines::shop::{Item, Parcel};
+use backends::shop::shop_client::ShopClient;
+use backends::shop::shop_server::{self, ShopServer};
+use backends::shop::warehouse_client::WarehouseClient;
+use backends::shop::warehouse_server::{self, WarehouseServer};
+use backends::shop::{Item, Parcel};
 use opentelemetry::propagation::TextMapPropagator as _;
 use opentelemetry::trace::TracerProvider as _;
 use opentelemetry_sdk::propagation::TraceContextPropagator;

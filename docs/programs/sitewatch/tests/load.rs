@@ -1,5 +1,5 @@
-//! How much one machine holds: `cargo test -p uptime --release --test load -- --ignored` measures it, and
-//! writes it down for the book. `UPTIME_PROGRAM` names another program to measure, such as an older one.
+//! How much one machine holds: `cargo test -p sitewatch --release --test load -- --ignored` measures it, and
+//! writes it down for the book. `SITEWATCH_PROGRAM` names another program to measure, such as an older one.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader};
@@ -34,8 +34,9 @@ impl Program {
                 &format!("[[site]]\nname = '{n}'\nurl = 'http://{here}/{n}'\nevery = {every}\n");
         }
         fs::write(folder.path().join("sites.toml"), text).unwrap();
-        let program = std::env::var("UPTIME_PROGRAM");
-        let mut command = Command::new(program.as_deref().unwrap_or(env!("CARGO_BIN_EXE_uptime")));
+        let program = std::env::var("SITEWATCH_PROGRAM");
+        let mut command =
+            Command::new(program.as_deref().unwrap_or(env!("CARGO_BIN_EXE_sitewatch")));
         command.arg("sites.toml").current_dir(folder.keep()).stdout(Stdio::piped());
         let mut child = command.spawn().unwrap();
         let mut line = String::new();
@@ -162,7 +163,7 @@ async fn what_it_holds() {
 
     let date = Command::new("date").args(["-u", "+%F"]).output().unwrap().stdout;
     let text = format!(
-        "## uptime\n\n{}, {} cores; the sites and the viewers are on the same machine.\n\n\
+        "## sitewatch\n\n{}, {} cores; the sites and the viewers are on the same machine.\n\n\
          | {SITES} sites, each checked every {} s | no viewers | {VIEWERS} viewers |\n|---|---|---|\n\
          | CPU | {alone:.0} % of a core | {busy:.0} % |\n\
          | memory | {memory} MiB | {most} MiB |\n\
@@ -175,8 +176,8 @@ async fn what_it_holds() {
         TIME.as_secs(),
     );
     println!("{text}");
-    if std::env::var_os("UPTIME_PROGRAM").is_none() {
-        let record = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../benches/record/uptime.md");
+    if std::env::var_os("SITEWATCH_PROGRAM").is_none() {
+        let record = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../benches/record/sitewatch.md");
         fs::write(record, text).unwrap();
     }
 }

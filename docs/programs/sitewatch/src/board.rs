@@ -113,7 +113,8 @@ impl Board {
         for site in &config.sites {
             for result in ["up", "down"] {
                 // From 0, or Prometheus would not see the first one as one more.
-                metrics.counter("uptime_checks_total", &[("result", result), ("site", &site.name)]);
+                metrics
+                    .counter("sitewatch_checks_total", &[("result", result), ("site", &site.name)]);
             }
             let history = store.read(&site.name, now() / DAY - SHOWN).await?;
             let incident = history.incidents.last().filter(|it| it.ended.is_none()).cloned();

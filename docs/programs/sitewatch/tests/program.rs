@@ -33,7 +33,8 @@ impl Program {
     /// After this line of a shell.
     fn start_with(folder: &Path, sites: &str, before: &str) -> Self {
         fs::write(folder.join("sites.toml"), format!("listen = '127.0.0.1:0'\n{sites}")).unwrap();
-        let run = format!("{before}; exec {} sites.toml 2>>errors", env!("CARGO_BIN_EXE_uptime"));
+        let run =
+            format!("{before}; exec {} sites.toml 2>>errors", env!("CARGO_BIN_EXE_sitewatch"));
         let mut command = Command::new("sh");
         command.args(["-c", &run]).current_dir(folder).stdout(Stdio::piped());
         let mut child = command.spawn().unwrap();
@@ -157,7 +158,7 @@ fn sql(url: &str, statement: &str) -> (AnyConnection, Vec<String>) {
 }
 
 fn file(folder: &TempDir) -> String {
-    format!("sqlite:{}?mode=rwc", folder.path().join("uptime.db").display())
+    format!("sqlite:{}?mode=rwc", folder.path().join("sitewatch.db").display())
 }
 
 fn until(is_so: impl Fn() -> bool) {
@@ -221,10 +222,10 @@ fn everybody_hears_all_in_order_also_after_a_crash_and_whoever_else_is_slow() {
 #[test]
 fn a_store_that_hangs_stops_neither_checks_nor_alerts() {
     let folder = folder();
-    let mut stores = vec![(file(&folder), "uptime.db".to_owned(), "BEGIN EXCLUSIVE")];
+    let mut stores = vec![(file(&folder), "sitewatch.db".to_owned(), "BEGIN EXCLUSIVE")];
     match std::env::var("POSTGRES_URL") {
         Ok(url) => stores.push((url.clone(), url, "BEGIN; LOCK TABLE incidents")),
-        Err(_) => eprintln!("SKIP uptime_store_hangs: POSTGRES_URL is not set"),
+        Err(_) => eprintln!("SKIP sitewatch_store_hangs: POSTGRES_URL is not set"),
     }
     for (url, store, lock) in stores {
         let ((site, up), (hook, news, _)) = (site(), hook());
@@ -307,7 +308,7 @@ fn what_was_shown_is_there_after_each_kill_9_and_when_the_file_was_deleted() {
         let mut program = Program::start(folder.path(), &sites);
         if round == 10 {
             program.see_site(0, "down");
-            fs::remove_file(folder.path().join("uptime.db")).unwrap();
+            fs::remove_file(folder.path().join("sitewatch.db")).unwrap();
         }
         let lines = program.ask("/events").lines().map(Result::unwrap);
         // The last one on the site's card is what was found last.
@@ -477,7 +478,7 @@ fn seven_hundred_who_follow_the_page_keep_nobody_off_it() {
     program.see_site(0, "down");
     program.see(&["event: full"]);
     drop(viewers);
-    until(|| program.get("/metrics").contains("uptime_viewers 0"));
+    until(|| program.get("/metrics").contains("sitewatch_viewers 0"));
     program.see_site(0, "down");
     assert!(program.signal("TERM").success());
 }
@@ -514,7 +515,7 @@ fn a_mistake_gets_its_line_and_no_secret_is_told() {
         ("none.toml", "none.toml"),
         ("--help", ""),
     ] {
-        let mut program = Command::new(env!("CARGO_BIN_EXE_uptime"));
+        let mut program = Command::new(env!("CARGO_BIN_EXE_sitewatch"));
         let output = program.arg(argument).current_dir(folder.path()).output().unwrap();
         assert_eq!(output.status.success(), words.is_empty());
         let said = String::from_utf8(output.stderr).unwrap();

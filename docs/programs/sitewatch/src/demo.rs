@@ -33,7 +33,7 @@ pub(crate) async fn sites() -> anyhow::Result<Config> {
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let here = listener.local_addr()?;
     tokio::spawn(async { axum::serve(listener, app).await });
-    println!("It watches sites of its own. To watch yours: uptime sites.toml, see --help.");
+    println!("It watches sites of its own. To watch yours: sitewatch sites.toml, see --help.");
     Ok(toml::from_str(&format!(
         "store = ':memory:'
          [[site]]\nname = 'Shop'\nurl = 'http://{here}/shop'\nword = 'Welcome'\nevery = 2

@@ -1,4 +1,4 @@
-#![doc = include_str!("../README.md")]
+#![doc = include_str!("../../src/backends.md")]
 
 /// etcd's API, as far as `etcd.proto` has it.
 #[allow(missing_debug_implementations, clippy::pedantic)] // it is made by `build.rs`
