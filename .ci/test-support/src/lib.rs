@@ -5,6 +5,8 @@
 //! stopped on drop. A helper panics if it fails. Those that return an `Option` instead print a line
 //! that starts with `SKIP` if the server is not installed, which fails CI.
 
+#[cfg(feature = "browser")]
+pub mod browser;
 mod mariadb;
 mod pgbouncer;
 mod postgres;

@@ -1,12 +1,12 @@
 //! Child processes that a test can kill, pause, and give a wrong clock.
 
 use std::io::{BufRead as _, BufReader};
-use std::process::{Child, Command, Stdio};
-use std::time::Duration;
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::time::{Duration, Instant};
 use std::{env, fs, thread};
 
 use tempfile::TempDir;
-use tokio::sync::mpsc;
+use tokio::sync::mpsc::{self, error::TryRecvError};
 use tokio::time::timeout;
 
 /// Sets reports apart from the output of the test harness.
@@ -17,7 +17,7 @@ pub fn report(line: &str) {
     println!("{REPORT_PREFIX}{line}");
 }
 
-/// An ignored test of the current test binary, run as a child process. It is killed on drop.
+/// A child process whose output a test can read. It is killed on drop.
 #[derive(Debug)]
 pub struct Process {
     child: Child,
@@ -25,7 +25,28 @@ pub struct Process {
 }
 
 impl Process {
-    /// Starts the test with the given full name and additional environment variables.
+    /// Starts a program. Once 1,000 lines of its output are unread, further lines are discarded.
+    pub fn spawn(command: &mut Command) -> Self {
+        let mut child = command.stdout(Stdio::piped()).spawn().unwrap();
+        let stdout = BufReader::new(child.stdout.take().unwrap());
+        let (sender, lines) = mpsc::channel(1_000);
+        thread::spawn(move || {
+            for line in stdout.lines().map_while(Result::ok) {
+                let _ = sender.try_send(line);
+            }
+        });
+        Self { child, lines }
+    }
+
+    /// Starts a server, and returns it with the first port on 127.0.0.1 that it prints.
+    pub fn spawn_server(command: &mut Command) -> (Self, String) {
+        let mut process = Self::spawn(command);
+        let port = process.word_after("127.0.0.1:");
+        (process, port)
+    }
+
+    /// Runs an ignored test of the current test binary, with additional environment variables.
+    /// Only the lines that it [`report`]s can be read.
     pub fn start(test: &str, variables: &[(&str, &str)]) -> Self {
         let mut child = Command::new(env::current_exe().unwrap())
             .args(["--exact", test, "--ignored", "--nocapture"])
@@ -45,7 +66,38 @@ impl Process {
         Self { child, lines }
     }
 
-    /// Waits for the next line that the process [`report`]s. Returns `None` once it has exited.
+    /// Returns the process id.
+    pub fn id(&self) -> u32 {
+        self.child.id()
+    }
+
+    /// Blocks until a line contains `marker`, and returns the letters and digits that follow it.
+    #[track_caller]
+    pub fn word_after(&mut self, marker: &str) -> String {
+        let word = poll(|| {
+            loop {
+                let line = match self.lines.try_recv() {
+                    Ok(line) => line,
+                    Err(TryRecvError::Empty) => return None,
+                    Err(TryRecvError::Disconnected) => {
+                        panic!("the process exited before {marker:?}")
+                    }
+                };
+                if let Some((_, rest)) = line.split_once(marker) {
+                    return Some(rest.chars().take_while(char::is_ascii_alphanumeric).collect());
+                }
+            }
+        });
+        word.unwrap_or_else(|| panic!("the process did not print {marker:?}"))
+    }
+
+    /// Blocks until the process exits.
+    #[track_caller]
+    pub fn exit_status(&mut self) -> ExitStatus {
+        poll(|| self.child.try_wait().unwrap()).expect("the process did not exit")
+    }
+
+    /// Waits for the next line of output. Returns `None` once the process has exited.
     pub async fn next_line(&mut self) -> Option<String> {
         timeout(Duration::from_mins(2), self.lines.recv()).await.expect("the process hangs")
     }
@@ -98,7 +150,8 @@ impl Process {
         self.signal("CONT");
     }
 
-    fn signal(&self, name: &str) {
+    /// Sends a signal, such as `TERM`.
+    pub fn signal(&self, name: &str) {
         let pid = self.child.id().to_string();
         let status = Command::new("kill").args(["-s", name, &pid]).status().unwrap();
         assert!(status.success());
@@ -110,6 +163,19 @@ impl Drop for Process {
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
+}
+
+/// Calls `check` until it returns a value, for at most two minutes.
+#[expect(clippy::disallowed_methods, reason = "the clock of another process cannot be paused")]
+fn poll<T>(mut check: impl FnMut() -> Option<T>) -> Option<T> {
+    let start = Instant::now();
+    while start.elapsed() < Duration::from_mins(2) {
+        if let Some(value) = check() {
+            return Some(value);
+        }
+        thread::sleep(Duration::from_millis(5));
+    }
+    None
 }
 
 /// A library that shifts the wall clock of a [`Process`]. Keep it alive while the process runs.

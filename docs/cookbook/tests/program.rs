@@ -8,7 +8,7 @@ use std::process::{Command, Output, Stdio};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
-use live_page::browser::{Guard, start};
+use test_support::Process;
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 /// Far more than anything here takes.
@@ -20,13 +20,13 @@ fn cookbook(folder: impl AsRef<Path>, arguments: &[&str]) -> Output {
 }
 
 /// Serves the book. The shell's limit of open files is the program's.
-struct Server(Guard, String);
+struct Server(Process, String);
 
 impl Server {
     fn start() -> Self {
         let run = format!("ulimit -n 256; exec {} --port 0", env!("CARGO_BIN_EXE_cookbook"));
         let (program, port) =
-            start(Command::new("sh").args(["-c", &run]).current_dir(ROOT), "127.0.0.1:");
+            Process::spawn_server(Command::new("sh").args(["-c", &run]).current_dir(ROOT));
         Self(program, format!("127.0.0.1:{port}"))
     }
 
@@ -138,9 +138,8 @@ fn idle_connections_shut_no_reader_out_and_ctrl_c_ends_them() {
     let mut server = Server::start();
     let _idle: Vec<_> = (0..300).map(|_| server.connect()).collect();
     assert!(server.get("/").starts_with("HTTP/1.1 200"));
-    let interrupt = format!("kill -INT {}", server.0.0.id());
-    assert!(Command::new("sh").args(["-c", &interrupt]).status().unwrap().success());
-    assert!(server.0.0.wait().unwrap().success());
+    server.0.signal("INT");
+    assert!(server.0.exit_status().success());
 }
 
 #[test]

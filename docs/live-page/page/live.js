@@ -1,4 +1,5 @@
-// What each live page needs: it follows the changes, says when there are none, and tells times as its reader does.
+// Shared by all live pages: follows the event stream, reports a lost connection, and shows times
+// in the viewer's time zone.
 
 const MINUTE = 60_000;
 export const note = document.getElementById('connection');
@@ -12,41 +13,42 @@ const clock = format({ hour: '2-digit', minute: '2-digit', second: '2-digit' });
 const date = format({ day: 'numeric', month: 'short', hour: '2-digit', minute: '2-digit' });
 const day = format({ day: 'numeric', month: 'short', timeZone: 'UTC' });
 
-function lasting(ms) {
+function formatDuration(ms) {
   const seconds = Math.max(0, Math.round(ms / 1000));
   if (seconds < 100) return `${seconds} s`;
   return seconds < 6000 ? `${Math.round(seconds / 60)} min` : `${Math.round(seconds / 3600)} h`;
 }
 
-// The class of a <time> says how it is told.
+// The class of a <time> selects its format.
 export const write = {
-  ago: (at) => (Date.now() - at < 24 * 60 * MINUTE ? `${lasting(Date.now() - at)} ago` : date.format(at)),
-  until: (at) => (at > Date.now() ? `in ${lasting(at - Date.now())}` : 'soon'),
+  ago: (at) => (Date.now() - at < 24 * 60 * MINUTE ? `${formatDuration(Date.now() - at)} ago` : date.format(at)),
+  until: (at) => (at > Date.now() ? `in ${formatDuration(at - Date.now())}` : 'soon'),
   clock: (at) => (Date.now() - at < 12 * 60 * MINUTE ? clock : date).format(at),
   day: (at) => day.format(at),
 };
 
-export function tellTimes(root) {
+export function formatTimes(root) {
   for (const time of root.querySelectorAll('time')) {
     const text = write[time.className](new Date(time.dateTime));
     if (time.textContent !== text) time.textContent = text;
   }
 }
 
-// What comes is parts of the page. What was open in the old ones is open in the new ones.
+// An event contains parts of the page. Details that were open stay open.
 function receive({ data }) {
   const template = document.createElement('template');
   template.innerHTML = data;
-  tellTimes(template.content);
-  for (const it of template.content.querySelectorAll('details')) {
-    if (document.getElementById(it.id)?.open) it.open = true;
+  formatTimes(template.content);
+  for (const details of template.content.querySelectorAll('details')) {
+    if (document.getElementById(details.id)?.open) details.open = true;
   }
   note.textContent = '';
   show([...template.content.children]);
   if (document.hidden) pause(MINUTE);
 }
 
-// A browser has six connections for all tabs, and the server has only so many. Whoever has none asks now and then.
+// Closes the stream and reconnects later. A browser allows six connections to a host for all its
+// tabs, so a hidden tab polls instead of keeping one. So does a tab that finds the server full.
 export function pause(time) {
   events?.close();
   clearTimeout(next);
@@ -58,19 +60,21 @@ function connect() {
   events = new EventSource(address());
   events.onmessage = receive;
   events.onerror = () => {
-    note.textContent = 'No connection: what you see is old.';
+    note.textContent = 'No connection. This page may be out of date.';
     pause(3_000);
   };
   events.addEventListener('full', () => pause(MINUTE / 2));
 }
 
-// Gives `take` all parts of the page, and then those that change. `from` tells the address, each time anew.
-export function follow(take, from = address) {
+// Calls `onParts` with all parts of the page, and later with those that change. `getAddress` returns
+// the URL of the stream, and is called for every connection.
+export function follow(onParts, getAddress = address) {
   if (!('live' in document.body.dataset)) return;
-  [show, address] = [take, from];
+  show = onParts;
+  address = getAddress;
   document.addEventListener('visibilitychange', () => (document.hidden ? pause(MINUTE) : connect()));
   connect();
 }
 
-setInterval(() => tellTimes(document), 1000);
-tellTimes(document);
+setInterval(() => formatTimes(document), 1000);
+formatTimes(document);

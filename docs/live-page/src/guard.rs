@@ -1,73 +1,58 @@
-//! Who may use a program's pages.
+//! Requires a token, and rejects requests that another site made a browser send.
+//!
+//! There is no exception for local clients, because behind a proxy every request looks local.
 
-use std::net::IpAddr;
 use std::sync::Arc;
 
 use axum::extract::{Request, State};
-use axum::http::uri::Authority;
-use axum::http::{HeaderMap, Method, StatusCode, header};
+use axum::http::header::WWW_AUTHENTICATE;
+use axum::http::{HeaderMap, Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use sha2::{Digest as _, Sha256};
 
-/// Lets those in who know the token, for axum's `from_fn_with_state`. Without one, this is for people on this machine.
-pub async fn guard(
-    State(token): State<Option<Arc<str>>>,
-    request: Request,
-    next: Next,
-) -> Response {
+/// Middleware for axum's `from_fn_with_state` that admits only requests with the token.
+///
+/// The token is accepted as a bearer token, or as the password of basic authentication.
+pub async fn guard(State(token): State<Arc<str>>, request: Request, next: Next) -> Response {
     let headers = request.headers();
-    let is_known = match &token {
-        Some(token) => {
-            password(headers).is_some_and(|it| Sha256::digest(it) == Sha256::digest(&**token))
-        }
-        None => is_address(headers),
-    };
-    if !is_known {
-        let words = "The token of the configuration is the password.\n";
-        let ask = [(header::WWW_AUTHENTICATE, "Basic")];
-        return (StatusCode::UNAUTHORIZED, ask, words).into_response();
+    // Comparing hashes does not reveal through its timing how much of a guess was right.
+    let is_token = |password: Vec<u8>| Sha256::digest(password) == Sha256::digest(&*token);
+    if !password(headers).is_some_and(is_token) {
+        let message = "This needs the program's token, as the password or as a bearer token.\n";
+        return (StatusCode::UNAUTHORIZED, [(WWW_AUTHENTICATE, "Basic")], message).into_response();
     }
-    if request.method() != Method::GET && is_foreign(headers) {
-        return (StatusCode::FORBIDDEN, "A page of another site may not do this.\n")
-            .into_response();
+    if request.method() != Method::GET && is_cross_site(headers) {
+        let message = "Requests from other sites are not allowed.\n";
+        return (StatusCode::FORBIDDEN, message).into_response();
     }
     next.run(request).await
 }
 
-/// `curl -u :password`, as browsers do it when they are asked, or a bearer's token.
+/// Returns the value of a header as text.
+pub fn header(headers: &HeaderMap, name: &str) -> Option<String> {
+    let value = headers.get(name)?;
+    Some(String::from_utf8_lossy(value.as_bytes()).into_owned())
+}
+
 fn password(headers: &HeaderMap) -> Option<Vec<u8>> {
-    let said = text(headers, "authorization")?;
-    let (kind, word) = said.split_once(' ')?;
-    if kind.eq_ignore_ascii_case("bearer") {
-        return Some(word.into());
+    let authorization = header(headers, "authorization")?;
+    let (scheme, credentials) = authorization.split_once(' ')?;
+    if scheme.eq_ignore_ascii_case("bearer") {
+        return Some(credentials.into());
     }
-    let pair = BASE64_STANDARD.decode(word).ok()?;
-    let colon = pair.iter().position(|byte| *byte == b':')?;
-    Some(pair[colon + 1..].into())
+    let user_and_password = BASE64_STANDARD.decode(credentials).ok()?;
+    let colon = user_and_password.iter().position(|byte| *byte == b':')?;
+    Some(user_and_password[colon + 1..].into())
 }
 
-/// A header.
-pub fn text(headers: &HeaderMap, name: &str) -> Option<String> {
-    Some(String::from_utf8_lossy(headers.get(name)?.as_bytes()).into_owned())
-}
-
-/// Another site may have taken a name that leads here. An address is no such name.
-fn is_address(headers: &HeaderMap) -> bool {
-    let host = text(headers, "host").and_then(|it| it.parse::<Authority>().ok());
-    let is_own =
-        |it: &str| it == "localhost" || it.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
-    host.is_some_and(|it| is_own(it.host()))
-}
-
-/// Browsers tell, and old ones name the site at least.
-fn is_foreign(headers: &HeaderMap) -> bool {
-    match (text(headers, "sec-fetch-site"), text(headers, "origin")) {
-        (Some(site), _) => site != "same-origin" && site != "none",
-        (None, Some(origin)) => {
-            origin.split_once("://").map(|it| it.1) != text(headers, "host").as_deref()
-        }
-        (None, None) => false,
+/// Current browsers send `Sec-Fetch-Site`, and older ones at least `Origin`.
+fn is_cross_site(headers: &HeaderMap) -> bool {
+    if let Some(site) = header(headers, "sec-fetch-site") {
+        return site != "same-origin" && site != "none";
     }
+    let Some(origin) = header(headers, "origin") else { return false };
+    let origin_host = origin.split_once("://").map(|(_, host)| host);
+    origin_host != header(headers, "host").as_deref()
 }

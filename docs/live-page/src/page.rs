@@ -1,4 +1,4 @@
-//! What all pages have.
+//! Markup and responses that every program needs.
 
 use axum::Router;
 use axum::http::{StatusCode, header};
@@ -7,14 +7,14 @@ use axum::routing::get;
 use chrono::DateTime;
 use maud::{DOCTYPE, Markup, html};
 
-/// The page's own style and script, and those of all pages.
+/// Returns routes for the program's style sheet and script, and for the shared ones.
 pub fn files<S: Clone + Send + Sync + 'static>(
     style: &'static str,
     script: &'static str,
 ) -> Router<S> {
-    let file = |kind, text: &'static str| {
-        let head = [(header::CONTENT_TYPE, kind), (header::CACHE_CONTROL, "no-cache")];
-        get(move || async move { (head, text) })
+    let file = |content_type, text: &'static str| {
+        let headers = [(header::CONTENT_TYPE, content_type), (header::CACHE_CONTROL, "no-cache")];
+        get(move || async move { (headers, text) })
     };
     Router::new()
         .route("/live.css", file("text/css", include_str!("../page/live.css")))
@@ -23,8 +23,8 @@ pub fn files<S: Clone + Send + Sync + 'static>(
         .route("/page.js", file("text/javascript", script))
 }
 
-/// `head` has its title and icon. If it `is_live`, it changes by itself.
-pub fn whole(head: &Markup, body: &Markup, is_live: bool) -> String {
+/// Renders a complete HTML document. If it `is_live`, its script follows the event stream.
+pub fn document(head: &Markup, body: &Markup, is_live: bool) -> String {
     let page = html! {
         (DOCTYPE)
         html lang="en" {
@@ -38,7 +38,7 @@ pub fn whole(head: &Markup, body: &Markup, is_live: bool) -> String {
             }
             body data-live[is_live] {
                 (body)
-                noscript { p.more { "Load the page again to see what is new." } }
+                noscript { p.more { "Reload the page to see changes." } }
                 p id="connection" role="status" {}
             }
         }
@@ -46,28 +46,30 @@ pub fn whole(head: &Markup, body: &Markup, is_live: bool) -> String {
     page.into_string()
 }
 
-/// A page that is another one tomorrow.
-pub fn fresh(page: String) -> Response {
+/// Responds with a page that must not be cached.
+pub fn uncached(page: String) -> Response {
     ([(header::CACHE_CONTROL, "no-store")], Html(page)).into_response()
 }
 
-/// Any answer says that the program lives, and 200 that it does its work.
+/// Responds to a health check: 200 if the program can do its work, and otherwise 503.
 pub fn health(problem: Option<&str>) -> Response {
     match problem {
-        Some(it) => (StatusCode::SERVICE_UNAVAILABLE, format!("live, not ready: {it}\n")),
+        Some(problem) => (StatusCode::SERVICE_UNAVAILABLE, format!("live, not ready: {problem}\n")),
         None => (StatusCode::OK, "live, ready\n".to_owned()),
     }
     .into_response()
 }
 
-/// For Prometheus.
-pub fn numbers(text: String) -> Response {
+/// Responds with metrics in Prometheus's text format.
+pub fn metrics(text: String) -> Response {
     ([(header::CONTENT_TYPE, "text/plain; version=0.0.4")], text).into_response()
 }
 
-/// Scripts turn it into the reader's own time, in the way that the class names: `ago`, `until`, `clock` or `day`.
-pub fn time(at: i64, class: &str) -> Markup {
-    let at = DateTime::from_timestamp_millis(at).unwrap_or_default();
+/// Renders a Unix time in milliseconds, which the script shows in the viewer's time zone.
+///
+/// The class selects the format: `ago`, `until`, `clock` or `day`.
+pub fn time(milliseconds: i64, class: &str) -> Markup {
+    let at = DateTime::from_timestamp_millis(milliseconds).unwrap_or_default();
     let text = at.format(if class == "day" { "%-d %b" } else { "%-d %b, %H:%M:%S UTC" });
     html! { time class=(class) datetime=(at.format("%FT%T%.3fZ")) { (text) } }
 }

@@ -1,88 +1,132 @@
-//! How each of our programs begins and ends.
+//! The command line, the configuration file and the exit status of a program.
 
+use std::collections::HashMap;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::exit;
 use std::time::Duration;
 use std::{env, fs};
 
-use anyhow::{Context as _, anyhow};
+use anyhow::{Context as _, anyhow, ensure};
 use axum::http::HeaderMap;
-use serde::{Deserialize, Deserializer, de::DeserializeOwned, de::Error};
+use serde::de::{DeserializeOwned, Error as _};
+use serde::{Deserialize, Deserializer};
 use shutdown::Shutdown;
 use supervisor::{Policy, Supervisor};
 use tokio::net::TcpListener;
 
-/// How long what is under way may take to end.
-pub const GRACE: Duration = Duration::from_secs(8);
-/// What works by itself starts again after a failure.
-pub const TASKS: Policy = Policy {
+/// How long running work may take to finish after Ctrl-C or SIGTERM.
+pub const GRACE_PERIOD: Duration = Duration::from_secs(8);
+
+/// How background tasks are restarted after a failure.
+pub const RESTART_POLICY: Policy = Policy {
     backoff: Duration::from_millis(100),
     max_restarts: 10,
     window: Duration::from_mins(1),
 };
 
-/// All of `main`. `run` gets the name of the configuration, if there is one, and returns what had to be cut off.
-pub async fn program<Run>(help: &str, run: impl FnOnce(Option<PathBuf>) -> Run) -> !
+const MIN_TOKEN_LENGTH: usize = 16;
+
+/// Handles `--help` and `--version`, calls `run`, and exits.
+///
+/// `run` receives the path of the configuration file, if one was given. It returns the names of
+/// the tasks that did not finish within the grace period.
+pub async fn program<Run>(name: &str, help: &str, run: impl FnOnce(Option<PathBuf>) -> Run) -> !
 where
     Run: Future<Output = anyhow::Result<Vec<String>>>,
 {
     let arguments: Vec<OsString> = env::args_os().skip(1).collect();
-    let ended = match &arguments[..] {
-        [only] if only == "--help" || only == "-h" => {
+    let result = match &arguments[..] {
+        [option] if option == "--help" || option == "-h" => {
             print!("{help}");
             exit(0);
         }
+        [option] if option == "--version" || option == "-V" => {
+            println!("{name} {}", env!("CARGO_PKG_VERSION"));
+            exit(0);
+        }
+        [option] if option.as_encoded_bytes().starts_with(b"--") => {
+            Err(anyhow!("unknown option {}; see --help", option.display()))
+        }
         [] => run(None).await,
         [file] => run(Some(file.into())).await,
-        _ => Err(anyhow!("name one file, or none; --help tells more")),
+        _ => Err(anyhow!("expected at most one configuration file; see --help")),
     };
-    match ended {
-        Ok(left) if left.is_empty() => exit(0),
-        Ok(left) => eprintln!("cut off: {}", left.join(", ")),
+    match result {
+        Ok(unfinished) if unfinished.is_empty() => exit(0),
+        Ok(unfinished) => eprintln!("did not finish in time: {}", unfinished.join(", ")),
         Err(error) => eprintln!("error: {error:#}"),
     }
     exit(1)
 }
 
-/// Reads a configuration. A mistake in it is an error that names the line, and repeats no secret.
+/// Reads a TOML file, and passes the result to `validate`.
+///
+/// # Errors
+///
+/// Fails if the file cannot be read or is invalid. A syntax error names its line, but does not
+/// repeat any value, since that may be a secret.
 pub fn read_config<T: DeserializeOwned>(
     file: &Path,
-    check: impl FnOnce(&T) -> anyhow::Result<()>,
+    validate: impl FnOnce(&T) -> anyhow::Result<()>,
 ) -> anyhow::Result<T> {
     let read = || -> anyhow::Result<T> {
         let text = fs::read_to_string(file)?;
         let config = toml::from_str(&text).map_err(|error| {
             let before = error.span().map_or("", |span| &text[..span.start]);
             let line = before.matches('\n').count() + 1;
-            anyhow!("line {line}: {}", unquoted(error.message()))
+            anyhow!("line {line}: {}", hide_quoted(error.message()))
         })?;
-        check(&config)?;
+        validate(&config)?;
         Ok(config)
     };
     read().with_context(|| file.display().to_string())
 }
 
-/// What stands in quotes was a value, and may be a secret.
-fn unquoted(message: &str) -> String {
-    match (message.find('"'), message.rfind('"')) {
-        (Some(from), Some(to)) => message[..from].to_owned() + ".." + &message[to + 1..],
-        _ => message.to_owned(),
+/// Returns the configured token, or a random one that the caller must print.
+///
+/// # Errors
+///
+/// Fails if the configured token is short enough to be guessed.
+pub fn token_or_generate(configured: Option<&str>) -> anyhow::Result<String> {
+    if let Some(token) = configured {
+        let is_long = token.len() >= MIN_TOKEN_LENGTH;
+        ensure!(is_long, "the token must have at least {MIN_TOKEN_LENGTH} characters");
+        return Ok(token.to_owned());
     }
+    let mut bytes = [0; 16];
+    getrandom::fill(&mut bytes).map_err(|error| anyhow!("cannot generate a token: {error}"))?;
+    Ok(format!("{:032x}", u128::from_le_bytes(bytes)))
 }
 
-/// For `deserialize_with`.
-pub fn headers<'de, D: Deserializer<'de>>(from: D) -> Result<HeaderMap, D::Error> {
-    let all = std::collections::HashMap::<String, String>::deserialize(from)?;
-    HeaderMap::try_from(&all).map_err(|_| D::Error::custom("no header has such a name or value"))
+/// Deserializes a table of HTTP headers, for serde's `deserialize_with`.
+///
+/// # Errors
+///
+/// Fails if a name or a value is not allowed in HTTP.
+pub fn headers<'de, D: Deserializer<'de>>(deserializer: D) -> Result<HeaderMap, D::Error> {
+    let table = HashMap::<String, String>::deserialize(deserializer)?;
+    HeaderMap::try_from(&table).map_err(|_| D::Error::custom("invalid header name or value"))
 }
 
+/// Binds a TCP listener.
+///
+/// # Errors
+///
+/// Fails, and names the address, if it is invalid or in use.
 pub async fn listen(address: &str) -> anyhow::Result<TcpListener> {
     let listener = TcpListener::bind(address).await;
     listener.with_context(|| format!("cannot listen on {address}"))
 }
 
-/// Prints what fails.
+/// Returns a supervisor that prints every failure.
 pub fn supervisor(shutdown: &Shutdown) -> Supervisor {
     Supervisor::new(shutdown, |failure| eprintln!("{failure}"))
+}
+
+fn hide_quoted(message: &str) -> String {
+    match (message.find('"'), message.rfind('"')) {
+        (Some(first), Some(last)) => format!("{}..{}", &message[..first], &message[last + 1..]),
+        _ => message.to_owned(),
+    }
 }

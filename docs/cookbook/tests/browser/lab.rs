@@ -1,8 +1,8 @@
 //! The page "Break Raft yourself".
 
 use anyhow::ensure;
-use fantoccini::key::Key;
 use serde_json::json;
+use test_support::browser::fantoccini::key::Key;
 
 use crate::reader::Reader;
 

@@ -11,16 +11,17 @@ mod traces;
 
 use std::process::Command;
 
-use live_page::browser::{start, windows};
 use reader::Reader;
+use test_support::Process;
+use test_support::browser::at_both_widths;
 
 /// Serves the book, and calls `test` once for each width.
 async fn with_reader(test: impl AsyncFn(&Reader<'_>) -> anyhow::Result<()>) {
     let mut program = Command::new(env!("CARGO_BIN_EXE_cookbook"));
     program.args(["--port", "0"]).current_dir(env!("CARGO_MANIFEST_DIR"));
-    let (_server, port) = start(&mut program, "127.0.0.1:");
+    let (_server, port) = Process::spawn_server(&mut program);
     let book = format!("http://127.0.0.1:{port}");
-    windows(900, async |client, width| {
+    at_both_widths(900, async |client, width| {
         let result = test(&Reader { client, book: &book, width }).await;
         result.unwrap_or_else(|error| panic!("at {width} pixels: {error:#}"));
     })

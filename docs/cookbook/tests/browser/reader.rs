@@ -5,11 +5,13 @@ use std::time::Duration;
 use std::{env, fs};
 
 use anyhow::{Context as _, ensure};
-use fantoccini::actions::{InputSource as _, MouseActions, PointerAction, TouchActions};
-use fantoccini::elements::Element;
-use fantoccini::{Client, Locator};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
+use test_support::browser::fantoccini::actions::{
+    InputSource as _, MouseActions, PointerAction, TouchActions,
+};
+use test_support::browser::fantoccini::elements::Element;
+use test_support::browser::fantoccini::{Client, Locator};
 
 const TIMEOUT: Duration = Duration::from_mins(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(30);

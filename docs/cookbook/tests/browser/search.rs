@@ -1,8 +1,8 @@
 //! The search dialog, and how well it ranks pages.
 
 use anyhow::{Context as _, ensure};
-use fantoccini::key::Key;
 use serde_json::json;
+use test_support::browser::fantoccini::key::Key;
 
 use crate::reader::Reader;
 

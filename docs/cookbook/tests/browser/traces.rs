@@ -1,8 +1,8 @@
 //! The pages that show a failing schedule next to its code.
 
 use anyhow::ensure;
-use fantoccini::key::Key;
 use serde_json::json;
+use test_support::browser::fantoccini::key::Key;
 
 use crate::reader::Reader;
 

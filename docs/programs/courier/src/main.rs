@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use job_queue::database::JobQueue;
-use live_page::{Board, GRACE, Server, TASKS, listen, program, supervisor};
+use live_page::{Board, GRACE_PERIOD, RESTART_POLICY, Server, listen, program, supervisor};
 use metrics::Metrics;
 use reqwest::{Client, redirect};
 use shutdown::{Shutdown, signal};
@@ -30,11 +30,11 @@ use store::Store;
 use work::{Courier, LANES, QUEUE};
 
 /// A broker may be away for long.
-const FOR_EVER: Policy = Policy { max_restarts: usize::MAX, ..TASKS };
+const FOR_EVER: Policy = Policy { max_restarts: usize::MAX, ..RESTART_POLICY };
 
 #[tokio::main]
 async fn main() {
-    program(include_str!("../help.txt"), run).await;
+    program(env!("CARGO_PKG_NAME"), include_str!("../help.txt"), run).await;
 }
 
 async fn run(file: Option<PathBuf>) -> anyhow::Result<Vec<String>> {
@@ -64,7 +64,7 @@ async fn run(file: Option<PathBuf>) -> anyhow::Result<Vec<String>> {
     shutdown.run(signal()).await;
     let queue = courier.queue.clone();
     drop(courier); // the last who could write lets the store end
-    let left = shutdown.finish(GRACE).await;
+    let left = shutdown.finish(GRACE_PERIOD).await;
     let _ = timeout(Duration::from_secs(1), queue.dead_letters()).await; // it is answered after all that was said before
     Ok(left)
 }
@@ -87,19 +87,19 @@ async fn open(config: Config, example: String, shutdown: &Shutdown) -> anyhow::R
 /// Starts all that works by itself, and again if it fails.
 fn work(courier: &Arc<Courier>, rabbit: Option<config::Rabbit>) {
     let supervisor = supervisor(&courier.shutdown);
-    supervisor.spawn("the page", TASKS, with(courier, web::paint));
-    supervisor.spawn("the outbox", TASKS, with(courier, Courier::sort));
+    supervisor.spawn("the page", RESTART_POLICY, with(courier, web::paint));
+    supervisor.spawn("the outbox", RESTART_POLICY, with(courier, Courier::sort));
     if let Some(rabbit) = rabbit {
         let listen = move |it| rabbit::listen(it, rabbit.clone());
         supervisor.spawn("RabbitMQ", FOR_EVER, with(courier, listen));
     }
     for name in courier.receivers.keys() {
         let name = name.clone();
-        supervisor.spawn("alarms", TASKS, with(courier, move |it| it.watch(name.clone())));
+        supervisor.spawn("alarms", RESTART_POLICY, with(courier, move |it| it.watch(name.clone())));
     }
     // So many that each receiver can have its share, and some for those whose pause is over.
     for _ in 0..LANES * (courier.receivers.len() + 1) {
-        supervisor.spawn("a worker", TASKS, with(courier, Courier::work));
+        supervisor.spawn("a worker", RESTART_POLICY, with(courier, Courier::work));
     }
 }
 

@@ -79,7 +79,7 @@ pub(crate) fn whole(parts: &Parts, filter: Filter) -> String {
             }
         }
     };
-    live_page::whole(&head, &body, filter == Filter::default())
+    live_page::document(&head, &body, filter == Filter::default())
 }
 
 pub(crate) fn no_store() -> String {

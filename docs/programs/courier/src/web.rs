@@ -12,7 +12,7 @@ use axum::http::{StatusCode, header};
 use axum::middleware::from_fn_with_state;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
-use live_page::{Follows, Server, files, fresh, guard, numbers, text};
+use live_page::{Connection, Server, files, guard};
 use semaphore::Semaphore;
 use tokio::time::timeout;
 
@@ -63,7 +63,7 @@ async fn send(State(app): State<App>, Path(topic): Path<String>, request: Reques
     let too_long =
         |_| (StatusCode::PAYLOAD_TOO_LARGE, format!("it has more than {LONGEST} bytes\n"));
     let body = String::from_utf8_lossy(&body.map_err(too_long)?).into_owned();
-    let header = |name| text(&parts.headers, name);
+    let header = |name| live_page::header(&parts.headers, name);
     let (key, line) = (header("idempotency-key"), header("courier-line"));
     let id = app.courier.take_in(Message { topic, body, key, line }).await?;
     let json = [(header::CONTENT_TYPE, "application/json")];
@@ -100,15 +100,15 @@ async fn failed(State(app): State<App>, Path(hours): Path<u32>) -> Answer {
 async fn page(State(app): State<App>, request: Request) -> Answer {
     let filter = Filter::parse(request.uri().query().unwrap_or_default());
     let parts = page::read(&app.courier, filter).await.map_err(away)?;
-    Ok(fresh(page::whole(&parts, filter)))
+    Ok(live_page::uncached(page::whole(&parts, filter)))
 }
 
-async fn events(State(app): State<App>, Extension(follows): Extension<Follows>) -> Response {
-    app.server.follow(follows, move || app.courier.board.look())
+async fn events(State(app): State<App>, Extension(connection): Extension<Connection>) -> Response {
+    app.server.follow(connection, move || app.courier.board.subscribe())
 }
 
 async fn metrics(State(app): State<App>) -> Response {
-    numbers(app.courier.metrics.text())
+    live_page::metrics(app.courier.metrics.text())
 }
 
 async fn health(State(app): State<App>) -> Response {
@@ -122,5 +122,5 @@ pub(crate) async fn paint(courier: Arc<Courier>) {
         let parts = page::read(&courier, Filter::default()).await;
         parts.map_or_else(|_| vec![page::no_store()], |it| [it.top, it.rows].concat())
     };
-    courier.board.keep(PAINT, &courier.shutdown, read).await;
+    courier.board.refresh(PAINT, &courier.shutdown, read).await;
 }

@@ -45,7 +45,7 @@ const LOOK: Duration = Duration::from_millis(500);
 /// The number of lanes per receiver. They spend more time waiting for the store than for the receiver.
 pub(crate) const LANES: usize = 32;
 /// For a try that is under way when the program stops.
-const GRACE: Duration = Duration::from_secs(4);
+const GRACE_PERIOD: Duration = Duration::from_secs(4);
 
 pub(crate) struct Courier {
     pub(crate) store: Store,
@@ -229,7 +229,7 @@ impl Courier {
         if it.tries == step.tries {
             let late = async {
                 self.shutdown.stopped().await;
-                let _ = timeout(GRACE, pending::<()>()).await;
+                let _ = timeout(GRACE_PERIOD, pending::<()>()).await;
             };
             select! {
                 pause = self.attempt(&mut it) => if pause.is_some() { return Ok(pause) },

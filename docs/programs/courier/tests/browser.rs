@@ -7,9 +7,10 @@ use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 
 use axum::http::StatusCode;
 use axum::{Router, routing::post};
-use fantoccini::Locator::XPath;
-use live_page::browser::{finds, look, sees, start};
 use reqwest::Client;
+use test_support::Process;
+use test_support::browser::fantoccini::Locator::XPath;
+use test_support::browser::{check_page, wait_for_element, wait_for_heading};
 use tokio::net::TcpListener;
 
 const TOKEN: &str = "hunter2hunter2hunter2";
@@ -35,12 +36,12 @@ async fn messages_come_fail_and_are_sent_again_before_the_readers_eyes() {
     );
     fs::write(folder.path().join("courier.toml"), config).unwrap();
     let mut program = Command::new(env!("CARGO_BIN_EXE_courier"));
-    let (_program, port) = start(program.arg("courier.toml").current_dir(&folder), "127.0.0.1:");
+    let (_program, port) = Process::spawn_server(program.arg("courier.toml").current_dir(&folder));
 
-    look(async |client, width| {
+    check_page(async |client, width| {
         up.store(false, SeqCst);
         client.goto(&format!("http://:{TOKEN}@127.0.0.1:{port}/")).await.unwrap();
-        finds(client, XPath("//h1")).await;
+        wait_for_element(client, XPath("//h1")).await;
         let topics = ["paid", "accounts_and_subscriptions_of_the_european_shops"];
         let row = |topic: &str, state: &str, more: &str| {
             let topic = format!("{topic}.{width}");
@@ -50,18 +51,27 @@ async fn messages_come_fail_and_are_sent_again_before_the_readers_eyes() {
             let url = format!("http://127.0.0.1:{port}/send/{topic}.{width}");
             let sent = Client::new().post(url).bearer_auth(TOKEN).body("{}").send().await;
             assert_eq!(sent.unwrap().status(), StatusCode::ACCEPTED);
-            finds(client, XPath(&row(topic, "failed", "//li[@class = 'bad'][2]"))).await;
+            wait_for_element(client, XPath(&row(topic, "failed", "//li[@class = 'bad'][2]"))).await;
         }
-        sees(client, "2 messages failed").await;
+        wait_for_heading(client, "2 messages failed").await;
         up.store(true, SeqCst);
         // One from its own line, which stays open, and the rest from the menu.
-        finds(client, XPath(&row(topics[1], "failed", "/summary"))).await.click().await.unwrap();
-        finds(client, XPath(&row(topics[1], "failed", "//button"))).await.click().await.unwrap();
-        finds(client, XPath(&row(topics[1], "done", "[@open]//li[3][@class = 'good']"))).await;
-        sees(client, "1 message failed").await;
-        finds(client, XPath("//nav//summary")).await.click().await.unwrap();
-        finds(client, XPath("//nav//button[. = 'all']")).await.click().await.unwrap();
-        sees(client, "All messages have arrived").await;
+        wait_for_element(client, XPath(&row(topics[1], "failed", "/summary")))
+            .await
+            .click()
+            .await
+            .unwrap();
+        wait_for_element(client, XPath(&row(topics[1], "failed", "//button")))
+            .await
+            .click()
+            .await
+            .unwrap();
+        wait_for_element(client, XPath(&row(topics[1], "done", "[@open]//li[3][@class = 'good']")))
+            .await;
+        wait_for_heading(client, "1 message failed").await;
+        wait_for_element(client, XPath("//nav//summary")).await.click().await.unwrap();
+        wait_for_element(client, XPath("//nav//button[. = 'all']")).await.click().await.unwrap();
+        wait_for_heading(client, "All messages have arrived").await;
     })
     .await;
 }

@@ -25,7 +25,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use live_page::{GRACE, TASKS};
+use live_page::{GRACE_PERIOD, RESTART_POLICY};
 use parking_lot::Mutex;
 use scheduler::Scheduler;
 use shutdown::{Shutdown, signal};
@@ -44,7 +44,7 @@ const EXPIRY_INTERVAL: Duration = Duration::from_mins(1);
 
 #[tokio::main]
 async fn main() {
-    live_page::program(include_str!("../help.txt"), run).await;
+    live_page::program(env!("CARGO_PKG_NAME"), include_str!("../help.txt"), run).await;
 }
 
 /// Returns the names of the tasks that did not stop in time.
@@ -68,7 +68,7 @@ async fn run(argument: Option<PathBuf>) -> anyhow::Result<Vec<String>> {
     let files = Files::new(intake.clone(), &config.files)?;
     let app = App::new(&intake.logs);
     shutdown.spawn("the server", app.clone().serve(listener, config.token.clone()));
-    supervisor.spawn("the live page", TASKS, move |_| app.clone().update_feeds());
+    supervisor.spawn("the live page", RESTART_POLICY, move |_| app.clone().update_feeds());
     println!("http://{address}/");
     if temporary.is_some() {
         let token = &config.token;
@@ -78,7 +78,7 @@ async fn run(argument: Option<PathBuf>) -> anyhow::Result<Vec<String>> {
 
     if config.journal {
         let intake = intake.clone();
-        let forever = Policy { max_restarts: usize::MAX, ..TASKS };
+        let forever = Policy { max_restarts: usize::MAX, ..RESTART_POLICY };
         supervisor.spawn("the journal", forever, move |_| journal::follow(intake.clone()));
     }
     if reads_stdin {
@@ -95,8 +95,8 @@ async fn run(argument: Option<PathBuf>) -> anyhow::Result<Vec<String>> {
     }
     // The jobs own the last handles to the batcher. When they are gone, the store's task writes
     // what is left and ends.
-    let _ = timeout(GRACE, jobs.stop()).await;
-    Ok(shutdown.finish(GRACE).await)
+    let _ = timeout(GRACE_PERIOD, jobs.stop()).await;
+    Ok(shutdown.finish(GRACE_PERIOD).await)
 }
 
 fn schedule(files: Files, intake: Intake, max_age: Duration) -> Scheduler {

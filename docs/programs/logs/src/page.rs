@@ -55,7 +55,7 @@ pub(crate) fn whole(query: &str, status: &str, results: &str, is_live: bool) -> 
         @if !is_live { a.back href=(search_link(query)) { "Newest lines" } }
         button id="more" hidden { "Show new lines" }
     };
-    live_page::whole(&head, &body, is_live)
+    live_page::document(&head, &body, is_live)
 }
 
 /// A link to older lines if there are any, the lines, and the warnings.

@@ -13,7 +13,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use broadcast_hub::Hub;
 use chrono::DateTime;
-use live_page::{Follows, Server};
+use live_page::{Connection, Server};
 use parking_lot::Mutex;
 use semaphore::Semaphore;
 use serde::Deserialize;
@@ -96,7 +96,7 @@ impl App {
             .route("/text", get(text))
             .route("/events", get(events))
             .route("/metrics", get(metrics))
-            .layer(from_fn_with_state(Some(token.into()), live_page::guard))
+            .layer(from_fn_with_state(Arc::<str>::from(token), live_page::guard))
             .merge(assets)
             .route("/health", get(health))
             .with_state(self);
@@ -168,7 +168,7 @@ async fn page(
         Err(error) => {
             let status = page::status(&app.logs, 0);
             let html = page::whole(&parameters.q, &status, &page::error(&error), false);
-            return (StatusCode::BAD_REQUEST, live_page::fresh(html)).into_response();
+            return (StatusCode::BAD_REQUEST, live_page::uncached(html)).into_response();
         }
     };
     let later = match search.window {
@@ -186,7 +186,7 @@ async fn page(
     }
     let status = page::status(&app.logs, found.last_number);
     let results = page::results(&parameters.q, &found);
-    live_page::fresh(page::whole(&parameters.q, &status, &results, is_live))
+    live_page::uncached(page::whole(&parameters.q, &status, &results, is_live))
 }
 
 /// The lines for `curl`. If they are not all that match, lines that start with `#` say so.
@@ -218,7 +218,7 @@ async fn text(
 /// Server-sent events: what arrived after the viewer's last line, and then each update.
 async fn events(
     State(app): State<App>,
-    Extension(follows): Extension<Follows>,
+    Extension(connection): Extension<Connection>,
     extract::Query(parameters): extract::Query<Parameters>,
 ) -> Response {
     let Parameters { q: query, after, .. } = parameters;
@@ -229,7 +229,7 @@ async fn events(
     let new = Feed { query: query.clone(), sent: Mutex::new(sent), updates: Hub::new(30) };
     let feed = Arc::clone(app.feeds.lock().entry(query).or_insert(Arc::new(new)));
     let server = app.server.clone();
-    server.follow(follows, move || {
+    server.follow(connection, move || {
         // Subscribing before searching may deliver a line twice, but cannot miss one.
         let updates = feed.updates.subscribe();
         let found = block_in_place(|| app.arrived_after(&feed.query, after));
@@ -239,7 +239,7 @@ async fn events(
 }
 
 async fn metrics(State(app): State<App>) -> Response {
-    live_page::numbers(app.logs.metrics.text())
+    live_page::metrics(app.logs.metrics.text())
 }
 
 async fn health(State(app): State<App>) -> Response {

@@ -6,23 +6,25 @@ use std::io::Write as _;
 use std::path::Path;
 use std::process::Command;
 
-use fantoccini::Client;
-use fantoccini::Locator::XPath;
-use live_page::browser::{Guard, finds, look, start};
 use serde_json::{Value, json};
+use test_support::Process;
+use test_support::browser::fantoccini::Client;
+use test_support::browser::fantoccini::Locator::XPath;
+use test_support::browser::{check_page, wait_for_element};
 
 const TOKEN: &str = "hunter2hunter2hunter2";
 
-fn program(folder: &Path, port: &str) -> (Guard, String) {
+fn program(folder: &Path, port: &str) -> (Process, String) {
     let config = format!("listen = '127.0.0.1:{port}'\ntoken = '{TOKEN}'\nfiles = ['in']");
     fs::write(folder.join("logs.toml"), config).unwrap();
     let mut program = Command::new(env!("CARGO_BIN_EXE_logs"));
-    start(program.arg("logs.toml").current_dir(folder), "127.0.0.1:")
+    Process::spawn_server(program.arg("logs.toml").current_dir(folder))
 }
 
 /// Waits until the last line on the page is this one.
 async fn ends_with(client: &Client, words: &str) {
-    finds(client, XPath(&format!("//details[last()]//span[starts-with(., '{words}')]"))).await;
+    wait_for_element(client, XPath(&format!("//details[last()]//span[starts-with(., '{words}')]")))
+        .await;
 }
 
 async fn run(client: &Client, script: &str) -> Value {
@@ -33,7 +35,7 @@ async fn run(client: &Client, script: &str) -> Value {
 async fn assert_complete_from(client: &Client, first: &str) {
     let clicker = "window.clicker = setInterval(() => document.querySelector('.gap')?.click(), 50)";
     run(client, clicker).await;
-    finds(client, XPath(&format!("//details[contains(., '{first}')]"))).await;
+    wait_for_element(client, XPath(&format!("//details[contains(., '{first}')]"))).await;
     let holes = "clearInterval(window.clicker);
         const numbers = [...document.querySelectorAll('details')].map((row) => Number(row.id.slice(1)));
         return numbers.filter((number, index) => index > 0 && number !== numbers[index - 1] + 1)";
@@ -55,18 +57,18 @@ async fn the_live_page_misses_nothing_and_stands_still_while_it_is_read() {
     let running = RefCell::new(Some(running));
     let home = format!("http://:{TOKEN}@127.0.0.1:{port}/");
 
-    look(async |client, width| {
+    check_page(async |client, width| {
         client.goto(&home).await.unwrap();
         write(&format!("begins {width}\n"));
         ends_with(client, &format!("begins {width}")).await;
 
         // An opened line stays where it is, however many lines arrive.
         run(client, "document.querySelector('details:last-child').open = true").await;
-        finds(client, XPath("//details/nav")).await;
+        wait_for_element(client, XPath("//details/nav")).await;
         let top = "return document.querySelector('details[open]').getBoundingClientRect().top";
         let before = run(client, top).await;
         write(&orders(400, width));
-        let more = finds(client, XPath("//button[@id = 'more'][not(@hidden)]")).await;
+        let more = wait_for_element(client, XPath("//button[@id = 'more'][not(@hidden)]")).await;
         assert_eq!(run(client, top).await, before);
         more.click().await.unwrap();
         ends_with(client, &format!("order 399 {width}")).await;
@@ -74,7 +76,8 @@ async fn the_live_page_misses_nothing_and_stands_still_while_it_is_read() {
 
         // Lines that are written while the program is down appear when it is back.
         drop(running.take());
-        finds(client, XPath("//p[@id = 'connection'][contains(., 'No connection')]")).await;
+        wait_for_element(client, XPath("//p[@id = 'connection'][contains(., 'No connection')]"))
+            .await;
         write(&orders(300, width + 1));
         running.replace(Some(program(folder.path(), &port).0));
         ends_with(client, &format!("order 299 {}", width + 1)).await;
@@ -82,9 +85,9 @@ async fn the_live_page_misses_nothing_and_stands_still_while_it_is_read() {
 
         // Search terms are marked, and a field's value links to all lines that have it.
         client.goto(&format!("{home}?q=order+7+{width}")).await.unwrap();
-        finds(client, XPath("//mark[. = '7']")).await;
+        wait_for_element(client, XPath("//mark[. = '7']")).await;
         run(client, "document.querySelector('details:last-child').open = true").await;
-        finds(client, XPath("//dd/a[. = 'warn']")).await.click().await.unwrap();
+        wait_for_element(client, XPath("//dd/a[. = 'warn']")).await.click().await.unwrap();
         ends_with(client, &format!("order 299 {}", width + 1)).await;
     })
     .await;
@@ -95,12 +98,12 @@ async fn a_late_line_is_inserted_at_its_time() {
     let folder = tempfile::tempdir().unwrap();
     fs::create_dir(folder.path().join("in")).unwrap();
     let (_running, port) = program(folder.path(), "0");
-    look(async |client, width| {
+    check_page(async |client, width| {
         client.goto(&format!("http://:{TOKEN}@127.0.0.1:{port}/?q={width}")).await.unwrap();
         for millis in [300, 100, 200] {
             let line = format!("2025-12-21T17:57:46.{millis}Z at {millis} of {width}\n");
             fs::write(folder.path().join(format!("in/{millis}x{width}.log")), line).unwrap();
-            finds(client, XPath(&format!("//details[contains(., 'at {millis}')]"))).await;
+            wait_for_element(client, XPath(&format!("//details[contains(., 'at {millis}')]"))).await;
         }
         let millis = "return [...document.querySelectorAll('small')].map((time) => time.textContent.slice(-3))";
         assert_eq!(run(client, millis).await, json!(["100", "200", "300"]));

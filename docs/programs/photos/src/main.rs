@@ -17,7 +17,7 @@ use std::thread::available_parallelism;
 use std::{env, future::pending, process::ExitCode, sync::Arc, time::Duration};
 
 use anyhow::{bail, ensure};
-use live_page::{Board, GRACE, Server, TASKS, listen, supervisor};
+use live_page::{Board, GRACE_PERIOD, RESTART_POLICY, Server, listen, supervisor};
 use parking_lot::Mutex;
 use shutdown::{Shutdown, signal};
 use supervisor::Supervisor;
@@ -81,7 +81,7 @@ async fn serve(config: Config, is_demo: bool, photos: Vec<PathBuf>) -> anyhow::R
     shutdown.spawn("the server", server.serve(listener, site));
     let supervisor = supervisor(&shutdown);
     let shown = Arc::clone(&desk);
-    supervisor.spawn("the page", TASKS, move |_| web::paint(Arc::clone(&shown)));
+    supervisor.spawn("the page", RESTART_POLICY, move |_| web::paint(Arc::clone(&shown)));
     employ(&supervisor, &Worker::new(&here, Some(token.clone()), &shutdown)?, config.workers);
 
     let password = if is_generated { &token } else { "TOKEN" };
@@ -101,7 +101,7 @@ async fn serve(config: Config, is_demo: bool, photos: Vec<PathBuf>) -> anyhow::R
     let stopped =
         tokio::select! { aside = work => Some(aside?), _ = shutdown.run(signal()) => None };
     shutdown.stop();
-    shutdown.finish(GRACE).await;
+    shutdown.finish(GRACE_PERIOD).await;
     desk.given.lock().clear(); // what was in work waits for the next start
     for queue in [&desk.store.now, &desk.store.later] {
         let _ = timeout(Duration::from_secs(1), queue.dead_letters()).await; // it is answered after all that was said before
@@ -123,7 +123,7 @@ async fn work(first: &str) -> anyhow::Result<ExitCode> {
     employ(&supervisor, &worker, None);
     println!("Works for {first}");
     shutdown.run(signal()).await;
-    shutdown.finish(GRACE).await;
+    shutdown.finish(GRACE_PERIOD).await;
     Ok(ExitCode::SUCCESS)
 }
 
@@ -132,6 +132,7 @@ fn employ(supervisor: &Supervisor, worker: &Arc<Worker>, count: Option<usize>) {
     let count = count.unwrap_or_else(|| available_parallelism().map_or(1, usize::from));
     for number in 0..count + usize::from(count > 0) {
         let worker = Arc::clone(worker);
-        supervisor.spawn("a worker", TASKS, move |_| Arc::clone(&worker).work(number == count));
+        supervisor
+            .spawn("a worker", RESTART_POLICY, move |_| Arc::clone(&worker).work(number == count));
     }
 }

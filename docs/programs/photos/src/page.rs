@@ -44,7 +44,7 @@ pub(crate) async fn whole(desk: &Desk, before: Option<i64>) -> anyhow::Result<St
         dialog id="view" {}
         p id="said" role="status" {}
     };
-    Ok(live_page::whole(&head("photos"), &body, before.is_none()))
+    Ok(live_page::document(&head("photos"), &body, before.is_none()))
 }
 
 fn head(title: &str) -> Markup {
@@ -141,7 +141,7 @@ pub(crate) fn picture(desk: &Desk, it: &Picture) -> String {
             }
         }
     };
-    live_page::whole(&head(&it.name), &body, false)
+    live_page::document(&head(&it.name), &body, false)
 }
 
 fn remove(it: &Picture) -> Markup {

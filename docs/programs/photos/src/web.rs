@@ -10,7 +10,7 @@ use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post, put};
 use futures_util::StreamExt as _;
-use live_page::{Follows, Server, files, fresh, guard, text};
+use live_page::{Connection, Server, files, guard};
 use semaphore::Semaphore;
 use tokio::task::{block_in_place, spawn};
 use tokio::time::timeout;
@@ -49,7 +49,7 @@ pub(crate) fn site(desk: &Arc<Desk>, server: &Server, token: String) -> Router {
         .route("/events", get(events))
         .route("/originals/{hash}", get(original))
         .route("/jobs/{which}", post(give))
-        .layer(from_fn_with_state(Some(Arc::<str>::from(token)), guard))
+        .layer(from_fn_with_state(Arc::<str>::from(token), guard))
         .route("/files/{name}", get(result))
         .merge(files(include_str!("../page/style.css"), include_str!("../page/page.js")))
         .route("/health", get(health))
@@ -74,7 +74,8 @@ async fn to_its_end(request: Request, next: Next) -> Answer {
 /// Waits for the tag, unless somebody prefers not to.
 async fn add(State(app): State<App>, Path(called): Path<String>, request: Request) -> Answer {
     let place = app.places.acquire().await;
-    let waits = text(request.headers(), "prefer").is_none_or(|it| it != "respond-async");
+    let waits =
+        live_page::header(request.headers(), "prefer").is_none_or(|it| it != "respond-async");
     let (mut body, mut bytes) = (request.into_body().into_data_stream(), 0);
     let mut picture = New::begin(&app.desk.store.originals).map_err(away)?;
     while let Some(piece) = timeout(LEASE, body.next()).await.transpose() {
@@ -120,11 +121,11 @@ async fn page(State(app): State<App>, request: Request) -> Answer {
     } else {
         page::whole(&app.desk, value.parse().ok()).await.map_err(away)?
     };
-    Ok(fresh(page))
+    Ok(live_page::uncached(page))
 }
 
-async fn events(State(app): State<App>, Extension(follows): Extension<Follows>) -> Response {
-    app.server.follow(follows, move || app.desk.board.look())
+async fn events(State(app): State<App>, Extension(connection): Extension<Connection>) -> Response {
+    app.server.follow(connection, move || app.desk.board.subscribe())
 }
 
 async fn health(State(app): State<App>) -> Response {
@@ -184,5 +185,5 @@ async fn back(State(app): State<App>, Path(path): Path<[String; 2]>, body: Body)
 
 pub(crate) async fn paint(desk: Arc<Desk>) {
     let read = async || page::parts(&desk).await.map_err(away).unwrap_or_default();
-    desk.board.keep(PAINT, &desk.shutdown, read).await;
+    desk.board.refresh(PAINT, &desk.shutdown, read).await;
 }

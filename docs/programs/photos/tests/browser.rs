@@ -3,10 +3,11 @@
 use std::fs;
 use std::process::Command;
 
-use fantoccini::Locator::{Css, XPath};
 use image::{Rgb, RgbImage};
-use live_page::browser::{finds, look, sees, start};
 use serde_json::{Value, json};
+use test_support::Process;
+use test_support::browser::fantoccini::Locator::{Css, XPath};
+use test_support::browser::{check_page, wait_for_element, wait_for_heading};
 
 const TOKEN: &str = "hunter2hunter2hunter2";
 const DROP: &str = "const data = new DataTransfer();
@@ -29,17 +30,17 @@ async fn pictures_are_chosen_dropped_watched_copied_and_removed() {
     let config = format!("listen = '127.0.0.1:0'\ntoken = '{TOKEN}'");
     fs::write(folder.path().join("photos.toml"), config).unwrap();
     let mut program = Command::new(env!("CARGO_BIN_EXE_photos"));
-    let (_program, port) = start(program.arg("photos.toml").current_dir(&folder), "127.0.0.1:");
+    let (_program, port) = Process::spawn_server(program.arg("photos.toml").current_dir(&folder));
 
-    look(async |client, _| {
+    check_page(async |client, _| {
         client.goto(&format!("http://:{TOKEN}@127.0.0.1:{port}/")).await.unwrap();
         let run =
             async |script: &str, value: Value| client.execute(script, vec![value]).await.unwrap();
-        sees(client, "Add your pictures").await;
-        finds(client, Css("#state input")).await.send_keys(&chosen).await.unwrap();
-        finds(client, Css("figure.done img[alt='chosen.png']")).await;
+        wait_for_heading(client, "Add your pictures").await;
+        wait_for_element(client, Css("#state input")).await.send_keys(&chosen).await.unwrap();
+        wait_for_element(client, Css("figure.done img[alt='chosen.png']")).await;
         run(DROP, json!(dropped)).await;
-        finds(client, Css("figure.done:first-child img[alt='dropped.png']")).await;
+        wait_for_element(client, Css("figure.done:first-child img[alt='dropped.png']")).await;
         run(COPY, json!(0)).await;
         let copied = run("return window.copied", json!(0)).await;
         assert!(copied.as_str().unwrap().starts_with("<picture>"), "{copied}");
@@ -47,11 +48,15 @@ async fn pictures_are_chosen_dropped_watched_copied_and_removed() {
         // A click shows all about a picture, and there it can be removed.
         for left in ["1 picture in all sizes", "Add your pictures"] {
             run("document.querySelector('figure a').click()", json!(0)).await;
-            finds(client, Css("dialog[open] table a[href$=avif]")).await;
-            finds(client, XPath("//dialog//button[. = 'Remove']")).await.click().await.unwrap();
+            wait_for_element(client, Css("dialog[open] table a[href$=avif]")).await;
+            wait_for_element(client, XPath("//dialog//button[. = 'Remove']"))
+                .await
+                .click()
+                .await
+                .unwrap();
             client.accept_alert().await.unwrap();
-            finds(client, Css("dialog:not([open])")).await;
-            sees(client, left).await;
+            wait_for_element(client, Css("dialog:not([open])")).await;
+            wait_for_heading(client, left).await;
         }
         let files = fs::read_dir(folder.path().join("photos/files")).unwrap();
         assert_eq!(files.count(), 0, "their files are still there");

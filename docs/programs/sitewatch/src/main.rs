@@ -25,11 +25,11 @@ use store::Store;
 /// What changes within so long is stored, and sent to all who look, at once.
 const TOGETHER: Duration = Duration::from_millis(200);
 /// How long checks, viewers and messages under way may take to end.
-const GRACE: Duration = Duration::from_secs(5);
+const GRACE_PERIOD: Duration = Duration::from_secs(5);
 
 #[tokio::main]
 async fn main() {
-    program(include_str!("../help.txt"), run).await;
+    program(env!("CARGO_PKG_NAME"), include_str!("../help.txt"), run).await;
 }
 
 async fn run(file: Option<PathBuf>) -> anyhow::Result<Vec<String>> {
@@ -49,11 +49,11 @@ async fn run(file: Option<PathBuf>) -> anyhow::Result<Vec<String>> {
     let (changes, batches) = batcher(limits, |_| 0);
     let jobs = check::start(config, &board, &changes, &shutdown).await?;
     drop(changes); // the last check that ends lets the history end
-    shutdown.spawn("the history", async move { board.keep(store, batches).await });
+    shutdown.spawn("the history", async move { board.refresh(store, batches).await });
     println!("http://{address}/");
 
     shutdown.run(signal()).await;
     shutdown.stop();
-    let _ = timeout(GRACE, jobs.stop()).await; // what still runs is dropped
-    Ok(shutdown.finish(GRACE).await)
+    let _ = timeout(GRACE_PERIOD, jobs.stop()).await; // what still runs is dropped
+    Ok(shutdown.finish(GRACE_PERIOD).await)
 }

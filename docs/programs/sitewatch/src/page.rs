@@ -13,7 +13,7 @@ use crate::store::History;
 const MOST: usize = 20;
 
 pub(crate) fn whole(title: &str, sites: &[Site]) -> String {
-    live_page::whole(&head(title, sites), &body(title, sites), true)
+    live_page::document(&head(title, sites), &body(title, sites), true)
 }
 
 /// All that changes.

@@ -7,7 +7,7 @@ use axum::extract::{Extension, Path, State};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Router, routing::get};
-use live_page::{Follows, Server, files, fresh, numbers};
+use live_page::{Connection, Server, files};
 use shutdown::Shutdown;
 
 use crate::board::Board;
@@ -35,7 +35,7 @@ pub(crate) fn site(board: &Arc<Board>, server: &Server, shutdown: &Shutdown) -> 
 }
 
 async fn page(State(app): State<App>) -> Response {
-    fresh(app.board.page())
+    live_page::uncached(app.board.page())
 }
 
 async fn times(State(app): State<App>, Path(number): Path<usize>) -> impl IntoResponse {
@@ -43,18 +43,18 @@ async fn times(State(app): State<App>, Path(number): Path<usize>) -> impl IntoRe
     picture.map(|it| ([(header::CONTENT_TYPE, "image/svg+xml")], it))
 }
 
-async fn events(State(app): State<App>, Extension(follows): Extension<Follows>) -> Response {
+async fn events(State(app): State<App>, Extension(connection): Extension<Connection>) -> Response {
     let viewers = app.board.metrics.gauge("sitewatch_viewers", &[]);
     viewers.add(1.0);
     let viewer = Arc::new(scopeguard::guard(viewers, |viewers| viewers.add(-1.0)));
-    app.server.follow(follows, move || {
+    app.server.follow(connection, move || {
         let _until_they_leave = &viewer;
         app.board.look()
     })
 }
 
 async fn metrics(State(app): State<App>) -> Response {
-    numbers(app.board.metrics.text())
+    live_page::metrics(app.board.metrics.text())
 }
 
 async fn health(State(app): State<App>) -> Response {

@@ -11,10 +11,11 @@ use std::time::Duration;
 
 use axum::http::StatusCode;
 use axum::{Router, routing::get};
-use fantoccini::Locator;
-use live_page::browser::{Guard, finds, look, sees, start};
 use serde_json::json;
 use sqlx::{Connection as _, Executor as _};
+use test_support::Process;
+use test_support::browser::fantoccini::Locator;
+use test_support::browser::{check_page, wait_for_element, wait_for_heading};
 use tokio::net::TcpListener;
 
 /// 90 days of two sites, with an hour here and there in which they were down.
@@ -31,7 +32,7 @@ async fn fill(folder: &Path) {
 }
 
 /// Sends everything on to this port, and has one of its own.
-fn nginx(folder: &Path, page: &str) -> (Guard, u16) {
+fn nginx(folder: &Path, page: &str) -> (Process, u16) {
     let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
     let here = folder.display();
     let config = format!(
@@ -46,7 +47,7 @@ fn nginx(folder: &Path, page: &str) -> (Guard, u16) {
     while std::net::TcpStream::connect(("127.0.0.1", port)).is_err() {
         std::thread::park_timeout(Duration::from_millis(20));
     }
-    (Guard(nginx), port)
+    (Process(nginx), port)
 }
 
 #[tokio::test]
@@ -72,10 +73,10 @@ async fn a_site_goes_down_and_comes_back_before_the_readers_eyes() {
     }
     fs::write(folder.path().join("sites.toml"), sites).unwrap();
     let mut program = Command::new(env!("CARGO_BIN_EXE_sitewatch"));
-    let (_program, page) = start(program.arg("sites.toml").current_dir(&folder), "127.0.0.1:");
+    let (_program, page) = Process::spawn_server(program.arg("sites.toml").current_dir(&folder));
     let (_nginx, page) = nginx(folder.path(), &page);
 
-    look(async |client, _| {
+    check_page(async |client, _| {
         client.goto(&format!("http://127.0.0.1:{page}/")).await.unwrap();
         // A browser has six connections to a server.
         for _ in 0..6 {
@@ -83,18 +84,18 @@ async fn a_site_goes_down_and_comes_back_before_the_readers_eyes() {
             client.switch_to_window(tab.handle).await.unwrap();
             client.goto(&format!("http://127.0.0.1:{page}/")).await.unwrap();
         }
-        sees(client, "All sites are up").await;
+        wait_for_heading(client, "All sites are up").await;
         // In one step, as each change puts a new element there.
         let click = "document.querySelector('#s0 summary').click()";
         client.execute(click, vec![]).await.unwrap();
         // Whoever looks closer gets a new picture with each check.
-        let drawn = finds(client, Locator::Css("#s0 img[src*='?']")).await;
+        let drawn = wait_for_element(client, Locator::Css("#s0 img[src*='?']")).await;
         let drawn = drawn.attr("src").await.unwrap().unwrap();
-        finds(client, Locator::Css(&format!("#s0 img:not([src='{drawn}'])"))).await;
+        wait_for_element(client, Locator::Css(&format!("#s0 img:not([src='{drawn}'])"))).await;
         up.store(false, SeqCst);
-        sees(client, "Shop is down").await;
+        wait_for_heading(client, "Shop is down").await;
         up.store(true, SeqCst);
-        sees(client, "All sites are up").await;
+        wait_for_heading(client, "All sites are up").await;
         let is_open = "return document.querySelector('#s0 figure').checkVisibility()";
         let is_open = client.execute(is_open, vec![]).await.unwrap();
         assert_eq!(is_open, json!(true), "what was open is closed");

@@ -1,0 +1,91 @@
+//! Drives pages in headless Chromium, at the widths of a phone and of a desktop.
+
+use std::fs;
+use std::os::unix::fs::MetadataExt as _;
+use std::panic::{AssertUnwindSafe, resume_unwind};
+use std::path::Path;
+use std::process::Command;
+use std::time::Duration;
+
+pub use fantoccini::elements::Element;
+pub use fantoccini::{self, Client, Locator};
+
+use fantoccini::ClientBuilder;
+use futures_util::FutureExt as _;
+use hyper_util::client::legacy::connect::HttpConnector;
+use serde_json::json;
+use tokio::time::timeout;
+
+use crate::Process;
+
+/// A script that lists the elements that extend beyond the right edge of the window.
+const TOO_WIDE: &str = "
+    const limit = document.documentElement.clientWidth + 1;
+    return [...document.querySelectorAll('body *')]
+        .filter((element) => element.getBoundingClientRect().right > limit)
+        .map((element) => element.outerHTML.slice(0, 90));
+";
+
+/// Runs `test` at both widths, and then checks that the page fits into the window.
+pub async fn check_page(test: impl AsyncFn(&Client, u32)) {
+    at_both_widths(760, async |client, width| {
+        test(client, width).await;
+        assert_eq!(client.execute("return innerWidth", vec![]).await.unwrap(), json!(width));
+        let too_wide = client.execute(TOO_WIDE, vec![]).await.unwrap();
+        assert_eq!(too_wide, json!([]), "these elements are cut off at {width} pixels");
+    })
+    .await;
+}
+
+/// Runs `test` in a new window of 390 pixels, and then in one of 1280. It receives the width.
+pub async fn at_both_widths(height: u32, test: impl AsyncFn(&Client, u32)) {
+    let mut driver = Process::spawn(Command::new("chromedriver").arg("--port=0"));
+    let port = driver.word_after("successfully on port ");
+    for width in [390, 1280] {
+        let profile = tempfile::tempdir().unwrap();
+        let client = open_window(&port, profile.path(), width, height).await;
+        let run = AssertUnwindSafe(test(&client, width)).catch_unwind();
+        let result = timeout(Duration::from_mins(10), run).await;
+        // Killing the driver first would leave Chromium running.
+        client.close().await.unwrap();
+        result.expect("the test hangs").unwrap_or_else(|panic| resume_unwind(panic));
+    }
+}
+
+/// Waits up to a minute for an element to appear.
+pub async fn wait_for_element(client: &Client, locator: Locator<'_>) -> Element {
+    let wait = client.wait().at_most(Duration::from_mins(1));
+    wait.for_element(locator).await.unwrap_or_else(|_| panic!("{locator:?} did not appear"))
+}
+
+/// Waits until the page's heading is `text`.
+pub async fn wait_for_heading(client: &Client, text: &str) {
+    wait_for_element(client, Locator::XPath(&format!("//h1[text()='{text}']"))).await;
+}
+
+async fn open_window(driver_port: &str, profile: &Path, width: u32, height: u32) -> Client {
+    let profile = format!("--user-data-dir={}", profile.display());
+    let mut flags = vec![
+        "--headless",
+        "--disable-gpu",
+        "--disable-quic",
+        "--no-first-run",
+        "--disable-background-networking",
+        "--disable-component-update",
+        "--disable-sync",
+        &profile,
+    ];
+    // Chromium refuses to start its sandbox as root.
+    if fs::metadata("/proc/self").unwrap().uid() == 0 {
+        flags.push("--no-sandbox");
+    }
+    let metrics =
+        json!({ "width": width, "height": height, "pixelRatio": 1, "touch": width < 600 });
+    let options = json!({ "args": flags, "mobileEmulation": { "deviceMetrics": metrics } });
+    let mut capabilities = serde_json::Map::new();
+    capabilities.insert("goog:chromeOptions".to_owned(), options);
+
+    let mut builder = ClientBuilder::new(HttpConnector::new());
+    let driver = format!("http://127.0.0.1:{driver_port}");
+    builder.capabilities(capabilities).connect(&driver).await.unwrap()
+}

@@ -1,0 +1,205 @@
+//! A web server that idle or slow clients cannot fill up.
+//!
+//! The number of connections is limited by the number of files that the process may open. At the
+//! limit, the oldest connection that is not an event stream is closed to admit a new one. Event
+//! streams may use half of the connections; further viewers get the current state and poll.
+
+use std::collections::VecDeque;
+use std::convert::Infallible;
+use std::io::ErrorKind;
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::Duration;
+
+use axum::Router;
+use axum::body::{Body, Bytes};
+use axum::http::Request;
+use axum::response::{IntoResponse, Response};
+use broadcast_hub::Subscriber;
+use futures_util::{StreamExt, stream};
+use hyper::server::conn::http1::Builder;
+use hyper::service::service_fn;
+use hyper_util::rt::{TokioIo, TokioTimer};
+use semaphore::{Permit, Semaphore};
+use shutdown::Shutdown;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::task::{AbortHandle, JoinSet};
+use tokio::time::timeout;
+use tower::ServiceExt as _;
+
+const HEADER_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a response may still take after shutdown has begun.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
+/// Proxies close a stream that stays silent for too long.
+const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(20);
+/// File descriptors that are left for the rest of the program.
+const RESERVED_FILES: usize = 300;
+
+/// A web server. Clones share its limit on event streams.
+#[derive(Clone, Debug)]
+pub struct Server {
+    shutdown: Shutdown,
+    max_connections: usize,
+    streams: Semaphore,
+}
+
+/// The connection that a request arrived on. Handlers get it as an extension of the request.
+#[derive(Clone, Debug, Default)]
+pub struct Connection {
+    is_streaming: Arc<AtomicBool>,
+}
+
+impl Server {
+    /// Creates a server, and raises the process's limit on open files as far as is allowed.
+    pub fn new(shutdown: &Shutdown) -> Self {
+        let files = rlimit::increase_nofile_limit(1 << 16).unwrap_or_default() as usize;
+        let max_connections = files.saturating_sub(RESERVED_FILES).max(100);
+        let streams = Semaphore::new(max_connections / 2);
+        Self { shutdown: shutdown.clone(), max_connections, streams }
+    }
+
+    /// Serves `app` until shutdown.
+    pub async fn serve(self, listener: TcpListener, app: Router) {
+        let handle = |stream, connection| {
+            serve_connection(stream, connection, app.clone(), self.shutdown.clone())
+        };
+        accept(listener, &self.shutdown, self.max_connections, handle).await;
+    }
+
+    /// Responds with server-sent events: first the whole page, then each change.
+    ///
+    /// `subscribe` returns the whole page and its later changes. It is called again whenever the
+    /// viewer was too slow and missed a change.
+    pub fn follow<Subscribe>(&self, connection: Connection, subscribe: Subscribe) -> Response
+    where
+        Subscribe: Fn() -> (Bytes, Subscriber<Bytes>) + Send + 'static,
+    {
+        let Some(permit) = self.streams.try_acquire() else {
+            let (page, _) = subscribe();
+            return event_stream([&page[..], b"event: full\ndata:\n\n"].concat().into());
+        };
+        connection.is_streaming.store(true, Relaxed);
+        let viewer = Viewer { subscribe, changes: None, connection, _permit: permit };
+        let events = stream::unfold(viewer, |mut viewer| async move {
+            let event = viewer.next_event().await?;
+            Some((event, viewer))
+        });
+        let last = stream::iter([Bytes::from_static(b"event: stopped\ndata:\n\n")]);
+        let events = events.take_until(self.shutdown.stopped()).chain(last);
+        event_stream(Body::from_stream(events.map(Ok::<_, Infallible>)))
+    }
+}
+
+/// Accepts connections until shutdown, and runs `handle` for each in a task of its own.
+///
+/// With `max_connections` open, the oldest one that is not an event stream is closed.
+pub async fn accept<Handle: Future<Output = ()> + Send + 'static>(
+    listener: TcpListener,
+    shutdown: &Shutdown,
+    max_connections: usize,
+    handle: impl Fn(TcpStream, Connection) -> Handle,
+) {
+    let mut tasks = JoinSet::new();
+    let mut oldest_first = VecDeque::<OpenConnection>::new();
+    while let Some(accepted) = shutdown.run(listener.accept()).await {
+        let stream = match accepted {
+            Ok((stream, _)) => stream,
+            Err(error) if error.kind() == ErrorKind::ConnectionAborted => continue,
+            Err(_) => {
+                // The process is probably out of file descriptors, so wait for one to be closed.
+                let _ = timeout(Duration::from_millis(100), shutdown.stopped()).await;
+                continue;
+            }
+        };
+
+        while tasks.try_join_next().is_some() {}
+        if oldest_first.len() > 2 * tasks.len() + 100 {
+            oldest_first.retain(|open| !open.task.is_finished());
+        }
+        if tasks.len() >= max_connections {
+            close_oldest(&mut oldest_first);
+        }
+
+        let connection = Connection::default();
+        let task = tasks.spawn(handle(stream, connection.clone()));
+        oldest_first.push_back(OpenConnection { connection, task });
+    }
+    while tasks.join_next().await.is_some() {}
+}
+
+struct OpenConnection {
+    connection: Connection,
+    task: AbortHandle,
+}
+
+fn close_oldest(oldest_first: &mut VecDeque<OpenConnection>) {
+    let can_be_closed = |open: &OpenConnection| {
+        !open.connection.is_streaming.load(Relaxed) && !open.task.is_finished()
+    };
+    if let Some(index) = oldest_first.iter().position(can_be_closed) {
+        oldest_first[index].task.abort();
+        oldest_first.remove(index);
+    }
+}
+
+async fn serve_connection(
+    stream: TcpStream,
+    connection: Connection,
+    app: Router,
+    shutdown: Shutdown,
+) {
+    let service = service_fn(move |mut request: Request<_>| {
+        request.extensions_mut().insert(connection.clone());
+        app.clone().oneshot(request)
+    });
+    let mut builder = Builder::new();
+    builder.timer(TokioTimer::new()).header_read_timeout(HEADER_TIMEOUT);
+    let mut http = pin!(builder.serve_connection(TokioIo::new(stream), service));
+    let result = shutdown.run(http.as_mut()).await;
+    if result.is_none() {
+        http.as_mut().graceful_shutdown();
+        let _ = timeout(DRAIN_TIMEOUT, http).await;
+    }
+}
+
+fn event_stream(body: Body) -> Response {
+    let headers = [
+        ("content-type", "text/event-stream"),
+        ("cache-control", "no-store"),
+        // Without this, nginx holds the events back until it has 4 kB of them.
+        ("x-accel-buffering", "no"),
+    ];
+    (headers, body).into_response()
+}
+
+/// The state of one event stream.
+struct Viewer<Subscribe> {
+    subscribe: Subscribe,
+    changes: Option<Subscriber<Bytes>>,
+    connection: Connection,
+    _permit: Permit,
+}
+
+impl<Subscribe: Fn() -> (Bytes, Subscriber<Bytes>)> Viewer<Subscribe> {
+    async fn next_event(&mut self) -> Option<Bytes> {
+        if let Some(changes) = &mut self.changes {
+            let Ok(received) = timeout(KEEP_ALIVE_INTERVAL, changes.recv()).await else {
+                return Some(Bytes::from_static(b":\n\n"));
+            };
+            let (missed, change) = received?;
+            if missed == 0 {
+                return Some(change);
+            }
+        }
+        let (page, changes) = (self.subscribe)();
+        self.changes = Some(changes);
+        Some(page)
+    }
+}
+
+impl<Subscribe> Drop for Viewer<Subscribe> {
+    fn drop(&mut self) {
+        self.connection.is_streaming.store(false, Relaxed);
+    }
+}
