@@ -32,8 +32,12 @@ const MAX_REQUESTS: usize = 4096;
 const MAX_BODY_BYTES: usize = 3 << 20;
 /// The memory for all request bodies together.
 const BODY_BUDGET_BYTES: usize = 128 << 20;
-/// Calls that need no token have their own budget, so that they cannot lock out the others.
+/// What a request is charged in addition to its body, for its task and its headers.
+const REQUEST_OVERHEAD_BYTES: u32 = 8 << 10;
+/// Calls that need no token have their own budget. It is enough for only an eighth of the request
+/// slots, so these calls cannot lock out the others.
 const PUBLIC_BODY_BUDGET_BYTES: usize = 4 << 20;
+const MAX_PUBLIC_BODY_BYTES: usize = 4 << 10;
 const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 
 const GRPC_STREAMS: [&str; 2] = ["/etcdserverpb.Watch/Watch", "/etcdserverpb.Lease/LeaseKeepAlive"];
@@ -101,15 +105,18 @@ impl Admission {
 
         // The body is read first, so that a client that sends it slowly occupies no request slot.
         let budget = if is_public { &self.public_body_bytes } else { &self.body_bytes };
-        let mut memory = acquire(budget, 0)?;
+        let mut memory = acquire(budget, REQUEST_OVERHEAD_BYTES)?;
         let is_grpc_stream = GRPC_STREAMS.contains(&path);
         if !is_grpc_stream {
-            let read = timeout(BODY_TIMEOUT, read_body(body, &mut memory)).await;
+            let limit = if is_public { MAX_PUBLIC_BODY_BYTES } else { MAX_BODY_BYTES };
+            let read = timeout(BODY_TIMEOUT, read_body(body, limit, &mut memory)).await;
             body = read.map_err(|_| Error::TimedOut)??.into();
         }
         let is_stream = is_grpc_stream || path == "/v3/watch";
         let slot = acquire(if is_stream { &self.streams } else { &self.requests }, 1)?;
-        let busy = head.extensions.get::<Activity>().map(Activity::begin);
+        // A busy connection is never closed to admit a new one, so that takes a token too.
+        let activity = head.extensions.get::<Activity>().filter(|_| !is_public);
+        let busy = activity.map(Activity::begin);
 
         let response = next.run(Request::from_parts(head, body)).await;
         self.latency.observe(start.elapsed().as_secs_f64());
@@ -154,14 +161,18 @@ impl Admission {
     }
 }
 
-/// Reads a whole body, and adds its size to `memory`.
-async fn read_body(mut body: Body, memory: &mut OwnedSemaphorePermit) -> Result<Vec<u8>, Status> {
+/// Reads a whole body of at most `limit` bytes, and adds its size to `memory`.
+async fn read_body(
+    mut body: Body,
+    limit: usize,
+    memory: &mut OwnedSemaphorePermit,
+) -> Result<Vec<u8>, Status> {
     let budget = Arc::clone(memory.semaphore());
     let mut bytes = Vec::new();
     while let Some(frame) = body.frame().await {
         let frame = frame.map_err(|error| Status::invalid_argument(error.to_string()))?;
         let Some(data) = frame.data_ref() else { continue };
-        if bytes.len() + data.len() > MAX_BODY_BYTES {
+        if bytes.len() + data.len() > limit {
             return Err(Error::RequestTooLarge.into());
         }
         memory.merge(acquire(&budget, data.len() as u32)?);

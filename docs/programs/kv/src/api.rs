@@ -134,7 +134,14 @@ impl Lease for Api {
         request: Request<LeaseTimeToLiveRequest>,
     ) -> Reply<LeaseTimeToLiveResponse> {
         let LeaseTimeToLiveRequest { id, keys } = request.into_inner();
-        let response = lease::ask_leader(&self.node, LeaseCall { id, renew: false, keys }).await?;
+        let mut response = lease::ask_leader(&self.node, LeaseCall { id, renew: false }).await?;
+        // The keys may be large, so they are read here and not in the task that renews all leases.
+        if keys && response.ttl >= 0 {
+            let store = self.node.read().await?;
+            if let Some(lease) = store.leases().get(&id) {
+                response.keys = lease.keys.iter().cloned().collect();
+            }
+        }
         Ok(Response::new(response))
     }
 
@@ -175,7 +182,7 @@ impl Api {
         let renewals = requests.map(move |request| {
             let node = Arc::clone(&node);
             async move {
-                let call = LeaseCall { id: request?.id, renew: true, keys: false };
+                let call = LeaseCall { id: request?.id, renew: true };
                 let lease = lease::ask_leader(&node, call).await?;
                 Ok(LeaseResponse { header: lease.header, id: lease.id, ttl: lease.ttl.max(0) })
             }

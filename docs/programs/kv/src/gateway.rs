@@ -1,6 +1,7 @@
 //! The HTTP side: etcd's JSON gateway, which Patroni and curl use, and the pages for monitoring.
 
 use std::convert::Infallible;
+use std::iter;
 
 use axum::Router;
 use axum::body::{Body, Bytes};
@@ -95,11 +96,11 @@ where
 async fn watch(State(api): State<Api>, headers: HeaderMap, body: Bytes) -> Response {
     let requires_leader =
         headers.get("grpc-metadata-hasleader").is_some_and(|value| value == "true");
-    respond_with_lines(watch::spawn(api.node, requests(&body), requires_leader))
+    respond_with_lines(watch::spawn(api.node, requests(body), requires_leader))
 }
 
 async fn keep_alive(State(api): State<Api>, body: Bytes) -> Response {
-    respond_with_lines(api.keep_alive(requests(&body), false))
+    respond_with_lines(api.keep_alive(requests(body), false))
 }
 
 async fn snapshot(State(api): State<Api>) -> Response {
@@ -133,13 +134,16 @@ async fn metrics(State(Api { node }): State<Api>) -> Response {
     ([(CONTENT_TYPE, "text/plain; version=0.0.4")], node.metrics.text()).into_response()
 }
 
-/// The body of a streaming call is a sequence of JSON objects.
-fn requests<T: DeserializeOwned>(body: &[u8]) -> impl Stream<Item = Result<T, Status>> + use<T> {
-    let objects = Deserializer::from_slice(body).into_iter();
-    let requests: Vec<_> = objects
-        .map(|object| object.map_err(|error| Status::invalid_argument(error.to_string())))
-        .collect();
-    stream::iter(requests)
+/// The body of a streaming call is a sequence of JSON objects. Each is parsed only when it is
+/// needed, because a parsed request can be fifty times as large as its text.
+fn requests<T: DeserializeOwned>(mut body: Bytes) -> impl Stream<Item = Result<T, Status>> {
+    stream::iter(iter::from_fn(move || {
+        let mut objects = Deserializer::from_slice(&body).into_iter();
+        let object = objects.next()?;
+        let end = if object.is_ok() { objects.byte_offset() } else { body.len() };
+        body = body.slice(end..);
+        Some(object.map_err(|error| Status::invalid_argument(error.to_string())))
+    }))
 }
 
 fn respond_with_lines<T: Serialize + 'static>(responses: Replies<T>) -> Response {

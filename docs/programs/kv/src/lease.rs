@@ -92,7 +92,6 @@ impl Clock {
         Some(LeaseTimeToLiveResponse {
             ttl: (*deadline - now).as_secs().cast_signed(),
             granted_ttl: lease.ttl,
-            keys: if call.keys { lease.keys.iter().cloned().collect() } else { Vec::new() },
             ..LeaseTimeToLiveResponse::default()
         })
     }

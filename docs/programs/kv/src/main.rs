@@ -28,7 +28,7 @@ use clap::{CommandFactory as _, Parser, Subcommand};
 /// Without a command, it starts three nodes on this machine. Use it with etcdctl or with any etcd
 /// client library. Each node also serves /metrics, /health and /version over HTTP.
 #[derive(Parser)]
-#[command(name = "kv", args_conflicts_with_subcommands = true)]
+#[command(name = "kv", version, args_conflicts_with_subcommands = true)]
 struct Args {
     /// Keep the data of the three nodes in this folder, instead of a temporary one
     #[arg(long, value_name = "DIR")]

@@ -14,11 +14,16 @@ use crate::proto::etcd::request_op::Op;
 use crate::proto::etcd::response_op::OpResult;
 use crate::proto::etcd::{
     Compare, DeleteRangeRequest, DeleteRangeResponse, KeyValue, PutRequest, PutResponse,
-    RangeResponse, RequestOp, ResponseHeader, ResponseOp, TxnRequest, TxnResponse,
+    RangeRequest, RangeResponse, RequestOp, ResponseHeader, ResponseOp, TxnRequest, TxnResponse,
 };
 
 /// The longest list of comparisons or operations.
 const MAX_OPERATIONS: usize = 128;
+/// The number of comparisons and operations in a transaction and all that are nested in it.
+const MAX_TOTAL_OPERATIONS: usize = 1024;
+/// The number of keys that the ranges of one transaction may cover. Every node builds the response,
+/// and builds it again after a restart, so one that does not fit in memory would stop the cluster.
+const MAX_KEYS_READ: i64 = 1_000_000;
 /// How deeply transactions may be nested. The decoder has a recursion limit, and a command that is
 /// committed but cannot be decoded would stop every node.
 const MAX_DEPTH: usize = 16;
@@ -27,6 +32,7 @@ struct Transaction<'a> {
     before: &'a Store,
     after: Store,
     changes: Vec<Change>,
+    keys_read: i64,
 }
 
 impl Store {
@@ -34,7 +40,7 @@ impl Store {
     pub(super) fn txn(&mut self, request: &TxnRequest) -> Result<TxnResponse, Error> {
         self.check_puts(request)?;
         let mut transaction =
-            Transaction { before: self, after: self.clone(), changes: Vec::new() };
+            Transaction { before: self, after: self.clone(), changes: Vec::new(), keys_read: 0 };
         let response = transaction.run(request)?;
         let Transaction { mut after, changes, .. } = transaction;
         after.commit(changes);
@@ -87,16 +93,22 @@ impl Transaction<'_> {
                 Op::RequestPut(put) => OpResult::ResponsePut(self.put(put)),
                 Op::RequestDeleteRange(range) => OpResult::ResponseDeleteRange(self.delete(range)),
                 Op::RequestTxn(nested) => OpResult::ResponseTxn(self.run(nested)?),
-                Op::RequestRange(range) => {
-                    // The history does not have this transaction's changes yet.
-                    let store = if range.revision > 0 { self.before } else { &self.after };
-                    let header = Some(self.header());
-                    OpResult::ResponseRange(RangeResponse { header, ..store.range(range)? })
-                }
+                Op::RequestRange(range) => OpResult::ResponseRange(self.range(range)?),
             };
             responses.push(ResponseOp { op_result: Some(result) });
         }
         Ok(TxnResponse { header: Some(ResponseHeader::default()), succeeded, responses })
+    }
+
+    fn range(&mut self, request: &RangeRequest) -> Result<RangeResponse, Error> {
+        // The history does not have this transaction's changes yet.
+        let store = if request.revision > 0 { self.before } else { &self.after };
+        let response = store.range(request)?;
+        self.keys_read += response.count;
+        if self.keys_read > MAX_KEYS_READ {
+            return Err(Error::RequestTooLarge);
+        }
+        Ok(RangeResponse { header: Some(self.header()), ..response })
     }
 
     fn put(&mut self, put: &PutRequest) -> PutResponse {
@@ -177,9 +189,22 @@ pub(crate) fn has_puts(request: &TxnRequest) -> bool {
 /// Rejects a transaction that is wrong whatever the store contains, before it reaches the log.
 pub(crate) fn validate(request: &TxnRequest) -> Result<(), Error> {
     validate_fields(request, MAX_OPERATIONS, 0)?;
+    if count_operations(request) > MAX_TOTAL_OPERATIONS {
+        return Err(Error::TooManyOperations);
+    }
     Writes::of(&request.success)?;
     Writes::of(&request.failure)?;
     Ok(())
+}
+
+fn count_operations(request: &TxnRequest) -> usize {
+    let mut count = request.compare.len() + request.success.len() + request.failure.len();
+    for op in ops(&request.success).chain(ops(&request.failure)) {
+        if let Op::RequestTxn(nested) = op {
+            count += count_operations(nested);
+        }
+    }
+    count
 }
 
 fn validate_fields(request: &TxnRequest, max_operations: usize, depth: usize) -> Result<(), Error> {

@@ -86,6 +86,34 @@ fn deeply_nested_transactions_are_refused() {
 }
 
 #[test]
+fn a_transaction_cannot_make_every_node_build_a_huge_response() {
+    let cluster = Cluster::start("");
+    let client = cluster.client(1);
+    for batch in 0..10 {
+        let put = |key| json!({ "request_put": put(&format!("{batch}/{key}"), "1") });
+        let puts: Vec<_> = (0..125).map(put).collect();
+        client.retry("kv/txn", json!({ "success": puts })).unwrap();
+    }
+    let everything = json!({ "key": encode("\0"), "range_end": encode("\0"), "count_only": true });
+    let square = |side| {
+        let ranges = vec![json!({ "request_range": everything }); side];
+        json!({ "success": vec![json!({ "request_txn": { "success": ranges } }); side] })
+    };
+    let failure = client.retry("kv/txn", square(40)).unwrap_err();
+    assert_eq!(failure.message, "etcdserver: too many operations in txn request");
+    let failure = client.retry("kv/txn", square(30)).unwrap_err();
+    assert_eq!(failure.message, "etcdserver: request is too large");
+}
+
+#[test]
+fn a_call_without_a_token_may_have_only_a_small_body() {
+    let cluster = Cluster::start("");
+    let login = json!({ "name": "ada", "password": "x".repeat(8 << 10) });
+    let failure = cluster.client(1).retry("auth/authenticate", login).unwrap_err();
+    assert_eq!(failure.message, "etcdserver: request is too large");
+}
+
+#[test]
 fn a_full_store_refuses_puts_until_keys_are_deleted() {
     let cluster = Cluster::start("--quota 1");
     let client = cluster.client(1);
