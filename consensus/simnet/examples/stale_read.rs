@@ -1,5 +1,7 @@
-//! A value on two machines: writes go to the first, which passes them on to the second. Clients read from the
-//! second. Is that right? The judge says no, and shows what the clients saw.
+//! Finds a stale read with the linearizability checker.
+//!
+//! A primary stores a value and copies it to a replica in the background. A client that reads from
+//! the replica can miss a write that has already been acknowledged.
 //!
 //! `cargo run -p simnet --example stale_read`
 
@@ -9,22 +11,25 @@ use std::fmt;
 use std::rc::Rc;
 use std::time::Duration;
 
-use simnet::judge::{History, Model, Verdict};
+use simnet::linearizability::{History, Model, Verdict};
 use simnet::{Input, Link, NodeId, Outbox, Process, World};
 
-const FIRST: NodeId = 1;
-const SECOND: NodeId = 2;
+const PRIMARY: NodeId = 1;
+const REPLICA: NodeId = 2;
 const WRITER: NodeId = 3;
 const READER: NodeId = 4;
+
+const SEEDS: u64 = 100;
+const MAX_STEPS: u64 = 100_000;
 
 #[derive(Debug, Clone, Copy)]
 enum Message {
     Write(u32),
     Read,
-    Value(u32),
+    Reply(u32),
 }
 
-/// What one client alone would see: a read gives what was written last.
+/// The expected behavior: a read returns the value that was written last.
 struct Register;
 
 impl Model for Register {
@@ -32,7 +37,7 @@ impl Model for Register {
     type Op = Message;
     type Answer = u32;
 
-    fn start(&self) -> u32 {
+    fn initial_state(&self) -> u32 {
         0
     }
 
@@ -44,51 +49,55 @@ impl Model for Register {
     }
 }
 
+/// A server or a client, depending on its ID.
 struct Node {
     id: NodeId,
+    /// The value that a server stores, or that the writer wrote last.
     value: u32,
     reads_from: NodeId,
-    seen: Rc<RefCell<History<Message, u32>>>,
+    history: Rc<RefCell<History<Message, u32>>>,
+    /// The index in the history of a client's current call.
     call: usize,
 }
 
 impl Node {
-    fn ask(&mut self, out: &mut Outbox<Self>) {
-        self.value += 1;
-        let (to, message) = match self.id {
-            WRITER => (FIRST, Message::Write(self.value)),
-            _ => (self.reads_from, Message::Read),
+    fn send_request(&mut self, out: &mut Outbox<Self>) {
+        let (server, request) = if self.id == WRITER {
+            self.value += 1;
+            (PRIMARY, Message::Write(self.value))
+        } else {
+            (self.reads_from, Message::Read)
         };
-        self.call = self.seen.borrow_mut().call(out.world_time(), message);
-        out.send(to, message);
+        self.call = self.history.borrow_mut().call(out.world_time(), request);
+        out.send(server, request);
     }
 }
 
 impl Process for Node {
     type Message = Message;
-    type Write = Infallible; // no disk
+    type Write = Infallible; // These nodes have no disk.
     type Disk = ();
 
-    fn keep((): &mut (), never: Infallible) {
+    fn persist((): &mut (), never: Infallible) {
         match never {}
     }
 
     fn handle(&mut self, _: Duration, input: Input<Message>, out: &mut Outbox<Self>) {
         match input {
-            Input::Start if self.id >= WRITER => self.ask(out),
+            Input::Start if matches!(self.id, WRITER | READER) => self.send_request(out),
             Input::Message { from, message: Message::Write(value) } => {
                 self.value = value;
-                if self.id == FIRST {
-                    out.send(SECOND, Message::Write(value));
-                    out.send(from, Message::Value(value));
+                if self.id == PRIMARY {
+                    out.send(REPLICA, Message::Write(value));
+                    out.send(from, Message::Reply(value));
                 }
             }
             Input::Message { from, message: Message::Read } => {
-                out.send(from, Message::Value(self.value));
+                out.send(from, Message::Reply(self.value));
             }
-            Input::Message { message: Message::Value(value), .. } => {
-                self.seen.borrow_mut().answer(out.world_time(), self.call, value);
-                self.ask(out);
+            Input::Message { message: Message::Reply(value), .. } => {
+                self.history.borrow_mut().answer(out.world_time(), self.call, value);
+                self.send_request(out);
             }
             _ => {}
         }
@@ -105,33 +114,41 @@ impl fmt::Display for Message {
     }
 }
 
-/// What the clients see in a tenth of a second, on a network that is slow at times.
-fn run(seed: u64, reads_from: NodeId) -> History<Message, u32> {
-    let seen = Rc::new(RefCell::new(History::new()));
-    let theirs = Rc::clone(&seen);
-    let boot = move |id, (): &()| Node { id, value: 0, reads_from, seen: theirs.clone(), call: 0 };
-    let mut world = World::new(seed, [FIRST, SECOND, WRITER, READER], boot);
-    world.set_links(Link::after(Duration::from_millis(1)..=Duration::from_millis(20)));
+/// Simulates 100 ms on a network with varying delays, and returns what the clients saw.
+fn simulate(seed: u64, reads_from: NodeId) -> History<Message, u32> {
+    let history = Rc::new(RefCell::new(History::new()));
+    let shared = Rc::clone(&history);
+    let boot =
+        move |id, (): &()| Node { id, value: 0, reads_from, history: Rc::clone(&shared), call: 0 };
+    let mut world = World::new(seed, [PRIMARY, REPLICA, WRITER, READER], boot);
+    world.set_links(Link::with_delay(Duration::from_millis(1)..=Duration::from_millis(20)));
     world.start_all();
     world.run_for(Duration::from_millis(100));
-    seen.take()
+    history.take()
+}
+
+fn print_first_stale_read() {
+    for seed in 1..=SEEDS {
+        let history = simulate(seed, REPLICA);
+        let Verdict::Violation { stuck, .. } = history.check(&Register, MAX_STEPS) else {
+            continue;
+        };
+        println!("Reading from the replica fails with seed {seed}. Times are in microseconds.\n");
+        for (index, line) in history.to_string().lines().enumerate() {
+            let marker = if index == stuck { "   <- a stale value" } else { "" };
+            println!("{line}{marker}");
+        }
+        return;
+    }
+    panic!("no seed produced a stale read");
 }
 
 pub(crate) fn main() {
-    let broken = (1..=100).find_map(|seed| {
-        let history = run(seed, SECOND);
-        match history.judge(&Register, 100_000) {
-            Verdict::Violation { stuck, .. } => Some((seed, history, stuck)),
-            _ => None,
-        }
-    });
-    let (seed, history, stuck) = broken.expect("some seed shows a stale read");
-    println!("Reads from the second machine, seed {seed}; times are in microseconds:\n");
-    for (number, line) in history.to_string().lines().enumerate() {
-        println!("{line}{}", if number == stuck { "   <- an older value" } else { "" });
+    print_first_stale_read();
+
+    for seed in 1..=SEEDS {
+        let verdict = simulate(seed, PRIMARY).check(&Register, MAX_STEPS);
+        assert!(verdict.is_linearizable(), "seed {seed}");
     }
-    for seed in 1..=100 {
-        assert!(run(seed, FIRST).judge(&Register, 100_000).is_linearizable(), "seed {seed}");
-    }
-    println!("\nReads from the first: right with 100 seeds.");
+    println!("\nReading from the primary is linearizable with all {SEEDS} seeds.");
 }

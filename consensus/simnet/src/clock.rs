@@ -1,46 +1,57 @@
-//! A node's clock: it runs steadily, but not at the world's rate.
+//! A node's clock, which may run faster or slower than the simulation's time.
 
-/// Whole microseconds, of the world or of a clock.
+use std::time::Duration;
+
+/// A time in whole microseconds.
 pub(crate) type Micros = u64;
 
 const MILLION: i128 = 1_000_000;
 
-/// Maps the world's time to the node's. It never runs backwards: it is what `Instant` reads.
-#[derive(Debug, Clone)]
+/// Converts a duration to microseconds. It saturates at half a million years, which means "never".
+pub(crate) fn micros(duration: Duration) -> Micros {
+    duration.as_micros().try_into().unwrap_or(Micros::MAX)
+}
+
+/// Maps the world's time to a node's local time. Like `Instant`, it never runs backwards.
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Clock {
-    /// When the rate last changed, by the world's time and by this clock.
-    world: Micros,
-    local: Micros,
-    /// How much faster than the world, in millionths.
+    /// The world's time at the last change of rate.
+    world_base: Micros,
+    /// The local time at the last change of rate.
+    local_base: Micros,
+    /// How much faster than the world's time it runs, in parts per million.
     drift: i32,
 }
 
 impl Clock {
-    pub(crate) const TRUE: Self = Self { world: 0, local: 0, drift: 0 };
-
-    /// What it shows.
-    pub(crate) fn read(&self, world: Micros) -> Micros {
-        let passed = i128::from(world - self.world);
-        self.local + (passed * (MILLION + i128::from(self.drift)) / MILLION) as u64
+    /// Returns the local time at the given world time.
+    pub(crate) fn local_time(&self, world: Micros) -> Micros {
+        let elapsed = i128::from(world - self.world_base);
+        self.local_base + (elapsed * self.rate() / MILLION) as u64
     }
 
-    /// The first moment of the world at which it shows `local` or more.
-    pub(crate) fn when(&self, local: Micros) -> Micros {
-        let wanted = i128::from(local.saturating_sub(self.local));
-        let rate = MILLION + i128::from(self.drift);
-        // Rounded up: a timer that fires early would find that its time has not come.
-        let wait = (wanted * MILLION + rate - 1) / rate;
-        self.world.saturating_add(wait.try_into().unwrap_or(Micros::MAX))
+    /// Returns the earliest world time at which the clock shows at least `local`.
+    pub(crate) fn world_time(&self, local: Micros) -> Micros {
+        let remaining = i128::from(local.saturating_sub(self.local_base));
+        // Rounded up, so that a timer never fires before its deadline.
+        let delay = (remaining * MILLION + self.rate() - 1) / self.rate();
+        self.world_base.saturating_add(delay.try_into().unwrap_or(Micros::MAX))
     }
 
-    /// From now on it runs at this rate.
+    /// Changes the rate from `now` on, without changing the current local time.
     pub(crate) fn set_drift(&mut self, now: Micros, drift: i32) {
-        (self.local, self.world) = (self.read(now), now);
+        self.local_base = self.local_time(now);
+        self.world_base = now;
         self.drift = drift;
     }
 
-    /// It jumps ahead, as after a nap of the machine.
+    /// Moves the clock forward, as happens when a machine wakes from suspend.
     pub(crate) fn jump(&mut self, ahead: Micros) {
-        self.local += ahead;
+        self.local_base += ahead;
+    }
+
+    /// Returns the local microseconds per second of world time.
+    fn rate(&self) -> i128 {
+        MILLION + i128::from(self.drift)
     }
 }

@@ -1,48 +1,53 @@
-//! A disk: one write at a time, in order, each safe only after a while.
+//! A simulated disk. It completes one write at a time, in order, each after a random delay.
 
 use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use crate::clock::Micros;
-use crate::process::{Process, micros};
+use crate::clock::{Micros, micros};
+use crate::process::Process;
 use crate::rng::Rng;
 
 pub(crate) struct Disk<P: Process> {
-    /// What a crash cannot take.
-    pub(crate) kept: P::Disk,
-    /// Written and not yet safe, oldest first. A crash keeps a prefix of them.
+    /// The contents that survive a crash.
+    pub(crate) durable: P::Disk,
+    /// The writes that are not durable yet, oldest first.
     pending: VecDeque<P::Write>,
-    /// When the last of them is safe.
+    /// When the last pending write completes.
     busy_until: Micros,
+    /// How long one write takes.
     pub(crate) delay: RangeInclusive<Duration>,
 }
 
 impl<P: Process> Disk<P> {
     pub(crate) fn new() -> Self {
-        let delay = Duration::ZERO..=Duration::ZERO;
-        Self { kept: P::Disk::default(), pending: VecDeque::new(), busy_until: 0, delay }
-    }
-
-    /// Takes a write; says when it will be safe.
-    pub(crate) fn write(&mut self, now: Micros, write: P::Write, rng: &mut Rng) -> Micros {
-        self.pending.push_back(write);
-        self.busy_until = self.busy_until.max(now) + micros(rng.time(&self.delay));
-        self.busy_until
-    }
-
-    /// The oldest write is safe.
-    pub(crate) fn complete(&mut self) {
-        if let Some(write) = self.pending.pop_front() {
-            P::keep(&mut self.kept, write);
+        Self {
+            durable: P::Disk::default(),
+            pending: VecDeque::new(),
+            busy_until: 0,
+            delay: Duration::ZERO..=Duration::ZERO,
         }
     }
 
-    /// The power is gone: some of what was pending made it, the rest did not. Says how many did not.
+    /// Queues a write, and returns the time at which it becomes durable.
+    pub(crate) fn write(&mut self, now: Micros, write: P::Write, rng: &mut Rng) -> Micros {
+        self.pending.push_back(write);
+        self.busy_until = self.busy_until.max(now) + micros(rng.duration(&self.delay));
+        self.busy_until
+    }
+
+    /// Makes the oldest pending write durable.
+    pub(crate) fn complete_write(&mut self) {
+        if let Some(write) = self.pending.pop_front() {
+            P::persist(&mut self.durable, write);
+        }
+    }
+
+    /// Keeps a random prefix of the pending writes, and returns the number of writes that are lost.
     pub(crate) fn crash(&mut self, rng: &mut Rng) -> usize {
-        let kept = rng.below(self.pending.len() as u64 + 1) as usize;
-        for _ in 0..kept {
-            self.complete();
+        let survivors = rng.below(self.pending.len() as u64 + 1);
+        for _ in 0..survivors {
+            self.complete_write();
         }
         self.busy_until = 0;
         let lost = self.pending.len();

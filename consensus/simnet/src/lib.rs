@@ -1,18 +1,18 @@
 #![doc = include_str!("../README.md")]
 
+mod chaos;
 mod clock;
 mod disk;
-pub mod judge;
+pub mod linearizability;
 mod network;
 mod process;
 mod rng;
 mod seeds;
-mod storm;
 mod world;
 
+pub use chaos::{Chaos, Fault};
 pub use network::Link;
 pub use process::{Input, NodeId, Outbox, Process};
 pub use rng::Rng;
-pub use seeds::{SEED, SEEDS, UNTIL, is_late, say_shortened, seeds};
-pub use storm::{Fault, Storm};
+pub use seeds::{SEED, SEEDS, UNTIL, seeds};
 pub use world::{Counts, World};

@@ -1,75 +1,76 @@
-//! The network: who can reach whom, how fast, and how badly.
+//! The simulated network: which links are cut, and how the others delay, lose and duplicate.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use crate::clock::Micros;
-use crate::process::{NodeId, micros};
+use crate::clock::{Micros, micros};
+use crate::process::NodeId;
 use crate::rng::Rng;
 
-/// What happens to a message on its way from one node to another.
+/// The quality of the connection from one node to another.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Link {
     delay: RangeInclusive<Duration>,
-    loss: u32,
-    repeats: u32,
+    loss_permille: u32,
+    duplication_permille: u32,
 }
 
 impl Link {
-    /// Every message arrives, each after a delay of its own from this range. So they overtake each other.
-    pub fn after(delay: RangeInclusive<Duration>) -> Self {
-        Self { delay, loss: 0, repeats: 0 }
+    /// Creates a link that delivers every message after a random delay from this range.
+    ///
+    /// Each message gets its own delay, so messages can be reordered.
+    pub fn with_delay(delay: RangeInclusive<Duration>) -> Self {
+        Self { delay, loss_permille: 0, duplication_permille: 0 }
     }
 
-    /// This many of a thousand are lost.
+    /// Makes the link lose `permille` of every 1,000 messages.
     #[must_use]
-    pub fn losing(self, permille: u32) -> Self {
-        Self { loss: permille, ..self }
+    pub fn loss(self, permille: u32) -> Self {
+        Self { loss_permille: permille, ..self }
     }
 
-    /// This many of a thousand arrive twice, each at a time of its own.
+    /// Makes the link deliver `permille` of every 1,000 messages twice, with independent delays.
     #[must_use]
-    pub fn repeating(self, permille: u32) -> Self {
-        Self { repeats: permille, ..self }
+    pub fn duplication(self, permille: u32) -> Self {
+        Self { duplication_permille: permille, ..self }
     }
 }
 
 impl Default for Link {
-    /// A local network on a good day: one to two milliseconds.
+    /// Returns a healthy local network, with a delay of one to two milliseconds.
     fn default() -> Self {
-        Self::after(Duration::from_millis(1)..=Duration::from_millis(2))
+        Self::with_delay(Duration::from_millis(1)..=Duration::from_millis(2))
     }
 }
 
-/// When the copies of one message arrive.
-pub(crate) enum Fate {
+/// The arrival times of the copies of one message.
+pub(crate) enum Delivery {
     Lost,
     Once(Micros),
     Twice(Micros, Micros),
 }
 
+/// All links. They are directed, and identified by their sender and their receiver.
 #[derive(Debug, Default)]
 pub(crate) struct Network {
-    everywhere: Link,
-    exceptions: BTreeMap<(NodeId, NodeId), Link>,
-    /// Directed: what leaves the first does not reach the second.
+    default_link: Link,
+    overrides: BTreeMap<(NodeId, NodeId), Link>,
     cuts: BTreeSet<(NodeId, NodeId)>,
 }
 
 impl Network {
     pub(crate) fn set_all(&mut self, link: Link) {
-        self.everywhere = link;
-        self.exceptions.clear();
+        self.default_link = link;
+        self.overrides.clear();
     }
 
     pub(crate) fn set(&mut self, from: NodeId, to: NodeId, link: Link) {
-        self.exceptions.insert((from, to), link);
+        self.overrides.insert((from, to), link);
     }
 
-    /// Says whether it was whole before.
-    pub(crate) fn cut(&mut self, from: NodeId, to: NodeId) -> bool {
-        self.cuts.insert((from, to))
+    pub(crate) fn cut(&mut self, from: NodeId, to: NodeId) {
+        self.cuts.insert((from, to));
     }
 
     pub(crate) fn heal(&mut self) {
@@ -80,16 +81,22 @@ impl Network {
         self.cuts.contains(&(from, to))
     }
 
-    pub(crate) fn fate(&self, now: Micros, from: NodeId, to: NodeId, rng: &mut Rng) -> Fate {
-        let link = self.exceptions.get(&(from, to)).unwrap_or(&self.everywhere);
-        // Each message draws as often as any other, so that one rate does not shift the rest.
-        let (lost, twice) = (rng.chance(link.loss), rng.chance(link.repeats));
-        let first = now + micros(rng.time(&link.delay));
-        let second = now + micros(rng.time(&link.delay));
-        match (lost, twice) {
-            (true, _) => Fate::Lost,
-            (false, true) => Fate::Twice(first, second),
-            (false, false) => Fate::Once(first),
+    /// Decides whether and when a message that is sent at `now` arrives.
+    pub(crate) fn route(&self, now: Micros, from: NodeId, to: NodeId, rng: &mut Rng) -> Delivery {
+        let link = self.overrides.get(&(from, to)).unwrap_or(&self.default_link);
+
+        // Every message draws four numbers, so changing one rate does not affect later messages.
+        let is_lost = rng.chance(link.loss_permille);
+        let is_duplicated = rng.chance(link.duplication_permille);
+        let first = now + micros(rng.duration(&link.delay));
+        let second = now + micros(rng.duration(&link.delay));
+
+        if is_lost {
+            Delivery::Lost
+        } else if is_duplicated {
+            Delivery::Twice(first, second)
+        } else {
+            Delivery::Once(first)
         }
     }
 }

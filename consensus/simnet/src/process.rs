@@ -1,85 +1,85 @@
-//! What a node is, seen from the world.
+//! The interface between the simulator and the code under test.
 
 use std::fmt;
 use std::time::Duration;
 
-use crate::clock::Micros;
-
-/// The name of a node.
+/// Identifies a node.
 pub type NodeId = u64;
 
-/// One node: a plain struct without threads, clock, network or disk of its own. Time comes in as a value, by the
-/// node's own clock. What the node wants done it leaves in the [`Outbox`].
+/// The code of one node: a plain struct without threads, clock, network or disk.
+///
+/// It is passed the time on its node's clock, and puts messages and writes into an [`Outbox`].
 pub trait Process: Sized {
-    /// What nodes send each other. It is printed in the trace.
+    /// What nodes send to each other. It is printed in the trace.
     type Message: Clone + fmt::Display;
-    /// One write to the disk. A node without a disk says `Infallible`.
+    /// One write to the disk. Use `Infallible` for a node without a disk.
     type Write: Clone + fmt::Display;
-    /// What the disk holds, and all that is left after a crash.
+    /// The contents of the disk, which are all that survives a crash.
     type Disk: Clone + Default;
 
-    /// A write has reached the disk.
-    fn keep(disk: &mut Self::Disk, write: Self::Write);
+    /// Applies a write that has become durable to the contents of the disk.
+    fn persist(disk: &mut Self::Disk, write: Self::Write);
 
-    /// Something happened.
+    /// Handles one event.
     fn handle(&mut self, now: Duration, input: Input<Self::Message>, out: &mut Outbox<Self>);
 
-    /// When it wants [`Input::Time`] next, by its own clock. It is asked after each input. `Input::Time` must move
-    /// or clear it.
+    /// Returns the local time at which the node wants its next [`Input::Timer`].
+    ///
+    /// This is called after every input. Handling the timer must move or clear the deadline.
     fn deadline(&self) -> Option<Duration>;
 }
 
-/// What can happen to a node.
+/// An event that a node must handle.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Input<M> {
-    /// It was started, for the first time or again.
+    /// The node was started or restarted.
     Start,
-    Message {
-        from: NodeId,
-        message: M,
-    },
-    /// Its deadline is reached.
-    Time,
-    /// The write of this number, and all before it, will survive a crash.
+    /// A message has arrived.
+    Message { from: NodeId, message: M },
+    /// The node's [deadline](Process::deadline) has been reached.
+    Timer,
+    /// The write with this number is durable, and so are all earlier ones.
     Saved(u64),
 }
 
-/// What a node wants done.
+/// Collects the messages and writes that a node produces while it handles one event.
 pub struct Outbox<P: Process> {
     pub(crate) sends: Vec<(NodeId, P::Message)>,
     pub(crate) writes: Vec<P::Write>,
-    /// `None` when nobody reads them.
+    /// `None` if no trace is being recorded.
     pub(crate) notes: Option<Vec<String>>,
-    /// The number of the last write of this life.
+    /// The number of the last write since the node was started.
     pub(crate) last_write: u64,
-    pub(crate) world: Micros,
+    pub(crate) world_time: Duration,
 }
 
 impl<P: Process> Outbox<P> {
-    /// Sends a message. It returns at once, and nobody ever says what became of it.
+    /// Sends a message. This never blocks, and the sender is not told whether the message arrives.
     pub fn send(&mut self, to: NodeId, message: P::Message) {
         self.sends.push((to, message));
     }
 
-    /// Writes to the disk. [`Input::Saved`] with this number says when it is safe; until then a crash may lose it,
-    /// or not.
+    /// Starts a write to the disk, and returns its number.
+    ///
+    /// A crash may lose the write until the node receives [`Input::Saved`] with that number.
     pub fn save(&mut self, write: P::Write) -> u64 {
         self.writes.push(write);
         self.last_write += 1;
         self.last_write
     }
 
-    /// Puts a remark into the trace: `out.note(format_args!("leads"))`.
+    /// Adds a line to the trace, as in `out.note(format_args!("is the leader"))`.
     pub fn note(&mut self, text: fmt::Arguments<'_>) {
         if let Some(notes) = &mut self.notes {
             notes.push(text.to_string());
         }
     }
 
-    /// The world's time, which no node can know: for what watches the nodes, such as a
-    /// [`History`](crate::judge::History).
+    /// Returns the world's time, for observers such as a [`History`](crate::linearizability::History).
+    ///
+    /// The protocol under test must not use it, because a real node only has its own clock.
     pub fn world_time(&self) -> Duration {
-        Duration::from_micros(self.world)
+        self.world_time
     }
 }
 
@@ -87,9 +87,4 @@ impl<P: Process> fmt::Debug for Outbox<P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Outbox").field("sends", &self.sends.len()).finish_non_exhaustive()
     }
-}
-
-/// The end of time stands for all that is later: half a million years.
-pub(crate) fn micros(time: Duration) -> Micros {
-    time.as_micros().try_into().unwrap_or(Micros::MAX)
 }

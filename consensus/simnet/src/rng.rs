@@ -1,29 +1,30 @@
-//! Random numbers that are the same on every machine, for ever.
+//! Random numbers that are the same on every machine and in every version.
 //!
-//! `SplitMix64` by Steele, Lea and Flood: whole numbers only, so that no optimisation can change them.
+//! The algorithm is `SplitMix64`, by Steele, Lea and Flood. It uses only integer arithmetic, so the
+//! results do not depend on the platform or on optimizations.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-/// A generator that a seed determines.
+/// A seeded random number generator.
 #[derive(Debug, Clone)]
 pub struct Rng {
     state: u64,
 }
 
 impl Rng {
-    /// The generator of this seed.
+    /// Creates a generator from a seed.
     pub fn new(seed: u64) -> Self {
         Self { state: seed }
     }
 
-    /// A generator of its own, so that draws here do not shift the draws there.
+    /// Creates an independent generator. Drawing from one does not affect the other.
     #[must_use]
     pub fn fork(&mut self) -> Self {
         Self::new(self.next())
     }
 
-    /// The next 64 bits.
+    /// Returns the next 64 random bits.
     #[expect(clippy::should_implement_trait, reason = "it never ends, so an Option would be noise")]
     pub fn next(&mut self) -> u64 {
         self.state = self.state.wrapping_add(0x9e37_79b9_7f4a_7c15);
@@ -33,26 +34,31 @@ impl Rng {
         bits ^ (bits >> 31)
     }
 
-    /// A number below `end`; 0 if there is none.
+    /// Returns a number in `0..end`, or 0 if that range is empty.
     pub fn below(&mut self, end: u64) -> u64 {
-        // The high half of a product: even, but for a bias of less than end / 2^64.
+        // The high half of the product is uniform, apart from a bias of less than end / 2^64.
         ((u128::from(self.next()) * u128::from(end)) >> 64) as u64
     }
 
-    /// True this often in a thousand times.
+    /// Returns `true` with a probability of `permille` in 1,000.
     pub fn chance(&mut self, permille: u32) -> bool {
-        // A chance of 0 draws too: otherwise a rate that is set to 0 would shift all that follows.
+        // This draws a number even for a probability of 0, so that later results stay the same.
         self.below(1000) < u64::from(permille)
     }
 
-    /// A time within the range, in whole microseconds.
-    pub fn time(&mut self, range: &RangeInclusive<Duration>) -> Duration {
-        let (low, high) = (range.start().as_micros() as u64, range.end().as_micros() as u64);
+    /// Returns a duration from the range, in whole microseconds.
+    pub fn duration(&mut self, range: &RangeInclusive<Duration>) -> Duration {
+        let low = range.start().as_micros() as u64;
+        let high = range.end().as_micros() as u64;
         Duration::from_micros(low + self.below(high.saturating_sub(low) + 1))
     }
 
-    /// One of these, if there is any.
-    pub fn pick<'a, T>(&mut self, from: &'a [T]) -> Option<&'a T> {
-        if from.is_empty() { None } else { from.get(self.below(from.len() as u64) as usize) }
+    /// Returns a random element, or `None` if the slice is empty.
+    pub fn pick<'a, T>(&mut self, items: &'a [T]) -> Option<&'a T> {
+        if items.is_empty() {
+            return None;
+        }
+        let index = self.below(items.len() as u64);
+        items.get(index as usize)
     }
 }

@@ -1,73 +1,88 @@
-//! Many seeds, and the command that repeats the one that fails.
+//! Runs a scenario with many seeds, and reports how to repeat the one that fails.
 
 use std::io::Write as _;
 use std::time::{SystemTime, UNIX_EPOCH};
-use std::{env, io, thread};
+use std::{env, io, mem, thread};
 
-/// The environment variable that names one seed to run alone.
+/// The environment variable that selects a single seed.
 pub const SEED: &str = "SIMNET_SEED";
-/// The environment variable that says how many seeds to run.
+/// The environment variable that sets the number of seeds.
 pub const SEEDS: &str = "SIMNET_SEEDS";
-
-/// The environment variable that says until when storms and searches may go on, in seconds since 1970.
+/// The environment variable that sets a deadline for [`seeds`], in seconds since the Unix epoch.
 pub const UNTIL: &str = "COOKBOOK_UNTIL";
 
-/// Runs a scenario with the seeds 1, 2, 3 ... up to `all`, where `CI` is set; elsewhere with a tenth of them, for
-/// whoever waits. When one panics, its seed and the command that repeats it are printed. Returns how many
-/// were run: what is said of many seeds, such as that each fault occurred, cannot be said of one.
+/// Runs a scenario once per seed, starting with seed 1, and returns the number of runs.
 ///
-/// `SIMNET_SEEDS=100000` runs that many, `SIMNET_SEED=17` runs that one alone, and
-/// `COOKBOOK_DEEP=1` a hundred times as many. Once it [`is_late`], the seed under way is the last.
-pub fn seeds(all: u64, mut scenario: impl FnMut(u64)) -> u64 {
-    let deep = env::var_os("COOKBOOK_DEEP").is_some_and(|value| value == "1");
-    let usual = if env::var_os("CI").is_some() { all } else { all.div_ceil(10) };
-    let many = number(SEEDS).unwrap_or(if deep { all * 100 } else { usual }).max(1);
-    let (first, last) = number(SEED).map_or((1, many), |seed| (seed, seed));
-    for seed in first..=last {
-        let tell = Tell(seed);
-        scenario(seed);
-        std::mem::forget(tell);
-        if seed < last && is_late() {
-            say_shortened(&format!("{} of {many} seeds", seed - first + 1));
-            return seed - first + 1;
+/// It runs `count` seeds if the variable `CI` is set, and a tenth of them otherwise. If the scenario
+/// panics, the seed and the command that repeats it are printed. Check the returned number before
+/// you assert something that needs many runs, such as that every kind of fault occurred.
+///
+/// `SIMNET_SEEDS=100000` runs that number of seeds, `SIMNET_SEED=17` runs only seed 17, and
+/// `COOKBOOK_DEEP=1` multiplies `count` by 100. Once the deadline in [`UNTIL`] has passed, the current
+/// seed is the last, so that a test suite still finishes on a slow machine.
+///
+/// # Panics
+///
+/// If one of the variables is set to something other than a number.
+pub fn seeds(count: u64, mut scenario: impl FnMut(u64)) -> u64 {
+    if let Some(seed) = number_from_env(SEED) {
+        run_seed(seed, &mut scenario);
+        return 1;
+    }
+    let count = number_from_env(SEEDS).unwrap_or_else(|| scaled(count)).max(1);
+    for seed in 1..=count {
+        run_seed(seed, &mut scenario);
+        if seed < count && is_past_deadline() {
+            // The test harness would capture the output of `eprintln!`.
+            let _ = writeln!(io::stderr(), "SHORTENED {}: {seed} of {count} seeds", test_name());
+            return seed;
         }
     }
-    last - first + 1
+    count
 }
 
-/// Whether the moment that [`UNTIL`] names has passed. Then each storm does one round and
-/// [says so](say_shortened), so that whoever runs them all on a slow machine comes to an end.
-pub fn is_late() -> bool {
+fn run_seed(seed: u64, scenario: &mut impl FnMut(u64)) {
+    let report = ReportOnPanic { seed };
+    scenario(seed);
+    mem::forget(report);
+}
+
+fn scaled(count: u64) -> u64 {
+    if env::var_os("COOKBOOK_DEEP").is_some_and(|value| value == "1") {
+        count * 100
+    } else if env::var_os("CI").is_some() {
+        count
+    } else {
+        count.div_ceil(10)
+    }
+}
+
+fn is_past_deadline() -> bool {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    number(UNTIL).is_some_and(|until| now.as_secs() >= until)
+    number_from_env(UNTIL).is_some_and(|deadline| now.as_secs() >= deadline)
 }
 
-/// Prints `SHORTENED`, which test it is, and what it did.
-pub fn say_shortened(done: &str) {
-    let thread = thread::current();
-    let test = thread.name().unwrap_or_default();
-    // Not by `eprintln!`, which the tests' runner keeps to itself.
-    let _ = writeln!(io::stderr(), "SHORTENED {test}: {done}");
-}
-
-fn number(name: &str) -> Option<u64> {
+fn number_from_env(name: &str) -> Option<u64> {
     let text = env::var(name).ok()?;
-    Some(
-        text.parse().unwrap_or_else(|_| panic!("{name}={text} is no number; give one or unset it")),
-    )
+    let number = text.parse().unwrap_or_else(|_| panic!("{name} must be a number, not {text:?}"));
+    Some(number)
 }
 
-/// Dropped only by a panic.
-struct Tell(u64);
+/// The test harness names each thread after its test.
+fn test_name() -> String {
+    thread::current().name().unwrap_or_default().to_owned()
+}
 
-impl Drop for Tell {
+/// Prints how to repeat a seed. It is only dropped if the scenario panics.
+struct ReportOnPanic {
+    seed: u64,
+}
+
+impl Drop for ReportOnPanic {
     fn drop(&mut self) {
+        let seed = self.seed;
         let package = env::var("CARGO_PKG_NAME").unwrap_or_default();
-        let thread = thread::current();
-        let test = thread.name().unwrap_or_default();
-        eprintln!(
-            "seed {0} fails; repeat it with: {SEED}={0} cargo test -p {package} -- --exact {test}",
-            self.0
-        );
+        let command = format!("cargo test -p {package} -- --exact {}", test_name());
+        eprintln!("seed {seed} fails; repeat it with: {SEED}={seed} {command}");
     }
 }

@@ -1,4 +1,4 @@
-//! The textbook's network: a bounded channel for each node, and a send that waits while it is full.
+//! A common mistake: simulating the network with one bounded channel per node and a blocking send.
 
 extern crate interleave as std;
 
@@ -24,9 +24,9 @@ fn two_nodes(send: fn(&SyncSender<u32>, u32)) {
     }
 }
 
-/// Each sends twice and then looks into its inbox. Both inboxes are full, and both nodes wait for ever.
+/// Each node sends two messages before it reads its inbox. Both inboxes fill up, and both nodes block.
 ///
-/// So what does not fit is lost, as on every real network, and the protocol bears it.
+/// The fix is to drop a message that does not fit, as a real network does, and to tolerate the loss.
 #[test]
 fn two_nodes_that_send_to_each_other_hang() {
     let schedule = fails(|| two_nodes(|other, number| other.send(number).unwrap()));

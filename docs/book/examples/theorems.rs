@@ -54,7 +54,7 @@ impl Process for Machine {
     type Write = Infallible; // No node crashes here.
     type Disk = ();
 
-    fn keep((): &mut (), never: Infallible) {
+    fn persist((): &mut (), never: Infallible) {
         match never {}
     }
 
@@ -125,7 +125,7 @@ fn agreed(world: &World<Machine>, id: NodeId) -> Vec<&'static str> {
 fn eventual_consistency() {
     println!("Eventual consistency: one writer, and a third of all messages are lost");
     let mut world = world(1);
-    world.set_links(Link::after(MS..=50 * MS).losing(333));
+    world.set_links(Link::with_delay(MS..=50 * MS).loss(333));
     for _ in 0..100 {
         write(&mut world, 1, 1, "a write");
         world.run_for(5 * MS);
@@ -136,7 +136,7 @@ fn eventual_consistency() {
     let all = |world: &World<Machine>| {
         world.nodes().all(|(_, machine)| machine.copied.log().len() == 100)
     };
-    let took = world.run_until_it_holds(TEN_MINUTES, all).expect("they become equal");
+    let took = world.run_until_condition(TEN_MINUTES, all).expect("they become equal");
     println!("  {} ms later all have 100", took.as_millis());
 }
 
@@ -152,7 +152,7 @@ fn cap() {
         .expect("it leads");
     world.run_for(1_000 * MS);
 
-    world.split(&[old, old % 5 + 1]);
+    world.partition(&[old, old % 5 + 1]);
     write(&mut world, old, 1, "minority");
     world
         .call(old, |machine, _, _| machine.agreed.propose("minority"))
@@ -182,13 +182,13 @@ fn cap() {
 fn flp() {
     println!("FLP: messages take longer than Raft's election timeout");
     let mut world = world(3);
-    world.set_links(Link::after(200 * MS..=400 * MS));
+    world.set_links(Link::with_delay(200 * MS..=400 * MS));
     let led = |world: &World<Machine>| leader(world).is_some();
-    assert_eq!(world.run_until_it_holds(TEN_MINUTES, led), None);
+    assert_eq!(world.run_until_condition(TEN_MINUTES, led), None);
     let elections = world.nodes().map(|(_, machine)| machine.term).max().expect("there are five");
     println!("  no leader after ten minutes and {elections} elections");
     world.set_links(Link::default());
-    let took = world.run_until_it_holds(TEN_MINUTES, led).expect("somebody leads");
+    let took = world.run_until_condition(TEN_MINUTES, led).expect("somebody leads");
     println!("  messages take 2 ms: a leader is elected after {} ms", took.as_millis());
 }
 

@@ -40,7 +40,7 @@ impl Process for Machine {
     type Write = Infallible;
     type Disk = ();
 
-    fn keep((): &mut (), write: Infallible) {
+    fn persist((): &mut (), write: Infallible) {
         match write {}
     }
 
@@ -50,11 +50,11 @@ impl Process for Machine {
 
     fn handle(&mut self, now: Duration, input: Input<&'static str>, out: &mut Outbox<Self>) {
         match input {
-            Input::Time if self.id == SENDER => {
+            Input::Timer if self.id == SENDER => {
                 out.send(OBSERVER, "heartbeat");
                 self.next_tick = now + HEARTBEAT_INTERVAL;
             }
-            Input::Time => {
+            Input::Timer => {
                 let suspects = match &mut self.detector {
                     Detector::Fixed(detector) => detector.check(now),
                     Detector::Phi(detector) => detector.check(now),
@@ -113,7 +113,7 @@ fn measure(name: &str, detector: &Detector) -> Measurement {
             suspicions: 0,
         });
         let delay = Duration::from_millis(1)..=Duration::from_millis(80);
-        world.set_links(Link::after(delay).losing(30)); // It loses 30 messages in 1,000.
+        world.set_links(Link::with_delay(delay).loss(30)); // It loses 30 messages in 1,000.
         world.start_all();
 
         world.run_for(UPTIME);
@@ -123,7 +123,7 @@ fn measure(name: &str, detector: &Detector) -> Measurement {
         // If the sender is already suspected when it crashes, this run has no detection time.
         world.crash(SENDER);
         let is_detected = |world: &World<Machine>| suspicions(world) > before_crash;
-        let detection_time = world.run_until_it_holds(50 * HEARTBEAT_INTERVAL, is_detected);
+        let detection_time = world.run_until_condition(50 * HEARTBEAT_INTERVAL, is_detected);
         detection_times.extend(detection_time);
     }
 

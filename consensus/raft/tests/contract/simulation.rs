@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use fastrand::Rng;
 use raft::figure2::{Body, Entry, Message, Node, NodeId, StateChange, Term};
-use simnet::{Fault, Input, Outbox, Process, Storm, World, seeds};
+use simnet::{Chaos, Fault, Input, Outbox, Process, World, seeds};
 
 const TICK: Duration = Duration::from_millis(15);
 
@@ -44,7 +44,7 @@ impl Process for Machine {
     type Write = Traced<StateChange<u64>>;
     type Disk = Vec<StateChange<u64>>;
 
-    fn keep(disk: &mut Self::Disk, Traced(change): Self::Write) {
+    fn persist(disk: &mut Self::Disk, Traced(change): Self::Write) {
         disk.push(change);
     }
 
@@ -53,7 +53,7 @@ impl Process for Machine {
             Input::Start => {}
             Input::Message { message: Traced(message), .. } => self.node.receive(message),
             Input::Saved(write) => self.last_finished_write = write,
-            Input::Time => {
+            Input::Timer => {
                 self.next_tick = now + TICK;
                 self.node.tick();
                 let has_command = self.rng.u32(..4) == 0;
@@ -127,19 +127,19 @@ fn each_term_has_one_leader_and_committed_entries_never_change() {
         });
         world.start_all();
 
-        let mut chaos = Storm::default();
+        let mut chaos = Chaos::default();
         // Leaders need quiet periods, so heal more often, and in half of the runs fail less often.
         chaos.faults.extend([Fault::Crash, Fault::Heal, Fault::Heal]);
         if (seed / 4).is_multiple_of(2) {
             chaos.gap = TICK * 4..=TICK * 40;
         }
         let mut history = History::default();
-        chaos.rage(&mut world, Duration::from_secs(10), |world| history.check(world));
-        assert!(!world.counts().is_quiet(), "no fault was injected");
+        chaos.run(&mut world, Duration::from_secs(10), |world| history.check(world));
+        assert!(!world.counts().is_fault_free(), "no fault was injected");
 
-        world.calm();
+        world.end_faults();
         let committed_before = history.committed.len();
-        let recovery = world.run_until_it_holds(Duration::from_secs(30), |world| {
+        let recovery = world.run_until_condition(Duration::from_secs(30), |world| {
             history.check(world);
             world.nodes().all(|(_, machine)| machine.node.commit_index() > committed_before)
         });

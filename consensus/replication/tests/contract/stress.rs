@@ -7,7 +7,7 @@ use std::fmt;
 use std::time::Duration;
 
 use replication::{Message, Node, NodeId};
-use simnet::{Fault, Input, Outbox, Process, Storm, World, seeds};
+use simnet::{Chaos, Fault, Input, Outbox, Process, World, seeds};
 
 const MS: Duration = Duration::from_millis(1);
 
@@ -40,7 +40,7 @@ impl Process for Machine {
     type Write = Infallible;
     type Disk = ();
 
-    fn keep((): &mut (), never: Infallible) {
+    fn persist((): &mut (), never: Infallible) {
         match never {}
     }
 
@@ -51,7 +51,7 @@ impl Process for Machine {
     fn handle(&mut self, now: Duration, input: Input<Packet>, out: &mut Outbox<Self>) {
         match input {
             Input::Message { from, message } => self.node.receive(from as NodeId, message.0),
-            Input::Time => {
+            Input::Timer => {
                 self.node.heartbeat();
                 self.next_heartbeat = now + 20 * MS;
             }
@@ -90,14 +90,15 @@ fn lost_writes(seed: u64, required_acks: usize, promote: Promote) -> usize {
     call(&mut world, 1, |node| node.promote(1, 1..=3)).unwrap();
 
     // Each command is equal to its position in the log.
-    let faults = vec![Fault::Weather, Fault::Split, Fault::CutOneWay, Fault::Heal, Fault::Pause];
-    let chaos = Storm { gap: MS..=20 * MS, faults, spared: vec![1], ..Storm::default() };
+    let faults =
+        vec![Fault::ChangeLinks, Fault::Partition, Fault::CutOneWay, Fault::Heal, Fault::Pause];
+    let chaos = Chaos { interval: MS..=20 * MS, faults, exempt: vec![1], ..Chaos::default() };
     for command in 1..=50 {
         call(&mut world, 1, |node| node.write(command)).unwrap();
         let end = world.now() + 20 * MS;
-        chaos.rage(&mut world, end, |_| ());
+        chaos.run(&mut world, end, |_| ());
     }
-    assert!(!world.counts().is_quiet(), "no fault was injected");
+    assert!(!world.counts().is_fault_free(), "no fault was injected");
 
     let is_confirmed =
         |command: &u32| node(&world, 1).ack_count(*command as usize) >= required_acks;
@@ -112,7 +113,7 @@ fn lost_writes(seed: u64, required_acks: usize, promote: Promote) -> usize {
     };
 
     // This removes all faults and restarts node 1 with an empty log.
-    world.calm();
+    world.end_faults();
     call(&mut world, new_primary, |node| node.promote(2, 1..=3)).unwrap();
     call(&mut world, new_primary, |node| node.write(1_000)).unwrap();
     world.run_for(2_000 * MS);

@@ -1,148 +1,161 @@
-//! What can be done to the world.
+//! The methods that start nodes and inject faults.
 
-use std::mem::replace;
+use std::mem;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use super::{State, World};
+use crate::clock::micros;
 use crate::network::Link;
-use crate::process::{Input, NodeId, Process, micros};
+use crate::process::{Input, NodeId, Process};
+
+/// A clock with this drift, in parts per million, almost stands still.
+const MIN_DRIFT: i32 = -999_999;
 
 impl<P: Process> World<P> {
-    /// Starts a node that is down: for the first time, or again with what its disk kept.
+    /// Starts or restarts a node from the contents of its disk.
+    ///
+    /// # Panics
+    ///
+    /// If the node is not down.
     pub fn start(&mut self, id: NodeId) {
-        assert!(matches!(self.at(id).state, State::Down), "node {id} is started already");
-        // Not `at_mut`: `boot` is borrowed beside it.
-        let place = self.nodes.get_mut(&id).expect("it was looked at above");
-        place.state = State::Up((self.boot)(id, &place.disk.kept));
-        place.life += 1;
-        (place.alarm, place.last_write) = (None, 0);
+        assert!(self.node(id).is_none(), "node {id} has already been started");
+        // `get_mut` would borrow all of `self`, including `boot`.
+        let node = self.nodes.get_mut(&id).expect("the node was found above");
+        let process = (self.boot)(id, &node.disk.durable);
+        node.state = State::Running(process);
+        node.incarnation += 1;
+        node.next_timer = None;
+        node.last_write = 0;
         self.counts.starts += 1;
-        self.input(id, Input::Start);
+        self.deliver(id, Input::Start);
     }
 
-    /// Starts every node that is down, in order.
+    /// Starts all nodes that are down, in the order of their IDs.
     pub fn start_all(&mut self) {
-        for id in self.ids().collect::<Vec<_>>() {
-            if matches!(self.at(id).state, State::Down) {
-                self.start(id);
-            }
+        let down: Vec<NodeId> = self.ids().filter(|&id| self.node(id).is_none()).collect();
+        for id in down {
+            self.start(id);
         }
     }
 
-    /// Cuts the power of a node. Its memory is gone; of the writes that were not yet safe some are kept, the first
-    /// ones.
+    /// Cuts a node's power. It loses its memory, and keeps a random prefix of its pending writes.
     pub fn crash(&mut self, id: NodeId) {
-        if matches!(self.at(id).state, State::Down) {
+        if self.node(id).is_none() {
             return;
         }
-        // Not `at_mut`: the generator is borrowed beside it.
-        let place = self.nodes.get_mut(&id).expect("it was looked at above");
-        place.state = State::Down;
-        place.life += 1;
-        let unsaved = place.disk.crash(&mut self.disk_rng);
+        // `get_mut` would borrow all of `self`, including the generator.
+        let node = self.nodes.get_mut(&id).expect("the node was found above");
+        node.state = State::Down;
+        node.incarnation += 1;
+        let lost = node.disk.crash(&mut self.disk_rng);
         self.counts.crashes += 1;
-        self.counts.unsaved += unsaved as u64;
-        self.log(format_args!("{id} crashes, and loses {unsaved} writes"));
+        self.counts.lost_writes += lost as u64;
+        self.log(format_args!("{id} crashes, and loses {lost} writes"));
     }
 
-    /// Stops a running node without killing it, as SIGSTOP or a long collection of garbage does. Its clock runs on.
+    /// Pauses a running node, as `SIGSTOP` or a long garbage collection does. Its clock keeps running.
     pub fn pause(&mut self, id: NodeId) {
-        let state = &mut self.at_mut(id).state;
-        match replace(state, State::Down) {
-            State::Up(process) => *state = State::Paused(process, Vec::new()),
-            other => return *state = other,
-        }
-        self.counts.pauses += 1;
-        self.log(format_args!("{id} is paused"));
-    }
-
-    /// Lets a paused node go on, with all that came meanwhile.
-    pub fn resume(&mut self, id: NodeId) {
-        let state = &mut self.at_mut(id).state;
-        let held = match replace(state, State::Down) {
-            State::Paused(process, held) => {
-                *state = State::Up(process);
-                held
+        let node = self.get_mut(id);
+        match mem::replace(&mut node.state, State::Down) {
+            State::Running(process) => {
+                node.state = State::Paused(process, Vec::new());
+                self.counts.pauses += 1;
+                self.log(format_args!("{id} is paused"));
             }
-            other => return *state = other,
-        };
-        self.log(format_args!("{id} goes on"));
-        for input in held {
-            self.input(id, input);
+            unchanged => node.state = unchanged,
         }
-        self.set_alarm(id);
     }
 
-    /// Nothing that `from` sends reaches `to` any more, what is on its way included. The other direction stays as it
-    /// was.
+    /// Resumes a paused node, and delivers the inputs that have arrived in the meantime.
+    pub fn resume(&mut self, id: NodeId) {
+        let node = self.get_mut(id);
+        match mem::replace(&mut node.state, State::Down) {
+            State::Paused(process, queued) => {
+                node.state = State::Running(process);
+                self.log(format_args!("{id} is resumed"));
+                for input in queued {
+                    self.deliver(id, input);
+                }
+                self.schedule_timer(id);
+            }
+            unchanged => node.state = unchanged,
+        }
+    }
+
+    /// Drops all messages from `from` to `to`, including those in flight, until [`heal`](Self::heal).
     pub fn cut_one_way(&mut self, from: NodeId, to: NodeId) {
-        if self.network.cut(from, to) {
-            self.counts.cuts += 1;
-            self.log(format_args!("{from} to {to} is cut"));
+        if self.network.is_cut(from, to) {
+            return;
         }
+        self.network.cut(from, to);
+        self.counts.cuts += 1;
+        self.log(format_args!("{from} to {to} is cut"));
     }
 
-    /// Nothing passes between the two any more.
+    /// Cuts the link between two nodes in both directions.
     pub fn cut(&mut self, one: NodeId, other: NodeId) {
         self.cut_one_way(one, other);
         self.cut_one_way(other, one);
     }
 
-    /// Nothing passes between these nodes and all others any more.
-    pub fn split(&mut self, these: &[NodeId]) {
-        let others: Vec<_> = self.ids().filter(|id| !these.contains(id)).collect();
-        for &one in these {
+    /// Cuts all links between the nodes in `group` and the other nodes.
+    pub fn partition(&mut self, group: &[NodeId]) {
+        let others: Vec<NodeId> = self.ids().filter(|id| !group.contains(id)).collect();
+        for &member in group {
             for &other in &others {
-                self.cut(one, other);
+                self.cut(member, other);
             }
         }
     }
 
-    /// No link is cut any more.
+    /// Restores all links that are cut.
     pub fn heal(&mut self) {
         self.network.heal();
-        self.log(format_args!("no link is cut"));
+        self.log(format_args!("all cuts are healed"));
     }
 
-    /// From now on, all links are like this one; those set one by one are forgotten.
+    /// Sets the quality of all links, including those that were set individually.
     pub fn set_links(&mut self, link: Link) {
-        self.log(format_args!("each is a {link:?}"));
+        self.log(format_args!("all links change to {link:?}"));
         self.network.set_all(link);
     }
 
-    /// From now on, the way from one node to another is like this.
+    /// Sets the quality of one link, in one direction.
     pub fn set_link(&mut self, from: NodeId, to: NodeId, link: Link) {
-        self.log(format_args!("{from} to {to} is a {link:?}"));
+        self.log(format_args!("{from} to {to} changes to {link:?}"));
         self.network.set(from, to, link);
     }
 
-    /// From now on a node's disk takes this long for a write, which waits for those before it.
+    /// Sets how long a node's disk takes for one write. Each write also waits for the earlier ones.
     pub fn set_disk(&mut self, id: NodeId, delay: RangeInclusive<Duration>) {
         self.log(format_args!("a write of {id} takes {delay:?}"));
-        self.at_mut(id).disk.delay = delay;
+        self.get_mut(id).disk.delay = delay;
     }
 
-    /// From now on a node's clock runs this many millionths too fast, or too slow. It never runs back.
-    pub fn set_drift(&mut self, id: NodeId, millionths: i32) {
+    /// Makes a node's clock run `ppm` parts per million too fast, or too slow if that is negative.
+    ///
+    /// The clock never stops or runs backwards, however low `ppm` is.
+    pub fn set_drift(&mut self, id: NodeId, ppm: i32) {
         let now = self.now;
-        self.at_mut(id).clock.set_drift(now, millionths.max(-999_999));
-        self.log(format_args!("the clock of {id} is {millionths} millionths fast"));
-        self.set_alarm(id);
+        self.get_mut(id).clock.set_drift(now, ppm.max(MIN_DRIFT));
+        self.log(format_args!("the clock of {id} drifts by {ppm} ppm"));
+        self.schedule_timer(id);
     }
 
-    /// A node's clock jumps ahead.
-    pub fn jump(&mut self, id: NodeId, ahead: Duration) {
-        self.at_mut(id).clock.jump(micros(ahead));
-        self.log(format_args!("the clock of {id} jumps ahead {ahead:?}"));
-        self.set_alarm(id);
+    /// Moves a node's clock forward.
+    pub fn jump_clock(&mut self, id: NodeId, ahead: Duration) {
+        self.get_mut(id).clock.jump(micros(ahead));
+        self.log(format_args!("the clock of {id} jumps ahead by {ahead:?}"));
+        self.schedule_timer(id);
     }
 
-    /// The end of all faults: no cut, good links, fast disks, true rates, and every node runs.
-    pub fn calm(&mut self) {
+    /// Ends all faults: links, disks and clock rates return to normal, and every node runs.
+    pub fn end_faults(&mut self) {
         self.heal();
         self.set_links(Link::default());
-        for id in self.ids().collect::<Vec<_>>() {
+        let ids: Vec<NodeId> = self.ids().collect();
+        for id in ids {
             self.set_disk(id, Duration::ZERO..=Duration::ZERO);
             self.set_drift(id, 0);
             self.resume(id);

@@ -1,13 +1,13 @@
-//! What the world and the judge promise.
+//! The guarantees of the simulator and of the linearizability checker.
 
+mod chaos;
 #[path = "../../examples/stale_read.rs"]
 mod example;
 mod faults;
-mod judge;
+mod linearizability;
 mod peer;
-mod storms;
 
 #[test]
-fn world_and_judge_find_a_stale_read_and_accept_what_is_right() {
+fn the_example_finds_a_stale_read_and_accepts_the_fixed_version() {
     example::main();
 }

@@ -1,20 +1,34 @@
-//! The simplest node: it remembers what came, and does what the test tells it.
+//! A minimal node, which records its inputs and is otherwise controlled by the test.
 
 use std::time::Duration;
 
 use simnet::{Input, NodeId, Outbox, Process, World};
 
+/// All times are those of the peer's own clock.
 #[derive(Debug, Default)]
 pub(crate) struct Peer {
-    /// When, by its own clock, and what.
-    pub(crate) heard: Vec<(Duration, u64)>,
-    /// When its deadlines were reached, by its own clock.
-    pub(crate) times: Vec<Duration>,
-    /// The writes that it was told are safe.
-    pub(crate) safe: Vec<u64>,
-    pub(crate) deadline: Option<Duration>,
-    /// It sends to these every 20 ms, and saves.
-    pub(crate) others: Vec<NodeId>,
+    /// Each message, with the time of its arrival.
+    pub(crate) received: Vec<(Duration, u64)>,
+    /// The times at which its timer fired.
+    pub(crate) timers: Vec<Duration>,
+    /// The numbers of the writes that were confirmed.
+    pub(crate) saved: Vec<u64>,
+    deadline: Option<Duration>,
+    /// Unless this is empty, the peer writes to its disk and sends to these nodes every 20 ms.
+    recipients: Vec<NodeId>,
+}
+
+impl Peer {
+    fn broadcast(&mut self, now: Duration, out: &mut Outbox<Self>) {
+        if self.recipients.is_empty() {
+            return;
+        }
+        for &recipient in &self.recipients {
+            out.send(recipient, 0);
+        }
+        out.save(0);
+        self.deadline = Some(now + ms(20));
+    }
 }
 
 impl Process for Peer {
@@ -22,22 +36,19 @@ impl Process for Peer {
     type Write = u64;
     type Disk = Vec<u64>;
 
-    fn keep(disk: &mut Vec<u64>, write: u64) {
+    fn persist(disk: &mut Vec<u64>, write: u64) {
         disk.push(write);
     }
 
     fn handle(&mut self, now: Duration, input: Input<u64>, out: &mut Outbox<Self>) {
         match input {
-            Input::Start if self.others.is_empty() => {}
-            Input::Message { message, .. } => self.heard.push((now, message)),
-            Input::Saved(write) => self.safe.push(write),
-            Input::Start | Input::Time => {
-                self.times.push(now);
-                self.others.iter().for_each(|to| out.send(*to, 0));
-                self.deadline = (!self.others.is_empty()).then(|| {
-                    out.save(0);
-                    now + ms(20)
-                });
+            Input::Start => self.broadcast(now, out),
+            Input::Message { message, .. } => self.received.push((now, message)),
+            Input::Saved(write) => self.saved.push(write),
+            Input::Timer => {
+                self.timers.push(now);
+                self.deadline = None;
+                self.broadcast(now, out);
             }
         }
     }
@@ -51,17 +62,17 @@ pub(crate) const fn ms(millis: u64) -> Duration {
     Duration::from_millis(millis)
 }
 
-/// Peers 1 to `count`, all started.
-pub(crate) fn world(seed: u64, count: u64) -> World<Peer> {
+/// Starts peers 1 to `count`, which do nothing by themselves.
+pub(crate) fn idle_world(seed: u64, count: u64) -> World<Peer> {
     let mut world = World::new(seed, 1..=count, |_, _| Peer::default());
     world.start_all();
     world
 }
 
-/// Five peers that talk all the time.
-pub(crate) fn talking(seed: u64) -> World<Peer> {
+/// Starts five peers that keep sending messages to each other.
+pub(crate) fn busy_world(seed: u64) -> World<Peer> {
     let boot = |id, _: &_| Peer {
-        others: (1..=5).filter(|other| *other != id).collect(),
+        recipients: (1..=5).filter(|other| *other != id).collect(),
         ..Peer::default()
     };
     let mut world = World::new(seed, 1..=5, boot);
@@ -69,22 +80,22 @@ pub(crate) fn talking(seed: u64) -> World<Peer> {
     world
 }
 
-pub(crate) fn send(world: &mut World<Peer>, from: NodeId, to: NodeId, number: u64) {
-    world.call(from, |_, _, out| out.send(to, number)).expect("it runs");
+pub(crate) fn send(world: &mut World<Peer>, from: NodeId, to: NodeId, message: u64) {
+    world.call(from, |_, _, out| out.send(to, message)).expect("the node is running");
 }
 
 pub(crate) fn save(world: &mut World<Peer>, node: NodeId, value: u64) {
-    world.call(node, |_, _, out| out.save(value)).expect("it runs");
+    world.call(node, |_, _, out| out.save(value)).expect("the node is running");
 }
 
-pub(crate) fn set_deadline(world: &mut World<Peer>, node: NodeId, at: Duration) {
-    world.call(node, |peer, _, _| peer.deadline = Some(at)).expect("it runs");
+pub(crate) fn set_deadline(world: &mut World<Peer>, node: NodeId, deadline: Duration) {
+    world.call(node, |peer, _, _| peer.deadline = Some(deadline)).expect("the node is running");
 }
 
-/// What a node heard, smallest first.
-pub(crate) fn numbers(world: &World<Peer>, node: NodeId) -> Vec<u64> {
-    let mut numbers: Vec<_> =
-        world.node(node).expect("it is up").heard.iter().map(|(_, number)| *number).collect();
-    numbers.sort_unstable();
-    numbers
+/// Returns the messages that a node has received, sorted by value.
+pub(crate) fn received(world: &World<Peer>, node: NodeId) -> Vec<u64> {
+    let peer = world.node(node).expect("the node is not down");
+    let mut messages: Vec<u64> = peer.received.iter().map(|(_, message)| *message).collect();
+    messages.sort_unstable();
+    messages
 }

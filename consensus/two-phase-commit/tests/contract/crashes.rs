@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 
-use simnet::{Input, Link, NodeId, Outbox, Process, Storm, World, seeds};
+use simnet::{Chaos, Input, Link, NodeId, Outbox, Process, World, seeds};
 use two_phase_commit::protocol::{Action, CoordinatorState, ParticipantState};
 use two_phase_commit::{Outcome, Record, TxId};
 
@@ -58,12 +58,12 @@ impl Process for Node {
     type Write = Record;
     type Disk = Vec<Record>;
 
-    fn keep(disk: &mut Vec<Record>, record: Record) {
+    fn persist(disk: &mut Vec<Record>, record: Record) {
         disk.push(record);
     }
 
     fn handle(&mut self, now: Duration, input: Input<Message>, out: &mut Outbox<Self>) {
-        if matches!(input, Input::Start | Input::Time) {
+        if matches!(input, Input::Start | Input::Timer) {
             self.next_tick = now + TICK;
         }
         match &mut self.role {
@@ -121,7 +121,7 @@ impl Coordinator {
                 out.save(Record::Opened(self.protocol.first_tx()));
                 self.tick(now, out);
             }
-            Input::Time => self.tick(now, out),
+            Input::Timer => self.tick(now, out),
             Input::Message { from, message } => self.receive(from, message, out),
             Input::Saved(write) => {
                 self.epoch_is_durable = true;
@@ -200,7 +200,7 @@ impl Bank {
 
     fn handle(&mut self, input: Input<Message>, out: &mut Outbox<Node>) {
         match input {
-            Input::Start | Input::Time => {
+            Input::Start | Input::Timer => {
                 for tx in self.protocol.in_doubt() {
                     self.reply_when_durable(Message::Yes(tx));
                 }
@@ -274,11 +274,11 @@ fn bank(world: &World<Node>, id: NodeId) -> &ParticipantState<Account> {
 
 /// Removes all faults, waits until nothing is in doubt, and returns the balances.
 fn final_balances(world: &mut World<Node>) -> [i64; 3] {
-    world.calm();
+    world.end_faults();
     world.run_for(4 * TICK);
     let all_decided =
         |world: &World<Node>| BANKS.iter().all(|id| bank(world, *id).in_doubt().is_empty());
-    world.run_until_it_holds(Duration::from_mins(1), all_decided).expect("a bank stays in doubt");
+    world.run_until_condition(Duration::from_mins(1), all_decided).expect("a bank stays in doubt");
 
     BANKS.map(|id| {
         let account = bank(world, id).resource();
@@ -354,9 +354,9 @@ fn no_money_is_lost_under_random_faults() {
     let mut outcomes = BTreeSet::new();
     seeds(200, |seed| {
         let mut world = start_world(seed);
-        let slow = Link::after(MS..=60 * MS);
-        let lossy = Link::after(MS..=9 * MS).losing(300);
-        let faults = Storm { weather: vec![Link::default(), slow, lossy], ..Storm::default() };
+        let slow = Link::with_delay(MS..=60 * MS);
+        let lossy = Link::with_delay(MS..=9 * MS).loss(300);
+        let faults = Chaos { links: vec![Link::default(), slow, lossy], ..Chaos::default() };
 
         for round in 0..60 {
             // This cycles through all six ordered pairs of banks.
@@ -365,7 +365,7 @@ fn no_money_is_lost_under_random_faults() {
             begin(&mut world, &[(from, -7), (to, 7)]);
 
             let end = world.now() + 30 * MS;
-            faults.rage(&mut world, end, |_| ());
+            faults.run(&mut world, end, |_| ());
         }
 
         outcomes.extend(reported(&world));

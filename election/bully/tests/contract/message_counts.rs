@@ -12,7 +12,7 @@ use crate::simulation::{all_agree, ms, new_world};
 fn count_messages(n: NodeId, initiators: &BTreeSet<NodeId>) -> u64 {
     let ids: Vec<_> = (1..=n).collect();
     let mut world = new_world(1, &ids, ms(1_000));
-    world.set_links(Link::after(ms(1)..=ms(3)));
+    world.set_links(Link::with_delay(ms(1)..=ms(3)));
     world.start_all();
 
     // The last heartbeat is sent at 4 s, so the followers time out at 9 s.

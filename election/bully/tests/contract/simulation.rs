@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
-use simnet::{Fault, Input, Outbox, Process, Storm, World, seeds};
+use simnet::{Chaos, Fault, Input, Outbox, Process, World, seeds};
 
 use crate::algorithm::{Core, Message, NodeId, Outgoing, Token};
 use crate::{RECOVERY_DELAYS, UNRELATED_MESSAGE};
@@ -44,14 +44,14 @@ impl Process for Machine {
     type Write = u64;
     type Disk = u64;
 
-    fn keep(disk: &mut u64, epoch: u64) {
+    fn persist(disk: &mut u64, epoch: u64) {
         assert!(epoch > *disk, "epoch {epoch} was saved after epoch {disk}");
         *disk = epoch;
     }
 
     fn handle(&mut self, now: Duration, input: Input<Traced>, out: &mut Outbox<Self>) {
         match input {
-            Input::Start | Input::Time => self.core.tick(now),
+            Input::Start | Input::Timer => self.core.tick(now),
             Input::Message { from, message: Traced(message) } => {
                 self.core.receive(now, from, message);
             }
@@ -115,7 +115,7 @@ pub(crate) fn all_agree(world: &World<Machine>) -> bool {
 }
 
 fn run_until_agreed(world: &mut World<Machine>) {
-    let took = world.run_until_it_holds(RECOVERY_TIME, all_agree);
+    let took = world.run_until_condition(RECOVERY_TIME, all_agree);
     assert!(took.is_some(), "no agreement within {RECOVERY_DELAYS} message delays");
 }
 
@@ -132,10 +132,11 @@ fn the_highest_running_node_leads_within_the_guaranteed_time() {
         }
         world.start_all();
 
-        let crashes = Storm { faults: vec![Fault::Crash], gap: ms(1)..=ms(40), ..Storm::default() };
+        let crashes =
+            Chaos { faults: vec![Fault::Crash], interval: ms(1)..=ms(40), ..Chaos::default() };
         for _ in 0..10 {
             let last_fault = world.now() + ms(200);
-            crashes.rage(&mut world, last_fault, |_| ());
+            crashes.run(&mut world, last_fault, |_| ());
             run_until_agreed(&mut world);
 
             // Until then, messages from crashed nodes may still be in flight.
@@ -167,11 +168,11 @@ fn there_can_be_two_leaders_but_no_token_is_used_twice() {
 
         let mut world = new_world(seed, &ALL, MAX_DELAY);
         world.start_all();
-        let chaos = Storm { slowest_write: ms(10), ..Storm::default() };
-        chaos.rage(&mut world, ms(3_000), &mut check);
+        let chaos = Chaos { max_write_delay: ms(10), ..Chaos::default() };
+        chaos.run(&mut world, ms(3_000), &mut check);
 
         // Slow links and disks first have to deliver what they still hold.
-        world.calm();
+        world.end_faults();
         world.run_until(world.now() + ms(100), &mut check);
         run_until_agreed(&mut world);
         assert_stable_for(&mut world, ms(1_000));
@@ -194,7 +195,7 @@ fn fencing_tokens_protect_storage_from_a_second_leader() {
     };
 
     let mut world = world_with_leader();
-    world.split(&[5]);
+    world.partition(&[5]);
     world.run_for(RECOVERY_TIME);
     let old = own_token(&world, 5).expect("node 5 still leads");
     let new = own_token(&world, 4).expect("node 4 leads too");

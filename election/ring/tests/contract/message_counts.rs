@@ -13,7 +13,7 @@ struct Claims {
 
 fn count_claims(ring: &[NodeId]) -> Claims {
     let mut world = new_world(1, ring, ms(1_000));
-    world.set_links(Link::after(ms(1)..=ms(1)));
+    world.set_links(Link::with_delay(ms(1)..=ms(1)));
     world.start_all();
     world.run_for(ms(500));
     assert!(all_agree(&world));

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use raft_cluster::{Error, Index, Machine, NodeId, RoleName};
 use simnet::Rng;
-use simnet::judge::Operation;
+use simnet::linearizability::Operation;
 
 use crate::cluster::{Cluster, Handle, LIMIT};
 use crate::disk::Mode;

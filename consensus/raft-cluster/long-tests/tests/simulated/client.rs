@@ -119,7 +119,7 @@ impl Node {
         if now < self.client.next || !self.ledger.borrow().is_open() {
             return;
         }
-        self.client.next = now + self.client.rng.time(&self.client.wishes.gap);
+        self.client.next = now + self.client.rng.duration(&self.client.wishes.gap);
         let is_storm = self.ledger.borrow().is_storm();
         let may_write = self.client.may_write(self.core.term());
         if let Some(leader) = self.core.leader()

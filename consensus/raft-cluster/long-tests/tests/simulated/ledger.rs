@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use raft_cluster::log::{Entry, Payload};
 use raft_cluster::{Index, NodeId, Position, Term};
-use simnet::judge::Operation;
+use simnet::linearizability::Operation;
 
 use crate::machine::Machine;
 use crate::register::{Op, Swap};
@@ -49,7 +49,7 @@ pub(crate) struct Ledger {
 #[derive(Debug, Default)]
 enum Phase {
     #[default]
-    Storm,
+    Chaos,
     /// Since this call; and the last of those that were acknowledged since.
     Calm(Call, Option<Position>),
     /// Nobody asks for anything.
@@ -93,7 +93,7 @@ impl Ledger {
     // Phases.
 
     pub(crate) fn is_storm(&self) -> bool {
-        matches!(self.phase, Phase::Storm)
+        matches!(self.phase, Phase::Chaos)
     }
 
     pub(crate) fn is_open(&self) -> bool {
@@ -107,7 +107,7 @@ impl Ledger {
     /// A write that was called and acknowledged in the calm.
     pub(crate) fn fresh(&self) -> Option<Position> {
         match self.phase {
-            Phase::Storm => None,
+            Phase::Chaos => None,
             Phase::Calm(_, fresh) => fresh,
             Phase::Closed(last) => Some(last),
         }

@@ -48,13 +48,13 @@ impl Totals {
         let mut run = Run::new(seed, plan, ms(0)..=ms(6));
         run.storm(plan);
         let counts = run.world.counts().clone();
-        let is_quiet = counts.is_quiet() || run.ledger.borrow().last() == 0;
+        let is_quiet = counts.is_fault_free() || run.ledger.borrow().last() == 0;
         assert!(!is_quiet, "seed {seed} proves nothing");
         self.longest = self.longest.max(run.settle());
         self.judged += run.judge();
         self.elections += run.watch.leaders.len();
         self.crashes += counts.crashes;
-        self.unsaved += counts.unsaved;
+        self.unsaved += counts.lost_writes;
         let ledger = run.ledger.borrow();
         self.commits += ledger.last();
         self.clients.add(&ledger.counts);

@@ -60,7 +60,7 @@ impl Process for Node {
     type Write = Write;
     type Disk = Disk;
 
-    fn keep(disk: &mut Disk, write: Write) {
+    fn persist(disk: &mut Disk, write: Write) {
         disk.keep(write);
     }
 
@@ -72,7 +72,7 @@ impl Process for Node {
                 self.core = Core::new(config, disk, now).expect("it was good before");
             }
             Input::Message { from, message } => self.receive(now, from, message),
-            Input::Time => {
+            Input::Timer => {
                 self.core.tick(now);
                 self.serve(now, out.world_time());
             }

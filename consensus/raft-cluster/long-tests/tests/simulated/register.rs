@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use simnet::judge::{History, Model, Operation, Verdict};
+use simnet::linearizability::{History, Model, Operation, Verdict};
 
 /// Steps for each register. Nearly all histories take a few hundred.
 const BUDGET: u64 = 200_000;
@@ -27,7 +27,7 @@ impl Model for Register {
     type Op = Op;
     type Answer = u64;
 
-    fn start(&self) -> u64 {
+    fn initial_state(&self) -> u64 {
         0
     }
 
@@ -72,7 +72,7 @@ impl fmt::Display for Op {
 pub(crate) fn judge(operations: Vec<Operation<Op, u64>>) -> usize {
     let count = operations.len();
     for (key, part) in History::from(operations).by_key(Op::key) {
-        match part.judge(&Register, BUDGET) {
+        match part.check(&Register, BUDGET) {
             Verdict::Linearizable(_) => {}
             Verdict::GaveUp => panic!("register {key}: the judge gave up on\n{part}"),
             Verdict::Violation { stuck, .. } => {

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use raft_cluster::{Config, NodeId, Stored, Term};
-use simnet::{Fault, Rng, Storm, World};
+use simnet::{Chaos, Fault, Rng, World};
 
 use crate::client::{Client, Wishes};
 use crate::disk::Disk;
@@ -38,7 +38,7 @@ pub(crate) struct Plan {
     pub(crate) small: bool,
     pub(crate) announce_commits: bool,
     pub(crate) habits: Habits,
-    pub(crate) down_at_most: usize,
+    pub(crate) max_down: usize,
     /// This node's disk holds a term, and nothing else.
     pub(crate) stranger: Option<(NodeId, Term)>,
 }
@@ -77,7 +77,7 @@ impl Plan {
             small,
             announce_commits: false,
             habits,
-            down_at_most: 0,
+            max_down: 0,
             stranger: None,
         }
     }
@@ -88,19 +88,10 @@ impl Plan {
             snapshot_every: 10 + rng.below(11) as usize,
             apply: 1 + rng.below(8) as usize,
         };
-        let down_at_most = if rng.chance(250) { usize::MAX } else { founders as usize / 2 };
+        let max_down = if rng.chance(250) { usize::MAX } else { founders as usize / 2 };
         let small = rng.chance(250);
         let announce_commits = rng.chance(500);
-        Self {
-            founders,
-            nodes,
-            changes,
-            small,
-            announce_commits,
-            habits,
-            down_at_most,
-            stranger: None,
-        }
+        Self { founders, nodes, changes, small, announce_commits, habits, max_down, stranger: None }
     }
 
     fn stored(&self, id: NodeId, disk: &Disk) -> Stored {
@@ -131,17 +122,17 @@ impl Plan {
         config
     }
 
-    fn storm(&self) -> Storm {
-        use Fault::{Crash, CutOneWay, Disk, Drift, Heal, Pause, Split, Weather};
-        let nodes = [Crash, Crash, Crash, Pause, Disk, Disk, Disk, Drift];
-        let links = [Split, Split, CutOneWay, Heal, Heal, Weather, Weather];
-        Storm {
-            gap: ms(10)..=ms(150),
+    fn storm(&self) -> Chaos {
+        use Fault::{ChangeLinks, Crash, CutOneWay, Drift, Heal, Partition, Pause, SlowDisk};
+        let nodes = [Crash, Crash, Crash, Pause, SlowDisk, SlowDisk, SlowDisk, Drift];
+        let links = [Partition, Partition, CutOneWay, Heal, Heal, ChangeLinks, ChangeLinks];
+        Chaos {
+            interval: ms(10)..=ms(150),
             faults: [&nodes[..], &links].concat(),
-            down_at_most: self.down_at_most,
-            slowest_write: ms(30),
-            most_drift: DRIFT,
-            ..Storm::default()
+            max_down: self.max_down,
+            max_write_delay: ms(30),
+            max_drift: DRIFT,
+            ..Chaos::default()
         }
     }
 }
@@ -175,7 +166,7 @@ impl Run {
         let ledger = Rc::clone(&self.ledger);
         self.until(TIMEOUTS * ELECTION, |_| ledger.borrow().last() > 0);
         let (watch, end) = (&mut self.watch, self.world.now() + STORM);
-        plan.storm().rage(&mut self.world, end, |world| watch.look(world));
+        plan.storm().run(&mut self.world, end, |world| watch.look(world));
     }
 
     /// Runs until something holds; says how long that took.
@@ -185,7 +176,7 @@ impl Run {
         mut holds: impl FnMut(&World<Node>) -> bool,
     ) -> Option<Duration> {
         let watch = &mut self.watch;
-        self.world.run_until_it_holds(most, |world| {
+        self.world.run_until_condition(most, |world| {
             watch.look(world);
             holds(world)
         })
@@ -194,7 +185,7 @@ impl Run {
     /// Says how long it took in the calm until a new write was committed. All must come to have it,
     /// and the leader must last.
     pub(crate) fn settle(&mut self) -> Duration {
-        self.world.calm();
+        self.world.end_faults();
         self.ledger.borrow_mut().calm();
         let ledger = Rc::clone(&self.ledger);
         let time = self.until(TIMEOUTS * ELECTION, |_| ledger.borrow().fresh().is_some());
@@ -227,7 +218,7 @@ impl Run {
 impl Drop for Run {
     fn drop(&mut self) {
         if std::thread::panicking() && is_looked_at() {
-            crate::say(self.world.trace().as_str());
+            crate::say(self.world.trace());
         }
     }
 }

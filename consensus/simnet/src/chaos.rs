@@ -1,0 +1,166 @@
+//! Injects random faults at random times, all determined by the world's seed.
+
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use crate::network::Link;
+use crate::process::{NodeId, Process};
+use crate::world::World;
+
+/// A kind of fault that [`Chaos`] can inject. Most of them can also end an earlier fault.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Fault {
+    /// Crashes a node, or restarts it if it is down.
+    Crash,
+    /// Pauses a node, or resumes it if it is paused.
+    Pause,
+    /// Splits the nodes into two groups that cannot reach each other.
+    Partition,
+    /// Cuts one link in one direction.
+    CutOneWay,
+    /// Restores all links that are cut.
+    Heal,
+    /// Changes all links to one of [`Chaos::links`].
+    ChangeLinks,
+    /// Makes a node's disk slow, up to [`Chaos::max_write_delay`], or fast again.
+    SlowDisk,
+    /// Makes a node's clock run fast or slow, by up to [`Chaos::max_drift`].
+    Drift,
+}
+
+/// Describes which faults to inject, and how often.
+#[derive(Debug, Clone)]
+pub struct Chaos {
+    /// The time between two faults.
+    pub interval: RangeInclusive<Duration>,
+    /// The faults to choose from. List a fault twice to make it twice as likely.
+    pub faults: Vec<Fault>,
+    /// Nodes that only suffer network faults, such as the clients in a test.
+    pub exempt: Vec<NodeId>,
+    /// The limit on the number of nodes that are down or paused at the same time.
+    pub max_down: usize,
+    /// The links that [`Fault::ChangeLinks`] chooses from.
+    pub links: Vec<Link>,
+    /// The longest time that one write to a slow disk takes.
+    pub max_write_delay: Duration,
+    /// The largest drift of a clock, in parts per million.
+    pub max_drift: u32,
+}
+
+impl Default for Chaos {
+    /// Injects every kind of fault, one every 20 to 200 ms.
+    fn default() -> Self {
+        let ms = Duration::from_millis;
+        Self {
+            interval: ms(20)..=ms(200),
+            faults: vec![
+                Fault::Crash,
+                Fault::Pause,
+                Fault::Partition,
+                Fault::CutOneWay,
+                Fault::Heal,
+                Fault::ChangeLinks,
+                Fault::SlowDisk,
+                Fault::Drift,
+            ],
+            exempt: Vec::new(),
+            max_down: usize::MAX,
+            links: vec![
+                Link::default(),
+                Link::with_delay(ms(1)..=ms(50)),
+                Link::with_delay(ms(1)..=ms(10)).loss(100),
+                Link::with_delay(ms(1)..=ms(20)).loss(300).duplication(300),
+            ],
+            max_write_delay: ms(100),
+            max_drift: 100_000,
+        }
+    }
+}
+
+impl Chaos {
+    /// Runs the world until time `end` while injecting faults, and calls `check` after each event.
+    ///
+    /// The faults remain in place afterwards. Call [`World::end_faults`] to remove them.
+    pub fn run<P: Process>(
+        &self,
+        world: &mut World<P>,
+        end: Duration,
+        mut check: impl FnMut(&World<P>),
+    ) {
+        loop {
+            let next_fault = world.now() + world.chaos_rng.duration(&self.interval);
+            world.run_until(next_fault.min(end), &mut check);
+            if next_fault >= end {
+                return;
+            }
+            let fault = world.chaos_rng.pick(&self.faults);
+            if let Some(&fault) = fault {
+                self.inject(world, fault);
+                check(world);
+            }
+        }
+    }
+
+    fn inject<P: Process>(&self, world: &mut World<P>, fault: Fault) {
+        let ids: Vec<NodeId> = world.ids().collect();
+        let rng = &mut world.chaos_rng;
+
+        // Every fault draws all parameters, so changing one fault does not affect the later ones.
+        let Some(&node) = rng.pick(&ids) else { return };
+        let Some(&other) = rng.pick(&ids) else { return };
+        let mut group = Vec::new();
+        for &id in &ids {
+            let is_in_group = rng.chance(500);
+            if is_in_group {
+                group.push(id);
+            }
+        }
+        let write_delay = rng.duration(&(Duration::ZERO..=self.max_write_delay));
+        let is_disk_slow = rng.chance(500);
+        let drift_offset = rng.below(2 * u64::from(self.max_drift) + 1);
+        let drift = drift_offset.cast_signed() - i64::from(self.max_drift);
+        let link = rng.pick(&self.links);
+
+        match fault {
+            Fault::Crash | Fault::Pause | Fault::SlowDisk | Fault::Drift
+                if self.exempt.contains(&node) => {}
+            Fault::Crash => self.crash_or_restart(world, node),
+            Fault::Pause => self.pause_or_resume(world, node),
+            Fault::Partition => world.partition(&group),
+            Fault::CutOneWay if node == other => {}
+            Fault::CutOneWay => world.cut_one_way(node, other),
+            Fault::Heal => world.heal(),
+            Fault::ChangeLinks => {
+                if let Some(link) = link {
+                    world.set_links(link.clone());
+                }
+            }
+            Fault::SlowDisk => {
+                let longest = if is_disk_slow { write_delay } else { Duration::ZERO };
+                world.set_disk(node, Duration::ZERO..=longest);
+            }
+            Fault::Drift => world.set_drift(node, drift as i32),
+        }
+    }
+
+    fn crash_or_restart<P: Process>(&self, world: &mut World<P>, id: NodeId) {
+        if world.node(id).is_none() {
+            world.start(id);
+        } else if !world.is_running(id) || self.may_stop_another(world) {
+            // A paused node already counts towards `max_down`.
+            world.crash(id);
+        }
+    }
+
+    fn pause_or_resume<P: Process>(&self, world: &mut World<P>, id: NodeId) {
+        if !world.is_running(id) {
+            world.resume(id);
+        } else if self.may_stop_another(world) {
+            world.pause(id);
+        }
+    }
+
+    fn may_stop_another<P: Process>(&self, world: &World<P>) -> bool {
+        world.ids().filter(|&id| !world.is_running(id)).count() < self.max_down
+    }
+}

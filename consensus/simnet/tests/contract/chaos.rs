@@ -1,0 +1,131 @@
+//! Random fault injection, and running many seeds.
+
+use std::env;
+use std::process::{Command, Output};
+
+use simnet::{Chaos, Fault, World, seeds};
+
+use crate::peer::{Peer, busy_world, idle_world, ms, received, send};
+
+fn after_chaos(seed: u64, record: bool) -> World<Peer> {
+    let mut world = busy_world(seed);
+    if record {
+        world.record();
+    }
+    Chaos::default().run(&mut world, ms(5_000), |_| ());
+    world
+}
+
+#[test]
+fn the_same_seed_gives_the_same_run_whether_or_not_it_is_recorded() {
+    let world = after_chaos(1, true);
+    assert!(world.trace().lines().count() > 1_000);
+    assert_eq!(after_chaos(1, true).trace(), world.trace());
+    assert_eq!(after_chaos(1, false).counts(), world.counts());
+    assert_ne!(after_chaos(2, true).trace(), world.trace());
+
+    // These numbers are the same on every machine. If they change, old seeds no longer reproduce.
+    let delivered = [1, 2, 3].map(|seed| after_chaos(seed, false).counts().delivered);
+    assert_eq!(delivered, [725, 650, 763]);
+}
+
+#[test]
+fn the_default_injects_every_kind_of_fault() {
+    let mut world = busy_world(3);
+    world.record();
+    Chaos::default().run(&mut world, ms(60_000), |_| ());
+
+    let counts = world.counts();
+    for count in [counts.crashes, counts.pauses, counts.cuts, counts.lost, counts.duplicated] {
+        assert!(count > 5, "{counts:?}");
+    }
+    for text in ["all links change", "healed", "a write of", "drifts", "is resumed", "starts"] {
+        assert!(world.trace().matches(text).count() > 5, "{text}");
+    }
+}
+
+#[test]
+fn only_the_listed_faults_are_injected() {
+    let mut world = busy_world(3);
+    assert!(world.counts().is_fault_free());
+    let chaos = Chaos { faults: vec![Fault::Partition, Fault::Heal], ..Chaos::default() };
+    chaos.run(&mut world, ms(20_000), |_| ());
+
+    let counts = world.counts();
+    assert_eq!([counts.crashes, counts.pauses, counts.lost, counts.duplicated], [0; 4]);
+    assert!(counts.cuts > 20);
+    assert!(!counts.is_fault_free());
+}
+
+#[test]
+fn max_down_and_exempt_nodes_are_respected() {
+    let mut world = busy_world(3);
+    let faults = vec![Fault::Crash, Fault::Pause];
+    let chaos = Chaos { faults, max_down: 2, exempt: vec![4], ..Chaos::default() };
+    let mut most_down = 0;
+    chaos.run(&mut world, ms(20_000), |world| {
+        let down = world.ids().filter(|id| !world.is_running(*id)).count();
+        most_down = most_down.max(down);
+        assert!(world.is_running(4));
+    });
+    assert_eq!(most_down, 2);
+}
+
+#[test]
+fn every_message_arrives_after_the_faults_have_ended() {
+    seeds(50, |seed| {
+        let mut world = idle_world(seed, 4);
+        Chaos::default().run(&mut world, ms(5_000), |_| ());
+        world.end_faults();
+        for from in 1..=4 {
+            for to in 1..=4 {
+                send(&mut world, from, to, 77);
+            }
+        }
+        world.run_for(ms(2));
+        for id in 1..=4 {
+            assert_eq!(received(&world, id), [77; 4]);
+        }
+    });
+}
+
+const FAILING_SEED: &str = "SIMNET_TEST_FAILING_SEED";
+const CHILD_TEST: &str = "chaos::a_failing_seed_is_printed_and_can_be_repeated";
+
+/// Runs ten seeds in a child process, where `failing_seed` panics.
+fn run_child(failing_seed: &str, variables: &[(&str, &str)]) -> Output {
+    let mut command = Command::new(env::current_exe().unwrap());
+    command.args(["--exact", CHILD_TEST, "--nocapture"]);
+    for inherited in ["COOKBOOK_DEEP", simnet::SEEDS, simnet::SEED, simnet::UNTIL] {
+        command.env_remove(inherited);
+    }
+    command.env("CI", "true").env(FAILING_SEED, failing_seed).envs(variables.iter().copied());
+    command.output().unwrap()
+}
+
+#[test]
+fn a_failing_seed_is_printed_and_can_be_repeated() {
+    // This test is also the child process.
+    if let Ok(failing_seed) = env::var(FAILING_SEED) {
+        seeds(10, |seed| assert_ne!(seed.to_string(), failing_seed));
+        return;
+    }
+
+    let output = run_child("7", &[]);
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(!output.status.success());
+    let command = format!("SIMNET_SEED=7 cargo test -p simnet -- --exact {CHILD_TEST}");
+    assert!(stderr.contains(&command), "{stderr}");
+
+    assert!(!run_child("7", &[(simnet::SEED, "7")]).status.success());
+    assert!(run_child("7", &[(simnet::SEED, "8")]).status.success());
+    assert!(run_child("11", &[]).status.success());
+}
+
+#[test]
+fn only_one_seed_runs_after_the_deadline() {
+    let output = run_child("7", &[(simnet::UNTIL, "0")]);
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{stderr}");
+    assert!(stderr.contains(&format!("SHORTENED {CHILD_TEST}: 1 of 10 seeds")), "{stderr}");
+}
