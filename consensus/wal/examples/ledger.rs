@@ -1,66 +1,75 @@
-//! A bank writes transfers. Its process dies in the middle of them, and every transfer that a customer was
-//! told of is in the log.
+//! A bank crashes while it is recording transfers, and recovers every transfer that it acknowledged.
 //!
 //! `cargo run -p wal --example ledger`
 
 use std::error::Error;
-use std::io::{Write, stdout};
 use std::path::Path;
 use std::process::{self, Command};
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::{env, thread};
 
-use wal::{Options, Record, Recovery, Wal};
+use wal::{OpenError, Options, Record, Wal};
 
+const LOG_ID: u64 = 0xba4c;
 const TRANSFER: u8 = 1;
+const CUSTOMERS: u8 = 16;
+const TRANSFERS_BEFORE_CRASH: u64 = 1_000;
 
-type Accounts = [i64; 8];
+struct Bank {
+    log: Wal,
+    balances: [i64; 8],
+    recovered_transfers: u64,
+}
 
 fn main() -> Result<(), Box<dyn Error>> {
-    if let Some(folder) = env::args().nth(1) {
-        return serve(folder.as_ref());
+    // The program starts itself as a child process, with the log's directory as the argument.
+    if let Some(directory) = env::args().nth(1) {
+        serve_until_crash(&recover(directory.as_ref())?.log);
+        return Ok(());
     }
-    let folder = tempfile::tempdir()?;
-    let bank = Command::new(env::current_exe()?).arg(folder.path()).output()?;
-    let told = String::from_utf8(bank.stdout)?.lines().count() as u64;
-    println!("The bank died ({}) after it had acknowledged {told} transfers.", bank.status);
 
-    let (_, accounts, found) = open(folder.path())?;
-    println!("{} are in the log.", found.last);
-    println!("The accounts hold {accounts:?}, which is {} in all.", accounts.iter().sum::<i64>());
-    assert!(found.last >= told, "an acknowledged transfer is lost");
+    let directory = tempfile::tempdir()?;
+    let child = Command::new(env::current_exe()?).arg(directory.path()).output()?;
+    let acknowledged = String::from_utf8(child.stdout)?.lines().count() as u64;
+    println!("The bank crashed ({}) after acknowledging {acknowledged} transfers.", child.status);
+
+    let bank = recover(directory.path())?;
+    let total: i64 = bank.balances.iter().sum();
+    println!("The log contains {} transfers.", bank.recovered_transfers);
+    println!("The balances are {:?}, which add up to {total}.", bank.balances);
+    assert!(bank.recovered_transfers >= acknowledged, "an acknowledged transfer was lost");
     Ok(())
 }
 
-fn open(folder: &Path) -> Result<(Wal, Accounts, Recovery), wal::OpenError> {
-    let mut accounts = [1000; 8];
-    let (log, found) = Wal::open(folder, &Options::new(0xba4c), |entry| {
+/// Rebuilds the balances by replaying the log.
+fn recover(directory: &Path) -> Result<Bank, OpenError> {
+    let mut balances = [1000; 8];
+    let (log, recovery) = Wal::open(directory, &Options::new(LOG_ID), |entry| {
         if let (TRANSFER, &[from, to, amount]) = (entry.kind, entry.body) {
-            accounts[usize::from(from)] -= i64::from(amount);
-            accounts[usize::from(to)] += i64::from(amount);
+            balances[usize::from(from)] -= i64::from(amount);
+            balances[usize::from(to)] += i64::from(amount);
         }
     })?;
-    Ok((log, accounts, found))
+    Ok(Bank { log, balances, recovered_transfers: recovery.last })
 }
 
-/// Sixteen customers at once, until the process dies.
-fn serve(folder: &Path) -> Result<(), Box<dyn Error>> {
-    let (log, ..) = open(folder)?;
-    let told = AtomicU64::new(0);
+/// Serves all customers concurrently, and prints one line per acknowledged transfer.
+fn serve_until_crash(log: &Wal) {
+    let acknowledged = &AtomicU64::new(0);
     thread::scope(|scope| {
-        for customer in 0..16 {
-            let (log, told) = (&log, &told);
+        for customer in 0..CUSTOMERS {
             scope.spawn(move || {
                 for amount in (0..100).cycle() {
                     let transfer = [customer % 8, (customer + amount) % 8, amount];
                     log.force(&[Record::new(TRANSFER, &transfer)]).expect("the disk works");
-                    stdout().write_all(b"it is safe\n").expect("somebody listens");
-                    if told.fetch_add(1, SeqCst) == 1_000 {
+                    println!("acknowledged");
+
+                    let count = acknowledged.fetch_add(1, SeqCst);
+                    if count == TRANSFERS_BEFORE_CRASH {
                         process::abort();
                     }
                 }
             });
         }
     });
-    Ok(())
 }

@@ -1,4 +1,4 @@
-//! The folder and the files of a log. Tests put a disk that fails in the place of this file.
+//! All access to the file system. The tests replace this module with a simulated disk.
 
 use std::fs;
 use std::io::{self, Seek as _, SeekFrom, Write as _};
@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 
 use super::error::{Failed, OpenError};
 
-/// The folder of one log, which one opener has at a time.
-pub(crate) struct Folder {
+/// The directory of one log, locked against other users.
+pub(crate) struct Directory {
     path: PathBuf,
-    /// The system unlocks it however the process ends.
+    /// The operating system releases this lock even if the process is killed.
     _lock: fs::File,
 }
 
@@ -18,31 +18,27 @@ pub(crate) struct File {
     file: fs::File,
 }
 
-fn cannot(action: &str, path: &Path) -> impl FnOnce(io::Error) -> Failed {
-    |error| Failed::new(action, path, error)
-}
-
-impl Folder {
-    /// Makes the folder if it is not there, and locks it.
+impl Directory {
+    /// Creates the directory if necessary, and locks it.
     pub(crate) fn open(path: &Path) -> Result<Self, OpenError> {
-        let lock = || {
-            make(path)?;
-            let path = path.canonicalize()?;
-            Ok((fs::File::create(path.join("lock"))?, path))
-        };
-        let (lock, path) = lock().map_err(cannot("open", path))?;
+        create_durably(path).map_err(cannot("open", path))?;
+        let lock = fs::File::create(path.join("lock")).map_err(cannot("open", path))?;
+        let path = path.canonicalize().map_err(cannot("open", path))?;
         match lock.try_lock() {
             Ok(()) => Ok(Self { path, _lock: lock }),
             Err(fs::TryLockError::WouldBlock) => Err(OpenError::InUse(path)),
-            Err(fs::TryLockError::Error(error)) => Err(cannot("lock", &path)(error).into()),
+            Err(fs::TryLockError::Error(error)) => Err(Failed::new("lock", &path, error).into()),
         }
     }
 
-    /// The names of all files.
+    /// Returns the names of all files.
     pub(crate) fn list(&self) -> Result<Vec<String>, Failed> {
-        let name = |entry: io::Result<fs::DirEntry>| Ok(entry?.file_name().display().to_string());
-        let names = fs::read_dir(&self.path).and_then(|entries| entries.map(name).collect());
-        names.map_err(cannot("list", &self.path))
+        let mut names = Vec::new();
+        for entry in fs::read_dir(&self.path).map_err(cannot("list", &self.path))? {
+            let entry = entry.map_err(cannot("list", &self.path))?;
+            names.push(entry.file_name().display().to_string());
+        }
+        Ok(names)
     }
 
     pub(crate) fn read(&self, name: &str) -> Result<Vec<u8>, Failed> {
@@ -50,10 +46,10 @@ impl Folder {
         fs::read(&path).map_err(cannot("read", &path))
     }
 
-    /// A new and empty file, whatever was there.
+    /// Creates an empty file, or truncates an existing one.
     pub(crate) fn create(&self, name: &str) -> Result<File, Failed> {
         let path = self.path.join(name);
-        let file = fs::File::create(&path).map_err(cannot("make", &path))?;
+        let file = fs::File::create(&path).map_err(cannot("create", &path))?;
         Ok(File { path, file })
     }
 
@@ -65,7 +61,7 @@ impl Folder {
 
     pub(crate) fn rename(&self, from: &str, to: &str) -> Result<(), Failed> {
         let path = self.path.join(to);
-        fs::rename(self.path.join(from), &path).map_err(cannot("make", &path))
+        fs::rename(self.path.join(from), &path).map_err(cannot("create", &path))
     }
 
     pub(crate) fn remove(&self, name: &str) -> Result<(), Failed> {
@@ -73,36 +69,47 @@ impl Folder {
         fs::remove_file(&path).map_err(cannot("remove", &path))
     }
 
-    /// Makes safe which files there are. What a file holds is another matter.
+    /// Makes the names of the files durable, but not their contents.
     pub(crate) fn sync(&self) -> Result<(), Failed> {
-        sync(&self.path).map_err(cannot("sync", &self.path))
+        sync_directory(&self.path).map_err(cannot("sync", &self.path))
     }
 }
 
 impl File {
     pub(crate) fn write_at(&mut self, bytes: &[u8], offset: usize) -> Result<(), Failed> {
-        let seek = self.file.seek(SeekFrom::Start(offset as u64));
-        seek.and_then(|_| self.file.write_all(bytes)).map_err(cannot("write to", &self.path))
+        self.file.seek(SeekFrom::Start(offset as u64)).map_err(cannot("write to", &self.path))?;
+        self.file.write_all(bytes).map_err(cannot("write to", &self.path))
     }
 
-    /// Returns when all that was written is safe, and how long the file is.
+    /// Makes the file's contents and length durable.
     pub(crate) fn sync(&mut self) -> Result<(), Failed> {
         self.file.sync_data().map_err(cannot("sync", &self.path))
     }
 }
 
-/// Each folder that is made is made safe in the one above it.
-fn make(path: &Path) -> io::Result<()> {
-    let above = path.parent().filter(|above| *above != Path::new(""));
-    if !path.is_dir() {
-        above.map_or(Ok(()), make)?;
-        fs::create_dir(path).or_else(|error| if path.is_dir() { Ok(()) } else { Err(error) })?;
-        sync(above.unwrap_or(Path::new(".")))?;
-    }
-    Ok(())
+/// Returns a function that adds the action and the path to an I/O error.
+fn cannot(action: &str, path: &Path) -> impl FnOnce(io::Error) -> Failed {
+    |error| Failed::new(action, path, error)
 }
 
-fn sync(folder: &Path) -> io::Result<()> {
-    // Elsewhere a folder cannot be opened as a file, and the system is trusted to keep its names.
-    if cfg!(unix) { fs::File::open(folder)?.sync_all() } else { Ok(()) }
+/// Like `fs::create_dir_all`, but syncs the parent of each directory that it creates.
+fn create_durably(path: &Path) -> io::Result<()> {
+    if path.is_dir() {
+        return Ok(());
+    }
+    let parent = path.parent().filter(|parent| *parent != Path::new(""));
+    if let Some(parent) = parent {
+        create_durably(parent)?;
+    }
+    let created = fs::create_dir(path);
+    // An error does not matter if another process has created the directory in the meantime.
+    if !path.is_dir() {
+        created?;
+    }
+    sync_directory(parent.unwrap_or(Path::new(".")))
+}
+
+fn sync_directory(path: &Path) -> io::Result<()> {
+    // Other systems cannot open a directory as a file, so they are trusted to keep its entries.
+    if cfg!(unix) { fs::File::open(path)?.sync_all() } else { Ok(()) }
 }

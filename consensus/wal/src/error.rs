@@ -1,68 +1,62 @@
-//! What can go wrong.
+//! The errors of a log.
 
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// The disk refused something, and the log takes nothing more.
+/// A disk operation has failed, and the log accepts no more records.
 ///
-/// It is final. After a failed fsync nobody knows what is on the disk: the system may have dropped what was
-/// written, and a second fsync would return without an error. Open the log again instead: what was
-/// acknowledged is there.
+/// After a failed fsync the contents of the disk are unknown: the operating system may have dropped
+/// the data, and a second fsync would then succeed. Reopen the log instead of retrying. It still
+/// contains every acknowledged record.
 #[derive(Debug, Clone, thiserror::Error)]
-#[error("{what}; the log takes nothing more: mend the cause and open it again")]
+#[error("{message}; the log accepts no more records until you fix the cause and reopen it")]
 pub struct Failed {
-    what: String,
+    message: String,
     error: Option<Arc<io::Error>>,
 }
 
 impl Failed {
-    /// `action` is a verb with what it needs, such as `write to`.
+    /// `action` completes the phrase "cannot .. PATH", as `write to` does.
     pub(crate) fn new(action: &str, path: &Path, error: io::Error) -> Self {
-        let what = format!("cannot {action} {}: {error}", path.display());
-        Self { what, error: Some(Arc::new(error)) }
+        let message = format!("cannot {action} {}: {error}", path.display());
+        Self { message, error: Some(Arc::new(error)) }
     }
 
     pub(crate) fn panicked() -> Self {
-        Self { what: "the thread that wrote to the disk panicked".to_owned(), error: None }
+        Self { message: "the thread that wrote to the disk panicked".to_owned(), error: None }
     }
 
-    /// What the system said, such as [`io::ErrorKind::StorageFull`]; `None` after a panic.
+    /// Returns the I/O error, such as [`io::ErrorKind::StorageFull`], or `None` after a panic.
     pub fn io_error(&self) -> Option<&io::Error> {
         self.error.as_deref()
     }
 }
 
-/// The log was not opened.
+/// Why a log could not be opened.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    #[error("{} is open already: one log has one owner; close the other first", .0.display())]
+    #[error("{} is already in use; close the other log or process first", .0.display())]
     InUse(PathBuf),
-    #[error(
-        "{file} belongs to log {found:#x}, not to {wanted:#x}: give the folder of the right one"
-    )]
+    #[error("{file} belongs to log {found:#x}, not to {wanted:#x}; check the directory's path")]
     OtherLog { file: String, found: u64, wanted: u64 },
     #[error(
         "{file} has format version {found}, which this program does not know: upgrade the program"
     )]
     LaterVersion { file: String, found: u32 },
-    /// What was safe on the disk is damaged. Nothing was changed.
-    #[error(
-        "{file} is damaged at byte {offset}: {why}; nothing is opened, for records that were safe may be lost"
-    )]
-    Corrupt { file: String, offset: usize, why: &'static str },
+    /// Durable data is corrupted or missing. No file was changed.
+    #[error("{file} is damaged at byte {offset}: {reason}; acknowledged records may be lost")]
+    Corrupt { file: String, offset: usize, reason: &'static str },
     #[error(transparent)]
     Failed(#[from] Failed),
 }
 
-/// Records were not appended.
+/// Why records could not be appended.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum AppendError {
-    #[error(
-        "{bytes} bytes are over the limit of {limit}: append less at once, or raise max_record"
-    )]
+    #[error("{bytes} bytes exceed the limit of {limit}; append less at once, or raise max_record")]
     TooLarge { bytes: usize, limit: usize },
-    /// Whether they are in the log shows when it is opened again.
+    /// The records may or may not be in the log when it is reopened.
     #[error(transparent)]
     Failed(#[from] Failed),
 }

@@ -1,23 +1,37 @@
-//! What stands in a segment. The first sector is its header; a batch follows with the carried records, and
-//! then a batch for each commit. Each begins at a sector of its own, so that no write touches a sector that
-//! holds something safe.
+//! The file format of a segment.
 //!
-//! | at | of a batch |
+//! The first sector is the segment's header. It is followed by one batch with the carried records,
+//! and then by one batch per commit. Every batch starts a new sector, so a torn write can never
+//! damage a sector that contains durable data.
+//!
+//! | Offset | Field of the header |
+//! |---|---|
+//! | 0 | `cookbwal` |
+//! | 8 | format version |
+//! | 12 | checksum of the rest of the sector |
+//! | 16 | ID of the log |
+//! | 24 | number of the segment |
+//! | 32 | sequence number of the first record |
+//! | 40 | size of the file |
+//!
+//! | Offset | Field of a batch |
 //! |---|---|
 //! | 0 | `btch` |
-//! | 4 | checksum of log, segment, offset, and all that follows |
-//! | 8 | sequence of the first record |
-//! | 16 | all before this offset was safe when the batch was written |
-//! | 24 | bytes of the records |
-//! | 28 | how many records |
-//! | 32 | records: length (4), kind (1), whether carried (1), body |
+//! | 4 | checksum of the log's ID, the segment's number, the batch's offset, and all later fields |
+//! | 8 | sequence number of the first record |
+//! | 16 | the offset up to which the segment was durable when this batch was written |
+//! | 24 | total size of the records |
+//! | 28 | number of records |
+//! | 32 | the records, each with length (4 bytes), kind (1), carried flag (1) and body |
 //!
-//! All numbers are little-endian. Of later versions only the first 12 bytes of a segment are known. A program
-//! reads all versions up to its own.
+//! All numbers are little-endian. A program reads all versions up to its own. Future versions keep
+//! the first 12 bytes of the header, so that they can be recognized and rejected.
+
+use std::array;
 
 use crc32c::{crc32c, crc32c_append};
 
-/// What a disk writes as a whole, or spoils as a whole.
+/// The unit that a disk writes atomically.
 pub(crate) const SECTOR: usize = 512;
 pub(crate) const VERSION: u32 = 1;
 const MAGIC: [u8; 8] = *b"cookbwal";
@@ -25,7 +39,7 @@ const BATCH_MAGIC: [u8; 4] = *b"btch";
 const BATCH_HEADER: usize = 32;
 const RECORD_HEADER: usize = 6;
 
-/// What is appended: some bytes, and of which kind they are. What the kinds mean is up to the caller.
+/// A record to append. The caller decides what its kind and its body mean.
 #[derive(Debug, Clone, Copy)]
 pub struct Record<'a> {
     pub(crate) kind: u8,
@@ -34,36 +48,37 @@ pub struct Record<'a> {
 }
 
 impl<'a> Record<'a> {
-    /// A record that goes when its segment is released.
+    /// Creates an ordinary record, which is deleted when its segment is released.
     pub const fn new(kind: u8, body: &'a [u8]) -> Self {
         Self { kind, is_carried: false, body }
     }
 
-    /// A record of which the last of its kind is never released: each new segment begins with a copy. Made for
-    /// what a log must not forget, such as a vote or a configuration. Keep it small.
+    /// Creates a record that is kept until a later carried record of the same kind replaces it.
+    ///
+    /// Use this for state that must outlive released segments, such as a vote or a configuration.
+    /// Keep it small, because it is copied into every new segment.
     pub const fn carried(kind: u8, body: &'a [u8]) -> Self {
         Self { kind, is_carried: true, body }
     }
 }
 
-/// A record as it is read when the log is opened.
+/// A record that is replayed when the log is opened.
 #[derive(Debug, Clone, Copy)]
 pub struct Entry<'a> {
-    /// Its place: the first record of a log is 1, each further one greater by one.
+    /// The record's sequence number. Records are numbered consecutively, starting at 1.
     pub sequence: u64,
     pub kind: u8,
     pub body: &'a [u8],
 }
 
-/// The first sector.
+/// The first sector of a segment.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Header {
-    pub(crate) log: u64,
+    pub(crate) log_id: u64,
+    /// Segments are numbered consecutively, starting at 1.
     pub(crate) number: u64,
-    /// The sequence of its first record.
-    pub(crate) first: u64,
-    /// Of the file.
-    pub(crate) size: u64,
+    pub(crate) first_sequence: u64,
+    pub(crate) file_size: u64,
 }
 
 impl Header {
@@ -71,48 +86,46 @@ impl Header {
         let mut sector = [0; SECTOR];
         sector[..8].copy_from_slice(&MAGIC);
         sector[8..12].copy_from_slice(&VERSION.to_le_bytes());
-        let numbers = [self.log, self.number, self.first, self.size].map(u64::to_le_bytes);
-        sector[16..48].copy_from_slice(numbers.as_flattened());
+        sector[16..24].copy_from_slice(&self.log_id.to_le_bytes());
+        sector[24..32].copy_from_slice(&self.number.to_le_bytes());
+        sector[32..40].copy_from_slice(&self.first_sequence.to_le_bytes());
+        sector[40..48].copy_from_slice(&self.file_size.to_le_bytes());
         let checksum = header_checksum(&sector);
         sector[12..16].copy_from_slice(&checksum.to_le_bytes());
         sector
     }
 
+    /// Returns `None` unless the segment begins with a valid header.
     pub(crate) fn decode(segment: &[u8]) -> Option<Self> {
         let sector = segment.first_chunk::<SECTOR>()?;
-        let is_whole = sector[..8] == MAGIC && u32_at(sector, 12) == header_checksum(sector);
-        let [log, number, first, size] = [16, 24, 32, 40].map(|at| u64_at(sector, at));
-        is_whole.then_some(Self { log, number, first, size })
+        if sector[..8] != MAGIC || u32_at(sector, 12) != header_checksum(sector) {
+            return None;
+        }
+        Some(Self {
+            log_id: u64_at(sector, 16),
+            number: u64_at(sector, 24),
+            first_sequence: u64_at(sector, 32),
+            file_size: u64_at(sector, 40),
+        })
     }
 
-    /// Where the checksum of a batch begins, so that none passes at another place: not in another segment, not
-    /// in another log, and not as the body of a record.
-    fn seed(&self, offset: usize) -> u32 {
-        crc32c([self.log, self.number, offset as u64].map(u64::to_le_bytes).as_flattened())
+    /// Computes the checksum of a batch. It includes the batch's location, so that a copy is invalid
+    /// anywhere else: in another segment, in another log, or inside the body of a record.
+    fn batch_checksum(&self, offset: usize, batch: &[u8]) -> u32 {
+        let location = [self.log_id, self.number, offset as u64].map(u64::to_le_bytes);
+        crc32c_append(crc32c(location.as_flattened()), &batch[8..])
     }
 }
 
-/// The version of a segment that a later program wrote.
+/// Returns the segment's format version if it is newer than this program's.
 pub(crate) fn later_version(segment: &[u8]) -> Option<u32> {
     let version = u32_at(segment.first_chunk::<12>()?, 8);
     (segment[..8] == MAGIC && version > VERSION).then_some(version)
 }
 
-fn header_checksum(sector: &[u8; SECTOR]) -> u32 {
-    crc32c_append(crc32c(&sector[..12]), &sector[16..])
-}
-
-fn u32_at(bytes: &[u8], at: usize) -> u32 {
-    u32::from_le_bytes(std::array::from_fn(|byte| bytes[at + byte]))
-}
-
-fn u64_at(bytes: &[u8], at: usize) -> u64 {
-    u64::from_le_bytes(std::array::from_fn(|byte| bytes[at + byte]))
-}
-
-/// Records on their way to the disk.
+/// Records that will be written together.
 pub(crate) struct Batch {
-    /// Room for the header, and the records.
+    /// Space for the batch's header, followed by the encoded records.
     bytes: Vec<u8>,
     count: u32,
 }
@@ -135,13 +148,13 @@ impl Batch {
         self.count == 0
     }
 
-    /// Empties it; the memory is kept.
+    /// Removes all records, and keeps the allocation.
     pub(crate) fn clear(&mut self) {
         self.bytes.truncate(BATCH_HEADER);
         self.count = 0;
     }
 
-    /// On the disk: whole sectors.
+    /// Returns the size on the disk, which is a whole number of sectors.
     pub(crate) fn size(&self) -> usize {
         self.bytes.len().next_multiple_of(SECTOR)
     }
@@ -150,45 +163,46 @@ impl Batch {
         Records(&self.bytes[BATCH_HEADER..])
     }
 
-    /// As it must stand at `offset`. All before is safe.
-    pub(crate) fn encode(&mut self, header: &Header, offset: usize, first: u64) -> &[u8] {
-        let length = u32::try_from(self.bytes.len() - BATCH_HEADER).expect("it is limited");
+    /// Returns the bytes to write at `offset`. Everything before that offset must be durable.
+    pub(crate) fn encode(&mut self, header: &Header, offset: usize, first_sequence: u64) -> &[u8] {
+        let length = u32::try_from(self.bytes.len() - BATCH_HEADER).expect("`append` limits it");
         self.bytes[..4].copy_from_slice(&BATCH_MAGIC);
-        self.bytes[8..16].copy_from_slice(&first.to_le_bytes());
+        self.bytes[8..16].copy_from_slice(&first_sequence.to_le_bytes());
         self.bytes[16..24].copy_from_slice(&(offset as u64).to_le_bytes());
         self.bytes[24..28].copy_from_slice(&length.to_le_bytes());
         self.bytes[28..32].copy_from_slice(&self.count.to_le_bytes());
-        let checksum = crc32c_append(header.seed(offset), &self.bytes[8..]);
+        let checksum = header.batch_checksum(offset, &self.bytes);
         self.bytes[4..8].copy_from_slice(&checksum.to_le_bytes());
         self.bytes.resize(self.size(), 0);
         &self.bytes
     }
 }
 
-/// A batch as it is read.
-pub(crate) struct Found<'a> {
-    pub(crate) first: u64,
-    /// All before this offset was safe when it was written.
+/// A valid batch that was read from a segment.
+pub(crate) struct StoredBatch<'a> {
+    pub(crate) first_sequence: u64,
+    /// The segment was durable up to this offset when the batch was written.
     pub(crate) synced_to: usize,
     pub(crate) records: Records<'a>,
-    /// Where the next one begins.
+    /// The offset of the next batch.
     pub(crate) end: usize,
 }
 
-impl<'a> Found<'a> {
-    /// The batch at this offset of a segment, if a whole one is there.
-    pub(crate) fn at(offset: usize, segment: &'a [u8], header: &Header) -> Option<Self> {
-        let bytes = segment.get(offset..)?;
-        if bytes.len() < BATCH_HEADER || bytes[..4] != BATCH_MAGIC {
+impl<'a> StoredBatch<'a> {
+    /// Returns `None` unless the segment contains a valid batch at this offset.
+    pub(crate) fn decode(segment: &'a [u8], header: &Header, offset: usize) -> Option<Self> {
+        let length = claimed_length(segment, offset)?;
+        let bytes = segment.get(offset..offset + length)?;
+        if header.batch_checksum(offset, bytes) != u32_at(bytes, 4) {
             return None;
         }
-        let length = BATCH_HEADER + u32_at(bytes, 24) as usize;
-        let records = Records(bytes.get(BATCH_HEADER..length)?);
-        // A checksum is no proof.
-        let is_whole = crc32c_append(header.seed(offset), &bytes[8..length]) == u32_at(bytes, 4)
-            && records.clone().count() == u32_at(bytes, 28) as usize;
-        is_whole.then(|| Self {
-            first: u64_at(bytes, 8),
+        // A checksum can match by chance, so the structure is checked too.
+        let records = Records(&bytes[BATCH_HEADER..]);
+        if records.clone().count() != u32_at(bytes, 28) as usize {
+            return None;
+        }
+        Some(Self {
+            first_sequence: u64_at(bytes, 8),
             synced_to: u64_at(bytes, 16) as usize,
             records,
             end: offset + length.next_multiple_of(SECTOR),
@@ -196,18 +210,24 @@ impl<'a> Found<'a> {
     }
 }
 
-/// Whether a batch that is not whole was damaged after it had been written. A crash leaves zeros in place of the
-/// sectors that it kept from the disk, and here there are none.
-pub(crate) fn is_damaged(offset: usize, segment: &[u8]) -> bool {
-    let batch = segment[offset..].split_first_chunk::<BATCH_HEADER>();
-    let size = batch
-        .filter(|(header, _)| header[..4] == BATCH_MAGIC)
-        .map(|(header, _)| (BATCH_HEADER + u32_at(header, 24) as usize).next_multiple_of(SECTOR));
-    let sectors = size.and_then(|size| segment.get(offset..offset + size));
-    sectors.is_some_and(|it| it.chunks(SECTOR).all(|sector| sector.iter().any(|byte| *byte != 0)))
+/// Returns whether a batch begins at this offset, and all of its sectors have been written.
+///
+/// A torn write leaves sectors that contain only zeros. An invalid batch without such a sector must
+/// therefore have been corrupted later.
+pub(crate) fn is_fully_written(segment: &[u8], offset: usize) -> bool {
+    let Some(length) = claimed_length(segment, offset) else { return false };
+    let end = offset + length.next_multiple_of(SECTOR);
+    let Some(bytes) = segment.get(offset..end) else { return false };
+    bytes.chunks(SECTOR).all(|sector| sector.iter().any(|byte| *byte != 0))
 }
 
-/// Takes one record after the other off the bytes.
+/// Returns the length of the batch at this offset, according to its unverified header.
+fn claimed_length(segment: &[u8], offset: usize) -> Option<usize> {
+    let header = segment.get(offset..)?.first_chunk::<BATCH_HEADER>()?;
+    (header[..4] == BATCH_MAGIC).then(|| BATCH_HEADER + u32_at(header, 24) as usize)
+}
+
+/// An iterator over encoded records.
 #[derive(Clone)]
 pub(crate) struct Records<'a>(&'a [u8]);
 
@@ -220,4 +240,53 @@ impl<'a> Iterator for Records<'a> {
         self.0 = rest;
         Some(Record { kind: header[4], is_carried: header[5] == 1, body })
     }
+}
+
+/// The latest carried record of each kind, oldest first.
+#[derive(Default)]
+pub(crate) struct Carried(Vec<CarriedRecord>);
+
+struct CarriedRecord {
+    kind: u8,
+    sequence: u64,
+    body: Vec<u8>,
+}
+
+impl Carried {
+    /// Remembers the record if it is a carried one.
+    pub(crate) fn update(&mut self, sequence: u64, record: &Record<'_>) {
+        if record.is_carried {
+            self.0.retain(|earlier| earlier.kind != record.kind);
+            self.0.push(CarriedRecord { kind: record.kind, sequence, body: record.body.to_vec() });
+        }
+    }
+
+    /// Returns the first batch of a new segment. Each body in it is prefixed with the record's
+    /// original sequence number.
+    pub(crate) fn to_batch(&self) -> Batch {
+        let mut batch = Batch::default();
+        for record in &self.0 {
+            let body = [&record.sequence.to_le_bytes()[..], &record.body].concat();
+            batch.push(&Record::carried(record.kind, &body));
+        }
+        batch
+    }
+
+    /// Decodes a record that was written by [`to_batch`](Self::to_batch).
+    pub(crate) fn decode(record: Record<'_>) -> Option<Entry<'_>> {
+        let (sequence, body) = record.body.split_first_chunk()?;
+        Some(Entry { sequence: u64::from_le_bytes(*sequence), kind: record.kind, body })
+    }
+}
+
+fn header_checksum(sector: &[u8; SECTOR]) -> u32 {
+    crc32c_append(crc32c(&sector[..12]), &sector[16..])
+}
+
+fn u32_at(bytes: &[u8], offset: usize) -> u32 {
+    u32::from_le_bytes(array::from_fn(|index| bytes[offset + index]))
+}
+
+fn u64_at(bytes: &[u8], offset: usize) -> u64 {
+    u64::from_le_bytes(array::from_fn(|index| bytes[offset + index]))
 }

@@ -1,7 +1,8 @@
-//! Callers commit for each other. Whoever has to wait and finds the disk free writes all that was appended
-//! so far, with one fsync, while the lock is released. Whoever comes meanwhile goes with the next commit.
+//! Group commit: concurrent callers share one write and one fsync.
 //!
-//! A record is called safe only after a commit that began when it had been appended.
+//! There is no background thread. A caller that finds the writer idle takes it, releases the lock,
+//! and commits everything that has been appended so far. Records that arrive in the meantime go into
+//! the next commit. A record is only acknowledged by a commit that started after it was appended.
 
 use std::fmt;
 use std::mem;
@@ -12,181 +13,177 @@ use parking_lot::{Condvar, Mutex, MutexGuard};
 
 use super::error::{AppendError, Failed, OpenError};
 use super::format::{Batch, Entry, Record};
+use super::options::Options;
 use super::recover::{self, Recovery};
-use super::writer::Writer;
+use super::writer::{Counts, Writer};
 
-/// A log on the disk, which threads share.
+/// Appending blocks while more than this many bytes are waiting for the disk (backpressure).
+const MAX_PENDING_BYTES: usize = 4 << 20;
+/// The upper bound of [`Options::max_record`].
+const MAX_RECORD_BYTES: usize = 1 << 28;
+/// The limit on all records of one call, which keeps the length of a batch within 32 bits.
+const MAX_APPEND_BYTES: usize = 1 << 31;
+
+/// A write-ahead log that can be shared between threads.
 pub struct Wal {
     max_record: usize,
     state: Mutex<State>,
-    /// Whoever needs commit n waits at `lines[n % 2]`: its end wakes all whom it served, and of the others
-    /// only one, who makes the next.
-    lines: [Condvar; 2],
+    /// Callers wait for the current commit or for the next one. Each group has its own condition
+    /// variable, so a commit can wake all of its own callers, but only one caller of the next.
+    waiters: [Condvar; 2],
 }
 
 struct State {
-    disk: Disk,
-    /// How many commits have ended.
+    writer: WriterState,
+    /// The number of commits that have finished.
     commits: usize,
-    /// What the next commit writes.
-    batch: Batch,
-    /// The sequence of the last record.
+    /// The records for the next commit.
+    pending: Batch,
+    /// The sequence number of the last record that was appended.
     last: u64,
-    /// Records before this sequence are not needed.
+    /// The records before this sequence number may be deleted.
     released: u64,
     counts: Counts,
 }
 
-enum Disk {
-    Free(Box<Writer>),
-    /// Somebody commits, or the log was shut down.
+enum WriterState {
+    Idle(Box<Writer>),
+    /// A commit is in progress, or the log has been shut down.
     Taken,
     Failed(Failed),
 }
 
-/// How a log is kept.
-#[derive(Debug, Clone)]
-pub struct Options {
-    /// Which log it is. A folder that holds another one is refused.
-    pub id: u64,
-    /// There was a log here before. If there is none, it was deleted: that is refused, and no new one made.
-    pub must_exist: bool,
-    /// How large a segment grows, from 4 KiB to 1 GiB. The first ones are smaller, and a record that is too long
-    /// gets a larger one.
-    pub segment_bytes: u64,
-    /// The longest body; at most 256 MiB.
-    pub max_record: usize,
-}
-
-impl Options {
-    /// What suits most: segments of 16 MiB, and records up to 4 MiB.
-    pub const fn new(id: u64) -> Self {
-        Self { id, must_exist: false, segment_bytes: 16 << 20, max_record: 4 << 20 }
-    }
-}
-
-/// What the log did since it was opened.
-#[derive(Debug, Clone, Copy, Default)]
-pub struct Counts {
-    /// The last record that is safe.
-    pub durable: u64,
-    /// How many fsyncs that took.
-    pub syncs: u64,
-}
-
-/// So many bytes may wait for the disk before whoever appends has to wait too.
-const ROOM: usize = 4 << 20;
-
 impl Wal {
-    /// Opens a log, or makes one, and hands all its records to `replay`, in order. If this fails in the end,
-    /// forget what `replay` was given.
+    /// Opens or creates a log, and passes all of its records to `replay`, in order.
+    ///
+    /// Recovery then rewrites the end of the newest segment, which can need as much free disk space
+    /// as one segment. If this method fails, the replayed records may be incomplete or not durable.
     ///
     /// # Errors
     ///
-    /// When the folder is in use or holds another log, when what was safe is damaged, and when the system
-    /// refuses something.
+    /// If the directory is in use or contains another log, durable data is corrupted, or there is an
+    /// I/O error.
     pub fn open(
-        folder: impl AsRef<Path>,
+        directory: impl AsRef<Path>,
         options: &Options,
         mut replay: impl FnMut(Entry<'_>),
     ) -> Result<(Self, Recovery), OpenError> {
-        let (writer, cut) = recover::open(folder.as_ref(), options, &mut replay)?;
-        let last = writer.counts.durable;
+        let (writer, recovery) = recover::open(directory.as_ref(), options, &mut replay)?;
         let state = State {
             commits: 0,
-            batch: Batch::default(),
-            last,
+            pending: Batch::default(),
+            last: recovery.last,
             released: 0,
             counts: writer.counts,
-            disk: Disk::Free(Box::new(writer)),
+            writer: WriterState::Idle(Box::new(writer)),
         };
-        let max_record = options.max_record.min(1 << 28);
-        let log =
-            Self { max_record, state: Mutex::new(state), lines: [Condvar::new(), Condvar::new()] };
-        Ok((log, Recovery { last, cut }))
+        let log = Self {
+            max_record: options.max_record.min(MAX_RECORD_BYTES),
+            state: Mutex::new(state),
+            waiters: [Condvar::new(), Condvar::new()],
+        };
+        Ok((log, recovery))
     }
 
-    /// Appends records, which become neighbours in the log, and waits until they are safe, with all before
-    /// them; returns the sequence of the last.
+    /// Appends records, and blocks until they and all earlier ones are durable.
+    ///
+    /// The records get consecutive sequence numbers, of which the last is returned.
     ///
     /// # Errors
     ///
-    /// When a record is too long, and when the log has failed: then these records may be there when it is opened
-    /// again, or not.
+    /// If a record is too large, or the log has failed. After a failure, the records may or may not
+    /// be in the log when it is reopened.
     pub fn force(&self, records: &[Record<'_>]) -> Result<u64, AppendError> {
         let mut state = self.append(records)?;
         let last = state.last;
-        self.commit(&mut state)?;
+        self.wait_for_commit(&mut state)?;
         Ok(last)
     }
 
-    /// Appends records that nobody waits for: they become safe with the next that is forced, and at the end.
+    /// Appends records without waiting for a sync.
+    ///
+    /// They become durable with the next [`force`](Self::force), or when the log is shut down.
     ///
     /// # Errors
     ///
-    /// As [`Wal::force`].
+    /// The same as for [`force`](Self::force).
     pub fn append_lazy(&self, records: &[Record<'_>]) -> Result<(), AppendError> {
         self.append(records).map(drop)
     }
 
-    /// Removes the segments all of whose records are before this sequence: one now, and the others one by one, with
-    /// later commits, so that nobody waits for all of them. The last [carried](Record::carried) record of each kind
-    /// stays.
+    /// Deletes the segments that contain only records with sequence numbers below `before`.
+    ///
+    /// Each commit deletes at most one segment, so that no caller has to wait for all of them. The
+    /// latest [carried](Record::carried) record of each kind is kept.
     ///
     /// # Errors
     ///
-    /// When the log has failed.
+    /// If the log has failed.
     pub fn release(&self, before: u64) -> Result<(), Failed> {
         let mut state = self.state.lock();
-        // Nothing is said of records that are yet to come.
-        state.released = state.released.max(before.min(state.last + 1));
-        self.commit(&mut state)
+        // Records that are appended later must not count as released.
+        let before = before.min(state.last + 1);
+        state.released = state.released.max(before);
+        self.wait_for_commit(&mut state)
     }
 
-    /// What it did since it was opened.
+    /// Returns the last durable record and the number of syncs.
     pub fn counts(&self) -> Counts {
         self.state.lock().counts
     }
 
-    /// Commits what is left, and lets go of the folder. So does dropping it, which tells nobody of an error.
+    /// Commits the remaining records and unlocks the directory.
+    ///
+    /// Dropping the log does the same, but ignores errors.
     ///
     /// # Errors
     ///
-    /// When the log fails or has failed.
+    /// If the log has failed, now or earlier.
     pub fn shutdown(self) -> Result<(), Failed> {
-        self.end()
+        self.close()
     }
 
+    /// Adds records to the pending batch, and returns with the lock still held.
     fn append(&self, records: &[Record<'_>]) -> Result<MutexGuard<'_, State>, AppendError> {
-        let sizes = records.iter().map(|record| record.body.len());
-        let limits = [(sizes.clone().max().unwrap_or(0), self.max_record), (sizes.sum(), 1 << 31)];
-        if let Some((bytes, limit)) = limits.into_iter().find(|(bytes, limit)| bytes > limit) {
-            return Err(AppendError::TooLarge { bytes, limit });
-        }
+        self.check_sizes(records)?;
         let mut state = self.state.lock();
-        while state.batch.size() > ROOM {
-            self.commit(&mut state)?;
+        while state.pending.size() > MAX_PENDING_BYTES {
+            self.wait_for_commit(&mut state)?;
         }
-        if let Disk::Failed(failed) = &state.disk {
+        if let WriterState::Failed(failed) = &state.writer {
             return Err(failed.clone().into());
         }
         for record in records {
-            state.batch.push(record);
+            state.pending.push(record);
         }
         state.last += records.len() as u64;
         Ok(state)
     }
 
-    /// Waits until all that was appended so far is safe, and commits it if nobody else does.
-    fn commit(&self, state: &mut MutexGuard<'_, State>) -> Result<(), Failed> {
-        // A commit that is under way began too early.
-        let own = state.commits + if let Disk::Taken = state.disk { 2 } else { 1 };
-        while state.commits < own {
-            match mem::replace(&mut state.disk, Disk::Taken) {
-                Disk::Free(writer) => self.write(state, writer),
-                Disk::Taken => self.lines[own % 2].wait(state),
-                Disk::Failed(failed) => {
-                    state.disk = Disk::Failed(failed.clone());
+    fn check_sizes(&self, records: &[Record<'_>]) -> Result<(), AppendError> {
+        let largest = records.iter().map(|record| record.body.len()).max().unwrap_or(0);
+        if largest > self.max_record {
+            return Err(AppendError::TooLarge { bytes: largest, limit: self.max_record });
+        }
+        let total = records.iter().map(|record| record.body.len()).sum();
+        if total > MAX_APPEND_BYTES {
+            return Err(AppendError::TooLarge { bytes: total, limit: MAX_APPEND_BYTES });
+        }
+        Ok(())
+    }
+
+    /// Blocks until the pending batch is durable. If the writer is idle, this thread commits it.
+    fn wait_for_commit(&self, state: &mut MutexGuard<'_, State>) -> Result<(), Failed> {
+        // A commit that is already in progress does not include the pending batch.
+        let is_committing = matches!(state.writer, WriterState::Taken);
+        let target = if is_committing { state.commits + 2 } else { state.commits + 1 };
+
+        while state.commits < target {
+            match mem::replace(&mut state.writer, WriterState::Taken) {
+                WriterState::Idle(writer) => self.commit(state, writer),
+                WriterState::Taken => self.waiters_for(target).wait(state),
+                WriterState::Failed(failed) => {
+                    state.writer = WriterState::Failed(failed.clone());
                     return Err(failed);
                 }
             }
@@ -194,49 +191,55 @@ impl Wal {
         Ok(())
     }
 
-    /// Makes the next commit, with the lock released.
-    fn write(&self, state: &mut MutexGuard<'_, State>, mut writer: Box<Writer>) {
-        let (next, after) = (state.commits + 1, state.commits + 2);
-        mem::swap(&mut state.batch, &mut writer.batch);
+    /// Writes the pending batch without holding the lock, and wakes the waiters.
+    fn commit(&self, state: &mut MutexGuard<'_, State>, mut writer: Box<Writer>) {
+        let number = state.commits + 1;
         let released = state.released;
-        let written = MutexGuard::unlocked(state, || {
-            // The others must not wait for ever for one who panicked.
+        mem::swap(&mut state.pending, &mut writer.batch);
+        let result = MutexGuard::unlocked(state, || {
+            // If a panic escaped, the other callers would wait for the writer forever.
             catch_unwind(AssertUnwindSafe(|| writer.commit(released)))
         });
-        match written.unwrap_or_else(|_| Err(Failed::panicked())) {
+
+        match result.unwrap_or_else(|_| Err(Failed::panicked())) {
             Ok(()) => {
-                state.commits = next;
+                state.commits = number;
                 state.counts = writer.counts;
-                state.disk = Disk::Free(writer);
-                // First, so that the disk need not wait until all who were served are awake.
-                self.lines[after % 2].notify_one();
+                state.writer = WriterState::Idle(writer);
+                // This comes first, so that the disk is not idle while the other callers wake up.
+                self.waiters_for(number + 1).notify_one();
             }
             Err(failed) => {
-                state.disk = Disk::Failed(failed);
-                self.lines[after % 2].notify_all();
+                state.writer = WriterState::Failed(failed);
+                self.waiters_for(number + 1).notify_all();
             }
         }
-        self.lines[next % 2].notify_all();
+        self.waiters_for(number).notify_all();
     }
 
-    /// Nobody else has the log any more.
-    fn end(&self) -> Result<(), Failed> {
+    fn waiters_for(&self, commit: usize) -> &Condvar {
+        &self.waiters[commit % 2]
+    }
+
+    /// The caller must own the log, so that no commit can be in progress.
+    fn close(&self) -> Result<(), Failed> {
         let state = &mut *self.state.lock();
-        match mem::replace(&mut state.disk, Disk::Taken) {
-            Disk::Free(mut writer) => {
-                mem::swap(&mut state.batch, &mut writer.batch);
+        match mem::replace(&mut state.writer, WriterState::Taken) {
+            WriterState::Idle(mut writer) => {
+                mem::swap(&mut state.pending, &mut writer.batch);
                 writer.commit(state.released)?;
                 writer.seal()
             }
-            Disk::Taken => Ok(()),
-            Disk::Failed(failed) => Err(failed),
+            // `shutdown` has already closed it.
+            WriterState::Taken => Ok(()),
+            WriterState::Failed(failed) => Err(failed),
         }
     }
 }
 
 impl Drop for Wal {
     fn drop(&mut self) {
-        let _ = self.end();
+        let _ = self.close();
     }
 }
 

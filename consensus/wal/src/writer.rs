@@ -1,152 +1,203 @@
-//! Writes the segments of an open log. Each commit is one write and one fsync; after an error nothing is
-//! written any more.
+//! Writes batches to the segments of an open log. Each commit is one write and one fsync.
 
 use std::collections::VecDeque;
 
-use super::disk::{File, Folder};
+use super::disk::{Directory, File};
 use super::error::Failed;
-use super::format::{Batch, Header, Record, SECTOR, VERSION};
-use super::wal::{Counts, Options};
-
-pub(crate) struct Writer {
-    pub(crate) folder: Folder,
-    pub(crate) options: Options,
-    pub(crate) carried: Carried,
-    /// The one that is written is the last.
-    pub(crate) segments: VecDeque<Header>,
-    pub(crate) file: File,
-    /// Where the next batch goes. Only zeros stand from here on.
-    pub(crate) end: usize,
-    /// Up to here the segment has its place on the disk.
-    pub(crate) placed: usize,
-    pub(crate) counts: Counts,
-    pub(crate) batch: Batch,
-}
-
-/// The last carried record of each kind, the oldest first; each body begins with its sequence.
-pub(crate) type Carried = Vec<(u8, Vec<u8>)>;
+use super::format::{Batch, Carried, Header, SECTOR, VERSION};
+use super::options::Options;
 
 /// The file that holds the number of the newest segment (8 bytes) and the format version (4 bytes).
 /// Without it, a log that has lost its newest segments would look complete.
 pub(crate) const NEWEST: &str = "newest";
 
-/// The size of the first segment. Each further one is twice as large, up to what the options say: a log in
-/// which little is written takes little.
-const FIRST: u64 = 64 << 10;
+/// New files are written under this name, and renamed when they are complete.
+const TEMPORARY: &str = "next.new";
 
-/// A segment gets its place on the disk in steps of so many bytes, so that nobody waits for all of it.
-const STEP: usize = 256 << 10;
+const MIN_SEGMENT_BYTES: u64 = 4 << 10;
+const MAX_SEGMENT_BYTES: u64 = 1 << 30;
+
+/// Each later segment is twice as large, up to the configured size, so a small log stays small.
+const FIRST_SEGMENT_BYTES: u64 = 64 << 10;
+
+/// A segment's disk space is allocated in steps, so that no commit has to wait for all of it.
+const ALLOCATION_STEP: usize = 256 << 10;
+
+/// A busy log deletes a released segment after every this many commits.
+const COMMITS_PER_DELETION: u64 = 8;
+
+/// The progress of a log.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Counts {
+    /// The sequence number of the last durable record.
+    pub durable: u64,
+    /// The number of batches that have been synced since the log was opened.
+    pub syncs: u64,
+}
+
+/// The files of an open log. It must not be used again after an error.
+pub(crate) struct Writer {
+    pub(crate) directory: Directory,
+    pub(crate) options: Options,
+    pub(crate) carried: Carried,
+    /// The segments before the current one, oldest first.
+    pub(crate) older: VecDeque<Header>,
+    pub(crate) current: Segment,
+    pub(crate) counts: Counts,
+    /// The records that the next commit writes.
+    pub(crate) batch: Batch,
+}
+
+/// The segment that new batches are written to.
+pub(crate) struct Segment {
+    pub(crate) header: Header,
+    pub(crate) file: File,
+    /// The offset of the next batch. The rest of the file contains only zeros.
+    pub(crate) end: usize,
+    /// Disk space has been allocated up to this offset.
+    pub(crate) allocated: usize,
+}
 
 impl Writer {
-    /// Makes the batch safe, and sometimes removes a segment that holds nothing from `released` on.
+    /// Makes the batch durable. It may also delete a segment whose records are all before `released`.
     pub(crate) fn commit(&mut self, released: u64) -> Result<(), Failed> {
-        let (is_idle, segments) = (self.batch.is_empty(), self.segments.len());
+        let is_idle = self.batch.is_empty();
+        let previous_segment = self.current.header.number;
         if !is_idle {
-            self.write()?;
+            self.write_batch()?;
         }
-        // That takes longer than a commit, for which others wait. But there must not be more and more of them.
-        let is_due =
-            is_idle || self.segments.len() > segments || self.counts.syncs.is_multiple_of(8);
-        if is_due && self.segments.get(1).is_some_and(|second| second.first <= released) {
-            self.folder.remove(&name_of(self.segments[0].number))?;
-            // Each for itself: one that is missing in the middle looks like a loss.
-            self.folder.sync()?;
-            self.segments.pop_front();
+
+        // Deleting is slow and delays the callers, so it is done rarely. It must still keep up with
+        // the creation of segments.
+        let has_new_segment = self.current.header.number != previous_segment;
+        if is_idle || has_new_segment || self.counts.syncs.is_multiple_of(COMMITS_PER_DELETION) {
+            self.delete_oldest_segment(released)?;
         }
         Ok(())
     }
 
-    /// Ends the log with an empty batch, which says that all before is safe: then damage to the last records
-    /// is not taken for a torn end.
+    /// Writes an empty batch, which proves that all earlier ones were durable. Later corruption of
+    /// the last records can then not be mistaken for a torn write.
     pub(crate) fn seal(&mut self) -> Result<(), Failed> {
-        self.write()
+        self.write_batch()
     }
 
-    fn write(&mut self) -> Result<(), Failed> {
-        let next = self.counts.durable + 1;
-        let mut header = self.segments[self.segments.len() - 1];
-        if self.end + self.batch.size() > header.size as usize {
-            let (folder, options, room) = (&self.folder, &self.options, self.batch.size());
-            (header, self.file, self.end) =
-                create(folder, options, header.number + 1, next, &self.carried, room)?;
-            self.placed = self.end;
-            self.segments.push_back(header);
+    fn write_batch(&mut self) -> Result<(), Failed> {
+        let first_sequence = self.counts.durable + 1;
+        if self.current.end + self.batch.size() > self.current.header.file_size as usize {
+            let next = Segment::create(
+                &self.directory,
+                &self.options,
+                self.current.header.number + 1,
+                first_sequence,
+                &self.carried,
+                self.batch.size(),
+            )?;
+            self.older.push_back(self.current.header);
+            self.current = next;
         }
         for record in self.batch.records() {
             self.counts.durable += 1;
-            carry(&mut self.carried, self.counts.durable, &record);
+            self.carried.update(self.counts.durable, &record);
         }
-        let bytes = self.batch.encode(&header, self.end, next);
-        let end = self.end + bytes.len();
-        if end <= self.placed {
-            self.file.write_at(bytes, self.end)?;
-        } else {
-            // Zeros ahead: then most writes take no new blocks, which an fsync would have to save too.
-            self.placed = (end + STEP).min(header.size as usize);
-            let zeros = vec![0; self.placed - end];
-            self.file.write_at(&[bytes, &zeros].concat(), self.end)?;
-        }
-        self.file.sync()?;
-        self.end = end;
+        let bytes = self.batch.encode(&self.current.header, self.current.end, first_sequence);
+        self.current.append_and_sync(bytes)?;
         self.counts.syncs += 1;
         self.batch.clear();
         Ok(())
     }
-}
 
-pub(crate) fn carry(carried: &mut Carried, sequence: u64, record: &Record<'_>) {
-    if record.is_carried {
-        carried.retain(|(kind, _)| *kind != record.kind);
-        carried.push((record.kind, [&sequence.to_le_bytes(), record.body].concat()));
+    fn delete_oldest_segment(&mut self, released: u64) -> Result<(), Failed> {
+        let Some(oldest) = self.older.front() else { return Ok(()) };
+        let successor = self.older.get(1).unwrap_or(&self.current.header);
+        if successor.first_sequence > released {
+            return Ok(());
+        }
+        self.directory.remove(&segment_name(oldest.number))?;
+        // Without a sync per deletion, a crash could leave a gap, which would look like lost data.
+        self.directory.sync()?;
+        self.older.pop_front();
+        Ok(())
     }
 }
 
-pub(crate) fn name_of(segment: u64) -> String {
-    format!("{segment:020}.wal")
-}
+impl Segment {
+    /// Creates a segment with free space for at least `batch_size` bytes. All earlier records must be
+    /// durable.
+    pub(crate) fn create(
+        directory: &Directory,
+        options: &Options,
+        number: u64,
+        first_sequence: u64,
+        carried: &Carried,
+        batch_size: usize,
+    ) -> Result<Self, Failed> {
+        let mut carried = carried.to_batch();
+        let end = SECTOR + carried.size();
 
-/// Makes a segment with room for a batch of this size. All before is safe. Returns where the batch goes, too.
-pub(crate) fn create(
-    folder: &Folder,
-    options: &Options,
-    number: u64,
-    first: u64,
-    carried: &Carried,
-    room: usize,
-) -> Result<(Header, File, usize), Failed> {
-    let mut batch = Batch::default();
-    for (kind, body) in carried {
-        batch.push(&Record::carried(*kind, body));
+        // The file gets its final size now, so that later syncs need not update its length. Half of
+        // the usual size stays free, or large carried records would force a new segment per commit.
+        let usual_size = usual_segment_size(options, number);
+        let free = batch_size.max(usual_size / 2);
+        let size = usual_size.max(end + free).next_multiple_of(SECTOR);
+
+        let header = Header { log_id: options.id, number, first_sequence, file_size: size as u64 };
+        let mut bytes = header.encode().to_vec();
+        bytes.extend(carried.encode(&header, SECTOR, first_sequence));
+        let file = create_atomically(directory, &segment_name(number), &bytes, size)?;
+        write_newest(directory, number)?;
+        Ok(Self { header, file, end, allocated: end })
     }
-    let end = SECTOR + batch.size();
-    // It has its full size at once, so that a write changes no length. At least half is for new records, or each
-    // would get a segment of its own where the carried ones are large.
-    let whole =
-        options.segment_bytes.clamp(4 << 10, 1 << 30).min(FIRST << (number - 1).min(14)) as usize;
-    let size = whole.max(end + room.max(whole / 2)).next_multiple_of(SECTOR);
-    let header = Header { log: options.id, number, first, size: size as u64 };
-    let mut bytes = header.encode().to_vec();
-    bytes.extend(batch.encode(&header, SECTOR, first));
-    let file = publish(folder, &name_of(number), &bytes, size)?;
-    note_newest(folder, number)?;
-    Ok((header, file, end))
+
+    fn append_and_sync(&mut self, bytes: &[u8]) -> Result<(), Failed> {
+        let end = self.end + bytes.len();
+        if end <= self.allocated {
+            self.file.write_at(bytes, self.end)?;
+        } else {
+            // Writing zeros ahead allocates blocks, so the next syncs need not update any metadata.
+            self.allocated = (end + ALLOCATION_STEP).min(self.header.file_size as usize);
+            let zeros = vec![0; self.allocated - end];
+            self.file.write_at(&[bytes, &zeros].concat(), self.end)?;
+        }
+        self.file.sync()?;
+        self.end = end;
+        Ok(())
+    }
 }
 
-/// When this returns, records may be written to the segment.
-pub(crate) fn note_newest(folder: &Folder, number: u64) -> Result<(), Failed> {
+pub(crate) fn segment_name(number: u64) -> String {
+    format!("{number:020}.wal")
+}
+
+/// Updates the file [`NEWEST`]. This must happen before a record is written to the segment.
+pub(crate) fn write_newest(directory: &Directory, number: u64) -> Result<(), Failed> {
     let bytes = [&number.to_le_bytes()[..], &VERSION.to_le_bytes()].concat();
-    publish(folder, NEWEST, &bytes, bytes.len()).map(drop)
+    create_atomically(directory, NEWEST, &bytes, bytes.len())?;
+    Ok(())
 }
 
-/// Makes a file of this size that is whole whenever it has its name. Behind the bytes stand zeros.
-fn publish(folder: &Folder, name: &str, bytes: &[u8], size: usize) -> Result<File, Failed> {
-    let mut file = folder.create("next.new")?;
+fn usual_segment_size(options: &Options, number: u64) -> usize {
+    let max_doublings = (MAX_SEGMENT_BYTES / FIRST_SEGMENT_BYTES).ilog2();
+    let grown = FIRST_SEGMENT_BYTES << (number - 1).min(u64::from(max_doublings));
+    let configured = options.segment_bytes.clamp(MIN_SEGMENT_BYTES, MAX_SEGMENT_BYTES);
+    grown.min(configured) as usize
+}
+
+/// Creates a file of `size` bytes that contains `bytes` and then zeros. After a crash, the file is
+/// either complete or missing.
+fn create_atomically(
+    directory: &Directory,
+    name: &str,
+    bytes: &[u8],
+    size: usize,
+) -> Result<File, Failed> {
+    let mut file = directory.create(TEMPORARY)?;
     file.write_at(bytes, 0)?;
     if size > bytes.len() {
         file.write_at(&[0], size - 1)?;
     }
     file.sync()?;
-    folder.rename("next.new", name)?;
-    folder.sync()?;
+    directory.rename(TEMPORARY, name)?;
+    directory.sync()?;
     Ok(file)
 }

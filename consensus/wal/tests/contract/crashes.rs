@@ -1,52 +1,64 @@
-//! A disk that dies, fails or is damaged, at every call.
+//! Injects a power loss or an error at every system call, and corrupts files at random.
 
 use std::error::Error;
 use std::io::ErrorKind;
 
-use crate::memory::disk::{Disk, Trouble};
+use crate::memory::disk::{Disk, Fault};
 use crate::memory::error::{AppendError, OpenError};
-use crate::memory::format::{Batch, Found, Header, Record};
+use crate::memory::format::{Batch, Entry, Header, Record, StoredBatch};
 use crate::memory::wal::Wal;
 
-/// The kind of a carried record. That of another says in which life of the log it was written.
+/// The kind of the carried records. Other kinds tell apart the records before and after a recovery.
 const VOTE: u8 = 200;
 
-/// What was appended, and what is known of it.
+/// What the log is expected to contain.
 #[derive(Clone, Default)]
-struct History {
-    /// Kind and body, by sequence.
-    written: Vec<(u8, Vec<u8>)>,
+struct Model {
+    /// The records that have been appended. Element `i` has sequence number `i + 1`.
+    records: Vec<OwnedRecord>,
+    /// The last record that must survive.
     acknowledged: usize,
-    /// All before this sequence may be gone.
+    /// The records before this sequence number may have been deleted.
     released: usize,
 }
 
-impl History {
-    fn append(&mut self, log: &Wal, kind: u8, lengths: &[usize]) -> Result<(), AppendError> {
-        let from = self.written.len();
-        for length in lengths {
-            let number = self.written.len();
-            self.written.push((kind, (0..*length).map(|at| (at * 7 + number) as u8).collect()));
+#[derive(Clone)]
+struct OwnedRecord {
+    kind: u8,
+    body: Vec<u8>,
+}
+
+impl OwnedRecord {
+    fn as_record(&self) -> Record<'_> {
+        match self.kind {
+            VOTE => Record::carried(VOTE, &self.body),
+            kind => Record::new(kind, &self.body),
         }
-        let records: Vec<_> = self.written[from..]
-            .iter()
-            .map(|(kind, body)| match *kind {
-                VOTE => Record::carried(VOTE, body),
-                kind => Record::new(kind, body),
-            })
-            .collect();
+    }
+}
+
+impl Model {
+    /// Appends one record of each length, without a sync.
+    fn append(&mut self, log: &Wal, kind: u8, lengths: &[usize]) -> Result<(), AppendError> {
+        let first = self.records.len();
+        for (index, &length) in (first..).zip(lengths) {
+            let body = (0..length).map(|offset| (offset * 7 + index) as u8).collect();
+            self.records.push(OwnedRecord { kind, body });
+        }
+        let records: Vec<_> = self.records[first..].iter().map(OwnedRecord::as_record).collect();
         log.append_lazy(&records)
     }
 
     fn force(&mut self, log: &Wal, kind: u8, lengths: &[usize]) -> Result<(), AppendError> {
         self.append(log, kind, lengths)?;
-        assert_eq!(log.force(&[])?, self.written.len() as u64);
-        self.acknowledged = self.written.len();
+        let last = log.force(&[])?;
+        assert_eq!(last, self.records.len() as u64);
+        self.acknowledged = self.records.len();
         Ok(())
     }
 
-    /// Segments come and go, and some records are lazy.
-    fn live(&mut self, log: Wal) -> Result<(), Box<dyn Error>> {
+    /// Writes forced, lazy and carried records, creates and deletes segments, and shuts down.
+    fn run_workload(&mut self, log: Wal) -> Result<(), Box<dyn Error>> {
         self.force(&log, VOTE, &[20])?;
         self.force(&log, 1, &[280, 290, 10, 20])?;
         self.append(&log, 1, &[30, 40])?;
@@ -54,203 +66,249 @@ impl History {
         self.force(&log, VOTE, &[30])?;
         self.force(&log, 1, &[600, 280, 5])?;
         self.append(&log, 1, &[0])?;
-        self.released = self.written.len() - 5;
+        self.released = self.records.len() - 5;
         log.release(self.released as u64)?;
         self.force(&log, 1, &[280, 280, 280, 280, 280])?;
         self.force(&log, VOTE, &[10])?;
         self.force(&log, 1, &[1500])?;
-        self.released = self.written.len() - 1;
+        self.released = self.records.len() - 1;
         log.release(self.released as u64)?;
         self.append(&log, 1, &[100])?;
         log.shutdown()?;
-        self.acknowledged = self.written.len();
+        self.acknowledged = self.records.len();
         Ok(())
     }
 
-    /// Opens the log. In it must be what was acknowledged, and perhaps more of what was appended. Forgets what
-    /// is lost.
+    fn assert_was_appended(&self, entry: Entry<'_>) {
+        let expected = &self.records[entry.sequence as usize - 1];
+        assert_eq!(entry.kind, expected.kind, "record {}", entry.sequence);
+        assert_eq!(entry.body, expected.body, "record {}", entry.sequence);
+    }
+
+    /// Opens the log and checks its contents. Lost records are then removed from the model.
     fn open(&mut self, disk: &Disk) -> Result<Wal, OpenError> {
-        let mut found = Vec::new();
+        let mut replayed = Vec::new();
         let (log, recovery) = disk.open(|entry| {
-            let written = &self.written[entry.sequence as usize - 1];
-            assert_eq!((entry.kind, entry.body), (written.0, &*written.1), "{}", entry.sequence);
-            found.push(entry.sequence as usize);
+            self.assert_was_appended(entry);
+            replayed.push(entry.sequence as usize);
         })?;
+
         let last = recovery.last as usize;
-        assert!((self.acknowledged..=self.written.len()).contains(&last), "{last} are left");
-        assert!(found.is_sorted_by(|one, next| one < next), "out of order: {found:?}");
-        assert!((self.released.max(1)..=last).all(|it| found.contains(&it)), "a hole: {found:?}");
-        let vote = self.written[..last].iter().rposition(|(kind, _)| *kind == VOTE);
-        assert!(vote.is_none_or(|at| found.contains(&(at + 1))), "the carried record is lost");
-        self.written.truncate(last);
+        assert!((self.acknowledged..=self.records.len()).contains(&last), "the last is {last}");
+        assert!(replayed.is_sorted_by(|earlier, later| earlier < later), "{replayed:?}");
+        for sequence in self.released.max(1)..=last {
+            assert!(replayed.contains(&sequence), "{sequence} is missing from {replayed:?}");
+        }
+        if let Some(index) = self.records[..last].iter().rposition(|record| record.kind == VOTE) {
+            assert!(replayed.contains(&(index + 1)), "the carried record was lost");
+        }
+
+        self.records.truncate(last);
         self.acknowledged = last;
         Ok(log)
     }
 
-    /// Opens the log after a crash, appends, crashes again, and opens it once more.
-    fn go_on(mut self, disk: &Disk) {
-        let before = self.written.clone();
-        let log = self.open(disk).unwrap_or_else(|error| panic!("{error}"));
-        // As long as the first that was lost, so that what stood behind it would fit again.
-        let length = before.get(self.written.len()).map_or(3, |(_, body)| body.len());
-        self.force(&log, 2, &[length]).unwrap();
-        let disk = disk.crashed(|_| false);
+    /// Recovers from a crash, appends a record, crashes again, and recovers again.
+    fn check_recovery(&self, disk: &Disk) {
+        let mut model = self.clone();
+        let log = model.open(disk).unwrap_or_else(|error| panic!("{error}"));
+
+        // With the length of the first lost record, any stale data after it would line up again.
+        let first_lost = self.records.get(model.records.len());
+        let length = first_lost.map_or(3, |record| record.body.len());
+        model.force(&log, 2, &[length]).unwrap();
+        let disk = disk.after_crash(|_| false);
         drop(log);
-        self.open(&disk.copy()).unwrap();
-        assert_eq!(disk.open(|_| ()).unwrap().1.cut, None, "it is cut off once");
+
+        model.open(&disk.after_restart()).unwrap();
+        let (_, recovery) = disk.open(|_| ()).unwrap();
+        assert_eq!(recovery.torn_write, None, "the first recovery removes the torn write");
+    }
+
+    fn check_all_crashes(&self, disk: &Disk) {
+        for crashed in disk.possible_crashes() {
+            self.check_recovery(&crashed);
+        }
+    }
+
+    /// Injects a second power loss at every system call of the recovery.
+    fn check_crashes_during_recovery(&self, disk: &Disk) {
+        for call in 0.. {
+            let disk = disk.after_restart();
+            disk.inject(Fault::PowerLoss(call));
+            let opened = disk.open(|_| ());
+            if opened.is_ok() {
+                // The recovery finished before it reached that call.
+                break;
+            }
+            self.check_all_crashes(&disk);
+        }
     }
 }
 
-/// The calls of a life in which nothing goes wrong.
-fn calls() -> Vec<&'static str> {
-    let (disk, mut history) = (Disk::default(), History::default());
-    let log = history.open(&disk).unwrap();
-    history.live(log).unwrap();
+/// Returns the system calls that the workload makes without a fault.
+fn workload_calls() -> Vec<&'static str> {
+    let disk = Disk::default();
+    let mut model = Model::default();
+    let log = model.open(&disk).unwrap();
+    model.run_workload(log).unwrap();
     disk.calls()
 }
 
-/// A life with this trouble, from the first call on.
-fn troubled(trouble: Trouble) -> (Disk, History) {
-    let (disk, mut history) = (Disk::default(), History::default());
-    disk.trouble(trouble);
-    if let Ok(log) = history.open(&disk) {
-        assert!(history.live(log).is_err(), "the trouble is told");
+fn run_workload_with(fault: Fault) -> (Disk, Model) {
+    let disk = Disk::default();
+    let mut model = Model::default();
+    disk.inject(fault);
+    let opened = model.open(&disk);
+    if let Ok(log) = opened {
+        model.run_workload(log).expect_err("the fault is reported");
     }
-    (disk, history)
+    (disk, model)
 }
 
 #[test]
-fn whatever_a_crash_leaves_every_acknowledged_record_is_there() {
-    let mut disks = 0;
-    for call in 0..calls().len() {
-        let (disk, history) = troubled(Trouble::Dies(call));
-        for disk in disk.crashes() {
-            disks += 1;
-            if disks % 23 == 0 {
-                dies_while_it_is_opened(&disk, &history);
+fn every_acknowledged_record_survives_a_power_loss_at_any_system_call() {
+    let mut crashes = 0;
+    for call in 0..workload_calls().len() {
+        let (disk, model) = run_workload_with(Fault::PowerLoss(call));
+        for crashed in disk.possible_crashes() {
+            crashes += 1;
+            // Doing this for every crash would take too long.
+            if crashes % 23 == 0 {
+                model.check_crashes_during_recovery(&crashed);
             }
-            history.clone().go_on(&disk);
+            model.check_recovery(&crashed);
         }
     }
-    assert!(disks > 800, "{disks}");
+    assert!(crashes > 800, "{crashes}");
 }
 
-fn dies_while_it_is_opened(disk: &Disk, history: &History) {
-    for call in 0.. {
-        let disk = disk.copy();
-        disk.trouble(Trouble::Dies(call));
-        if disk.open(|_| ()).is_ok() {
-            break; // it had fewer calls
-        }
-        disk.crashes().iter().for_each(|disk| history.clone().go_on(disk));
+#[test]
+fn every_acknowledged_record_survives_an_error_in_any_system_call() {
+    for (index, call) in workload_calls().into_iter().enumerate() {
+        let (disk, mut model) = run_workload_with(Fault::Error(index, ErrorKind::StorageFull));
+
+        // The program restarts without a reboot, so it may replay records that are only in the page
+        // cache. It may act on them, so they must survive a power loss from then on.
+        let disk = disk.after_restart();
+        let log = model.open(&disk).unwrap_or_else(|error| panic!("{call}: {error}"));
+        model.check_all_crashes(&disk);
+
+        model.force(&log, 3, &[3]).unwrap();
+        model.check_all_crashes(&disk);
     }
 }
 
 #[test]
-fn whichever_call_fails_nothing_acknowledged_is_lost() {
-    for (call, what) in calls().into_iter().enumerate() {
-        let (disk, mut history) = troubled(Trouble::Fails(call, ErrorKind::StorageFull));
-        // The log was opened again while the system was up, and somebody has seen its records. Then the power
-        // goes: what was read may have been in memory alone.
-        let disk = disk.copy();
-        let log = history.open(&disk).unwrap_or_else(|error| panic!("{what}: {error}"));
-        disk.crashes().iter().for_each(|disk| history.clone().go_on(disk));
-        history.force(&log, 3, &[3]).unwrap();
-        disk.crashes().iter().for_each(|disk| history.clone().go_on(disk));
-    }
-}
-
-#[test]
-fn an_error_is_final_and_the_log_lets_go_of_its_folder() {
-    for (trouble, says) in [
-        (Trouble::Fails(0, ErrorKind::Other), "cannot write a file"),
-        (Trouble::Fails(1, ErrorKind::Other), "cannot sync a file"),
-        (Trouble::Panics(1), "the thread that wrote to the disk panicked"),
+fn a_failed_log_rejects_all_calls_and_unlocks_its_directory() {
+    for (fault, expected) in [
+        (Fault::Error(0, ErrorKind::Other), "cannot write a file"),
+        (Fault::Error(1, ErrorKind::Other), "cannot sync a file"),
+        (Fault::Panic(1), "the thread that wrote to the disk panicked"),
     ] {
         let disk = Disk::default();
         let (log, _) = disk.open(|_| ()).unwrap();
-        disk.trouble(trouble);
-        let record = [Record::new(1, b"lost")];
-        let error = log.force(&record).unwrap_err().to_string();
-        assert!(error.starts_with(says), "{error}");
-        let calls = disk.calls().len();
-        assert!(log.append_lazy(&record).is_err() && log.force(&[]).is_err());
-        assert!(log.release(1).is_err() && log.counts().durable == 0);
-        assert_eq!(disk.calls().len(), calls, "nothing is tried again");
-        let (again, _) = disk.open(|_| ()).expect("the folder is free");
-        again.force(&record).unwrap();
-        assert!(log.shutdown().is_err());
+        disk.inject(fault);
+        let records = [Record::new(1, b"lost")];
+        let message = log.force(&records).unwrap_err().to_string();
+        assert!(message.starts_with(expected), "{message}");
+
+        let calls = disk.calls();
+        log.append_lazy(&records).unwrap_err();
+        log.force(&[]).unwrap_err();
+        log.release(1).unwrap_err();
+        assert_eq!(log.counts().durable, 0);
+        assert_eq!(disk.calls(), calls, "nothing is retried");
+
+        let (reopened, _) = disk.open(|_| ()).expect("the directory is unlocked");
+        reopened.force(&records).unwrap();
+        log.shutdown().unwrap_err();
     }
 }
 
-/// A few changes of the kind that disks and people make.
-fn damage(bytes: &mut Vec<u8>, random: &mut fastrand::Rng) {
-    for _ in 0..random.usize(1..4) {
-        let at = random.usize(..=bytes.len());
-        let sector = at / 512 * 512;
-        match random.u8(..6) {
-            0 => bytes.truncate(at),
-            1 => bytes.resize(at + random.usize(..2000), random.u8(..)),
-            2 => bytes[sector..].iter_mut().take(512).for_each(|byte| *byte = 0),
-            3 if bytes.len() >= 512 => {
-                let (from, to) =
-                    (random.usize(..=bytes.len() - 512), sector.min(bytes.len() - 512));
-                bytes.copy_within(from..from + 512, to);
+/// Truncates or extends the file, zeroes or copies a sector, or overwrites a few bytes.
+fn corrupt(bytes: &mut Vec<u8>, rng: &mut fastrand::Rng) {
+    for _ in 0..rng.usize(1..4) {
+        let offset = rng.usize(..=bytes.len());
+        let sector = offset / 512 * 512;
+        match rng.u8(..6) {
+            0 => bytes.truncate(offset),
+            1 => bytes.resize(offset + rng.usize(..2000), rng.u8(..)),
+            2 => {
+                let end = bytes.len().min(sector + 512);
+                bytes[sector..end].fill(0);
             }
-            _ => bytes[at..].iter_mut().take(random.usize(..16)).for_each(|it| *it = random.u8(..)),
+            3 if bytes.len() >= 512 => {
+                let last_start = bytes.len() - 512;
+                let source = rng.usize(..=last_start);
+                bytes.copy_within(source..source + 512, sector.min(last_start));
+            }
+            _ => {
+                for byte in bytes[offset..].iter_mut().take(rng.usize(..16)) {
+                    *byte = rng.u8(..);
+                }
+            }
         }
     }
 }
 
 #[test]
-fn no_damage_makes_a_panic_or_a_record() {
-    let (disk, mut history) = (Disk::default(), History::default());
-    let log = history.open(&disk).unwrap();
-    history.force(&log, VOTE, &[20]).unwrap();
+fn corruption_never_causes_a_panic_or_a_wrong_record() {
+    let disk = Disk::default();
+    let mut model = Model::default();
+    let log = model.open(&disk).unwrap();
+    model.force(&log, VOTE, &[20]).unwrap();
     for lengths in [&[280, 280, 100, 900][..], &[700, 700, 10], &[280, 280, 980], &[10, 20]] {
-        history.force(&log, 1, lengths).unwrap();
+        model.force(&log, 1, lengths).unwrap();
     }
-    let (names, mut random, mut refused) = (disk.names(), fastrand::Rng::with_seed(26), 0);
-    assert_eq!(names.len(), 4, "three segments, and which is the newest");
+    let names = disk.file_names();
+    assert_eq!(names.len(), 4, "three segments, and the file `newest`");
+
+    let mut rng = fastrand::Rng::with_seed(26);
+    let mut rejected = 0;
     for _ in 0..20_000 {
-        let disk = disk.copy();
-        disk.edit(&names[random.usize(..names.len())], |bytes| damage(bytes, &mut random));
-        let opened = disk.open(|entry| {
-            let written = &history.written[entry.sequence as usize - 1];
-            assert_eq!((entry.kind, entry.body), (written.0, &*written.1));
-        });
-        refused += usize::from(opened.is_err());
+        let disk = disk.after_restart();
+        let name = &names[rng.usize(..names.len())];
+        disk.edit(name, |bytes| corrupt(bytes, &mut rng));
+        let opened = disk.open(|entry| model.assert_was_appended(entry));
+        rejected += usize::from(opened.is_err());
     }
-    assert!((5_000..19_900).contains(&refused), "{refused}");
+    assert!((5_000..19_900).contains(&rejected), "{rejected}");
 }
 
 #[test]
-fn a_log_that_was_shut_down_has_no_torn_end() {
-    let (disk, mut history) = (Disk::default(), History::default());
-    let log = history.open(&disk).unwrap();
-    history.force(&log, 1, &[80, 190]).unwrap();
-    history.append(&log, 1, &[300]).unwrap();
+fn after_a_clean_shutdown_every_flipped_bit_is_reported() {
+    let disk = Disk::default();
+    let mut model = Model::default();
+    let log = model.open(&disk).unwrap();
+    model.force(&log, 1, &[80, 190]).unwrap();
+    model.append(&log, 1, &[300]).unwrap();
     log.shutdown().unwrap();
-    // The header, the carried records, of which there are none, and two batches.
-    for byte in (0..48).chain(512..544).chain(1024..1338).chain(1536..1874) {
-        let damaged = disk.copy();
-        damaged.edit("00000000000000000001.wal", |bytes| bytes[byte] ^= 4);
-        assert!(damaged.open(|_| ()).is_err(), "a wrong bit in byte {byte} passes");
+
+    // The header, the empty batch of carried records, and two batches.
+    for offset in (0..48).chain(512..544).chain(1024..1338).chain(1536..1874) {
+        let corrupted = disk.after_restart();
+        corrupted.edit("00000000000000000001.wal", |bytes| bytes[offset] ^= 4);
+        let opened = corrupted.open(|_| ());
+        assert!(opened.is_err(), "a flipped bit in byte {offset} went unnoticed");
     }
-    assert_eq!(disk.open(|_| ()).unwrap().1.cut, None);
+    let (_, recovery) = disk.open(|_| ()).unwrap();
+    assert_eq!(recovery.torn_write, None);
 }
 
 #[test]
-fn a_batch_counts_only_where_it_was_written() {
-    let here = Header { log: 1, number: 1, first: 1, size: 4096 };
+fn a_batch_is_only_valid_where_it_was_written() {
+    let header = Header { log_id: 1, number: 1, first_sequence: 1, file_size: 4096 };
     let mut batch = Batch::default();
     batch.push(&Record::new(1, b"body"));
-    let bytes = batch.encode(&here, 1024, 1);
-    let is_found = |header, offset| {
+    let bytes = batch.encode(&header, 1024, 1);
+    let is_valid = |header, offset| {
         let segment = [&vec![0; offset], bytes].concat();
-        Found::at(offset, &segment, &header).is_some()
+        StoredBatch::decode(&segment, &header, offset).is_some()
     };
-    assert!(is_found(here, 1024) && !is_found(here, 1536));
-    assert!(!is_found(Header { number: 2, ..here }, 1024));
-    assert!(!is_found(Header { log: 2, ..here }, 1024));
+
+    assert!(is_valid(header, 1024));
+    assert!(!is_valid(header, 1536));
+    assert!(!is_valid(Header { number: 2, ..header }, 1024));
+    assert!(!is_valid(Header { log_id: 2, ..header }, 1024));
 }

@@ -1,128 +1,159 @@
-//! On real files.
+//! Tests on real files.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::panic::catch_unwind;
 use std::path::Path;
 use std::thread;
+use std::time::{Duration, Instant};
 
 use tempfile::{TempDir, tempdir};
-use wal::{AppendError, Cut, Entry, OpenError, Options, Record, Recovery, Wal};
+use wal::{AppendError, Entry, OpenError, Options, Record, Recovery, TornWrite, Wal};
 
-fn options() -> Options {
-    Options { segment_bytes: 4096, max_record: 3000, ..Options::new(0xcafe) }
-}
+const OPTIONS: Options = Options { segment_bytes: 4096, max_record: 3000, ..Options::new(0xcafe) };
 
+/// The end of the records in the last segment of the [`sample`], where its seal begins.
+const SAMPLE_END: usize = 512 + 512 + 2 * 1024;
+
+/// Like `Wal::open`, but waits for the lock. When another test starts a process, that process holds
+/// copies of this test's open files until it calls `exec`.
 fn open(
-    folder: &Path,
+    directory: &Path,
     options: &Options,
     mut replay: impl FnMut(Entry<'_>),
 ) -> Result<(Wal, Recovery), OpenError> {
+    let deadline = Instant::now() + Duration::from_mins(1);
     loop {
-        match Wal::open(folder, options, &mut replay) {
-            // A process that another test starts has what is open here, until it becomes its program.
-            Err(OpenError::InUse(_)) => thread::yield_now(),
-            opened => return opened,
+        match Wal::open(directory, options, &mut replay) {
+            Err(OpenError::InUse(_)) if Instant::now() < deadline => thread::yield_now(),
+            result => return result,
         }
     }
 }
 
-fn name(segment: u64) -> String {
-    format!("{segment:020}.wal")
+fn create(options: &Options) -> (TempDir, Wal) {
+    let directory = tempdir().unwrap();
+    let (log, _) = open(directory.path(), options, |_| ()).unwrap();
+    (directory, log)
 }
 
-/// Three segments with three records each, and one with two, whose kinds are 0 to 10. It was shut down.
+fn recover(directory: &Path) -> Recovery {
+    let (_, recovery) = open(directory, &OPTIONS, |_| ()).unwrap();
+    recovery
+}
+
+fn force_repeatedly(log: &Wal, times: usize, records: &[Record<'_>]) {
+    for _ in 0..times {
+        log.force(records).unwrap();
+    }
+}
+
+fn segment_name(number: u64) -> String {
+    format!("{number:020}.wal")
+}
+
+/// Creates a log with records of the kinds 0 to 10, three per segment, and shuts it down.
 fn sample() -> TempDir {
-    let folder = tempdir().unwrap();
-    let (log, _) = open(folder.path(), &options(), |_| ()).unwrap();
+    let (directory, log) = create(&OPTIONS);
     for kind in 0..11 {
         log.force(&[Record::new(kind, &[kind; 900])]).unwrap();
     }
     log.shutdown().unwrap();
-    assert!(folder.path().join(name(4)).exists() && !folder.path().join(name(5)).exists());
-    folder
+    assert!(directory.path().join(segment_name(4)).exists());
+    assert!(!directory.path().join(segment_name(5)).exists());
+    directory
 }
 
-/// Opens a sample, in which nothing may be missing.
-fn is_whole(folder: &Path) -> Recovery {
+/// Opens a sample, and checks that all of its records are there.
+fn recover_sample(directory: &Path) -> Recovery {
     let mut kinds = Vec::new();
-    let (_, recovery) = open(folder, &options(), |entry| kinds.push(entry.kind)).unwrap();
+    let (_, recovery) = open(directory, &OPTIONS, |entry| kinds.push(entry.kind)).unwrap();
     assert!(kinds.into_iter().eq(0..11));
     recovery
 }
 
-fn contents(folder: &Path) -> BTreeMap<String, Vec<u8>> {
-    let files = fs::read_dir(folder).unwrap().map(|file| file.unwrap());
+fn files(directory: &Path) -> BTreeMap<String, Vec<u8>> {
+    let mut files = BTreeMap::new();
+    for entry in fs::read_dir(directory).unwrap() {
+        let entry = entry.unwrap();
+        files.insert(entry.file_name().into_string().unwrap(), fs::read(entry.path()).unwrap());
+    }
     files
-        .map(|file| (file.file_name().into_string().unwrap(), fs::read(file.path()).unwrap()))
-        .collect()
 }
 
-fn is_refused(folder: &Path, says: &str) {
-    let before = contents(folder);
-    let error = open(folder, &options(), |_| ()).unwrap_err().to_string();
-    assert!(error.contains(says), "{error}");
-    assert!(before == contents(folder), "something was changed");
+fn assert_rejected(directory: &Path, expected: &str) {
+    let before = files(directory);
+    let message = open(directory, &OPTIONS, |_| ()).unwrap_err().to_string();
+    assert!(message.contains(expected), "{message}");
+    assert!(before == files(directory), "a file was changed");
 }
 
-fn edit(folder: &Path, segment: u64, offset: usize, new: &[u8]) {
-    let path = folder.join(name(segment));
+fn overwrite(directory: &Path, segment: u64, offset: usize, new: &[u8]) {
+    let path = directory.join(segment_name(segment));
     let mut bytes = fs::read(&path).unwrap();
     bytes[offset..offset + new.len()].copy_from_slice(new);
     fs::write(path, bytes).unwrap();
 }
 
+/// That callers share fsyncs depends on timing, so the schedule tests check it instead.
 #[test]
-fn records_come_back_in_order_and_callers_share_fsyncs() {
-    let folder = tempdir().unwrap();
-    let deep = folder.path().join("made").join("on the way");
-    let (log, _) = open(&deep, &Options::new(1), |_| ()).unwrap();
+fn the_records_of_concurrent_callers_are_replayed_in_order() {
+    let parent = tempdir().unwrap();
+    let directory = parent.path().join("does not").join("exist yet");
+    let (log, _) = open(&directory, &Options::new(1), |_| ()).unwrap();
     thread::scope(|scope| {
         for writer in 0..16_u8 {
             let log = &log;
             scope.spawn(move || {
                 for count in 0..50 {
-                    log.force(&[Record::new(writer, &[count]), Record::new(writer, b"next")])
-                        .unwrap();
+                    let body = [count];
+                    log.force(&[Record::new(writer, &body), Record::new(writer, b"next")]).unwrap();
                 }
             });
         }
     });
     assert_eq!(log.counts().durable, 1600);
-    assert!(log.counts().syncs < 700, "{:?}", log.counts());
     drop(log);
-    let (mut found, mut counts) = (Vec::new(), [0; 16]);
-    let take = |entry: Entry<'_>| found.push((entry.sequence, entry.kind, entry.body.to_vec()));
-    let (log, recovery) = open(&deep, &Options::new(1), take).unwrap();
-    for (pair, sequence) in found.chunks(2).zip((1..).step_by(2)) {
-        let count = &mut counts[usize::from(pair[0].1)];
-        let next = (sequence + 1, pair[0].1, b"next".to_vec());
-        assert_eq!(pair, [(sequence, pair[0].1, vec![*count]), next]);
+
+    let mut entries = Vec::new();
+    let replay = |entry: Entry<'_>| entries.push((entry.sequence, entry.kind, entry.body.to_vec()));
+    let (log, recovery) = open(&directory, &Options::new(1), replay).unwrap();
+    assert_eq!(recovery, Recovery { last: 1600, torn_write: None });
+
+    // The two records of each call are adjacent.
+    let mut counts = [0; 16];
+    for (pair, sequence) in entries.chunks(2).zip((1..).step_by(2)) {
+        let (_, writer, _) = pair[0];
+        let count = &mut counts[usize::from(writer)];
+        assert_eq!(pair[0], (sequence, writer, vec![*count]));
+        assert_eq!(pair[1], (sequence + 1, writer, b"next".to_vec()));
         *count += 1;
     }
-    assert_eq!((counts, recovery), ([50; 16], Recovery { last: 1600, cut: None }));
+    assert_eq!(counts, [50; 16]);
     assert_eq!(log.force(&[Record::new(0, b"")]).unwrap(), 1601);
 }
 
 #[test]
-fn a_lazy_record_goes_with_the_next_that_is_forced_and_at_the_end() {
-    let folder = tempdir().unwrap();
-    let (log, _) = open(folder.path(), &options(), |_| ()).unwrap();
+fn a_lazy_record_becomes_durable_with_the_next_force_or_on_drop() {
+    let (directory, log) = create(&OPTIONS);
     log.append_lazy(&[Record::new(1, b"lazy")]).unwrap();
-    assert_eq!((log.counts().durable, log.counts().syncs), (0, 0));
+    assert_eq!(log.counts().durable, 0);
+    assert_eq!(log.counts().syncs, 0);
+
     assert_eq!(log.force(&[Record::new(2, b"forced")]).unwrap(), 2);
     log.append_lazy(&[Record::new(1, b"lazy")]).unwrap();
-    assert_eq!(log.force(&[]).unwrap(), 3, "it waits for all before");
-    assert_eq!((log.counts().durable, log.counts().syncs), (3, 2));
+    assert_eq!(log.force(&[]).unwrap(), 3);
+    assert_eq!(log.counts().durable, 3);
+    assert_eq!(log.counts().syncs, 2);
+
     log.append_lazy(&[Record::new(1, b"lazy")]).unwrap();
     drop(log);
-    assert_eq!(open(folder.path(), &options(), |_| ()).unwrap().1.last, 4);
+    assert_eq!(recover(directory.path()).last, 4);
 }
 
 #[test]
-fn lazy_records_do_not_fill_the_memory() {
-    let folder = tempdir().unwrap();
-    let (log, _) = open(folder.path(), &Options::new(1), |_| ()).unwrap();
+fn lazy_records_do_not_accumulate_in_memory() {
+    let (_directory, log) = create(&Options::new(1));
     for _ in 0..10 {
         log.append_lazy(&[Record::new(1, &vec![0; 1 << 20])]).unwrap();
     }
@@ -130,51 +161,53 @@ fn lazy_records_do_not_fill_the_memory() {
 }
 
 #[test]
-fn released_segments_go_but_the_last_carried_record_of_each_kind_stays() {
-    let folder = tempdir().unwrap();
-    let (log, _) = open(folder.path(), &options(), |_| ()).unwrap();
+fn release_deletes_segments_but_keeps_the_latest_carried_record_of_each_kind() {
+    let (directory, log) = create(&OPTIONS);
+    let directory = directory.path();
+    let filler = [Record::new(9, &[0; 900])];
     log.force(&[Record::carried(1, b"old"), Record::carried(2, b"other")]).unwrap();
     log.force(&[Record::carried(1, b"vote")]).unwrap();
-    let fill = || (0..10).for_each(|_| _ = log.force(&[Record::new(9, &[0; 900])]).unwrap());
-    fill();
+    force_repeatedly(&log, 10, &filler);
     log.release(0).unwrap();
-    assert!(folder.path().join(name(1)).exists());
-    let segments = contents(folder.path()).len();
+    assert!(directory.join(segment_name(1)).exists());
+
+    let file_count = files(directory).len();
     log.release(u64::MAX).unwrap();
-    assert_eq!(contents(folder.path()).len(), segments - 1, "nobody waits for all of them");
-    (0..segments).for_each(|_| log.release(0).unwrap());
-    assert_eq!(contents(folder.path()).len(), 3, "a segment, which is the newest, and the lock");
-    fill();
+    assert_eq!(files(directory).len(), file_count - 1, "each commit deletes one segment");
+    for _ in 0..file_count {
+        log.release(0).unwrap();
+    }
+    assert_eq!(files(directory).len(), 3, "one segment, `newest` and `lock`");
+    force_repeatedly(&log, 10, &filler);
     drop(log);
-    let mut found = Vec::new();
-    open(folder.path(), &options(), |entry| found.push((entry.sequence, entry.kind))).unwrap();
-    assert_eq!(found[..2], [(2, 2), (3, 1)], "as they were last, in order");
-    let later = found.iter().filter(|(sequence, _)| *sequence > 13).count();
-    assert_eq!(later, 10, "they came after the release");
+
+    let mut replayed = Vec::new();
+    open(directory, &OPTIONS, |entry| replayed.push((entry.sequence, entry.kind))).unwrap();
+    assert_eq!(replayed[..2], [(2, 2), (3, 1)]);
+    let after_release = replayed.iter().filter(|(sequence, _)| *sequence > 13).count();
+    assert_eq!(after_release, 10);
 }
 
 #[test]
-fn segments_grow_with_the_log() {
-    let folder = tempdir().unwrap();
-    let (log, _) =
-        open(folder.path(), &Options { segment_bytes: 200_000, ..options() }, |_| ()).unwrap();
-    (0..20).for_each(|_| _ = log.force(&[Record::new(1, &[1; 3000]); 10]).unwrap());
-    let size = |segment| fs::metadata(folder.path().join(name(segment))).unwrap().len();
+fn segments_double_in_size_up_to_the_limit() {
+    let (directory, log) = create(&Options { segment_bytes: 200_000, ..OPTIONS });
+    force_repeatedly(&log, 20, &[Record::new(1, &[1; 3000]); 10]);
+
+    let size = |number| fs::metadata(directory.path().join(segment_name(number))).unwrap().len();
     assert_eq!([1, 2, 3, 4].map(size), [1 << 16, 1 << 17, 200_192, 200_192]);
 }
 
 #[test]
-fn a_large_carried_record_leaves_room_for_others() {
-    let folder = tempdir().unwrap();
-    let (log, _) = open(folder.path(), &Options { max_record: 5000, ..options() }, |_| ()).unwrap();
+fn a_large_carried_record_does_not_force_a_new_segment_per_commit() {
+    let (directory, log) = create(&Options { max_record: 5000, ..OPTIONS });
     log.force(&[Record::carried(1, &[0; 5000])]).unwrap();
-    (0..12).for_each(|_| _ = log.force(&[Record::new(2, b"")]).unwrap());
-    assert!(contents(folder.path()).len() < 8, "a segment for each record");
+    force_repeatedly(&log, 12, &[Record::new(2, b"")]);
+    assert!(files(directory.path()).len() < 8);
 }
 
 #[test]
-fn damage_to_what_was_safe_is_refused_and_nothing_changed() {
-    for (segment, offset, place) in [
+fn corrupted_durable_data_is_reported_and_left_unchanged() {
+    for (segment, corrupted, reported) in [
         (1, 520, 512),
         (2, 2700, 2048),
         (2, 3100, 3072),
@@ -182,122 +215,143 @@ fn damage_to_what_was_safe_is_refused_and_nothing_changed() {
         (4, 1100, 1024),
         (4, 2100, 2048),
     ] {
-        let folder = sample();
-        edit(folder.path(), segment, offset, b"?");
-        is_refused(folder.path(), &format!("{} is damaged at byte {place}:", name(segment)));
+        let directory = sample();
+        overwrite(directory.path(), segment, corrupted, b"?");
+        let expected = format!("{} is damaged at byte {reported}:", segment_name(segment));
+        assert_rejected(directory.path(), &expected);
     }
 }
 
 #[test]
-fn a_segment_that_is_missing_or_another_is_refused() {
-    let folder = sample();
-    let folder = folder.path();
-    let [second, third, newest] = [2, 3, 4].map(|segment| folder.join(name(segment)));
-    let kept = fs::read(&newest).unwrap();
-    for (bytes, says) in
-        [(&kept[..2048], "not the length"), (&[0; 4096], "no header"), (&[], "no header")]
+fn a_truncated_or_zeroed_segment_is_rejected() {
+    let directory = sample();
+    let path = directory.path().join(segment_name(4));
+    let original = fs::read(&path).unwrap();
+    for (bytes, expected) in
+        [(&original[..2048], "size does not match"), (&[0; 4096], "no header"), (&[], "no header")]
     {
-        fs::write(&newest, bytes).unwrap();
-        is_refused(folder, says);
+        fs::write(&path, bytes).unwrap();
+        assert_rejected(directory.path(), expected);
     }
-    fs::remove_file(&newest).unwrap();
-    is_refused(folder, &format!("{} is damaged at byte 0: the file is missing", name(4)));
-    fs::write(&newest, kept).unwrap();
-    fs::remove_file(folder.join("newest")).unwrap();
-    is_refused(folder, "newest is damaged at byte 0: it is missing, or older");
-    fs::write(folder.join("newest"), 4_u64.to_le_bytes()).unwrap();
-    fs::copy(third, &second).unwrap();
-    is_refused(folder, "header is that of another segment");
-    fs::remove_file(second).unwrap();
-    is_refused(folder, &format!("{} is damaged at byte 0: the file is missing", name(2)));
 }
 
 #[test]
-fn a_log_that_must_exist_is_not_made_anew() {
-    let folder = tempdir().unwrap();
-    let must_exist = Options { must_exist: true, ..options() };
-    let refused =
-        || matches!(open(folder.path(), &must_exist, |_| ()), Err(OpenError::Corrupt { .. }));
-    assert!(refused());
-    open(folder.path(), &options(), |_| ()).unwrap();
-    assert!(!refused(), "it has no records, and is there");
-}
-
-/// Where the records of the sample end.
-const END: usize = 512 + 512 + 2 * 1024;
-
-#[test]
-fn a_torn_end_is_cut_off_and_told() {
-    let folder = sample();
-    // In place of what says that all is safe.
-    edit(folder.path(), 4, END, &[0; 512]);
-    edit(folder.path(), 4, END + 100, &[7; 200]);
-    let cut = Cut { file: name(4), offset: END as u64, bytes: 300 };
-    assert_eq!(is_whole(folder.path()).cut, Some(cut));
-    assert_eq!(is_whole(folder.path()).cut, None, "once is enough");
-}
-
-/// No later batch vouches for the last one. But a crash leaves sectors out, and flips no bit.
-#[test]
-fn a_bit_that_flipped_in_the_last_batch_is_no_torn_end() {
-    let folder = sample();
-    edit(folder.path(), 4, END, &[0; 512]);
-    edit(folder.path(), 4, END - 500, b"?");
-    is_refused(folder.path(), &format!("{} is damaged at byte {}", name(4), END - 1024));
-    edit(folder.path(), 4, END - 512, &[0; 512]);
-    assert!(open(folder.path(), &options(), |_| ()).unwrap().1.cut.is_some());
+fn a_missing_file_is_reported() {
+    for file in [segment_name(2), segment_name(4), "newest".to_owned()] {
+        let directory = sample();
+        fs::remove_file(directory.path().join(&file)).unwrap();
+        assert_rejected(directory.path(), &format!("{file} is damaged at byte 0"));
+        assert_rejected(directory.path(), "is missing");
+    }
 }
 
 #[test]
-fn a_folder_has_one_log_and_one_owner() {
-    let folder = sample();
-    let (log, _) = open(folder.path(), &options(), |_| ()).unwrap();
-    let again = Wal::open(folder.path(), &options(), |_| ()).unwrap_err();
-    assert!(matches!(again, OpenError::InUse(_)), "{again}");
-    drop(log);
-    let other = open(folder.path(), &Options::new(0xbeef), |_| ()).unwrap_err();
-    assert!(matches!(other, OpenError::OtherLog { found: 0xcafe, wanted: 0xbeef, .. }), "{other}");
+fn a_segment_under_the_wrong_name_is_rejected() {
+    let directory = sample();
+    let directory = directory.path();
+    fs::copy(directory.join(segment_name(3)), directory.join(segment_name(2))).unwrap();
+    assert_rejected(directory, "header belongs to another segment");
 }
 
 #[test]
-fn a_file_with_an_unknown_format_version_is_refused() {
-    for file in [name(4), "newest".to_owned()] {
-        let folder = sample();
-        let path = folder.path().join(&file);
+fn the_format_version_is_optional_in_the_file_newest() {
+    let directory = sample();
+    fs::write(directory.path().join("newest"), 4_u64.to_le_bytes()).unwrap();
+    recover_sample(directory.path());
+}
+
+#[test]
+fn a_log_that_must_exist_is_not_created() {
+    let directory = tempdir().unwrap();
+    let must_exist = Options { must_exist: true, ..OPTIONS };
+    let error = open(directory.path(), &must_exist, |_| ()).unwrap_err();
+    assert!(matches!(error, OpenError::Corrupt { .. }), "{error}");
+
+    open(directory.path(), &OPTIONS, |_| ()).unwrap();
+    open(directory.path(), &must_exist, |_| ()).expect("an empty log exists");
+}
+
+#[test]
+fn a_torn_write_is_removed_and_reported_once() {
+    let directory = sample();
+    // Replace the seal with a part of a batch.
+    overwrite(directory.path(), 4, SAMPLE_END, &[0; 512]);
+    overwrite(directory.path(), 4, SAMPLE_END + 100, &[7; 200]);
+
+    let expected = TornWrite { file: segment_name(4), offset: SAMPLE_END as u64, bytes: 300 };
+    assert_eq!(recover_sample(directory.path()).torn_write, Some(expected));
+    assert_eq!(recover_sample(directory.path()).torn_write, None);
+}
+
+/// No later batch proves that the last one was durable. But a crash leaves sectors unwritten, and
+/// does not flip bits.
+#[test]
+fn a_corrupted_last_batch_counts_as_torn_only_if_a_sector_is_all_zeros() {
+    let directory = sample();
+    let directory = directory.path();
+    overwrite(directory, 4, SAMPLE_END, &[0; 512]);
+    overwrite(directory, 4, SAMPLE_END - 500, b"?");
+    let expected = format!("{} is damaged at byte {}", segment_name(4), SAMPLE_END - 1024);
+    assert_rejected(directory, &expected);
+
+    overwrite(directory, 4, SAMPLE_END - 512, &[0; 512]);
+    assert!(recover(directory).torn_write.is_some());
+}
+
+#[test]
+fn a_directory_cannot_be_opened_twice() {
+    let (directory, _log) = create(&OPTIONS);
+    let error = Wal::open(directory.path(), &OPTIONS, |_| ()).unwrap_err();
+    assert!(matches!(error, OpenError::InUse(_)), "{error}");
+}
+
+#[test]
+fn a_log_with_another_id_is_rejected() {
+    let directory = sample();
+    let error = open(directory.path(), &Options::new(0xbeef), |_| ()).unwrap_err();
+    assert!(matches!(error, OpenError::OtherLog { found: 0xcafe, wanted: 0xbeef, .. }), "{error}");
+}
+
+#[test]
+fn a_file_with_an_unknown_format_version_is_rejected() {
+    for file in [segment_name(4), "newest".to_owned()] {
+        let directory = sample();
+        let path = directory.path().join(&file);
         let mut bytes = fs::read(&path).unwrap();
         assert_eq!(bytes[8..12], 1_u32.to_le_bytes());
 
         bytes[8] = 9;
         fs::write(path, bytes).unwrap();
-        is_refused(folder.path(), &format!("{file} has format version 9"));
+        assert_rejected(directory.path(), &format!("{file} has format version 9"));
     }
 }
 
 #[test]
-fn a_file_in_the_place_of_the_folder_is_named() {
-    let folder = tempdir().unwrap();
-    let file = folder.path().join("file");
+fn the_error_names_a_path_that_is_not_a_directory() {
+    let directory = tempdir().unwrap();
+    let file = directory.path().join("file");
     File::create(&file).unwrap();
-    for wrong in [file.clone(), file.join("beneath")] {
-        let error = Wal::open(&wrong, &options(), |_| ()).unwrap_err().to_string();
-        assert!(error.starts_with(&format!("cannot open {}: ", wrong.display())), "{error}");
+    for path in [file.clone(), file.join("child")] {
+        let message = Wal::open(&path, &OPTIONS, |_| ()).unwrap_err().to_string();
+        assert!(message.starts_with(&format!("cannot open {}: ", path.display())), "{message}");
     }
 }
 
 #[test]
-fn a_record_over_the_limit_is_refused_with_its_neighbours() {
-    let folder = tempdir().unwrap();
-    let (log, _) = open(folder.path(), &options(), |_| ()).unwrap();
+fn one_oversized_record_rejects_the_whole_call() {
+    let (directory, log) = create(&OPTIONS);
     let error = log.force(&[Record::new(0, b"fits"), Record::new(1, &[0; 3001])]).unwrap_err();
     assert!(matches!(error, AppendError::TooLarge { bytes: 3001, limit: 3000 }), "{error}");
-    assert_eq!(log.force(&[Record::new(0, &[0; 3000]); 5]).unwrap(), 5, "more than a segment");
+
+    // The limit applies to each record. Together they may be larger than a segment.
+    assert_eq!(log.force(&[Record::new(0, &[0; 3000]); 5]).unwrap(), 5);
     drop(log);
-    assert_eq!(open(folder.path(), &options(), |_| ()).unwrap().1.last, 5);
+    assert_eq!(recover(directory.path()).last, 5);
 }
 
 #[test]
-fn a_panic_of_replay_opens_nothing() {
-    let folder = sample();
-    assert!(catch_unwind(|| open(folder.path(), &options(), |_| panic!("planned"))).is_err());
-    is_whole(folder.path());
+fn a_panic_during_replay_leaves_the_log_intact_and_unlocked() {
+    let directory = sample();
+    catch_unwind(|| open(directory.path(), &OPTIONS, |_| panic!("an injected panic"))).unwrap_err();
+    recover_sample(directory.path());
 }

@@ -1,42 +1,42 @@
-//! A process that is killed while it writes.
+//! Kills a real process while it writes to the log.
 
 use std::env;
 use std::io::{BufRead as _, BufReader, Write as _, stdout};
 use std::process::{Command, Stdio};
 use std::thread;
 
-use wal::{Entry, Options, Record, Wal};
+use wal::{Options, Record, Wal};
 
-/// Names the folder, for the process that is killed.
-const VICTIM: &str = "COOKBOOK_WAL_VICTIM";
+/// Passes the log's directory to the child process.
+const DIRECTORY_VARIABLE: &str = "COOKBOOK_WAL_CHILD";
 const WRITERS: usize = 4;
 
-/// The next number of each writer. Those it has written have no gap.
-#[derive(Default)]
-struct Next([u64; WRITERS]);
+/// The number of records per writer. Each writer numbers its records consecutively, from 0.
+type RecordCounts = [u64; WRITERS];
 
-impl Next {
-    fn open(&mut self, folder: &str) -> Wal {
-        let options = Options { segment_bytes: 32 << 10, ..Options::new(9) };
-        let count = |entry: Entry<'_>| {
-            let next = &mut self.0[usize::from(entry.kind)];
-            assert_eq!(entry.body[..8], next.to_le_bytes(), "of writer {}", entry.kind);
-            *next += 1;
-        };
-        Wal::open(folder, &options, count).unwrap().0
-    }
+/// Opens the log, and checks that no writer's records have a gap.
+fn open(directory: &str) -> (Wal, RecordCounts) {
+    let options = Options { segment_bytes: 32 << 10, ..Options::new(9) };
+    let mut counts = RecordCounts::default();
+    let opened = Wal::open(directory, &options, |entry| {
+        let count = &mut counts[usize::from(entry.kind)];
+        assert_eq!(entry.body[..8], count.to_le_bytes(), "writer {}", entry.kind);
+        *count += 1;
+    });
+    (opened.unwrap().0, counts)
 }
 
-fn write_for_ever(folder: &str) {
-    let mut next = Next::default();
-    let log = &next.open(folder);
+/// Prints the writer and the number of each record that has been acknowledged.
+fn write_until_killed(directory: &str) {
+    let (log, counts) = open(directory);
+    let log = &log;
     thread::scope(|scope| {
-        for (writer, next) in next.0.into_iter().enumerate() {
+        for (writer, count) in counts.into_iter().enumerate() {
             scope.spawn(move || {
-                for number in next.. {
+                for number in count.. {
                     let body = [&number.to_le_bytes()[..], &[7; 200]].concat();
                     log.force(&[Record::new(writer as u8, &body)]).unwrap();
-                    // One call for a line, so that none is torn.
+                    // A single write, so that the kill cannot leave half a line.
                     stdout().lock().write_all(format!("{writer} {number}\n").as_bytes()).unwrap();
                 }
             });
@@ -44,39 +44,51 @@ fn write_for_ever(folder: &str) {
     });
 }
 
-#[test]
-fn a_process_that_is_killed_loses_nothing_acknowledged() {
-    if let Ok(folder) = env::var(VICTIM) {
-        return write_for_ever(&folder);
-    }
-    let folder = tempfile::tempdir().unwrap();
-    let folder = folder.path().to_str().unwrap();
-    for round in 0..30 {
-        let mut victim = Command::new(env::current_exe().unwrap())
-            .args(["--exact", "--nocapture"])
-            .arg("killed::a_process_that_is_killed_loses_nothing_acknowledged")
-            .env(VICTIM, folder)
-            .stdout(Stdio::piped())
-            .spawn()
-            .unwrap();
-        let (mut told, mut lines) = ([None; WRITERS], 0);
-        for line in BufReader::new(victim.stdout.take().unwrap()).lines() {
-            let line = line.unwrap();
-            let Some((writer, number)) = line.split_once(' ') else { continue };
-            let (Ok(writer), Ok(number)) = (writer.parse::<usize>(), number.parse::<u64>()) else {
-                continue;
-            };
-            told[writer] = Some(number);
-            lines += 1;
-            if lines == 1 + round * 37 % 150 {
-                victim.kill().unwrap();
-            }
+/// Returns `None` for the lines that the test harness prints.
+fn parse_line(line: &str) -> Option<(usize, u64)> {
+    let (writer, number) = line.split_once(' ')?;
+    Some((writer.parse().ok()?, number.parse().ok()?))
+}
+
+/// Starts a child process, kills it after some records, and returns what it has acknowledged.
+fn run_and_kill(directory: &str, kill_after: usize) -> RecordCounts {
+    let mut child = Command::new(env::current_exe().unwrap())
+        .args(["--exact", "--nocapture", "killed::a_killed_process_loses_no_acknowledged_record"])
+        .env(DIRECTORY_VARIABLE, directory)
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+
+    let mut acknowledged = RecordCounts::default();
+    let mut records = 0;
+    for line in BufReader::new(child.stdout.take().unwrap()).lines() {
+        let Some((writer, number)) = parse_line(&line.unwrap()) else { continue };
+        acknowledged[writer] = number + 1;
+        records += 1;
+        if records == kill_after {
+            child.kill().unwrap();
         }
-        victim.wait().unwrap();
-        let mut next = Next::default();
-        drop(next.open(folder));
-        for (told, next) in told.into_iter().zip(next.0) {
-            assert!(told < Some(next), "{told:?} was acknowledged, and {next} is next");
+    }
+    child.wait().unwrap();
+    assert!(records >= kill_after, "the child process ended by itself");
+    acknowledged
+}
+
+#[test]
+fn a_killed_process_loses_no_acknowledged_record() {
+    // This test is also the child process.
+    if let Ok(directory) = env::var(DIRECTORY_VARIABLE) {
+        write_until_killed(&directory);
+        return;
+    }
+
+    let directory = tempfile::tempdir().unwrap();
+    let directory = directory.path().to_str().unwrap();
+    for round in 0..30 {
+        let acknowledged = run_and_kill(directory, 1 + round * 37 % 150);
+        let (_, recovered) = open(directory);
+        for (acknowledged, recovered) in acknowledged.into_iter().zip(recovered) {
+            assert!(recovered >= acknowledged, "{recovered} of {acknowledged} were recovered");
         }
     }
 }

@@ -1,5 +1,4 @@
-//! What the log promises: on real files, when its process is killed, and on a disk in memory that loses what
-//! was not safe.
+//! The log's guarantees: on real files, in a process that is killed, and on a simulated disk.
 
 mod crashes;
 mod files;

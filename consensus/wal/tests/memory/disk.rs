@@ -1,217 +1,254 @@
-//! In the place of `src/disk.rs`: a disk in memory, which knows what is safe. After a crash any of the rest may
-//! be there: each sector for itself, and each change of the folder.
+//! A simulated disk that replaces `src/disk.rs`, and tracks which data is durable.
+//!
+//! Each unsynced sector and each unsynced change to the directory may or may not survive a crash,
+//! independently of the others.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
-use std::mem::take;
+use std::mem;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::error::{Failed, OpenError};
 use super::format::{Entry, SECTOR};
+use super::options::Options;
 use super::recover::Recovery;
-use super::wal::{Options, Wal};
+use super::wal::Wal;
 
-/// Clones are the same disk.
+/// With more unsynced changes than this, only some of their subsets are tried.
+const MAX_EXHAUSTIVE_CHANGES: usize = 9;
+
+/// A handle to a disk. Clones refer to the same disk.
 #[derive(Clone, Default)]
 pub(crate) struct Disk(Arc<Mutex<State>>);
 
+/// Maps a file's name to its index in [`State::files`].
+type Names = BTreeMap<String, usize>;
+
 #[derive(Clone, Default)]
 struct State {
-    files: Vec<Bytes>,
-    names: BTreeMap<String, usize>,
-    safe_names: BTreeMap<String, usize>,
-    /// What is not safe: a name, and the file that it has now, if any.
-    changes: Vec<(String, Option<usize>)>,
+    files: Vec<Contents>,
+    names: Names,
+    durable_names: Names,
+    unsynced_names: Vec<NameChange>,
+    /// The system calls since the last [`Disk::inject`].
     calls: Vec<&'static str>,
-    trouble: Trouble,
+    fault: Option<Fault>,
     is_locked: bool,
 }
 
-#[derive(Clone, Default)]
-struct Bytes {
-    seen: Vec<u8>,
-    safe: Vec<u8>,
-    unsafe_sectors: BTreeSet<usize>,
+/// Links a name to a file, or removes it.
+#[derive(Clone)]
+struct NameChange {
+    name: String,
+    file: Option<usize>,
 }
 
-/// What happens at the call of this number, counted from now.
-#[derive(Clone, Copy, Default)]
-pub(crate) enum Trouble {
-    #[default]
-    None,
-    /// The power goes while it is under way.
-    Dies(usize),
-    Fails(usize, ErrorKind),
-    Panics(usize),
+#[derive(Clone, Default)]
+struct Contents {
+    /// What a read returns.
+    cached: Vec<u8>,
+    durable: Vec<u8>,
+    dirty_sectors: BTreeSet<usize>,
+}
+
+/// A fault at the system call with the given index.
+#[derive(Clone, Copy)]
+pub(crate) enum Fault {
+    /// The power fails during this call, so all later calls fail too.
+    PowerLoss(usize),
+    Error(usize, ErrorKind),
+    Panic(usize),
 }
 
 thread_local! {
-    /// What the next log is opened on.
-    static NEXT: RefCell<Disk> = RefCell::default();
+    /// The disk that [`Directory::open`] uses.
+    static CURRENT_DISK: RefCell<Disk> = RefCell::default();
 }
 
 impl Disk {
-    /// Segments hold a few records.
+    /// Opens a log with segments that hold only a few records.
     pub(crate) fn open(&self, replay: impl FnMut(Entry<'_>)) -> Result<(Wal, Recovery), OpenError> {
-        NEXT.set(self.clone());
+        CURRENT_DISK.set(self.clone());
         Wal::open("log", &Options { segment_bytes: 4096, ..Options::new(7) }, replay)
     }
 
-    pub(crate) fn folder(&self) -> Folder {
-        Folder(self.clone())
+    pub(crate) fn directory(&self) -> Directory {
+        Directory(self.clone())
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    pub(crate) fn trouble(&self, trouble: Trouble) {
+    /// Schedules a fault. The next system call has index 0.
+    pub(crate) fn inject(&self, fault: Fault) {
         let mut state = self.state();
-        (state.trouble, state.calls) = (trouble, Vec::new());
+        state.fault = Some(fault);
+        state.calls.clear();
     }
 
     pub(crate) fn calls(&self) -> Vec<&'static str> {
         self.state().calls.clone()
     }
 
-    pub(crate) fn names(&self) -> Vec<String> {
+    pub(crate) fn file_names(&self) -> Vec<String> {
         self.state().names.keys().cloned().collect()
     }
 
-    /// Whether these bytes are safe, in whichever file.
-    pub(crate) fn holds(&self, bytes: &[u8]) -> bool {
-        self.state().files.iter().any(|file| file.safe.windows(bytes.len()).any(|it| it == bytes))
+    /// Returns whether these bytes are durable in any file.
+    pub(crate) fn is_durable(&self, bytes: &[u8]) -> bool {
+        let contains = |file: &Contents| file.durable.windows(bytes.len()).any(|run| run == bytes);
+        self.state().files.iter().any(contains)
     }
 
-    /// Changes a file behind the log's back.
+    /// Changes a file without the log's knowledge.
     pub(crate) fn edit(&self, name: &str, edit: impl FnOnce(&mut Vec<u8>)) {
         let state = &mut *self.state();
         let file = &mut state.files[state.names[name]];
-        edit(&mut file.seen);
-        file.safe.clone_from(&file.seen);
+        edit(&mut file.cached);
+        file.durable.clone_from(&file.cached);
     }
 
-    /// As a new process finds it, while the system is still up.
-    pub(crate) fn copy(&self) -> Self {
-        let (trouble, is_locked) = (Trouble::None, false);
-        let state = State { trouble, is_locked, calls: Vec::new(), ..self.state().clone() };
+    /// Returns a copy of the disk as a new process would find it, with the page cache intact.
+    pub(crate) fn after_restart(&self) -> Self {
+        let state =
+            State { fault: None, is_locked: false, calls: Vec::new(), ..self.state().clone() };
         Self(Arc::new(Mutex::new(state)))
     }
 
-    /// After the power came back. Of the things that were not safe, those are there that `keeps` says.
-    pub(crate) fn crashed(&self, keeps: impl Fn(usize) -> bool) -> Self {
-        let disk = self.copy();
-        let state = &mut *disk.state();
-        let mut things = 0..;
-        let mut kept = || things.next().is_some_and(&keeps);
-        for (name, file) in take(&mut state.changes) {
-            if kept() {
-                change(&mut state.safe_names, name, file);
-            }
-        }
-        for file in &mut state.files {
-            for sector in take(&mut file.unsafe_sectors) {
-                if kept() {
-                    file.save(sector);
-                }
-            }
-            file.seen.clone_from(&file.safe);
-        }
-        state.names.clone_from(&state.safe_names);
-        disk.clone()
+    /// Returns a copy of the disk after a power loss. `survives` selects unsynced changes by index.
+    pub(crate) fn after_crash(&self, survives: impl Fn(usize) -> bool) -> Self {
+        let disk = self.after_restart();
+        disk.state().crash(survives);
+        disk
     }
 
-    /// What a crash may leave: every choice among the things that were not safe, or if these are many, each
-    /// beginning, each end, each alone, each alone missing, and some more.
-    pub(crate) fn crashes(&self) -> Vec<Self> {
-        let state = self.state();
-        let sectors = state.files.iter().map(|file| file.unsafe_sectors.len());
-        let things = state.changes.len() + sectors.sum::<usize>();
-        drop(state);
-        if things <= 9 {
-            return (0..1 << things).map(|set| self.crashed(|at| set >> at & 1 == 1)).collect();
+    /// Returns the states that a power loss could leave.
+    ///
+    /// If there are too many, it returns every prefix and suffix of the unsynced changes, every single
+    /// change, every set that lacks a single change, and some pseudorandom sets.
+    pub(crate) fn possible_crashes(&self) -> Vec<Self> {
+        let changes = self.state().unsynced_changes();
+        if changes <= MAX_EXHAUSTIVE_CHANGES {
+            let subsets = 0..1 << changes;
+            return subsets.map(|bits| self.after_crash(|index| bits >> index & 1 == 1)).collect();
         }
-        let simple = (0..=things).flat_map(|one| {
-            let (after, alone) = (self.crashed(|at| at >= one), self.crashed(|at| at == one));
-            [self.crashed(|at| at < one), after, alone, self.crashed(|at| at != one)]
-        });
-        let bit =
-            |seed: usize, at: usize| (seed * 31 + at).wrapping_mul(0x9e37_79b9) >> 13 & 1 == 1;
-        simple.chain((0..32).map(|seed| self.crashed(|at| bit(seed, at)))).collect()
+
+        let mut disks = Vec::new();
+        for pivot in 0..=changes {
+            disks.push(self.after_crash(|index| index < pivot));
+            disks.push(self.after_crash(|index| index >= pivot));
+            disks.push(self.after_crash(|index| index == pivot));
+            disks.push(self.after_crash(|index| index != pivot));
+        }
+        for seed in 0..32_usize {
+            let hash = |index: usize| (seed * 31 + index).wrapping_mul(0x9e37_79b9) >> 13;
+            disks.push(self.after_crash(|index| hash(index) & 1 == 1));
+        }
+        disks
     }
 
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Performs a system call, unless the injected fault affects it.
     fn call<R>(
         &self,
-        what: &'static str,
-        name: &str,
-        act: impl FnOnce(&mut State) -> R,
+        call: &'static str,
+        path: &str,
+        action: impl FnOnce(&mut State) -> R,
     ) -> Result<R, Failed> {
         let mut state = self.state();
-        let number = state.calls.len();
-        state.calls.push(what);
-        let kind = match state.trouble {
-            Trouble::Dies(at) if at <= number => {
-                if at == number && !what.starts_with("sync") {
-                    act(&mut state);
+        let index = state.calls.len();
+        state.calls.push(call);
+        let kind = match state.fault {
+            Some(Fault::PowerLoss(first)) if first <= index => {
+                // The interrupted call may take effect, but nothing becomes durable.
+                if first == index && !call.starts_with("sync") {
+                    action(&mut state);
                 }
                 ErrorKind::Other
             }
-            Trouble::Fails(at, kind) if at == number => {
-                // What could not be written stays in memory, and looks as if it were safe.
-                if what == "sync" {
-                    state.files.iter_mut().for_each(|file| file.unsafe_sectors.clear());
+            Some(Fault::Error(failing, kind)) if failing == index => {
+                // As on Linux, a failed fsync marks the data as clean and leaves it in the cache.
+                if call == "sync" {
+                    for file in &mut state.files {
+                        file.dirty_sectors.clear();
+                    }
                 }
                 kind
             }
-            Trouble::Panics(at) if at == number => panic!("planned"),
-            _ => return Ok(act(&mut state)),
+            Some(Fault::Panic(failing)) if failing == index => panic!("an injected panic"),
+            _ => return Ok(action(&mut state)),
         };
-        Err(Failed::new(what, Path::new(name), kind.into()))
+        Err(Failed::new(call, Path::new(path), kind.into()))
     }
-}
-
-fn change(names: &mut BTreeMap<String, usize>, name: String, file: Option<usize>) {
-    match file {
-        Some(file) => names.insert(name, file),
-        None => names.remove(&name),
-    };
 }
 
 impl State {
-    fn change(&mut self, name: &str, file: Option<usize>) {
-        change(&mut self.names, name.to_owned(), file);
-        self.changes.push((name.to_owned(), file));
+    fn set_name(&mut self, name: &str, file: Option<usize>) {
+        let change = NameChange { name: name.to_owned(), file };
+        change.apply(&mut self.names);
+        self.unsynced_names.push(change);
+    }
+
+    fn unsynced_changes(&self) -> usize {
+        let sectors: usize = self.files.iter().map(|file| file.dirty_sectors.len()).sum();
+        self.unsynced_names.len() + sectors
+    }
+
+    fn crash(&mut self, survives: impl Fn(usize) -> bool) {
+        let mut index = 0;
+        for change in mem::take(&mut self.unsynced_names) {
+            if survives(index) {
+                change.apply(&mut self.durable_names);
+            }
+            index += 1;
+        }
+        self.names.clone_from(&self.durable_names);
+
+        for file in &mut self.files {
+            for sector in mem::take(&mut file.dirty_sectors) {
+                if survives(index) {
+                    file.persist(sector);
+                }
+                index += 1;
+            }
+            file.cached.clone_from(&file.durable);
+        }
     }
 }
 
-impl Bytes {
-    fn save(&mut self, sector: usize) {
-        let end = (sector * SECTOR + SECTOR).min(self.seen.len());
-        self.safe.resize(self.safe.len().max(end), 0);
-        self.safe[sector * SECTOR..end].copy_from_slice(&self.seen[sector * SECTOR..end]);
+impl NameChange {
+    fn apply(&self, names: &mut Names) {
+        match self.file {
+            Some(file) => names.insert(self.name.clone(), file),
+            None => names.remove(&self.name),
+        };
     }
 }
 
-pub(crate) struct Folder(Disk);
+impl Contents {
+    fn persist(&mut self, sector: usize) {
+        let start = sector * SECTOR;
+        let end = (start + SECTOR).min(self.cached.len());
+        self.durable.resize(self.durable.len().max(end), 0);
+        self.durable[start..end].copy_from_slice(&self.cached[start..end]);
+    }
+}
+
+pub(crate) struct Directory(Disk);
 
 pub(crate) struct File {
     disk: Disk,
-    number: usize,
+    index: usize,
 }
 
-impl Drop for Folder {
-    fn drop(&mut self) {
-        self.0.state().is_locked = false;
-    }
-}
-
-impl Folder {
+impl Directory {
     pub(crate) fn open(path: &Path) -> Result<Self, OpenError> {
-        let disk = NEXT.with_borrow(Disk::clone);
-        let lock = |state: &mut State| std::mem::replace(&mut state.is_locked, true);
-        if disk.call("open", "log", lock)? {
+        let disk = CURRENT_DISK.with_borrow(Disk::clone);
+        let was_locked =
+            disk.call("open", "log", |state| mem::replace(&mut state.is_locked, true))?;
+        if was_locked {
             return Err(OpenError::InUse(path.to_owned()));
         }
         Ok(Self(disk))
@@ -222,58 +259,66 @@ impl Folder {
     }
 
     pub(crate) fn read(&self, name: &str) -> Result<Vec<u8>, Failed> {
-        self.0.call("read", name, |state| state.files[state.names[name]].seen.clone())
+        self.0.call("read", name, |state| state.files[state.names[name]].cached.clone())
     }
 
     pub(crate) fn create(&self, name: &str) -> Result<File, Failed> {
-        let number = self.0.call("create", name, |state| {
-            state.files.push(Bytes::default());
-            state.change(name, Some(state.files.len() - 1));
-            state.files.len() - 1
+        let index = self.0.call("create", name, |state| {
+            let index = state.files.len();
+            state.files.push(Contents::default());
+            state.set_name(name, Some(index));
+            index
         })?;
-        Ok(File { disk: self.0.clone(), number })
+        Ok(File { disk: self.0.clone(), index })
     }
 
     pub(crate) fn open_file(&self, name: &str) -> Result<File, Failed> {
-        let number = self.0.call("open file", name, |state| state.names[name])?;
-        Ok(File { disk: self.0.clone(), number })
+        let index = self.0.call("open file", name, |state| state.names[name])?;
+        Ok(File { disk: self.0.clone(), index })
     }
 
     pub(crate) fn rename(&self, from: &str, to: &str) -> Result<(), Failed> {
         self.0.call("rename", to, |state| {
             let file = state.names[from];
-            state.change(from, None);
-            state.change(to, Some(file));
+            state.set_name(from, None);
+            state.set_name(to, Some(file));
         })
     }
 
     pub(crate) fn remove(&self, name: &str) -> Result<(), Failed> {
-        self.0.call("remove", name, |state| state.change(name, None))
+        self.0.call("remove", name, |state| state.set_name(name, None))
     }
 
     pub(crate) fn sync(&self) -> Result<(), Failed> {
-        self.0.call("sync folder", "log", |state| {
-            state.changes.clear();
-            state.safe_names.clone_from(&state.names);
+        self.0.call("sync directory", "log", |state| {
+            state.unsynced_names.clear();
+            state.durable_names.clone_from(&state.names);
         })
+    }
+}
+
+impl Drop for Directory {
+    fn drop(&mut self) {
+        self.0.state().is_locked = false;
     }
 }
 
 impl File {
     pub(crate) fn write_at(&mut self, bytes: &[u8], offset: usize) -> Result<(), Failed> {
         self.disk.call("write", "a file", |state| {
-            let (file, end) = (&mut state.files[self.number], offset + bytes.len());
-            file.seen.resize(file.seen.len().max(end), 0);
-            file.seen[offset..end].copy_from_slice(bytes);
-            file.unsafe_sectors.extend(offset / SECTOR..end.div_ceil(SECTOR));
+            let file = &mut state.files[self.index];
+            let end = offset + bytes.len();
+            file.cached.resize(file.cached.len().max(end), 0);
+            file.cached[offset..end].copy_from_slice(bytes);
+            file.dirty_sectors.extend(offset / SECTOR..end.div_ceil(SECTOR));
         })
     }
 
     pub(crate) fn sync(&mut self) -> Result<(), Failed> {
         self.disk.call("sync", "a file", |state| {
-            let file = &mut state.files[self.number];
-            for sector in take(&mut file.unsafe_sectors) {
-                file.save(sector);
+            let file = &mut state.files[self.index];
+            for sector in mem::take(&mut file.dirty_sectors) {
+                file.persist(sector);
             }
         })
     }

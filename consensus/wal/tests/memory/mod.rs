@@ -1,11 +1,13 @@
-//! The files of the crate once more, over a disk in memory.
-#![allow(dead_code, unreachable_pub, reason = "it is public, or used, where it ships")]
+//! The crate's source files, compiled again on top of a simulated disk.
+#![allow(dead_code, unreachable_pub, reason = "these items are public or used in the real crate")]
 
 pub(crate) mod disk;
 #[path = "../../src/error.rs"]
 pub(crate) mod error;
 #[path = "../../src/format.rs"]
 pub(crate) mod format;
+#[path = "../../src/options.rs"]
+mod options;
 #[path = "../../src/recover.rs"]
 mod recover;
 #[path = "../../src/wal.rs"]

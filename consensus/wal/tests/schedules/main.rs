@@ -1,7 +1,7 @@
-//! The log under every schedule with up to two preemptions, over a disk in memory; and the textbook's group
-//! commit, which breaks.
+//! Runs the log on a simulated disk under every schedule with up to two preemptions, and shows how a
+//! naive group commit fails.
 //!
-//! The two lines below put the explorer's threads and locks in place of the real ones, in the files that ship.
+//! The two `extern crate` lines replace the threads and locks in the source files with interleave's.
 
 extern crate interleave as parking_lot;
 extern crate interleave as std;
@@ -16,33 +16,34 @@ use std::sync::{Condvar, Mutex};
 use std::thread;
 
 use interleave::{fails, holds, note};
-use memory::disk::{Disk, Trouble};
+use memory::disk::{Disk, Fault};
 use memory::format::Record;
 
 #[test]
-fn whoever_is_told_is_safe_and_callers_share_an_fsync() {
-    // In how many schedules three callers needed two fsyncs, or three.
-    static FSYNCS: [AtomicUsize; 4] = [const { AtomicUsize::new(0) }; 4];
+fn acknowledged_records_are_durable_and_callers_share_fsyncs() {
+    static SCHEDULES_WITH_SHARED_FSYNC: AtomicUsize = AtomicUsize::new(0);
     let schedules = holds(2, || {
         let disk = Disk::default();
         let (log, _) = disk.open(|_| ()).unwrap();
         let force = |body| {
             log.force(&[Record::new(1, body)]).unwrap();
-            assert!(disk.holds(body), "it was told too early");
+            assert!(disk.is_durable(body), "the record was acknowledged too early");
         };
         thread::scope(|scope| {
             scope.spawn(|| force(b"first"));
             scope.spawn(|| force(b"second"));
             force(b"third");
         });
-        FSYNCS[log.counts().syncs as usize].fetch_add(1, Relaxed);
+        if log.counts().syncs < 3 {
+            SCHEDULES_WITH_SHARED_FSYNC.fetch_add(1, Relaxed);
+        }
     });
-    let shared = FSYNCS[2].load(Relaxed);
+    let shared = SCHEDULES_WITH_SHARED_FSYNC.load(Relaxed);
     assert!(schedules > 1_000 && shared > 100, "{shared} of {schedules}");
 }
 
 #[test]
-fn three_callers_and_a_release_all_come_back() {
+fn concurrent_forces_and_a_release_all_return() {
     let schedules = holds(2, || {
         let (log, _) = Disk::default().open(|_| ()).unwrap();
         thread::scope(|scope| {
@@ -56,45 +57,45 @@ fn three_callers_and_a_release_all_come_back() {
 }
 
 #[test]
-fn a_commit_that_fails_or_panics_leaves_nobody_waiting() {
-    for trouble in [Trouble::Fails(0, ErrorKind::Other), Trouble::Panics(1)] {
+fn a_commit_that_fails_or_panics_wakes_all_waiters() {
+    for fault in [Fault::Error(0, ErrorKind::Other), Fault::Panic(1)] {
         let schedules = holds(2, move || {
             let disk = Disk::default();
             let (log, _) = disk.open(|_| ()).unwrap();
-            disk.trouble(trouble);
+            disk.inject(fault);
             thread::scope(|scope| {
                 for _ in 0..2 {
                     scope.spawn(|| log.force(&[Record::new(1, b"")]).unwrap_err());
                 }
             });
-            assert!(log.shutdown().is_err());
+            log.shutdown().unwrap_err();
         });
         assert!(schedules > 50);
     }
 }
 
-/// The textbook's: one caller syncs, the others wait for its end.
+/// A naive group commit: one caller syncs, and the others wait until it has finished.
 #[derive(Default)]
-struct Textbook {
+struct NaiveLog {
     state: Mutex<State>,
-    ended: Condvar,
+    sync_finished: Condvar,
 }
 
 #[derive(Default)]
 struct State {
     written: u64,
-    safe: u64,
+    durable: u64,
     is_syncing: bool,
 }
 
-fn force(log: &Textbook, fsync: impl Fn(u64)) -> u64 {
+fn force(log: &NaiveLog, fsync: impl Fn(u64)) -> u64 {
     let mut state = log.state.lock().unwrap();
     state.written += 1;
     let record = state.written;
     note!("writes {record}");
-    while state.safe < record {
+    while state.durable < record {
         if state.is_syncing {
-            state = log.ended.wait(state).unwrap();
+            state = log.sync_finished.wait(state).unwrap();
             continue;
         }
         state.is_syncing = true;
@@ -102,26 +103,25 @@ fn force(log: &Textbook, fsync: impl Fn(u64)) -> u64 {
         drop(state);
         fsync(written);
         state = log.state.lock().unwrap();
-        state.safe = state.written; // all that was written is safe now, is it not?
+        state.durable = state.written; // The bug: this should be `written`.
         state.is_syncing = false;
-        log.ended.notify_all();
+        log.sync_finished.notify_all();
     }
     record
 }
 
-/// A record is written while an fsync runs, and taken for safe when that ends.
-///
-/// The fsync began too early for it. So note before it begins how far you have written.
+/// An fsync does not cover a record that is written while it runs. The fix is to acknowledge only the
+/// records that had been written when the fsync started.
 #[test]
-fn a_record_that_came_during_the_fsync() {
+fn a_record_written_during_the_fsync_is_acknowledged_too_early() {
     let schedule = fails(|| {
-        let (log, on_disk) = (Textbook::default(), AtomicU64::new(0));
+        let (log, on_disk) = (NaiveLog::default(), AtomicU64::new(0));
         let write = || {
             let record = force(&log, |written| {
-                note!("syncs all up to {written}");
+                note!("syncs up to {written}");
                 on_disk.store(written, SeqCst);
             });
-            assert!(on_disk.load(SeqCst) >= record, "{record} is not safe");
+            assert!(on_disk.load(SeqCst) >= record, "{record} is not durable");
         };
         thread::scope(|scope| {
             scope.spawn(write);
@@ -131,8 +131,9 @@ fn a_record_that_came_during_the_fsync() {
     assert_eq!(
         schedule.notes(),
         "main writes 1
-main syncs all up to 1
-    T1 writes 2      <- 2 is not safe"
+main syncs up to 1
+    T1 writes 2      <- 2 is not durable"
     );
-    schedule.matches("tests/schedules/a_record_that_came_during_the_fsync.txt");
+    schedule
+        .matches("tests/schedules/a_record_written_during_the_fsync_is_acknowledged_too_early.txt");
 }

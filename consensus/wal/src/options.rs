@@ -1,0 +1,22 @@
+//! The settings of a log.
+
+/// The settings of a log. Create them with [`Options::new`], then change fields.
+#[derive(Debug, Clone)]
+pub struct Options {
+    /// Identifies the log. Opening a directory that contains a log with another ID fails.
+    pub id: u64,
+    /// Whether a missing log is an error. Otherwise a new one is created.
+    pub must_exist: bool,
+    /// The size of a segment, from 4 KiB to 1 GiB. The first segments are smaller, and a commit that
+    /// does not fit gets a larger one.
+    pub segment_bytes: u64,
+    /// The limit on the size of a record's body, at most 256 MiB.
+    pub max_record: usize,
+}
+
+impl Options {
+    /// Returns the default settings: segments of 16 MiB, and records of up to 4 MiB.
+    pub const fn new(id: u64) -> Self {
+        Self { id, must_exist: false, segment_bytes: 16 << 20, max_record: 4 << 20 }
+    }
+}
