@@ -43,19 +43,19 @@ const MAX_ELECTION_TIMEOUT: Duration = Duration::from_hours(24);
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ConfigError {
     #[error("0 is not a valid node ID; IDs start at 1")]
-    NoName,
+    ZeroId,
     #[error("there are no founders; list them, or let this node join an existing cluster")]
-    Nobody,
+    NoFounders,
     #[error("node {0} is listed twice; give each node its own ID")]
-    Twice(NodeId),
+    DuplicateFounder(NodeId),
     #[error("node {0} is not among the founders; add it to them, or let it join")]
-    Absent(NodeId),
+    NotAFounder(NodeId),
     #[error(
         "the heartbeat interval is {heartbeat:?} and the election timeout {election:?}; the timeout must be at least two heartbeats and at most a day, and a heartbeat at least a microsecond"
     )]
-    Waits { heartbeat: Duration, election: Duration },
+    InvalidTimeouts { heartbeat: Duration, election: Duration },
     #[error("`batch` or `chunk` is 0, so nothing could be sent; use at least 1")]
-    Nothing,
+    ZeroLimit,
 }
 
 impl Config {
@@ -71,17 +71,17 @@ impl Config {
         let mut all = Membership::default();
         for founder in founders {
             if founder == 0 {
-                return Err(ConfigError::NoName);
+                return Err(ConfigError::ZeroId);
             }
             if !all.voters.insert(founder) {
-                return Err(ConfigError::Twice(founder));
+                return Err(ConfigError::DuplicateFounder(founder));
             }
         }
         if all.voters.is_empty() {
-            return Err(ConfigError::Nobody);
+            return Err(ConfigError::NoFounders);
         }
         if !all.voters.contains(&id) {
-            return Err(ConfigError::Absent(id));
+            return Err(ConfigError::NotAFounder(id));
         }
         Ok(Self { founders: Arc::new(all), ..Self::joining(id)? })
     }
@@ -93,7 +93,7 @@ impl Config {
     /// If `id` is 0.
     pub fn joining(id: NodeId) -> Result<Self, ConfigError> {
         if id == 0 {
-            return Err(ConfigError::NoName);
+            return Err(ConfigError::ZeroId);
         }
         Ok(Self {
             id,
@@ -120,8 +120,8 @@ impl Config {
             || election / 2 < heartbeat
             || election > MAX_ELECTION_TIMEOUT
         {
-            return Err(ConfigError::Waits { heartbeat, election });
+            return Err(ConfigError::InvalidTimeouts { heartbeat, election });
         }
-        if self.batch == 0 || self.chunk == 0 { Err(ConfigError::Nothing) } else { Ok(()) }
+        if self.batch == 0 || self.chunk == 0 { Err(ConfigError::ZeroLimit) } else { Ok(()) }
     }
 }

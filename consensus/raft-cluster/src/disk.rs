@@ -236,7 +236,7 @@ impl Replay {
             }
             _ => return Err(io::Error::other("a record of an unknown kind")),
         }
-        self.stored.keep(save);
+        self.stored.apply(save);
         Ok(())
     }
 }

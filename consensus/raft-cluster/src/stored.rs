@@ -29,7 +29,7 @@ pub struct Tail {
 
 /// The contents of a node's disk. The default is an empty disk.
 ///
-/// [`keep`](Self::keep) defines what a [`Save`] means: a disk must do the same to its files.
+/// [`apply`](Self::apply) defines what a [`Save`] means: a disk must do the same to its files.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct Stored {
     pub hard_state: HardState,
@@ -40,7 +40,7 @@ pub struct Stored {
 
 impl Stored {
     /// Applies a save.
-    pub fn keep(&mut self, save: Save) {
+    pub fn apply(&mut self, save: Save) {
         self.hard_state = save.hard_state.unwrap_or(self.hard_state);
         if save.snapshot.is_some() {
             self.snapshot = save.snapshot;

@@ -86,7 +86,7 @@ fn save(nodes: &mut BTreeMap<u64, Core>, disks: &mut BTreeMap<u64, Stored>) {
     for (id, node) in nodes {
         while let Some(save) = node.take_unsaved() {
             let number = save.seq;
-            disks.get_mut(id).unwrap().keep(save);
+            disks.get_mut(id).unwrap().apply(save);
             node.saved(now(), number);
         }
     }

@@ -102,10 +102,10 @@ impl Options {
             }
         }
         if self.founders.is_empty() && self.initial_snapshot.is_some() {
-            return Err(ConfigError::Nobody.into());
+            return Err(ConfigError::NoFounders.into());
         }
         if !self.founders.is_empty() && !self.founders.contains_key(&self.raft.id) {
-            return Err(ConfigError::Absent(self.raft.id).into());
+            return Err(ConfigError::NotAFounder(self.raft.id).into());
         }
         Ok(())
     }

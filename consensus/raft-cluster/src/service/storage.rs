@@ -132,7 +132,7 @@ fn create_log(options: &mut Options, record: &mut Record) -> Result<(Folder, Sto
         let hard_state = Some(HardState { term: last.term, vote: None });
         let save = Save { hard_state, snapshot: Some(snapshot), ..Save::default() };
         log.write(&save).map_err(io_error(folder))?;
-        stored.keep(save);
+        stored.apply(save);
     }
     record.founders.clone_from(&options.founders);
     record.addresses.clone_from(&options.founders);

@@ -189,7 +189,7 @@ impl Node {
     pub(crate) fn save(&mut self, now: Duration) -> bool {
         let Some(save) = self.saves.pop_front() else { return false };
         let seq = save.seq;
-        self.disk.keep(save);
+        self.disk.apply(save);
         self.core.saved(now, seq);
         true
     }

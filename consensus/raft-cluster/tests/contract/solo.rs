@@ -143,7 +143,7 @@ impl Solo {
 
     pub(crate) fn keep(&mut self, save: Save) {
         let seq = save.seq;
-        self.disk.keep(save);
+        self.disk.apply(save);
         self.core.saved(self.now, seq);
     }
 

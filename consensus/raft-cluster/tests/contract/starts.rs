@@ -26,7 +26,7 @@ fn a_bad_peer_list_is_refused_and_says_what_to_do() {
     for founders in [&[0, 1, 2][..], &[0]] {
         assert_eq!(list(1, founders), "0 is not a valid node ID; IDs start at 1");
     }
-    assert_eq!(Config::joining(0), Err(ConfigError::NoName));
+    assert_eq!(Config::joining(0), Err(ConfigError::ZeroId));
     assert!(Config::new(3, [3, 1, 2]).is_ok(), "the order is nobody's business");
 }
 

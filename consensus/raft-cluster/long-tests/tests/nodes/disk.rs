@@ -122,7 +122,7 @@ impl Disk for Writes {
         if let Some(folder) = &mut self.folder {
             folder.write(save)?;
         }
-        lock(&self.memory.found).keep(save.clone());
+        lock(&self.memory.found).apply(save.clone());
         Ok(())
     }
 }

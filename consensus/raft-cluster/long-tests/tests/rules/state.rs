@@ -229,7 +229,7 @@ impl State {
         let node = self.node_mut(id);
         let Some(save) = node.write.take() else { return };
         let seq = save.seq;
-        node.disk.keep(save);
+        node.disk.apply(save);
         self.does(id, |core| core.saved(NOW, seq));
     }
 
@@ -262,7 +262,7 @@ impl Node {
             }
             let Some(save) = self.write.take_if(|_| !slow_disk) else { break };
             let seq = save.seq;
-            self.disk.keep(save);
+            self.disk.apply(save);
             core.saved(NOW, seq);
         }
     }

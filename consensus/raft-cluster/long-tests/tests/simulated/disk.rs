@@ -26,9 +26,9 @@ pub(crate) struct Disk {
 }
 
 impl Disk {
-    pub(crate) fn keep(&mut self, Write(save): Write) {
+    pub(crate) fn apply(&mut self, Write(save): Write) {
         let before = self.stored.hard_state;
-        self.stored.keep(save);
+        self.stored.apply(save);
         let after = self.stored.hard_state;
         let is_kept = before.term == after.term && before.vote.is_none_or(|_| before == after);
         assert!(is_kept || after.term > before.term, "from {before:?} to {after:?}");

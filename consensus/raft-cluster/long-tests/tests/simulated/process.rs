@@ -61,7 +61,7 @@ impl Process for Node {
     type Disk = Disk;
 
     fn persist(disk: &mut Disk, write: Write) {
-        disk.keep(write);
+        disk.apply(write);
     }
 
     fn handle(&mut self, now: Duration, input: Input<Message>, out: &mut Outbox<Self>) {

@@ -110,7 +110,7 @@ fn saves_are_pipelined() {
     assert_eq!(solo.core.commit(), 1);
     let (second, third) = (saves[1].seq, saves[2].seq);
     for save in saves {
-        solo.disk.keep(save);
+        solo.disk.apply(save);
     }
     solo.core.saved(ms(0), second);
     assert_eq!(solo.core.commit(), 3);

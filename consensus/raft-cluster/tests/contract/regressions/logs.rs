@@ -123,8 +123,8 @@ fn a_word_vouches_for_all_saves_before_it() {
     let two = solo.take().expect("what takes their place");
     assert_eq!(two.tail.as_ref().map(|tail| tail.from), Some(3));
     let (first, last) = (one.seq, two.seq);
-    solo.disk.keep(one);
-    solo.disk.keep(two);
+    solo.disk.apply(one);
+    solo.disk.apply(two);
     solo.core.saved(ms(0), last);
     assert_eq!(solo.apply(), Some(3));
     solo.core.saved(ms(0), first);

@@ -68,7 +68,7 @@ impl Pair {
 
     fn write(&mut self, save: Save) {
         self.folder.as_mut().expect("it is open").write(&save).expect("the disk works");
-        self.model.keep(save);
+        self.model.apply(save);
     }
 
     fn tail(&mut self, back: u64, bodies: Vec<Vec<u8>>) {
