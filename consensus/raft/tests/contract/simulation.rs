@@ -131,7 +131,7 @@ fn each_term_has_one_leader_and_committed_entries_never_change() {
         // Leaders need quiet periods, so heal more often, and in half of the runs fail less often.
         chaos.faults.extend([Fault::Crash, Fault::Heal, Fault::Heal]);
         if (seed / 4).is_multiple_of(2) {
-            chaos.gap = TICK * 4..=TICK * 40;
+            chaos.interval = TICK * 4..=TICK * 40;
         }
         let mut history = History::default();
         chaos.run(&mut world, Duration::from_secs(10), |world| history.check(world));
