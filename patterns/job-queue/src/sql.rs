@@ -11,7 +11,8 @@
 //! | `dead`    | It is in the dead-letter queue.                                  |
 //! | `done`    | It is finished, and kept until `due_at` for its idempotency key. |
 //!
-//! Times are milliseconds since 1970 on the database's clock. Leases do not depend on it.
+//! Times are milliseconds since 1970 on the database's clock. Leases do not depend on it. Without
+//! a delay, `due_at` is zero, so that setting the clock back does not hold up the job.
 
 use std::time::Duration;
 
@@ -85,7 +86,8 @@ pub(super) const INSERT_JOBS: &str = "
     INSERT INTO {table} (idempotency_key, ordering_key, body, priority, state, first_due_at, due_at)
     SELECT value ->> 'idempotency_key', value ->> 'ordering_key', value ->> 'body',
         CAST(value ->> 'priority' AS BIGINT), value ->> 'state',
-        {now} + CAST(value ->> 'delay' AS BIGINT), {now} + CAST(value ->> 'delay' AS BIGINT)
+        {now} + CAST(value ->> 'delay' AS BIGINT),
+        coalesce({now} + nullif(CAST(value ->> 'delay' AS BIGINT), 0), 0)
     FROM ROWS WHERE true
     ON CONFLICT DO NOTHING";
 
@@ -117,7 +119,7 @@ pub(super) const RENEW_LEASES: &str = "
 pub(super) const END_LEASES: &str = "
     UPDATE {table}
     SET state = value ->> 'state',
-        due_at = {now} + CAST(value ->> 'delay' AS BIGINT),
+        due_at = coalesce({now} + nullif(CAST(value ->> 'delay' AS BIGINT), 0), 0),
         attempts = attempts - CAST(value ->> 'unused_attempts' AS BIGINT),
         failures = failures + CAST(value ->> 'failures' AS BIGINT),
         last_error = coalesce(value ->> 'error', last_error),
