@@ -1,9 +1,9 @@
 import { follow, note } from './live.js';
 
-const MOST = 50;
+const MAX_ROWS = 50;
 const list = document.getElementById('list');
 
-// Each part goes to the place of the old one, and a new message among the others, by number.
+// A changed part replaces the old one, and a new message is inserted by its number.
 follow((parts) => {
   const number = (row) => Number(row.id.slice(1));
   for (const part of parts) {
@@ -14,20 +14,20 @@ follow((parts) => {
       list.insertBefore(part, [...list.children].find((row) => number(row) < number(part)) ?? null);
     }
   }
-  while (list.children.length > MOST) list.lastElementChild.remove();
+  while (list.children.length > MAX_ROWS) list.lastElementChild.remove();
 });
 
-// The page changes by itself: there is no need to load it again.
+// A live page updates itself, so its buttons need not reload it.
 if ('live' in document.body.dataset) {
   document.addEventListener('submit', async (event) => {
     event.preventDefault();
     const button = event.target.querySelector('button');
     button.disabled = true;
-    // Unlike the form's own, this address never has the password, with which a browser would refuse it.
+    // The form's own URL may contain the password, and `fetch` refuses such URLs.
     const url = new URL(event.target.getAttribute('action'), location.href);
-    const answer = await fetch(url, { method: 'POST' }).catch(() => null);
+    const response = await fetch(url, { method: 'POST' }).catch(() => null);
     button.disabled = false;
     event.target.closest('nav details')?.removeAttribute('open');
-    if (!answer?.ok) note.textContent = answer ? await answer.text() : 'No connection: nothing was sent.';
+    if (!response?.ok) note.textContent = response ? await response.text() : 'No connection: nothing was sent.';
   });
 }

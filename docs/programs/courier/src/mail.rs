@@ -1,4 +1,4 @@
-//! Mail, through a relay. What it refuses for now (4xx) is tried again, and what it refuses for good (5xx) is not.
+//! Sends a message as an email. A temporary error (4xx) is retried, and a permanent one (5xx) is not.
 
 use std::time::Duration;
 
@@ -6,14 +6,13 @@ use lettre::message::{MultiPart, header::ContentType};
 use lettre::{AsyncSmtpTransport, AsyncTransport as _, Message, Tokio1Executor};
 use serde::Deserialize;
 
-use crate::send::{Answer, Verdict, cause};
-use crate::store::Delivery;
+use crate::receiver::{Attempt, Outcome};
 
 pub(crate) type Relay = AsyncSmtpTransport<Tokio1Executor>;
 
-/// The body of a message for a relay. Addresses are `Anna <anna@example.org>`.
+/// The body of a message for a relay. An address may have a name, as in `Anna <anna@example.org>`.
 #[derive(Deserialize)]
-struct Letter {
+struct Email {
     from: String,
     to: String,
     subject: String,
@@ -21,27 +20,31 @@ struct Letter {
     html: Option<String>,
 }
 
-pub(crate) async fn send(relay: &Relay, it: &Delivery) -> Answer {
-    let message = match write(it) {
-        Ok(message) => message,
-        Err(error) => return Answer::never(&format!("this is no mail: {error}")),
+pub(crate) async fn send(relay: &Relay, id: &str, body: &str) -> Attempt {
+    let email = match compose(id, body) {
+        Ok(email) => email,
+        Err(error) => return Attempt::new(Outcome::Rejected, format!("invalid email: {error}")),
     };
-    let (verdict, words) = match relay.send(message).await {
-        Ok(answer) => (Verdict::Arrived, answer.message().collect()),
-        Err(error) if error.is_permanent() => (Verdict::Never, cause(&error)),
-        Err(error) if error.is_transient() => (Verdict::Again(Duration::ZERO), cause(&error)),
-        Err(error) => (Verdict::Down(Duration::ZERO), cause(&error)),
-    };
-    Answer { verdict, words }
+    match relay.send(email).await {
+        Ok(response) => Attempt::new(Outcome::Delivered, response.message().collect()),
+        Err(error) if error.is_permanent() => Attempt::from_error(Outcome::Rejected, &error),
+        Err(error) if error.is_transient() => {
+            Attempt::from_error(Outcome::Retry(Duration::ZERO), &error)
+        }
+        Err(error) => Attempt::from_error(Outcome::Unreachable(Duration::ZERO), &error),
+    }
 }
 
-fn write(it: &Delivery) -> anyhow::Result<Message> {
-    let Letter { from, to, subject, text, html } = serde_json::from_str(&it.body)?;
-    let mail = Message::builder().from(from.parse()?).to(to.parse()?).subject(subject);
-    // The same at each try, so that whoever gets it twice can know.
-    let mail = mail.message_id(Some(format!("<{}@courier>", it.id)));
+fn compose(id: &str, body: &str) -> anyhow::Result<Message> {
+    let Email { from, to, subject, text, html } = serde_json::from_str(body)?;
+    // The ID is the same in every attempt, so that mail programs can recognize a duplicate.
+    let builder = Message::builder()
+        .from(from.parse()?)
+        .to(to.parse()?)
+        .subject(subject)
+        .message_id(Some(format!("<{id}@courier>")));
     Ok(match html {
-        Some(html) => mail.multipart(MultiPart::alternative_plain_html(text, html))?,
-        None => mail.header(ContentType::TEXT_PLAIN).body(text)?,
+        Some(html) => builder.multipart(MultiPart::alternative_plain_html(text, html))?,
+        None => builder.header(ContentType::TEXT_PLAIN).body(text)?,
     })
 }

@@ -1,112 +1,114 @@
-//! Brings webhooks and mail to those who want them, and tries until they have arrived.
+//! Delivers webhooks and email, and retries until they arrive.
+//!
+//! A message passes through `intake`, `router`, `worker` and `receiver`, in that order.
 
+mod alerts;
 mod config;
+mod courier;
+mod deliveries;
 mod demo;
+mod intake;
+#[cfg(feature = "kafka")]
+mod kafka;
 mod mail;
+mod message;
 mod page;
 mod rabbit;
-mod send;
+mod receiver;
+mod router;
 mod store;
+mod upkeep;
 mod web;
-mod work;
+mod webhook;
+mod worker;
 
+use std::fmt::Debug;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use job_queue::database::JobQueue;
-use live_page::{Board, GRACE_PERIOD, RESTART_POLICY, Server, listen, program, supervisor};
-use metrics::Metrics;
-use reqwest::{Client, redirect};
-use shutdown::{Shutdown, signal};
-use supervisor::Policy;
-use tokio::sync::Notify;
+use live_page::{GRACE_PERIOD, RESTART_POLICY};
+use shutdown::signal;
 use tokio::time::timeout;
 
 use config::Config;
-use send::Receiver;
-use store::Store;
-use work::{Courier, LANES, QUEUE};
-
-/// A broker may be away for long.
-const FOR_EVER: Policy = Policy { max_restarts: usize::MAX, ..RESTART_POLICY };
+use courier::Courier;
+use web::App;
 
 #[tokio::main]
 async fn main() {
-    program(env!("CARGO_PKG_NAME"), include_str!("../help.txt"), run).await;
+    live_page::program(env!("CARGO_PKG_NAME"), include_str!("../help.txt"), run).await;
 }
 
+/// Returns the names of the tasks that did not stop in time.
 async fn run(file: Option<PathBuf>) -> anyhow::Result<Vec<String>> {
-    let folder = tempfile::tempdir()?; // for the demo
-    let mut config = match file {
-        Some(file) => Config::read(&file)?,
-        None => demo::receivers(&folder.path().join("courier.db").display().to_string()).await?,
+    let demo_folder = if file.is_none() { Some(tempfile::tempdir()?) } else { None };
+    let config = match &demo_folder {
+        Some(folder) => demo::start_receivers(folder.path()).await?,
+        None => Config::read(&file.unwrap_or_default())?,
     };
-    let listener = listen(&config.listen).await?;
+    let token = live_page::token_or_generate(config.token.as_deref())?;
+    let listener = live_page::listen(&config.listen).await?;
     let address = listener.local_addr()?;
-    let (token, rabbit) = (config.token.take(), config.rabbit.take());
-    let (is_demo, password) = (token.is_none(), if token.is_none() { "" } else { "-u :TOKEN " });
-    let example = format!("curl {password}-d '{{\"order\": 7}}' http://{address}/send/order.paid");
+    let courier = Arc::new(Courier::open(&config).await?);
+    upkeep::adopt_backlogs(&courier).await.context("cannot rename a receiver")?;
 
-    let shutdown = Shutdown::new();
-    let courier = Arc::new(open(config, example, &shutdown).await?);
-    let server = Server::new(&shutdown);
-    let app = web::site(&courier, &server, token);
-    shutdown.spawn("the server", server.serve(listener, app));
-    work(&courier, rabbit);
+    let example = |token: &str| {
+        format!("curl -u :{token} -d '{{\"order\": 7}}' http://{address}/send/order.paid")
+    };
+    let app = App::new(&courier, example("TOKEN"));
+    courier.shutdown.spawn("the server", app.clone().serve(listener, token.clone()));
+    supervise(&courier, "the live page", move |_| app.clone().update_page());
+    start_tasks(&courier, &config);
+
     println!("http://{address}/");
-    if is_demo {
-        println!("Send a message, and look at that page:\n{}", courier.example);
-        demo::send(&courier).await;
+    if config.token.is_none() {
+        println!("Open http://:{token}@{address}/ and send a message with\n{}", example(&token));
+    }
+    if demo_folder.is_some() {
+        demo::send_messages(&courier).await?;
     }
 
-    shutdown.run(signal()).await;
-    let queue = courier.queue.clone();
-    drop(courier); // the last who could write lets the store end
-    let left = shutdown.finish(GRACE_PERIOD).await;
-    let _ = timeout(Duration::from_secs(1), queue.dead_letters()).await; // it is answered after all that was said before
-    Ok(left)
+    let is_requested = courier.shutdown.run(signal()).await.is_some();
+    let unfinished = courier.shutdown.finish(GRACE_PERIOD).await;
+    // The queue handles calls in order, so this waits until it has taken back the unfinished jobs.
+    let _ = timeout(Duration::from_secs(1), courier.store.queue.dead_letters()).await;
+    anyhow::ensure!(is_requested, "stopped, because a task kept failing");
+    Ok(unfinished)
 }
 
-async fn open(config: Config, example: String, shutdown: &Shutdown) -> anyhow::Result<Courier> {
-    let is_server = config.store.starts_with("postgres");
-    let url = if is_server { config.store } else { format!("sqlite:{}", config.store) };
-    let queue = JobQueue::open(&url, "courier", QUEUE).await.context("cannot open the store")?;
-    let store = Store::open(&url, &queue).await.context("cannot open the store")?;
-    // Whoever could redirect could aim at the network inside.
-    let client =
-        Client::builder().user_agent("courier").redirect(redirect::Policy::none()).build()?;
-    let receiver = |it: config::Receiver| Ok((it.name.clone(), Receiver::new(it, client.clone())?));
-    let receivers = config.receivers.into_iter().map(receiver).collect::<anyhow::Result<_>>()?;
-    let (keep, came, metrics) = (config.keep, Notify::new(), Metrics::default());
-    let (board, shutdown) = (Board::default(), shutdown.clone());
-    Ok(Courier { store, queue, receivers, board, keep, example, came, metrics, shutdown })
-}
-
-/// Starts all that works by itself, and again if it fails.
-fn work(courier: &Arc<Courier>, rabbit: Option<config::Rabbit>) {
-    let supervisor = supervisor(&courier.shutdown);
-    supervisor.spawn("the page", RESTART_POLICY, with(courier, web::paint));
-    supervisor.spawn("the outbox", RESTART_POLICY, with(courier, Courier::sort));
-    if let Some(rabbit) = rabbit {
-        let listen = move |it| rabbit::listen(it, rabbit.clone());
-        supervisor.spawn("RabbitMQ", FOR_EVER, with(courier, listen));
+fn start_tasks(courier: &Arc<Courier>, config: &Config) {
+    let days = config.keep;
+    supervise(courier, "the router", router::run);
+    supervise(courier, "the health check", upkeep::check_store);
+    supervise(courier, "the expiry", move |courier| upkeep::expire(courier, days));
+    for _ in 0..worker::WORKERS {
+        supervise(courier, "a worker", worker::run);
     }
     for name in courier.receivers.keys() {
         let name = name.clone();
-        supervisor.spawn("alarms", RESTART_POLICY, with(courier, move |it| it.watch(name.clone())));
+        supervise(courier, "the alerts", move |courier| {
+            alerts::watch_receiver(courier, name.clone())
+        });
     }
-    // So many that each receiver can have its share, and some for those whose pause is over.
-    for _ in 0..LANES * (courier.receivers.len() + 1) {
-        supervisor.spawn("a worker", RESTART_POLICY, with(courier, Courier::work));
+
+    if let Some(rabbit) = config.rabbit.clone() {
+        supervise(courier, "RabbitMQ", move |courier| rabbit::run(courier, rabbit.clone()));
+    }
+    #[cfg(feature = "kafka")]
+    if let Some(kafka) = config.kafka.clone() {
+        supervise(courier, "Kafka", move |courier| kafka::run(courier, kafka.clone()));
     }
 }
 
-fn with<Run, Work: Fn(Arc<Courier>) -> Run>(
+/// Runs a task until shutdown, and restarts it if it fails.
+fn supervise<Task: Future<Output: Debug> + Send + 'static>(
     courier: &Arc<Courier>,
-    work: Work,
-) -> impl FnMut(Shutdown) -> Run + use<Run, Work> {
+    name: &str,
+    task: impl Fn(Arc<Courier>) -> Task + Send + 'static,
+) {
+    let supervisor = live_page::supervisor(&courier.shutdown);
     let courier = Arc::clone(courier);
-    move |_| work(Arc::clone(&courier))
+    supervisor.spawn(name, RESTART_POLICY, move |_| task(Arc::clone(&courier)));
 }

@@ -1,19 +1,22 @@
-//! The page, and the parts of it that change. Each part has an id: whoever looks puts it in the place of the old one.
+//! Renders the page. Each part has an id, by which the script replaces it when it changes.
 
-use std::collections::BTreeMap;
+use std::cmp::Reverse;
 
 use live_page::time;
 use maud::{Markup, PreEscaped, html};
 
-use crate::store::{Delivery, State};
-use crate::work::Courier;
+use crate::courier::Courier;
+use crate::deliveries::{self, Backlog, Counts, LogEntry, NO_RECEIVER, Preview, State};
+use crate::receiver::{Health, Receiver};
 
-/// So many messages stand on a page.
-const MOST: usize = 50;
+const MAX_ROWS: usize = 50;
+const MAX_RECEIVERS: usize = 20;
+/// The number of attempts that a closed row shows as coloured marks.
+const MAX_MARKS: usize = 12;
 const ICON: &str = "data:image/svg+xml,<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 16 16'>\
     <path fill='%234a6cf7' d='M1 2l14 6-14 6 3-6z'/></svg>";
 
-/// What somebody looks at: those in this state, or all, and older than this one.
+/// Selects the deliveries to show. Only the page without a filter is live.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Filter {
     state: Option<State>,
@@ -22,142 +25,211 @@ pub(crate) struct Filter {
 
 pub(crate) struct Parts {
     pub(crate) top: Vec<String>,
-    /// The newest first.
+    /// The newest comes first.
     pub(crate) rows: Vec<String>,
-    /// What is older than this one stands on another page.
-    last: Option<i64>,
+    /// The number of the last row, if the page is full.
+    last_number: Option<i64>,
 }
 
-/// When it was, how many ms it took, whether it arrived, and what the receiver said.
-type Try = (i64, i64, bool, String);
-type Counts = BTreeMap<(String, State), i64>;
+/// A receiver that is configured, or that has messages left from when it was.
+struct ReceiverStatus<'a> {
+    name: &'a str,
+    health: Option<Health>,
+    counts: Counts,
+}
 
 impl Filter {
-    /// `failed`, `failed&before=12`, `before=12`.
+    /// Parses a query such as `failed` or `all&before=12`.
     pub(crate) fn parse(query: &str) -> Self {
-        let state =
-            [State::Waiting, State::Failed].into_iter().find(|it| query.starts_with(it.name()));
-        Self { state, before: query.rsplit("before=").next().and_then(|it| it.parse().ok()) }
+        let mut states = [State::Waiting, State::Failed].into_iter();
+        Self {
+            state: states.find(|state| query.starts_with(state.name())),
+            before: query.split_once("before=").and_then(|(_, number)| number.parse().ok()),
+        }
     }
 
     fn link(self) -> String {
-        let before = self.before.map_or(String::new(), |it| format!("&before={it}"));
+        let before = self.before.map_or(String::new(), |number| format!("&before={number}"));
         format!("./?{}{before}", self.state.map_or("all", State::name))
     }
 }
 
-pub(crate) async fn read(courier: &Courier, filter: Filter) -> anyhow::Result<Parts> {
-    let open = "deliveries WHERE state <> 'done' GROUP BY receiver, state";
-    let counts = courier.store.read("receiver, state, count(*)", open, &[]).await?;
-    let counts = counts.into_iter().map(|(name, state, count)| ((name, state), count)).collect();
-    let state = match filter.state {
-        Some(state) => format!("state <> 'done' AND state = '{}' AND", state.name()),
-        None => String::new(),
-    };
-    let which = format!("{state} number < CAST($1 AS BIGINT) ORDER BY number DESC LIMIT {MOST}");
-    let before = filter.before.unwrap_or(i64::MAX).to_string();
-    let rows = courier.store.find(&which, &[&before]).await?;
-    let top = [
-        summary(courier, &counts, rows.is_empty()),
-        receivers(courier, &counts),
-        menu(&counts, filter),
-    ];
-    let last = rows.get(MOST - 1).map(|it| it.number);
-    let rows = rows.iter().map(|it| row(it).into_string()).collect();
-    Ok(Parts { top: top.map(Markup::into_string).into(), rows, last })
+impl ReceiverStatus<'_> {
+    fn problem(&self) -> Option<&'static str> {
+        match self.health {
+            Some(Health::Unreachable) => Some("does not answer"),
+            Some(Health::Failing) => Some("rejects every message"),
+            None if self.counts.waiting > 0 => Some("is not configured"),
+            Some(Health::Up) | None => None,
+        }
+    }
+
+    fn class(&self) -> &'static str {
+        if self.problem().is_some() {
+            "bad"
+        } else if self.counts.failed > 0 {
+            "warning"
+        } else if self.counts.waiting > 0 {
+            "busy"
+        } else {
+            "good"
+        }
+    }
 }
 
-pub(crate) fn whole(parts: &Parts, filter: Filter) -> String {
+pub(crate) async fn render(
+    courier: &Courier,
+    filter: Filter,
+    example: &str,
+) -> anyhow::Result<Parts> {
+    let backlog = deliveries::backlog(&courier.store).await?;
+    let before = filter.before.unwrap_or(i64::MAX);
+    let previews = deliveries::newest(&courier.store, filter.state, before, MAX_ROWS).await?;
+
+    let statuses = statuses(courier, &backlog);
+    let example = (previews.is_empty() && filter == Filter::default()).then_some(example);
+    let top = [
+        summary(courier, &backlog, &statuses, example),
+        receivers(&statuses),
+        menu(backlog.total(), filter),
+    ];
+    Ok(Parts {
+        top: top.map(Markup::into_string).into(),
+        rows: previews.iter().map(|preview| row(preview).into_string()).collect(),
+        last_number: previews.get(MAX_ROWS - 1).map(|preview| preview.delivery.number),
+    })
+}
+
+pub(crate) fn document(parts: &Parts, filter: Filter) -> String {
     let head = html! { title { "courier" } link rel="icon" href=(ICON); };
+    let older = Filter { before: parts.last_number, ..filter };
     let body = html! {
         main {
             p.title { a href="./" { "courier" } }
             @for part in &parts.top { (PreEscaped(part)) }
             div id="list" { @for row in &parts.rows { (PreEscaped(row)) } }
-            @if parts.last.is_some() {
-                p.more { a href=(Filter { before: parts.last, ..filter }.link()) { "Older messages" } }
+            @if parts.last_number.is_some() {
+                p.more { a href=(older.link()) { "Older messages" } }
             }
         }
     };
     live_page::document(&head, &body, filter == Filter::default())
 }
 
-pub(crate) fn no_store() -> String {
-    let more = html! { "What was taken in is safe, and waits." };
-    banner("bad", "The store does not answer", &more).into_string()
+pub(crate) fn store_unavailable() -> String {
+    let detail = html! { "Messages that were accepted are safe, and will be delivered later." };
+    banner("bad", "The store is unavailable", &detail).into_string()
 }
 
-fn banner(class: &str, words: &str, more: &Markup) -> Markup {
-    html! { header id="summary" class=(class) { h1 { (words) } p { (more) } } }
+/// If there are too many receivers to show, those that need attention come first.
+fn statuses<'a>(courier: &'a Courier, backlog: &'a Backlog) -> Vec<ReceiverStatus<'a>> {
+    let is_removed =
+        |name: &&String| *name != NO_RECEIVER && !courier.receivers.contains_key(*name);
+    let names = courier.receivers.keys().chain(backlog.by_receiver.keys().filter(is_removed));
+    let mut statuses: Vec<_> = names
+        .map(|name| ReceiverStatus {
+            name,
+            health: courier.receiver(name).map(Receiver::health),
+            counts: backlog.by_receiver.get(name).copied().unwrap_or_default(),
+        })
+        .collect();
+    if statuses.len() > MAX_RECEIVERS {
+        statuses.sort_by_key(|status| {
+            Reverse((status.problem().is_some(), status.counts.failed, status.counts.waiting))
+        });
+    }
+    statuses
 }
 
-fn sum(counts: &Counts, state: State) -> i64 {
-    counts.iter().filter(|((_, it), _)| *it == state).map(|(_, count)| count).sum()
-}
+fn summary(
+    courier: &Courier,
+    backlog: &Backlog,
+    statuses: &[ReceiverStatus<'_>],
+    example: Option<&str>,
+) -> Markup {
+    if let Some((part, problem)) = courier.problem() {
+        return banner("bad", part.headline(), &html! { (problem) });
+    }
+    let Counts { waiting, failed } = backlog.total();
+    let on_the_way = format!("{} on the way", messages(waiting));
+    let in_outbox =
+        html! { @if backlog.outbox > 0 { " " (backlog.outbox) " still in the outbox." } };
+    let detail = html! {
+        @if waiting > 0 { (on_the_way) "." (in_outbox) } @else { "No messages are waiting." }
+    };
 
-fn messages(count: i64) -> String {
-    if count == 1 { "1 message".into() } else { format!("{count} messages") }
-}
-
-fn summary(courier: &Courier, counts: &Counts, is_empty: bool) -> Markup {
-    let (waiting, failed) = (sum(counts, State::Waiting), sum(counts, State::Failed));
-    let down: Vec<_> = courier.receivers.values().filter(|it| it.is_down()).collect();
-    let way = format!("{} on the way", messages(waiting));
-    let more = html! { @if waiting > 0 { (way) "." } @else { "Nothing else waits." } };
-    match &down[..] {
-        [one] => banner("bad", &format!("{} does not answer", one.config.name), &more),
-        [_, ..] => banner("bad", &format!("{} receivers do not answer", down.len()), &more),
-        [] if failed > 0 => banner("bad", &format!("{} failed", messages(failed)), &more),
-        [] if waiting > 0 => banner("busy", &way, &html! { "None has failed." }),
-        [] if is_empty => banner(
-            "none",
-            "No messages yet",
-            &html! { "Send the first one: " code { (courier.example) } },
-        ),
-        [] => banner(
-            "good",
-            "All messages have arrived",
-            &html! { "Nothing waits, and none has failed." },
-        ),
+    let problems: Vec<_> = statuses
+        .iter()
+        .filter_map(|status| Some(format!("{} {}", status.name, status.problem()?)))
+        .collect();
+    if let [problem] = &problems[..] {
+        banner("bad", problem, &detail)
+    } else if !problems.is_empty() {
+        banner("bad", &format!("{} receivers are down", problems.len()), &detail)
+    } else if failed > 0 {
+        banner("bad", &format!("{} failed", messages(failed)), &detail)
+    } else if waiting > 0 {
+        banner("busy", &on_the_way, &html! { "None has failed." (in_outbox) })
+    } else if let Some(example) = example {
+        banner("none", "No messages yet", &html! { "Send the first one: " code { (example) } })
+    } else {
+        banner("good", "All messages have arrived", &detail)
     }
 }
 
-fn receivers(courier: &Courier, counts: &Counts) -> Markup {
-    let count = |name: &str, state| counts.get(&(name.to_owned(), state)).copied().unwrap_or(0);
+fn banner(class: &str, headline: &str, detail: &Markup) -> Markup {
+    html! { header id="summary" class=(class) { h1 { (headline) } p { (detail) } } }
+}
+
+fn messages(count: u64) -> String {
+    if count == 1 { "1 message".to_owned() } else { format!("{count} messages") }
+}
+
+fn receivers(statuses: &[ReceiverStatus<'_>]) -> Markup {
     html! {
         ul id="receivers" {
-            @for (name, it) in &courier.receivers {
-                @let (waiting, failed) = (count(name, State::Waiting), count(name, State::Failed));
-                li class=(if it.is_down() { "bad" } else { "good" }) {
-                    b { (name) }
+            @for status in statuses.iter().take(MAX_RECEIVERS) {
+                li class=(status.class()) {
+                    b { (status.name) }
                     span {
-                        @if it.is_down() { i { "does not answer" } }
-                        @if waiting > 0 { i { (waiting) " waiting" } }
-                        @if failed > 0 { i { (failed) " failed" } }
+                        @if let Some(problem) = status.problem() { i { (problem) } }
+                        @if status.counts.waiting > 0 { i { (status.counts.waiting) " waiting" } }
+                        @if status.counts.failed > 0 { i { (status.counts.failed) " failed" } }
                     }
                 }
+            }
+            @if statuses.len() > MAX_RECEIVERS {
+                li.rest { i { "and " (statuses.len() - MAX_RECEIVERS) " more" } }
             }
         }
     }
 }
 
-fn menu(counts: &Counts, filter: Filter) -> Markup {
-    let tabs = [(None, "All"), (Some(State::Waiting), "Waiting"), (Some(State::Failed), "Failed")];
-    let spans =
-        [(1, "of the last hour"), (24, "of the last day"), (168, "of the last week"), (0, "all")];
+fn menu(total: Counts, filter: Filter) -> Markup {
+    let tabs = [
+        ("All", None, None),
+        ("Waiting", Some(State::Waiting), Some(total.waiting)),
+        ("Failed", Some(State::Failed), Some(total.failed)),
+    ];
+    let periods = [
+        (1, "from the last hour"),
+        (24, "from the last day"),
+        (168, "from the last week"),
+        (0, "all"),
+    ];
     html! {
         nav id="menu" {
-            @for (state, name) in tabs {
-                @let here = (state == filter.state).then_some("page");
-                a href=(Filter { state, before: None }.link()) aria-current=[here] {
-                    (name) @if let Some(state) = state { " " small { (sum(counts, state)) } }
+            @for (name, state, count) in tabs {
+                @let current = (state == filter.state).then_some("page");
+                a href=(Filter { state, before: None }.link()) aria-current=[current] {
+                    (name) @if let Some(count) = count { " " small { (count) } }
                 }
             }
-            @if sum(counts, State::Failed) > 0 {
+            @if total.failed > 0 {
                 details id="failed" {
-                    summary { "Send failed again" }
-                    @for (hours, name) in spans {
-                        form method="post" action={ "failed/" (hours) } { button { (name) } }
+                    summary { "Resend failed" }
+                    @for (hours, name) in periods {
+                        form method="post" action={ "resend-failed/" (hours) } { button { (name) } }
                     }
                 }
             }
@@ -165,33 +237,40 @@ fn menu(counts: &Counts, filter: Filter) -> Markup {
     }
 }
 
-fn row(it: &Delivery) -> Markup {
-    let tries = it.log.lines().filter_map(|line| serde_json::from_str(line).ok());
-    let tries: Vec<Try> = tries.collect();
-    let mark = |it: &Try| if it.2 { "good" } else { "bad" };
+fn row(Preview { delivery, body }: &Preview) -> Markup {
+    let entries: Vec<LogEntry> =
+        delivery.log.lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
+    let latest = &entries[entries.len().saturating_sub(MAX_MARKS)..];
+    let class = |entry: &LogEntry| if entry.delivered { "good" } else { "bad" };
+    let receiver =
+        if delivery.receiver == NO_RECEIVER { "no receiver" } else { &delivery.receiver };
     html! {
-        details id={ "d" (it.number) } class=(it.state.name()) {
+        details id={ "d" (delivery.number) } class=(delivery.state.name()) {
             summary {
-                span.what { b { (it.topic) } " " span.to { (it.receiver) } }
-                span.tries { @for it in &tries[tries.len().saturating_sub(12)..] { i class=(mark(it)) {} } }
+                span.what { b { (delivery.topic) } " " span.to { (receiver) } }
+                span.attempts { @for entry in latest { i class=(class(entry)) {} } }
                 span.state {
-                    @match (it.state, it.tries) {
-                        (State::Waiting, 0) => "on its way",
-                        (State::Waiting, _) => { "again " (time(it.time, "until")) }
-                        (State::Done, _) => { "arrived " (time(it.time, "ago")) }
-                        (State::Failed, _) => { "failed " (time(it.time, "ago")) }
+                    @match delivery.state {
+                        State::Waiting if delivery.attempts == 0 => "on its way",
+                        State::Waiting => { "retry " (time(delivery.time, "until")) }
+                        State::Delivered => { "arrived " (time(delivery.time, "ago")) }
+                        State::Failed => { "failed " (time(delivery.time, "ago")) }
                     }
                 }
             }
             ol {
-                @for it in &tries {
-                    li class=(mark(it)) { (time(it.0, "clock")) span { (it.3) } small { (it.1) " ms" } }
+                @for entry in &entries {
+                    li class=(class(entry)) {
+                        (time(entry.time, "clock"))
+                        span { (entry.response) }
+                        small { (entry.milliseconds) " ms" }
+                    }
                 }
             }
-            pre { (it.body) }
-            form method="post" action={ "again/" (it.number) } {
-                code { (it.id) }
-                button { @if it.state == State::Waiting { "Send now" } @else { "Send again" } }
+            pre { (body) }
+            form method="post" action={ "resend/" (delivery.number) } {
+                code { (delivery.message_id) }
+                button { @if delivery.state == State::Waiting { "Send now" } @else { "Resend" } }
             }
         }
     }

@@ -1,75 +1,71 @@
-//! Messages from a queue of RabbitMQ: taken in as they come, and acknowledged once they are on disk.
+//! Consumes a RabbitMQ queue. A message is acknowledged only once it is on disk.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use axum::http::StatusCode;
+use anyhow::Context as _;
 use futures_util::StreamExt as _;
-use futures_util::future::join_all;
 use lapin::message::Delivery;
-use lapin::options::{
-    BasicAckOptions, BasicConsumeOptions, BasicQosOptions, BasicRejectOptions, QueueDeclareOptions,
-};
+use lapin::options::{BasicAckOptions, BasicConsumeOptions, BasicQosOptions, QueueDeclareOptions};
 use lapin::types::{AMQPValue, FieldTable};
 use lapin::{Connection, ConnectionProperties};
+use tokio::time::timeout;
 
-use crate::config::Rabbit;
-use crate::work::{Courier, Message, new_key};
+use crate::config::RabbitConfig;
+use crate::courier::{Courier, Part};
+use crate::intake;
+use crate::message::{Message, random_key};
 
-/// So many come before the first has to be acknowledged.
-const AT_ONCE: u16 = 500;
+/// The number of messages that the broker sends before it needs an acknowledgement.
+const PREFETCH: u16 = 500;
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+const RECONNECT_DELAY: Duration = Duration::from_secs(2);
 
-/// Returns when the connection is lost.
-pub(crate) async fn listen(
-    courier: Arc<Courier>,
-    Rabbit { url, queue }: Rabbit,
-) -> lapin::Result<()> {
-    let link = Connection::connect(&url, ConnectionProperties::default()).await?;
-    let (channel, name, table) =
-        (link.create_channel().await?, queue.as_str(), FieldTable::default());
-    channel.basic_qos(AT_ONCE, BasicQosOptions::default()).await?;
-    channel.queue_declare(name.into(), QueueDeclareOptions::durable(), table.clone()).await?;
-    let options = BasicConsumeOptions::default();
-    let consumer = channel.basic_consume(name.into(), "".into(), options, table).await?;
-    let mut chunks = consumer.ready_chunks(AT_ONCE.into());
-    while let Some(Some(some)) = courier.shutdown.run(chunks.next()).await {
-        let some = some.into_iter().collect::<lapin::Result<Vec<_>>>()?;
-        let messages: Vec<_> = some.iter().map(message).collect();
-        // Until the store is there again, those that come later wait: they would be first.
-        let taken = loop {
-            let taken = join_all(messages.iter().map(|it| courier.take_in(it.clone()))).await;
-            let is_away =
-                taken.iter().any(|it| matches!(it, Err((StatusCode::SERVICE_UNAVAILABLE, _))));
-            if !is_away {
-                break taken;
-            }
-            if courier.shutdown.is_stopping() {
-                return Ok(());
-            }
-        };
-        for (it, taken) in some.iter().zip(taken) {
-            if let Err((_, why)) = taken {
-                eprintln!("a message of {name} is refused: {}", why.trim());
-                it.reject(BasicRejectOptions { requeue: false }).await?;
-            } else {
-                it.ack(BasicAckOptions::default()).await?;
-            }
-        }
+pub(crate) async fn run(courier: Arc<Courier>, config: RabbitConfig) {
+    while let Some(result) = courier.shutdown.run(consume(&courier, &config)).await {
+        courier.set_status(Part::Rabbit, &result);
+        courier.pause(RECONNECT_DELAY).await;
     }
-    Ok(())
 }
 
-fn message(it: &Delivery) -> Message {
-    let line =
-        it.properties.headers().as_ref().and_then(|all| match all.inner().get("courier-line")? {
-            AMQPValue::LongString(line) => Some(line.to_string()),
-            _ => None,
-        });
-    let key = it.properties.message_id().as_ref().map(ToString::to_string);
-    let body = String::from_utf8_lossy(&it.data).into_owned();
-    Message {
-        topic: it.routing_key.to_string(),
-        body,
-        key: Some(key.unwrap_or_else(new_key)),
-        line,
+/// Runs until the connection is lost. The broker then redelivers what was not acknowledged.
+async fn consume(courier: &Courier, config: &RabbitConfig) -> anyhow::Result<()> {
+    let connect = Connection::connect(&config.url, ConnectionProperties::default());
+    let connection = timeout(CONNECT_TIMEOUT, connect).await??;
+    let channel = connection.create_channel().await?;
+    let queue = config.queue.as_str();
+    channel.basic_qos(PREFETCH, BasicQosOptions::default()).await?;
+    let durable = QueueDeclareOptions::durable();
+    channel.queue_declare(queue.into(), durable, FieldTable::default()).await?;
+    let options = BasicConsumeOptions::default();
+    let consumer =
+        channel.basic_consume(queue.into(), "".into(), options, FieldTable::default()).await?;
+    courier.set_status(Part::Rabbit, &Ok(()));
+
+    let mut chunks = consumer.ready_chunks(PREFETCH.into());
+    loop {
+        let chunk = chunks.next().await.context("the broker cancelled the consumer")?;
+        let deliveries = chunk.into_iter().collect::<lapin::Result<Vec<_>>>()?;
+        let messages: Vec<_> = deliveries.iter().map(|delivery| message(delivery, queue)).collect();
+        intake::accept_from_broker(courier, &messages).await;
+        for delivery in deliveries {
+            delivery.ack(BasicAckOptions::default()).await?;
+        }
     }
+}
+
+fn message(delivery: &Delivery, queue: &str) -> Message {
+    let routing_key = delivery.routing_key.as_str();
+    let topic = if routing_key.is_empty() { queue } else { routing_key };
+    let idempotency_key = match delivery.properties.message_id() {
+        Some(id) if !id.as_str().is_empty() => id.to_string(),
+        _ => random_key(),
+    };
+    let headers = delivery.properties.headers().as_ref();
+    let header = |name: &str| headers?.inner().get(name);
+    let ordering_key = header("ordering-key").or(header("courier-line")).map(|value| match value {
+        AMQPValue::LongString(text) => text.to_string(),
+        other => format!("{other:?}"),
+    });
+    Message::from_broker(topic, &idempotency_key, ordering_key.as_deref(), &delivery.data)
 }

@@ -1,168 +1,259 @@
-//! What came in, and what became of it, in SQLite or PostgreSQL, by the same statements.
+//! The connection to SQLite or PostgreSQL.
 //!
-//! The queue writes them together with its own, so that one transaction is enough for all that happens at the same time.
+//! Writes go through the job queue, which combines all concurrent ones into one transaction. Reads
+//! use a pool of connections. Nothing on those outlives a transaction, neither a setting nor a
+//! prepared statement, so they work behind a pooler such as pgbouncer.
 
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::mem;
 use std::time::Duration;
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 use futures_util::future::try_join_all;
-use job_queue::database::{JobQueue, Result};
+use job_queue::database::JobQueue;
 use pool::Pool;
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde::de::DeserializeOwned;
 use serde_json::Value;
-use sqlx::{AnyConnection, AssertSqlSafe, Connection as _, Error, Row as _, query};
+use sqlx::any::{AnyRow, install_default_drivers};
+use sqlx::{AnyConnection, AssertSqlSafe, Connection as _, Error, Executor as _, Row as _};
 use tokio::time::timeout;
 
-use crate::work::Step;
+use crate::worker::{Job, QUEUE_POLICY};
 
-/// For an answer.
-const PATIENCE: Duration = Duration::from_secs(10);
-/// So many can read at once.
+/// Increase this with every change to the tables or jobs that an older program would misunderstand.
+const FORMAT_VERSION: i64 = 1;
+const READ_VERSION: &str = "SELECT version FROM format_versions WHERE name = 'courier'";
+const TIMEOUT: Duration = Duration::from_secs(10);
 const READERS: usize = 4;
+/// A batch ends at one of these limits. A larger one might time out every time.
+const MAX_BATCH_ROWS: usize = 200;
+pub(crate) const MAX_BATCH_BYTES: usize = 1_000_000;
 
-/// How PostgreSQL says it, and how SQLite does.
-const WORDS: [(&str, &str, &str); 3] = [
-    ("NUMBERED", "BIGSERIAL PRIMARY KEY", "INTEGER PRIMARY KEY AUTOINCREMENT"),
-    ("LIST", "json_build_array", "json_array"),
-    ("RANDOM", "gen_random_uuid()", "(lower(hex(randomblob(16))))"),
+/// A word in a statement, its replacement on PostgreSQL, and its replacement on SQLite.
+const PLACEHOLDERS: [(&str, &str, &str); 4] = [
+    ("{auto_number}", "BIGSERIAL PRIMARY KEY", "INTEGER PRIMARY KEY AUTOINCREMENT"),
+    ("{random}", "gen_random_uuid()", "(lower(hex(randomblob(16))))"),
+    ("{array}", "json_build_array", "json_array"),
+    // A table with the elements of the JSON array `$1`, in the column `value`.
+    ("{elements}", "json_array_elements_text(CAST($1 AS json))", "json_each($1)"),
 ];
-const TABLES: &str = include_str!("../tables.sql");
 
-pub(crate) const TAKE_IN: &str = "INSERT INTO outbox (topic, body, key, line)
-    SELECT value ->> 'topic', value ->> 'body', value ->> 'key', value ->> 'line' FROM ROWS";
-pub(crate) const TAKE_OUT: &str =
-    "DELETE FROM outbox WHERE number IN (SELECT CAST(value ->> 'number' AS BIGINT) FROM ROWS)";
-pub(crate) const ADDRESS: &str =
-    "INSERT INTO deliveries (id, receiver, topic, line, body, time)
-    SELECT value ->> 'id', value ->> 'receiver', value ->> 'topic', value ->> 'line', value ->> 'body',
-    CAST(value ->> 'time' AS BIGINT) FROM ROWS WHERE true ON CONFLICT DO NOTHING";
-/// After a try, which counts once.
-pub(crate) const NOTE: &str =
-    "UPDATE deliveries SET state = value ->> 'state', time = CAST(value ->> 'time' AS BIGINT),
-    tries = tries + 1, base = CAST(value ->> 'base' AS BIGINT), log = log || (value ->> 'log') FROM ROWS
-    WHERE number = CAST(value ->> 'number' AS BIGINT) AND tries = CAST(value ->> 'tries' AS BIGINT)";
-pub(crate) const AGAIN: &str =
-    "UPDATE deliveries SET state = 'waiting', time = CAST(value ->> 'time' AS BIGINT), base = tries FROM ROWS
-    WHERE number = CAST(value ->> 'number' AS BIGINT) AND tries = CAST(value ->> 'tries' AS BIGINT)";
-pub(crate) const FORGET: &str = "DELETE FROM deliveries WHERE number IN (SELECT number FROM deliveries, ROWS
-    WHERE state <> 'waiting' AND time < CAST(value ->> 'before' AS BIGINT) ORDER BY time LIMIT 1000)";
+/// The planner's statistics may date from when the tables were empty, so it must use the indexes.
+const BEGIN_POSTGRES: &str = "
+    BEGIN ISOLATION LEVEL READ COMMITTED;
+    SET LOCAL statement_timeout = 5000;
+    SET LOCAL idle_in_transaction_session_timeout = 10000;
+    SET LOCAL enable_seqscan = off;
+    SET LOCAL jit = off;";
 
 pub(crate) struct Store {
-    queue: JobQueue<Step>,
-    readers: Pool<AnyConnection, Error>,
-    is_server: bool,
-    /// What was to be written last, was.
-    pub(crate) works: AtomicBool,
+    pub(crate) queue: JobQueue<Job>,
+    readers: Pool<Connection, anyhow::Error>,
+    is_postgres: bool,
 }
 
-/// A message for one receiver, as its row has it.
-#[derive(Clone, Default, Serialize, Deserialize)]
-pub(crate) struct Delivery {
-    pub(crate) number: i64,
-    pub(crate) id: String,
-    pub(crate) receiver: String,
-    pub(crate) topic: String,
-    pub(crate) line: Option<String>,
-    pub(crate) body: String,
-    pub(crate) state: State,
-    pub(crate) tries: i64,
-    pub(crate) base: i64,
-    pub(crate) time: i64,
-    pub(crate) log: String,
+/// An `INSERT` for a [`Batch`], in the syntax of each backend.
+#[derive(Clone, Copy)]
+pub(crate) struct BatchInsert {
+    pub(crate) postgres: &'static str,
+    pub(crate) sqlite: &'static str,
 }
 
-#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum State {
-    #[default]
-    Waiting,
-    Done,
-    Failed,
-}
-
-impl State {
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            Self::Waiting => "waiting",
-            Self::Done => "done",
-            Self::Failed => "failed",
+/// Completes an `INSERT .. SELECT` that reads each row from the JSON column `item.value`.
+macro_rules! batch_insert {
+    ($insert:literal) => {
+        $crate::store::BatchInsert {
+            postgres: concat!(
+                $insert,
+                " FROM ROWS AS batch, json_array_elements(batch.value) AS item",
+                " ON CONFLICT DO NOTHING"
+            ),
+            sqlite: concat!(
+                $insert,
+                " FROM ROWS AS batch, json_each(batch.value) AS item",
+                " WHERE true ON CONFLICT DO NOTHING"
+            ),
         }
-    }
+    };
+}
+pub(crate) use batch_insert;
+
+/// Inserts rows in order. After an error, those that were inserted are a prefix of all rows.
+///
+/// Concurrent calls to [`Store::write`] do not guarantee that, because each can fail by itself.
+pub(crate) struct Batch<'a> {
+    store: &'a Store,
+    statement: &'static str,
+    rows: Vec<Value>,
+    bytes: usize,
 }
 
 impl Store {
-    pub(crate) async fn open(url: &str, queue: &JobQueue<Step>) -> anyhow::Result<Self> {
-        let is_server = url.starts_with("postgres");
-        let mut link = connect(url.to_owned()).await?;
-        let mut change = link.begin().await?;
-        if is_server {
-            // Two programs that begin at once would both make the tables, and one of them would fail.
-            query("SELECT 1 FROM pg_advisory_xact_lock(7880)").execute(&mut *change).await?;
-        }
-        for table in TABLES.split_terminator(";\n") {
-            query(AssertSqlSafe(say(table, is_server))).execute(&mut *change).await?;
-        }
-        change.commit().await?;
-        let url = url.to_owned();
-        let make = move || connect(url.clone());
-        let readers = Pool::new(READERS, make, async |it| Some(it), |_| true);
-        Ok(Self { queue: queue.clone(), readers, is_server, works: true.into() })
+    /// Opens the file or URL `location`, and creates the tables if they are missing.
+    pub(crate) async fn open(location: &str) -> anyhow::Result<Self> {
+        install_default_drivers();
+        let is_postgres = is_postgres(location);
+        let url =
+            if is_postgres { location.to_owned() } else { format!("sqlite:{location}?mode=rwc") };
+
+        let prepare = async { Connection::open(url.clone()).await?.create_tables().await };
+        timeout(TIMEOUT, prepare).await.context("the database does not respond")??;
+        let queue = JobQueue::open(&url, "courier", QUEUE_POLICY).await?;
+
+        let connect = move || Connection::open(url.clone());
+        let readers = Pool::new(READERS, connect, async |connection| Some(connection), |_| true);
+        Ok(Self { queue, readers, is_postgres })
     }
 
-    /// If this fails, it may have been written or not.
-    pub(crate) async fn write(&self, statement: &'static str, row: Value) -> Result<()> {
-        let written = self.queue.write(statement, row).await;
-        let worked = self.works.swap(written.is_ok(), Relaxed);
-        if let Err(error) = &written
-            && worked
-        {
-            eprintln!("the store cannot be written: {error}");
-        }
-        written
+    /// Runs a statement as [`JobQueue::write`] does. After an error, it may or may not have run.
+    pub(crate) async fn write(&self, statement: &'static str, row: Value) -> anyhow::Result<()> {
+        Ok(self.queue.write(statement, row).await?)
     }
 
-    pub(crate) async fn write_all(&self, statement: &'static str, rows: Vec<Value>) -> Result<()> {
-        try_join_all(rows.into_iter().map(|row| self.write(statement, row))).await.map(drop)
+    /// Runs a statement for each row, in any order.
+    pub(crate) async fn write_all(
+        &self,
+        statement: &'static str,
+        rows: Vec<Value>,
+    ) -> anyhow::Result<()> {
+        try_join_all(rows.into_iter().map(|row| self.write(statement, row))).await?;
+        Ok(())
     }
 
-    /// A row comes as a list of these columns.
+    pub(crate) fn batch(&self, insert: BatchInsert) -> Batch<'_> {
+        let statement = if self.is_postgres { insert.postgres } else { insert.sqlite };
+        Batch { store: self, statement, rows: Vec::new(), bytes: 0 }
+    }
+
+    /// Runs `SELECT columns FROM source`. The columns become the fields of `T`, in order.
     pub(crate) async fn read<T: DeserializeOwned>(
         &self,
         columns: &str,
-        from: &str,
-        values: &[&str],
+        source: &str,
+        parameters: &[&str],
     ) -> anyhow::Result<Vec<T>> {
-        let text = format!("SELECT CAST(LIST({columns}) AS TEXT) FROM {from}");
-        let text = say(&text, self.is_server);
-        let read = self.readers.run(async |link| {
-            let query = query(AssertSqlSafe(text));
-            let query = values.iter().fold(query, |query, it| query.bind((*it).to_owned()));
-            query.fetch_all(link).await
-        });
-        let rows = timeout(PATIENCE, read).await.context("the store hangs")??;
+        let statement = format!("SELECT CAST({{array}}({columns}) AS TEXT) FROM {source}");
+        let read = self.readers.run(async |reader| reader.read(&statement, parameters).await);
+        let rows = timeout(TIMEOUT, read).await.context("the database does not respond")??;
         rows.iter().map(|row| Ok(serde_json::from_str(row.try_get(0)?)?)).collect()
     }
+}
 
-    /// Those for which this holds. A list has the beginning of each body.
-    pub(crate) async fn find(&self, which: &str, values: &[&str]) -> anyhow::Result<Vec<Delivery>> {
-        let body = if which.contains("LIMIT") { "substr(body, 1, 1000)" } else { "body" };
-        let columns =
-            format!("number, id, receiver, topic, line, {body}, state, tries, base, time, log");
-        self.read(&columns, &format!("deliveries WHERE {which}"), values).await
+impl Batch<'_> {
+    /// Adds a row that has a `body`, and inserts the collected rows if the batch is full.
+    pub(crate) async fn push(&mut self, row: Value) -> anyhow::Result<()> {
+        self.bytes += row["body"].as_str().map_or(0, str::len);
+        self.rows.push(row);
+        if self.rows.len() >= MAX_BATCH_ROWS || self.bytes >= MAX_BATCH_BYTES {
+            self.flush().await?;
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn flush(&mut self) -> anyhow::Result<()> {
+        let rows = mem::take(&mut self.rows);
+        self.bytes = 0;
+        if rows.is_empty() {
+            return Ok(());
+        }
+        self.store.write(self.statement, Value::Array(rows)).await
     }
 }
 
-fn say(text: &str, is_server: bool) -> String {
-    WORDS.iter().fold(text.to_owned(), |text, (word, postgres, sqlite)| {
-        text.replace(word, if is_server { postgres } else { sqlite })
-    })
+pub(crate) fn is_postgres(location: &str) -> bool {
+    location.starts_with("postgres://") || location.starts_with("postgresql://")
 }
 
-async fn connect(url: String) -> Result<AnyConnection, Error> {
-    let mut link = AnyConnection::connect(&url).await?;
-    if url.starts_with("postgres") {
-        query("SET statement_timeout = 5000").execute(&mut link).await?; // then we have given up, too
+/// After an error or a cancellation, the pool drops the connection, which ends its transaction.
+struct Connection {
+    inner: AnyConnection,
+    is_postgres: bool,
+}
+
+impl Connection {
+    async fn open(url: String) -> anyhow::Result<Self> {
+        let inner = AnyConnection::connect(&url).await?;
+        Ok(Self { inner, is_postgres: is_postgres(&url) })
     }
-    Ok(link)
+
+    async fn read(&mut self, statement: &str, parameters: &[&str]) -> anyhow::Result<Vec<AnyRow>> {
+        // A standby may lack the row that a job refers to, so it appears to have no version.
+        let begin = if self.is_postgres {
+            format!("{BEGIN_POSTGRES} {READ_VERSION} AND NOT pg_is_in_recovery()")
+        } else {
+            format!("BEGIN; {READ_VERSION}")
+        };
+        check_version(&self.query(&begin, &[]).await?)?;
+        let rows = self.query(statement, parameters).await?;
+        self.query("COMMIT", &[]).await?;
+        Ok(rows)
+    }
+
+    async fn create_tables(mut self) -> anyhow::Result<()> {
+        if self.is_postgres {
+            // The job queue takes the same lock, because it also creates `format_versions`.
+            let begin = format!("{BEGIN_POSTGRES} SELECT 1 FROM pg_advisory_xact_lock(7879)");
+            self.query(&begin, &[]).await?;
+        } else {
+            self.query("BEGIN IMMEDIATE", &[]).await?;
+        }
+
+        if !self.has_table("courier_deliveries").await? {
+            ensure!(
+                !self.has_table("courier_jobs").await?,
+                "it was written by an older courier: let that deliver its messages, and then drop \
+                its tables or use another store"
+            );
+            let record_version = format!(
+                "CREATE TABLE IF NOT EXISTS format_versions
+                    (name TEXT PRIMARY KEY, version BIGINT NOT NULL);
+                INSERT INTO format_versions VALUES ('courier', {FORMAT_VERSION})
+                    ON CONFLICT DO NOTHING"
+            );
+            self.query(&record_version, &[]).await?;
+            self.query(include_str!("../tables.sql").trim(), &[]).await?;
+        }
+
+        check_version(&self.query(READ_VERSION, &[]).await?)?;
+        self.query("COMMIT", &[]).await?;
+        Ok(self.inner.close().await?)
+    }
+
+    async fn has_table(&mut self, name: &str) -> Result<bool, Error> {
+        let statement = if self.is_postgres {
+            "SELECT 1 FROM pg_class WHERE relname = $1 AND pg_table_is_visible(oid)"
+        } else {
+            "SELECT 1 FROM sqlite_schema WHERE name = $1"
+        };
+        let rows = self.query(statement, &[name]).await?;
+        Ok(!rows.is_empty())
+    }
+
+    /// Runs a statement with `$1`, `$2` and so on, or several statements without parameters.
+    async fn query(&mut self, statement: &str, parameters: &[&str]) -> Result<Vec<AnyRow>, Error> {
+        let mut statement = statement.to_owned();
+        for (word, postgres, sqlite) in PLACEHOLDERS {
+            statement = statement.replace(word, if self.is_postgres { postgres } else { sqlite });
+        }
+        if parameters.is_empty() {
+            return self.inner.fetch_all(sqlx::raw_sql(AssertSqlSafe(statement))).await;
+        }
+
+        // A persistent statement would stay prepared on one of the pooler's connections.
+        let mut query = sqlx::query(AssertSqlSafe(statement)).persistent(!self.is_postgres);
+        for parameter in parameters {
+            query = query.bind(*parameter);
+        }
+        self.inner.fetch_all(query).await
+    }
+}
+
+fn check_version(rows: &[AnyRow]) -> anyhow::Result<()> {
+    let row = rows.first().context("the server is a standby, or has no format version")?;
+    let version: i64 = row.try_get(0)?;
+    ensure!(
+        version == FORMAT_VERSION,
+        "the tables have format version {version}, but this program only knows version \
+        {FORMAT_VERSION}: run a courier that matches them"
+    );
+    Ok(())
 }

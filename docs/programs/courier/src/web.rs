@@ -1,126 +1,208 @@
-//! The door for messages, and the live page.
+//! The HTTP interface: sending messages, the live page and its buttons, metrics and health.
 
-use std::fmt::Display;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use axum::Router;
 use axum::body::to_bytes;
 use axum::extract::{Extension, Path, Request, State};
-use axum::http::{StatusCode, header};
+use axum::http::{StatusCode, Uri, header};
 use axum::middleware::from_fn_with_state;
-use axum::response::{IntoResponse, Response};
+use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
-use live_page::{Connection, Server, files, guard};
+use live_page::{Board, Connection, Server};
+use metrics::Metrics;
 use semaphore::Semaphore;
+use tokio::net::TcpListener;
 use tokio::time::timeout;
 
+use crate::courier::{Courier, Part, log, now};
+use crate::message::{Message, Rejection, random_key};
 use crate::page::{self, Filter};
-use crate::work::{Courier, Message, now};
+use crate::receiver::Health;
+use crate::{deliveries, intake, worker};
 
-/// For a message to arrive.
-const PATIENCE: Duration = Duration::from_secs(10);
-const LONGEST: usize = 256 << 10;
-/// So many messages are in memory.
-const AT_ONCE: usize = 200;
-const PAINT: Duration = Duration::from_millis(300);
-
-/// Why not, in words for people.
-pub(crate) type Refused = (StatusCode, String);
-type Answer = Result<Response, Refused>;
+/// Together these two limit the memory that requests can occupy.
+const MAX_REQUEST_BYTES: usize = 256 << 10;
+const CONCURRENT_REQUESTS: usize = 200;
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+const REFRESH_INTERVAL: Duration = Duration::from_millis(300);
 
 #[derive(Clone)]
-struct App {
+pub(crate) struct App {
     courier: Arc<Courier>,
     server: Server,
-    places: Semaphore,
+    board: Arc<Board>,
+    requests: Semaphore,
+    /// A command that sends a message, for the empty page.
+    example: Arc<str>,
 }
 
-pub(crate) fn site(courier: &Arc<Courier>, server: &Server, token: Option<String>) -> Router {
-    let (courier, places) = (Arc::clone(courier), Semaphore::new(AT_ONCE));
-    let app = App { courier, server: server.clone(), places };
-    Router::new()
-        .route("/", get(page))
-        .route("/events", get(events))
-        .route("/metrics", get(metrics))
-        .route("/send/{topic}", post(send))
-        .route("/again/{number}", post(again))
-        .route("/failed/{hours}", post(failed))
-        .layer(from_fn_with_state(token.map(Arc::<str>::from), guard))
-        .merge(files(include_str!("../page/style.css"), include_str!("../page/page.js")))
-        .route("/health", get(health))
-        .with_state(app)
+/// An error response.
+struct Failure(StatusCode, String);
+
+impl App {
+    pub(crate) fn new(courier: &Arc<Courier>, example: String) -> Self {
+        Self {
+            courier: Arc::clone(courier),
+            server: Server::new(&courier.shutdown),
+            board: Arc::default(),
+            requests: Semaphore::new(CONCURRENT_REQUESTS),
+            example: example.into(),
+        }
+    }
+
+    pub(crate) async fn serve(self, listener: TcpListener, token: String) {
+        let files =
+            live_page::files(include_str!("../page/style.css"), include_str!("../page/page.js"));
+        let router = Router::new()
+            .route("/", get(show_page))
+            .route("/events", get(events))
+            .route("/metrics", get(show_metrics))
+            .route("/send/{topic}", post(send))
+            .route("/resend/{number}", post(resend))
+            .route("/resend-failed/{hours}", post(resend_failed))
+            .layer(from_fn_with_state(Arc::<str>::from(token), live_page::guard))
+            .merge(files)
+            .route("/health", get(health))
+            .with_state(self.clone());
+        self.server.serve(listener, router).await;
+    }
+
+    /// Renders the page once for all viewers, until shutdown.
+    pub(crate) async fn update_page(self) {
+        let render =
+            async || match page::render(&self.courier, Filter::default(), &self.example).await {
+                Ok(parts) => [parts.top, parts.rows].concat(),
+                Err(_) => vec![page::store_unavailable()],
+            };
+        let shutdown = &self.courier.shutdown;
+        shutdown.run(self.board.refresh(REFRESH_INTERVAL, shutdown, render)).await;
+    }
 }
 
-/// 202 once the message is on disk.
-async fn send(State(app): State<App>, Path(topic): Path<String>, request: Request) -> Answer {
-    let place = timeout(PATIENCE, app.places.acquire()).await;
-    let _place = place.map_err(|_| later("too many messages come at once"))?;
-    let (parts, body) = request.into_parts();
-    let body = timeout(PATIENCE, to_bytes(body, LONGEST)).await;
-    let body = body.map_err(|_| (StatusCode::REQUEST_TIMEOUT, "it did not end\n".to_owned()))?;
-    let too_long =
-        |_| (StatusCode::PAYLOAD_TOO_LARGE, format!("it has more than {LONGEST} bytes\n"));
-    let body = String::from_utf8_lossy(&body.map_err(too_long)?).into_owned();
-    let header = |name| live_page::header(&parts.headers, name);
-    let (key, line) = (header("idempotency-key"), header("courier-line"));
-    let id = app.courier.take_in(Message { topic, body, key, line }).await?;
+/// Responds with 202 once the message is on disk.
+async fn send(
+    State(app): State<App>,
+    Path(topic): Path<String>,
+    request: Request,
+) -> Result<Response, Failure> {
+    let Ok(_permit) = timeout(REQUEST_TIMEOUT, app.requests.acquire()).await else {
+        return Err(Failure(StatusCode::SERVICE_UNAVAILABLE, "too many requests at once".into()));
+    };
+    let (head, body) = request.into_parts();
+    let Ok(body) = timeout(REQUEST_TIMEOUT, to_bytes(body, MAX_REQUEST_BYTES)).await else {
+        return Err(Failure(StatusCode::REQUEST_TIMEOUT, "the body did not arrive in time".into()));
+    };
+    let Ok(body) = body else {
+        let text = format!("the body has more than {MAX_REQUEST_BYTES} bytes");
+        return Err(Failure(StatusCode::PAYLOAD_TOO_LARGE, text));
+    };
+    let Ok(body) = String::from_utf8(body.into()) else {
+        return Err(Failure(StatusCode::BAD_REQUEST, "the body is not UTF-8".into()));
+    };
+
+    let header = |name| live_page::header(&head.headers, name);
+    let message = Message {
+        topic,
+        idempotency_key: header("idempotency-key").unwrap_or_else(random_key),
+        // Ignoring the header's former name would silently give up the order.
+        ordering_key: header("ordering-key").or_else(|| header("courier-line")),
+        body,
+    };
+    let id = intake::accept(&app.courier, message).await?;
     let json = [(header::CONTENT_TYPE, "application/json")];
     Ok((StatusCode::ACCEPTED, json, format!("{{\"id\": \"{id}\"}}\n")).into_response())
 }
 
-pub(crate) fn later(why: &str) -> Refused {
-    (StatusCode::SERVICE_UNAVAILABLE, format!("{why}: try again, and with the same key\n"))
-}
-
-fn away(error: impl Display) -> Refused {
-    eprintln!("the store cannot be read: {error:#}");
-    later("the store is away")
-}
-
-async fn again(State(app): State<App>, Path(number): Path<i64>) -> Answer {
-    let found = app.courier.store.find("number = CAST($1 AS BIGINT)", &[&number.to_string()]).await;
-    for delivery in found.map_err(away)? {
-        app.courier.again(delivery).await.map_err(away)?;
+async fn resend(State(app): State<App>, Path(number): Path<i64>) -> Result<Redirect, Failure> {
+    let store = &app.courier.store;
+    let Some(mut delivery) = deliveries::get(store, number).await? else {
+        return Err(Failure(StatusCode::NOT_FOUND, "this message has been deleted".into()));
+    };
+    // An ordered message cannot overtake the one that it waits for, so that one is sent instead.
+    if delivery.attempts == 0
+        && let Some(first) = deliveries::first_in_order(store, &delivery).await?
+    {
+        delivery = first;
     }
-    Ok((StatusCode::SEE_OTHER, [(header::LOCATION, "../")]).into_response())
+    worker::resend(&app.courier, &delivery).await?;
+    Ok(Redirect::to("../"))
 }
 
-/// All that have failed in so many hours, or ever.
-async fn failed(State(app): State<App>, Path(hours): Path<u32>) -> Answer {
+/// Resends all that failed in the last `hours`, or at any time if that is zero.
+async fn resend_failed(
+    State(app): State<App>,
+    Path(hours): Path<u32>,
+) -> Result<Redirect, Failure> {
     let since = if hours == 0 { 0 } else { now() - i64::from(hours) * 3_600_000 };
-    let which = "state <> 'waiting' AND state = 'failed' AND time >= CAST($1 AS BIGINT)
-        AND time < CAST($2 AS BIGINT)"; // not what fails once more meanwhile
-    let times = [&*since.to_string(), &*now().to_string()];
-    app.courier.all_again(which, &times).await.map_err(away)?;
-    Ok((StatusCode::SEE_OTHER, [(header::LOCATION, "../")]).into_response())
+    let failed = deliveries::State::Failed.condition();
+    let condition = format!("{failed} AND time >= CAST($1 AS BIGINT)");
+    worker::resend_all(&app.courier, &condition, &since.to_string()).await?;
+    Ok(Redirect::to("../"))
 }
 
-async fn page(State(app): State<App>, request: Request) -> Answer {
-    let filter = Filter::parse(request.uri().query().unwrap_or_default());
-    let parts = page::read(&app.courier, filter).await.map_err(away)?;
-    Ok(live_page::uncached(page::whole(&parts, filter)))
+async fn show_page(State(app): State<App>, uri: Uri) -> Result<Response, Failure> {
+    let filter = Filter::parse(uri.query().unwrap_or_default());
+    let parts = page::render(&app.courier, filter, &app.example).await?;
+    Ok(live_page::uncached(page::document(&parts, filter)))
 }
 
 async fn events(State(app): State<App>, Extension(connection): Extension<Connection>) -> Response {
-    app.server.follow(connection, move || app.courier.board.subscribe())
+    let board = app.board;
+    app.server.follow(connection, move || board.subscribe())
 }
 
-async fn metrics(State(app): State<App>) -> Response {
-    live_page::metrics(app.courier.metrics.text())
+async fn show_metrics(State(app): State<App>) -> Result<Response, Failure> {
+    let mut backlog = deliveries::backlog(&app.courier.store).await?;
+    // The gauges are new for every request, so that a removed receiver's series disappear.
+    let gauges = Metrics::default();
+    gauges.gauge("courier_outbox_messages", &[]).set(backlog.outbox as f64);
+    gauges.gauge("courier_problem", &[]).set(app.courier.problem().is_some().into());
+    for (name, receiver) in &app.courier.receivers {
+        let is_up = receiver.health() == Health::Up;
+        gauges.gauge("courier_receiver_up", &[("receiver", name)]).set(is_up.into());
+        backlog.by_receiver.entry(name.clone()).or_default();
+    }
+    for (name, counts) in &backlog.by_receiver {
+        let labels = [("receiver", name.as_str())];
+        gauges.gauge("courier_waiting_messages", &labels).set(counts.waiting as f64);
+        gauges.gauge("courier_failed_messages", &labels).set(counts.failed as f64);
+    }
+    Ok(live_page::metrics(app.courier.metrics.text() + &gauges.text()))
 }
 
+/// A broker that is down does not count, because messages can still be sent over HTTP.
 async fn health(State(app): State<App>) -> Response {
-    let writes = app.courier.store.works.load(Relaxed);
-    let problem = (!writes).then_some("the store cannot be written");
-    live_page::health(problem.or(app.courier.shutdown.is_stopping().then_some("it stops")))
+    let problem = match app.courier.problem() {
+        Some((part @ (Part::Store | Part::Outbox), _)) => Some(part.headline()),
+        _ => app.courier.shutdown.is_stopping().then_some("shutting down"),
+    };
+    live_page::health(problem)
 }
 
-pub(crate) async fn paint(courier: Arc<Courier>) {
-    let read = async || {
-        let parts = page::read(&courier, Filter::default()).await;
-        parts.map_or_else(|_| vec![page::no_store()], |it| [it.top, it.rows].concat())
-    };
-    courier.board.refresh(PAINT, &courier.shutdown, read).await;
+impl From<Rejection> for Failure {
+    fn from(rejection: Rejection) -> Self {
+        let status = match rejection {
+            Rejection::InvalidName | Rejection::NotJson(_) => StatusCode::BAD_REQUEST,
+            Rejection::TooLarge => StatusCode::PAYLOAD_TOO_LARGE,
+            Rejection::NoReceiver => StatusCode::NOT_FOUND,
+            Rejection::KeyConflict => StatusCode::CONFLICT,
+            Rejection::Unavailable => StatusCode::SERVICE_UNAVAILABLE,
+        };
+        Self(status, rejection.to_string())
+    }
+}
+
+impl From<anyhow::Error> for Failure {
+    fn from(error: anyhow::Error) -> Self {
+        log(&format!("a request failed: {}", error.root_cause()));
+        Self(StatusCode::SERVICE_UNAVAILABLE, "the store is unavailable".into())
+    }
+}
+
+impl IntoResponse for Failure {
+    fn into_response(self) -> Response {
+        (self.0, self.1 + "\n").into_response()
+    }
 }

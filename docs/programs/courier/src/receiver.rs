@@ -1,0 +1,271 @@
+//! A receiver, and everything that limits the requests to it.
+
+use std::error::Error;
+use std::time::Duration;
+
+use circuit_breaker::{CircuitBreaker, Policy, State};
+use parking_lot::Mutex;
+use rate_limiter::RateLimiter;
+use reqwest::Client;
+use semaphore::{Permit, Semaphore};
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep_until, timeout};
+
+use crate::config::ReceiverConfig;
+use crate::{mail, webhook};
+
+/// The number of consecutive failures after which a receiver counts as down.
+const FAILURE_THRESHOLD: u32 = 5;
+const CONCURRENT_REQUESTS: usize = 8;
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
+
+pub(crate) struct Receiver {
+    pub(crate) config: ReceiverConfig,
+    transport: Transport,
+    permits: Semaphore,
+    limiter: Option<RateLimiter>,
+    breaker: CircuitBreaker,
+    /// The end of the longest `Retry-After` that applies to the whole receiver.
+    paused_until: Mutex<Instant>,
+    consecutive_failures: watch::Sender<u32>,
+}
+
+enum Transport {
+    Webhook(Client),
+    Mail(mail::Relay),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Health {
+    Up,
+    /// It responds, but only with errors. The circuit stays closed, because the messages may be to
+    /// blame, and good ones must not wait behind them.
+    Failing,
+    /// The circuit is open.
+    Unreachable,
+}
+
+pub(crate) struct Attempt {
+    pub(crate) outcome: Outcome,
+    /// The start of the response, or the error.
+    pub(crate) response: String,
+    pub(crate) duration: Duration,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Outcome {
+    Delivered,
+    /// This message should be retried, after this delay at the earliest.
+    Retry(Duration),
+    /// The same, but the failure and the delay apply to all messages for the receiver.
+    Unreachable(Duration),
+    /// Retrying is pointless.
+    Rejected,
+}
+
+impl Attempt {
+    pub(crate) fn new(outcome: Outcome, response: String) -> Self {
+        Self { outcome, response, duration: Duration::ZERO }
+    }
+
+    /// Describes an error by its innermost cause, such as "Connection refused".
+    pub(crate) fn from_error(outcome: Outcome, mut error: &dyn Error) -> Self {
+        while let Some(source) = error.source() {
+            error = source;
+        }
+        let text = error.to_string();
+        Self::new(outcome, text.split(" (os error").next().unwrap_or_default().to_owned())
+    }
+}
+
+impl Receiver {
+    pub(crate) fn new(config: ReceiverConfig, client: Client) -> anyhow::Result<Self> {
+        let transport = match config.url.scheme() {
+            "http" | "https" => Transport::Webhook(client),
+            _ => Transport::Mail(mail::Relay::from_url(config.url.as_str())?.build()),
+        };
+        // A large burst would let twice the limit through in the second after a pause.
+        let limiter = config
+            .limit
+            .map(|limit| RateLimiter::new(limit, Duration::from_secs(1), limit.div_ceil(100)));
+        let breaker = CircuitBreaker::new(Policy {
+            failure_threshold: FAILURE_THRESHOLD,
+            // `request` has its own timeout, which turns a hang into an attempt for the page.
+            call_timeout: Duration::MAX,
+            cooldown: Duration::from_secs_f64(config.cooldown),
+        });
+        Ok(Self {
+            config,
+            transport,
+            permits: Semaphore::new(CONCURRENT_REQUESTS),
+            limiter,
+            breaker,
+            paused_until: Mutex::new(Instant::now()),
+            consecutive_failures: watch::Sender::new(0),
+        })
+    }
+
+    pub(crate) fn health(&self) -> Health {
+        if self.breaker.state() != State::Closed {
+            Health::Unreachable
+        } else if *self.consecutive_failures.borrow() >= FAILURE_THRESHOLD {
+            Health::Failing
+        } else {
+            Health::Up
+        }
+    }
+
+    /// Returns a channel that changes after every attempt.
+    pub(crate) fn subscribe(&self) -> watch::Receiver<u32> {
+        self.consecutive_failures.subscribe()
+    }
+
+    /// Waits until the concurrency limit, `Retry-After` and the rate limit allow a request.
+    #[expect(clippy::disallowed_methods, reason = "the receiver asked for this pause")]
+    pub(crate) async fn wait_for_turn(&self) -> Permit {
+        let permit = self.permits.acquire().await;
+        loop {
+            let paused_until = *self.paused_until.lock();
+            if paused_until <= Instant::now() {
+                break;
+            }
+            sleep_until(paused_until).await;
+        }
+        if let Some(limiter) = &self.limiter {
+            limiter.acquire().await;
+        }
+        permit
+    }
+
+    /// Waits until the circuit closes, or until it may be time for another probe.
+    pub(crate) async fn wait_for_circuit(&self) {
+        let delay = Duration::from_secs_f64(self.config.cooldown * (0.5 + fastrand::f64() / 2.0));
+        let mut circuit = self.breaker.subscribe();
+        let _ = timeout(delay, circuit.wait_for(|state| *state == State::Closed)).await;
+    }
+
+    /// Sends a message, unless the circuit is open.
+    pub(crate) async fn send(&self, _turn: Permit, id: &str, body: &str) -> Option<Attempt> {
+        let is_unreachable = |attempt: &Attempt| matches!(attempt.outcome, Outcome::Unreachable(_));
+        let attempt = self.breaker.call(self.request(id, body), is_unreachable).await.ok()?;
+
+        if let Outcome::Unreachable(pause) = attempt.outcome {
+            // Requests overlap, so a late failure must not shorten another one's `Retry-After`.
+            let mut paused_until = self.paused_until.lock();
+            *paused_until = paused_until.max(Instant::now() + pause);
+        }
+        self.consecutive_failures.send_modify(|failures| {
+            let is_delivered = attempt.outcome == Outcome::Delivered;
+            *failures = if is_delivered { 0 } else { failures.saturating_add(1) };
+        });
+        Some(attempt)
+    }
+
+    async fn request(&self, id: &str, body: &str) -> Attempt {
+        let start = Instant::now();
+        let request = async {
+            match &self.transport {
+                Transport::Webhook(client) => webhook::send(client, &self.config, id, body).await,
+                Transport::Mail(relay) => mail::send(relay, id, body).await,
+            }
+        };
+        let attempt = timeout(REQUEST_TIMEOUT, request).await.unwrap_or_else(|_| {
+            let response = format!("no response within {REQUEST_TIMEOUT:?}");
+            Attempt::new(Outcome::Unreachable(Duration::ZERO), response)
+        });
+        Attempt { duration: start.elapsed(), ..attempt }
+    }
+}
+
+/// With a cooldown that is shorter than the request timeout, the breaker's probes can overlap.
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use axum::Router;
+    use axum::http::{StatusCode, header};
+    use axum::response::{IntoResponse, Response};
+    use tokio::net::TcpListener;
+    use tokio::sync::{mpsc, oneshot};
+    use tokio::task::JoinHandle;
+
+    use super::*;
+
+    /// A receiver with an open circuit, whose requests the test answers by hand.
+    struct DeadReceiver {
+        receiver: Arc<Receiver>,
+        requests: mpsc::Receiver<oneshot::Sender<Response>>,
+    }
+
+    struct Request {
+        reply: oneshot::Sender<Response>,
+        delivery: JoinHandle<()>,
+    }
+
+    impl DeadReceiver {
+        async fn new() -> Self {
+            let (arrived, requests) = mpsc::channel(1);
+            let app = Router::new().fallback(async move || {
+                let (reply, response) = oneshot::channel::<Response>();
+                arrived.send(reply).await.unwrap();
+                response.await.unwrap()
+            });
+            let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let address = listener.local_addr().unwrap();
+            tokio::spawn(async { axum::serve(listener, app).await });
+
+            let config = format!("name = 'shop'\nurl = 'http://{address}'\ncooldown = 0.01");
+            let client = Client::builder().no_proxy().build().unwrap();
+            let receiver = Receiver::new(toml::from_str(&config).unwrap(), client).unwrap();
+            let mut dead = Self { receiver: Arc::new(receiver), requests };
+            for _ in 0..FAILURE_THRESHOLD {
+                dead.request().await.answer(StatusCode::BAD_GATEWAY).await;
+            }
+            assert_eq!(dead.receiver.health(), Health::Unreachable);
+            dead
+        }
+
+        /// Tries to deliver a message until the breaker lets it through.
+        async fn request(&mut self) -> Request {
+            let receiver = Arc::clone(&self.receiver);
+            let delivery = tokio::spawn(async move {
+                while receiver.send(receiver.wait_for_turn().await, "id", "1").await.is_none() {
+                    receiver.wait_for_circuit().await;
+                }
+            });
+            let reply = timeout(REQUEST_TIMEOUT, self.requests.recv()).await;
+            Request { reply: reply.expect("no request arrived").unwrap(), delivery }
+        }
+    }
+
+    impl Request {
+        async fn answer(self, response: impl IntoResponse) {
+            self.reply.send(response.into_response()).unwrap();
+            self.delivery.await.unwrap();
+        }
+    }
+
+    #[tokio::test]
+    async fn a_hanging_probe_neither_delays_nor_undoes_the_recovery() {
+        let mut dead = DeadReceiver::new().await;
+        let hanging = dead.request().await;
+        dead.request().await.answer(StatusCode::OK).await;
+        assert_eq!(dead.receiver.health(), Health::Up);
+
+        hanging.answer(StatusCode::BAD_GATEWAY).await;
+        assert_eq!(dead.receiver.health(), Health::Up);
+    }
+
+    #[tokio::test]
+    async fn a_late_failure_does_not_cancel_retry_after() {
+        let mut dead = DeadReceiver::new().await;
+        let hanging = dead.request().await;
+        let busy = (StatusCode::TOO_MANY_REQUESTS, [(header::RETRY_AFTER, "3600")]);
+        dead.request().await.answer(busy).await;
+        hanging.answer(StatusCode::BAD_GATEWAY).await;
+
+        tokio::time::pause();
+        assert!(timeout(Duration::from_mins(58), dead.receiver.wait_for_turn()).await.is_err());
+        assert!(timeout(Duration::from_mins(3), dead.receiver.wait_for_turn()).await.is_ok());
+    }
+}

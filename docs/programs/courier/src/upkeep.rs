@@ -1,0 +1,107 @@
+//! Background work on the store: the health check, deleting old rows, and renaming receivers.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result};
+use serde_json::{Value, json};
+use tokio::time::timeout;
+
+use crate::courier::{Courier, Part, log, now};
+use crate::deliveries::{self, State};
+use crate::store::{MAX_BATCH_BYTES, Store};
+use crate::worker;
+
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(2);
+const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(15);
+const EXPIRY_INTERVAL: Duration = Duration::from_mins(1);
+
+const HEARTBEAT: &str =
+    "UPDATE courier_heartbeat SET beats = beats + 1 WHERE EXISTS (SELECT 1 FROM ROWS)";
+
+/// A delivery may have been resent since it was selected, so its state is checked again.
+const DELETE_DELIVERIES: &str = "
+    DELETE FROM courier_deliveries
+    WHERE number IN (SELECT CAST(value ->> 'number' AS BIGINT) FROM ROWS)
+        AND state IN ('delivered', 'failed')";
+
+const DELETE_KEYS: &str =
+    "DELETE FROM courier_keys WHERE key_hash IN (SELECT value ->> 'key_hash' FROM ROWS)";
+
+const RENAME: &str = "
+    UPDATE courier_deliveries SET receiver = value ->> 'name'
+    FROM ROWS WHERE number = CAST(value ->> 'number' AS BIGINT)";
+
+/// Writes to the store regularly, so that the health check is current even without messages.
+pub(crate) async fn check_store(courier: Arc<Courier>) {
+    let beat = || timeout(HEARTBEAT_TIMEOUT, courier.store.write(HEARTBEAT, Value::Null));
+    while let Some(result) = courier.shutdown.run(beat()).await {
+        let result = result.context("the database does not respond").flatten();
+        courier.set_status(Part::Store, &result);
+        courier.pause(HEARTBEAT_INTERVAL).await;
+    }
+}
+
+/// Deletes finished deliveries and idempotency keys once they are older than `days`.
+pub(crate) async fn expire(courier: Arc<Courier>, days: u32) {
+    while let Some(result) = courier.shutdown.run(delete_old_rows(&courier.store, days)).await {
+        if let Err(error) = result {
+            log(&format!("cannot delete old messages: {}", error.root_cause()));
+        }
+        courier.pause(EXPIRY_INTERVAL).await;
+    }
+}
+
+/// Deletes in small transactions, so that other writes get their turn, until nothing is left.
+async fn delete_old_rows(store: &Store, days: u32) -> Result<()> {
+    let cutoff = (now() - i64::from(days) * 86_400_000).to_string();
+    let old_deliveries = "courier_deliveries WHERE state <> 'waiting' AND time < CAST($1 AS BIGINT)
+        ORDER BY time LIMIT 500";
+    let old_keys = "courier_keys WHERE used_at < CAST($1 AS BIGINT) ORDER BY used_at LIMIT 500";
+    loop {
+        let sizes: Vec<(i64, usize)> =
+            store.read("number, octet_length(body)", old_deliveries, &[&cutoff]).await?;
+        let keys: Vec<[String; 1]> = store.read("key_hash", old_keys, &[&cutoff]).await?;
+        if sizes.is_empty() && keys.is_empty() {
+            return Ok(());
+        }
+
+        let mut rows = Vec::new();
+        let mut total_bytes = 0;
+        for (number, bytes) in sizes {
+            if total_bytes < 10 * MAX_BATCH_BYTES {
+                rows.push(json!({ "number": number }));
+                total_bytes += bytes;
+            }
+        }
+        store.write_all(DELETE_DELIVERIES, rows).await?;
+        let rows = keys.into_iter().map(|[hash]| json!({ "key_hash": hash })).collect();
+        store.write_all(DELETE_KEYS, rows).await?;
+    }
+}
+
+/// Moves the backlog of each receiver's `former_name` to its current name, and sends it.
+///
+/// This runs before new messages are routed, so that they queue up behind the older ones.
+pub(crate) async fn adopt_backlogs(courier: &Courier) -> Result<()> {
+    let backlog = "state <> 'delivered' AND receiver = $1 AND NOT EXISTS (
+            SELECT 1 FROM courier_deliveries AS twin
+            WHERE twin.message_id = courier_deliveries.message_id AND twin.receiver = $2
+        ) LIMIT 100";
+    let delayed = format!("{} AND receiver = $1 AND attempts > 0", State::Waiting.condition());
+
+    for (name, receiver) in &courier.receivers {
+        let Some(former_name) = &receiver.config.former_name else { continue };
+        worker::resend_all(courier, &delayed, former_name).await?;
+        loop {
+            let found = deliveries::find(&courier.store, backlog, &[former_name, name]).await?;
+            if found.is_empty() {
+                break;
+            }
+            let rows = found.iter().map(|old| json!({ "number": old.number, "name": name }));
+            let rows = rows.collect();
+            courier.store.write_all(RENAME, rows).await?;
+        }
+    }
+    Ok(())
+}

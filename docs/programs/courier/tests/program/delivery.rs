@@ -1,0 +1,148 @@
+//! Accepting messages over HTTP, and delivering them in order and with signatures.
+
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use futures_util::future::join_all;
+use hmac::{Hmac, KeyInit as _, Mac as _};
+use reqwest::Method;
+use sha2::Sha256;
+
+use crate::harness::{CLIENT, Hook, Program, Store, on_each_store, streams};
+
+/// The key in the example of Standard Webhooks.
+const KEY: &str = "MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
+
+fn sign(id: &str, timestamp: &str, body: &str) -> String {
+    let mac = Hmac::<Sha256>::new_from_slice(&BASE64_STANDARD.decode(KEY).unwrap()).unwrap();
+    let mac = mac.chain_update(format!("{id}.{timestamp}.{body}")).finalize();
+    format!("v1,{}", BASE64_STANDARD.encode(mac.into_bytes()))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_webhook_is_signed_with_each_key() {
+    let example = sign("msg_p5jXN8AQM9LWM0D4loKWxJek", "1614265330", r#"{"test": 2432232314}"#);
+    assert_eq!(example, "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=");
+
+    let mut hook = Hook::working().await;
+    let keys = format!("keys = ['whsec_{KEY}', 'whsec_hunter2hunter2hunter2hunter2hunt']");
+    let store = Store::sqlite();
+    let program = Program::start(&store, &hook.receiver("shop", &keys));
+    program.api.send("order", "7", &[]).await;
+
+    let request = hook.next().await;
+    let signatures: Vec<_> = request.header("webhook-signature").split(' ').collect();
+    let expected = sign(request.header("webhook-id"), request.header("webhook-timestamp"), "7");
+    assert_eq!(signatures.len(), 2);
+    assert_eq!(signatures[0], expected);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn ordered_messages_arrive_in_order_although_each_fails_once() {
+    on_each_store(async |store| {
+        let mut hook = Hook::failing_once().await;
+        let program = Program::start(store, &hook.receiver("shop", "retry_delays = [0.05]"));
+        for number in 0..10 {
+            program.api.send("order", &format!("[0, {number}]"), &[("ordering-key", "Anna")]).await;
+            program.api.send("order", &format!("[1, {number}]"), &[("courier-line", "Ben")]).await;
+        }
+        let streams = streams(&hook.distinct(20).await);
+        assert!(streams.values().all(|numbers| numbers.is_sorted()), "{streams:?}");
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn send_now_works_for_ordered_messages_and_keeps_the_order() {
+    on_each_store(async |store| {
+        let mut hook = Hook::failing_once().await;
+        let program = Program::start(store, &hook.receiver("shop", "retry_delays = [3600]"));
+        store.fill("courier_outbox (topic, body, ordering_key)", "'order', n, 'Anna'", 2).await;
+
+        // The first press is on a message that waits behind another, and the second on the oldest.
+        for (failures, body) in [(1, "1"), (2, "2")] {
+            let failed = r#"courier_attempts_total{receiver="shop",result="waiting"}"#;
+            program.api.wait_for("metrics", &format!("{failed} {failures}")).await;
+            program.api.press("resend/2").await;
+            assert_eq!(hook.next().await.body, body);
+        }
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_attempt_is_shown_and_failed_messages_can_be_resent() {
+    on_each_store(async |store| {
+        let (mut hook, switch) = Hook::with_switch(500).await;
+        let settings = "retry_delays = [0.1]\nkeys = ['whsec_hunter2hunter2hunter2hunter2hunt']";
+        let mut program = Program::start(store, &hook.receiver("shop", settings));
+        for number in ["1", "2", "2"] {
+            program.api.send("order", number, &[("idempotency-key", number)]).await;
+        }
+        let page = program.api.wait_for("?failed", "2 messages failed").await;
+        assert_eq!(page.matches("500 Internal Server Error").count(), 4, "{page}");
+
+        switch.set(200);
+        program.api.press("resend/1").await;
+        assert_eq!(hook.next().await.body, "1");
+        program.api.wait_for("", "1 message failed").await;
+        program.api.press("resend-failed/1").await;
+        assert_eq!(hook.next().await.body, "2");
+
+        let page = program.api.wait_for("", "All messages have arrived").await;
+        for output in [page, program.api.get("metrics").await, program.log()] {
+            assert!(!output.contains("hunter2"), "{output}");
+        }
+        program.process.signal("TERM");
+        assert!(program.process.exit_status().success());
+        assert!(hook.delivered.is_empty(), "a message arrived twice");
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn of_different_bodies_with_one_idempotency_key_exactly_one_is_accepted() {
+    on_each_store(async |store| {
+        let mut hook = Hook::working().await;
+        let program = Program::start(store, &hook.receiver("shop", ""));
+        let key = [("idempotency-key", "7")];
+        let bodies = ["0", "1", "2", "3"];
+        let mut statuses =
+            join_all(bodies.map(|body| program.api.try_send("order", body, &key))).await;
+
+        let winner = hook.next().await.body;
+        assert_eq!(statuses.remove(winner.parse().unwrap()), 202);
+        assert_eq!(statuses, [409; 3]);
+        program.api.send("order", &winner, &key).await;
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn unauthorized_and_invalid_requests_are_rejected() {
+    let store = Store::sqlite();
+    let program =
+        Program::start(&store, &Hook::working().await.receiver("shop", "topics = ['order']"));
+    let api = &program.api;
+    for path in ["", "events", "metrics", "?failed"] {
+        assert_eq!(CLIENT.get(api.url(path)).send().await.unwrap().status(), 401);
+    }
+    for path in ["send/order", "resend/1", "resend-failed/0"] {
+        let request = CLIENT.post(api.url(path)).bearer_auth("guess").body("1");
+        assert_eq!(request.send().await.unwrap().status(), 401);
+    }
+
+    let large = format!("\"{}\"", "x".repeat(300_000));
+    for (topic, body, headers, status) in [
+        ("order", "1", &[("origin", "https://evil.example")][..], 403),
+        ("order", "1", &[("sec-fetch-site", "cross-site")], 403),
+        ("order", "{", &[], 400),
+        ("order", "1", &[("ordering-key", "")], 400),
+        ("ordre", "1", &[], 404),
+        ("order", &large, &[], 413),
+        ("order", "1", &[("sec-fetch-site", "same-origin")], 202),
+    ] {
+        assert_eq!(api.try_send(topic, body, headers).await, status, "{topic} {headers:?}");
+    }
+    let latin1 = api.request(Method::POST, "send/order").body(&b"\"caf\xe9\""[..]);
+    assert_eq!(latin1.send().await.unwrap().status(), 400);
+    assert_eq!(CLIENT.get(api.url("health")).send().await.unwrap().status(), 200);
+}

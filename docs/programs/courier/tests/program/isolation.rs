@@ -1,0 +1,163 @@
+//! A receiver that is down, slow or rate-limited does not delay the others.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
+use std::time::{Duration, Instant};
+
+use test_support::sleep;
+use tokio::task::JoinSet;
+use tokio::time::interval;
+
+use crate::harness::{Hook, Program, Store, on_each_store};
+
+const ORDERED: &str = "courier_outbox (topic, body, ordering_key)";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_dead_receiver_gets_few_requests_and_its_backlog_when_it_recovers() {
+    on_each_store(async |store| {
+        let failures_left = Arc::new(AtomicU64::new(u64::MAX));
+        let left = Arc::clone(&failures_left);
+        let mut dead = Hook::new(move |_| {
+            let fails = left.fetch_update(SeqCst, SeqCst, |left| left.checked_sub(1)).is_ok();
+            if fails { 503 } else { 200 }
+        })
+        .await;
+        let mut good = Hook::working().await;
+        let receivers = dead.receiver("dead", "cooldown = 1\nretry_delays = [0.1, 3600, 3600]")
+            + &good.receiver("good", "topics = ['order', 'courier.*']");
+        let program = Program::start(store, &receivers);
+        let start = Instant::now();
+        for number in 0..100 {
+            program.api.send("order", &number.to_string(), &[]).await;
+        }
+
+        assert!(good.distinct(101).await.concat().contains("dead is down"));
+        program.api.wait_for("", "dead does not answer").await;
+        // Up to five rounds of eight concurrent requests open the circuit. Then come the probes.
+        let requests = u64::MAX - failures_left.swap(0, SeqCst);
+        assert!(requests < 50 + start.elapsed().as_secs(), "it got {requests} requests");
+
+        dead.distinct(100).await;
+        assert!(good.next().await.body.contains("dead is up"));
+        program.api.wait_for("", "All messages have arrived").await;
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_recovery_ends_the_delays_of_all_ordered_messages() {
+    on_each_store(async |store| {
+        let (mut hook, switch) = Hook::with_switch(500).await;
+        let program = Program::start(store, &hook.receiver("shop", "retry_delays = [86400]"));
+        store.fill(ORDERED, "'order', n, n % 6", 12).await;
+        let failures = r#"courier_attempts_total{receiver="shop",result="waiting"} 6"#;
+        program.api.wait_for("metrics", failures).await;
+
+        switch.set(200);
+        program.api.send("order", "0", &[]).await;
+        hook.distinct(13).await;
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn many_ordering_keys_of_limited_or_slow_receivers_do_not_delay_another_receiver() {
+    on_each_store(async |store| {
+        let limited = Hook::working().await;
+        let slow = Hook::slow(Duration::from_secs(10), |_| 200).await;
+        let mut fast = Hook::working().await;
+        let receivers = limited.receiver("limited", "topics = ['slow']\nlimit = 1")
+            + &slow.receiver("slow", "topics = ['slow']")
+            + &fast.receiver("fast", "topics = ['fast']");
+        let program = Program::start(store, &receivers);
+        store.fill(ORDERED, "'slow', n, n", 200).await;
+        program.api.wait_for("metrics", "courier_outbox_messages 0").await;
+        program.api.send("fast", "1", &[]).await;
+
+        // If the workers took these jobs in order, more than half would have to go first.
+        fast.next().await;
+        assert!(limited.delivered.len() < 100 && slow.delivered.len() < 100);
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_page_shows_a_receiver_that_is_down_among_a_thousand() {
+    let good = Hook::working().await;
+    let mut receivers = Hook::new(|_| 401).await.receiver("zoo", "topics = ['zoo']");
+    for number in 0..1_000 {
+        receivers += &good.receiver(&format!("shop{number}"), "topics = ['order']");
+    }
+    let store = Store::sqlite();
+    let program = Program::start(&store, &receivers);
+    store.fill("courier_outbox (topic, body)", "'zoo', n", 5).await;
+
+    let page = program.api.wait_for("", "zoo rejects every message").await;
+    assert!(page.contains("<b>zoo</b>") && page.contains("and 981 more"), "{page}");
+}
+
+/// The two kinds of run alternate, so that a busy machine affects both alike.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "run by .ci/nightly courier"]
+async fn four_bad_receivers_raise_the_p99_of_a_thousand_good_ones_by_at_most_a_fifth() {
+    let mut without = Vec::new();
+    let mut with = Vec::new();
+    for _ in 0..5 {
+        without.push(measure_p99(false).await);
+        with.push(measure_p99(true).await);
+    }
+    without.sort_unstable();
+    with.sort_unstable();
+    println!(
+        "COUNT courier: p99 of five runs without the four {without:.1?}, with them {with:.1?}"
+    );
+    assert!(with[2] <= without[2].mul_f64(1.2));
+}
+
+/// Returns the 99th percentile of the time from sending a message to its arrival.
+async fn measure_p99(has_bad_receivers: bool) -> Duration {
+    const MESSAGES: usize = 400;
+    let mut fast = Hook::working().await;
+    let mut receivers = String::new();
+    for number in 0..1_000 {
+        receivers += &fast.receiver(&format!("fast{number}"), &format!("topics = ['{number}']"));
+    }
+    if has_bad_receivers {
+        let dead = Hook::new(|_| 503).await;
+        let slow = Hook::slow(Duration::from_secs(5), |_| 200).await;
+        let ordered = Hook::slow(Duration::from_millis(500), |_| 200).await;
+        receivers += &dead.receiver("dead", "topics = ['many keys']");
+        receivers += &slow.receiver("slow", "topics = ['many keys']");
+        receivers +=
+            &Hook::working().await.receiver("limited", "topics = ['many keys']\nlimit = 1");
+        receivers += &ordered.receiver("ordered", "topics = ['one key']");
+    }
+    let store = Store::sqlite();
+    let program = Program::start(&store, &receivers);
+    if has_bad_receivers {
+        store.fill(ORDERED, "'many keys', n, n", 200).await;
+        store.fill(ORDERED, "'one key', n, 'Anna'", 200).await;
+        program.api.wait_for("metrics", "courier_outbox_messages 0").await;
+    }
+    sleep(Duration::from_secs(1)).await;
+
+    let mut sent_at = Vec::new();
+    let mut requests = JoinSet::new();
+    let mut pace = interval(Duration::from_millis(25));
+    for number in 0..MESSAGES {
+        pace.tick().await;
+        sent_at.push(Instant::now());
+        let api = program.api.clone();
+        let topic = fastrand::usize(..1_000).to_string();
+        requests.spawn(async move { api.send(&topic, &number.to_string(), &[]).await });
+    }
+    requests.join_all().await;
+
+    let mut latencies = Vec::new();
+    for _ in 0..MESSAGES {
+        let request = fast.next().await;
+        latencies.push(request.arrived_at - sent_at[request.body.parse::<usize>().unwrap()]);
+    }
+    latencies.sort_unstable();
+    latencies[MESSAGES * 99 / 100 - 1]
+}

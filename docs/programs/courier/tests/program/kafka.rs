@@ -1,0 +1,254 @@
+//! Consuming a Kafka topic. The broker is the program at `TANSU`, which each test starts and kills.
+
+use std::collections::BTreeSet;
+use std::env;
+use std::net::{TcpListener, TcpStream};
+use std::process::Command;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use krafka::admin::{CreateTopicsOptions, NewTopic};
+use krafka::consumer::{AutoOffsetReset, Consumer, OffsetAndMetadata, TopicPartition};
+use krafka::producer::Producer;
+use krafka::{Kafka, Record};
+use tempfile::TempDir;
+use test_support::{Process, chaos_duration, report, sleep, wait_until};
+use tokio::time::timeout;
+
+use crate::chaos::sleep_up_to;
+use crate::harness::{Hook, Program, Store, TIMEOUT, streams};
+
+const TOPIC: &str = "orders";
+const GROUP: &str = "couriers";
+const PARTITIONS: usize = 4;
+
+struct Broker {
+    process: Process,
+    command: Command,
+    address: String,
+    /// The number of records in each partition.
+    length: usize,
+    _folder: TempDir,
+}
+
+impl Broker {
+    async fn start() -> Self {
+        let program = env::var("TANSU").expect("TANSU must be the path of the broker");
+        let folder = tempfile::tempdir().unwrap();
+        let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
+        let url = format!("tcp://{address}");
+        let mut command = Command::new(program);
+        command.args(["broker", "--storage-engine", "sqlite://tansu.db"]).current_dir(&folder);
+        command.args(["--listener-url", &url, "--advertised-listener-url", &url]);
+        let process = Process::spawn(&mut command);
+        let broker = Self { process, command, address, length: 0, _folder: folder };
+
+        let admin = broker.connect().await.admin();
+        let topic = NewTopic::new(TOPIC, PARTITIONS.try_into().unwrap(), 1).unwrap();
+        let created = admin.create_topics([topic], CreateTopicsOptions::default()).await.unwrap();
+        assert!(created[TOPIC].is_ok(), "{created:?}");
+        broker
+    }
+
+    async fn connect(&self) -> Kafka {
+        wait_until("the broker listens", async || TcpStream::connect(&self.address).is_ok()).await;
+        Kafka::builder(&self.address).connect().await.unwrap()
+    }
+
+    async fn producer(&self) -> Producer {
+        self.connect().await.producer().build().await.unwrap()
+    }
+
+    /// Appends `[partition, offset]` to every partition, `count` times.
+    async fn produce(&mut self, count: usize, pause: Duration) {
+        let producer = self.producer().await;
+        for _ in 0..count {
+            for partition in 0..PARTITIONS {
+                let record = Record::new(TOPIC, format!("[{partition}, {}]", self.length));
+                let _ =
+                    producer.send(record.partition(partition.try_into().unwrap())).await.unwrap();
+            }
+            self.length += 1;
+            sleep(pause).await;
+        }
+        producer.close().await.unwrap();
+    }
+
+    async fn kill_and_restart(&mut self) {
+        self.process.kill().await;
+        sleep_up_to(3).await;
+        self.process = Process::spawn(&mut self.command);
+    }
+
+    fn settings(&self, hook: &Hook) -> String {
+        settings(&self.address) + &hook.receiver("shop", "")
+    }
+
+    /// Checks that every record arrives, and each partition in order.
+    async fn verify(&self, hook: &mut Hook) {
+        let expected: Vec<_> = (0..self.length).collect();
+        for offsets in streams(&hook.distinct(self.length * PARTITIONS).await).values() {
+            assert_eq!(*offsets, expected);
+        }
+    }
+}
+
+fn settings(address: &str) -> String {
+    format!("kafka = {{ url = 'kafka://{address}', topic = '{TOPIC}', group = '{GROUP}' }}\n")
+}
+
+/// Returns the number of records that a program has stored since it started.
+async fn consumed(program: &Program) -> usize {
+    let metrics = program.api.get("metrics").await;
+    let count = metrics.lines().find_map(|line| line.strip_prefix("courier_messages_total "));
+    count.map_or(0, |count| count.parse().unwrap())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unreachable_broker_is_reported() {
+    let store = Store::sqlite();
+    let program = Program::start(&store, &settings("127.0.0.1:1"));
+    let page = program.api.wait_for("", "Cannot consume from Kafka").await;
+    assert!(page.contains("127.0.0.1:1: "), "{page}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "run by .ci/nightly kafka"]
+async fn a_partition_that_is_stuck_does_not_delay_the_others() {
+    let mut broker = Broker::start().await;
+    let mut hook = Hook::new(|request| if request.body == "[0, 0]" { 500 } else { 200 }).await;
+    let store = Store::sqlite();
+    let program = Program::start(&store, &broker.settings(&hook));
+    broker.produce(5, Duration::ZERO).await;
+
+    let arrived = streams(&hook.distinct(5 * (PARTITIONS - 1)).await);
+    assert!(!arrived.contains_key(&0), "{arrived:?}");
+    broker.process.kill().await;
+    program.api.wait_for("", "Cannot consume from Kafka").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "run by .ci/nightly kafka"]
+async fn records_that_were_polled_but_not_stored_are_read_again_after_a_crash() {
+    let mut broker = Broker::start().await;
+    let mut hook = Hook::working().await;
+    let store = Store::sqlite();
+    let mut program = Program::start(&store, &broker.settings(&hook));
+    broker.produce(5, Duration::ZERO).await;
+    wait_until("all are stored", async || consumed(&program).await >= 5 * PARTITIONS).await;
+    program.api.wait_for("", "All messages have arrived").await;
+
+    program.set_disk_full(true);
+    broker.produce(2, Duration::ZERO).await;
+    program.api.wait_for("health", "not ready").await;
+    program.kill_and_restart().await;
+
+    broker.verify(&mut hook).await;
+    assert_eq!(consumed(&program).await, 2 * PARTITIONS, "the first records were not committed");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "run by .ci/nightly kafka"]
+async fn two_programs_share_the_partitions_and_take_over_from_each_other() {
+    let mut broker = Broker::start().await;
+    let mut hook = Hook::working().await;
+    let store = Store::sqlite();
+    let settings = broker.settings(&hook);
+    let mut first = Program::start(&store, &settings);
+    broker.produce(3, Duration::ZERO).await;
+    wait_until("the first one consumes", async || consumed(&first).await > 0).await;
+
+    let second = Program::start(&store, &settings);
+    wait_until("both consume", async || {
+        let before = [consumed(&first).await, consumed(&second).await];
+        broker.produce(2, Duration::from_secs(1)).await;
+        consumed(&first).await > before[0] && consumed(&second).await > before[1]
+    })
+    .await;
+
+    first.process.kill().await;
+    broker.produce(3, Duration::ZERO).await;
+    broker.verify(&mut hook).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "run by .ci/nightly kafka"]
+async fn nothing_is_lost_while_programs_and_the_broker_are_killed() {
+    let mut broker = Broker::start().await;
+    let mut hook = Hook::working().await;
+    let store = Store::sqlite();
+    let mut programs = [(); 2].map(|()| Program::start(&store, &broker.settings(&hook)));
+
+    let deadline = Instant::now() + chaos_duration(60);
+    let mut kills = 0;
+    while Instant::now() < deadline {
+        broker.produce(fastrand::usize(1..12), Duration::from_secs(2)).await;
+        // The kill follows this batch closely, so that it can hit between a poll and its commit.
+        broker.produce(3, Duration::ZERO).await;
+        sleep(Duration::from_millis(fastrand::u64(..500))).await;
+        if kills % 3 == 2 {
+            broker.kill_and_restart().await;
+        } else {
+            programs[fastrand::usize(..2)].kill_and_restart().await;
+        }
+        kills += 1;
+    }
+
+    let arrived_during_chaos = hook.delivered.len();
+    broker.verify(&mut hook).await;
+    let count = broker.length * PARTITIONS;
+    assert!(arrived_during_chaos > count / 3, "the programs hardly ran between the kills");
+    println!("COUNT courier: {count} Kafka records, {kills} kills, a third of them of the broker");
+}
+
+async fn join_group(address: &str) -> Consumer {
+    let kafka = Kafka::builder(address).connect().await.unwrap();
+    let builder = kafka.consumer(GROUP).enable_auto_commit(false);
+    let builder = builder.auto_offset_reset(AutoOffsetReset::Earliest);
+    let consumer = builder.session_timeout(Duration::from_secs(10)).build().await.unwrap();
+    consumer.subscribe([TOPIC]).await.unwrap();
+    consumer
+}
+
+/// The common mistake: workers process records in parallel, and each commits its own.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "a child process of the test below"]
+async fn workers_that_commit_their_own_records() {
+    let Ok(address) = env::var("MISTAKEN_CONSUMER_BROKER") else { return };
+    let consumer = Arc::new(join_group(&address).await);
+    while let Some(record) = consumer.recv().await.unwrap() {
+        let consumer = Arc::clone(&consumer);
+        tokio::spawn(async move {
+            if record.value_str() == Some("slow") {
+                sleep(TIMEOUT).await;
+            }
+            let partition = TopicPartition::new(TOPIC, record.partition);
+            let offset = OffsetAndMetadata::new(record.offset + 1);
+            consumer.commit_offsets([(partition, offset)]).await.unwrap();
+            report(record.value_str().unwrap());
+        });
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "run by .ci/nightly kafka"]
+async fn committing_a_later_offset_loses_an_unfinished_record_in_a_crash() {
+    let broker = Broker::start().await;
+    let producer = broker.producer().await;
+    let send = async |value| producer.send(Record::new(TOPIC, value).partition(0)).await.unwrap();
+    let _ = send("slow").await;
+    let _ = send("fast").await;
+
+    let variables = [("MISTAKEN_CONSUMER_BROKER", broker.address.as_str())];
+    let mut child = Process::start("kafka::workers_that_commit_their_own_records", &variables);
+    let mut processed = BTreeSet::from([child.next_line().await.unwrap()]);
+    processed.extend(child.kill().await);
+
+    let _ = send("last").await;
+    let successor = join_group(&broker.address).await;
+    while !processed.contains("last") {
+        let record = timeout(TIMEOUT, successor.recv()).await.unwrap().unwrap().unwrap();
+        processed.insert(record.value_str().unwrap().to_owned());
+    }
+    assert_eq!(Vec::from_iter(processed), ["fast", "last"]);
+}
