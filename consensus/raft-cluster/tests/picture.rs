@@ -1,17 +1,17 @@
-//! The picture on the recipe's page. The others are in `docs/book/pictures`; this one is here because a plain
+//! The picture on the recipe's page. The others are in `docs/book/tests/pictures`; this one is here because a plain
 //! `cargo test` does not build this crate.
 
 #[allow(dead_code, reason = "other pictures need more of it")]
-#[path = "../../../docs/book/pictures/film.rs"]
-mod film;
+#[path = "../../../docs/book/tests/pictures/timeline.rs"]
+mod timeline;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use film::Sign::{Follows, Moment, Passed, Waits, Works};
-use film::{lanes, now, shot};
 use raft_cluster::rules::Core;
 use raft_cluster::{Config, Stored};
+use timeline::Shape::{Bar, Dot, DottedLine, Moment, ThinLine};
+use timeline::{add_lanes, now, record};
 
 #[tokio::test(start_paused = true)]
 #[expect(clippy::disallowed_methods, reason = "what is shown is time itself")]
@@ -21,7 +21,7 @@ async fn each_node_is_restarted_and_no_client_waits() {
     let mut disks = BTreeMap::from(ids.map(|id| (id, Stored::default())));
     let mut nodes = BTreeMap::from(ids.map(|id| (id, start(id, Stored::default()))));
     let mut since = BTreeMap::new();
-    lanes(["client", "node 1", "node 2", "node 3"]);
+    add_lanes(["client", "node 1", "node 2", "node 3"]);
     let (mut asked, mut wants) = (now(), None);
     for time in 0..300_u64 {
         tokio::time::sleep(Duration::from_millis(5)).await;
@@ -34,7 +34,7 @@ async fn each_node_is_restarted_and_no_client_waits() {
                 }
                 10 => {
                     nodes.remove(&id);
-                    shot(format!("restart {id}"), Moment, now());
+                    record(format!("restart {id}"), Moment, now());
                 }
                 50 => _ = nodes.insert(id, start(id, disks[&id].clone())),
                 _ => {}
@@ -61,24 +61,28 @@ async fn each_node_is_restarted_and_no_client_waits() {
         }
         save(&mut nodes, &mut disks);
         if wants.is_some_and(|index| nodes.values().any(|node| node.commit() >= index)) {
-            shot("client", Waits, asked);
-            shot("client", Passed, now());
+            record("client", DottedLine, asked);
+            record("client", Dot, now());
             (asked, wants) = (now() + Duration::from_millis(60), None);
         }
         for id in ids {
-            let is = nodes.get(&id).map(|node| if node.is_leader() { Works } else { Follows });
+            let is = nodes.get(&id).map(|node| if node.is_leader() { Bar } else { ThinLine });
             let (was, from) = *since.entry(id).or_insert((is, now()));
             if was != is || time == 299 {
                 since.insert(id, (is, now()));
                 if let Some(was) = was {
-                    shot(format!("node {id}"), was, from);
+                    record(format!("node {id}"), was, from);
                 }
             }
         }
     }
-    let legend =
-        [(Works, "leader"), (Follows, "follower"), (Waits, "write pending"), (Passed, "committed")];
-    film::draw("raft-cluster", &legend);
+    let legend = [
+        (Bar, "leader"),
+        (ThinLine, "follower"),
+        (DottedLine, "write pending"),
+        (Dot, "committed"),
+    ];
+    timeline::draw("raft-cluster", &legend);
 }
 
 /// No disk is faster.

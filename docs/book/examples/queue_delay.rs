@@ -3,65 +3,80 @@
 //! `cargo run -p book --example queue_delay`. Pass a file name to draw the chart.
 
 use std::collections::VecDeque;
-use std::fmt::Write as _;
-use std::{env, fs};
+use std::{env, fs, io};
 
 const REQUESTS: u32 = 1_000_000;
-const WORK: f64 = 10.0;
+const MEAN_WORK_MS: f64 = 10.0;
 
+/// The result of one simulation. Latencies are in milliseconds and include the time in the queue.
 struct Run {
-    /// The latency of each request in milliseconds, including its time in the queue.
-    latencies: Vec<f64>,
+    /// The share of the time that the server is busy.
+    load_percent: u32,
+    mean_latency: f64,
+    p99_latency: f64,
     /// The average number of requests in the system, sampled at each arrival.
     in_system: f64,
-    per_ms: f64,
+    requests_per_ms: f64,
 }
 
-/// Returns an exponentially distributed time with this mean.
-fn random(mean: f64) -> f64 {
-    -mean * (1.0 - fastrand::f64()).ln()
-}
-
-/// `load` is the fraction of the time that the server is busy.
-fn run(load: f64) -> Run {
-    let (mut now, mut free_at, mut latencies) = (0.0, 0.0_f64, Vec::new());
-    let (mut ends, mut counted) = (VecDeque::new(), 0);
-    for _ in 0..REQUESTS {
-        now += random(WORK / load);
-        while ends.pop_front_if(|end| *end <= now).is_some() {}
-        counted += ends.len();
-        free_at = free_at.max(now) + random(WORK);
-        ends.push_back(free_at);
-        latencies.push(free_at - now);
-    }
-    let in_system = counted as f64 / f64::from(REQUESTS);
-    latencies.sort_by(f64::total_cmp);
-    Run { latencies, in_system, per_ms: f64::from(REQUESTS) / free_at }
-}
-
-fn main() -> std::io::Result<()> {
+fn main() -> io::Result<()> {
     fastrand::seed(7);
-    let mut curve = Vec::new();
+    let runs = [10, 30, 50, 70, 80, 90, 95, 98].map(simulate);
+
     println!("load    mean        p99       in the system");
-    for percent in [10, 30, 50, 70, 80, 90, 95, 98] {
-        let Run { latencies, in_system, per_ms } = run(f64::from(percent) / 100.0);
-        let mean = latencies.iter().sum::<f64>() / f64::from(REQUESTS);
-        let p99 = latencies[latencies.len() * 99 / 100];
-        println!("{percent:3}% {mean:4.0} ms {p99:7.0} ms {in_system:18.1}");
-        let little = per_ms * mean;
-        assert!((in_system / little - 1.0).abs() < 0.05, "{in_system} and {little}");
-        curve.push((percent, mean, p99));
+    for Run { load_percent, mean_latency, p99_latency, in_system, requests_per_ms } in &runs {
+        println!("{load_percent:3}% {mean_latency:4.0} ms {p99_latency:7.0} ms {in_system:18.1}");
+
+        let predicted = requests_per_ms * mean_latency;
+        assert!((in_system / predicted - 1.0).abs() < 0.05, "Little's law predicts {predicted}");
     }
-    assert!(curve[5].1 > 4.0 * curve[2].1, "at 90 percent it takes five times as long as at 50");
+    let [_, _, at_50_percent, _, _, at_90_percent, ..] = &runs;
+    assert!(at_90_percent.mean_latency > 4.0 * at_50_percent.mean_latency);
+
     if let Some(file) = env::args().nth(1) {
-        fs::write(file, draw(&curve))?;
+        fs::write(file, draw(&runs))?;
     }
     Ok(())
 }
 
-fn draw(curve: &[(i32, f64, f64)]) -> String {
-    let mut svg = String::from(
-        "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 360 230\" role=\"img\">\n\
+/// Simulates one server that handles requests in order of arrival.
+fn simulate(load_percent: u32) -> Run {
+    let load = f64::from(load_percent) / 100.0;
+    let mut now = 0.0;
+    let mut idle_at = 0.0_f64;
+    let mut finish_times = VecDeque::new();
+    let mut latencies = Vec::new();
+    let mut total_in_system = 0;
+
+    for _ in 0..REQUESTS {
+        now += random_time(MEAN_WORK_MS / load);
+        while finish_times.front().is_some_and(|time| *time <= now) {
+            finish_times.pop_front();
+        }
+        total_in_system += finish_times.len();
+
+        idle_at = idle_at.max(now) + random_time(MEAN_WORK_MS);
+        finish_times.push_back(idle_at);
+        latencies.push(idle_at - now);
+    }
+
+    latencies.sort_by(f64::total_cmp);
+    let requests = f64::from(REQUESTS);
+    Run {
+        load_percent,
+        mean_latency: latencies.iter().sum::<f64>() / requests,
+        p99_latency: latencies[latencies.len() * 99 / 100],
+        in_system: total_in_system as f64 / requests,
+        requests_per_ms: requests / idle_at,
+    }
+}
+
+/// Returns an exponentially distributed time with this mean.
+fn random_time(mean: f64) -> f64 {
+    -mean * (1.0 - fastrand::f64()).ln()
+}
+
+const CHART_HEADER: &str = "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 360 230\" role=\"img\">\n\
          <title>Latency against load</title>\n<style>\n\
          svg { --cb-ink: #1f2328; --cb-grid: #d1d9e0; --cb-c1: #0969da; --cb-c2: #bc4c00 }\n\
          @media (prefers-color-scheme: dark) { svg { --cb-ink: #e6edf3; --cb-grid: #4a525c; --cb-c1: #58a6ff;\n\
@@ -70,38 +85,37 @@ fn draw(curve: &[(i32, f64, f64)]) -> String {
          .cb-s-grid { stroke: var(--cb-grid) } .cb-s-c1 { stroke: var(--cb-c1) } .cb-s-c2 { stroke: var(--cb-c2) }\n\
          </style>\n<g font-family=\"sans-serif\" font-size=\"12\">\n\
          <text x=\"4\" y=\"16\" class=\"cb-ink\">latency in ms</text>\n\
-         <text x=\"356\" y=\"226\" text-anchor=\"end\" class=\"cb-ink\">percent of the time that the server is busy</text>\n",
-    );
-    let up = |ms: f64| 190.0 - ms.min(1_000.0) * 0.16;
-    for ms in [0, 250, 500, 750, 1_000] {
-        let y = up(f64::from(ms));
-        let _ = writeln!(
-            svg,
-            "<path d=\"M40 {y:.0}H350\" class=\"cb-s-grid\"/><text x=\"34\" y=\"{:.0}\" text-anchor=\"end\" \
-             class=\"cb-ink\">{ms}</text>",
-            y + 4.0
+         <text x=\"356\" y=\"226\" text-anchor=\"end\" class=\"cb-ink\">percent of the time that the server is busy</text>\n";
+
+fn draw(runs: &[Run]) -> String {
+    let x = |load_percent: u32| 40 + load_percent * 3;
+    let y = |latency: f64| 190.0 - latency.min(1_000.0) * 0.16;
+
+    let mut svg = CHART_HEADER.to_owned();
+    for latency in [0.0, 250.0, 500.0, 750.0, 1_000.0] {
+        svg += &format!(
+            "<path d=\"M40 {:.0}H350\" class=\"cb-s-grid\"/>\
+             <text x=\"34\" y=\"{:.0}\" text-anchor=\"end\" class=\"cb-ink\">{latency}</text>\n",
+            y(latency),
+            y(latency) + 4.0,
         );
     }
-    let across = |percent: i32| 40 + percent * 3;
     for percent in [10, 30, 50, 70, 90] {
-        let x = across(percent);
-        let _ = writeln!(
-            svg,
-            "<text x=\"{x}\" y=\"206\" text-anchor=\"middle\" class=\"cb-ink\">{percent}</text>"
+        svg += &format!(
+            "<text x=\"{}\" y=\"206\" text-anchor=\"middle\" class=\"cb-ink\">{percent}</text>\n",
+            x(percent),
         );
     }
-    let lines = [("mean", "c1", 60, 0), ("p99", "c2", 42, 1)];
-    for (name, colour, y, which) in lines {
-        let points = curve.iter().map(|(percent, mean, p99)| {
-            format!("{},{:.0}", across(*percent), up([*mean, *p99][which]))
-        });
-        let points: Vec<_> = points.collect();
-        let _ = writeln!(
-            svg,
-            "<polyline points=\"{}\" fill=\"none\" stroke-width=\"2\" class=\"cb-s-{colour}\"/>\
-             <text x=\"60\" y=\"{y}\" class=\"cb-{colour}\">{name}</text>",
-            points.join(" ")
-        );
-    }
+
+    let curve = |name: &str, color: &str, label_y: u32, latency: fn(&Run) -> f64| {
+        let point = |run: &Run| format!("{},{:.0}", x(run.load_percent), y(latency(run)));
+        let points = runs.iter().map(point).collect::<Vec<_>>().join(" ");
+        format!(
+            "<polyline points=\"{points}\" fill=\"none\" stroke-width=\"2\" class=\"cb-s-{color}\"/>\
+             <text x=\"60\" y=\"{label_y}\" class=\"cb-{color}\">{name}</text>\n"
+        )
+    };
+    svg += &curve("mean", "c1", 60, |run| run.mean_latency);
+    svg += &curve("p99", "c2", 42, |run| run.p99_latency);
     svg + "</g>\n</svg>\n"
 }

@@ -1,4 +1,4 @@
-//! A page that calls three services concurrently. Where did the time go?
+//! A page that calls three services concurrently, with spans that show where the time goes.
 //!
 //! `cargo run -p book --example spans`
 
@@ -8,7 +8,7 @@ use fan_out::fan_out;
 use tracing::{Instrument, Span, info, info_span};
 use tracing_subscriber::fmt::format::FmtSpan;
 
-#[expect(clippy::disallowed_methods, reason = "the sleep stands in for a slow service")]
+#[expect(clippy::disallowed_methods, reason = "the sleep simulates a slow service")]
 async fn ask(service: &str) -> usize {
     tokio::time::sleep(Duration::from_millis(service.len() as u64 * 10)).await;
     info!("answered");

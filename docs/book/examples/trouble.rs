@@ -2,7 +2,7 @@
 //!
 //! `cargo run -p book --example trouble deadlock`, or `blocked`, `busy`, `grows`
 
-#![expect(clippy::disallowed_methods, reason = "the time itself is what it waits for")]
+#![expect(clippy::disallowed_methods, reason = "the sleeps simulate work and pace the reports")]
 
 use std::collections::HashMap;
 use std::sync::Mutex;
@@ -15,7 +15,8 @@ use tokio::time::sleep;
 
 /// Two threads lock the same two accounts, each in its own order.
 fn deadlock() {
-    let (ann, bob) = (Mutex::new(100), Mutex::new(100));
+    let ann = Mutex::new(100);
+    let bob = Mutex::new(100);
     thread::scope(|scope| {
         scope.spawn(|| {
             loop {
@@ -80,18 +81,18 @@ async fn grows() {
 /// Reports the state of the runtime every second, from a thread that the runtime cannot block.
 fn watch(runtime: &Runtime) {
     let metrics = runtime.metrics();
-    let mut before = vec![0; metrics.num_workers()];
+    let mut previous_counts = vec![0; metrics.num_workers()];
     thread::spawn(move || {
         loop {
             thread::sleep(Duration::from_secs(1));
             println!("{} tasks", metrics.num_alive_tasks());
-            for (worker, before) in before.iter_mut().enumerate() {
+            for (worker, previous) in previous_counts.iter_mut().enumerate() {
                 // The count is odd while the worker is parked, and even while it runs.
-                let now = metrics.worker_park_unpark_count(worker);
-                if now == *before && now.is_multiple_of(2) {
+                let count = metrics.worker_park_unpark_count(worker);
+                if count == *previous && count.is_multiple_of(2) {
                     println!("worker {worker} has not parked for a second");
                 }
-                *before = now;
+                *previous = count;
             }
         }
     });
@@ -115,7 +116,7 @@ fn main() {
             runtime.block_on(grows());
         }
         _ => {
-            eprintln!("Which trouble? Say deadlock, blocked, busy or grows.");
+            eprintln!("usage: trouble deadlock|blocked|busy|grows");
             process::exit(2);
         }
     }

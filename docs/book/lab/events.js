@@ -106,7 +106,8 @@ function* replication(run, changes) {
         // Figure 8 of the paper: an entry from an earlier term is on a majority, and is still not committed.
         for (const leader of NODES.filter(leader => run.state(leader, time).role === 'leader')) {
             const { term, log } = run.state(leader, time);
-            const index = log.length - 1, entry = log[index];
+            const index = log.length - 1;
+            const entry = log[index];
             const isStuck = entry?.term < term && !committed[index] && run.copies(entry, index, time) >= MAJORITY;
             if (!isStuck || explained.has(term)) continue;
             explained.add(term);

@@ -6,7 +6,8 @@ import { isSolved, markSolved } from './solved.js';
 import { Stage, termColor } from './stage.js';
 
 // Simulated milliseconds per real second.
-const SLOW = 60, FAST = 240;
+const SLOW = 60;
+const FAST = 240;
 // How far the server simulates beyond the current time.
 const LOOKAHEAD = 2000;
 const TOOLS = { stop: 'Stop or restart', propose: 'Send a command', timeout: 'Force an election', erase: 'Erase the disk' };
@@ -96,7 +97,8 @@ async function act(...added) {
     if (time >= MAX_DURATION) return showHint('A run ends after ten simulated seconds. Go back in time, or choose a scene.', true);
     const actions = [...run.actions.filter(action => action.time < time), ...added.map(action => ({ time, ...action }))];
     try {
-        if (!await simulate(actions, time)) return;
+        const isLatest = await simulate(actions, time);
+        if (!isLatest) return;
     } catch {
         return showHint('Your own actions need the book\'s server. Start it with <code>cargo run --release</code> in the repository.', true);
     }
@@ -189,7 +191,8 @@ let previousFrame = 0;
 function animate(frame) {
     if (isPlaying) {
         const canContinue = firstAction < Infinity && run.duration < MAX_DURATION;
-        if (canContinue && !isLoading && now > run.duration - 300) simulate(run.actions, run.duration).catch(() => pauseAt(now));
+        const isNearEnd = now > run.duration - 300;
+        if (canContinue && isNearEnd && !isLoading) simulate(run.actions, run.duration).catch(() => pauseAt(now));
         if (!canContinue && now >= run.duration) isPlaying = false;
         seek(now + Math.min(100, frame - previousFrame) * speed / 1000);
     }
@@ -204,8 +207,13 @@ async function openAddress() {
     if (run && !isShared && !scenes.has(wanted)) return; // It is another heading of the page.
     const [firstScene] = scenes.keys();
     let scene = scenes.has(wanted) ? wanted : firstScene;
-    if (isShared && await load(`../lab/play?${wanted}`).catch(() => false)) scene = undefined;
-    else if (!await load(`../lab/${scene}.json`)) return;
+    const hasSharedRun = isShared ? await load(`../lab/play?${wanted}`).catch(() => false) : false;
+    if (hasSharedRun) {
+        scene = undefined;
+    } else {
+        const isLatest = await load(`../lab/${scene}.json`);
+        if (!isLatest) return;
+    }
 
     for (const tab of lab.querySelectorAll('[data-scene]')) tab.classList.toggle('is-on', tab.dataset.scene === scene);
     find('.lab-description').innerHTML = scenes.get(scene)?.description ?? 'This run comes from the page\'s address.';

@@ -1,4 +1,4 @@
-// The game "You are the scheduler". `docs/book/src/levels` has recorded every state that its programs can reach.
+// The game "You are the scheduler". `docs/book/tests/levels` has recorded every state that its programs can reach.
 
 import { isSolved, markSolved } from './solved.js';
 
@@ -9,7 +9,7 @@ const DEMO_STEP_MS = 900;
 const descriptions = document.querySelector('.game-source');
 descriptions.remove();
 
-const recordings = await (await fetch('../lab/levels.json')).json();
+const recordings = await (await fetch('../tests/levels/levels.json')).json();
 const levels = [...descriptions.querySelectorAll('h2')].map(heading => {
     const task = heading.nextElementSibling;
     const [, name] = task.querySelector('a[href*="levels/"]').href.match(/levels\/(\w+)\.rs/);

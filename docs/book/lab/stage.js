@@ -31,7 +31,7 @@ function crossedLinks(start, end) {
 }
 
 // Returns the node or else the link that a finger at this point most likely means.
-function aim(point) {
+function targetAt(point) {
     const node = NODES.find(node => distance(point, position(node)) < 42);
     const [nearest] = LINKS.toSorted((one, other) => distanceToLink(point, one) - distanceToLink(point, other));
     return { node, link: !node && distanceToLink(point, nearest) < 22 ? nearest : undefined };
@@ -75,10 +75,13 @@ function drawPacket({ sent, arrival, from, to, term, kind, command, lost_at }, n
     if (now < sent || now > end + (isLost ? 25 : 0)) return '';
 
     // It travels from the edge of one node to the edge of the other, to the right of their link.
-    const start = position(from), goal = position(to), length = distance(start, goal);
+    const start = position(from);
+    const goal = position(to);
+    const length = distance(start, goal);
     const progress = (Math.min(now, end) - sent) / (arrival - sent);
     const point = between(start, goal, (36 + progress * (length - 72)) / length);
-    const x = point.x - (goal.y - start.y) / length * 8, y = point.y + (goal.x - start.x) / length * 8;
+    const x = point.x - (goal.y - start.y) / length * 8;
+    const y = point.y + (goal.x - start.x) / length * 8;
 
     let shape = `<circle class="small" r="${kind === 'append' ? 3 : 2}"/>`;
     if (isLost) shape = '<path class="lost" d="M-5-5L5 5M5-5L-5 5"/>';
@@ -112,10 +115,11 @@ export class Stage {
         svg.addEventListener('pointercancel', () => this.#endGesture());
         svg.addEventListener('pointerleave', () => this.#endGesture());
         svg.addEventListener('pointerup', event => {
-            const start = this.#swipeStart, end = this.#point(event);
+            const start = this.#swipeStart;
+            const end = this.#point(event);
             this.#endGesture();
             if (!start) return;
-            const { node, link } = aim(end);
+            const { node, link } = targetAt(end);
             if (distance(start, end) > 25) handlers.onSwipe(crossedLinks(start, end));
             else if (node) handlers.onNode(node);
             else if (link) handlers.onLink(link);
@@ -150,7 +154,7 @@ export class Stage {
     // Shows what releasing the pointer here would do.
     #preview(point) {
         const start = this.#swipeStart;
-        const { node, link } = aim(point);
+        const { node, link } = targetAt(point);
         this.#highlight(start ? crossedLinks(start, point) : [link].filter(Boolean));
         this.#svg.style.cursor = node || link ? 'pointer' : '';
         if (start) this.#svg.querySelector('.swipe').setAttribute('d', `M${start.x} ${start.y}L${point.x} ${point.y}`);

@@ -1,65 +1,90 @@
-//! What a page says of a recipe or an example, and what there is.
+//! Checks that the pages agree with the recipes and examples that exist.
 
-use std::path::Path;
+use std::fs;
+use std::path::{Path, PathBuf};
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
+const GROUPS: [&str; 3] = ["patterns", "consensus", "election"];
 
-/// Where a reader looks for it.
-#[test]
-fn every_recipe_is_on_the_pages_that_lead_to_recipes() {
-    let read = |file: &str| std::fs::read_to_string(Path::new(ROOT).join(file)).unwrap();
-    let skill = "docs/skill/concurrency-cookbook/SKILL.md";
-    let pages = ["README.md", "docs/book/src/choose.md", skill].map(|page| (page, read(page)));
-    for group in ["patterns", "consensus", "election"] {
-        for folder in std::fs::read_dir(Path::new(ROOT).join(group)).unwrap() {
-            let recipe = folder.unwrap().file_name().into_string().unwrap();
-            for (page, text) in &pages {
-                assert!(
-                    text.contains(&format!("{group}/{recipe}/README.md")),
-                    "{page} lacks {recipe}"
-                );
-            }
-            // The form of a card. Tools have no picture, and neither has what needs a database's own time.
-            assert!(pages[0].1.contains(&format!("]({group}/{recipe}/README.md) | ")), "{recipe}");
-            let has_picture = read(&format!("{group}/{recipe}/README.md")).contains("/pictures/");
-            let has_none =
-                ["cancel-anywhere", "interleave", "lease", "simnet", "wal"].contains(&&*recipe);
-            assert!(has_picture || has_none, "{recipe}");
+fn read(file: impl AsRef<Path>) -> String {
+    fs::read_to_string(Path::new(ROOT).join(file)).unwrap()
+}
+
+/// Returns the entries of some folders. All paths are relative to the repository's root.
+fn entries(folders: &[&str]) -> Vec<PathBuf> {
+    let mut paths = Vec::new();
+    for folder in folders {
+        for entry in fs::read_dir(Path::new(ROOT).join(folder)).unwrap() {
+            paths.push(Path::new(folder).join(entry.unwrap().file_name()));
         }
+    }
+    paths
+}
+
+fn is_file(path: &Path) -> bool {
+    Path::new(ROOT).join(path).is_file()
+}
+
+#[test]
+fn every_recipe_is_in_every_list_of_recipes() {
+    let lists =
+        ["README.md", "docs/book/src/choose.md", "docs/skill/concurrency-cookbook/SKILL.md"];
+    for recipe in entries(&GROUPS) {
+        let page = format!("{}/README.md", recipe.display());
+        for list in lists {
+            assert!(read(list).contains(&page), "{list} does not link to {page}");
+        }
+
+        let card = format!("]({page}) | ");
+        assert!(read("README.md").contains(&card), "no table in README.md has a row for {page}");
     }
 }
 
-/// Readers copy it, and have what it needs.
 #[test]
-fn every_example_that_a_page_names_can_be_run() {
-    let children = |folder: &str| {
-        let folder = std::fs::read_dir(Path::new(ROOT).join(folder)).unwrap();
-        folder.map(|entry| entry.unwrap().path()).collect::<Vec<_>>()
-    };
-    let packages = ["patterns", "consensus", "election", "docs", "docs/programs"];
-    let packages: Vec<_> = packages.into_iter().flat_map(children).collect();
-    let pages = packages.iter().map(|package| package.join("README.md"));
-    let mut count = 0;
-    for page in pages.filter(|page| page.is_file()).chain(children("docs/book/src")) {
-        let Ok(text) = std::fs::read_to_string(&page) else { continue }; // a folder
-        for command in text.split("cargo run ").skip(1) {
-            let command = command.split(['`', '\n']).next().unwrap();
-            let after = |option| command.split_once(option)?.1.split(' ').next();
-            let (Some(name), Some(example)) = (after("-p "), after("--example ")) else { continue };
-            let folder = name.trim_end_matches("-checker"); // `interleave` was taken in the registry.
+fn every_recipe_shows_a_picture() {
+    // Tools have no run to draw, and the lease cannot run on a paused clock.
+    let exceptions = ["cancel-anywhere", "interleave", "lease", "simnet", "wal"];
+    for recipe in entries(&GROUPS) {
+        let is_exception = exceptions.iter().any(|name| recipe.ends_with(name));
+        let has_picture = read(recipe.join("README.md")).contains("/pictures/");
+        assert!(has_picture || is_exception, "{} has no picture", recipe.display());
+    }
+}
+
+#[test]
+fn every_command_that_runs_an_example_works_as_written() {
+    let mut packages = entries(&GROUPS);
+    packages.extend(entries(&["docs", "docs/book", "docs/programs"]));
+    let mut pages = entries(&["docs/book/src"]);
+    pages.extend(packages.iter().map(|package| package.join("README.md")));
+    pages.retain(|page| is_file(page));
+
+    let mut checked = 0;
+    for page in pages {
+        for rest in read(&page).split("cargo run ").skip(1) {
+            let command = rest.split(['`', '\n']).next().unwrap();
+            let Some(name) = option_value(command, "-p ") else { continue };
+            let Some(example) = option_value(command, "--example ") else { continue };
+            let context = format!("`cargo run {command}` in {}", page.display());
+
+            // The package in the folder `interleave` is called `interleave-checker`.
+            let folder = name.trim_end_matches("-checker");
             let package = packages.iter().find(|package| package.ends_with(folder));
-            let package = package.unwrap_or_else(|| panic!("{}: {command}", page.display()));
-            assert!(package.join(format!("examples/{example}.rs")).is_file(), "{command}");
-            let manifest = std::fs::read_to_string(package.join("Cargo.toml")).unwrap();
-            let needs = format!("name = \"{example}\"\nrequired-features");
-            assert!(
-                !manifest.contains(&needs)
-                    || command.contains("-F ")
-                    || command.contains("features"),
-                "{command}"
-            );
-            count += 1;
+            let package = package.unwrap_or_else(|| panic!("no such package: {context}"));
+            let source = package.join(format!("examples/{example}.rs"));
+            assert!(is_file(&source), "no such example: {context}");
+
+            let requirement = format!("name = \"{example}\"\nrequired-features");
+            let needs_features = read(package.join("Cargo.toml")).contains(&requirement);
+            let has_features = command.contains("-F ") || command.contains("features");
+            assert!(has_features || !needs_features, "a feature is missing: {context}");
+            checked += 1;
         }
     }
-    assert!(count > 50, "{count}");
+    assert!(checked > 50, "only {checked} commands were found");
+}
+
+fn option_value<'a>(command: &'a str, option: &str) -> Option<&'a str> {
+    let (_, rest) = command.split_once(option)?;
+    rest.split(' ').next()
 }

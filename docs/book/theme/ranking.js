@@ -157,8 +157,8 @@ class SearchIndex {
     // Splits an unknown word such as "ratelimiter" into two known ones, unless it looks like a typo.
     #splitCompound(word) {
         if (this.#knows(word) || this.#correct(word)) return [word];
-        for (let at = 3; at <= word.length - 3; at++) {
-            const parts = [word.slice(0, at), word.slice(at)];
+        for (let split = 3; split <= word.length - 3; split++) {
+            const parts = [word.slice(0, split), word.slice(split)];
             if (parts.every(part => this.#stemOfWord.has(part))) return parts;
         }
         return [word];
@@ -210,7 +210,9 @@ class SearchIndex {
         };
         // Adds up the best match of each term, and prefers a text that has more of the terms.
         const score = strength => {
-            let sum = 0, found = 0, total = 0;
+            let sum = 0;
+            let found = 0;
+            let total = 0;
             for (const { matches, weight } of terms) {
                 const best = Math.max(...[...matches].map(([stem, quality]) => quality * strength(stem)));
                 sum += weight * best;

@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
-use std::path::{Path, PathBuf};
-use std::{fs, io};
+use std::fs;
+use std::path::Path;
 
 use anyhow::Context as _;
 use mdbook_html::HtmlHandlebars;
@@ -13,11 +13,10 @@ use mdbook_renderer::config::Config;
 use mdbook_renderer::{RenderContext, Renderer as _};
 
 use crate::contents::{self, FRONT_PAGE};
-use crate::story::{self, Page};
-use crate::{comparisons, front, html, lab, line_links, links, mistake, record, search, source};
-
-/// Every file of the finished book, by its path.
-pub(crate) type Site = BTreeMap<String, Vec<u8>>;
+use crate::html::{self, Site};
+use crate::repository::{GROUPS, files, path_to_root, recipes};
+use crate::source::{self, Page};
+use crate::{comparisons, front, lab, line_links, links, mistake, record, search, trace};
 
 /// The title of the last part, which holds the pages of linked files.
 const FILES: &str = "Linked files";
@@ -51,7 +50,7 @@ pub(crate) fn render(root: &Path) -> anyhow::Result<Site> {
     }
     lab::add_to(&mut site, root)?;
     search::add_to(&mut site, &urls)?;
-    links::settle(&mut site)?;
+    links::rewrite_and_check(&mut site)?;
     links::add_folder_pages(&mut site);
     Ok(site)
 }
@@ -86,8 +85,8 @@ fn hide_linked_files(site: &mut Site, last_page: &str) -> anyhow::Result<()> {
     let title = format!("<li class=\"part-title\">{FILES}</li>");
     for (path, bytes) in site {
         if path.starts_with("toc") {
-            let (before, part) =
-                str::from_utf8(bytes)?.split_once(&title).context("the sidebar has changed")?;
+            let sidebar = str::from_utf8(bytes)?;
+            let (before, part) = sidebar.split_once(&title).context("the sidebar has changed")?;
             let (_, after) = part.split_once("</ol>").context("the sidebar has changed")?;
             *bytes = format!("{before}</ol>{after}").into_bytes();
         } else if path == last_page {
@@ -97,32 +96,21 @@ fn hide_linked_files(site: &mut Site, last_page: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Returns the paths of the recipes' pages in some top-level folders.
-pub(crate) fn recipes(root: &Path, groups: &[&str]) -> Vec<PathBuf> {
-    let mut pages = Vec::new();
-    for group in groups {
-        for folder in fs::read_dir(root.join(group)).into_iter().flatten().flatten() {
-            pages.push(Path::new(group).join(folder.file_name()).join("README.md"));
-        }
-    }
-    pages.retain(|page| root.join(page).is_file());
-    pages.sort();
-    pages
-}
-
 /// Collects the section "Common mistakes" of every recipe, for a page in `docs/book/src`.
 fn mistakes(root: &Path) -> anyhow::Result<String> {
     let mut all = String::new();
-    for page in recipes(root, &["patterns", "consensus", "election"]) {
+    for page in recipes(root, &GROUPS) {
         let text = line_links::with_names(&fs::read_to_string(root.join(&page))?)?;
         let Some((_, section)) = text.split_once("## Common mistakes\n") else { continue };
         let section = section.split("\n## ").next().unwrap_or_default();
         let section = html::without(section, "<!-- keywords:", "-->");
-        let folder = page.parent().unwrap_or(&page).display();
         let title = text.lines().next().unwrap_or_default().trim_start_matches("# ");
-        let section = section.replace("](", &format!("](../../../{folder}/")).trim().to_owned();
-        let section = section.replace(&format!("../../../{folder}/https:"), "https:");
-        all += &format!("## [{title}](../../../{folder}/)\n\n{section}\n\n");
+
+        // The section's relative links must now start at `docs/book/src`.
+        let folder = format!("../../../{}/", page.parent().unwrap_or(&page).display());
+        let section = section.trim().replace("](", &format!("]({folder}"));
+        let section = section.replace(&format!("{folder}https:"), "https:");
+        all += &format!("## [{title}]({folder})\n\n{section}\n\n");
     }
     Ok(all)
 }
@@ -149,9 +137,9 @@ fn chapter(root: &Path, path: &Path, linked: &mut LinkedFiles) -> anyhow::Result
     if path == Path::new(FRONT_PAGE) {
         content = front::cards(root, &content);
     }
-    let content = with_drawings(&root.join(folder), &content)?;
+    let content = inline_svg_images(&root.join(folder), &content)?;
 
-    for file in links::to_files(root, folder, text) {
+    for file in links::linked_files(root, folder, text) {
         linked.add(root, file, &format!("[{title}](ROOT/{})", path.display()))?;
     }
     Ok(Chapter::new(&title.replace('`', ""), content, path, Vec::new()))
@@ -176,12 +164,12 @@ impl LinkedFiles {
             self.pictures.insert(file);
             return Ok(());
         };
-        let mut pages = story::pages(root, &file, &code)?;
+        let mut pages = trace::pages(root, &file, &code)?;
         pages.extend(mistake::pages(&file, &code, &pages));
         pages.push(Page { path, title: file.clone(), markdown: source::page(&file, &code) });
 
         let parent = link_to_recipe(root, &file).unwrap_or_else(|| referrer.to_owned());
-        let parent = parent.replace("ROOT/", &"../".repeat(file.matches('/').count()));
+        let parent = parent.replace("ROOT/", &path_to_root(&file));
         for Page { path, title, markdown } in pages {
             let markdown = format!("<nav class=\"cb-parent\">\n\n{parent}\n\n</nav>\n\n{markdown}");
             let chapter = Chapter::new(&title, markdown, &path, Vec::new());
@@ -195,14 +183,17 @@ impl LinkedFiles {
 fn link_to_recipe(root: &Path, file: &str) -> Option<String> {
     let (group, rest) = file.split_once('/')?;
     let (recipe, _) = rest.split_once('/')?;
+    if group == "docs" {
+        return None;
+    }
     let page = format!("{group}/{recipe}/README.md");
-    let text = fs::read_to_string(root.join(&page)).ok().filter(|_| group != "docs")?;
+    let text = fs::read_to_string(root.join(&page)).ok()?;
     let title = text.lines().next()?.strip_prefix("# ")?;
     Some(format!("[{title}](ROOT/{page})"))
 }
 
 /// Inlines each SVG image that is alone on a line, so that it takes the colors of the page's theme.
-fn with_drawings(folder: &Path, text: &str) -> anyhow::Result<String> {
+fn inline_svg_images(folder: &Path, text: &str) -> anyhow::Result<String> {
     let mut page = String::new();
     for line in text.lines() {
         let image = line.strip_prefix("![").and_then(|rest| rest.strip_suffix(".svg)"));
@@ -211,27 +202,12 @@ fn with_drawings(folder: &Path, text: &str) -> anyhow::Result<String> {
             continue;
         };
         let file = folder.join(path).with_extension("svg");
-        let drawing =
+        let svg =
             fs::read_to_string(&file).with_context(|| format!("cannot read {}", file.display()))?;
         // Its own style is for readers outside the book. A blank line would end the block of HTML.
-        let drawing = html::without(&drawing, "<style>", "</style>");
-        let lines: Vec<_> = drawing.lines().filter(|line| !line.trim().is_empty()).collect();
+        let svg = html::without(&svg, "<style>", "</style>");
+        let lines: Vec<_> = svg.lines().filter(|line| !line.trim().is_empty()).collect();
         writeln!(page, "<figure aria-label=\"{label}\">\n{}\n</figure>", lines.join("\n"))?;
     }
     Ok(page)
-}
-
-/// Returns all files in a folder and its subfolders, sorted by path.
-pub(crate) fn files(folder: &Path) -> io::Result<Vec<PathBuf>> {
-    let mut all = Vec::new();
-    for entry in fs::read_dir(folder)? {
-        let path = entry?.path();
-        if path.is_dir() {
-            all.extend(files(&path)?);
-        } else {
-            all.push(path);
-        }
-    }
-    all.sort();
-    Ok(all)
 }

@@ -1,12 +1,12 @@
-//! A recipe's measurements as horizontal bars, and what all charts share.
+//! Draws a recipe's measurements as horizontal bars, and has the parts that all charts share.
 
-use crate::record::{Point, Record};
-use crate::results::{format_time, median};
+use crate::record::{Measurement, Record};
+use crate::results::format_time;
 
 /// A phone shows a chart of this width without shrinking it.
 pub(crate) const WIDTH: f64 = 360.0;
 
-/// For readers outside the book, which has its own colours.
+/// The colors for readers outside the book, which has its own.
 const STYLE: &str = "\
 <style>
 svg { --ink: #1f2328; --soft: #59636e; --muted: #8c959f; --grid: #d1d9e0; --c1: #0969da; --c2: #bc4c00; --c3: #1a7f37; --c4: #8250df }
@@ -21,7 +21,7 @@ const ROW: f64 = 18.0;
 /// The length of the longest bar, which lies between the names and the times.
 const BAR: f64 = 170.0;
 
-/// Draws a bar for each contender in each row of the record. Other crates are grey.
+/// Draws a bar for each contender in each row of the record. Other crates are gray.
 pub(crate) fn svg(recipe: &str, record: &Record, is_ours: impl Fn(&str) -> bool) -> String {
     let mut bars = String::new();
     let mut y = 26.0;
@@ -30,22 +30,21 @@ pub(crate) fn svg(recipe: &str, record: &Record, is_ours: impl Fn(&str) -> bool)
         let heading = format!("<tspan font-weight=\"bold\">{name}</tspan>");
         bars += &text(4.0, y, "start", "cb-ink", &heading);
 
-        let time_of = |point: &Point| median(&point.rounds);
-        let slowest = row.iter().map(time_of).fold(0.0, f64::max);
-        for point in row {
+        let slowest = row.iter().map(Measurement::time).fold(0.0, f64::max);
+        for measurement in row {
             y += ROW;
-            let colour = match point.contender.as_str() {
+            let color = match measurement.contender.as_str() {
                 "channel" => "cb-c2",
                 contender if is_ours(contender) => "cb-c1",
                 _ => "cb-muted",
             };
-            bars += &text(4.0, y, "start", "cb-ink", &point.contender);
+            bars += &text(4.0, y, "start", "cb-ink", &measurement.contender);
             bars += &format!(
-                "<rect x=\"122\" y=\"{}\" width=\"{:.1}\" height=\"10\" class=\"{colour}\"/>\n",
+                "<rect x=\"122\" y=\"{}\" width=\"{:.1}\" height=\"10\" class=\"{color}\"/>\n",
                 y - 10.0,
-                (time_of(point) / slowest * BAR).max(1.0),
+                (measurement.time() / slowest * BAR).max(1.0),
             );
-            bars += &text(WIDTH - 4.0, y, "end", "cb-ink", &format_time(time_of(point)));
+            bars += &text(WIDTH - 4.0, y, "end", "cb-ink", &format_time(measurement.time()));
         }
     }
     document(&format!("{recipe}: time per operation"), y + 10.0, &bars)

@@ -5,18 +5,20 @@
 //! comparison.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use anyhow::{Context as _, bail, ensure};
 use serde::{Deserialize, Serialize};
 
-use crate::book::recipes;
+use crate::record;
+use crate::repository::{GROUPS, recipes};
 use crate::results::{Comparison, Measured, Verdict};
 
 pub(crate) const CHAPTER: &str = "docs/book/src/channel-or-lock.md";
 
 const FORMAT: u32 = 1;
 
+/// When and where a record was measured.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Origin {
     format: u32,
@@ -36,15 +38,11 @@ pub(crate) struct Comparisons {
 }
 
 impl Comparisons {
-    pub(crate) fn path(root: &Path, name: &str) -> PathBuf {
-        root.join(format!("benches/record/{name}.jsonl"))
-    }
-
     pub(crate) fn read(root: &Path, name: &str) -> anyhow::Result<Self> {
-        let path = Self::path(root, name);
-        let text = fs::read_to_string(&path);
-        let comparisons = text.map_err(anyhow::Error::from).and_then(|text| Self::parse(&text));
-        comparisons.with_context(|| format!("cannot read {}", path.display()))
+        let path = record::path(root, name);
+        let context = || format!("cannot read {}", path.display());
+        let text = fs::read_to_string(&path).with_context(context)?;
+        Self::parse(&text).with_context(context)
     }
 
     fn parse(text: &str) -> anyhow::Result<Self> {
@@ -96,7 +94,7 @@ pub(crate) fn chapter(
 
 /// Returns the table with one row for each pattern.
 fn patterns(root: &Path, variants: &Comparisons) -> anyhow::Result<String> {
-    let pages = recipes(root, &["patterns", "consensus", "election"]);
+    let pages = recipes(root, &GROUPS);
     let mut table =
         String::from("| Pattern | Faster (in how many scenarios) | Why |\n|---|---|---|\n");
     for rows in variants.groups() {
@@ -145,8 +143,7 @@ fn winners(rows: &[Comparison]) -> String {
 }
 
 fn format_factor(factor: f64) -> String {
-    let digits = usize::from(factor < 9.95);
-    format!("{factor:.digits$}x")
+    if factor < 9.95 { format!("{factor:.1}x") } else { format!("{factor:.0}x") }
 }
 
 /// Returns the costs at one point of the study, which `what` names as in `threads/reply 100`.

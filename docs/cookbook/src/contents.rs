@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::book::recipes;
+use crate::repository::recipes;
 
 pub(crate) const FRONT_PAGE: &str = "README.md";
 

@@ -61,19 +61,30 @@ fn card(root: &Path, line: &str) -> Option<String> {
     let row = line.strip_prefix("| [")?.strip_suffix(" |")?;
     let (name, rest) = row.split_once("](")?;
     let (path, problem) = rest.split_once(".md) | ")?;
-    let folder = path.trim_end_matches("/README").rsplit('/').next()?;
-    let picture = format!("docs/book/pictures/{folder}.svg");
-    let screen = format!("{}small.webp", path.trim_end_matches("README"));
-    let shows = if root.join(&picture).is_file() {
-        format!("![]({picture})")
-    } else if root.join(&screen).is_file() {
-        format!("<img loading=\"lazy\" alt=\"\" src=\"{screen}\">")
-    } else {
-        let page = fs::read_to_string(root.join(format!("{path}.md"))).ok()?;
-        let sentences = page.split("\n\n").nth(1)?.split_inclusive(". ");
-        format!("<p>{}</p>", sentences.filter(|text| !text.contains("](")).collect::<String>())
-    };
+    let preview = preview(root, path)?;
     Some(format!(
-        "<a class=\"cb-card\" href=\"{path}\"><b>{name}</b>\n<span>{problem}</span>\n{shows}\n</a>\n"
+        "<a class=\"cb-card\" href=\"{path}\"><b>{name}</b>\n<span>{problem}</span>\n{preview}\n</a>\n"
     ))
+}
+
+/// Returns a page's picture, or else its screenshot, or else its first paragraph.
+///
+/// `path` is the page's path without the extension.
+fn preview(root: &Path, path: &str) -> Option<String> {
+    let name = path.trim_end_matches("/README").rsplit('/').next()?;
+    let picture = format!("docs/book/tests/pictures/{name}.svg");
+    if root.join(&picture).is_file() {
+        return Some(format!("![]({picture})"));
+    }
+
+    let screenshot = format!("{}small.webp", path.trim_end_matches("README"));
+    if root.join(&screenshot).is_file() {
+        return Some(format!("<img loading=\"lazy\" alt=\"\" src=\"{screenshot}\">"));
+    }
+
+    let page = fs::read_to_string(root.join(format!("{path}.md"))).ok()?;
+    let sentences = page.split("\n\n").nth(1)?.split_inclusive(". ");
+    // The card is a link, and links cannot be nested.
+    let text: String = sentences.filter(|sentence| !sentence.contains("](")).collect();
+    Some(format!("<p>{text}</p>"))
 }

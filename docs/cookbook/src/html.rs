@@ -1,5 +1,10 @@
 //! Small operations on the HTML that mdBook writes. It escapes `<` in text, so every `<` starts a tag.
 
+use std::collections::BTreeMap;
+
+/// Every file of the finished book, by its path.
+pub(crate) type Site = BTreeMap<String, Vec<u8>>;
+
 /// Starts a page that needs the full width. It uses variables from mdBook's page template.
 pub(crate) const HIDE_SIDEBAR: &str = "<script>
 sidebar_toggle.checked = false;
@@ -7,6 +12,11 @@ html.classList.remove('sidebar-visible');
 </script>
 
 ";
+
+/// Escapes text for use between tags.
+pub(crate) fn escape(text: &str) -> String {
+    text.replace('&', "&amp;").replace('<', "&lt;")
+}
 
 /// Removes every range from `start` to the next `end`, including both.
 pub(crate) fn without(html: &str, start: &str, end: &str) -> String {

@@ -12,7 +12,8 @@ use anyhow::Context as _;
 use raft::figure2::{Body, Message, Node, NodeId, Role, StateChange};
 
 use self::recording::{Entry, NodeState, Packet, Recording};
-use crate::book::{self, Site};
+use crate::html::Site;
+use crate::repository;
 
 mod recording;
 
@@ -59,9 +60,11 @@ const SCENES: [(&str, &str); 5] = [
     ),
 ];
 
-/// Adds the scripts and styles of the interactive pages to the site, and the recordings of the scenes.
+/// Adds what the interactive pages load to the site: scripts, styles and recordings.
 pub(crate) fn add_to(site: &mut Site, root: &Path) -> anyhow::Result<()> {
-    for file in book::files(&root.join("docs/book/lab"))? {
+    let mut files = repository::files(&root.join("docs/book/lab"))?;
+    files.push(root.join("docs/book/tests/levels/levels.json"));
+    for file in files {
         site.insert(file.strip_prefix(root)?.display().to_string(), fs::read(&file)?);
     }
     for (scene, run) in SCENES {
@@ -228,8 +231,8 @@ impl Cluster {
             (ActionKind::Heal(peer), _) => {
                 self.cut_links.remove(&link(id, peer));
             }
-            (ActionKind::Start, Some(_)) | (ActionKind::Timeout | ActionKind::Propose(_), None) => {
-            }
+            // A running node cannot start, and a stopped one does nothing.
+            (ActionKind::Start | ActionKind::Timeout | ActionKind::Propose(_), _) => {}
         }
         self.handle_output(id);
     }

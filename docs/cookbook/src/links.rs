@@ -5,14 +5,13 @@ use std::path::Path;
 
 use anyhow::ensure;
 
-use crate::book::Site;
-use crate::html;
+use crate::html::{self, Site};
 
 /// The ids of the elements on each page.
 type Ids<'a> = BTreeMap<&'a str, BTreeSet<&'a str>>;
 
-/// Returns the files that a document in `folder` links to, except for pages and drawings.
-pub(crate) fn to_files(root: &Path, folder: &Path, text: &str) -> Vec<String> {
+/// Returns the files that a document in `folder` links to, except for pages and SVG images.
+pub(crate) fn linked_files(root: &Path, folder: &Path, text: &str) -> Vec<String> {
     let folder = format!("{}/", folder.display());
     let targets = text.split("](").skip(1).filter_map(|rest| rest.split([')', '#']).next());
     let files = targets.filter_map(|target| resolve(&folder, target));
@@ -38,43 +37,56 @@ pub(crate) fn add_folder_pages(site: &mut Site) {
     }
 }
 
-/// Points each link to a file or a folder at its page. Broken links are an error.
-pub(crate) fn settle(site: &mut Site) -> anyhow::Result<()> {
-    let pages = site.iter().filter(|(path, _)| path.rsplit('.').next() == Some("html"));
-    let pages: BTreeMap<String, String> = pages
-        .map(|(path, html)| (path.clone(), String::from_utf8_lossy(html).into_owned()))
-        .collect();
+/// Points each link to a file or a folder at its page. Broken links are an error, which lists them.
+pub(crate) fn rewrite_and_check(site: &mut Site) -> anyhow::Result<()> {
+    let mut pages = BTreeMap::new();
+    for (path, bytes) in &*site {
+        if path.rsplit('.').next() == Some("html") {
+            pages.insert(path.clone(), String::from_utf8_lossy(bytes).into_owned());
+        }
+    }
     let mut ids = Ids::new();
     for (path, html) in &pages {
         ids.insert(path, html::between(html, " id=\"", "\"").collect());
     }
-    let mut dead = BTreeSet::new();
+
+    let mut broken = BTreeSet::new();
     for (path, html) in &pages {
-        // A `<` in text is escaped, so this finds only tags.
-        let mut settled = String::with_capacity(html.len());
-        for (at, part) in html.split("<a ").enumerate() {
-            if at > 0 {
-                settled += "<a ";
-            }
-            let link =
-                part.split_once("href=\"").filter(|(before, _)| at > 0 && !before.contains('>'));
-            let Some((before, (url, after))) =
-                link.and_then(|(before, rest)| Some((before, rest.split_once('"')?)))
-            else {
-                settled += part;
-                continue;
+        let rewritten = replace_urls(html, |url| {
+            let Some(target) = target(site, &ids, path, url) else {
+                broken.insert(format!("{path}: {url}"));
+                return url.to_owned();
             };
-            let new = target(site, &ids, path, url);
-            if new.is_none() {
-                dead.insert(format!("{path}: {url}"));
-            }
-            settled += &format!("{before}href=\"{}\"{after}", new.as_deref().unwrap_or(url));
-        }
-        site.insert(path.clone(), settled.into_bytes());
+            target
+        });
+        site.insert(path.clone(), rewritten.into_bytes());
     }
-    let dead = dead.into_iter().collect::<Vec<_>>().join("\n  ");
-    ensure!(dead.is_empty(), "these links lead nowhere:\n  {dead}");
+    ensure!(
+        broken.is_empty(),
+        "these links are broken:\n  {}",
+        Vec::from_iter(broken).join("\n  ")
+    );
     Ok(())
+}
+
+/// Replaces the `href` of every `<a>` tag.
+fn replace_urls(html: &str, mut replace: impl FnMut(&str) -> String) -> String {
+    let mut result = String::with_capacity(html.len());
+    let mut rest = html;
+    // A `<` in text is escaped, so this finds only tags.
+    while let Some((before, tag)) = rest.split_once("<a ") {
+        result += before;
+        result += "<a ";
+        rest = tag;
+
+        let (attributes, _) = tag.split_once('>').unwrap_or_default();
+        let Some((others, value)) = attributes.split_once("href=\"") else { continue };
+        let Some((url, _)) = value.split_once('"') else { continue };
+        let original = format!("{others}href=\"{url}");
+        result += &format!("{others}href=\"{}", replace(url));
+        rest = &tag[original.len()..];
+    }
+    result + rest
 }
 
 /// Returns the link that `url` becomes on the page `from`, or `None` if it is broken.
@@ -82,23 +94,30 @@ fn target(site: &Site, ids: &Ids<'_>, from: &str, url: &str) -> Option<String> {
     if url.contains("://") || url.starts_with("mailto:") {
         return Some(url.to_owned());
     }
-    let (path, place) = url.split_once('#').unwrap_or((url, ""));
-    let full = if path.is_empty() { from.to_owned() } else { resolve(from, path)? };
-    // A test that shows a mistake has a page of its own.
-    if let Some((folder, _)) = full.strip_suffix(".rs").and_then(|file| file.rsplit_once('/'))
-        && site.contains_key(&format!("{folder}/{place}.html"))
-    {
-        return Some(format!("{}{place}.html", &path[..path.rfind('/').map_or(0, |at| at + 1)]));
+    let (relative, fragment) = url.split_once('#').unwrap_or((url, ""));
+    let absolute = if relative.is_empty() { from.to_owned() } else { resolve(from, relative)? };
+
+    // A test that shows a mistake has a page of its own, next to that of its file.
+    let test_page = |file: &str| {
+        Path::new(file).with_file_name(format!("{fragment}.html")).display().to_string()
+    };
+    let is_rust = Path::new(&absolute).extension().is_some_and(|extension| extension == "rs");
+    if is_rust && site.contains_key(&test_page(&absolute)) {
+        return Some(test_page(relative));
     }
-    let endings = ["", ".html", "/README.html", "README.html"];
-    let ending = endings.iter().find(|ending| site.contains_key(&format!("{full}{ending}")))?;
-    let page = format!("{full}{ending}");
-    let is_there = place.is_empty() || ids.get(&*page).is_some_and(|ids| ids.contains(place));
-    let hash = if place.is_empty() { "" } else { "#" };
-    is_there.then(|| format!("{}{ending}{hash}{place}", path.trim_end_matches('/')))
+
+    let suffixes = ["", ".html", "/README.html", "README.html"];
+    let suffix =
+        suffixes.iter().find(|suffix| site.contains_key(&format!("{absolute}{suffix}")))?;
+    let link = format!("{}{suffix}", relative.trim_end_matches('/'));
+    if fragment.is_empty() {
+        return Some(link);
+    }
+    let ids_on_page = ids.get(format!("{absolute}{suffix}").as_str())?;
+    ids_on_page.contains(fragment).then(|| format!("{link}#{fragment}"))
 }
 
-/// The path that `url` means on the page `from`, if it is one of the book's.
+/// Resolves a relative `url` on the page `from`. Returns `None` if it leads out of the repository.
 fn resolve(from: &str, url: &str) -> Option<String> {
     let mut parts: Vec<_> = from.split('/').filter(|part| !part.is_empty()).collect();
     if !from.ends_with('/') {
@@ -107,7 +126,9 @@ fn resolve(from: &str, url: &str) -> Option<String> {
     for part in url.split('/') {
         match part {
             "." | "" => {}
-            ".." => drop(parts.pop()?),
+            ".." => {
+                parts.pop()?;
+            }
             _ => parts.push(part),
         }
     }
@@ -128,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn links_to_files_and_folders_lead_to_their_pages() {
+    fn links_linked_files_and_folders_lead_to_their_pages() {
         for (link, page) in [
             ("a", "a/README.html"),
             ("./a/", "./a/README.html"),
@@ -137,26 +158,27 @@ mod tests {
             ("https://example.org/x#y", "https://example.org/x#y"),
         ] {
             let mut site = site(&format!("<p>href=\"</p><a class=\"x\" href=\"{link}\">it</a>"));
-            settle(&mut site).unwrap();
+            rewrite_and_check(&mut site).unwrap();
             let index = String::from_utf8(site.remove("index.html").unwrap()).unwrap();
             assert!(index.contains(&format!("href=\"{page}\">it")), "{index}");
         }
     }
 
     #[test]
-    fn links_that_lead_nowhere_are_named_with_their_page() {
+    fn a_broken_link_is_reported_with_its_page() {
         for link in ["b", "../a", "#gone", "a/b.rs#gone", "a/README.html#gone", "/etc/passwd"] {
-            let error = settle(&mut site(&format!("<a href=\"{link}\">it</a>"))).unwrap_err();
+            let error =
+                rewrite_and_check(&mut site(&format!("<a href=\"{link}\">it</a>"))).unwrap_err();
             assert!(error.to_string().contains(&format!("index.html: {link}")), "{error}");
         }
     }
 
     #[test]
-    fn pages_and_drawings_are_no_files_to_show() {
+    fn pages_urls_and_missing_files_are_not_linked_files() {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
         let text =
             "[a](src/lock.rs#x) [b](../rw-lock/README.md) [c](https://a.b/c.rs) [d](gone.rs)";
-        let files = to_files(&root, Path::new("patterns/semaphore"), text);
+        let files = linked_files(&root, Path::new("patterns/semaphore"), text);
         assert_eq!(files, ["patterns/semaphore/src/lock.rs"]);
     }
 }

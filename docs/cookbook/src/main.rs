@@ -13,19 +13,22 @@ mod mistake;
 mod plot;
 mod record;
 mod report;
+mod repository;
 #[path = "../../../benches/src/results.rs"]
 #[expect(unreachable_pub, reason = "the file is also a public module of `benches`")]
 mod results;
 mod search;
 mod serve;
 mod source;
-mod story;
+mod trace;
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::ExitCode;
 use std::{env, fs};
 
 use anyhow::{Context as _, bail, ensure};
+
+use crate::repository::root;
 
 const HELP: &str = "\
 The Concurrency Cookbook
@@ -42,9 +45,10 @@ cargo run --release -- links              updates the line numbers in links to R
 ";
 
 fn main() -> ExitCode {
-    let arguments: Vec<_> = env::args_os().skip(1).collect();
-    let arguments: Vec<_> = arguments.iter().map(|argument| argument.to_string_lossy()).collect();
-    match run(&arguments.iter().map(AsRef::as_ref).collect::<Vec<_>>()) {
+    let arguments = env::args_os().skip(1).map(|argument| argument.to_string_lossy().into_owned());
+    let arguments: Vec<_> = arguments.collect();
+    let arguments: Vec<_> = arguments.iter().map(String::as_str).collect();
+    match run(&arguments) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("error: {error:#}");
@@ -56,9 +60,10 @@ fn main() -> ExitCode {
 fn run(arguments: &[&str]) -> anyhow::Result<()> {
     match arguments {
         ["--help" | "-h", ..] | [_, "--help" | "-h"] => print!("{HELP}"),
-        [] => serve::run(7878)?,
+        [] => serve::run(&root()?, 7878)?,
         ["--port", port] => {
-            serve::run(port.parse().with_context(|| format!("`{port}` is not a port"))?)?;
+            let port = port.parse().with_context(|| format!("`{port}` is not a port"))?;
+            serve::run(&root()?, port)?;
         }
         ["build", folder] => build(Path::new(folder))?,
         ["redraw"] => report::redraw(&root()?)?,
@@ -67,14 +72,6 @@ fn run(arguments: &[&str]) -> anyhow::Result<()> {
         _ => bail!("`{}` is not a command; --help lists them", arguments.join(" ")),
     }
     Ok(())
-}
-
-/// Finds the workspace that contains the current folder.
-fn root() -> anyhow::Result<PathBuf> {
-    let here = env::current_dir()?;
-    let mut folders = here.ancestors();
-    let root = folders.find(|folder| folder.join("docs/cookbook/Cargo.toml").is_file());
-    root.map(PathBuf::from).context("this folder is not in a clone of the cookbook")
 }
 
 fn update_links() -> anyhow::Result<()> {
@@ -86,14 +83,17 @@ fn update_links() -> anyhow::Result<()> {
 }
 
 fn build(folder: &Path) -> anyhow::Result<()> {
-    let is_free =
-        fs::read_dir(folder).map_or(!folder.exists(), |mut entries| entries.next().is_none());
+    let is_empty = match fs::read_dir(folder) {
+        Ok(entries) => entries.count() == 0,
+        Err(_) => !folder.exists(),
+    };
     let is_book = folder.join("llms.txt").is_file();
     ensure!(
-        is_free || is_book,
+        is_empty || is_book,
         "{} is neither empty nor an earlier book; choose another folder",
         folder.display()
     );
+
     let site = book::render(&root()?)?;
     for (path, bytes) in &site {
         let file = folder.join(path);

@@ -4,53 +4,71 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use crate::source::{declared, identifiers};
-use crate::story::{Page, excerpt};
+use crate::repository::path_to_root;
+use crate::source::{Page, declared, doc_comment, excerpt, identifiers, title_of_test};
 
-/// Makes a page for each test in a `mistakes.rs` that does not have one yet.
-pub(crate) fn pages(path: &str, code: &str, known: &[Page]) -> Vec<Page> {
+/// Returns a page for each test in a `mistakes.rs` that is not among the `existing` pages.
+pub(crate) fn pages(path: &str, code: &str, existing: &[Page]) -> Vec<Page> {
     let Some(folder) = path.strip_suffix("/mistakes.rs") else { return Vec::new() };
     let lines: Vec<_> = code.lines().collect();
-    let blocks = blocks(&lines);
-    let tests = blocks.iter().filter_map(|test| {
-        let start = test.clone().find(|line| lines[*line].starts_with("#[")
-            && lines[*line].contains("test"))?;
-        let line = (start..test.end).find(|line| !lines[*line].starts_with("#["))?;
-        let name = declared(lines[line])?;
-        let page = format!("{folder}/{name}.md");
-        if known.iter().any(|known| known.path == page) {
-            return None;
+    let items = items(&lines);
+
+    let mut pages = Vec::new();
+    for item in &items {
+        let Some(test) = Test::parse(&lines, item) else { continue };
+        let page_path = format!("{folder}/{}.md", test.name);
+        if existing.iter().any(|page| page.path == page_path) {
+            continue;
         }
-        let about = lines[test.start..start].iter().filter_map(|line| line.strip_prefix("///"));
-        let about = about.map(str::trim).collect::<Vec<_>>().join("\n");
-        let title = name.replace('_', " ");
-        let title = title[..1].to_uppercase() + &title[1..];
-        let proof = proof(&lines, test);
-        let is_test = |block: &Range<usize>| block.start == test.start;
-        let used = used(&lines, &blocks, test).into_iter();
-        let used = used.map(|block| if is_test(&block) { start..block.end } else { block });
-        let mut shown: String = used.map(|block| excerpt("", code, 0, block)).collect();
-        for line in proof {
-            let id = format!("id=\"l0-{}\"", line + 1);
-            shown = shown.replace(&id, &format!("class=\"at is-on is-bad\" {id}"));
+
+        let assertion = last_assertion(&lines, item);
+        let mut excerpts = String::new();
+        for used in used_items(&lines, &items, item) {
+            // The test's comment becomes the page's introduction.
+            let shown = if used == *item { test.attribute_line..used.end } else { used };
+            excerpts += &excerpt(code, 0, shown, assertion.clone());
         }
+
+        let title = title_of_test(test.name);
         let markdown = format!(
-            "# {title}\n\n{about}\n\nThe highlighted assertion shows the bug. The test passes, so this is what really happens.\n\n\
-             <div class=\"story-code is-alone\">\n\n{shown}</div>\n\n[The whole file](mistakes.rs#L{})\n\n\
-             <link rel=\"stylesheet\" href=\"{}docs/book/lab/story.css\">\n",
-            line + 1,
-            "../".repeat(folder.split('/').count()),
+            "# {title}\n\n{introduction}\n\n\
+             The highlighted assertion shows the bug. The test passes, so this is what really happens.\n\n\
+             <div class=\"trace-code is-alone\">\n\n{excerpts}</div>\n\n\
+             [The whole file](mistakes.rs#L{first_line})\n\n\
+             <link rel=\"stylesheet\" href=\"{root}docs/book/lab/trace.css\">\n",
+            introduction = doc_comment(&lines[..test.attribute_line]),
+            first_line = test.signature_line + 1,
+            root = path_to_root(path),
         );
-        Some(Page { path: page, title, markdown })
-    });
-    tests.collect()
+        pages.push(Page { path: page_path, title, markdown });
+    }
+    pages
+}
+
+struct Test<'a> {
+    name: &'a str,
+    attribute_line: usize,
+    signature_line: usize,
+}
+
+impl<'a> Test<'a> {
+    /// Returns `None` if the item is not a test.
+    fn parse(lines: &[&'a str], item: &Range<usize>) -> Option<Self> {
+        let is_attribute = |index: usize| lines[index].starts_with("#[");
+        let is_test_attribute = |index: usize| is_attribute(index) && lines[index].contains("test");
+
+        let attribute_line = item.clone().find(|&index| is_test_attribute(index))?;
+        let signature_line = (attribute_line..item.end).find(|&index| !is_attribute(index))?;
+        Some(Self { name: declared(lines[signature_line])?, attribute_line, signature_line })
+    }
 }
 
 /// Splits a file into its top-level items. Each starts with an unindented line after an empty one.
-fn blocks(lines: &[&str]) -> Vec<Range<usize>> {
-    let is_start = |at: &usize| {
-        let follows_gap = *at == 0 || lines[at - 1].is_empty();
-        follows_gap && lines[*at].starts_with(|first: char| !first.is_whitespace() && first != '}')
+fn items(lines: &[&str]) -> Vec<Range<usize>> {
+    let is_start = |&index: &usize| {
+        let follows_gap = index == 0 || lines[index - 1].is_empty();
+        follows_gap
+            && lines[index].starts_with(|first: char| !first.is_whitespace() && first != '}')
     };
     let starts: Vec<_> = (0..lines.len()).filter(is_start).collect();
     let ends = starts.iter().skip(1).map(|start| start - 1).chain([lines.len()]);
@@ -58,52 +76,83 @@ fn blocks(lines: &[&str]) -> Vec<Range<usize>> {
 }
 
 /// Returns the test and every item that it uses, directly or not, in the file's order.
-fn used(lines: &[&str], blocks: &[Range<usize>], test: &Range<usize>) -> Vec<Range<usize>> {
-    let words = |block: &Range<usize>| {
-        let code = lines[block.clone()].iter().filter(|line| !line.trim().starts_with("//"));
-        code.flat_map(|line| identifiers(line)).collect::<BTreeSet<_>>()
-    };
-    let mut seen = BTreeSet::from([test.start]);
-    let mut names = words(test);
+fn used_items(lines: &[&str], items: &[Range<usize>], test: &Range<usize>) -> Vec<Range<usize>> {
+    let mut used = vec![test.clone()];
+    let mut names = mentioned_names(&lines[test.clone()]);
     loop {
-        let next = blocks.iter().find(|block| {
-            let items = lines[(*block).clone()].iter().filter(|line| !line.starts_with([' ', '/']));
-            !seen.contains(&block.start)
-                && items.filter_map(|line| item(line)).any(|name| names.contains(name))
-        });
-        let Some(block) = next else { break };
-        seen.insert(block.start);
-        names.extend(words(block));
+        let mut unused = items.iter().filter(|item| !used.contains(item));
+        let next = unused.find(|&item| defines_any(&lines[item.clone()], &names));
+        let Some(item) = next else { break };
+
+        names.extend(mentioned_names(&lines[item.clone()]));
+        used.push(item.clone());
     }
-    blocks.iter().filter(|block| seen.contains(&block.start)).cloned().collect()
+    used.sort_by_key(|item| item.start);
+    used
+}
+
+fn mentioned_names<'a>(item: &[&'a str]) -> BTreeSet<&'a str> {
+    let code = item.iter().filter(|line| !line.trim().starts_with("//"));
+    code.flat_map(|line| identifiers(line)).collect()
+}
+
+fn defines_any(item: &[&str], names: &BTreeSet<&str>) -> bool {
+    let top_level = item.iter().filter(|line| !line.starts_with([' ', '/']));
+    top_level.filter_map(|line| defined_name(line)).any(|name| names.contains(name))
 }
 
 /// Returns the name that a line declares, or the type of an `impl`.
-fn item(line: &str) -> Option<&str> {
-    let Some(of) = line.strip_prefix("impl") else { return declared(line) };
-    let of = of.rsplit(" for ").next()?.trim_start();
-    identifiers(of).next()
+fn defined_name(line: &str) -> Option<&str> {
+    let Some(header) = line.strip_prefix("impl") else { return declared(line) };
+    let self_type = header.rsplit(" for ").next()?;
+    identifiers(self_type).next()
 }
 
 /// Returns the lines of a test's last assertion.
-fn proof(lines: &[&str], test: &Range<usize>) -> Range<usize> {
-    let is_proof = |line: &usize| lines[*line].trim().starts_with("assert");
-    let start = test.clone().rev().find(is_proof).unwrap_or(test.end);
-    let end = (start..test.end).find(|line| lines[*line].ends_with(';'));
-    start..end.map_or(test.end, |end| end + 1)
+fn last_assertion(lines: &[&str], test: &Range<usize>) -> Range<usize> {
+    let start = test.clone().rfind(|&index| lines[index].trim().starts_with("assert"));
+    let start = start.unwrap_or(test.end);
+    let last = (start..test.end).find(|&index| lines[index].ends_with(';'));
+    start..last.map_or(test.end, |last| last + 1)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    const CODE: &str = "\
+use x::Y;
+
+struct Other;
+
+fn deep() {}
+
+struct Used;
+
+impl Used {
+    fn new() {
+
+        deep()
+    }
+}
+
+/// Why.
+#[test]
+fn it_fails() {
+    assert!(a);
+    assert_eq!(
+        Used, 1
+    );
+}
+";
+
     #[test]
-    fn a_page_has_the_test_what_it_uses_and_its_proof() {
-        let code = "use x::Y;\n\nstruct Other;\n\nfn deep() {}\n\nstruct Used;\n\nimpl Used {\n    fn new() {\n\n        \
-                    deep()\n    }\n}\n\n/// Why.\n#[test]\nfn it_fails() {\n    assert!(a);\n    assert_eq!(\n        Used, 1\n    );\n}\n";
-        let pages = pages("a/tests/mistakes.rs", code, &[]);
-        let [Page { path, title, markdown }] = &pages[..] else { panic!("one test") };
-        assert_eq!((&**path, &**title), ("a/tests/it_fails.md", "It fails"));
+    fn a_page_shows_the_test_and_what_it_uses_and_highlights_the_last_assertion() {
+        let pages = pages("a/tests/mistakes.rs", CODE, &[]);
+
+        let [Page { path, title, markdown }] = &pages[..] else { panic!("there is one test") };
+        assert_eq!(path, "a/tests/it_fails.md");
+        assert_eq!(title, "It fails");
         for part in ["# It fails\n\nWhy.\n", "fn deep", "struct Used", "fn it_fails"] {
             assert!(markdown.contains(part), "{part}: {markdown}");
         }

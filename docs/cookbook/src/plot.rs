@@ -1,5 +1,5 @@
 //! The charts of the chapter "Channel or lock?". Both kinds show ratios on a logarithmic axis, with
-//! a grey band for ties. Locks are blue.
+//! a gray band for ties. Locks are blue.
 
 use crate::chart::{WIDTH, document, text};
 use crate::comparisons::Comparisons;
@@ -45,8 +45,12 @@ fn ratio_axis(rows: &[Comparison], start: f64, end: f64) -> Axis {
     Axis { lowest, highest, start, end }
 }
 
-fn line(from: (f64, f64), to: (f64, f64), attributes: &str) -> String {
-    format!("<path d=\"M{:.1} {:.1}L{:.1} {:.1}\" {attributes}/>\n", from.0, from.1, to.0, to.1)
+fn horizontal_line(left: f64, right: f64, y: f64, attributes: &str) -> String {
+    format!("<path d=\"M{left:.1} {y:.1}L{right:.1} {y:.1}\" {attributes}/>\n")
+}
+
+fn vertical_line(x: f64, top: f64, bottom: f64, attributes: &str) -> String {
+    format!("<path d=\"M{x:.1} {top:.1}L{x:.1} {bottom:.1}\" {attributes}/>\n")
 }
 
 fn band(left: f64, top: f64, right: f64, bottom: f64) -> String {
@@ -67,14 +71,14 @@ pub(crate) fn overview(variants: &Comparisons) -> String {
     svg += &text(axis.at(1.0) - 8.0, 42.0, "end", "cb-c2", "&#8592; channel is faster");
     svg += &text(axis.at(1.0) + 8.0, 42.0, "start", "cb-c1", "lock is faster &#8594;");
     for (ratio, label) in axis.ticks() {
-        svg += &line((axis.at(ratio), top), (axis.at(ratio), bottom), GRID);
+        svg += &vertical_line(axis.at(ratio), top, bottom, GRID);
         svg += &text(axis.at(ratio), top - 6.0, "middle", "cb-soft", &label);
     }
 
     let mut y = top + ROW / 2.0;
     for rows in variants.groups() {
         svg += &text(4.0, y + 4.0, "start", "cb-ink", &rows[0].group);
-        svg += &line((axis.start, y), (axis.end, y), GRID);
+        svg += &horizontal_line(axis.start, axis.end, y, GRID);
         for Comparison { scenario, by, parameter, contenders, .. } in rows {
             let ratio = contenders[1].ratio;
             let class = match ratio.verdict() {
@@ -91,13 +95,8 @@ pub(crate) fn overview(variants: &Comparisons) -> String {
         }
         y += ROW;
     }
-    svg += &text(
-        4.0,
-        bottom + 16.0,
-        "start",
-        "cb-soft",
-        "Each dot is a scenario. Grey dots have no winner.",
-    );
+    let caption = "Each dot is a scenario. Grey dots have no winner.";
+    svg += &text(4.0, bottom + 16.0, "start", "cb-soft", caption);
     document("Channel or lock, pattern by pattern", bottom + 24.0, &svg)
 }
 
@@ -132,7 +131,7 @@ pub(crate) fn sweep(rows: &[Comparison]) -> String {
 
     let mut svg = band(left, axis.at(TIE), right, axis.at(1.0 / TIE));
     for (ratio, label) in axis.ticks() {
-        svg += &line((left, axis.at(ratio)), (right, axis.at(ratio)), GRID);
+        svg += &horizontal_line(left, right, axis.at(ratio), GRID);
         svg += &text(left - 8.0, axis.at(ratio) + 4.0, "end", "cb-soft", &label);
     }
     svg += &text(4.0, top - 7.0, "start", "cb-soft", "&#8593; slower");
@@ -150,7 +149,7 @@ pub(crate) fn sweep(rows: &[Comparison]) -> String {
     let step = rows.len().div_ceil(5);
     for (index, row) in rows.iter().enumerate().step_by(step) {
         let x = x(index as f64);
-        svg += &line((x, top), (x, bottom), GRID);
+        svg += &vertical_line(x, top, bottom, GRID);
         svg += &text(x, bottom + 28.0, "middle", "cb-ink", &format_parameter(row));
         svg += &text(x, bottom + 43.0, "middle", "cb-c1", &format_time(row.contenders[0].time));
     }
@@ -158,9 +157,10 @@ pub(crate) fn sweep(rows: &[Comparison]) -> String {
     let mut marks = String::new();
     for (index, contender) in contenders.iter().enumerate() {
         let stroke = stroke(&contender.name, index == 0);
-        let legend = (6.0 + 116.0 * (index % 3) as f64, 36.0 + 17.0 * (index / 3) as f64);
-        svg += &line(legend, (legend.0 + 18.0, legend.1), &stroke);
-        svg += &text(legend.0 + 24.0, legend.1 + 4.0, "start", "cb-ink", &contender.name);
+        let legend_x = 6.0 + 116.0 * (index % 3) as f64;
+        let legend_y = 36.0 + 17.0 * (index / 3) as f64;
+        svg += &horizontal_line(legend_x, legend_x + 18.0, legend_y, &stroke);
+        svg += &text(legend_x + 24.0, legend_y + 4.0, "start", "cb-ink", &contender.name);
 
         let ratios: Vec<_> = rows.iter().map(|row| row.contenders[index].ratio.median).collect();
         let point = |(index, &ratio)| format!("{:.1},{:.1}", x(index as f64), axis.at(ratio));

@@ -1,5 +1,7 @@
-//! What was measured, as it lies in `benches/record`: a file for each recipe, with a line that says what and
-//! where, and a line for each point. Tables and charts are made of it, so that nobody types a figure.
+//! The stored benchmark results in `benches/record`, from which tables and charts are generated.
+//!
+//! Each recipe has one file of JSON lines. The first says what was measured and where, and every
+//! other line is one measurement.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -7,17 +9,18 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, ensure};
 use serde::{Deserialize, Serialize};
 
-use crate::book::recipes;
+use crate::repository::{GROUPS, recipes};
 use crate::results::{Ratio, format_time, median};
 
+/// The benchmark results of one recipe.
 #[derive(Debug)]
 pub(crate) struct Record {
-    pub(crate) head: Head,
-    pub(crate) points: Vec<Point>,
+    pub(crate) header: Header,
+    pub(crate) measurements: Vec<Measurement>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Head {
+pub(crate) struct Header {
     pub(crate) date: String,
     pub(crate) machine: String,
     /// The compiler and the other crates, with their versions.
@@ -33,128 +36,150 @@ pub(crate) struct Scenario {
     pub(crate) about: String,
 }
 
-/// One contender of a scenario at one parameter. The first of a scenario is the form to take.
+/// One contender of a scenario at one parameter. The default variant comes first in its scenario.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Point {
+pub(crate) struct Measurement {
     pub(crate) scenario: String,
     pub(crate) parameter: usize,
     pub(crate) contender: String,
-    /// Nanoseconds per operation, the median of each round.
+    /// The median of each round, in nanoseconds per operation.
     pub(crate) rounds: Vec<f64>,
 }
 
-impl Point {
-    pub(crate) fn id(&self) -> (&str, usize, &str) {
-        (&self.scenario, self.parameter, &self.contender)
+impl Measurement {
+    /// Returns the median of the rounds.
+    pub(crate) fn time(&self) -> f64 {
+        median(&self.rounds)
     }
-}
 
-fn file(root: &Path, recipe: &str) -> PathBuf {
-    root.join(format!("benches/record/{recipe}.jsonl"))
+    /// Returns whether both are of the same scenario at the same parameter.
+    pub(crate) fn is_comparable_with(&self, other: &Self) -> bool {
+        self.scenario == other.scenario && self.parameter == other.parameter
+    }
+
+    /// Divides the time of each round by that of `baseline` in the same round.
+    fn ratio_to(&self, baseline: &Self) -> Ratio {
+        let rounds = self.rounds.iter().zip(&baseline.rounds);
+        let ratios: Vec<_> = rounds.map(|(time, baseline)| time / baseline).collect();
+        Ratio::of(&ratios)
+    }
 }
 
 impl Record {
+    /// Returns `None` if the recipe has not been measured.
     pub(crate) fn read(root: &Path, recipe: &str) -> anyhow::Result<Option<Self>> {
-        let Ok(text) = fs::read_to_string(file(root, recipe)) else { return Ok(None) };
+        let Ok(text) = fs::read_to_string(path(root, recipe)) else { return Ok(None) };
         let mut lines = text.lines();
-        let head = serde_json::from_str(lines.next().unwrap_or_default())?;
-        Ok(Some(Self { head, points: lines.map(serde_json::from_str).collect::<Result<_, _>>()? }))
+        let header = serde_json::from_str(lines.next().unwrap_or_default())?;
+        let measurements = lines.map(serde_json::from_str).collect::<Result<_, _>>()?;
+        Ok(Some(Self { header, measurements }))
     }
 
     pub(crate) fn save(&self, root: &Path, recipe: &str) -> anyhow::Result<()> {
-        let head = serde_json::to_string(&self.head)?;
-        let points: Vec<_> =
-            self.points.iter().map(serde_json::to_string).collect::<Result<_, _>>()?;
-        Ok(fs::write(file(root, recipe), format!("{head}\n{}\n", points.join("\n")))?)
+        let mut text = serde_json::to_string(&self.header)? + "\n";
+        for measurement in &self.measurements {
+            text += &(serde_json::to_string(measurement)? + "\n");
+        }
+        Ok(fs::write(path(root, recipe), text)?)
     }
 
-    /// Those that stand beside each other, row by row.
-    pub(crate) fn rows(&self) -> impl Iterator<Item = (String, &[Point])> {
-        let is_row =
-            |a: &Point, b: &Point| (&a.scenario, a.parameter) == (&b.scenario, b.parameter);
-        self.points.chunk_by(is_row).map(|row| {
-            let Point { scenario, parameter, .. } = &row[0];
-            let known = self.head.scenarios.iter().find(|it| it.name == *scenario);
-            let by = known.map_or("", |scenario| &scenario.by);
-            let by = if *parameter == 1 { by.trim_end_matches('s') } else { by };
-            (format!("{scenario}, {parameter} {by}"), row)
-        })
+    /// Groups the measurements that are compared with each other, and labels each group.
+    pub(crate) fn rows(&self) -> impl Iterator<Item = (String, &[Measurement])> {
+        let rows = self.measurements.chunk_by(Measurement::is_comparable_with);
+        rows.map(|row| (self.label(&row[0]), row))
     }
 
-    /// The recipe's own forms, and the fastest of the others beside the form to take. Rows with other forms have
-    /// a head of their own.
+    /// Returns a label such as `free, 1 task`.
+    fn label(&self, measurement: &Measurement) -> String {
+        let Measurement { scenario: name, parameter, .. } = measurement;
+        let scenario = self.header.scenarios.iter().find(|scenario| scenario.name == *name);
+        let plural = scenario.map_or("", |scenario| &scenario.by);
+        let unit = if *parameter == 1 { plural.trim_end_matches('s') } else { plural };
+        format!("{name}, {parameter} {unit}")
+    }
+
+    /// Returns a Markdown table with a column for each variant and one for the fastest competitor.
+    ///
+    /// A new table starts wherever a row has different variants than the previous one.
     fn table(&self, is_ours: impl Fn(&str) -> bool) -> String {
-        let (mut table, mut known) = (String::new(), Vec::new());
-        for (name, row) in self.rows() {
-            let (ours, others): (Vec<_>, Vec<_>) = row
-                .iter()
-                .partition(|it| is_ours(&it.contender) || it.contender == row[0].contender);
-            let forms: Vec<_> = ours.iter().map(|it| &*it.contender).collect();
-            if forms != known {
-                table += &format!(
-                    "\n| | {} | best other |\n|---|{}---|\n",
-                    forms.join(" | "),
-                    "--:|".repeat(forms.len())
-                );
-                known = forms;
-            }
-            let times = ours.iter().map(|it| time_of(it).replace(' ', "&nbsp;"));
-            let others = others.into_iter().filter(|it| it.contender != "limit");
-            let best = others.min_by(|a, b| median(&a.rounds).total_cmp(&median(&b.rounds)));
-            let best = best.map_or(String::new(), |best| {
-                format!("{} {}, {}", best.contender, time_of(best), ratio(best, &row[0]))
+        let mut table = String::new();
+        let mut columns = Vec::new();
+        for (label, row) in self.rows() {
+            let default = &row[0];
+            let (variants, competitors): (Vec<_>, Vec<_>) = row.iter().partition(|measurement| {
+                is_ours(&measurement.contender) || measurement.contender == default.contender
             });
-            table += &format!("| {name} | {} | {best} |\n", times.collect::<Vec<_>>().join(" | "));
+
+            let names: Vec<_> = variants.iter().map(|variant| variant.contender.as_str()).collect();
+            if names != columns {
+                let alignments = "--:|".repeat(names.len());
+                table +=
+                    &format!("\n| | {} | best other |\n|---|{alignments}---|\n", names.join(" | "));
+                columns = names;
+            }
+
+            table += &format!("| {label} |");
+            for variant in variants {
+                table += &format!(" {} |", format_time(variant.time()).replace(' ', "&nbsp;"));
+            }
+            table += &format!(" {} |\n", describe_fastest(&competitors, default));
         }
         table + "\n"
     }
 }
 
-/// Whether a contender is a variant of this recipe, or another recipe.
+/// Returns the path of the record with this name.
+pub(crate) fn path(root: &Path, name: &str) -> PathBuf {
+    root.join(format!("benches/record/{name}.jsonl"))
+}
+
+/// Compares the fastest competitor with the default variant, if there is a competitor.
+fn describe_fastest(competitors: &[&Measurement], default: &Measurement) -> String {
+    // A contender called `limit` is a theoretical bound.
+    let crates = competitors.iter().filter(|competitor| competitor.contender != "limit");
+    let Some(fastest) = crates.min_by(|one, other| one.time().total_cmp(&other.time())) else {
+        return String::new();
+    };
+    format!("{} {}, {}", fastest.contender, format_time(fastest.time()), fastest.ratio_to(default))
+}
+
+/// Returns whether a contender is a variant of this recipe, or another recipe.
 pub(crate) fn is_ours(root: &Path, recipe: &str, contender: &str) -> bool {
     // The ring has no files of these names, because it shares Bully's.
     if matches!(contender, "channel" | "lock") {
         return true;
     }
-    ["patterns", "consensus", "election"].map(|group| root.join(group)).iter().any(|group| {
-        group.join(recipe).join("src").join(contender).with_extension("rs").is_file()
-            || group.join(contender).is_dir()
+    GROUPS.iter().any(|group| {
+        let is_variant = root.join(format!("{group}/{recipe}/src/{contender}.rs")).is_file();
+        let is_recipe = root.join(group).join(contender).is_dir();
+        is_variant || is_recipe
     })
 }
 
-fn time_of(point: &Point) -> String {
-    format_time(median(&point.rounds))
-}
-
-/// How many times the time of `base` a contender takes, with the lowest and the highest round.
-fn ratio(point: &Point, base: &Point) -> Ratio {
-    let ratios: Vec<_> = point.rounds.iter().zip(&base.rounds).map(|(a, b)| a / b).collect();
-    Ratio::of(&ratios)
-}
-
-/// A table for each recipe that was measured.
+/// Returns a section with a table for each recipe or program that was measured.
 pub(crate) fn tables(root: &Path) -> anyhow::Result<String> {
     let mut text = String::new();
-    let groups = ["patterns", "consensus", "election"];
-    for page in groups.iter().flat_map(|group| recipes(root, &[group])) {
+    for page in GROUPS.iter().flat_map(|group| recipes(root, &[group])) {
         let folder = page.parent().context("a page is in a folder")?;
         let recipe = folder.file_name().unwrap_or_default().to_string_lossy();
-        let record = Record::read(root, &recipe).with_context(|| format!("{recipe}'s record"))?;
+        let record = Record::read(root, &recipe);
+        let record = record.with_context(|| format!("cannot read the record of {recipe}"))?;
         let Some(record) = record else { continue };
-        ensure!(!record.points.is_empty(), "the record of {recipe} is empty");
-        let is_ours = |name: &str| is_ours(root, &recipe, name);
-        let Head { date, machine, versions, scenarios } = &record.head;
-        let versions = versions.join(", ");
-        text += &format!("## {recipe}\n\n{date}, {machine}; {versions}\n{}", record.table(is_ours));
+        ensure!(!record.measurements.is_empty(), "the record of {recipe} is empty");
+
+        let Header { date, machine, versions, scenarios } = &record.header;
+        text += &format!("## {recipe}\n\n{date}, {machine}; {}\n", versions.join(", "));
+        text += &record.table(|contender| is_ours(root, &recipe, contender));
         for Scenario { name, about, .. } in scenarios {
             text += &format!("- **{name}**: {about}\n");
         }
         text.push('\n');
     }
-    // What programs measure, they write themselves.
+
+    // These programs write their own sections when they are measured.
     for program in ["photos", "sitewatch"] {
-        let record = root.join(format!("benches/record/{program}.md"));
-        text += &fs::read_to_string(record).unwrap_or_default();
+        let section = root.join(format!("benches/record/{program}.md"));
+        text += &fs::read_to_string(section).unwrap_or_default();
     }
     Ok(text)
 }
@@ -163,26 +188,31 @@ pub(crate) fn tables(root: &Path) -> anyhow::Result<String> {
 mod tests {
     use super::*;
 
-    fn point(contender: &str, rounds: [f64; 3]) -> Point {
+    fn measurement(contender: &str, rounds: [f64; 3]) -> Measurement {
         let rounds = rounds.to_vec();
-        Point { scenario: "free".into(), parameter: 1, contender: contender.into(), rounds }
+        Measurement { scenario: "free".into(), parameter: 1, contender: contender.into(), rounds }
     }
 
     #[test]
-    fn the_table_shows_our_forms_and_the_best_of_the_others() {
+    fn the_table_shows_the_variants_and_the_fastest_competitor() {
         let scenario = Scenario { name: "free".into(), by: "tasks".into(), about: String::new() };
-        let [date, machine] = ["2026-12-20", "two cores"].map(String::from);
-        let head = Head { date, machine, versions: Vec::new(), scenarios: vec![scenario] };
-        let points = vec![
-            point("lock", [10.0, 20.0, 40.0]),
-            point("channel", [2_000.0, 1_500.0, 1_000.0]),
-            point("slow", [90.0, 90.0, 90.0]),
-            point("quick", [5.0, 20.0, 10.0]),
-            point("limit", [1.0, 1.0, 1.0]),
+        let header = Header {
+            date: String::new(),
+            machine: String::new(),
+            versions: Vec::new(),
+            scenarios: vec![scenario],
+        };
+        let measurements = vec![
+            measurement("lock", [10.0, 20.0, 40.0]),
+            measurement("channel", [2_000.0, 1_500.0, 1_000.0]),
+            measurement("slow", [90.0, 90.0, 90.0]),
+            measurement("rival", [5.0, 20.0, 10.0]),
+            measurement("limit", [1.0, 1.0, 1.0]),
         ];
-        let table = Record { head, points }.table(|name| ["lock", "channel"].contains(&name));
+        let table =
+            Record { header, measurements }.table(|name| ["lock", "channel"].contains(&name));
         let row =
-            "| free, 1 task | 20.0&nbsp;ns | 1.50&nbsp;us | quick 10.0 ns, 0.50x (0.25 to 1.00) |";
+            "| free, 1 task | 20.0&nbsp;ns | 1.50&nbsp;us | rival 10.0 ns, 0.50x (0.25 to 1.00) |";
         assert!(table.contains(row), "{table}");
     }
 }

@@ -1,19 +1,20 @@
-//! Measures recipes: runs a benchmark in rounds and keeps what criterion found.
+//! Runs benchmarks in several rounds, stores their results, and regenerates the charts from them.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::{env, fs};
+use std::{env, fs, thread};
 
 use anyhow::{Context as _, bail, ensure};
 use serde_json::Value;
 
 use crate::comparisons::{self, CHAPTER, Comparisons, Origin};
-use crate::record::{Head, Point, Record, Scenario, is_ours};
-use crate::{book, chart, plot};
+use crate::record::{self, Header, Measurement, Record, Scenario, is_ours};
+use crate::{chart, plot, repository};
 
-/// Enough for a median that one bad round cannot move.
+/// With this many rounds, a single outlier cannot move the median far.
 const ROUNDS: usize = 5;
 
+/// Measures each of the recipes, and then updates the charts.
 pub(crate) fn run(root: &Path, recipes: &[&str]) -> anyhow::Result<()> {
     for recipe in recipes {
         let result = match *recipe {
@@ -49,15 +50,15 @@ fn outdated_files(root: &Path) -> anyhow::Result<Vec<(PathBuf, String)>> {
         let name = format!("study/{}-{}", rows[0].group, rows[0].scenario);
         files.push((chart_path(&name), plot::sweep(rows)));
     }
-    for path in book::files(&root.join("benches/record"))? {
+    for path in repository::files(&root.join("benches/record"))? {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         let Some(recipe) = name.strip_suffix(".jsonl") else { continue };
-        if !matches!(recipe, "channel-or-lock" | "study")
-            && let Some(record) = Record::read(root, recipe)?
-        {
-            let is_ours = |name: &str| is_ours(root, recipe, name);
-            files.push((chart_path(recipe), chart::svg(recipe, &record, is_ours)));
+        if matches!(recipe, "channel-or-lock" | "study") {
+            continue;
         }
+        let Some(record) = Record::read(root, recipe)? else { continue };
+        let chart = chart::svg(recipe, &record, |contender| is_ours(root, recipe, contender));
+        files.push((chart_path(recipe), chart));
     }
 
     files.retain(|(path, text)| fs::read_to_string(root.join(path)).ok().as_ref() != Some(text));
@@ -68,15 +69,15 @@ fn outdated_files(root: &Path) -> anyhow::Result<Vec<(PathBuf, String)>> {
 fn record_comparisons(root: &Path, name: &str, target: &str) -> anyhow::Result<()> {
     let folder = tempfile::tempdir()?;
     let record = folder.path().join("record");
-    let origin = Origin::new(today(root)?, machine());
+    let origin = Origin::new(today()?, machine());
     fs::write(&record, serde_json::to_string(&origin)? + "\n")?;
 
     let mut cargo = cargo(root);
     cargo.args(["bench", "--package=benches", "--bench", target, "--", "--quiet", "--noplot"]);
     cargo.env("COOKBOOK_RECORD", &record).env("CRITERION_HOME", folder.path());
-    ensure!(cargo.status()?.success(), "its benchmark failed");
+    run_benchmark(cargo)?;
 
-    fs::copy(record, Comparisons::path(root, name))?;
+    fs::copy(record, record::path(root, name))?;
     Ok(())
 }
 
@@ -102,110 +103,138 @@ impl Benchmark {
     }
 }
 
+/// Measures a recipe and its competitors, and replaces its record.
 fn measure(root: &Path, recipe: &str) -> anyhow::Result<()> {
     let benchmark = Benchmark::find(root, recipe)?;
-    let source = &benchmark.source;
-    let mut points: Vec<Point> = Vec::new();
+
+    let mut measurements: Vec<Measurement> = Vec::new();
     for round in 0..ROUNDS {
         eprintln!("{recipe}: round {} of {ROUNDS}", round + 1);
-        for new in bench(root, &benchmark, recipe, round)? {
-            match points.iter_mut().find(|it| it.id() == new.id()) {
-                Some(point) => point.rounds.extend(new.rounds),
-                None => points.push(new),
+        for new in run_round(root, &benchmark, recipe, round)? {
+            let earlier = measurements.iter_mut().find(|earlier| {
+                earlier.is_comparable_with(&new) && earlier.contender == new.contender
+            });
+            match earlier {
+                Some(earlier) => earlier.rounds.extend(new.rounds),
+                None => measurements.push(new),
             }
         }
     }
-    // As in the benchmark's source, where the form to take comes first.
-    let place = |text: &str| source.find(text).unwrap_or(usize::MAX);
-    points.sort_by_cached_key(|it| {
-        let scenario = place(&format!("/// `{recipe}/{}` by", it.scenario));
-        let is_competitor = !is_ours(root, recipe, &it.contender);
-        (scenario, it.parameter, is_competitor, place(&format!("\"{}\"", it.contender)))
+
+    let scenarios = scenarios(&benchmark.source, recipe);
+    measurements.retain(|measurement| {
+        scenarios.iter().any(|scenario| scenario.name == measurement.scenario)
     });
-    let scenarios = scenarios(source, recipe);
-    let is_known = |it: &Point| scenarios.iter().any(|scenario| scenario.name == it.scenario);
-    points.retain(is_known);
-    ensure!(!points.is_empty(), "it does not say what it measures, as those beside it do");
+    ensure!(
+        !measurements.is_empty(),
+        "no scenario has a comment of the form that CONTRIBUTING.md describes"
+    );
+
+    // Keep the order of the benchmark's source, in which the default variant comes first.
+    let position = |text: String| benchmark.source.find(&text).unwrap_or(usize::MAX);
+    measurements.sort_by_cached_key(|Measurement { scenario, parameter, contender, .. }| {
+        let scenario_position = position(format!("/// `{recipe}/{scenario}` by"));
+        let is_competitor = !is_ours(root, recipe, contender);
+        (scenario_position, *parameter, is_competitor, position(format!("\"{contender}\"")))
+    });
+
     let versions = versions(root, &benchmark)?;
-    let head = Head { date: today(root)?, machine: machine(), versions, scenarios };
-    Record { head, points }.save(root, recipe)
+    let header = Header { date: today()?, machine: machine(), versions, scenarios };
+    Record { header, measurements }.save(root, recipe)
 }
 
-/// Runs all of it once, in this round's order, and reads the medians.
-fn bench(
+/// Runs each contender once, in an order that depends on the round.
+fn run_round(
     root: &Path,
     benchmark: &Benchmark,
     recipe: &str,
     round: usize,
-) -> anyhow::Result<Vec<Point>> {
+) -> anyhow::Result<Vec<Measurement>> {
     let results = tempfile::tempdir()?;
     let mut cargo = cargo(root);
     cargo.arg("bench").args(benchmark.package).args(["--bench", &benchmark.target]);
     cargo.args(["--", recipe, "--quiet", "--noplot"]);
     cargo.env("COOKBOOK_ROUND", round.to_string()).env("CRITERION_HOME", results.path());
-    ensure!(cargo.status()?.success(), "its benchmark failed");
-    let files = book::files(results.path())?.into_iter();
-    let found = files.filter(|it| it.ends_with("new/estimates.json")).map(|file| {
-        let json = |file| anyhow::Ok(serde_json::from_str::<Value>(&fs::read_to_string(file)?)?);
-        let (estimates, id) = (json(file.clone())?, json(file.with_file_name("benchmark.json"))?);
-        let median = estimates["median"]["point_estimate"].as_f64().context("it has no median")?;
-        let said = |key: &str| id[key].as_str().unwrap_or_default().to_owned();
-        let parameter = said("value_str").parse().context("a parameter is a number")?;
-        let scenario = said("group_id").split('/').skip(1).collect();
-        // Four digits: what lies behind them is noise.
-        let rounds = vec![format!("{median:.3e}").parse()?];
-        Ok(Point { scenario, parameter, contender: said("function_id"), rounds })
-    });
-    found.collect()
+    run_benchmark(cargo)?;
+
+    let mut files = repository::files(results.path())?;
+    files.retain(|file| file.ends_with("new/estimates.json"));
+    files.iter().map(|file| read_measurement(file)).collect()
 }
 
-/// What the comments above a benchmark's functions say: `` /// `recipe/scenario` by threads: a sentence. ``
+fn run_benchmark(mut cargo: Command) -> anyhow::Result<()> {
+    let status = cargo.status()?;
+    ensure!(status.success(), "its benchmark failed");
+    Ok(())
+}
+
+/// Reads one of criterion's `estimates.json` files, and the `benchmark.json` next to it.
+fn read_measurement(estimates_file: &Path) -> anyhow::Result<Measurement> {
+    let estimates: Value = serde_json::from_slice(&fs::read(estimates_file)?)?;
+    let median = estimates["median"]["point_estimate"].as_f64().context("the median is missing")?;
+    // Anything beyond four digits is noise.
+    let median = format!("{median:.3e}").parse()?;
+
+    let id_file = estimates_file.with_file_name("benchmark.json");
+    let id: Value = serde_json::from_slice(&fs::read(id_file)?)?;
+    let field = |name: &str| id[name].as_str().unwrap_or_default();
+    Ok(Measurement {
+        scenario: field("group_id").split('/').skip(1).collect(),
+        parameter: field("value_str").parse().context("a parameter is not a number")?,
+        contender: field("function_id").to_owned(),
+        rounds: vec![median],
+    })
+}
+
+/// Parses the doc comments of the form `` `recipe/scenario` by threads: a sentence. ``
 fn scenarios(source: &str, recipe: &str) -> Vec<Scenario> {
-    let comments = source.split("\n\n").map(|part| {
-        let lines = part.lines().map_while(|line| line.strip_prefix("/// "));
-        lines.collect::<Vec<_>>().join(" ")
-    });
-    let scenario = |comment: String| {
+    let parse = |item: &str| {
+        let lines: Vec<_> = item.lines().map_while(|line| line.strip_prefix("/// ")).collect();
+        let comment = lines.join(" ");
         let rest = comment.strip_prefix(&format!("`{recipe}/"))?;
         let (name, rest) = rest.split_once("` by ")?;
         let (by, about) = rest.split_once(": ")?;
         Some(Scenario { name: name.into(), by: by.into(), about: about.into() })
     };
-    comments.filter_map(scenario).collect()
+    source.split("\n\n").filter_map(parse).collect()
 }
 
-fn today(root: &Path) -> anyhow::Result<String> {
-    Ok(said(root, "date", &["-u", "+%F"])?.trim().to_owned())
+fn today() -> anyhow::Result<String> {
+    output_of(Command::new("date").args(["-u", "+%F"]))
 }
 
 fn machine() -> String {
-    let cpu = fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
-    let model = cpu.lines().find_map(|line| line.strip_prefix("model name")?.split_once(": "));
-    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    let cpu_info = fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
+    let model = cpu_info.lines().find_map(|line| line.strip_prefix("model name")?.split_once(": "));
+    let cores = thread::available_parallelism().map_or(1, usize::from);
     format!("{}, {cores} cores", model.map_or(env::consts::ARCH, |(_, name)| name))
 }
 
-/// The compiler, and those dependencies of the benchmark that its source names.
+/// Returns the versions of the compiler and of the other crates that the benchmark's source names.
 fn versions(root: &Path, benchmark: &Benchmark) -> anyhow::Result<Vec<String>> {
-    let rustc = said(root, "rustc", &["--version"])?;
-    let mut versions: Vec<_> = rustc.split(" (").take(1).map(str::to_owned).collect();
+    let rustc = output_of(Command::new("rustc").arg("--version").current_dir(root))?;
+    let (rustc, _commit) = rustc.split_once(" (").unwrap_or((&rustc, ""));
+    let mut versions = vec![rustc.to_owned()];
+
     let mut tree = cargo(root);
     tree.arg("tree").args(benchmark.package);
     tree.args(["--depth=1", "--edges=normal,dev", "--prefix=none"]);
-    let tree = String::from_utf8(tree.output()?.stdout)?;
-    for line in tree.lines().skip(1).filter(|line| !line.contains('(')) {
-        let is_named =
-            |name: &str| benchmark.source.contains(&format!("{}::", name.replace('-', "_")));
-        if line.split(' ').next().is_some_and(is_named) {
-            versions.push(line.trim().replace(" v", " "));
+    for line in output_of(&mut tree)?.lines() {
+        let Some((name, version)) = line.split_once(" v") else { continue };
+        // The version of a package in this workspace is followed by its path in parentheses.
+        let is_ours = version.contains('(');
+        let is_used = benchmark.source.contains(&format!("{}::", name.replace('-', "_")));
+        if is_used && !is_ours {
+            versions.push(format!("{name} {}", version.trim()));
         }
     }
     Ok(versions)
 }
 
-fn said(root: &Path, program: &str, arguments: &[&str]) -> anyhow::Result<String> {
-    let output = Command::new(program).args(arguments).current_dir(root).output();
-    Ok(String::from_utf8(output.with_context(|| format!("cannot start {program}"))?.stdout)?)
+/// Runs a command, and returns its trimmed standard output.
+fn output_of(command: &mut Command) -> anyhow::Result<String> {
+    let output = command.output().with_context(|| format!("cannot start {command:?}"))?;
+    Ok(String::from_utf8(output.stdout)?.trim().to_owned())
 }
 
 fn cargo(root: &Path) -> Command {

@@ -4,8 +4,7 @@
 use anyhow::Context as _;
 use serde::Serialize;
 
-use crate::book::Site;
-use crate::html;
+use crate::html::{self, Site};
 
 /// These pages repeat or list what other pages explain, so only their titles and keywords are searched.
 const LISTS: &[&str] = &[

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::io::{ErrorKind, Write as _};
 use std::net::{IpAddr, Ipv4Addr};
+use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::{Context as _, bail};
@@ -13,25 +14,24 @@ use http_body_util::Full;
 use hyper::body::{Bytes, Incoming};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
-use hyper::{HeaderMap, Request, Response, Uri, header};
+use hyper::{HeaderMap, Request, Response, StatusCode, Uri, header};
 use hyper_util::rt::TokioIo;
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::book::{self, Site};
-use crate::lab;
+use crate::html::Site;
+use crate::{book, lab};
 
 /// This is more than a browser opens, and well below the usual limit on open files.
-const CONNECTIONS: usize = 64;
+const MAX_CONNECTIONS: usize = 64;
 
 /// Builds the book and serves it until Ctrl-C.
-pub(crate) fn run(port: u16) -> anyhow::Result<()> {
-    let root = crate::root()?;
+pub(crate) fn run(root: &Path, port: u16) -> anyhow::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async {
         let listener = listen(port).await?;
         eprintln!("Building the book");
-        let site = Arc::new(book::render(&root)?);
+        let site = Arc::new(book::render(root)?);
         let mut interrupt = signal(SignalKind::interrupt())?; // Ctrl-C is handled from here on.
         println!("http://{}/", listener.local_addr()?);
         std::io::stdout().flush()?;
@@ -46,14 +46,15 @@ pub(crate) fn run(port: u16) -> anyhow::Result<()> {
 /// Listens on the first free port from `first` on.
 async fn listen(first: u16) -> anyhow::Result<TcpListener> {
     for port in first..=first.saturating_add(20) {
-        match TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await {
+        let result = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await;
+        match result {
             Err(error) if error.kind() == ErrorKind::AddrInUse => {
-                eprintln!("Port {port} is taken");
+                eprintln!("Port {port} is in use");
             }
             other => return other.with_context(|| format!("cannot listen on port {port}")),
         }
     }
-    bail!("name another port with --port")
+    bail!("no port is free; choose another with --port")
 }
 
 async fn serve(listener: TcpListener, site: Arc<Site>) {
@@ -65,35 +66,66 @@ async fn serve(listener: TcpListener, site: Arc<Site>) {
         };
         let site = Arc::clone(&site);
         let service = service_fn(move |request| {
-            let answer = answer(&site, &request);
-            async { Ok::<_, Infallible>(answer) }
+            let response = respond(&site, &request);
+            async { Ok::<_, Infallible>(response) }
         });
         let connection = http1::Builder::new().serve_connection(TokioIo::new(stream), service);
         connections.push_back(tokio::spawn(connection));
         // Close the oldest, so that idle connections cannot lock a reader out.
-        if connections.len() > CONNECTIONS
-            && let Some(oldest) = connections.pop_front()
-        {
+        if connections.len() > MAX_CONNECTIONS {
+            let oldest = connections.pop_front().expect("there are connections");
             oldest.abort();
         }
     }
 }
 
-fn answer(site: &Site, request: &Request<Incoming>) -> Response<Full<Bytes>> {
+fn respond(site: &Site, request: &Request<Incoming>) -> Response<Full<Bytes>> {
     let path = request.uri().path().trim_start_matches('/');
     if path == "docs/book/lab/play" {
         return play(request);
     }
     if site.contains_key(&format!("{path}/index.html")) {
         // Relative links in a folder's page only work if its URL ends with a slash.
-        let redirect =
-            Response::builder().status(307).header(header::LOCATION, format!("/{path}/"));
-        return redirect.body(Full::default()).expect("the path came from a URL");
+        return Response::builder()
+            .status(StatusCode::TEMPORARY_REDIRECT)
+            .header(header::LOCATION, format!("/{path}/"))
+            .body(Full::default())
+            .expect("the path came from a URL");
     }
+
     let is_folder = path.is_empty() || path.ends_with('/');
-    let path = &if is_folder { format!("{path}index.html") } else { path.to_owned() };
-    let (status, path) = if site.contains_key(path) { (200, &**path) } else { (404, "404.html") };
-    let kind = match path.rsplit('.').next().unwrap_or_default() {
+    let file = if is_folder { format!("{path}index.html") } else { path.to_owned() };
+    if site.contains_key(&file) {
+        send_file(site, &file, StatusCode::OK, request.headers())
+    } else {
+        send_file(site, "404.html", StatusCode::NOT_FOUND, request.headers())
+    }
+}
+
+fn send_file(
+    site: &Site,
+    file: &str,
+    status: StatusCode,
+    request_headers: &HeaderMap,
+) -> Response<Full<Bytes>> {
+    let content_type = content_type(file);
+    let mut response = Response::builder()
+        .status(status)
+        .header(header::CONTENT_TYPE, content_type)
+        // A newer version of the book may later be served on the same port.
+        .header(header::CACHE_CONTROL, "no-cache")
+        .header(header::VARY, "accept-encoding");
+
+    let mut body = site.get(file).cloned().unwrap_or_default();
+    if !content_type.starts_with("font") && accepts_gzip(request_headers) {
+        body = gzip(&body);
+        response = response.header(header::CONTENT_ENCODING, "gzip");
+    }
+    response.body(Full::new(body.into())).expect("the headers are well formed")
+}
+
+fn content_type(file: &str) -> &'static str {
+    match file.rsplit('.').next().unwrap_or_default() {
         "html" => "text/html; charset=utf-8",
         "css" => "text/css",
         "js" => "text/javascript",
@@ -103,46 +135,41 @@ fn answer(site: &Site, request: &Request<Incoming>) -> Response<Full<Bytes>> {
         "webp" => "image/webp",
         "woff2" => "font/woff2",
         _ => "text/plain; charset=utf-8",
-    };
-    let mut bytes = site.get(path).cloned().unwrap_or_default();
-    let mut answer = Response::builder().status(status).header(header::CONTENT_TYPE, kind);
-    // A newer version of the book may later be served on the same port.
-    answer =
-        answer.header(header::CACHE_CONTROL, "no-cache").header(header::VARY, "accept-encoding");
-    if !kind.starts_with("font") && takes_gzip(request.headers()) {
-        bytes = gzip(&bytes);
-        answer = answer.header(header::CONTENT_ENCODING, "gzip");
     }
-    answer.body(Full::new(bytes.into())).expect("the headers are well formed")
 }
 
-fn takes_gzip(headers: &HeaderMap) -> bool {
-    let taken = headers.get(header::ACCEPT_ENCODING).and_then(|taken| taken.to_str().ok());
-    taken.is_some_and(|taken| taken.split(',').any(|encoding| encoding.trim() == "gzip"))
+fn accepts_gzip(headers: &HeaderMap) -> bool {
+    let Some(value) = headers.get(header::ACCEPT_ENCODING) else { return false };
+    value.to_str().unwrap_or_default().split(',').any(|encoding| encoding.trim() == "gzip")
 }
 
 /// Compression makes a page about four times smaller, which matters through a tunnel or on a phone.
 fn gzip(bytes: &[u8]) -> Vec<u8> {
     let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
-    encoder.write_all(bytes).and_then(|()| encoder.finish()).expect("a Vec takes everything")
+    encoder.write_all(bytes).expect("writing to a Vec cannot fail");
+    encoder.finish().expect("writing to a Vec cannot fail")
 }
 
 /// Plays a run of the lab for one of the book's own pages.
 fn play(request: &Request<Incoming>) -> Response<Full<Bytes>> {
-    let run = request.uri().query().filter(|_| is_own(request.headers()));
-    let recording = run.and_then(lab::play);
-    let json = recording.and_then(|recording| serde_json::to_vec(&recording).ok());
-    let answer = Response::builder().status(if json.is_some() { 200 } else { 403 });
-    let answer = answer.header(header::CONTENT_TYPE, "application/json");
-    answer.body(Full::new(json.unwrap_or_default().into())).expect("the header is well formed")
+    let run = request.uri().query().filter(|_| is_from_own_page(request.headers()));
+    let Some(recording) = run.and_then(lab::play) else {
+        let response = Response::builder().status(StatusCode::FORBIDDEN);
+        return response.body(Full::default()).expect("the response has no headers");
+    };
+
+    let json = serde_json::to_vec(&recording).expect("a recording is plain data");
+    let response = Response::builder().header(header::CONTENT_TYPE, "application/json");
+    response.body(Full::new(json.into())).expect("the header is well formed")
 }
 
 /// Returns whether a request comes from one of the book's own pages. A browser lets no other origin send
 /// the `x-lab` header. Accepting only `localhost` or an IP address as the host rules out DNS rebinding.
-fn is_own(headers: &HeaderMap) -> bool {
-    let host = headers.get(header::HOST).and_then(|host| host.to_str().ok()?.parse::<Uri>().ok());
-    let is_address = |name: &str| name.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
-    let name = host.as_ref().and_then(Uri::host);
-    headers.contains_key("x-lab")
-        && name.is_some_and(|name| name == "localhost" || is_address(name))
+fn is_from_own_page(headers: &HeaderMap) -> bool {
+    let Some(host) = headers.get(header::HOST) else { return false };
+    let Ok(uri) = Uri::try_from(host.as_bytes()) else { return false };
+    let name = uri.host().unwrap_or_default();
+
+    let is_address = name.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
+    headers.contains_key("x-lab") && (name == "localhost" || is_address)
 }

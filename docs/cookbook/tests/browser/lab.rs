@@ -70,12 +70,8 @@ async fn choose_scene(reader: &Reader<'_>, scene: &str) -> anyhow::Result<()> {
     // The first scene opens by itself, and the tabs work from then on.
     reader.find("[data-control=play]:not(:empty)").await?;
     // The tab may be selected already. Unmark it, to see when its scene has been loaded again.
-    reader
-        .run::<()>(
-            "document.querySelector('[data-scene].is-on')?.classList.remove('is-on')",
-            json!(null),
-        )
-        .await?;
+    let unmark = "document.querySelector('[data-scene].is-on')?.classList.remove('is-on')";
+    reader.run::<()>(unmark, json!(null)).await?;
     reader.press(&format!("[data-scene='{scene}']")).await?;
     reader.find(&format!("[data-scene='{scene}'].is-on")).await?;
     Ok(())

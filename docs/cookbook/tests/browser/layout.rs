@@ -1,4 +1,4 @@
-//! Getting around the book, and whether its pages fit the screen.
+//! Navigation, and whether the book's pages fit the screen.
 
 use anyhow::ensure;
 use serde_json::json;
@@ -9,7 +9,8 @@ use crate::reader::Reader;
 ///
 /// Code may scroll on a phone, and so may the output of a program at any width.
 const PROBLEMS: &str = r"
-    const width = document.documentElement.clientWidth, problems = [];
+    const width = document.documentElement.clientWidth;
+    const problems = [];
     for (const element of document.querySelectorAll('.content, .content *')) {
         const mustFit = width > 600 && element.matches('main > pre > code:not(.language-text)');
         if (element.closest('pre, .buttons, svg') && !mustFit) continue;
@@ -18,7 +19,8 @@ const PROBLEMS: &str = r"
         if (scrolls || element.getBoundingClientRect().right > width + 1) problems.push(element.outerHTML.slice(0, 90));
     }
     for (const table of document.querySelectorAll('main table')) {
-        const texts = document.createTreeWalker(table, NodeFilter.SHOW_TEXT), range = new Range();
+        const texts = document.createTreeWalker(table, NodeFilter.SHOW_TEXT);
+        const range = new Range();
         while (texts.nextNode()) {
             for (const word of texts.currentNode.data.matchAll(/(?<!\S)[A-Za-z]{2,20}(?!\S)/g)) {
                 range.setStart(texts.currentNode, word.index);
@@ -53,29 +55,56 @@ pub(crate) async fn navigate(reader: &Reader<'_>) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Checks one page of each kind, which is fast enough for every commit.
+pub(crate) async fn check_main_pages(reader: &Reader<'_>) -> anyhow::Result<()> {
+    let pages = [
+        "README.html",
+        "patterns/semaphore/README.html",
+        "docs/book/src/choose.html",
+        "docs/book/src/channel-or-lock.html",
+        "docs/book/src/scheduler.html",
+        "docs/book/src/lab.html",
+        "docs/programs/logs/README.html",
+    ];
+    let sidebar = pages_in_sidebar(reader).await?;
+    for page in pages {
+        ensure!(sidebar.iter().any(|listed| listed == page), "the sidebar lacks {page}");
+    }
+    check_pages(reader, &pages.map(String::from)).await
+}
+
 pub(crate) async fn check_every_page(reader: &Reader<'_>) -> anyhow::Result<()> {
+    let pages = pages_in_sidebar(reader).await?;
+    check_pages(reader, &pages).await
+}
+
+async fn pages_in_sidebar(reader: &Reader<'_>) -> anyhow::Result<Vec<String>> {
     reader.open("").await?;
     let script = "return [...document.querySelectorAll('.chapter > li > span a')].map(link => link.pathname.slice(1))";
     let pages: Vec<String> = reader.run(script, json!(null)).await?;
     ensure!(pages.len() > 30, "the sidebar has only {pages:?}");
     ensure!(!pages.iter().any(|page| page.contains("/tests/")), "the sidebar lists test files");
+    Ok(pages)
+}
 
+async fn check_pages(reader: &Reader<'_>, pages: &[String]) -> anyhow::Result<()> {
     // The check must be able to fail.
-    let spoil = "document.querySelector('main').insertAdjacentHTML('afterbegin', arguments[0])";
-    reader.run::<()>(spoil, json!("<hr style='width: 2000px'>")).await?;
+    let add_to_page =
+        "document.querySelector('main').insertAdjacentHTML('afterbegin', arguments[0])";
+    reader.run::<()>(add_to_page, json!("<hr style='width: 2000px'>")).await?;
     let problems: Vec<String> = reader.run(PROBLEMS, json!(null)).await?;
     ensure!(!problems.is_empty(), "a line of 2000 pixels was not noticed");
 
     let mut problems = Vec::new();
     for page in pages {
-        reader.open(&page).await?;
+        reader.open(page).await?;
         // A page fits its tables to the screen again once its fonts have loaded.
         let script =
             format!("return document.fonts.ready.then(() => {{ fitToScreen(); {PROBLEMS} }})");
         for problem in reader.run::<Vec<String>>(&script, json!(null)).await? {
             problems.push(format!("{page}: {problem}"));
         }
-        reader.screenshot(&page).await?;
+        reader.screenshot(page).await?;
     }
     ensure!(problems.is_empty(), "these do not fit: {problems:#?}");
     Ok(())

@@ -7,20 +7,18 @@ mod lab;
 mod layout;
 mod reader;
 mod search;
+#[path = "../server/mod.rs"]
+mod server;
 mod traces;
 
-use std::process::Command;
-
 use reader::Reader;
-use test_support::Process;
+use server::Server;
 use test_support::browser::at_both_widths;
 
 /// Serves the book, and calls `test` once for each width.
 async fn with_reader(test: impl AsyncFn(&Reader<'_>) -> anyhow::Result<()>) {
-    let mut program = Command::new(env!("CARGO_BIN_EXE_cookbook"));
-    program.args(["--port", "0"]).current_dir(env!("CARGO_MANIFEST_DIR"));
-    let (_server, port) = Process::spawn_server(&mut program);
-    let book = format!("http://127.0.0.1:{port}");
+    let server = Server::shared();
+    let book = format!("http://{}", server.address);
     at_both_widths(900, async |client, width| {
         let result = test(&Reader { client, book: &book, width }).await;
         result.unwrap_or_else(|error| panic!("at {width} pixels: {error:#}"));
@@ -29,12 +27,18 @@ async fn with_reader(test: impl AsyncFn(&Reader<'_>) -> anyhow::Result<()>) {
 }
 
 #[tokio::test]
-async fn a_reader_finds_the_way_and_every_page_fits() {
+async fn links_lead_to_their_pages_and_the_main_pages_fit_the_screen() {
     with_reader(async |reader| {
         layout::navigate(reader).await?;
-        layout::check_every_page(reader).await
+        layout::check_main_pages(reader).await
     })
     .await;
+}
+
+#[tokio::test]
+#[ignore = "run by .ci/nightly book"]
+async fn every_page_fits_the_screen() {
+    with_reader(layout::check_every_page).await;
 }
 
 #[tokio::test]

@@ -10,8 +10,7 @@ use serde_json::{Value, json};
 use test_support::browser::fantoccini::actions::{
     InputSource as _, MouseActions, PointerAction, TouchActions,
 };
-use test_support::browser::fantoccini::elements::Element;
-use test_support::browser::fantoccini::{Client, Locator};
+use test_support::browser::{Client, Element, Locator};
 
 const TIMEOUT: Duration = Duration::from_mins(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(30);
@@ -59,8 +58,9 @@ impl Reader<'_> {
         let deadline = tokio::time::Instant::now() + TIMEOUT;
         let mut polls = tokio::time::interval(POLL_INTERVAL);
         loop {
-            let text = self.texts(selector).await?.concat();
-            if text.contains(expected) {
+            // The script fails if it runs while the browser is leaving a page.
+            let text = self.texts(selector).await.map(|texts| texts.concat());
+            if text.as_ref().is_ok_and(|text| text.contains(expected)) {
                 return Ok(());
             }
             let now = polls.tick().await;

@@ -34,7 +34,8 @@ pub(crate) async fn use_the_dialog(reader: &Reader<'_>) -> anyhow::Result<()> {
 
 /// Types each query into the dialog, and returns the names of the first three pages that it finds.
 const TOP_PAGES: &str = r"
-    const input = document.querySelector('#search input'), list = document.querySelector('#search ol');
+    const input = document.querySelector('#search input');
+    const list = document.querySelector('#search ol');
     const name = link => link.pathname.replace(/(\/README)?\.html$/, '').split('/').at(-1);
     const found = [];
     for (const query of arguments[0]) {

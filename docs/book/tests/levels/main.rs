@@ -1,6 +1,6 @@
 //! The levels of the game "You are the scheduler": small programs, recorded under every schedule.
 //!
-//! `DRAW=1 cargo test -p book --test levels` writes the recording that the page loads.
+//! `DRAW=1 cargo test -p book --test levels` writes `levels.json`, which the page loads.
 
 #![allow(unreachable_pub, reason = "the programs are shown as a reader would write them")]
 
@@ -64,7 +64,7 @@ fn one_letter() {
 }
 
 #[test]
-fn the_page_has_what_these_programs_do_and_all_but_the_last_can_fail() {
+fn the_recording_is_current_and_all_levels_but_the_last_can_fail() {
     let levels = [
         record("seat", || last_seat(seat::sell)),
         record("light", last_guest),
@@ -73,5 +73,5 @@ fn the_page_has_what_these_programs_do_and_all_but_the_last_can_fail() {
         record("seat_fixed", || last_seat(seat_fixed::sell)),
     ];
     assert_eq!(levels.each_ref().map(Level::can_fail), [true, true, true, true, false]);
-    recorder::compare_with_page(&levels);
+    recorder::compare_with_recording(&levels);
 }

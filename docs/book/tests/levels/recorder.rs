@@ -10,6 +10,7 @@ use real::rc::Rc;
 use real::sync::Arc;
 use real::{env, fs, mem, thread};
 
+use backtrace::Frame;
 use serde_json::{Value, json};
 use shuttle::scheduler::{Schedule, Scheduler, Task, TaskId};
 use shuttle::{Config, FailurePersistence, Runner};
@@ -29,6 +30,7 @@ pub fn watch<T: 'static>(shared: &Arc<T>, describe: impl Fn(&T) -> String + 'sta
     WATCH.set(Some(Box::new(move || describe(&shared))));
 }
 
+/// Adds a remark to the current step.
 pub fn note(text: String) {
     NOTES.with_borrow_mut(|notes| notes.push(text));
 }
@@ -49,7 +51,7 @@ pub fn run_two_threads<S: Send + Sync + 'static, T: Send + 'static>(
 struct State {
     /// The line that each thread runs next, or 0 if it has finished.
     lines: [usize; 2],
-    /// For each thread that can run, the index of the state that follows. [`number`] fills in the indices.
+    /// For each thread that can run, the index of the state that follows. [`flatten`] fills them in.
     next: [Option<usize>; 2],
     shared: Option<String>,
     /// The notes of the step that led to this state.
@@ -77,7 +79,7 @@ pub fn record(name: &'static str, program: fn()) -> Level {
         prefixes.extend(run.alternatives);
     }
     let mut states = Vec::new();
-    number(&tree, &[], &mut states);
+    flatten(&tree, &[], &mut states);
     Level { name, states }
 }
 
@@ -103,11 +105,11 @@ fn describe_failure(panic: &dyn Any) -> String {
 }
 
 /// Adds the state after `steps` and all later ones to `states`, without duplicates, and returns its index.
-fn number(tree: &Tree, steps: &[usize], states: &mut Vec<State>) -> usize {
+fn flatten(tree: &Tree, steps: &[usize], states: &mut Vec<State>) -> usize {
     let mut state = tree[steps].clone();
     for (thread, next) in state.next.iter_mut().enumerate() {
         if next.is_some() {
-            *next = Some(number(tree, &[steps, &[thread + 1]].concat(), states));
+            *next = Some(flatten(tree, &[steps, &[thread + 1]].concat(), states));
         }
     }
     if let Some(index) = states.iter().position(|known| *known == state) {
@@ -142,8 +144,9 @@ impl Run {
         }
         // The player has no choice while the threads start and end, or in the middle of a line.
         for &task in runnable {
-            if task == MAIN || self.lines[task].is_none() || is_within_line && current == Some(task)
-            {
+            let is_starting_or_ending = task == MAIN || self.lines[task].is_none();
+            let continues_its_line = is_within_line && current == Some(task);
+            if is_starting_or_ending || continues_its_line {
                 return task;
             }
         }
@@ -174,23 +177,28 @@ impl Run {
         let file = format!("levels/{}.rs", self.name);
         let mut line = None;
         backtrace::trace(|frame| {
-            line = *self.line_of_address.entry(frame.ip() as usize).or_insert_with(|| {
-                let mut found = None;
-                backtrace::resolve_frame(frame, |symbol| {
-                    if found.is_none()
-                        && symbol.filename().is_some_and(|path| path.ends_with(&file))
-                    {
-                        found = symbol.lineno().map(|line| line as usize);
-                    }
-                });
-                found
-            });
+            let cached = self.line_of_address.entry(frame.ip() as usize);
+            line = *cached.or_insert_with(|| line_in_file(frame, &file));
             line.is_none()
         });
         line.unwrap_or(0)
     }
 }
 
+/// Returns the line that a stack frame has reached in `file`, if it is in that file.
+fn line_in_file(frame: &Frame, file: &str) -> Option<usize> {
+    let mut line = None;
+    // A frame has one symbol for each inlined call, and the innermost comes first.
+    backtrace::resolve_frame(frame, |symbol| {
+        let is_in_file = symbol.filename().is_some_and(|path| path.ends_with(file));
+        if line.is_none() && is_in_file {
+            line = symbol.lineno();
+        }
+    });
+    line.map(|line| line as usize)
+}
+
+/// shuttle takes ownership of its scheduler, but the recorder needs the run afterwards.
 struct SharedRun(Rc<RefCell<Run>>);
 
 impl Scheduler for SharedRun {
@@ -201,7 +209,8 @@ impl Scheduler for SharedRun {
 
     fn next_task(&mut self, tasks: &[&Task], current: Option<TaskId>, _: bool) -> Option<TaskId> {
         let runnable: Vec<usize> = tasks.iter().map(|task| task.id().into()).collect();
-        Some(self.0.borrow_mut().choose(&runnable, current.map(Into::into)).into())
+        let chosen = self.0.borrow_mut().choose(&runnable, current.map(usize::from));
+        Some(TaskId::from(chosen))
     }
 
     fn next_u64(&mut self) -> u64 {
@@ -215,7 +224,7 @@ impl Level {
     }
 
     fn to_json(&self) -> Value {
-        let source = fs::read_to_string(format!("src/levels/{}.rs", self.name)).unwrap();
+        let source = fs::read_to_string(format!("tests/levels/{}.rs", self.name)).unwrap();
         let states = self.states.iter().map(|State { lines, next, shared, notes, failure }| {
             json!({ "lines": lines, "next": next, "shared": shared, "notes": notes, "failure": failure })
         });
@@ -224,10 +233,10 @@ impl Level {
 }
 
 /// Fails if the page's recording differs from these levels. With `DRAW` set, it replaces the recording.
-pub fn compare_with_page(levels: &[Level]) {
+pub fn compare_with_recording(levels: &[Level]) {
     let levels: BTreeMap<_, _> = levels.iter().map(|level| (level.name, level.to_json())).collect();
     let recording = serde_json::to_string(&levels).unwrap() + "\n";
-    let file = "lab/levels.json";
+    let file = "tests/levels/levels.json";
     if env::var_os("DRAW").is_some() {
         fs::write(file, &recording).unwrap();
     }

@@ -1,4 +1,4 @@
-//! Recipes whose callers are tasks.
+//! The pictures of the recipes whose callers are tasks.
 
 use core::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::cell::Cell;
@@ -12,24 +12,25 @@ use tokio::sync::oneshot;
 use tokio::time::{advance, sleep, timeout};
 use tokio::{join, spawn};
 
-use super::film::Sign::{Failed, Moment, Passed, Refused, Waits, Works};
-use super::film::{draw, during, lanes, now, shot};
 use super::ms;
+use super::timeline::Shape::{Bar, Cross, Dot, DottedLine, Moment, RedBar};
+use super::timeline::{add_lanes, draw, now, record, record_while};
 
-async fn works(lane: &str, time: u64) {
-    during(lane, Works, sleep(ms(time))).await;
+/// Simulates work, and draws it as a bar.
+async fn work(lane: &str, millis: u64) {
+    record_while(lane, Bar, sleep(ms(millis))).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn semaphore() {
     let limit = &semaphore::Semaphore::new(3);
-    let download = async |n: u64| {
-        let name = format!("download {n}");
-        let _permit = during(&name, Waits, limit.acquire()).await;
-        works(&name, 200 + n * 73 % 190).await;
+    let download = async |number: u64| {
+        let name = format!("download {number}");
+        let _permit = record_while(&name, DottedLine, limit.acquire()).await;
+        work(&name, 200 + number * 73 % 190).await;
     };
     join_all((1..=8).map(download)).await;
-    draw("semaphore", &[(Waits, "waiting for a permit"), (Works, "downloading")]);
+    draw("semaphore", &[(DottedLine, "waiting for a permit"), (Bar, "downloading")]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -37,61 +38,60 @@ async fn rate_limiter() {
     let limiter = &rate_limiter::RateLimiter::new(10, ms(1000), 3);
     let call = async |number| {
         let name = format!("call {number}");
-        during(&name, Waits, limiter.acquire()).await;
-        shot(&name, Passed, now());
+        record_while(&name, DottedLine, limiter.acquire()).await;
+        record(&name, Dot, now());
     };
     join_all((1..=8).map(call)).await;
-    draw("rate-limiter", &[(Waits, "waiting for a token"), (Passed, "call allowed")]);
+    draw("rate-limiter", &[(DottedLine, "waiting for a token"), (Dot, "call allowed")]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn fan_out() {
-    let pages = (1..=6).map(|n| format!("page {n}"));
-    lanes(pages.clone().chain(["results".into()]));
+    let pages = (1..=6).map(|number| format!("page {number}"));
+    add_lanes(pages.clone().chain(["results".into()]));
     let download = |page: String| async move {
         let start = now();
         let is_bad = page == "page 3";
         sleep(ms(150 + u64::from(page.as_bytes()[5]) * 97 % 260)).await;
-        shot(&page, if is_bad { Failed } else { Works }, start);
+        record(&page, if is_bad { RedBar } else { Bar }, start);
         assert!(!is_bad, "this page breaks the parser");
     };
     let mut results = fan_out::as_completed(pages, 3, download);
     while let Some((_, result)) = results.next().await {
-        shot("results", if result.is_ok() { Passed } else { Refused }, now());
+        record("results", if result.is_ok() { Dot } else { Cross }, now());
     }
-    let legend =
-        [(Works, "downloading"), (Failed, "panics"), (Passed, "result"), (Refused, "error")];
+    let legend = [(Bar, "downloading"), (RedBar, "panics"), (Dot, "result"), (Cross, "error")];
     draw("fan-out", &legend);
 }
 
 #[tokio::test(start_paused = true)]
 async fn fork_join() {
     let pool = fork_join::CpuPool::new(1, 1).unwrap();
-    lanes(["in a task", "on the pool", "heartbeat"]);
+    add_lanes(["in a task", "on the pool", "heartbeat"]);
     let heartbeat = async {
         while now() < ms(1000) {
             let due = now() + ms(50);
             sleep(ms(50)).await;
-            shot("heartbeat", Waits, due);
-            shot("heartbeat", Passed, now());
+            record("heartbeat", DottedLine, due);
+            record("heartbeat", Dot, now());
         }
     };
     let requests = async {
         sleep(ms(120)).await;
         // Like a computation, `advance` lets time pass while no other task can run.
-        during("in a task", Works, advance(ms(300))).await;
+        record_while("in a task", Bar, advance(ms(300))).await;
         sleep(ms(170)).await;
 
         // This job occupies its thread until the paused clock has moved on just as far.
         let (finish, finished) = oneshot::channel::<()>();
         let clock = async {
-            works("on the pool", 300).await;
+            work("on the pool", 300).await;
             drop(finish);
         };
         let _ = join!(pool.run(|| finished.blocking_recv()), clock);
     };
     join!(heartbeat, requests);
-    draw("fork-join", &[(Works, "computing"), (Passed, "timer fires"), (Waits, "timer is late")]);
+    draw("fork-join", &[(Bar, "computing"), (Dot, "timer fires"), (DottedLine, "timer is late")]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -103,23 +103,23 @@ async fn actor() {
         type Reply = ();
 
         async fn handle(&mut self, time: u64) {
-            works("actor", time).await;
+            work("actor", time).await;
         }
     }
 
     let (connection, _) = actor::spawn(Connection, 8);
-    lanes(["caller 1", "caller 2", "caller 3", "actor"]);
+    add_lanes(["caller 1", "caller 2", "caller 3", "actor"]);
     let caller = async |number: u64| {
         let name = format!("caller {number}");
         sleep(ms(40 * (number - 1))).await;
         for _ in 0..2 {
-            during(&name, Waits, connection.call(80 + 20 * number)).await.unwrap();
-            shot(&name, Passed, now());
+            record_while(&name, DottedLine, connection.call(80 + 20 * number)).await.unwrap();
+            record(&name, Dot, now());
             sleep(ms(330)).await;
         }
     };
     join_all((1..=3).map(caller)).await;
-    draw("actor", &[(Waits, "waiting"), (Passed, "reply"), (Works, "handling a message")]);
+    draw("actor", &[(DottedLine, "waiting"), (Dot, "reply"), (Bar, "handling a message")]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -140,24 +140,24 @@ async fn batcher() {
             number += 1;
             let name = format!("batch {number}");
             for row in batch {
-                shot(&name, Passed, row);
+                record(&name, Dot, row);
             }
-            works(&name, 60).await;
+            work(&name, 60).await;
         }
     };
     join!(producer, consumer);
-    draw("batcher", &[(Passed, "row added"), (Works, "writing the batch")]);
+    draw("batcher", &[(Dot, "row added"), (Bar, "writing the batch")]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn keyed_queue() {
     let limits = keyed_queue::Limits { total: 20, per_key: 10 };
     let queue = keyed_queue::KeyedQueue::<u64>::new(limits);
-    lanes(["slow key", "busy key", "key a", "key b", "key c"]);
+    add_lanes(["slow key", "busy key", "key a", "key b", "key c"]);
     // Each job is the time that it takes.
     let worker = async |_| {
         while let Some(job) = queue.next().await {
-            works(job.key(), *job).await;
+            work(job.key(), *job).await;
         }
     };
     let producer = async {
@@ -173,39 +173,39 @@ async fn keyed_queue() {
         queue.close();
     };
     join!(producer, join_all((0..3).map(worker)));
-    draw("keyed-queue", &[(Works, "one of three workers runs a job of this key")]);
+    draw("keyed-queue", &[(Bar, "one of three workers runs a job of this key")]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn single_flight() {
     let queries = &single_flight::SingleFlight::new();
-    let call = async |(number, arrival, limit): (u32, u64, u64)| {
+    let call = async |number: u32, arrival: u64, timeout_ms: u64| {
         sleep(ms(arrival)).await;
         let name = format!("caller {number}");
         let started = Cell::new(None);
         let query = || {
-            shot(&name, Waits, ms(arrival));
+            record(&name, DottedLine, ms(arrival));
             started.set(Some(now()));
             sleep(ms(300))
         };
-        let result = timeout(ms(limit), queries.run("key", query)).await;
+        let result = timeout(ms(timeout_ms), queries.run("key", query)).await;
         match started.get() {
-            Some(start) => shot(&name, if result.is_ok() { Works } else { Failed }, start),
-            None => shot(&name, Waits, ms(arrival)),
+            Some(start) => record(&name, if result.is_ok() { Bar } else { RedBar }, start),
+            None => record(&name, DottedLine, ms(arrival)),
         }
-        shot(&name, if result.is_ok() { Passed } else { Refused }, now());
+        record(&name, if result.is_ok() { Dot } else { Cross }, now());
     };
-    lanes((1..=6).map(|number| format!("caller {number}")));
+    add_lanes((1..=6).map(|number| format!("caller {number}")));
     // Caller 4 times out while it runs the second query.
-    let first_wave = [(1, 0, 1000), (2, 70, 1000), (3, 160, 1000)];
-    let second_wave = [(4, 420, 200), (5, 480, 1000), (6, 550, 1000)];
-    join_all(first_wave.into_iter().chain(second_wave).map(call)).await;
+    let first_wave = [call(1, 0, 1000), call(2, 70, 1000), call(3, 160, 1000)];
+    let second_wave = [call(4, 420, 200), call(5, 480, 1000), call(6, 550, 1000)];
+    join_all(first_wave.into_iter().chain(second_wave)).await;
     let legend = [
-        (Works, "running the query"),
-        (Waits, "waiting for it"),
-        (Passed, "result"),
-        (Failed, "query cancelled"),
-        (Refused, "timeout"),
+        (Bar, "running the query"),
+        (DottedLine, "waiting for it"),
+        (Dot, "result"),
+        (RedBar, "query cancelled"),
+        (Cross, "timeout"),
     ];
     draw("single-flight", &legend);
 }
@@ -213,15 +213,15 @@ async fn single_flight() {
 #[tokio::test(start_paused = true)]
 async fn broadcast_hub() {
     let prices = broadcast_hub::Hub::new(3);
-    lanes(["published", "fast", "slow", "slow missed"]);
+    add_lanes(["published", "fast", "slow", "slow missed"]);
     let subscribe = |name, time_per_message| {
         let mut subscriber = prices.subscribe();
         async move {
             while let Some((missed, number)) = subscriber.recv().await {
                 for skipped in number - missed..number {
-                    shot("slow missed", Refused, ms(80 * skipped));
+                    record("slow missed", Cross, ms(80 * skipped));
                 }
-                works(name, time_per_message).await;
+                work(name, time_per_message).await;
             }
         }
     };
@@ -230,36 +230,36 @@ async fn broadcast_hub() {
 
     let publish = async {
         for number in 0..16_u64 {
-            shot("published", Passed, now());
+            record("published", Dot, now());
             prices.publish(number);
             sleep(ms(80)).await;
         }
         prices.close();
     };
     join!(publish, fast, slow);
-    let legend = [(Passed, "message"), (Works, "handling it"), (Refused, "missed message")];
+    let legend = [(Dot, "message"), (Bar, "handling it"), (Cross, "missed message")];
     draw("broadcast-hub", &legend);
 }
 
 #[tokio::test(start_paused = true)]
 async fn pub_sub() {
     let orders = pub_sub::PubSub::new(10);
-    lanes(["sent to eu", "orders/eu", "sent to us", "orders/us", "orders/*"]);
+    add_lanes(["sent to eu", "orders/eu", "sent to us", "orders/us", "orders/*"]);
     for pattern in ["orders/eu", "orders/us", "orders/*"] {
         let mut subscriber = orders.subscribe(pattern).unwrap();
         spawn(async move {
             while subscriber.recv().await.is_some() {
-                shot(pattern, Passed, now());
+                record(pattern, Dot, now());
             }
         });
     }
 
     for region in "eu eu us eu us us eu us eu eu us".split(' ') {
-        shot(format!("sent to {region}"), Passed, now());
+        record(format!("sent to {region}"), Dot, now());
         orders.publish(&format!("orders/{region}"), "3 apples");
         sleep(ms(100)).await;
     }
-    draw("pub-sub", &[(Passed, "message published or received")]);
+    draw("pub-sub", &[(Dot, "message published or received")]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -279,10 +279,10 @@ async fn job_queue() {
 
             // The very first attempt fails, so its job is retried.
             if attempt == 0 {
-                shot(name, Failed, started);
+                record(name, RedBar, started);
             } else {
-                shot(name, Works, started);
-                shot(name, Waits, pushed);
+                record(name, Bar, started);
+                record(name, DottedLine, pushed);
                 job.done();
             }
         }
@@ -296,11 +296,11 @@ async fn job_queue() {
         (High, "urgent"),
     ] {
         queue.push(priority, (name, now())).await;
-        lanes([name]);
+        add_lanes([name]);
         sleep(ms(40)).await;
     }
     sleep(ms(800)).await;
-    draw("job-queue", &[(Waits, "queued"), (Works, "running"), (Failed, "failed attempt")]);
+    draw("job-queue", &[(DottedLine, "queued"), (Bar, "running"), (RedBar, "failed attempt")]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -309,58 +309,58 @@ async fn pool() {
     let connect = || async {
         let id = NEXT_ID.fetch_add(1, Relaxed);
         let name = format!("connection {id}");
-        during(&name, Waits, sleep(ms(120))).await;
+        record_while(&name, DottedLine, sleep(ms(120))).await;
         Ok(name)
     };
     let pool = &pool::Pool::new(2, connect, |idle| ready(Some(idle)), |()| true);
 
     let request = async |number: u64| {
         let fails = number == 7;
-        let work = async |name: &mut String| {
+        let query = async |name: &mut String| {
             let start = now();
             sleep(ms(60 + number * 37 % 90)).await;
-            shot(name, if fails { Failed } else { Works }, start);
+            record(name, if fails { RedBar } else { Bar }, start);
             if fails { Err(()) } else { Ok(()) }
         };
-        pool.run(work).await
+        pool.run(query).await
     };
     join_all((1..=18).map(request)).await;
-    draw("pool", &[(Waits, "connecting"), (Works, "in use"), (Failed, "breaks")]);
+    draw("pool", &[(DottedLine, "connecting"), (Bar, "in use"), (RedBar, "breaks")]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn shutdown() {
     let shutdown = shutdown::Shutdown::new();
     for (name, idle, busy) in [("orders", 60, 90), ("emails", 90, 180), ("report", 60, 420)] {
-        let clone = shutdown.clone();
+        let signal = shutdown.clone();
         shutdown.spawn(name, async move {
-            while let Some(()) = during(name, Waits, clone.run(sleep(ms(idle)))).await {
-                works(name, busy).await;
+            while let Some(()) = record_while(name, DottedLine, signal.run(sleep(ms(idle)))).await {
+                work(name, busy).await;
             }
         });
     }
 
     sleep(ms(645)).await;
-    shot("SIGTERM", Moment, now());
+    record("SIGTERM", Moment, now());
     shutdown.finish(ms(5000)).await;
-    shot("exit", Moment, now());
-    draw("shutdown", &[(Waits, "waiting for work"), (Works, "working")]);
+    record("exit", Moment, now());
+    draw("shutdown", &[(DottedLine, "waiting for work"), (Bar, "working")]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn deadline() {
-    let limit = deadline::Deadline::after(ms(1000));
+    let deadline = deadline::Deadline::after(ms(1000));
     let report = async {
-        limit.run(works("customer", 420)).await.unwrap();
-        let from = now();
-        limit.run(sleep(ms(2000))).await.unwrap_err();
-        shot("orders", Failed, from);
-        limit.run(works("invoices", 200)).await.unwrap_err();
-        shot("invoices", Refused, now());
+        deadline.run(work("customer", 420)).await.unwrap();
+        let start = now();
+        deadline.run(sleep(ms(2000))).await.unwrap_err();
+        record("orders", RedBar, start);
+        deadline.run(work("invoices", 200)).await.unwrap_err();
+        record("invoices", Cross, now());
     };
-    during("report", Works, report).await;
-    shot("deadline", Moment, now());
-    draw("deadline", &[(Works, "running"), (Failed, "timed out"), (Refused, "not started")]);
+    record_while("report", Bar, report).await;
+    record("deadline", Moment, now());
+    draw("deadline", &[(Bar, "running"), (RedBar, "timed out"), (Cross, "not started")]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -372,21 +372,21 @@ async fn retry() {
         max_backoff: ms(2000),
         budget_percent: 100,
     });
-    let call = async |n| {
-        let name = &format!("caller {n}");
+    let call = async |number| {
+        let name = &format!("caller {number}");
         let attempt = || async move {
             let start = now();
             let is_up = start > ms(900);
             sleep(ms(40)).await;
-            shot(name, if is_up { Works } else { Failed }, start);
+            record(name, if is_up { Bar } else { RedBar }, start);
             is_up
         };
-        let next = |is_up: &bool| if *is_up { retry::Next::Return } else { retry::Next::Retry };
-        during(name, Waits, retry.run(attempt, next)).await;
+        let classify = |is_up: &bool| if *is_up { retry::Next::Return } else { retry::Next::Retry };
+        record_while(name, DottedLine, retry.run(attempt, classify)).await;
     };
     join_all((1..=5).map(call)).await;
-    shot("recovery", Moment, ms(900));
-    draw("retry", &[(Failed, "failed attempt"), (Waits, "backoff"), (Works, "success")]);
+    record("recovery", Moment, ms(900));
+    draw("retry", &[(RedBar, "failed attempt"), (DottedLine, "backoff"), (Bar, "success")]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -395,28 +395,27 @@ async fn circuit_breaker() {
         circuit_breaker::Policy { failure_threshold: 3, call_timeout: ms(5000), cooldown: ms(500) };
     let breaker = &circuit_breaker::CircuitBreaker::new(policy);
     let service = async {
-        works("service", 320).await;
-        during("service", Failed, sleep(ms(880))).await;
-        works("service", 600).await;
+        work("service", 320).await;
+        record_while("service", RedBar, sleep(ms(880))).await;
+        work("service", 600).await;
     };
-    let call = async |n: u64| {
-        let name = &format!("caller {n}");
-        sleep(ms(33 * n)).await;
+    let call = async |number: u64| {
+        let name = &format!("caller {number}");
+        sleep(ms(33 * number)).await;
         for _ in 0..17 {
-            let (from, is_up) = (now(), !(ms(320)..ms(1200)).contains(&now()));
-            match breaker.call(sleep(ms(30)), |()| !is_up).await {
-                Ok(()) => shot(name, if is_up { Works } else { Failed }, from),
-                Err(_) => shot(name, Refused, from),
+            let start = now();
+            let is_up = !(ms(320)..ms(1200)).contains(&start);
+            let result = breaker.call(sleep(ms(30)), |()| !is_up).await;
+            match result {
+                Ok(()) => record(name, if is_up { Bar } else { RedBar }, start),
+                Err(_) => record(name, Cross, start),
             }
-            sleep((from + ms(100)).saturating_sub(now())).await;
+            sleep((start + ms(100)).saturating_sub(now())).await;
         }
     };
     join!(service, join_all((1..=3).map(call)));
-    let legend = [
-        (Works, "up, or success"),
-        (Failed, "down, or failure"),
-        (Refused, "rejected by the breaker"),
-    ];
+    let legend =
+        [(Bar, "up, or success"), (RedBar, "down, or failure"), (Cross, "rejected by the breaker")];
     draw("circuit-breaker", &legend);
 }
 
@@ -425,7 +424,7 @@ async fn load_balancer() {
     fastrand::seed(1);
     let is_down = |server| server == 2 && (ms(400)..ms(1100)).contains(&now());
     let servers = [1, 2, 3];
-    lanes(servers.map(|server| format!("server {server}")));
+    add_lanes(servers.map(|server| format!("server {server}")));
     let health_check = move |server| async move { !is_down(server) };
     let balancer = &load_balancer::LoadBalancer::new(servers, ms(250), health_check);
 
@@ -436,15 +435,15 @@ async fn load_balancer() {
             let start = now();
             sleep(ms(if *server == 3 { 110 } else { 40 })).await;
             if is_down(*server) {
-                shot(name, Failed, start);
+                record(name, RedBar, start);
                 server.report_failure();
             } else {
-                shot(name, Works, start);
+                record(name, Bar, start);
             }
         }
     };
     join_all([run_client(), run_client()]).await;
-    draw("load-balancer", &[(Works, "successful call"), (Failed, "failed call")]);
+    draw("load-balancer", &[(Bar, "successful call"), (RedBar, "failed call")]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -454,14 +453,14 @@ async fn scheduler() {
     let clock = move || two_am + now();
 
     let mut jobs = scheduler::Scheduler::new();
-    jobs.every(ms(10 * minute), move || works("clean up", 2 * minute));
-    jobs.cron("30 2 * * *", clock, move || works("report", 25 * minute)).unwrap();
+    jobs.every(ms(10 * minute), move || work("clean up", 2 * minute));
+    jobs.cron("30 2 * * *", clock, move || work("report", 25 * minute)).unwrap();
 
     for time in ["2:00", "2:30"] {
-        shot(time, Moment, now());
+        record(time, Moment, now());
         sleep(ms(30 * minute)).await;
     }
-    draw("scheduler", &[(Works, "job running")]);
+    draw("scheduler", &[(Bar, "job running")]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -477,14 +476,14 @@ async fn supervisor() {
         supervisor.spawn(name, policy, move |_| {
             let run_time = runs.next().unwrap_or(1_500 - now().as_millis() as u64);
             async move {
-                works(name, run_time).await;
-                during(name, Failed, sleep(ms(30))).await;
+                work(name, run_time).await;
+                record_while(name, RedBar, sleep(ms(30))).await;
                 panic!("on purpose");
             }
         });
     }
     sleep(ms(1_510)).await;
-    draw("supervisor", &[(Works, "running"), (Failed, "panic")]);
+    draw("supervisor", &[(Bar, "running"), (RedBar, "panic")]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -492,31 +491,31 @@ async fn request_reply() {
     let (client_end, server_end) = tokio::io::duplex(1 << 10);
     let client = &request_reply::Client::new(client_end);
     spawn(request_reply::serve(server_end, async |request| {
-        works(request["name"].as_str().unwrap(), request["time"].as_u64().unwrap()).await;
+        work(request["name"].as_str().unwrap(), request["time"].as_u64().unwrap()).await;
         json!("done")
     }));
 
     let call = async |(number, time): (u64, u64)| {
         sleep(ms(40 * number)).await;
-        shot("connection", Passed, now());
+        record("connection", Dot, now());
         client.call(json!({ "name": format!("request {number}"), "time": time })).await.unwrap();
-        shot("connection", Passed, now());
+        record("connection", Dot, now());
     };
     join_all((1..).zip([420, 90, 230, 60, 150]).map(call)).await;
-    draw("request-reply", &[(Passed, "request or reply sent"), (Works, "server working")]);
+    draw("request-reply", &[(Dot, "request or reply sent"), (Bar, "server working")]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn metrics() {
     fastrand::seed(1);
     let metrics = &metrics::Metrics::default();
-    lanes((1..=4).map(|n| format!("thread {n}")));
+    add_lanes((1..=4).map(|number| format!("thread {number}")));
 
-    let thread = async |n: u64| {
+    let thread = async |number: u64| {
         let requests = metrics.counter("requests_total", &[]);
         while now() < ms(1000) {
             sleep(ms(30 + fastrand::u64(..120))).await;
-            shot(format!("thread {n}"), Passed, now());
+            record(format!("thread {number}"), Dot, now());
             requests.add(1);
         }
     };
@@ -526,10 +525,10 @@ async fn metrics() {
             sleep(ms(250)).await;
             let text = metrics.text();
             let (_, count) = text.trim().rsplit_once(' ').unwrap();
-            shot(count, Moment, now());
+            record(count, Moment, now());
         }
     };
 
     join!(prometheus, join_all((1..=4).map(thread)));
-    draw("metrics", &[(Passed, "counter incremented"), (Moment, "exported total")]);
+    draw("metrics", &[(Dot, "counter incremented"), (Moment, "exported total")]);
 }

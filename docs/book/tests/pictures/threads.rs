@@ -1,73 +1,75 @@
-//! Recipes whose callers are threads: under one schedule of `interleave`, whose clock is paused too.
+//! The pictures of the recipes whose callers are threads.
 
 use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
-use super::film::Sign::{Passed, Waits, Works};
-use super::film::{draw, lanes, now, shot};
 use super::ms;
+use super::timeline::Shape::{Bar, Dot, DottedLine};
+use super::timeline::{add_lanes, draw, now, record};
 
-#[path = "../../../patterns/byte-queue/src/lock.rs"]
+#[path = "../../../../patterns/byte-queue/src/lock.rs"]
 mod byte_queue;
-#[path = "../../../patterns/event-log/src/log.rs"]
+#[path = "../../../../patterns/event-log/src/log.rs"]
 mod event_log;
-#[path = "../../../patterns/pipeline/src/lock.rs"]
+#[path = "../../../../patterns/pipeline/src/lock.rs"]
 mod pipeline;
-#[path = "../../../patterns/rw-lock/src/lock.rs"]
+#[path = "../../../../patterns/rw-lock/src/lock.rs"]
 mod rw_lock;
-#[path = "../../../patterns/worker-pool/src/lock.rs"]
+#[path = "../../../../patterns/worker-pool/src/lock.rs"]
 mod worker_pool;
 
-pub(crate) fn film(run: impl Fn() + Send + Sync + 'static) {
+/// Runs threads under a single schedule of `interleave`, whose clock advances when all are blocked.
+pub(crate) fn with_paused_clock(run: impl Fn() + Send + Sync + 'static) {
     interleave::holds(0, move || interleave::calm(&run));
 }
 
-pub(crate) fn works(lane: &str, time: u64) {
-    let from = now();
-    thread::sleep(ms(time));
-    shot(lane, Works, from);
+/// Simulates work, and draws it as a bar.
+pub(crate) fn work(lane: &str, millis: u64) {
+    let start = now();
+    thread::sleep(ms(millis));
+    record(lane, Bar, start);
 }
 
 #[test]
 fn worker_pool() {
-    film(|| {
+    with_paused_clock(|| {
         let pool = worker_pool::Pool::with_name("worker", 3, 2).unwrap();
-        lanes(["caller", "worker-0", "worker-1", "worker-2"]);
+        add_lanes(["caller", "worker-0", "worker-1", "worker-2"]);
 
         for number in 1..=14 {
             let start = now();
             pool.submit(move || {
                 let worker = thread::current();
-                works(worker.name().unwrap(), 100 + number * 53 % 130);
+                work(worker.name().unwrap(), 100 + number * 53 % 130);
             });
-            shot("caller", Waits, start);
-            shot("caller", Passed, now());
+            record("caller", DottedLine, start);
+            record("caller", Dot, now());
         }
 
         drop(pool);
-        let legend = [(Passed, "job queued"), (Waits, "queue full"), (Works, "running a job")];
+        let legend = [(Dot, "job queued"), (DottedLine, "queue full"), (Bar, "running a job")];
         draw("worker-pool", &legend);
     });
 }
 
 #[test]
 fn pipeline() {
-    film(|| {
-        lanes(["read", "shrink", "upload"]);
+    with_paused_clock(|| {
+        add_lanes(["read", "shrink", "upload"]);
         let photos = pipeline::stage((0..8).map(Ok::<u64, ()>), 1, 1, |number| {
-            works("read", 60);
+            work("read", 60);
             Ok(number)
         });
         let thumbnails = pipeline::stage(photos, 1, 1, |number| {
-            works("shrink", 90 + number * 37 % 50);
+            work("shrink", 90 + number * 37 % 50);
             Ok(number)
         });
 
         for _ in thumbnails {
-            works("upload", 80);
+            work("upload", 80);
         }
-        draw("pipeline", &[(Works, "working on one photo")]);
+        draw("pipeline", &[(Bar, "working on one photo")]);
     });
 }
 
@@ -79,7 +81,7 @@ fn rw_lock() {
         holds_for: u64,
     }
 
-    film(|| {
+    with_paused_clock(|| {
         let lock = Arc::new(rw_lock::RwLock::new(()));
         let callers = [
             Caller { name: "reader 1", starts_at: 0, holds_for: 130 },
@@ -93,14 +95,14 @@ fn rw_lock() {
         let mut threads = Vec::new();
         for caller in callers {
             let lock = Arc::clone(&lock);
-            lanes([caller.name]);
+            add_lanes([caller.name]);
             threads.push(thread::spawn(move || {
                 thread::sleep(ms(caller.starts_at));
                 for _ in 0..2 {
                     let requested_at = now();
                     let hold = || {
-                        shot(caller.name, Waits, requested_at);
-                        works(caller.name, caller.holds_for);
+                        record(caller.name, DottedLine, requested_at);
+                        work(caller.name, caller.holds_for);
                     };
                     if caller.name == "writer" {
                         lock.write(|()| hold());
@@ -115,47 +117,47 @@ fn rw_lock() {
         for thread in threads {
             thread.join().unwrap();
         }
-        draw("rw-lock", &[(Waits, "waiting for the lock"), (Works, "holding the lock")]);
+        draw("rw-lock", &[(DottedLine, "waiting for the lock"), (Bar, "holding the lock")]);
     });
 }
 
 #[test]
 fn byte_queue() {
-    film(|| {
+    with_paused_clock(|| {
         let (mut writer, mut reader) = byte_queue::byte_queue(1024);
-        lanes((1..=8).map(|n| format!("packet {n}")));
+        add_lanes((1..=8).map(|number| format!("packet {number}")));
 
         // Each packet contains the time at which it arrived.
         let socket = thread::spawn(move || {
-            for n in 1..=8 {
+            for number in 1..=8 {
                 let mut grant = writer.grant(8).unwrap();
                 grant.as_mut().copy_from_slice(&now().as_secs_f64().to_be_bytes());
                 grant.commit(8).unwrap();
-                thread::sleep(ms(if n < 6 { 20 } else { 130 }));
+                thread::sleep(ms(if number < 6 { 20 } else { 130 }));
             }
         });
 
-        for n in 1..=8 {
+        for number in 1..=8 {
             let packet = reader.read().unwrap();
             let seconds = f64::from_be_bytes(packet.try_into().unwrap());
             let arrived_at = Duration::from_secs_f64(seconds);
 
-            let name = &format!("packet {n}");
-            shot(name, Passed, arrived_at);
-            shot(name, Waits, arrived_at);
-            works(name, 80);
+            let name = &format!("packet {number}");
+            record(name, Dot, arrived_at);
+            record(name, DottedLine, arrived_at);
+            work(name, 80);
         }
         socket.join().unwrap();
-        let legend = [(Passed, "arrives"), (Waits, "in the queue"), (Works, "written to disk")];
+        let legend = [(Dot, "arrives"), (DottedLine, "in the queue"), (Bar, "written to disk")];
         draw("byte-queue", &legend);
     });
 }
 
 #[test]
 fn event_log() {
-    film(|| {
+    with_paused_clock(|| {
         let log = Arc::new(event_log::EventLog::open(":memory:").unwrap());
-        lanes(["events", "stock", "new view"]);
+        add_lanes(["events", "stock", "new view"]);
         let spawn_view = |name: &'static str, start_delay| {
             let log = Arc::clone(&log);
             thread::spawn(move || {
@@ -163,7 +165,7 @@ fn event_log() {
                 let mut position = 0;
                 while position < 12 {
                     for event in log.read_after(position, Duration::from_secs(1)).unwrap() {
-                        works(name, 15);
+                        work(name, 15);
                         position = event.position;
                     }
                 }
@@ -172,13 +174,14 @@ fn event_log() {
         let views = [spawn_view("stock", 0), spawn_view("new view", 620)];
 
         for version in 0..12 {
-            assert!(log.append("order 7", version, &["placed"]).unwrap());
-            shot("events", Passed, now());
+            let was_appended = log.append("order 7", version, &["placed"]).unwrap();
+            assert!(was_appended);
+            record("events", Dot, now());
             thread::sleep(ms(90));
         }
         for view in views {
             view.join().unwrap();
         }
-        draw("event-log", &[(Passed, "event appended"), (Works, "view applies an event")]);
+        draw("event-log", &[(Dot, "event appended"), (Bar, "view applies an event")]);
     });
 }

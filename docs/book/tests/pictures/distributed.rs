@@ -1,4 +1,4 @@
-//! Recipes for several machines. A message takes a few milliseconds to arrive.
+//! The pictures of the recipes for several machines. A message takes a few milliseconds to arrive.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,61 +8,71 @@ use tokio::spawn;
 use tokio::sync::{Mutex, Notify};
 use tokio::time::{sleep, timeout};
 
-use super::film::Sign::{
-    self, Announces, Answers, Asks, Failed, Follows, Moment, Passed, Refused, Waits, Works,
-};
-use super::film::{draw, during, lanes, message, now, shot};
 use super::ms;
+use super::timeline::Shape::{
+    self, Bar, BlueArrow, Cross, Dot, DottedLine, GrayArrow, Moment, OrangeArrow, RedBar, ThinLine,
+};
+use super::timeline::{add_lanes, draw, now, record, record_message, record_while};
 
 /// Draws each node's role for as long as it lasts.
 #[derive(Default)]
-struct Roles(BTreeMap<u64, (Option<Sign>, Duration)>);
+struct Roles(BTreeMap<u64, CurrentRole>);
+
+struct CurrentRole {
+    /// `None` while the node is stopped.
+    shape: Option<Shape>,
+    since: Duration,
+}
 
 impl Roles {
-    fn set(&mut self, node: u64, sign: Option<Sign>) {
-        let (before, since) = *self.0.entry(node).or_insert((sign, now()));
-        if before != sign {
-            self.0.insert(node, (sign, now()));
-            if let Some(before) = before {
-                shot(format!("node {node}"), before, since);
-            }
+    fn set(&mut self, node: u64, shape: Option<Shape>) {
+        let role = self.0.entry(node).or_insert(CurrentRole { shape, since: now() });
+        if role.shape == shape {
+            return;
         }
+        if let Some(previous) = role.shape {
+            record(format!("node {node}"), previous, role.since);
+        }
+        *role = CurrentRole { shape, since: now() };
     }
 
-    fn end(mut self) {
-        for node in self.0.clone().into_keys() {
-            self.set(node, None);
+    /// Draws the roles that last to the end of the run.
+    fn end(self) {
+        for (node, role) in self.0 {
+            if let Some(shape) = role.shape {
+                record(format!("node {node}"), shape, role.since);
+            }
         }
     }
 }
 
-const ELECTION_ROLES: [(Sign, &str); 3] =
-    [(Follows, "running"), (Works, "leader"), (Refused, "crashed")];
+const ELECTION_ROLES: [(Shape, &str); 3] =
+    [(ThinLine, "running"), (Bar, "leader"), (Cross, "crashed")];
 
 /// Records the election after node 5 has crashed, for Bully or the ring, which have the same methods.
 ///
-/// `$sign` returns the arrow for a message, or `None` to leave the message out.
+/// `$shape` returns the arrow for a message, or `None` to leave the message out.
 macro_rules! record_election {
-    ($algorithm:ident, $sign:expr) => {
+    ($algorithm:ident, $shape:expr) => {
         let nodes = Arc::new(Mutex::new(BTreeMap::<u64, $algorithm::Node>::new()));
         let first_message = Arc::new(Notify::new());
         let crash = ms(1000);
-        lanes((1..=5).map(|id| format!("node {id}")));
+        add_lanes((1..=5).map(|id| format!("node {id}")));
 
         for from in 1..=5_u64 {
             let network = Arc::clone(&nodes);
             let first_message = Arc::clone(&first_message);
             let send = move |to: u64, packet| {
-                let sign = $sign(&packet).filter(|_| now() > crash);
-                if sign.is_some() {
+                let shape = $shape(&packet).filter(|_| now() > crash);
+                if shape.is_some() {
                     first_message.notify_one();
                 }
                 let network = Arc::clone(&network);
                 let sent = now();
                 spawn(async move {
                     sleep(ms(5 + from.abs_diff(to))).await;
-                    if let Some(sign) = sign {
-                        message(format!("node {from}"), format!("node {to}"), sign, sent);
+                    if let Some(shape) = shape {
+                        record_message(format!("node {from}"), format!("node {to}"), shape, sent);
                     }
                     if let Some(node) = network.lock().await.get(&to) {
                         node.receive(from, packet);
@@ -78,15 +88,15 @@ macro_rules! record_election {
         first_message.notified().await;
 
         let mut roles = Roles::default();
-        shot("node 5", Refused, now());
+        record("node 5", Cross, now());
         for id in 1..=4 {
-            roles.set(id, Some(Follows));
+            roles.set(id, Some(ThinLine));
         }
         let mut leader = nodes.lock().await[&4].leader();
         let is_node_4 =
             |token: &Option<$algorithm::Token>| token.is_some_and(|token| token.id == 4);
         timeout(ms(1000), leader.wait_for(is_node_4)).await.unwrap().unwrap();
-        roles.set(4, Some(Works));
+        roles.set(4, Some(Bar));
         sleep(ms(15)).await;
         roles.end();
     };
@@ -94,26 +104,26 @@ macro_rules! record_election {
 
 #[tokio::test(start_paused = true)]
 async fn bully() {
-    let sign = |message: &bully::Message| match message {
-        bully::Message::Election => Some(Asks),
-        bully::Message::Ok => Some(Answers),
-        bully::Message::Coordinator { .. } => Some(Announces),
+    let shape = |message: &bully::Message| match message {
+        bully::Message::Election => Some(GrayArrow),
+        bully::Message::Ok => Some(OrangeArrow),
+        bully::Message::Coordinator { .. } => Some(BlueArrow),
         bully::Message::Stale { .. } => None,
     };
-    record_election!(bully, sign);
-    let messages = [(Asks, "Election"), (Answers, "Ok"), (Announces, "Coordinator")];
+    record_election!(bully, shape);
+    let messages = [(GrayArrow, "Election"), (OrangeArrow, "Ok"), (BlueArrow, "Coordinator")];
     draw("bully", &[&messages[..], &ELECTION_ROLES].concat());
 }
 
 #[tokio::test(start_paused = true)]
 async fn ring() {
-    let sign = |message: &ring::Message| match message {
-        ring::Message::Claim(claim) if claim.token.id == 4 => Some(Announces),
-        ring::Message::Claim(claim) if claim.token.id < 4 => Some(Asks),
+    let shape = |message: &ring::Message| match message {
+        ring::Message::Claim(claim) if claim.token.id == 4 => Some(BlueArrow),
+        ring::Message::Claim(claim) if claim.token.id < 4 => Some(GrayArrow),
         _ => None,
     };
-    record_election!(ring, sign);
-    let messages = [(Asks, "claim with a lower id"), (Announces, "claim with id 4")];
+    record_election!(ring, shape);
+    let messages = [(GrayArrow, "claim with a lower id"), (BlueArrow, "claim with id 4")];
     draw("ring", &[&messages[..], &ELECTION_ROLES].concat());
 }
 
@@ -133,9 +143,9 @@ async fn failure_detector() {
         if let Some(node) = sender {
             let has_recovered = detector.heartbeat(node, now());
             if has_recovered {
-                shot(node, Failed, suspected_since[node]);
+                record(node, RedBar, suspected_since[node]);
             }
-            shot(node, Passed, now());
+            record(node, Dot, now());
         }
 
         for node in detector.check(now()) {
@@ -143,7 +153,7 @@ async fn failure_detector() {
         }
         sleep(ms(20)).await;
     }
-    draw("failure-detector", &[(Passed, "heartbeat"), (Failed, "suspected")]);
+    draw("failure-detector", &[(Dot, "heartbeat"), (RedBar, "suspected")]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -160,12 +170,12 @@ async fn raft() {
     let mut command = 0;
     let mut proposed_at = now();
 
-    lanes(["client", "node 1", "node 2", "node 3", "node 4", "node 5"]);
+    add_lanes(["client", "node 1", "node 2", "node 3", "node 4", "node 5"]);
     for step in 0..130 {
         sleep(ms(10)).await;
         if step == 55 {
             nodes.remove(&leader);
-            shot("the leader stops", Moment, now());
+            record("the leader stops", Moment, now());
         } else if step == 95 {
             let stopped = CLUSTER.into_iter().find(|id| !nodes.contains_key(id)).unwrap();
             nodes.insert(stopped, start(stopped, disks[&stopped].clone()));
@@ -192,13 +202,13 @@ async fn raft() {
 
             if matches!(node.role(), Role::Leader { .. }) {
                 leader = id;
-                roles.set(id, Some(Works));
+                roles.set(id, Some(Bar));
             } else {
-                roles.set(id, Some(Follows));
+                roles.set(id, Some(ThinLine));
             }
             if node.committed().iter().any(|entry| entry.command == command) {
-                shot("client", Waits, proposed_at);
-                shot("client", Passed, now());
+                record("client", DottedLine, proposed_at);
+                record("client", Dot, now());
                 command += 1;
                 proposed_at = now() + ms(30);
             }
@@ -206,10 +216,10 @@ async fn raft() {
     }
     roles.end();
     let legend = [
-        (Works, "leader"),
-        (Follows, "follower or candidate"),
-        (Waits, "write pending"),
-        (Passed, "committed"),
+        (Bar, "leader"),
+        (ThinLine, "follower or candidate"),
+        (DottedLine, "write pending"),
+        (Dot, "committed"),
     ];
     draw("raft", &legend);
 }
@@ -231,12 +241,12 @@ async fn replication() {
     let mut network = Vec::new();
     let mut entries_drawn = [0; 3];
     nodes[0].promote(1, [1, 2, 3]).unwrap();
-    lanes(["node 1", "node 2", "node 3"]);
+    add_lanes(["node 1", "node 2", "node 3"]);
 
     for tick in 0..130 {
         sleep(ms(10)).await;
         if tick == CRASH {
-            shot("node 1 fails", Moment, now());
+            record("node 1 fails", Moment, now());
         } else if tick == FAILOVER {
             nodes[1].promote(2, [1, 2, 3]).unwrap();
         }
@@ -256,7 +266,7 @@ async fn replication() {
                 network.push(InFlight { arrival: tick + delay, from, to, message });
             }
             for _ in entries_drawn[index]..node.log().len() {
-                shot(format!("node {from}"), Passed, now());
+                record(format!("node {from}"), Dot, now());
             }
             entries_drawn[index] = node.log().len();
         }
@@ -265,7 +275,7 @@ async fn replication() {
             nodes[packet.to as usize - 1].receive(packet.from, packet.message);
         }
     }
-    draw("replication", &[(Passed, "write added to the node's log")]);
+    draw("replication", &[(Dot, "write added to the node's log")]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -284,19 +294,19 @@ async fn two_phase_commit() {
 
     let mut coordinator = CoordinatorState::recover(Vec::new(), 1).unwrap();
     let names = ["orders", "stock"];
-    lanes(names.into_iter().chain(["coordinator"]));
+    add_lanes(names.into_iter().chain(["coordinator"]));
 
     for (number, votes) in (0..).zip(transactions) {
         let tx = TxId { number, ..coordinator.first_tx() };
         let start = now();
         coordinator.begin(tx, [0, 1].into());
 
-        let mut voted = Vec::new();
-        let mut outcome = Refused;
+        let mut in_doubt = Vec::new();
+        let mut outcome = Cross;
         for vote in votes {
             sleep((start + vote.after).saturating_sub(now())).await;
-            shot(names[vote.from], if vote.is_yes { Works } else { Failed }, start);
-            voted.push((names[vote.from], now()));
+            record(names[vote.from], if vote.is_yes { Bar } else { RedBar }, start);
+            in_doubt.push((names[vote.from], now()));
             if !vote.is_yes {
                 coordinator.abort(tx).expect("the voting is not over");
                 continue;
@@ -305,26 +315,26 @@ async fn two_phase_commit() {
             let action = coordinator.on_yes_vote(tx, vote.from as u64);
             if let Action::LogCommit(_) = action {
                 // This is the time that the commit record takes to reach the disk.
-                during("coordinator", Works, sleep(ms(50))).await;
+                record_while("coordinator", Bar, sleep(ms(50))).await;
                 coordinator.on_commit_logged(tx);
-                outcome = Passed;
+                outcome = Dot;
             }
         }
 
-        shot(if outcome == Passed { "commit" } else { "abort" }, Moment, now());
+        record(if outcome == Dot { "commit" } else { "abort" }, Moment, now());
         sleep(ms(30)).await;
-        for (name, since) in voted {
-            shot(name, Waits, since);
-            shot(name, outcome, now());
+        for (name, since) in in_doubt {
+            record(name, DottedLine, since);
+            record(name, outcome, now());
         }
         sleep(ms(120)).await;
     }
     let legend = [
-        (Works, "preparing or logging"),
-        (Failed, "votes no"),
-        (Waits, "in doubt"),
-        (Passed, "commits"),
-        (Refused, "rolls back"),
+        (Bar, "preparing or logging"),
+        (RedBar, "votes no"),
+        (DottedLine, "in doubt"),
+        (Dot, "commits"),
+        (Cross, "rolls back"),
     ];
     draw("two-phase-commit", &legend);
 }

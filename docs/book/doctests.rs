@@ -1,4 +1,4 @@
-//! The pages of the book that have Rust on them: `cargo test` runs it.
+//! Includes the pages that contain Rust code, so that `cargo test -p book` runs it as doctests.
 
 #[doc = include_str!("src/from-go.md")]
 pub mod from_go {}

@@ -7,35 +7,35 @@ use futures_util::FutureExt as _;
 use futures_util::future::join_all;
 use tokio::time::{advance, sleep, timeout};
 
-use super::film::Sign::{Passed, Waits, Works};
-use super::film::{draw, during, lanes, now, shot};
 use super::ms;
-use super::threads::{film, works};
+use super::threads::{with_paused_clock, work};
+use super::timeline::Shape::{Bar, Dot, DottedLine};
+use super::timeline::{add_lanes, draw, now, record, record_while};
 
 #[test]
 fn threads() {
-    film(|| {
-        lanes(["main", "thread 1", "thread 2", "thread 3"]);
+    with_paused_clock(|| {
+        add_lanes(["main", "thread 1", "thread 2", "thread 3"]);
         let mut handles = Vec::new();
         for (name, time) in [("thread 1", 300), ("thread 2", 480), ("thread 3", 220)] {
-            works("main", 30);
-            handles.push(thread::spawn(move || works(name, time)));
+            work("main", 30);
+            handles.push(thread::spawn(move || work(name, time)));
         }
 
         let start = now();
         for handle in handles {
             handle.join().unwrap();
         }
-        shot("main", Waits, start);
-        works("main", 60);
-        draw("threads", &[(Works, "running"), (Waits, "waiting in join")]);
+        record("main", DottedLine, start);
+        work("main", 60);
+        draw("threads", &[(Bar, "running"), (DottedLine, "waiting in join")]);
     });
 }
 
 #[test]
 fn arc_mutex() {
-    film(|| {
-        lanes(["thread 1", "thread 2", "thread 3"]);
+    with_paused_clock(|| {
+        add_lanes(["thread 1", "thread 2", "thread 3"]);
         let mutex = Arc::new(Mutex::new(()));
         let mut handles = Vec::new();
         for (name, delay) in [("thread 1", 0), ("thread 2", 40), ("thread 3", 130)] {
@@ -45,8 +45,8 @@ fn arc_mutex() {
                 for _ in 0..2 {
                     let start = now();
                     let guard = mutex.lock().unwrap();
-                    shot(name, Waits, start);
-                    works(name, 100);
+                    record(name, DottedLine, start);
+                    work(name, 100);
                     drop(guard);
                     thread::sleep(ms(150));
                 }
@@ -56,30 +56,30 @@ fn arc_mutex() {
         for handle in handles {
             handle.join().unwrap();
         }
-        draw("arc-mutex", &[(Works, "holding the lock"), (Waits, "waiting for the lock")]);
+        draw("arc-mutex", &[(Bar, "holding the lock"), (DottedLine, "waiting for the lock")]);
     });
 }
 
 #[test]
 fn message_passing() {
-    film(|| {
-        lanes(["producer", "consumer"]);
+    with_paused_clock(|| {
+        add_lanes(["producer", "consumer"]);
         let (sender, receiver) = mpsc::sync_channel(2);
         let producer = thread::spawn(move || {
             for number in 1..=8 {
                 thread::sleep(ms(25));
                 let start = now();
                 sender.send(number).unwrap();
-                shot("producer", Waits, start);
-                shot("producer", Passed, now());
+                record("producer", DottedLine, start);
+                record("producer", Dot, now());
             }
         });
 
         for _ in receiver {
-            works("consumer", 130);
+            work("consumer", 130);
         }
         producer.join().unwrap();
-        let legend = [(Passed, "message sent"), (Waits, "channel full"), (Works, "handling one")];
+        let legend = [(Dot, "message sent"), (DottedLine, "channel full"), (Bar, "handling one")];
         draw("message-passing", &legend);
     });
 }
@@ -97,18 +97,18 @@ async fn deadlock() {
 
         let remaining = ms(600).saturating_sub(now());
         let second_lock = timeout(remaining, to.lock());
-        let result = during(format!("{name}, lock {wanted}"), Waits, second_lock).await;
+        let result = record_while(format!("{name}, lock {wanted}"), DottedLine, second_lock).await;
         assert!(result.is_err(), "the transfers did not deadlock");
-        shot(format!("{name}, lock {from}"), Works, start);
+        record(format!("{name}, lock {from}"), Bar, start);
         // Keep the first lock until the other transfer has timed out too.
         sleep(ms(1)).await;
     }
 
-    lanes(["Ann, lock A", "Ann, lock B", "Ben, lock B", "Ben, lock A"]);
+    add_lanes(["Ann, lock A", "Ann, lock B", "Ben, lock B", "Ben, lock A"]);
     let a = Account::new("A");
     let b = Account::new("B");
     tokio::join!(transfer("Ann", 0, &a, &b, "B"), transfer("Ben", 80, &b, &a, "A"));
-    draw("deadlock", &[(Works, "holding the lock"), (Waits, "waiting for the lock")]);
+    draw("deadlock", &[(Bar, "holding the lock"), (DottedLine, "waiting for the lock")]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -118,14 +118,14 @@ async fn async_basics() {
         let start = now();
         // The first poll moves the clock, and the rest of the future only yields.
         advance(ms(12)).now_or_never();
-        shot(name, Works, start);
+        record(name, Bar, start);
     }
 
     let fetch = async |name| {
         compute(name);
-        during(name, Waits, sleep(ms(100))).await;
+        record_while(name, DottedLine, sleep(ms(100))).await;
         compute(name);
     };
     join_all(["task 1", "task 2", "task 3"].map(fetch)).await;
-    draw("async-basics", &[(Works, "running on the thread"), (Waits, "waiting at an await")]);
+    draw("async-basics", &[(Bar, "running on the thread"), (DottedLine, "waiting at an await")]);
 }
