@@ -14,6 +14,8 @@ mod process;
 mod proxy;
 mod redis;
 mod server;
+#[cfg(feature = "sql")]
+pub mod sql;
 
 pub use mariadb::MariaDb;
 pub use pgbouncer::PgBouncer;
@@ -40,6 +42,17 @@ pub fn unix_time() -> Duration {
 #[expect(clippy::disallowed_methods, reason = "the clock of another process cannot be paused")]
 pub async fn sleep(duration: Duration) {
     tokio::time::sleep(duration).await;
+}
+
+/// Called by a child process to connect to the server at `URL`, which may be down at the moment.
+pub async fn open_with_retries<T, E>(open: impl AsyncFn(&str) -> Result<T, E>) -> T {
+    let url = env::var("URL").unwrap();
+    loop {
+        match open(&url).await {
+            Ok(opened) => return opened,
+            Err(_outage) => sleep(Duration::from_millis(100)).await,
+        }
+    }
 }
 
 /// Polls until `condition` holds. Panics with the `description` after two minutes.

@@ -1,10 +1,10 @@
-//! Calls share transactions, but one caller's problem must not become everybody's.
+//! Calls share transactions, but one caller's problem must not affect the others.
 
 use job_queue::database::Priority::{High, Low};
 use job_queue::database::{JobQueue, Options, Policy};
-use job_queue_long_tests::{execute, for_each_backend, on_postgres};
 use serde_json::json;
 use sqlx::{AnyConnection, Connection as _, query_scalar, raw_sql};
+use test_support::sql::{execute, for_each_backend, on_postgres};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 

@@ -3,8 +3,8 @@
 use cancel_anywhere::cancel_anywhere;
 use job_queue::database::Priority::High;
 use job_queue::database::{JobQueue, Options, Policy, Result};
-use job_queue_long_tests::{execute, holds_on_each_backend, holds_on_sqlite};
 use serde_json::json;
+use test_support::sql::{execute, holds_on_each_backend, holds_on_sqlite};
 use tokio::sync::mpsc;
 
 use super::{POLICY, fail_next, finish_next, lease_next, open, query_number};

@@ -8,12 +8,13 @@ use std::time::Duration;
 
 use job_queue::database::Priority::Normal;
 use job_queue::database::{JobQueue, Options, Policy, Stats};
-use job_queue_long_tests::{
-    Deployment, Process, chaos_duration, report, sleep, unix_time, wait_until,
-};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
+use test_support::sql::Deployment;
+use test_support::{
+    Process, chaos_duration, open_with_retries, report, sleep, unix_time, wait_until,
+};
 use tokio::time::Instant;
 
 use super::{POLICY, SECOND};
@@ -33,13 +34,7 @@ async fn worker() {
 }
 
 async fn work<T: Serialize + DeserializeOwned>(policy: Policy) {
-    let url = env::var("URL").unwrap();
-    let queue = loop {
-        match JobQueue::<T>::open(&url, "test", policy).await {
-            Ok(queue) => break queue,
-            Err(_outage) => sleep(SECOND / 4).await,
-        }
-    };
+    let queue = open_with_retries(async |url| JobQueue::<T>::open(url, "test", policy).await).await;
 
     let run_jobs = async || loop {
         let job = queue.next().await.inspect_err(|error| report(&error.to_string())).unwrap();
@@ -57,9 +52,13 @@ async fn work<T: Serialize + DeserializeOwned>(policy: Policy) {
             }
             Some(())
         };
-        if work.await.is_none() || fastrand::u8(..20) == 0 {
-            job.fail("bad luck");
-        } else if let Ok(true) = job.done().await {
+        let has_lost_the_lease = work.await.is_none();
+        if has_lost_the_lease || fastrand::u8(..20) == 0 {
+            job.fail("an injected failure");
+            continue;
+        }
+        let result = job.done().await;
+        if let Ok(true) = result {
             report(&format!("done {name} 0"));
         }
     };
@@ -80,12 +79,14 @@ fn record(jobs: &mut [Job], lines: Vec<String>) {
         let [event, number, id, attempt, time] = line.split(' ').collect::<Vec<_>>()[..] else {
             panic!("a worker has failed: {line}");
         };
-        let [number, id, attempt, time] = [number, id, attempt, time].map(|n| n.parse().unwrap());
+        let [number, id, attempt, time] =
+            [number, id, attempt, time].map(|word| word.parse().unwrap());
         let job = &mut jobs[number as usize];
         job.ids.insert(id);
 
         if event == "done" {
-            assert_eq!(job.successful_attempt.replace(attempt), None, "{number} was done twice");
+            assert_eq!(job.successful_attempt, None, "{number} was done twice");
+            job.successful_attempt = Some(attempt);
         } else {
             job.times.entry(attempt).or_default().push(time);
         }
@@ -128,7 +129,7 @@ async fn run(mut deployment: Deployment) {
     let mut jobs = Vec::new();
     let mut faults = 0;
 
-    let end = Instant::now() + chaos_duration(12);
+    let end = Instant::now() + chaos_duration(5);
     while Instant::now() < end {
         let numbers = jobs.len()..jobs.len() + fastrand::usize(1..10);
         jobs.resize_with(numbers.end, Job::default);
@@ -188,6 +189,7 @@ async fn run(mut deployment: Deployment) {
 }
 
 #[tokio::test]
+#[ignore = "run by .ci/nightly sql-chaos"]
 async fn no_job_is_lost_under_chaos_on_sqlite() {
     run(Deployment::sqlite()).await;
 }

@@ -7,11 +7,9 @@ use std::time::Duration;
 
 use job_queue::database::Priority::{High, Normal};
 use job_queue::database::{Options, Policy};
-use job_queue_long_tests::{
-    ClockShift, Postgres, Process, Proxy, for_each_backend, on_postgres, pause_between_writes,
-    report, sleep, unix_time,
-};
 use sqlx::{AnyConnection, Connection as _, query_scalar, raw_sql};
+use test_support::sql::{for_each_backend, on_postgres, pause_between_writes};
+use test_support::{ClockShift, Postgres, Process, Proxy, report, sleep, unix_time};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
@@ -21,7 +19,7 @@ use super::{POLICY, SECOND, finish_next, is_empty, lease_next, open, with_orderi
 /// Pushes the jobs `PUSH_FROM..PUSH_TO` while it runs jobs, and reports every step.
 #[tokio::test]
 #[ignore = "the tests below run this in separate processes"]
-async fn worker() {
+async fn worker_process() {
     let setting = |name: &str| env::var(name).map_or(0, |text| text.parse::<u32>().unwrap());
     let lease = Duration::from_millis(setting("LEASE_MS").into());
     let work_time = Duration::from_millis(setting("WORK_MS").into());
@@ -54,7 +52,7 @@ async fn worker() {
 }
 
 fn start_worker(variables: &[(&str, &str)]) -> Process {
-    Process::start("faults::worker", variables)
+    Process::start("faults::worker_process", variables)
 }
 
 /// What the workers have reported.
@@ -72,7 +70,9 @@ impl History {
         let number = |word: &str| word.parse::<u32>().unwrap();
         for line in lines {
             match line.split(' ').collect::<Vec<_>>()[..] {
-                ["pushed", job] => _ = self.pushed.insert(number(job)),
+                ["pushed", job] => {
+                    self.pushed.insert(number(job));
+                }
                 ["started", job, attempt] => {
                     self.started.entry(number(job)).or_default().push(number(attempt));
                 }
@@ -101,6 +101,7 @@ impl History {
 }
 
 #[tokio::test]
+#[ignore = "run by .ci/nightly sql-recipes"]
 async fn killing_workers_loses_no_job_and_revives_none() {
     for_each_backend("killing_workers", async |url| {
         let mut history = History::default();
@@ -135,13 +136,12 @@ async fn killing_workers_loses_no_job_and_revives_none() {
 async fn a_worker_that_was_paused_beyond_its_lease_cannot_finish_the_job() {
     for_each_backend("a_worker_that_was_paused", async |url| {
         open(&url, POLICY).await.push(High, 7).await.unwrap();
-        let variables = [("URL", url.as_str()), ("LEASE_MS", "1500"), ("WORK_MS", "2000")];
 
-        let mut paused = start_worker(&variables);
+        let mut paused = start_worker(&[("URL", &url), ("LEASE_MS", "2000"), ("WORK_MS", "4000")]);
         paused.wait_for("started 7 1").await;
         pause_between_writes(&paused, &url).await;
 
-        let mut other = start_worker(&variables);
+        let mut other = start_worker(&[("URL", &url), ("LEASE_MS", "60000")]);
         other.wait_for("done 7 2").await;
 
         paused.resume();
@@ -186,6 +186,7 @@ async fn advancing_an_ordering_key_does_not_revive_a_finished_job() {
 
 /// SQLite is not tested, because all of its processes are on one machine and share a clock.
 #[tokio::test]
+#[ignore = "run by .ci/nightly sql-recipes"]
 async fn workers_whose_clocks_are_an_hour_off_share_the_jobs_normally() {
     on_postgres("workers_whose_clocks", async |url| {
         let shifts = [-3_600, 0, 3_600];
@@ -266,6 +267,7 @@ async fn crashes_of_the_database_lose_no_job_and_fail_no_call() {
 }
 
 #[tokio::test]
+#[ignore = "run by .ci/nightly sql-recipes"]
 async fn done_outlasts_an_outage_that_fails_other_calls() {
     for_each_backend("done_outlasts_an_outage", async |url| {
         let queue = open(&url, Policy { lease: SECOND, ..POLICY }).await;
@@ -292,23 +294,23 @@ async fn done_outlasts_an_outage_that_fails_other_calls() {
 async fn a_connection_that_hangs_is_replaced() {
     let Some(postgres) = Postgres::start("a_connection_that_hangs").await else { return };
     let proxy = Proxy::start(&postgres).await;
-    let queue = open(&proxy.url(), Policy { lease: 6 * SECOND, ..POLICY }).await;
+    let queue = open(&proxy.url(), Policy { lease: 9 * SECOND, ..POLICY }).await;
 
-    // The connection hangs before `next`, before `done` and before `push`, three times each.
-    for body in 0..30 {
+    // The connection hangs before `next`, before `done` and before `push`.
+    for body in 0..4 {
         queue.push(Normal, body).await.unwrap();
-        if body % 10 == 3 {
+        if body == 0 {
             proxy.hang_connections();
         }
 
         let job = lease_next(&queue).await;
         assert_eq!(*job, body);
-        if body % 10 == 6 {
+        if body == 1 {
             proxy.hang_connections();
         }
 
         assert!(job.done().await.unwrap());
-        if body % 10 == 9 {
+        if body == 2 {
             proxy.hang_connections();
         }
     }

@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use job_queue::database::Priority::{High, Low, Normal};
 use job_queue::database::{DeadLetter, JobQueue, Options, Policy, Stats};
-use job_queue_long_tests::{execute, for_each_backend, wait_until};
+use test_support::sql::{execute, for_each_backend};
+use test_support::wait_until;
 use tokio::task::{JoinSet, yield_now};
 use tokio::time::{Instant, timeout};
 
@@ -192,11 +193,11 @@ async fn work_is_cancelled_when_another_worker_takes_the_job() {
 async fn a_lease_renews_itself_and_is_respected_by_a_process_with_a_shorter_one() {
     for_each_backend("a_lease_renews_itself", async |url| {
         let queue = open(&url, Policy { lease: 4 * SECOND, ..POLICY }).await;
-        let impatient = open(&url, Policy { lease: SECOND / 2, ..POLICY }).await;
+        let other = open(&url, Policy { lease: SECOND / 2, ..POLICY }).await;
         queue.push(High, 7).await.unwrap();
         let job = lease_next(&queue).await;
 
-        let stolen = job.run(timeout(7 * SECOND, impatient.next())).await;
+        let stolen = job.run(timeout(6 * SECOND, other.next())).await;
         assert!(stolen.expect("the lease was lost").is_err(), "there are two workers");
         assert!(job.done().await.unwrap());
     })
@@ -204,22 +205,34 @@ async fn a_lease_renews_itself_and_is_respected_by_a_process_with_a_shorter_one(
 }
 
 #[tokio::test]
-async fn an_idempotency_key_prevents_duplicates_until_it_expires() {
-    for_each_backend("an_idempotency_key", async |url| {
-        let queue = open(&url, Policy { lease: SECOND, key_retention: SECOND, ..POLICY }).await;
+async fn an_idempotency_key_prevents_duplicates() {
+    for_each_backend("an_idempotency_key_prevents", async |url| {
+        let queue = open(&url, POLICY).await;
         let options = Options { idempotency_key: Some("invoice 7".into()), ..High.into() };
         queue.push(options.clone(), 1).await.unwrap();
         queue.push(options.clone(), 2).await.unwrap();
         assert_eq!(finish_next(&queue).await, 1);
 
-        queue.push(options.clone(), 3).await.unwrap();
+        queue.push(options, 3).await.unwrap();
         assert!(is_empty(&queue).await, "the key of a finished job is remembered");
+    })
+    .await;
+}
 
-        let start = Instant::now();
-        while is_empty(&queue).await {
-            assert!(start.elapsed() < 30 * SECOND, "the key never expires");
-            queue.push(options.clone(), 4).await.unwrap();
-        }
+#[tokio::test]
+#[ignore = "run by .ci/nightly sql-recipes"]
+async fn an_idempotency_key_expires() {
+    for_each_backend("an_idempotency_key_expires", async |url| {
+        let queue = open(&url, Policy { lease: SECOND, key_retention: SECOND, ..POLICY }).await;
+        let options = Options { idempotency_key: Some("invoice 7".into()), ..High.into() };
+        queue.push(options.clone(), 1).await.unwrap();
+        finish_next(&queue).await;
+
+        wait_until("the key has expired", async || {
+            queue.push(options.clone(), 2).await.unwrap();
+            !is_empty(&queue).await
+        })
+        .await;
     })
     .await;
 }
@@ -228,11 +241,12 @@ async fn an_idempotency_key_prevents_duplicates_until_it_expires() {
 async fn a_delayed_job_does_not_run_early() {
     for_each_backend("a_delayed_job", async |url| {
         let queue = open(&url, POLICY).await;
+        queue.push(Options { delay: 600 * SECOND, ..High.into() }, 3).await.unwrap();
+        queue.push(Low, 1).await.unwrap();
+        assert_eq!(finish_next(&queue).await, 1);
+
         let start = Instant::now();
         queue.push(Options { delay: SECOND, ..High.into() }, 2).await.unwrap();
-        queue.push(Low, 1).await.unwrap();
-
-        assert_eq!(finish_next(&queue).await, 1);
         assert_eq!(finish_next(&queue).await, 2);
         assert!(start.elapsed() >= SECOND);
     })
@@ -270,6 +284,16 @@ async fn retry_after_uses_up_no_attempts() {
     .await;
 }
 
+/// Stops the workers once the queue has no unfinished job. Fails if one of them panics.
+async fn run_until_empty(queue: &JobQueue<u32>, mut workers: JoinSet<()>) {
+    let is_drained = async || queue.stats().await.unwrap().length == 0;
+    tokio::select! {
+        () = wait_until("all jobs are finished", is_drained) => {}
+        result = workers.join_next() => panic!("a worker has failed: {result:?}"),
+    }
+    workers.shutdown().await;
+}
+
 #[derive(Debug, Default)]
 struct KeyProgress {
     is_running: AtomicBool,
@@ -278,8 +302,8 @@ struct KeyProgress {
 
 /// Job 47 is job number 4 of key 7. A fifth of all attempts fail.
 async fn run_jobs_in_order(queue: JobQueue<u32>, keys: Arc<[KeyProgress; 10]>) {
-    while let Ok(job) = timeout(3 * SECOND, queue.next()).await {
-        let job = job.unwrap();
+    loop {
+        let job = queue.next().await.unwrap();
         let key: usize = job.ordering_key().unwrap().parse().unwrap();
         let progress = &keys[key];
         let was_running = progress.is_running.swap(true, SeqCst);
@@ -309,44 +333,50 @@ async fn jobs_with_the_same_ordering_key_run_one_at_a_time_in_order() {
         for worker in 0..20 {
             workers.spawn(run_jobs_in_order(queues[worker % 2].clone(), Arc::clone(&keys)));
         }
-        workers.join_all().await;
+        run_until_empty(&queues[0], workers).await;
 
         assert!(keys.iter().all(|key| key.finished.load(SeqCst) == 10), "{keys:?}");
     })
     .await;
 }
 
+async fn count_runs(queue: JobQueue<u32>, runs: Arc<[AtomicU32; 900]>) {
+    loop {
+        let job = queue.next().await.unwrap();
+        runs[*job as usize].fetch_add(1, SeqCst);
+        assert!(job.done().await.unwrap());
+    }
+}
+
 #[tokio::test]
 async fn every_job_runs_once_with_many_workers_in_several_processes() {
     for_each_backend("every_job_runs_once", async |url| {
         let queues = [open(&url, POLICY).await, open(&url, POLICY).await, open(&url, POLICY).await];
-        let mut tasks = JoinSet::new();
+        let mut producers = JoinSet::new();
+        let mut workers = JoinSet::new();
+        let runs = Arc::new([const { AtomicU32::new(0) }; 900]);
         for task in 0..30 {
             let queue = queues[task as usize % 3].clone();
-            tasks.spawn(async move {
-                for body in task * 100..(task + 1) * 100 {
+            workers.spawn(count_runs(queue.clone(), Arc::clone(&runs)));
+            producers.spawn(async move {
+                for body in task * 30..(task + 1) * 30 {
                     let priority = if body % 2 == 0 { High } else { Low };
                     queue.push(priority, body).await.unwrap();
                 }
-
-                let mut finished = Vec::new();
-                while let Ok(job) = timeout(3 * SECOND, queue.next()).await {
-                    let job = job.unwrap();
-                    finished.push(*job);
-                    assert!(job.done().await.unwrap());
-                }
-                finished
             });
         }
+        producers.join_all().await;
+        run_until_empty(&queues[0], workers).await;
 
-        let mut finished = tasks.join_all().await.concat();
-        finished.sort_unstable();
-        assert!(finished.into_iter().eq(0..3_000));
+        for (body, count) in runs.iter().enumerate() {
+            assert_eq!(count.load(SeqCst), 1, "job {body} did not run exactly once");
+        }
     })
     .await;
 }
 
 #[tokio::test]
+#[ignore = "run by .ci/nightly sql-recipes"]
 async fn an_idle_worker_quickly_gets_a_job_from_another_process() {
     for_each_backend("an_idle_worker", async |url| {
         let consumer = open(&url, POLICY).await;

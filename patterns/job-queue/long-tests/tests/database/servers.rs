@@ -6,12 +6,10 @@ use std::time::Duration;
 use event_log::database::EventLog;
 use job_queue::database::JobQueue;
 use job_queue::database::Priority::High;
-use job_queue_long_tests::{
-    ClockShift, PgBouncer, Postgres, ReplicatedPostgres, Replication, execute, for_each_backend,
-    on_postgres, wait_until,
-};
 use lease::Lease;
 use sqlx::{AnyConnection, Connection as _, Error, Row as _, raw_sql};
+use test_support::sql::{execute, for_each_backend, on_postgres};
+use test_support::{ClockShift, PgBouncer, Postgres, ReplicatedPostgres, Replication, wait_until};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
@@ -153,6 +151,7 @@ async fn competing_appends_return_false_under_serializable_isolation() {
 }
 
 #[tokio::test]
+#[ignore = "run by .ci/nightly sql-recipes"]
 async fn a_jump_of_the_servers_clock_neither_ends_nor_extends_a_lease() {
     let clock = ClockShift::new(0);
     let postgres = Postgres::start_with(&[], &clock.variables()).await;
@@ -216,8 +215,8 @@ async fn nothing_is_left_on_the_connections_of_a_pooler() {
             recipes.use_each().await;
         }
 
-        let mut stranger = AnyConnection::connect(&url).await.unwrap();
-        let rows = raw_sql(SESSION_STATE).fetch_all(&mut stranger).await.unwrap();
+        let mut other_client = AnyConnection::connect(&url).await.unwrap();
+        let rows = raw_sql(SESSION_STATE).fetch_all(&mut other_client).await.unwrap();
         let state: Vec<String> = rows.iter().map(|row| row.get(0)).collect();
         assert!(state.is_empty(), "{state:?}");
     }

@@ -4,8 +4,8 @@ use std::fs;
 
 use job_queue::database::Priority::{High, Low};
 use job_queue::database::{JobQueue, Options, Policy};
-use job_queue_long_tests::{execute, for_each_backend, on_postgres};
 use serde_json::{Value, json};
+use test_support::sql::{execute, for_each_backend, on_postgres};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 

@@ -4,7 +4,7 @@
 
 use job_queue::database::JobQueue;
 use job_queue::database::Priority::Normal;
-use job_queue_long_tests::for_each_backend;
+use test_support::sql::for_each_backend;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 

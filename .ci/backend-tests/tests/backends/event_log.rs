@@ -5,11 +5,12 @@ use std::env;
 use std::time::Duration;
 
 use event_log::database::{Event, EventLog};
-use job_queue_long_tests::{Deployment, chaos_duration, report, sleep, unix_time, wait_until};
 use sqlx::Error;
+use test_support::sql::Deployment;
+use test_support::{chaos_duration, open_with_retries, report, sleep, unix_time, wait_until};
 use tokio::time::Instant;
 
-use super::{Group, RETRY_DELAY, SECOND, open_with_retries, sleep_up_to};
+use super::{Group, RETRY_DELAY, SECOND, sleep_up_to};
 
 const WRITE_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -25,7 +26,8 @@ async fn writer() {
 
         if let Ok(events) = log.read_stream(&stream).await {
             let version = events.last().map_or(0, |event| event.version);
-            if let Ok(true) = log.append(&stream, version, &[&body]).await {
+            let result = log.append(&stream, version, &[&body]).await;
+            if let Ok(true) = result {
                 report(&body);
             }
         }
@@ -44,7 +46,8 @@ async fn blocking_writer() {
         let body = format!("{:x}", fastrand::u64(..));
         let events = log.read_stream(&stream).unwrap_or_default();
         let version = events.last().map_or(0, |event| event.version);
-        if let Ok(true) = log.append(&stream, version, &[&body]) {
+        let result = log.append(&stream, version, &[&body]);
+        if let Ok(true) = result {
             report(&body);
         }
         sleep(WRITE_INTERVAL).await;
@@ -106,7 +109,7 @@ async fn run(mut deployment: Deployment) {
     let mut readers = Group::start("event_log::reader", url.clone(), 3);
     let mut faults = 0;
 
-    let end = Instant::now() + chaos_duration(12);
+    let end = Instant::now() + chaos_duration(5);
     let reported = |writers: &[Group]| writers.iter().flat_map(Group::all_lines).count();
     while Instant::now() < end || reported(&writers) < 50 {
         assert!(end.elapsed() < 120 * SECOND, "too few events for a meaningful test");

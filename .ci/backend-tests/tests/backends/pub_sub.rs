@@ -4,12 +4,14 @@ use std::collections::HashMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use job_queue_long_tests::{ReplicatedRedis, chaos_duration, report, sleep, unix_time, wait_until};
 use pub_sub::redis::PubSub;
 use serde_json::{Value, json};
+use test_support::{
+    ReplicatedRedis, chaos_duration, open_with_retries, report, sleep, unix_time, wait_until,
+};
 use tokio::time::{Instant, timeout};
 
-use super::{Group, SECOND, open_with_retries, sleep_up_to};
+use super::{Group, SECOND, sleep_up_to};
 
 /// The publisher's random ID, a sequence number, and the time of sending in milliseconds.
 type Body = (u32, u32, u64);
@@ -56,6 +58,10 @@ async fn subscriber() {
     }
 }
 
+fn count_messages(subscribers: &Group) -> usize {
+    subscribers.all_lines().filter(|line| *line != "gap").count()
+}
+
 /// Redis acknowledges a message before the replica has it. If no subscriber has it either, a
 /// promotion leaves no trace of it. Any other unreported gap fails the test.
 fn count_unreported_gaps(lines: &[String], promotions: &[Range<u64>]) -> usize {
@@ -68,7 +74,8 @@ fn count_unreported_gaps(lines: &[String], promotions: &[Range<u64>]) -> usize {
         }
 
         let (publisher, sequence, sent): Body = serde_json::from_str(line).unwrap();
-        let Some((last, last_sent)) = latest.insert(publisher, (sequence, sent)) else { continue };
+        let previous = latest.insert(publisher, (sequence, sent));
+        let Some((last, last_sent)) = previous else { continue };
         if sequence == last || sequence == last + 1 {
             continue;
         }
@@ -107,8 +114,9 @@ async fn subscribers_are_told_about_every_gap() {
     let mut faults = 0;
     let mut promotions = Vec::new();
 
-    let end = Instant::now() + chaos_duration(15);
-    while Instant::now() < end {
+    let end = Instant::now() + chaos_duration(6);
+    while Instant::now() < end || count_messages(&subscribers) < 50 {
+        assert!(end.elapsed() < 120 * SECOND, "too few messages for a meaningful test");
         match fastrand::u32(..30) {
             0..3 => {
                 let start = now();
@@ -137,9 +145,8 @@ async fn subscribers_are_told_about_every_gap() {
     for subscriber in &subscribers.members {
         unreported += count_unreported_gaps(&subscriber.lines, &promotions);
     }
-    let gaps = subscribers.all_lines().filter(|line| *line == "gap").count();
-    let messages = subscribers.all_lines().count() - gaps;
-    assert!(messages > 20, "too few messages for a meaningful test");
+    let messages = count_messages(&subscribers);
+    let gaps = subscribers.all_lines().count() - messages;
     eprintln!("COUNT {messages} messages and {gaps} reported gaps during {faults} faults");
     eprintln!("COUNT {unreported} unreported gaps during {} promotions", promotions.len());
 }

@@ -1,4 +1,4 @@
-//! Helpers that run a test on each SQL backend, together with those of [`test_support`].
+//! Runs a test on SQLite and on PostgreSQL.
 //!
 //! A helper that needs a missing server prints a line that starts with `SKIP`, which fails CI.
 
@@ -7,12 +7,13 @@ mod deployment;
 
 pub use cancellation::{holds_on_each_backend, holds_on_sqlite, server_checker};
 pub use deployment::Deployment;
-pub use test_support::*;
 
 use std::env;
 
 use sqlx::any::install_default_drivers;
 use sqlx::{AnyConnection, AssertSqlSafe, Connection as _, query};
+
+use crate::Process;
 
 /// Runs a test with the URL of a new SQLite file, and then as [`on_postgres`] does.
 pub async fn for_each_backend(name: &str, test: impl AsyncFn(String)) {

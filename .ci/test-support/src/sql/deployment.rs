@@ -3,7 +3,8 @@
 use std::fmt;
 
 use tempfile::TempDir;
-use test_support::{PgBouncer, Postgres, Proxy, ReplicatedPostgres, Replication};
+
+use crate::{PgBouncer, Postgres, Proxy, ReplicatedPostgres, Replication};
 
 /// A database, and whatever is between it and its clients.
 #[derive(Debug)]

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cancel_anywhere::Checker;
 
-use crate::{on_postgres, on_sqlite};
+use super::{on_postgres, on_sqlite};
 
 /// Returns a checker for tests that wait for a server, which can be slow on a busy machine.
 pub fn server_checker() -> Checker {

@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use cancel_anywhere::cancel_anywhere;
 use event_log::database::EventLog;
-use job_queue_long_tests::{Redis, holds_on_each_backend, server_checker, sleep};
 use pub_sub::redis::PubSub;
 use rate_limiter::redis::RateLimiter;
 use redis::aio::MultiplexedConnection;
+use test_support::sql::{holds_on_each_backend, server_checker};
+use test_support::{Redis, sleep};
 
 use super::RETRY_DELAY;
 

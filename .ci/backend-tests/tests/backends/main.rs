@@ -1,4 +1,4 @@
-//! Chaos tests of the other recipes that several processes share through PostgreSQL or Redis.
+//! Chaos tests of the event log on SQL databases, and of pub-sub and the rate limiter on Redis.
 //!
 //! Processes are killed and paused at random, and the server crashes. `CHAOS_SECONDS=1800` runs
 //! each test for half an hour. The tests in `cancellation` drop futures instead.
@@ -8,24 +8,12 @@ mod event_log;
 mod pub_sub;
 mod rate_limiter;
 
-use std::env;
 use std::time::Duration;
 
-use job_queue_long_tests::{Process, sleep};
+use test_support::{Process, sleep};
 
 const SECOND: Duration = Duration::from_secs(1);
 const RETRY_DELAY: Duration = Duration::from_millis(20);
-
-/// Called by a child process to connect to its server, which may be down at the moment.
-async fn open_with_retries<T, E>(open: impl AsyncFn(&str) -> Result<T, E>) -> T {
-    let url = env::var("URL").unwrap();
-    loop {
-        match open(&url).await {
-            Ok(opened) => return opened,
-            Err(_) => sleep(RETRY_DELAY).await,
-        }
-    }
-}
 
 async fn sleep_up_to(millis: u64) {
     sleep(Duration::from_millis(fastrand::u64(..millis))).await;
