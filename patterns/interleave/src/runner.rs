@@ -13,7 +13,8 @@ pub mod tokio;
 
 use std::env;
 use std::fmt::Debug;
-use std::panic::catch_unwind;
+use std::hint::black_box;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,7 +23,7 @@ pub use std::prelude::v1::test;
 
 use crate::models::panics::message_of;
 use crate::search::{self, Config, Outcome, Scenario};
-use crate::{Schedule, stopwatch, threads_may_panic};
+use crate::{Schedule, stopwatch, tasks, threads_may_panic};
 use process::{in_child, report};
 
 /// What a test can return.
@@ -76,6 +77,10 @@ pub fn run<T: TestResult + 'static>(test: fn() -> T, expected_panic: Option<&'st
         ..defaults
     };
     process::prepare(&config);
+    // The checker allocates too, and cannot switch threads or be counted while it does.
+    if tasks::is_instrumented(|| drop(black_box(Box::new(0_u8)))) {
+        skip("its global allocator uses atomics or thread-locals");
+    }
     search_in_one_process(&config, &scenario);
     config.isolate = Some(in_child);
     let start = stopwatch::now();
@@ -140,7 +145,7 @@ fn report_failure(schedule: &Schedule) -> ! {
         "failed".to_owned(),
         schedule.preemptions().to_string(),
         schedule.id(),
-        schedule.trace().replace('\0', "\\0"),
+        schedule.trace_with_next_calls().replace('\0', "\\0"),
     ];
     for point in schedule.preemption_points() {
         let pause = format!("{}:{}:{}", point.file.display(), point.line, point.column);
@@ -153,9 +158,17 @@ fn report_failure(schedule: &Schedule) -> ! {
 
 /// Runs one schedule in this process, where a debugger can follow it.
 fn replay(id: &str, scenario: &Scenario) -> ! {
-    match search::replay(&Config::default(), id, scenario) {
+    let test = Arc::clone(scenario);
+    let scenario: Scenario = Arc::new(move || {
+        if let Err(payload) = catch_unwind(AssertUnwindSafe(&*test)) {
+            // The panic has been printed. Shuttle would report it again, in its own terms.
+            process::close_stderr();
+            resume_unwind(payload);
+        }
+    });
+    match search::replay(&Config::default(), id, &scenario) {
         Ok(Some(schedule)) => {
-            println!("\n{}", schedule.trace());
+            println!("\n{}", schedule.trace_with_next_calls());
             std::process::exit(101)
         }
         Ok(None) => {

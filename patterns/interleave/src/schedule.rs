@@ -132,7 +132,17 @@ impl Schedule {
     /// Returns the trace as text, with a column for each thread and the failure in the last line.
     /// Of a long trace it keeps the beginning, the end and the steps around each preemption.
     pub fn trace(&self) -> String {
-        text::render(&self.steps(), Location::to_string) + &self.last_line()
+        text::render(&self.steps(), Location::to_string, |_| None) + &self.last_line()
+    }
+
+    /// Returns the trace, and says at each preemption what the thread was about to do.
+    #[cfg(feature = "command")]
+    pub(crate) fn trace_with_next_calls(&self) -> String {
+        let next_call = |location: &Location| match location.call.as_str() {
+            "" => Some(format!("before {location}")),
+            call => Some(format!("before `{call}` in {location}")),
+        };
+        text::render(&self.steps(), Location::to_string, next_call) + &self.last_line()
     }
 
     /// Returns only the lines written with [`note!`](crate::note!) and the failure. A test that
@@ -176,7 +186,7 @@ impl Schedule {
     pub fn matches(&self, file: impl AsRef<Path>) {
         let root = env::var_os("CARGO_MANIFEST_DIR").map(PathBuf::from).unwrap_or_default();
         let steps = self.steps_from(Sources::hiding(root.join("src")));
-        let lines = text::render(&steps, |location| location.function.clone());
+        let lines = text::render(&steps, |location| location.function.clone(), |_| None);
         let found = format!("{lines}{}\n", self.last_line());
 
         let path = root.join(file.as_ref());

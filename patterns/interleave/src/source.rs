@@ -34,6 +34,8 @@ pub struct Location {
     pub function: String,
     /// The statement as one line. In a one-line closure or async block, it is only the body.
     pub code: String,
+    /// The name of the function that the statement is calling at this place. It may be empty.
+    pub call: String,
 }
 
 impl Location {
@@ -65,7 +67,7 @@ pub(crate) struct Site {
 impl Site {
     /// Returns the function that the line calls directly.
     pub(crate) fn call(&self) -> &str {
-        self.calls.last().map_or("", String::as_str)
+        &self.location.call
     }
 }
 
@@ -128,6 +130,7 @@ impl Sources {
                 }
                 let is_trivial = is_trivial(&location.code);
                 if !is_trivial || calls.last().is_some_and(|call| call == "drop") {
+                    location.call = calls.last().cloned().unwrap_or_default();
                     return Some(Site {
                         location,
                         depth,
@@ -181,6 +184,7 @@ fn resolve(address: usize) -> Vec<Location> {
             column: symbol.colno().unwrap_or(1) as usize,
             function: short_name(&name),
             code: String::new(),
+            call: String::new(),
         });
     });
     locations

@@ -1,17 +1,17 @@
-//! Reproduces a failure without the checker: on real threads, with sleeps at the preempted lines.
+//! Reproduces a failure without the checker: on real threads, with sleeps where threads were preempted.
 //!
 //! The user's files are not touched. The workspace is compiled from a mirror under `target/`, which
 //! consists of edited copies of the files with sleeps and symbolic links to everything else.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{File, TryLockError};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
-use std::io::{self, Read as _};
+use std::io::Write as _;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, Stdio};
-use std::sync::mpsc;
 use std::time::{Duration, Instant};
-use std::{env, fs, thread};
+use std::{env, fs, io};
 
 use anyhow::{Context as _, Result, ensure};
 use proc_macro2::{LineColumn, Span};
@@ -19,10 +19,13 @@ use syn::spanned::Spanned as _;
 use syn::visit::{self, Visit};
 use syn::{Arm, Block, Expr, ExprClosure, ExprMethodCall, Stmt};
 
-use crate::{FAILED, Workspace, exit_code};
+use crate::{FAILED, Workspace, exit_code, watchdog, wrapper};
 
 /// The variable that tells the wrapper where the mirror is.
 pub(crate) const MIRROR: &str = "INTERLEAVE_MIRROR";
+
+/// The variable with a hash of the edited files. Cargo rebuilds the workspace when it changes.
+const EDITS: &str = "INTERLEAVE_EDITS";
 
 /// The statement that is inserted. It sleeps half of the time, for up to 8 ms. If every thread always
 /// slept equally long, they would keep their usual order.
@@ -34,7 +37,14 @@ const SLEEP: &str = "{ extern crate std; \
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Makes `cargo` compile the workspace with a sleep at each `FILE:LINE[:COLUMN]` in `pauses`.
-pub(crate) fn prepare(cargo: &mut Command, workspace: &Workspace, pauses: &[String]) -> Result<()> {
+///
+/// All `confirm` commands share one mirror, so the caller must hold the returned lock until the
+/// test has ended.
+pub(crate) fn prepare(
+    cargo: &mut Command,
+    workspace: &Workspace,
+    pauses: &[String],
+) -> Result<File> {
     let mut positions = BTreeMap::<PathBuf, Vec<Position>>::new();
     for pause in pauses {
         let (file, position) =
@@ -52,57 +62,71 @@ pub(crate) fn prepare(cargo: &mut Command, workspace: &Workspace, pauses: &[Stri
     }
 
     let directory = workspace.scratch.join("confirm");
-    if directory.exists() {
-        fs::remove_dir_all(&directory)?;
+    let lock = lock(&directory)?;
+    let sources = directory.join("mirror");
+    if sources.exists() {
+        fs::remove_dir_all(&sources)?;
     }
-    mirror(&workspace.root, &directory.join("mirror"), &edited)?;
-    // Cargo keeps the output of each workspace wrapper apart, by its path. So other sleeps cause a
-    // rebuild, `cargo test` never runs this build, and the dependencies are shared with it.
+    mirror(&workspace.root, &sources, &edited)?;
     let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(&edited);
-    let wrapper = directory.join(format!("rustc-{hash:x}"));
-    symlink(env::current_exe()?, &wrapper)?;
-    cargo.env("RUSTC_WORKSPACE_WRAPPER", wrapper).env(MIRROR, directory.join("mirror"));
-    cargo.env("CARGO_TARGET_DIR", workspace.scratch.join(".."));
-    Ok(())
+    cargo.env("RUSTC_WORKSPACE_WRAPPER", env::current_exe()?);
+    cargo.env(MIRROR, sources).env(EDITS, hash.to_string());
+    // In the user's own target directory, binaries and cdylibs would be replaced by ones that sleep.
+    cargo.env("CARGO_TARGET_DIR", directory.join("target"));
+    cargo.env("CARGO_BUILD_BUILD_DIR", directory.join("target"));
+    eprintln!("Compiling the test with sleeps in {}.", directory.display());
+    Ok(lock)
+}
+
+fn lock(directory: &Path) -> io::Result<File> {
+    fs::create_dir_all(directory)?;
+    let file = File::create(directory.join("lock"))?;
+    match file.try_lock() {
+        Ok(()) => {}
+        Err(TryLockError::WouldBlock) => {
+            eprintln!("Waiting for another `cargo interleave confirm` to end.");
+            file.lock()?;
+        }
+        Err(TryLockError::Error(error)) => return Err(error),
+    }
+    Ok(file)
 }
 
 /// Runs rustc in the mirror. Cargo names the workspace's source files by relative paths.
 pub(crate) fn compile(rustc: &str, args: &[String]) -> Result<ExitCode> {
     let mut rustc = Command::new(rustc);
     rustc.args(args).arg("--cap-lints=allow").current_dir(env::var(MIRROR)?);
-    Ok(exit_code(rustc.status()?))
+    let status = rustc.status()?;
+    if status.success()
+        && let Some(output) = wrapper::output_path(args)
+    {
+        let mut dependencies = File::options().append(true).open(output.with_extension("d"))?;
+        writeln!(dependencies, "# env-dep:{EDITS}={}", env::var(EDITS)?)?;
+    }
+    Ok(exit_code(status))
 }
 
-/// Runs a test until it fails or hangs, or until the timeout.
-pub(crate) fn repeat(mut test: Command) -> Result<ExitCode> {
+/// Runs a test until it fails or hangs, or until the timeout. Returns the command's exit status.
+pub(crate) fn repeat(mut test: Command) -> Result<u8> {
     let start = Instant::now();
     let mut runs = 0;
-    test.stdin(Stdio::null()).stdout(Stdio::null()).env("RUST_BACKTRACE", "0");
+    test.stdout(Stdio::null()).stderr(Stdio::piped()).env("RUST_BACKTRACE", "0");
     while start.elapsed() < TIMEOUT {
         runs += 1;
-        let mut child = test.stderr(Stdio::piped()).spawn()?;
-        let mut stderr = child.stderr.take().context("stderr is piped")?;
-        let (sender, ended) = mpsc::sync_channel(1);
-        thread::spawn(move || {
-            let mut bytes = Vec::new();
-            _ = sender.send(stderr.read_to_end(&mut bytes).map(|_| bytes));
-        });
-        let Ok(stderr) = ended.recv_timeout(TIMEOUT) else {
-            child.kill()?;
-            child.wait()?;
+        let Some(output) = watchdog::run(&mut test, TIMEOUT)? else {
             let seconds = TIMEOUT.as_secs();
             println!("confirmed: on real threads, run {runs} did not end within {seconds} s\n");
-            return Ok(ExitCode::from(FAILED));
+            return Ok(FAILED);
         };
-        if !child.wait()?.success() {
-            println!("{}\n", String::from_utf8_lossy(&stderr?).trim());
+        if !output.status.success() {
+            println!("{}\n", String::from_utf8_lossy(&output.stderr).trim());
             println!("confirmed: on real threads, the test failed in run {runs}\n");
-            return Ok(ExitCode::from(FAILED));
+            return Ok(FAILED);
         }
     }
     println!("not confirmed: on real threads, the test passed {runs} times.");
     println!("Sleeps cannot force every schedule. Try adding other lines of the trace.");
-    Ok(ExitCode::SUCCESS)
+    Ok(0)
 }
 
 /// A line, and a column in it if one was given. Both start at 1.

@@ -2,6 +2,8 @@
 //!
 //! The other side is `interleave::runner`, which explores the test and writes a report to stderr.
 
+use std::fs::File;
+use std::io::Write as _;
 use std::num::NonZero;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, Stdio};
@@ -9,18 +11,25 @@ use std::sync::{Mutex, mpsc};
 use std::time::{Duration, Instant};
 use std::{env, fs, thread};
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 
 use crate::args::{Args, Mode, quote};
 use crate::report::{FEW_SCHEDULES, Report, Summary, plural};
 use crate::tokio::MULTI_THREAD;
-use crate::{ARGS, FAILED, FOUND, confirm, exit_code, miri, output, wrapper};
+use crate::{ARGS, FAILED, STATUS, confirm, miri, status_byte, watchdog, wrapper};
 
 /// Longer test names do not move the column of results further to the right.
 const MAX_NAME_WIDTH: usize = 56;
 
 /// To reach [`FEW_SCHEDULES`], the search may take this many budgets. So may a single run.
 const MAX_BUDGETS: u32 = 10;
+
+/// How much real time a test binary gets to start and to list its tests.
+const START_TIMEOUT: Duration = Duration::from_mins(1);
+
+/// After this many budgets of real time and the [`START_TIMEOUT`], a test is killed. The runner
+/// has shorter timeouts, but they rely on a process that the test may have broken.
+const WATCHDOG_BUDGETS: u32 = 500;
 
 /// Runs the test binary that cargo names in `words`.
 pub(crate) fn run(words: &[String]) -> Result<ExitCode> {
@@ -33,18 +42,26 @@ pub(crate) fn run(words: &[String]) -> Result<ExitCode> {
             Ok(ExitCode::SUCCESS)
         }
         (Mode::Test, None) if args.test_options.iter().any(|arg| arg == "--list") => {
-            Ok(exit_code(Command::new(binary.path).args(&args.test_options).status()?))
+            print!("{}", binary.list_as_text(&args.test_options)?);
+            Ok(ExitCode::SUCCESS)
         }
         (Mode::Test, None) => explore_all(&binary, &args),
         (Mode::Replay { test, schedule }, _) => match binary.find(test)? {
-            Some(name) => replay(&binary, name, schedule),
+            Some(name) => leave_status(replay(&binary, name, schedule)?),
             None => Ok(ExitCode::SUCCESS),
         },
         (Mode::Confirm { test, .. }, _) => match binary.find(test)? {
-            Some(name) => confirm::repeat(binary.command(name)),
+            Some(name) => leave_status(confirm::repeat(binary.command(name))?),
             None => Ok(ExitCode::SUCCESS),
         },
     }
+}
+
+/// Passes the exit status of `replay` or `confirm` to the command, and not to cargo.
+fn leave_status(status: u8) -> Result<ExitCode> {
+    let mut file = File::options().create(true).append(true).open(env::var(STATUS)?)?;
+    file.write_all(&[status])?;
+    Ok(ExitCode::SUCCESS)
 }
 
 struct Binary {
@@ -59,9 +76,20 @@ impl Binary {
         Ok(Self { path: path.to_owned(), crate_name: crate_name.to_owned() })
     }
 
+    /// Returns what the binary prints for `--list`.
+    fn list_as_text(&self, test_options: &[String]) -> Result<String> {
+        let mut command = Command::new(&self.path);
+        command.arg("--list").args(test_options.iter().filter(|option| *option != "--list"));
+        let output = watchdog::run(command.stdout(Stdio::piped()), START_TIMEOUT)?;
+        let name = &self.crate_name;
+        let output = output.with_context(|| format!("`{name}` hangs before its tests start"))?;
+        ensure!(output.status.success(), "`{name}` cannot list its tests ({})", output.status);
+        Ok(String::from_utf8(output.stdout)?)
+    }
+
     /// Returns the names of the tests that `test_options` select, including ignored ones.
     fn list(&self, test_options: &[String]) -> Result<Vec<String>> {
-        let list = output(Command::new(&self.path).arg("--list").args(test_options))?;
+        let list = self.list_as_text(test_options)?;
         let names = list.lines().filter_map(|line| line.strip_suffix(": test"));
         Ok(names.map(str::to_owned).collect())
     }
@@ -82,7 +110,6 @@ impl Binary {
         if crate_name != self.crate_name || !self.list(&[])?.iter().any(|listed| listed == name) {
             return Ok(None);
         }
-        fs::write(env::var(FOUND)?, "")?;
         Ok(Some(name))
     }
 
@@ -99,14 +126,18 @@ impl Binary {
         command.env("INTERLEAVE_RUN_TIMEOUT", run_timeout.as_secs_f64().to_string());
         // Expected panics happen in every run, and a backtrace takes longer than a thousand runs.
         command.env("RUST_BACKTRACE", "0");
-        let output = command.stdin(Stdio::null()).stdout(Stdio::null()).output()?;
+        command.stdout(Stdio::null()).stderr(Stdio::piped());
+        let timeout = budget.saturating_mul(WATCHDOG_BUDGETS).saturating_add(START_TIMEOUT);
+        let Some(output) = watchdog::run(&mut command, timeout)? else {
+            return Ok(Report::Skipped(format!("it did not end within {} s", timeout.as_secs())));
+        };
         let report = Report::parse(&String::from_utf8_lossy(&output.stderr));
         let status = output.status;
         Ok(report.unwrap_or(Report::Skipped(format!("it ran without the checker ({status})"))))
     }
 }
 
-fn replay(binary: &Binary, name: &str, schedule: &str) -> Result<ExitCode> {
+fn replay(binary: &Binary, name: &str, schedule: &str) -> Result<u8> {
     if let Some(schedule) = schedule.strip_prefix(miri::SCHEDULE_PREFIX) {
         return replay(&Binary::new(&miri::binary(&binary.path))?, name, schedule);
     }
@@ -117,7 +148,7 @@ fn replay(binary: &Binary, name: &str, schedule: &str) -> Result<ExitCode> {
     println!(
         "  {flavor}INTERLEAVE_REPLAY={schedule} rust-gdb --args {path} --exact {name} --nocapture\n"
     );
-    Ok(exit_code(status))
+    Ok(status_byte(status))
 }
 
 fn explore_all(binary: &Binary, args: &Args) -> Result<ExitCode> {

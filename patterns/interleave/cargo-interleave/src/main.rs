@@ -11,13 +11,14 @@ mod harness;
 mod miri;
 mod report;
 mod tokio;
+mod watchdog;
 mod wrapper;
 
 use std::path::{Path, PathBuf};
 use std::process::{self, Command, ExitCode, Stdio};
 use std::{env, fs};
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, bail};
 use serde_json::{Value, json};
 
 use args::{Args, Mode, USAGE};
@@ -29,9 +30,9 @@ const RUN_TESTS: &str = "run-tests";
 /// The variable that passes the user's arguments on to the harness, as a JSON array.
 const ARGS: &str = "INTERLEAVE_ARGS";
 
-/// The variable with the name of a file that the harness creates when it has found the one test
-/// that `replay` or `confirm` asks for.
-const FOUND: &str = "INTERLEAVE_FOUND";
+/// The variable with the name of a file in which the harness leaves the exit status of `replay` or
+/// `confirm`. If the harness itself failed, cargo would add advice that does not apply to them.
+const STATUS: &str = "INTERLEAVE_STATUS";
 
 /// The variable that tells the harness where the workspace is.
 const ROOT: &str = "INTERLEAVE_ROOT";
@@ -75,20 +76,21 @@ fn subcommand(words: &[String]) -> Result<ExitCode> {
         None => output(tool("RUSTC", "rustc").args(["--print", "host-tuple"]))?,
     };
     let program = env::current_exe()?;
-    let found = workspace.scratch.join(format!("found-{}", process::id()));
+    let status_file = workspace.scratch.join(format!("status-{}", process::id()));
 
     let mut cargo = tool("CARGO", "cargo");
     cargo.arg("test").args(args.cargo_options.iter().flatten());
     cargo.arg(format!("--config=target.{target}.runner={}", json!([program, RUN_TESTS])));
-    cargo.env(ARGS, json!(words).to_string()).env(FOUND, &found).env(ROOT, &workspace.root);
+    cargo.env(ARGS, json!(words).to_string()).env(STATUS, &status_file).env(ROOT, &workspace.root);
     if args.multi_thread {
         cargo.env(tokio::MULTI_THREAD, "1");
     }
     if !args.selects_targets() {
         cargo.arg("--tests"); // Doctests are compiled by rustdoc, which has no wrapper.
     }
+    let _mirror_lock;
     if let Mode::Confirm { pauses, .. } = &args.mode {
-        confirm::prepare(&mut cargo, &workspace, pauses)?;
+        _mirror_lock = confirm::prepare(&mut cargo, &workspace, pauses)?;
     } else {
         Checker::build(&workspace.scratch, &target, &args)?.export(&mut cargo);
         cargo.env("RUSTC_WRAPPER", &program);
@@ -103,11 +105,14 @@ fn subcommand(words: &[String]) -> Result<ExitCode> {
     }
 
     let status = cargo.status().context("cannot run cargo")?;
-    let was_found = fs::remove_file(found).is_ok();
-    if let Some(test) = args.mode.only_test() {
-        ensure!(was_found || !status.success(), "there is no test `{test}`");
-    }
-    Ok(exit_code(status))
+    let statuses = fs::read(&status_file).unwrap_or_default();
+    _ = fs::remove_file(status_file);
+    let Some(test) = args.mode.only_test().filter(|_| status.success()) else {
+        return Ok(exit_code(status));
+    };
+    // Several binaries can have a test with this name, and each adds one byte.
+    let worst = statuses.into_iter().max();
+    worst.map(ExitCode::from).with_context(|| format!("there is no test `{test}`"))
 }
 
 /// The workspace whose tests are run.
@@ -150,5 +155,9 @@ fn output(command: &mut Command) -> Result<String> {
 }
 
 fn exit_code(status: process::ExitStatus) -> ExitCode {
-    ExitCode::from(status.code().map_or(FAILED, |code| code as u8))
+    ExitCode::from(status_byte(status))
+}
+
+fn status_byte(status: process::ExitStatus) -> u8 {
+    status.code().map_or(FAILED, |code| code as u8)
 }

@@ -45,16 +45,22 @@ struct Unit<'a> {
 }
 
 impl<'a> Unit<'a> {
-    /// Build scripts, macros and their dependencies have no `--target`. Cargo's queries have no
-    /// `--out-dir`, and the compiler probes of build scripts have no `--json`.
+    /// Build scripts, macros and their dependencies have no `--target`.
     fn parse(args: &'a [String]) -> Option<Self> {
         let name = value_of(args, "--crate-name")?;
-        args.iter().find(|arg| arg.starts_with("--json="))?;
-        let suffix = args.iter().find_map(|arg| arg.strip_prefix("extra-filename="));
-        let suffix = suffix.unwrap_or_default(); // A cdylib has none.
-        let output = Path::new(value_of(args, "--out-dir")?).join(format!("{name}{suffix}"));
-        Some(Self { args, name, target: value_of(args, "--target")?, output })
+        Some(Self { args, name, target: value_of(args, "--target")?, output: output_path(args)? })
     }
+}
+
+/// Returns the path, without an extension, of the files that rustc writes for one of cargo's crates.
+///
+/// Cargo's queries have no `--out-dir`, and the compiler probes of build scripts have no `--json`.
+pub(crate) fn output_path(args: &[String]) -> Option<PathBuf> {
+    let name = value_of(args, "--crate-name")?;
+    args.iter().find(|arg| arg.starts_with("--json="))?;
+    let suffix = args.iter().find_map(|arg| arg.strip_prefix("extra-filename="));
+    let suffix = suffix.unwrap_or_default(); // A cdylib has none.
+    Some(Path::new(value_of(args, "--out-dir")?).join(format!("{name}{suffix}")))
 }
 
 fn compile_unit(rustc: &str, unit: &Unit<'_>, checker: &Checker) -> Result<ExitStatus> {

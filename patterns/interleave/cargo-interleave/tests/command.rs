@@ -1,8 +1,13 @@
 //! Runs the command in `tests/fixture` and `tests/tokio-fixture`, as a user would.
 
+#[path = "../src/watchdog.rs"]
+mod watchdog;
+
 use std::path::Path;
-use std::process::Command;
-use std::sync::{Mutex, PoisonError};
+use std::process::{Command, Stdio};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::thread;
+use std::time::Duration;
 
 const FIXTURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixture");
 
@@ -22,18 +27,30 @@ impl Run {
         assert_eq!(self.code, Some(code), "{}", self.text);
     }
 
-    /// Runs the command that this run suggested after a failure.
-    fn follow(&self, action: &str) -> Run {
+    /// Returns the arguments of the command that this run suggested after a failure.
+    fn suggestion(&self, action: &str) -> String {
         let start = format!("cargo interleave {action}");
         let (_, rest) = self.stdout.split_once(&start).expect("the command is suggested");
-        interleave(&format!("{action}{}", rest.lines().next().unwrap()))
+        format!("{action}{}", rest.lines().next().unwrap())
+    }
+
+    fn follow(&self, action: &str) -> Run {
+        interleave(&self.suggestion(action))
     }
 }
 
-fn interleave(args: &str) -> Run {
-    // The runs share a target directory.
+/// The runs share a target directory, and each of them uses all cores.
+fn take_turn() -> MutexGuard<'static, ()> {
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
-    let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
+    ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn interleave(args: &str) -> Run {
+    let _turn = take_turn();
+    interleave_now(args)
+}
+
+fn interleave_now(args: &str) -> Run {
     let output = Command::new(env!("CARGO_BIN_EXE_cargo-interleave"))
         .arg("interleave")
         .args(args.split(' '))
@@ -61,23 +78,51 @@ fn correct_tests_pass_and_say_what_was_checked() {
 // The search ends at the failure, so the large budgets below cost time only on a slow machine.
 
 #[test]
-fn a_race_is_found_replayed_and_confirmed() {
+fn a_race_is_found_and_replayed() {
     let run = interleave("test a_seat_is_sold_once --budget 60");
-    run.assert(
-        101,
-        &["FAILED with 1 preemption", "lib.rs:17", "---- preempted ----", "sold twice"],
-    );
+    let marker = "---- preempted ---- // before `lock` in lib.rs:18";
+    run.assert(101, &["FAILED with 1 preemption", "lib.rs:17", marker, "sold twice"]);
     assert!(!run.text.contains("sold Some"), "the output of thousands of runs is hidden");
-    run.follow("replay").assert(101, &["sold Some(2) and Some(2)", "---- preempted ----"]);
-    run.follow("confirm").assert(101, &["a seat is sold twice", "confirmed: on real threads"]);
+
+    let replay = run.follow("replay");
+    replay.assert(101, &["sold Some(2) and Some(2)", "panicked at tests/cases.rs", marker]);
+    for noise in ["panicked in task", "to rerun"] {
+        assert!(!replay.text.contains(noise), "{}", replay.text);
+    }
 }
 
 #[test]
-fn a_race_on_a_static_is_found_replayed_and_confirmed() {
+fn a_race_on_a_static_is_found_and_replayed() {
     let run = interleave("test fails::with_a_static --budget 60");
     run.assert(101, &["FAILED with 1 preemption", "left: 1"]);
     run.follow("replay").assert(101, &["left: 1"]);
-    run.follow("confirm").assert(101, &["left: 1", "confirmed: on real threads"]);
+}
+
+/// One race needs sleeps in the test and the other in the library, whose files have the same names
+/// in both builds because it is a cdylib.
+#[test]
+fn each_confirm_runs_with_its_own_sleeps() {
+    let in_test = interleave("test fails::with_a_static --budget 60").suggestion("confirm");
+    let in_library = interleave("test a_seat_is_sold_once --budget 60").suggestion("confirm");
+    let confirmed = "confirmed: on real threads, the test failed";
+    let confirm_test = || interleave_now(&in_test).assert(101, &["left: 1", confirmed]);
+    let confirm_library = || interleave_now(&in_library).assert(101, &["sold twice", confirmed]);
+
+    let _turn = take_turn();
+    confirm_test();
+    thread::scope(|scope| {
+        scope.spawn(confirm_library);
+        confirm_test();
+    });
+}
+
+#[test]
+fn the_watchdog_kills_a_process_that_hangs() {
+    for script in ["exec sleep 600", "exec sleep 600 2>&-"] {
+        let mut command = Command::new("sh");
+        command.args(["-c", script]).stderr(Stdio::piped());
+        assert!(watchdog::run(&mut command, Duration::from_millis(200)).unwrap().is_none());
+    }
 }
 
 #[test]
@@ -104,6 +149,7 @@ fn tests_with_outside_effects_are_skipped() {
     let run = interleave("test skipped");
     run.assert(0, &["network skipped: it uses the network", "files skipped: it writes files"]);
     run.assert(0, &["system_call skipped: it blocks in a system call"]);
+    run.assert(0, &["its_allocator skipped: its global allocator uses"]);
     assert!(!Path::new(FIXTURE).join("never-written").exists());
 }
 
@@ -111,7 +157,7 @@ fn tests_with_outside_effects_are_skipped() {
 fn tests_are_selected_as_in_cargo() {
     interleave("test --lib").assert(0, &["0 ok, 0 failed, 1 single-threaded"]);
     interleave("test --test cases -- --ignored").assert(101, &["it was run", "0 ok, 1 failed"]);
-    interleave("test -p fixture --features extra with_a_feature").assert(0, &["1 ok, 0 failed"]);
+    interleave("test -p fixture --lib --features extra").assert(0, &["2 single-threaded"]);
 }
 
 #[test]

@@ -6,6 +6,8 @@ use std::marker::PhantomData;
 
 pub use shuttle::thread::AccessError;
 
+use crate::tasks;
+
 /// Declares thread-local statics, as [`std::thread_local!`] does.
 #[macro_export]
 macro_rules! thread_local {
@@ -30,10 +32,16 @@ impl<T> LocalKey<T> {
     }
 
     pub fn with<R>(&'static self, read: impl FnOnce(&T) -> R) -> R {
-        self.0.with(read)
+        self.try_with(read).expect("cannot access a thread-local during or after its destruction")
     }
 
     pub fn try_with<R>(&'static self, read: impl FnOnce(&T) -> R) -> Result<R, AccessError> {
+        if cfg!(feature = "command") && tasks::is_outside() {
+            // A global allocator runs before the test starts, and a panic in it would deadlock.
+            // There is no thread to own the value yet, so it lasts only for this call.
+            return Ok(read(&(self.0.init)()));
+        }
+        tasks::assert_in_scenario();
         self.0.try_with(read)
     }
 }

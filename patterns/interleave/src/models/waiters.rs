@@ -14,7 +14,7 @@ use crate::tasks;
 
 /// Lets other threads run. Outside a scenario it does nothing.
 pub(crate) fn step() {
-    if tasks::current().is_some() {
+    if !tasks::is_outside() {
         switch_point();
     }
 }

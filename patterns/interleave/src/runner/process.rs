@@ -35,6 +35,16 @@ pub(super) fn prepare(config: &Config) {
     SETTINGS.get_or_init(|| Settings { report: report.into(), timeout });
 }
 
+/// Discards everything that is written to stderr from now on.
+///
+/// Opening a file for writing would skip the test. Std ignores that this descriptor rejects writes.
+pub(super) fn close_stderr() {
+    if let Ok(null) = File::open("/dev/null") {
+        // SAFETY: both descriptors are open.
+        unsafe { libc::dup2(null.as_raw_fd(), io::stderr().as_raw_fd()) };
+    }
+}
+
 /// Sends the test's result and ends the test. The format is parsed in cargo-interleave's `report.rs`.
 pub(super) fn report(fields: &[&str]) -> ! {
     match SETTINGS.get() {
@@ -58,6 +68,12 @@ pub(super) fn in_child(work: &mut dyn FnMut() -> Vec<u8>) -> Result<Vec<u8>, Str
     if child == 0 {
         // SAFETY: `alarm` has no preconditions.
         unsafe { libc::alarm(timeout) };
+        // The command may kill the parent, and the child must not outlive it.
+        // SAFETY: this option takes one signal number.
+        #[cfg(target_os = "linux")]
+        unsafe {
+            libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL as libc::c_ulong);
+        };
         let mut result = work();
         result.push(0); // Tells an empty result from a test that called `exit(0)`.
         _ = writer.write_all(&result);
@@ -93,19 +109,28 @@ pub(super) fn in_child(work: &mut dyn FnMut() -> Vec<u8>) -> Result<Vec<u8>, Str
 /// Waits until the child sends its result or ends, and returns true if it blocks instead.
 ///
 /// Crates such as rustix call the kernel without the C library, so `interpose` does not see them.
-/// But the checker never waits, so a child whose CPU times have stopped changing is in such a call.
+/// But the checker never waits, so a child that sleeps and uses no CPU time is in such a call.
 fn blocks(child: libc::pid_t, reader: &PipeReader) -> bool {
     let mut pipe = libc::pollfd { fd: reader.as_raw_fd(), events: libc::POLLIN, revents: 0 };
     let mut previous = None;
     // SAFETY: the pointer is valid for one element.
     while unsafe { libc::poll(&raw mut pipe, 1, IDLE_MILLISECONDS) } == 0 {
         let statistics = fs::read(format!("/proc/{child}/stat")).ok();
-        if statistics.is_some() && statistics == previous {
+        if statistics.is_some() && statistics == previous && all_threads_sleep(child) {
             return true;
         }
         previous = statistics;
     }
     false
+}
+
+/// Tells a blocked process from one that a busy machine gives no CPU time.
+fn all_threads_sleep(process: libc::pid_t) -> bool {
+    let Ok(threads) = fs::read_dir(format!("/proc/{process}/task")) else { return false };
+    threads.flatten().all(|thread| {
+        let status = fs::read_to_string(thread.path().join("status"));
+        status.is_ok_and(|status| status.contains("State:\tS"))
+    })
 }
 
 /// Exits without running the handlers that belong to the parent process.

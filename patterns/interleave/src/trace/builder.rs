@@ -174,7 +174,11 @@ impl<'a> Builder<'a> {
             self.steps.retain(|step| step.location.is_none());
         }
         let event = if mem::take(&mut self.threads[thread].is_waiting) {
-            Some(Event::WakesUp)
+            Some(if self.has_relocked(thread, &site) {
+                Event::Continues(None)
+            } else {
+                Event::WakesUp
+            })
         } else {
             self.next_operation(thread, &site)
         };
@@ -186,6 +190,15 @@ impl<'a> Builder<'a> {
         if let Some(event) = event {
             self.push(thread, Some(site.location), event);
         }
+    }
+
+    /// Returns whether a `Condvar` has already woken the thread, which then waited for its mutex.
+    fn has_relocked(&self, thread: usize, site: &Site) -> bool {
+        let own_steps = self.steps.iter().rev().filter(|step| step.thread == thread);
+        let mut events = own_steps.map(|step| &step.event).filter(|event| !event.is_preemption());
+        site.call().starts_with("wait")
+            && matches!(events.next(), Some(Event::Waits(Wait::Lock(_))))
+            && events.next() == Some(&Event::WakesUp)
     }
 
     /// Returns the event for a thread's next operation, or `None` if its last step covers it.

@@ -27,7 +27,12 @@ impl Columns {
 }
 
 /// Returns one line per step, which starts with what `margin` says about the step's location.
-pub(crate) fn render(steps: &[Step], margin: impl Fn(&Location) -> String) -> String {
+/// A preemption ends with what `remark` says about the place where the thread has stopped.
+pub(crate) fn render(
+    steps: &[Step],
+    margin: impl Fn(&Location) -> String,
+    remark: impl Fn(&Location) -> Option<String>,
+) -> String {
     let rows = shorten(steps);
     let margin = |step: &Step| shown_location(step).map(&margin).unwrap_or_default();
     let width = rows.iter().flatten().map(|step| margin(step).len()).max().unwrap_or(0);
@@ -41,7 +46,12 @@ pub(crate) fn render(steps: &[Step], margin: impl Fn(&Location) -> String) -> St
         };
         let label = columns.indent(step.thread) + &step.name;
         let label_width = label.len().next_multiple_of(COLUMN_WIDTH);
-        let body = body(step, index + 1 == rows.len());
+        let mut body = body(step, index + 1 == rows.len());
+        if step.event == Event::Preempted
+            && let Some(remark) = step.location.as_ref().and_then(&remark)
+        {
+            body += &format!("  // {remark}");
+        }
         text += &format!("{:width$}  {label:label_width$} {body}\n", margin(step));
     }
     text

@@ -153,6 +153,28 @@ fn a_condvar_blocks_and_wakes_in_two_steps_of_a_named_thread() {
 }
 
 #[test]
+fn a_condvar_wakes_a_thread_once_even_if_the_mutex_is_still_locked() {
+    let schedule = fails(|| {
+        let shelf = Arc::new((Mutex::new(0), Condvar::new()));
+        let shared = Arc::clone(&shelf);
+        let customer = thread::spawn(move || {
+            let loaves = shared.0.lock().unwrap();
+            let loaves = shared.1.wait(loaves).unwrap();
+            assert!(*loaves > 0, "the shelf is empty");
+        });
+        until_others_wait();
+        let loaves = shelf.0.lock().unwrap();
+        shelf.1.notify_one();
+        until_others_wait();
+        drop(loaves);
+        customer.join().unwrap();
+    });
+    let trace = schedule.trace();
+    assert!(trace.contains("// waits for the lock"), "{trace}");
+    assert_eq!(trace.matches("// wakes up").count(), 1, "{trace}");
+}
+
+#[test]
 fn threads_with_the_same_name_are_numbered() {
     let schedule = fails(|| {
         for _ in 0..2 {

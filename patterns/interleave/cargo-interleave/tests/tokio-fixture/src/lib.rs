@@ -43,7 +43,8 @@ async fn a_race_that_needs_threads() {
 mod fails {
     use super::*;
 
-    #[tokio::test(flavor = "multi_thread")]
+    // `confirm` needs two workers even on a machine with one core.
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn between_two_locks() {
         withdraw_twice(withdraw_carelessly).await;
     }
