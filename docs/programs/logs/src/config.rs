@@ -1,11 +1,11 @@
 //! The configuration file, and the demo that runs without one.
 
 use std::fs;
-use std::hash::{BuildHasher as _, RandomState};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::ensure;
+use live_page::token_or_generate;
 use serde::Deserialize;
 
 #[derive(Debug, Deserialize)]
@@ -44,7 +44,7 @@ impl Default for Config {
 impl Config {
     pub(crate) fn read(file: &Path) -> anyhow::Result<Self> {
         live_page::read_config(file, |config: &Self| {
-            ensure!(config.token.len() >= 16, "`token` must have at least 16 characters");
+            token_or_generate(Some(&config.token))?;
             ensure!(config.keep >= 5, "`keep` must be at least 5 megabytes");
             ensure!(config.days >= 1, "`days` must be at least 1");
             Ok(())
@@ -52,9 +52,9 @@ impl Config {
     }
 
     /// Stores into a temporary folder. Other users of this machine do not know the token.
-    pub(crate) fn temporary(folder: &Path) -> Self {
-        let token = format!("{:016x}", RandomState::new().hash_one(folder));
-        Self { token, store: folder.join("logs"), ..Self::default() }
+    pub(crate) fn temporary(folder: &Path) -> anyhow::Result<Self> {
+        let token = token_or_generate(None)?;
+        Ok(Self { token, store: folder.join("logs"), ..Self::default() })
     }
 
     /// Reads this machine's logs, and those of a made-up shop if the machine is quiet.
@@ -64,6 +64,6 @@ impl Config {
         Command::new("sh").args(["-c", include_str!("../demo.sh")]).current_dir(&shop).spawn()?;
         let has_journal = Path::new("/run/systemd/journal/socket").exists();
         let journal = has_journal && !Path::new("/var/log/syslog").exists();
-        Ok(Self { files: vec!["/var/log".into(), shop], journal, ..Self::temporary(folder) })
+        Ok(Self { files: vec!["/var/log".into(), shop], journal, ..Self::temporary(folder)? })
     }
 }

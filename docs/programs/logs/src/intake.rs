@@ -1,5 +1,6 @@
 //! All sources send their entries through one batcher, and wait while the disk is busy.
 
+use std::future::pending;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -9,6 +10,7 @@ use metrics::Metrics;
 use parking_lot::Mutex;
 use shutdown::Shutdown;
 use tokio::runtime::Handle;
+use tokio::sync::oneshot;
 use tokio::task::block_in_place;
 use tokio::time::timeout;
 
@@ -35,15 +37,22 @@ pub(crate) struct Logs {
 /// A source's handle for storing entries.
 #[derive(Clone, Debug)]
 pub(crate) struct Intake {
-    batcher: Batcher<Chunk>,
+    batcher: Batcher<Item>,
     runtime: Handle,
     pub(crate) logs: Arc<Logs>,
+}
+
+#[derive(Debug)]
+struct Item {
+    chunk: Chunk,
+    /// Tells a source that is waiting for it that the chunk is on the disk.
+    stored: Option<oneshot::Sender<()>>,
 }
 
 impl Intake {
     /// Starts the task that writes to the store. It ends when the last `Intake` is dropped.
     pub(crate) fn start(store: Store, shutdown: &Shutdown) -> Self {
-        let (batcher, batches) = batcher(LIMITS, Chunk::size);
+        let (batcher, batches) = batcher(LIMITS, |item: &Item| item.chunk.size());
         let logs = Arc::new(Logs {
             store,
             problem: Mutex::new(None),
@@ -62,7 +71,18 @@ impl Intake {
         chunk.entries.retain(|entry| !entry.text.is_empty());
         if !chunk.entries.is_empty() || chunk.update.is_some() {
             // This fails only if the program stops while the disk is full.
-            let _ = self.batcher.add(chunk).await;
+            let _ = self.batcher.add(Item { chunk, stored: None }).await;
+        }
+    }
+
+    /// Returns when the entries are on the disk, and never if the program stops before that.
+    pub(crate) async fn store(&self, entries: Vec<Entry>) {
+        let (sender, stored) = oneshot::channel();
+        let item = Item { chunk: Chunk { entries, update: None }, stored: Some(sender) };
+        // A failure drops the item, and with it the sender.
+        let _ = self.batcher.add(item).await;
+        if stored.await.is_err() {
+            pending::<()>().await;
         }
     }
 
@@ -80,11 +100,13 @@ impl Intake {
     }
 }
 
-async fn write_batches(logs: Arc<Logs>, mut batches: Batches<Chunk>) {
+async fn write_batches(logs: Arc<Logs>, mut batches: Batches<Item>) {
     // An empty batch completes a recovery that had to wait for disk space.
     let is_recovered = logs.store.progress().is_some();
     let mut next = if is_recovered { batches.next().await } else { Some(Vec::new()) };
-    while let Some(batch) = next {
+    while let Some(items) = next {
+        let (batch, waiting): (Vec<_>, Vec<_>) =
+            items.into_iter().map(|item| (item.chunk, item.stored)).unzip();
         // While this retries, the batcher fills up and the sources stop reading.
         while let Err(error) = block_in_place(|| logs.store.append(&batch)) {
             let previous = logs.problem.lock().replace(format!("{error:#}"));
@@ -96,6 +118,9 @@ async fn write_batches(logs: Arc<Logs>, mut batches: Batches<Chunk>) {
             }
         }
         *logs.problem.lock() = None;
+        for stored in waiting.into_iter().flatten() {
+            let _ = stored.send(());
+        }
         for level in Level::ALL {
             let entries = batch.iter().flat_map(|chunk| &chunk.entries);
             let count = entries.filter(|entry| entry.level == level).count();

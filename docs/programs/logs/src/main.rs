@@ -1,7 +1,8 @@
-//! Collects log lines from files, syslog and the journal, stores them, and searches them.
+//! Collects log lines from files, syslog, the journal and log shippers, stores them, and searches them.
 
 mod archive;
 mod block;
+mod bulk;
 mod config;
 mod entry;
 mod files;
@@ -53,7 +54,7 @@ async fn run(argument: Option<PathBuf>) -> anyhow::Result<Vec<String>> {
     let temporary =
         if reads_stdin || argument.is_none() { Some(tempfile::tempdir()?) } else { None };
     let config = match &temporary {
-        Some(folder) if reads_stdin => Config::temporary(folder.path()),
+        Some(folder) if reads_stdin => Config::temporary(folder.path())?,
         Some(folder) => Config::demo(folder.path())?,
         None => Config::read(&argument.unwrap_or_default())?,
     };
@@ -67,7 +68,7 @@ async fn run(argument: Option<PathBuf>) -> anyhow::Result<Vec<String>> {
     let intake = Intake::start(store, &shutdown);
     let files = Files::new(intake.clone(), &config.files)?;
     let app = App::new(&intake.logs);
-    shutdown.spawn("the server", app.clone().serve(listener, config.token.clone()));
+    shutdown.spawn("the server", app.clone().serve(listener, config.token.clone(), intake.clone()));
     supervisor.spawn("the live page", RESTART_POLICY, move |_| app.clone().update_feeds());
     println!("http://{address}/");
     if temporary.is_some() {
@@ -93,8 +94,8 @@ async fn run(argument: Option<PathBuf>) -> anyhow::Result<Vec<String>> {
         _ = shutdown.run(signal()) => {}
         _ = shutdown.panicked() => {}
     }
-    // The jobs own the last handles to the batcher. When they are gone, the store's task writes
-    // what is left and ends.
+    // The jobs and the server own the last handles to the batcher. When they are gone, the store's
+    // task writes what is left and ends.
     let _ = timeout(GRACE_PERIOD, jobs.stop()).await;
     Ok(shutdown.finish(GRACE_PERIOD).await)
 }

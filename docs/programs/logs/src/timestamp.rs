@@ -24,7 +24,7 @@ const DATES_WITHOUT_YEAR: [(&str, &str); 5] = [
     ("E1221 ", "E%m%d "),
     ("F1221 ", "F%m%d "),
 ];
-const JSON_KEYS: [&str; 4] = ["time", "ts", "timestamp", "t"];
+const JSON_KEYS: [&str; 5] = ["time", "ts", "timestamp", "t", "timereported"];
 /// A date further into the line is part of the message, unless it is in brackets.
 const MAX_COLUMN: usize = 40;
 

@@ -23,10 +23,10 @@ use tokio::task::{block_in_place, spawn_blocking};
 use tokio::time::timeout;
 
 use crate::entry::Line;
-use crate::intake::Logs;
-use crate::page;
+use crate::intake::{Intake, Logs};
 use crate::query::Query;
 use crate::search::{Found, Search, Window};
+use crate::{bulk, page};
 
 const PAGE_LINES: usize = 100;
 const TEXT_LINES: usize = 10_000;
@@ -87,7 +87,7 @@ impl App {
         }
     }
 
-    pub(crate) async fn serve(self, listener: TcpListener, token: String) {
+    pub(crate) async fn serve(self, listener: TcpListener, token: String, intake: Intake) {
         let server = self.server.clone();
         let assets =
             live_page::files(include_str!("../page/style.css"), include_str!("../page/page.js"));
@@ -96,6 +96,7 @@ impl App {
             .route("/text", get(text))
             .route("/events", get(events))
             .route("/metrics", get(metrics))
+            .merge(bulk::router(intake))
             .layer(from_fn_with_state(Arc::<str>::from(token), live_page::guard))
             .merge(assets)
             .route("/health", get(health))

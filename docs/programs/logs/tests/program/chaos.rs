@@ -1,11 +1,17 @@
-//! Rotates logs in every usual way, while the program is killed and its disk fills up.
+//! Rotates logs in every usual way and sends `_bulk` requests, while the program is killed and
+//! its disk fills up.
 
 use std::io::Write as _;
 use std::path::Path;
 use std::time::{Duration, Instant};
-use std::{env, fs, thread};
+use std::{fs, thread};
 
-use crate::harness::{FULL_DISK, Program, append, gzip, numbered, pause, truncate};
+use test_support::chaos_duration;
+
+use crate::harness::{
+    AUTHORIZED, FULL_DISK, Program, append, documents, eventually, gzip, numbered, pause, post,
+    truncate,
+};
 
 #[derive(Clone, Copy)]
 struct Log {
@@ -24,19 +30,20 @@ const LOGS: [Log; 4] = [
 
 #[test]
 fn every_line_is_stored_once_despite_rotations_kills_and_a_full_disk() {
-    let seconds = env::var("CHAOS_SECONDS").map_or(4, |seconds| seconds.parse().unwrap());
-    let duration = Duration::from_secs(seconds);
+    let duration = chaos_duration(4);
     let deadline = Instant::now() + duration;
     let mut program = Program::start();
     let writers = LOGS.map(|log| {
         let path = program.path(log.file);
         thread::spawn(move || write(log, &path, duration))
     });
+    let address = program.address.clone();
+    let shipper = thread::spawn(move || ship(&address, deadline));
 
     let mut kills = 0;
     while Instant::now() < deadline {
         // Longer runs also let the program live long enough to catch up.
-        pause(fastrand::u64(100..600 + seconds.min(120) * 50));
+        pause(fastrand::u64(100..600 + duration.as_secs().min(120) * 50));
         program.restart_after(if kills % 4 == 2 { FULL_DISK } else { "" });
         kills += 1;
     }
@@ -46,6 +53,22 @@ fn every_line_is_stored_once_despite_rotations_kills_and_a_full_disk() {
         program.assert_each_once(log.key, count);
         println!("COUNT logs: {count} {} lines stored once, across {kills} kills", log.key);
     }
+    let count = shipper.join().unwrap();
+    program.assert_each_at_least_once("shipped", count);
+    println!("COUNT logs: {count} acknowledged documents stored, across {kills} kills");
+}
+
+/// Repeats each request until it is acknowledged, and returns the number of documents.
+fn ship(address: &str, deadline: Instant) -> usize {
+    let mut count = 0;
+    while Instant::now() < deadline {
+        let body = documents("shipped", count..count + 10);
+        let send = || post(address, "/_bulk", AUTHORIZED, &body);
+        assert!(eventually(|| send().is_ok_and(|response| response.body["errors"] == false)));
+        count += 10;
+        pause(100);
+    }
+    count
 }
 
 /// Writes and rotates a log, and returns the number of lines.

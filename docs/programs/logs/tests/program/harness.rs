@@ -1,27 +1,32 @@
 //! Starts the program in a temporary folder, and asks it questions over HTTP.
 
 use std::fs::{self, File};
-use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
+use std::io::{self, BufReader, Read as _, Write as _};
 use std::net::TcpStream;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, ExitStatus, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use flate2::{Compression, write::GzEncoder};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use serde_json::{Value, json};
 use tempfile::TempDir;
+use test_support::Process;
 
 const TIMEOUT: Duration = Duration::from_mins(2);
-pub(crate) const TOKEN: &str = "hunter2 hunter2 hunter2";
+pub(crate) const TOKEN: &str = "hunter2-hunter2-hunter2";
+pub(crate) const AUTHORIZED: &str = "Authorization: Bearer hunter2-hunter2-hunter2";
 /// A shell prefix under which no file can grow beyond 50 kB, as if the disk were full.
 pub(crate) const FULL_DISK: &str = "ulimit -S -f 100;";
 
 /// The program reads the folder `in` and the file `alone.log`. Its zone is UTC+2.
 pub(crate) struct Program {
+    process: Option<Process>,
     folder: TempDir,
-    child: Option<Child>,
-    address: String,
+    /// It stays the same across restarts.
+    pub(crate) address: String,
     pub(crate) syslog: String,
 }
 
@@ -31,12 +36,15 @@ impl Program {
         let folder = tempfile::tempdir().unwrap();
         fs::create_dir(folder.path().join("in")).unwrap();
         fs::write(folder.path().join("in/first.log"), "it begins\n").unwrap();
+        // On a loopback address of its own, no other test can take the port during a restart.
+        let [a, b, c] = [(); 3].map(|()| fastrand::u8(1..255));
+        let address = format!("127.{a}.{b}.{c}:8071");
         let config = format!(
-            "token = '{TOKEN}'\nlisten = '127.0.0.1:0'\nsyslog = '127.0.0.1:0'\n\
+            "token = '{TOKEN}'\nlisten = '{address}'\nsyslog = '127.0.0.1:0'\n\
              files = ['in', 'alone.log']\n{settings}"
         );
         fs::write(folder.path().join("logs.toml"), config).unwrap();
-        Self { folder, child: None, address: String::new(), syslog: String::new() }
+        Self { process: None, folder, address, syslog: String::new() }
     }
 
     pub(crate) fn start() -> Self {
@@ -54,12 +62,9 @@ impl Program {
     /// Kills the program, and starts it after some shell commands.
     pub(crate) fn restart_after(&mut self, shell: &str) {
         self.kill();
-        let mut child = self.command(shell).stdout(Stdio::piped()).spawn().unwrap();
-        let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
-        self.child = Some(child);
-        let mut next_line = || lines.next().expect("the program did not start").unwrap();
-        self.address = next_line().replace("http://", "").replace('/', "");
-        self.syslog = next_line().replace("syslog ", "");
+        let mut process = Process::spawn(&mut self.command(shell));
+        self.syslog = format!("127.0.0.1:{}", process.word_after("syslog 127.0.0.1:"));
+        self.process = Some(process);
     }
 
     pub(crate) fn command(&self, shell: &str) -> Command {
@@ -71,16 +76,23 @@ impl Program {
     }
 
     pub(crate) fn kill(&mut self) {
-        if let Some(mut child) = self.child.take() {
-            child.kill().unwrap();
-            child.wait().unwrap();
-        }
+        self.process = None;
+    }
+
+    /// Stops the program as systemd does.
+    pub(crate) fn terminate(&mut self) -> ExitStatus {
+        self.process().signal("TERM");
+        self.process.take().unwrap().exit_status()
+    }
+
+    pub(crate) fn process(&self) -> &Process {
+        self.process.as_ref().expect("the program is running")
     }
 
     /// Runs a shell command in which `$PID` is the program's process id.
     pub(crate) fn shell(&self, script: &str) {
         let mut command = Command::new("sh");
-        command.args(["-c", script]).env("PID", self.child.as_ref().unwrap().id().to_string());
+        command.args(["-c", script]).env("PID", self.process().id().to_string());
         assert!(command.status().unwrap().success(), "{script}");
     }
 
@@ -142,9 +154,9 @@ impl Program {
         numbers
     }
 
-    /// Waits for the lines made by [`numbered`], and checks that none is stored twice.
+    /// Waits for the lines made by [`numbered`] or [`documents`].
     #[track_caller]
-    pub(crate) fn assert_each_once(&self, key: &str, count: usize) {
+    pub(crate) fn assert_each_at_least_once(&self, key: &str, count: usize) {
         let mut missing = None;
         eventually(|| {
             let numbers = self.numbers(key);
@@ -152,6 +164,12 @@ impl Program {
             missing.is_none()
         });
         assert_eq!(missing, None, "a line of {key} is missing");
+    }
+
+    /// Waits for the lines made by [`numbered`], and checks that none is stored twice.
+    #[track_caller]
+    pub(crate) fn assert_each_once(&self, key: &str, count: usize) {
+        self.assert_each_at_least_once(key, count);
         // A new archive is the slowest thing to be read, so any duplicate is stored before it.
         let marker = format!("in/end-{key}.log.1");
         self.write(&marker, format!("finished {key}!\n"));
@@ -161,10 +179,25 @@ impl Program {
     }
 }
 
-impl Drop for Program {
-    fn drop(&mut self) {
-        self.kill();
-    }
+pub(crate) struct Response {
+    pub(crate) status: u16,
+    /// Null unless the body is JSON.
+    pub(crate) body: Value,
+}
+
+/// Fails if the program is not running, or closes the connection without an answer.
+pub(crate) fn post(address: &str, path: &str, headers: &str, body: &str) -> io::Result<Response> {
+    let length = body.len();
+    let request =
+        format!("POST {path} HTTP/1.0\r\n{headers}\r\nContent-Length: {length}\r\n\r\n{body}");
+    let mut stream = TcpStream::connect(address)?;
+    stream.set_read_timeout(Some(TIMEOUT))?;
+    stream.write_all(request.as_bytes())?;
+
+    let response = io::read_to_string(stream)?;
+    let (head, body) = response.split_once("\r\n\r\n").ok_or(io::ErrorKind::UnexpectedEof)?;
+    let status = head.split(' ').nth(1).unwrap().parse().unwrap();
+    Ok(Response { status, body: serde_json::from_str(body).unwrap_or_default() })
 }
 
 pub(crate) fn text_path(query: &str) -> String {
@@ -188,9 +221,18 @@ pub(crate) fn pause(milliseconds: u64) {
     thread::sleep(Duration::from_millis(milliseconds));
 }
 
-pub(crate) fn numbered(key: &str, numbers: std::ops::Range<usize>) -> String {
+pub(crate) fn numbered(key: &str, numbers: Range<usize>) -> String {
     let lines: Vec<String> = numbers.map(|number| format!("{key} {number} is done\n")).collect();
     lines.concat()
+}
+
+/// The same lines as the body of a `_bulk` request.
+pub(crate) fn documents(key: &str, numbers: Range<usize>) -> String {
+    let mut body = String::new();
+    for line in numbered(key, numbers).lines() {
+        body += &format!("{}\n{}\n", json!({ "index": {} }), json!({ "message": line }));
+    }
+    body
 }
 
 /// Long random lines, which compress badly.

@@ -1,5 +1,6 @@
 //! Runs the program as its users do, while its sources and its disk misbehave.
 
+mod bulk;
 mod chaos;
 mod formats;
 mod harness;

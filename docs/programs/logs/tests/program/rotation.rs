@@ -33,13 +33,13 @@ fn lines_that_are_compressed_before_they_were_read_are_not_lost() {
     program.write("in/app.log", numbered("app", 0..100));
     program.wait_for("app", "99 is done");
 
-    program.shell("kill -STOP $PID");
+    program.process().pause();
     program.write("in/app.log", numbered("app", 100..200));
     fs::copy(program.path("in/app.log"), program.path("in/app.log.1")).unwrap();
     truncate(&program.path("in/app.log"));
     gzip(&program.path("in/app.log.1"));
     program.write("in/app.log", numbered("app", 200..300));
-    program.shell("kill -CONT $PID");
+    program.process().resume();
     program.wait_for("app", "app 199 is done");
 
     program.restart();

@@ -65,12 +65,12 @@ fn lost_packets_are_counted() {
     const SENT: usize = 3_000;
     let program = Program::start();
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
-    program.shell("kill -STOP $PID");
+    program.process().pause();
     for number in 0..SENT {
         let packet = format!("<14>Dec 21 17:57:46 db2 cron: packet {number} {}", "x".repeat(500));
         socket.send_to(packet.as_bytes(), &program.syslog).unwrap();
     }
-    program.shell("kill -CONT $PID");
+    program.process().resume();
     let reports = program.wait_for("from=logs lost", "were lost");
     let counts =
         reports.lines().map(|line| line.split(' ').nth(4).unwrap().parse::<usize>().unwrap());
@@ -141,4 +141,17 @@ fn container_logs_are_unwrapped() {
     program.write("in/shop_web-1_0b5c/app/0.log", lines);
     let head = "2025-12-21T17:57:47.123Z error namespace=shop pod=web-1 container=app ERROR";
     program.wait_for("pod=web-1 mail.java", &format!("{head} {}\n", TRACE.join("\n")));
+}
+
+#[test]
+fn restarted_containers_and_new_pods_are_read() {
+    let program = Program::start();
+    for file in
+        ["shop_web-1_0b5c/app/0.log", "shop_web-1_0b5c/app/1.log", "shop_web-2_77e1/app/0.log"]
+    {
+        let path = format!("in/{file}");
+        fs::create_dir_all(program.path(&path).parent().unwrap()).unwrap();
+        program.write(&path, format!("2025-12-21T17:57:47.123Z stdout F writing to {file}\n"));
+        program.wait_for("namespace=shop", &format!("writing to {file}"));
+    }
 }

@@ -23,11 +23,11 @@ fn a_flood_neither_delays_nor_evicts_another_source() {
     program.write("in/calm.log", "all is well\n");
     program.wait_for("well", "all is well");
 
-    program.shell("kill -STOP $PID");
+    program.process().pause();
     program.write("in/flood.log", filler("flood", 16));
     program.write("in/calm.log", "still calm\n");
     program.write("in/calm.log", "and calm again\n");
-    program.shell("kill -CONT $PID");
+    program.process().resume();
 
     let number = |line: String| line.split(' ').next().unwrap().parse::<u64>().unwrap();
     let last_of_flood = number(program.wait_for("\"flood 4095\"", "flood"));
@@ -104,8 +104,10 @@ fn the_documented_configurations_are_accepted() {
     for example in [readme.split("```").next().unwrap(), help.split("Search ").next().unwrap()] {
         let mut program = Program::prepare("");
         let mut config = example.replace("0.0.0.0:5514", "127.0.0.1:0").replace("/var/log", "in");
-        config = config.replace("journal = true", "").replace("listen =", "# listen =");
-        fs::write(program.path("logs.toml"), config + "\nlisten = '127.0.0.1:0'").unwrap();
+        config =
+            config.replace("journal = true", "journal = false").replace("listen =", "# listen =");
+        config += &format!("\nlisten = '{}'", program.address);
+        fs::write(program.path("logs.toml"), config).unwrap();
         program.restart_after("");
         assert!(program.get("/health").contains("live, ready"));
     }

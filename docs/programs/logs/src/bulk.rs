@@ -1,0 +1,156 @@
+//! Accepts Elasticsearch's `_bulk` requests, which most log shippers can send.
+//!
+//! A request is answered only when its documents are on the disk. While the disk is full it gets no
+//! answer at all, because some shippers, such as rsyslog, discard their lines after an error.
+
+use std::time::Duration;
+
+use anyhow::{Context as _, ensure};
+use axum::Router;
+use axum::body::{Body, to_bytes};
+use axum::extract::{Path, State};
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::{IntoResponse, Response};
+use axum::routing::post;
+use semaphore::Semaphore;
+use serde::Deserialize;
+use serde_json::{Map, Value, json};
+use tokio::task::block_in_place;
+use tokio::time::timeout;
+
+use crate::entry::{Entry, MAX_LENGTH};
+use crate::intake::Intake;
+use crate::level::Level;
+
+/// These two limits keep a request small enough for one record of the store's log.
+const MAX_MEGABYTES: usize = 10;
+const MAX_DOCUMENTS: usize = 20_000;
+const MAX_INDEX_LENGTH: usize = 255;
+/// Further requests wait before their bodies are read, which limits the memory in use.
+const CONCURRENT_REQUESTS: usize = 16;
+const BODY_TIMEOUT: Duration = Duration::from_mins(1);
+
+#[derive(Clone)]
+struct Bulk {
+    intake: Intake,
+    requests: Semaphore,
+}
+
+/// The line that precedes each document. Stored lines cannot be updated or deleted.
+#[derive(Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Action {
+    Index(Target),
+    Create(Target),
+}
+
+#[derive(Deserialize)]
+struct Target {
+    #[serde(rename = "_index")]
+    index: Option<String>,
+}
+
+/// A request, split into what is stored and what is answered.
+#[derive(Default)]
+struct Parsed {
+    entries: Vec<Entry>,
+    /// The outcome for each document, in the order of the request.
+    items: Vec<Value>,
+}
+
+/// Why a whole request failed.
+struct Rejection(StatusCode, String);
+
+pub(crate) fn router<S>(intake: Intake) -> Router<S> {
+    let state = Bulk { intake, requests: Semaphore::new(CONCURRENT_REQUESTS) };
+    Router::new().route("/_bulk", post(bulk)).route("/{index}/_bulk", post(bulk)).with_state(state)
+}
+
+async fn bulk(
+    State(state): State<Bulk>,
+    index: Option<Path<String>>,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Response, Rejection> {
+    let _permit = state.requests.acquire().await;
+    let body = read(&headers, body).await?;
+    let default_index = index.map_or_else(|| "bulk".to_owned(), |index| index.0);
+    let Parsed { entries, items } = block_in_place(|| parse(&body, &default_index))
+        .map_err(|error| Rejection(StatusCode::BAD_REQUEST, format!("{error:#}")))?;
+
+    let has_errors = entries.len() < items.len();
+    state.intake.store(entries).await;
+    Ok(json_response(StatusCode::OK, &json!({ "took": 0, "errors": has_errors, "items": items })))
+}
+
+async fn read(headers: &HeaderMap, body: Body) -> Result<String, Rejection> {
+    if headers.get("content-encoding").is_some_and(|encoding| encoding != "identity") {
+        let reason = "compressed requests are not supported".to_owned();
+        return Err(Rejection(StatusCode::UNSUPPORTED_MEDIA_TYPE, reason));
+    }
+    match timeout(BODY_TIMEOUT, to_bytes(body, MAX_MEGABYTES << 20)).await {
+        Ok(Ok(bytes)) => Ok(String::from_utf8_lossy(&bytes).into_owned()),
+        Ok(Err(_)) => {
+            let reason = format!("the body is incomplete or larger than {MAX_MEGABYTES} MB");
+            Err(Rejection(StatusCode::PAYLOAD_TOO_LARGE, reason))
+        }
+        Err(_) => Err(Rejection(StatusCode::REQUEST_TIMEOUT, "the body took too long".to_owned())),
+    }
+}
+
+/// A bad document fails alone. A bad action fails the request, since its extent is unknown.
+fn parse(body: &str, default_index: &str) -> anyhow::Result<Parsed> {
+    let mut parsed = Parsed::default();
+    let mut lines = body.lines().filter(|line| !line.trim().is_empty());
+    while let Some(line) = lines.next() {
+        let number = parsed.items.len() + 1;
+        ensure!(number <= MAX_DOCUMENTS, "a request may have at most {MAX_DOCUMENTS} documents");
+        let action = serde_json::from_str(line).with_context(|| format!("action {number}"))?;
+        let (name, target) = match action {
+            Action::Index(target) => ("index", target),
+            Action::Create(target) => ("create", target),
+        };
+        let document = lines.next().with_context(|| format!("action {number} has no document"))?;
+
+        let outcome = match entry(target.index.as_deref().unwrap_or(default_index), document) {
+            Ok(entry) => {
+                parsed.entries.push(entry);
+                json!({ "status": 201 })
+            }
+            Err(error) => failure(StatusCode::BAD_REQUEST, &format!("{error:#}")),
+        };
+        parsed.items.push(json!({ name: outcome }));
+    }
+    Ok(parsed)
+}
+
+fn entry(index: &str, document: &str) -> anyhow::Result<Entry> {
+    let is_allowed = |c: char| c.is_alphanumeric() || "-_.".contains(c);
+    let is_valid = (1..=MAX_INDEX_LENGTH).contains(&index.len()) && index.chars().all(is_allowed);
+    ensure!(is_valid, "an index has up to {MAX_INDEX_LENGTH} letters, digits, `-`, `_` and `.`");
+    ensure!(document.len() <= MAX_LENGTH, "the document is larger than {MAX_LENGTH} bytes");
+    let fields: Map<String, Value> =
+        serde_json::from_str(document).context("the document is not a JSON object")?;
+
+    let mut entry = Entry::new(&format!("index={index}").into(), document.trim(), None);
+    // This is where rsyslog puts the level. As in syslog, the text knows better than the default.
+    let priority = fields.get("priority").and_then(Value::as_str).and_then(Level::from_word);
+    entry.level = priority.filter(|level| *level != Level::Info).unwrap_or(entry.level);
+    Ok(entry)
+}
+
+fn failure(status: StatusCode, reason: &str) -> Value {
+    let error = json!({ "type": "illegal_argument_exception", "reason": reason });
+    json!({ "status": status.as_u16(), "error": error })
+}
+
+fn json_response(status: StatusCode, body: &Value) -> Response {
+    (status, [("content-type", "application/json")], body.to_string()).into_response()
+}
+
+impl IntoResponse for Rejection {
+    fn into_response(self) -> Response {
+        let Self(status, reason) = self;
+        json_response(status, &failure(status, &reason))
+    }
+}
