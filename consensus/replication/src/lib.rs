@@ -2,4 +2,4 @@
 
 pub mod node;
 
-pub use node::{Entry, Epoch, Message, Node, NodeId, NotPrimary, Progress, StaleEpoch};
+pub use node::{Entry, Epoch, Message, NoPrimary, Node, NodeId, NotPrimary, Progress, StaleEpoch};

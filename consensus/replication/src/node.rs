@@ -6,7 +6,7 @@
 //! some position are identical up to that position. One comparison therefore tells a replica
 //! whether new entries fit onto its log.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 use std::{fmt, mem};
 
@@ -53,6 +53,15 @@ pub enum Message<C> {
         /// The prefix length that the primary should try next.
         retry_from: usize,
     },
+    /// A replica passes a client's write on to the primary.
+    Forward {
+        /// The sender's epoch.
+        epoch: Epoch,
+        /// Counts the sender's forwarded writes, so that the primary can ignore duplicates.
+        number: u64,
+        /// The application's data.
+        command: C,
+    },
 }
 
 /// How up to date a node is. Values compare by epoch first and by length second.
@@ -67,6 +76,10 @@ pub struct Progress {
 /// The error for asking a replica to do what only the primary can do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NotPrimary;
+
+/// Returned by [`Node::forward`] if the node has not heard from the current primary yet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct NoPrimary;
 
 /// Returned by [`Node::promote`] if the node has already seen that epoch or a higher one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -84,15 +97,22 @@ pub struct Node<C> {
     /// See [`Progress::epoch`].
     synced_epoch: Epoch,
     log: Vec<Entry<C>>,
+    /// The number of writes that this node has forwarded.
+    forward_count: u64,
     outbox: Vec<(NodeId, Message<C>)>,
 }
 
 #[derive(Debug)]
 enum Role {
-    Replica,
+    Replica {
+        /// The primary of this epoch, once a message from it has arrived.
+        primary: Option<NodeId>,
+    },
     Primary {
         /// The number of entries that each replica has acknowledged in this epoch.
         acked: BTreeMap<NodeId, usize>,
+        /// The sender and number of each forwarded write that was accepted in this epoch.
+        forwarded: BTreeSet<(NodeId, u64)>,
     },
 }
 
@@ -101,10 +121,11 @@ impl<C: Clone> Node<C> {
     pub fn new(id: NodeId) -> Self {
         Self {
             id,
-            role: Role::Replica,
+            role: Role::Replica { primary: None },
             epoch: 0,
             synced_epoch: 0,
             log: Vec::new(),
+            forward_count: 0,
             outbox: Vec::new(),
         }
     }
@@ -127,7 +148,8 @@ impl<C: Clone> Node<C> {
         }
 
         let replicas = nodes.into_iter().filter(|id| *id != self.id);
-        self.role = Role::Primary { acked: replicas.map(|id| (id, 0)).collect() };
+        let acked = replicas.map(|id| (id, 0)).collect();
+        self.role = Role::Primary { acked, forwarded: BTreeSet::new() };
         self.epoch = epoch;
         self.synced_epoch = epoch;
         self.heartbeat();
@@ -142,7 +164,7 @@ impl<C: Clone> Node<C> {
     ///
     /// If this node is not the primary.
     pub fn add_replica(&mut self, replica: NodeId) -> Result<(), NotPrimary> {
-        let Role::Primary { acked } = &mut self.role else { return Err(NotPrimary) };
+        let Role::Primary { acked, .. } = &mut self.role else { return Err(NotPrimary) };
         if replica != self.id {
             acked.entry(replica).or_insert(0);
         }
@@ -158,7 +180,7 @@ impl<C: Clone> Node<C> {
     ///
     /// If this node is not the primary.
     pub fn write(&mut self, command: C) -> Result<usize, NotPrimary> {
-        let Role::Primary { acked } = &self.role else { return Err(NotPrimary) };
+        let Role::Primary { acked, .. } = &self.role else { return Err(NotPrimary) };
         let previous_len = self.log.len();
         self.log.push(Entry { epoch: self.epoch, command });
 
@@ -172,14 +194,39 @@ impl<C: Clone> Node<C> {
         Ok(self.log.len())
     }
 
+    /// Sends a command to the primary, which writes it at most once. This works on any node.
+    ///
+    /// The primary has the write when the command appears in this node's [`log`](Self::log). It is
+    /// not sent again if the message is lost or the primary changes, and forwarded writes may
+    /// overtake each other. To recognize a command, or to retry it safely, put an ID into it.
+    ///
+    /// # Errors
+    ///
+    /// If this node does not know the primary.
+    pub fn forward(&mut self, command: C) -> Result<(), NoPrimary> {
+        match self.role {
+            Role::Replica { primary: None } => return Err(NoPrimary),
+            Role::Replica { primary: Some(primary) } => {
+                self.forward_count += 1;
+                let number = self.forward_count;
+                self.outbox
+                    .push((primary, Message::Forward { epoch: self.epoch, number, command }));
+            }
+            Role::Primary { .. } => {
+                self.write(command).expect("this node is the primary");
+            }
+        }
+        Ok(())
+    }
+
     /// Returns how many replicas have acknowledged the log up to and including `position`.
     ///
     /// This is 0 on a replica. A position identifies a write only until this node steps down, since
     /// a later primary may put another write there.
     pub fn ack_count(&self, position: usize) -> usize {
         match &self.role {
-            Role::Primary { acked } => acked.values().filter(|len| **len >= position).count(),
-            Role::Replica => 0,
+            Role::Primary { acked, .. } => acked.values().filter(|len| **len >= position).count(),
+            Role::Replica { .. } => 0,
         }
     }
 
@@ -202,7 +249,7 @@ impl<C: Clone> Node<C> {
     ///
     /// Call this periodically, because it is what recovers from lost messages.
     pub fn heartbeat(&mut self) {
-        let Role::Primary { acked } = &self.role else { return };
+        let Role::Primary { acked, .. } = &self.role else { return };
         for replica in acked.keys() {
             self.outbox.push((*replica, self.append_message(self.log.len())));
         }
@@ -217,14 +264,15 @@ impl<C: Clone> Node<C> {
     pub fn receive(&mut self, from: NodeId, message: Message<C>) {
         let (Message::Append { epoch, .. }
         | Message::Ack { epoch, .. }
-        | Message::Reject { epoch, .. }) = message;
+        | Message::Reject { epoch, .. }
+        | Message::Forward { epoch, .. }) = message;
 
         if epoch > self.epoch {
             self.epoch = epoch;
-            self.role = Role::Replica;
+            self.role = Role::Replica { primary: None };
         }
         if epoch < self.epoch {
-            // The rejection makes the old primary step down. Stale replies are simply dropped.
+            // The rejection makes the old primary step down. Other stale messages are dropped.
             if matches!(message, Message::Append { .. }) {
                 self.outbox.push((from, Message::Reject { epoch: self.epoch, retry_from: 0 }));
             }
@@ -233,11 +281,13 @@ impl<C: Clone> Node<C> {
 
         match message {
             Message::Append { prefix_len, prefix_epoch, entries, .. } => {
+                self.role = Role::Replica { primary: Some(from) };
                 let reply = self.on_append(prefix_len, prefix_epoch, entries);
                 self.outbox.push((from, reply));
             }
             Message::Ack { len, .. } => self.on_ack(from, len),
             Message::Reject { retry_from, .. } => self.on_reject(from, retry_from),
+            Message::Forward { number, command, .. } => self.on_forward(from, number, command),
         }
     }
 
@@ -278,7 +328,7 @@ impl<C: Clone> Node<C> {
     }
 
     fn on_ack(&mut self, replica: NodeId, len: usize) {
-        let Role::Primary { acked } = &mut self.role else { return };
+        let Role::Primary { acked, .. } = &mut self.role else { return };
         let Some(acked_len) = acked.get_mut(&replica) else { return };
         // A late or duplicated acknowledgement says nothing new.
         if len <= *acked_len {
@@ -292,10 +342,18 @@ impl<C: Clone> Node<C> {
     }
 
     fn on_reject(&mut self, replica: NodeId, retry_from: usize) {
-        let Role::Primary { acked } = &self.role else { return };
+        let Role::Primary { acked, .. } = &self.role else { return };
         if acked.contains_key(&replica) {
             let prefix_len = retry_from.min(self.log.len());
             self.outbox.push((replica, self.append_message(prefix_len)));
+        }
+    }
+
+    fn on_forward(&mut self, replica: NodeId, number: u64, command: C) {
+        let Role::Primary { forwarded, .. } = &mut self.role else { return };
+        let is_new = forwarded.insert((replica, number));
+        if is_new {
+            self.write(command).expect("this node is the primary");
         }
     }
 
@@ -323,6 +381,14 @@ impl fmt::Display for NotPrimary {
 }
 
 impl Error for NotPrimary {}
+
+impl fmt::Display for NoPrimary {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("this node does not know the primary yet")
+    }
+}
+
+impl Error for NoPrimary {}
 
 impl fmt::Display for StaleEpoch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

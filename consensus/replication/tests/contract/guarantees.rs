@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use replication::{Message, Node, NodeId, NotPrimary, StaleEpoch};
+use replication::{Message, NoPrimary, Node, NodeId, NotPrimary, StaleEpoch};
 
 struct Cluster {
     nodes: BTreeMap<NodeId, Node<&'static str>>,
@@ -92,6 +92,52 @@ fn a_replica_rejects_writes_and_new_replicas() {
     let mut cluster = Cluster::new();
     assert_eq!(cluster.node(2).write("a"), Err(NotPrimary));
     assert_eq!(cluster.node(2).add_replica(4), Err(NotPrimary));
+}
+
+#[test]
+fn any_node_forwards_a_write_to_the_primary() {
+    let mut cluster = Cluster::new();
+    for (id, command) in [(2, "a"), (3, "b"), (1, "c"), (2, "d")] {
+        cluster.node(id).forward(command).unwrap();
+        cluster.deliver_all();
+    }
+    for id in 1..=3 {
+        assert_eq!(cluster.commands(id), ["a", "b", "c", "d"]);
+    }
+}
+
+#[test]
+fn forwarded_writes_are_applied_once_despite_duplicates_and_reordering() {
+    let mut cluster = Cluster::new();
+    cluster.node(2).forward("a").unwrap();
+    cluster.node(2).forward("b").unwrap();
+    let messages = cluster.node(2).take_messages();
+    for position in [1, 0, 1, 0] {
+        cluster.node(1).receive(2, messages[position].1.clone());
+    }
+    assert_eq!(cluster.commands(1), ["b", "a"]);
+
+    // In a new epoch the primary has forgotten which writes it has seen.
+    cluster.node(1).promote(2, 1..=3).unwrap();
+    cluster.node(1).receive(2, messages[0].1.clone());
+    assert_eq!(cluster.commands(1), ["b", "a"]);
+}
+
+#[test]
+fn writes_are_forwarded_only_to_the_latest_primary() {
+    assert_eq!(Node::new(1).forward("a"), Err(NoPrimary));
+
+    let mut cluster = Cluster::new();
+    cluster.node(2).promote(2, 1..=3).unwrap();
+    cluster.deliver_except(&[1]);
+    // Node 1 learns of the new epoch from a replica, which does not say who the primary is.
+    cluster.node(1).heartbeat();
+    cluster.deliver_except(&[2]);
+    assert_eq!(cluster.node(1).forward("a"), Err(NoPrimary));
+
+    cluster.node(3).forward("b").unwrap();
+    cluster.deliver_except(&[1]);
+    assert_eq!(cluster.commands(2), ["b"]);
 }
 
 #[test]
