@@ -4,6 +4,7 @@ use std::mem;
 use std::time::Duration;
 
 use tokio::sync::mpsc::{self, Receiver, Sender};
+use tokio::task::JoinSet;
 use tokio::time::{Instant, interval_at, sleep};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -62,6 +63,71 @@ async fn a_stale_tick_writes_a_batch_of_one() {
     producer.send(2).await.unwrap();
 
     assert_eq!(batches.recv().await, Some(vec![1]));
+}
+
+/// A timer as in Go before 1.23: it fires into a channel, and `reset` does not empty that channel.
+struct Timer {
+    sender: Sender<()>,
+    fired: Receiver<()>,
+    /// Dropping the set cancels the countdown.
+    countdown: JoinSet<()>,
+}
+
+impl Timer {
+    fn start(delay: Duration) -> Self {
+        let (sender, fired) = mpsc::channel(1);
+        let mut timer = Self { sender, fired, countdown: JoinSet::new() };
+        timer.reset(delay);
+        timer
+    }
+
+    fn reset(&mut self, delay: Duration) {
+        let sender = self.sender.clone();
+        self.countdown = JoinSet::new();
+        self.countdown.spawn(async move {
+            sleep(delay).await;
+            let _ = sender.try_send(());
+        });
+    }
+}
+
+/// The timer fires while a full batch is being written, and is reset after the write.
+///
+/// The old expiry is still in the timer's channel, so the next item is written alone and at once
+/// instead of waiting 10 seconds. Use a new timer for each batch.
+#[tokio::test(start_paused = true)]
+async fn a_timer_that_fired_before_its_reset_writes_a_batch_of_one() {
+    let (producer, mut items) = mpsc::channel(10);
+    let (written, mut batches) = mpsc::channel(10);
+    tokio::spawn(async move {
+        let mut batch = Vec::new();
+        let mut timer = Timer::start(SECOND * 10);
+        loop {
+            let is_due = tokio::select! {
+                biased; // Go chooses at random, and takes this order half of the time.
+                Some(item) = items.recv() => {
+                    batch.push(item);
+                    batch.len() == 3
+                }
+                _ = timer.fired.recv() => true,
+            };
+            if is_due {
+                written.send(mem::take(&mut batch)).await.unwrap();
+                sleep(SECOND * 5).await;
+                timer.reset(SECOND * 10);
+            }
+        }
+    });
+
+    sleep(SECOND * 9).await;
+    for item in 1..=4 {
+        producer.send(item).await.unwrap();
+    }
+    assert_eq!(batches.recv().await, Some(vec![1, 2, 3]));
+
+    let write_started = Instant::now();
+    assert_eq!(batches.recv().await, Some(vec![4]));
+    assert_eq!(write_started.elapsed(), SECOND * 5, "the timer should have run for 10 more");
 }
 
 /// The batcher receives nothing while it writes, and its channel holds only one item.

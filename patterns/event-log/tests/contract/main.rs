@@ -3,3 +3,4 @@
 mod crash;
 mod guarantees;
 mod mistakes;
+mod parallel_consumer;

@@ -1,7 +1,7 @@
 //! Common ways to get an event log wrong. Each test passes by showing the problem.
 
-use std::sync::Mutex;
 use std::sync::mpsc::sync_channel;
+use std::sync::{Arc, Mutex};
 use std::thread;
 
 /// Two views receive from one channel, so each event reaches only one of them.
@@ -27,21 +27,6 @@ fn views_that_share_a_channel_miss_events() {
         first.join().unwrap() + second.join().unwrap()
     });
     assert_eq!(seen_in_total, 100, "each of the two views should have seen all 100 events");
-}
-
-/// Workers handle events in parallel, and each saves the position of the event it has finished.
-#[test]
-fn saving_a_later_position_skips_an_unfinished_event() {
-    let mut handled = Vec::new();
-    let mut saved_position = 0;
-    for event in [1, 2, 4] {
-        handled.push(event);
-        saved_position = event;
-    }
-
-    // The process crashes while event 3 is in progress, and resumes after the saved position.
-    handled.extend(saved_position + 1..=5);
-    assert_eq!(handled, [1, 2, 4, 5], "event 3 is lost");
 }
 
 /// Positions come from a counter, such as a PostgreSQL sequence, and the writer with the later
@@ -75,4 +60,31 @@ fn keeping_every_snapshot_takes_quadratic_space() {
 
     let stored: usize = snapshots.iter().map(Vec::len).sum();
     assert_eq!(stored, 50_500, "the log itself has only 1,000 events");
+}
+
+/// A snapshot copies a struct that only points to its data, as a Go struct with a map does.
+///
+/// Later events change the snapshot too, so restoring it and replaying them applies them twice.
+#[test]
+fn a_shallow_snapshot_changes_with_the_state() {
+    #[derive(Clone, Default)]
+    struct View {
+        position: usize,
+        total: Arc<Mutex<i64>>,
+    }
+
+    fn catch_up(view: &mut View, log: &[i64]) {
+        for payment in &log[view.position..] {
+            *view.total.lock().unwrap() += payment;
+            view.position += 1;
+        }
+    }
+
+    let mut view = View::default();
+    catch_up(&mut view, &[3]);
+    let mut snapshot = view.clone();
+    catch_up(&mut view, &[3, 4]);
+
+    catch_up(&mut snapshot, &[3, 4]);
+    assert_eq!(*snapshot.total.lock().unwrap(), 11, "the payments add up to 7");
 }

@@ -38,6 +38,26 @@ async fn a_ticker_loses_tokens_while_the_runtime_is_busy() {
     assert_eq!(tokens.len(), 100);
 }
 
+/// The limit is 100 calls per second, and the channel holds a whole second's worth of tokens.
+///
+/// After a pause, 100 saved tokens and 100 new ones are spent within one second, and the server
+/// answers 429. Keep the burst plus the rate within the server's limit.
+#[tokio::test(start_paused = true)]
+async fn a_full_bucket_doubles_the_rate_after_a_pause() {
+    let mut tokens = ticker(100);
+    sleep(Duration::from_millis(5_005)).await;
+
+    let mut calls = 0;
+    let call_forever = async {
+        loop {
+            tokens.recv().await;
+            calls += 1;
+        }
+    };
+    let _ = timeout(SECOND, call_forever).await;
+    assert_eq!(calls, 200);
+}
+
 /// Sleeping once per token should take 10 ms for 1,000 tokens at 100,000 per second.
 ///
 /// It takes a whole second, because tokio rounds every sleep up to a millisecond.

@@ -1,6 +1,7 @@
 //! Well-known wrong versions. The last assertion of each test shows what goes wrong.
 
 use std::cell::RefCell;
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -104,4 +105,31 @@ async fn requeueing_without_a_limit_never_ends() {
     timeout(SECOND * 3600, worker).await.unwrap_err();
 
     assert!(service.calls.take().len() >= 3600);
+}
+
+/// Two workers share a queue, and each sleeps for a second before it requeues a failed mail.
+///
+/// Twenty bad mails keep both asleep, so a good mail that would take no time waits ten seconds. Let
+/// the mail wait instead of the worker: in a task of its own, or in a queue with delayed jobs.
+#[tokio::test(start_paused = true)]
+async fn sleeping_workers_delay_the_good_jobs() {
+    let queue = RefCell::new(VecDeque::from(["bad"; 20]));
+    queue.borrow_mut().push_back("good");
+    let work_until_a_mail_is_sent = async || {
+        loop {
+            let mail = queue.borrow_mut().pop_front().unwrap();
+            if mail == "good" {
+                return;
+            }
+            sleep(SECOND).await;
+            queue.borrow_mut().push_back(mail);
+        }
+    };
+
+    let start = Instant::now();
+    tokio::select! {
+        () = work_until_a_mail_is_sent() => {}
+        () = work_until_a_mail_is_sent() => {}
+    }
+    assert_eq!(start.elapsed(), SECOND * 10);
 }

@@ -7,7 +7,7 @@ use chrono::{TimeZone, Utc};
 use croner::Cron;
 use tokio::sync::{Mutex, mpsc};
 use tokio::task::JoinSet;
-use tokio::time::{Instant, interval, sleep, timeout};
+use tokio::time::{Instant, interval, interval_at, sleep, timeout};
 
 const SECOND: Duration = Duration::from_secs(1);
 const MINUTE: Duration = Duration::from_mins(1);
@@ -96,4 +96,25 @@ async fn slow_runs_pile_up() {
 
     while let Some(_ended) = runs.try_join_next() {}
     assert_eq!(runs.len(), 60, "all of them are running at the same time");
+}
+
+/// An hourly job first runs an hour after the start, like Go's ticker, and the process is restarted
+/// every 50 minutes.
+///
+/// The job never runs. Run it once at the start, or at fixed times of day.
+#[tokio::test(start_paused = true)]
+async fn frequent_restarts_starve_an_hourly_job() {
+    let start = Instant::now();
+    let mut backups = 0;
+    while start.elapsed() < HOUR * 24 {
+        let process = async {
+            let mut ticks = interval_at(Instant::now() + HOUR, HOUR);
+            loop {
+                ticks.tick().await;
+                backups += 1;
+            }
+        };
+        let _ = timeout(MINUTE * 50, process).await;
+    }
+    assert_eq!(backups, 0);
 }

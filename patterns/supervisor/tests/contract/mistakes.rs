@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use shutdown::Shutdown;
 use supervisor::{Policy, Supervisor};
+use tokio::sync::broadcast;
 use tokio::time::{sleep, timeout};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -76,4 +77,27 @@ async fn shared_state_stays_broken_after_a_restart() {
 
     sleep(MINUTE).await;
     assert!(shutdown.is_stopping(), "the supervisor has given up");
+}
+
+/// A log collector starts one task per pod, which reads that pod's stream until it ends.
+///
+/// The stream ends when the pod restarts, and the task ends with it, without any error. Everything
+/// that the pod logs afterwards is missing. Reconnect, and keep looking for new pods.
+#[tokio::test(start_paused = true)]
+async fn a_stream_that_ends_is_never_reopened() {
+    let mut pod = broadcast::Sender::new(10);
+    let mut stream = pod.subscribe();
+    let collector = tokio::spawn(async move {
+        let mut lines = Vec::new();
+        while let Ok(line) = stream.recv().await {
+            lines.push(line);
+        }
+        lines
+    });
+
+    let _ = pod.send("before the restart");
+    pod = broadcast::Sender::new(10);
+    let _ = pod.send("after the restart");
+
+    assert_eq!(collector.await.unwrap(), ["before the restart"]);
 }
