@@ -1,0 +1,4 @@
+//! Runs examples against real servers, which `.ci/nightly` installs.
+
+mod consul;
+mod opensearch;

@@ -1,0 +1,121 @@
+//! Sends 2,500 log lines to Elasticsearch, in `_bulk` requests of up to 1,000 lines.
+//!
+//! Such a request can answer "200 OK" although some of its items failed. Only those are sent again,
+//! and only if the failure is temporary.
+//!
+//! `ELASTICSEARCH_URL=http://127.0.0.1:9200 cargo run -p batcher --example elasticsearch`
+//!
+//! The lines go to the indices `cookbook-shop` and `cookbook-mail`. Without the variable, the
+//! example starts a stand-in for an overloaded server.
+
+use std::env;
+use std::error::Error;
+use std::time::Duration;
+
+use axum::{Router, routing::post};
+use batcher::{Limits, batcher};
+use reqwest::Client;
+use serde_json::{Value, json};
+use tokio::net::TcpListener;
+
+const LIMITS: Limits = Limits { items: 1_000, bytes: 1 << 20, age: Duration::from_secs(1) };
+const MAX_ATTEMPTS: u32 = 10;
+
+#[tokio::main]
+async fn main() -> Result<(), Box<dyn Error>> {
+    let url = match env::var("ELASTICSEARCH_URL") {
+        Ok(url) => url,
+        Err(_) => start_stand_in().await?,
+    };
+    let stored = ship_logs(&url).await?;
+    println!("{stored} lines stored");
+    Ok(())
+}
+
+/// Returns the number of lines that were stored.
+pub(crate) async fn ship_logs(url: &str) -> Result<usize, Box<dyn Error>> {
+    let (items, mut batches) = batcher(LIMITS, String::len);
+    tokio::spawn(async move {
+        let run = fastrand::u64(..);
+        for order in 0..2_500 {
+            let index = if order % 5 == 0 { "cookbook-mail" } else { "cookbook-shop" };
+            // With an ID, a line that is sent again after a lost response is stored only once.
+            let action = json!({ "index": { "_index": index, "_id": format!("{run}-{order}") } });
+            let line = json!({ "message": "order paid", "order": order });
+            let Ok(()) = items.add(format!("{action}\n{line}\n")).await else { return };
+        }
+    });
+
+    let client = Client::builder().timeout(Duration::from_secs(30)).build()?;
+    let mut stored = 0;
+    while let Some(batch) = batches.next().await {
+        // While this retries, the batcher fills up and makes the producer wait.
+        stored += write_batch(&client, url, batch).await?;
+    }
+    Ok(stored)
+}
+
+async fn write_batch(
+    client: &Client,
+    url: &str,
+    mut items: Vec<String>,
+) -> Result<usize, Box<dyn Error>> {
+    let mut stored = 0;
+    for attempt in 0..MAX_ATTEMPTS {
+        if attempt > 0 {
+            let backoff = Duration::from_millis(fastrand::u64(25..50) << attempt);
+            #[expect(clippy::disallowed_methods, reason = "the server needs time to recover")]
+            tokio::time::sleep(backoff).await;
+        }
+        let response = match send(client, url, items.concat()).await {
+            Ok(response) => response,
+            Err(error) if error.status().is_none_or(|status| is_temporary(status.as_u16())) => {
+                println!("the request failed: {error}");
+                continue;
+            }
+            Err(error) => return Err(error.into()),
+        };
+
+        let response: Value = serde_json::from_str(&response)?;
+        let mut failed = Vec::new();
+        for (position, item) in items.into_iter().enumerate() {
+            let outcome = &response["items"][position]["index"];
+            match outcome["status"].as_u64().ok_or("the response lacks an item")? as u16 {
+                200 | 201 => stored += 1,
+                status if is_temporary(status) => failed.push(item),
+                _ => println!("a line was rejected for good: {}", outcome["error"]),
+            }
+        }
+        println!("{stored} lines of this batch are stored, {} will be retried", failed.len());
+        if failed.is_empty() {
+            return Ok(stored);
+        }
+        items = failed;
+    }
+    Err(format!("giving up on {} lines after {MAX_ATTEMPTS} attempts", items.len()).into())
+}
+
+async fn send(client: &Client, url: &str, body: String) -> reqwest::Result<String> {
+    let request =
+        client.post(format!("{url}/_bulk")).header("content-type", "application/x-ndjson");
+    request.body(body).send().await?.error_for_status()?.text().await
+}
+
+fn is_temporary(status: u16) -> bool {
+    status == 429 || status >= 500
+}
+
+/// Starts a server that accepts only the first 600 items of each request.
+async fn start_stand_in() -> Result<String, Box<dyn Error>> {
+    let bulk = async |body: String| {
+        let outcome =
+            |position| json!({ "index": { "status": if position < 600 { 201 } else { 429 } } });
+        let items: Vec<Value> = (0..body.lines().count() / 2).map(outcome).collect();
+        json!({ "items": items }).to_string()
+    };
+    let listener = TcpListener::bind("127.0.0.1:0").await?;
+    let url = format!("http://{}", listener.local_addr()?);
+    let router = Router::new().route("/_bulk", post(bulk));
+    tokio::spawn(async { axum::serve(listener, router).await });
+    Ok(url)
+}
