@@ -10,12 +10,12 @@ home=$folder/conda/libexec/opensearch
 mkdir -p "$home"/{data,logs,plugins}
 # OpenSearch refuses to run as root.
 chmod 755 "$folder"
-if [ "$(id -u)" -eq 0 ]; then chown nobody "$home"/{config,data,logs}; fi
+if [ "$(id -u)" -eq 0 ]; then chown daemon "$home"/{config,data,logs}; fi
 
 port=$(free_port)
 export OPENSEARCH_JAVA_HOME=$folder/conda/lib/jvm OPENSEARCH_JAVA_OPTS='-Xms512m -Xmx512m -XX:TieredStopAtLevel=1'
 # The test blocks an index by hand, and the disk monitor would lift that block.
-(cd "$home" && as_user nobody bin/opensearch -E discovery.type=single-node -E network.host=127.0.0.1 \
+(cd "$home" && as_user daemon bin/opensearch -E discovery.type=single-node -E network.host=127.0.0.1 \
     -E http.port="$port" -E cluster.routing.allocation.disk.threshold_enabled=false) >"$folder/log" 2>&1 &
 database_servers+=($!)
 
