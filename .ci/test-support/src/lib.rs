@@ -23,6 +23,7 @@ pub use postgres::{Postgres, ReplicatedPostgres, Replication};
 pub use process::{ClockShift, Process, report};
 pub use proxy::Proxy;
 pub use redis::{Redis, ReplicatedRedis};
+pub use server::free_port;
 
 use std::env;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};

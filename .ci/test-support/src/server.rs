@@ -139,7 +139,7 @@ pub(crate) async fn create_certificate(folder: &Path) -> PathBuf {
 }
 
 /// Picks a port below those of outgoing connections, which could take it during a restart.
-pub(crate) fn free_port() -> u16 {
+pub fn free_port() -> u16 {
     let mut candidates = (0..100).map(|_| fastrand::u16(10_000..20_000));
     let is_free = |port: &u16| TcpListener::bind((Ipv4Addr::LOCALHOST, *port)).is_ok();
     candidates.find(is_free).expect("no port is free")

@@ -1,135 +1,184 @@
+// Uploads pictures, keeps the gallery up to date, and shows a picture's details in a dialog.
+
 import { follow } from './live.js';
 
-const MORE = '.more:has([rel=next])';
-const said = document.getElementById('said');
-const list = document.getElementById('list');
-const view = document.getElementById('view');
-let quiet = 0;
+const OLDER_LINK = '.more:has([rel=next])';
+const CONCURRENT_UPLOADS = 3;
 
-function say(words, time) {
-  clearTimeout(quiet);
-  said.textContent = words;
-  if (time) quiet = setTimeout(() => { said.textContent = ''; }, time);
+const notice = document.getElementById('notice');
+const list = document.getElementById('list');
+const details = document.getElementById('details');
+let noticeTimer = 0;
+
+function showNotice(text, milliseconds) {
+  clearTimeout(noticeTimer);
+  notice.textContent = text;
+  if (milliseconds) noticeTimer = setTimeout(() => showNotice(''), milliseconds);
 }
 
-const number = (tile) => Number(tile.id.slice(1));
-// Unlike a link's own, this address never has the password, with which a browser would refuse it.
-const ask = (path, options) => fetch(new URL(path, location.href), options).catch(() => null);
-const why = async (answer) => (answer ? answer.text() : 'no connection');
+// A relative URL would inherit the password in the page's address, and `fetch` rejects such URLs.
+const request = (path, options) => fetch(new URL(path, location.href), options).catch(() => null);
+const errorText = async (response) => (response ? response.text() : 'no connection');
 
-// Each part goes to the place of the old one, and a new picture among the others, by number.
-function show(parts) {
-  const hasMore = document.querySelector(MORE);
+async function fetchPage(path) {
+  const response = await request(path);
+  return response?.ok ? new DOMParser().parseFromString(await response.text(), 'text/html') : null;
+}
+
+function applyChanges(parts) {
   for (const part of parts) {
     const old = document.getElementById(part.id);
-    if (old?.isEqualNode(part)) continue; // somebody may be choosing files with it
     if (part.hidden) old?.remove();
-    else if (old) {
-      // A picture that is seen stays, or it would flicker.
-      const [seen, same] = [old.querySelector('img'), part.querySelector('img')];
-      if (seen && same && seen.srcset === same.srcset) same.replaceWith(seen);
-      old.replaceWith(part);
-    } else if (part.localName === 'figure') {
-      const place = [...list.children].find((tile) => number(tile) < number(part));
-      if (!place && hasMore) continue; // it comes with the older ones
-      part.classList.add('new');
-      list.insertBefore(part, place ?? null);
-    }
+    else if (old) replacePart(old, part);
+    else if (part.localName === 'figure') insertTile(part);
   }
 }
 
-// Three at a time. Each is safe on the server's disk before it counts.
-async function add(files) {
-  const all = [...files];
-  const [count, problems] = [all.length, []];
-  let sent = 0;
-  const send = async () => {
-    for (let file = all.shift(); file; file = all.shift()) {
-      say(`Sending ${count === 1 ? file.name : `${sent + 1} of ${count}`}`);
-      const answer = await ask(encodeURIComponent(file.name), { method: 'PUT', headers: { prefer: 'respond-async' }, body: file });
-      if (!answer?.ok) problems.push(`${file.name}: ${await why(answer)}`);
-      sent += 1;
-    }
-  };
-  await Promise.all([send(), send(), send()]);
-  say(problems.join(' '), problems.length ? 10_000 : 1);
+function replacePart(old, part) {
+  // Replacing a file input would discard the files that the user is choosing.
+  if (old.isEqualNode(part)) return;
+  // An image that has not changed is kept, so that it does not flicker.
+  const oldImage = old.querySelector('img');
+  const newImage = part.querySelector('img');
+  if (oldImage && oldImage.srcset === newImage?.srcset) newImage.replaceWith(oldImage);
+  old.replaceWith(part);
 }
 
-// A folder is dropped as an entry that lists its files, a hundred at a time.
+// Tiles are sorted by the number in their id, newest first.
+function insertTile(tile) {
+  const number = (element) => Number(element.id.slice(1));
+  const next = [...list.children].find((other) => number(other) < number(tile));
+  const belongsToOlderPage = !next && document.querySelector(OLDER_LINK);
+  if (belongsToOlderPage) return;
+  tile.classList.add('new');
+  list.insertBefore(tile, next ?? null);
+}
+
+async function upload(files) {
+  const queue = [...files];
+  const total = queue.length;
+  const errors = [];
+  let finished = 0;
+
+  const sendFromQueue = async () => {
+    while (queue.length > 0) {
+      const file = queue.shift();
+      showNotice(`Uploading ${total === 1 ? file.name : `${finished + 1} of ${total}`}`);
+      const options = { method: 'PUT', headers: { prefer: 'respond-async' }, body: file };
+      const response = await request(encodeURIComponent(file.name), options);
+      if (!response?.ok) errors.push(`${file.name}: ${await errorText(response)}`);
+      finished += 1;
+    }
+  };
+  await Promise.all(Array.from({ length: CONCURRENT_UPLOADS }, sendFromQueue));
+  showNotice(errors.join(' '), 10_000);
+}
+
+// Lists the files in a dropped file or folder. A folder returns its entries in batches.
 async function filesOf(entry) {
   if (entry.isFile) {
-    const file = await new Promise((done) => { entry.file(done, () => done(null)); });
+    const file = await new Promise((resolve) => entry.file(resolve, () => resolve(null)));
     return file && !file.name.startsWith('.') ? [file] : [];
   }
   const reader = entry.createReader();
   const files = [];
   for (;;) {
-    const some = await new Promise((done) => { reader.readEntries(done, () => done([])); });
-    if (!some.length) return files;
-    for (const it of some) files.push(...await filesOf(it));
+    const batch = await new Promise((resolve) => reader.readEntries(resolve, () => resolve([])));
+    if (batch.length === 0) return files;
+    for (const child of batch) files.push(...await filesOf(child));
   }
 }
 
-async function copy(button) {
-  const text = button.dataset.tag;
+async function uploadDropped({ items, files }) {
+  const entries = [...items].map((item) => item.webkitGetAsEntry()).filter(Boolean);
+  upload(entries.length > 0 ? (await Promise.all(entries.map(filesOf))).flat() : files);
+}
+
+async function copyTag(button) {
   try {
-    await navigator.clipboard.writeText(text);
+    await navigator.clipboard.writeText(button.dataset.tag);
   } catch {
-    // Only secure pages have a clipboard.
+    // The clipboard API only exists on HTTPS and on localhost.
     const area = document.createElement('textarea');
-    area.value = text;
+    area.value = button.dataset.tag;
     button.after(area);
     area.select();
     document.execCommand('copy');
     area.remove();
   }
-  const words = button.textContent;
   button.textContent = 'Copied';
-  setTimeout(() => { button.textContent = words; }, 1_500);
+  setTimeout(() => { button.textContent = 'Copy tag'; }, 1_500);
 }
 
-async function look(href) {
-  const answer = await ask(href);
-  if (!answer?.ok) { location.href = href; return; }
-  const page = new DOMParser().parseFromString(await answer.text(), 'text/html');
+async function showDetails(href) {
+  const page = await fetchPage(href);
+  if (!page) {
+    location.href = href;
+    return;
+  }
   const close = document.createElement('button');
   close.className = 'close';
   close.ariaLabel = 'Close';
   close.textContent = '\u00d7';
-  view.replaceChildren(close, page.getElementById('picture'));
-  view.showModal();
+  details.replaceChildren(close, page.getElementById('picture'));
+  details.showModal();
 }
 
-// The older pictures come before somebody has reached the end.
-const nearEnd = new IntersectionObserver(async ([end]) => {
-  if (!end.isIntersecting) return;
-  nearEnd.unobserve(end.target);
-  const answer = await ask(end.target.querySelector('a').getAttribute('href'));
-  if (!answer?.ok) return; // there is still the link
-  const page = new DOMParser().parseFromString(await answer.text(), 'text/html');
-  for (const tile of [...page.querySelectorAll('figure')]) if (!document.getElementById(tile.id)) list.append(tile);
-  const more = page.querySelector(MORE);
-  if (more) { end.target.replaceWith(more); nearEnd.observe(more); } else end.target.remove();
+// Loads older pictures before the user reaches the end. If that fails, the link still works.
+const nearEnd = new IntersectionObserver(async ([{ isIntersecting, target }]) => {
+  if (!isIntersecting) return;
+  nearEnd.unobserve(target);
+  const page = await fetchPage(target.querySelector('a').getAttribute('href'));
+  if (!page) return;
+  for (const tile of page.querySelectorAll('figure')) {
+    if (!document.getElementById(tile.id)) list.append(tile);
+  }
+  const older = page.querySelector(OLDER_LINK);
+  if (older) {
+    target.replaceWith(older);
+    nearEnd.observe(older);
+  } else {
+    target.remove();
+  }
 }, { rootMargin: '1500px' });
 
 document.addEventListener('click', (event) => {
-  const button = event.target.closest('button[data-tag]');
+  const copyButton = event.target.closest('button[data-tag]');
   const link = event.target.closest('figure a');
-  if (button) copy(button);
-  else if (event.target === view || event.target.closest('.close')) view.close();
-  else if (link && view && !event.ctrlKey && !event.metaKey && !event.shiftKey) {
+  const opensNewTab = event.ctrlKey || event.metaKey || event.shiftKey;
+  if (copyButton) {
+    copyTag(copyButton);
+  } else if (event.target === details || event.target.closest('.close')) {
+    details.close();
+  } else if (link && details && !opensNewTab) {
     event.preventDefault();
-    look(link.getAttribute('href'));
+    showDetails(link.getAttribute('href'));
   }
 });
 
+document.addEventListener('submit', async (event) => {
+  const form = event.target;
+  const name = form.closest('figure, #picture').querySelector('b, h1').textContent;
+  if (form.matches('.remove') && !confirm(`Remove ${name} and all its files?`)) {
+    event.preventDefault();
+    return;
+  }
+  // A live page updates itself, so it need not be reloaded.
+  if (!('live' in document.body.dataset)) return;
+  event.preventDefault();
+  const response = await request(form.getAttribute('action'), { method: 'POST' });
+  if (response?.ok) details.close();
+  else showNotice(await errorText(response), 5_000);
+});
+
 if (list) {
-  const more = document.querySelector(MORE);
-  if (more) nearEnd.observe(more);
-  follow(show);
+  const older = document.querySelector(OLDER_LINK);
+  if (older) nearEnd.observe(older);
+  follow(applyChanges);
+
   document.addEventListener('change', (event) => {
     if (event.target.type !== 'file') return;
-    add(event.target.files);
+    upload(event.target.files);
     event.target.value = '';
   });
   document.addEventListener('dragover', (event) => {
@@ -139,24 +188,9 @@ if (list) {
   document.addEventListener('dragleave', (event) => {
     if (!event.relatedTarget) document.body.classList.remove('over');
   });
-  document.addEventListener('drop', async (event) => {
+  document.addEventListener('drop', (event) => {
     event.preventDefault();
     document.body.classList.remove('over');
-    const entries = [...event.dataTransfer.items].map((it) => it.webkitGetAsEntry()).filter(Boolean);
-    const files = entries.length ? (await Promise.all(entries.map(filesOf))).flat() : event.dataTransfer.files;
-    add(files);
+    uploadDropped(event.dataTransfer);
   });
 }
-
-// The page changes by itself: there is no need to load it again.
-document.addEventListener('submit', async (event) => {
-  const { target } = event;
-  const isLive = 'live' in document.body.dataset;
-  const name = target.closest('figure, #picture').querySelector('b, h1').textContent;
-  const isSure = !target.matches('.remove') || confirm(`Remove ${name} and all its files?`);
-  if (isLive || !isSure) event.preventDefault();
-  if (!isLive || !isSure) return;
-  const answer = await ask(target.getAttribute('action'), { method: 'POST' });
-  if (answer?.ok) view.close();
-  else say(await why(answer), 5_000);
-});

@@ -1,45 +1,54 @@
-//! What `photos.toml` says. A mistake in it is an error that names the line.
+//! The configuration file.
 
 use std::path::{Path, PathBuf};
 
-use anyhow::ensure;
-use live_page::read_config;
+use anyhow::{Result, ensure};
 use serde::{Deserialize, Serialize};
 
-use crate::store::Step;
+use crate::picture::Step;
 
 #[derive(Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct Config {
     pub(crate) listen: String,
-    /// The password for uploads and workers. Without one, a random one is printed at the start.
+    /// The password for uploads and workers. Without one, a random one is printed at startup.
     pub(crate) token: Option<String>,
-    /// The folder with everything.
+    /// The folder for the originals, the databases and, by default, the converted files.
     pub(crate) store: PathBuf,
-    /// Where visitors of a site find that folder's `files`.
+    /// An `s3://` URL for the converted files.
+    pub(crate) output: Option<String>,
+    /// The address below which the website serves `files`.
     pub(crate) url: Option<String>,
-    /// So many pictures are in work here at the same time. None: one for each core.
+    /// The number of concurrent conversions on this machine. The default is one per core.
     pub(crate) workers: Option<usize>,
     pub(crate) picture: Plan,
 }
 
-/// What is made of a picture, and what that may cost.
+/// Which files are made from a picture, and what that may cost.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct Plan {
     widths: Vec<u32>,
-    /// The widest.
+    /// The maximum width for AVIF, which is slow to encode.
     avif: u32,
     pub(crate) quality: u8,
-    /// Megabytes, and seconds of the processor's time, for each picture in work.
+    /// The memory limit of one conversion, in megabytes.
     pub(crate) memory: u64,
+    /// The CPU time limit of one conversion.
     pub(crate) seconds: u64,
 }
 
 impl Default for Config {
     fn default() -> Self {
-        let (listen, store) = ("127.0.0.1:8060".into(), "photos".into());
-        Self { listen, token: None, store, url: None, workers: None, picture: Plan::default() }
+        Self {
+            listen: "127.0.0.1:8060".to_owned(),
+            token: None,
+            store: "photos".into(),
+            output: None,
+            url: None,
+            workers: None,
+            picture: Plan::default(),
+        }
     }
 }
 
@@ -51,29 +60,49 @@ impl Default for Plan {
 }
 
 impl Config {
-    pub(crate) fn read(file: &Path) -> anyhow::Result<Self> {
-        read_config(file, |Self { picture, token, .. }| {
-            let Plan { widths, quality, memory, .. } = picture;
-            let is_safe = token.as_ref().is_none_or(|it| it.len() >= 16);
-            ensure!(is_safe, "a `token` has 16 characters at least");
-            let are_widths =
-                widths.iter().all(|it| (16..=10_000).contains(it)) && !widths.is_empty();
-            ensure!(are_widths, "`widths` are numbers from 16 to 10000");
-            ensure!((1..=100).contains(quality), "`quality` is a number from 1 to 100");
-            ensure!((50..=1 << 20).contains(memory), "`memory` is 50 megabytes at least");
-            Ok(())
-        })
+    pub(crate) fn read(file: &Path) -> Result<Self> {
+        live_page::read_config(file, Self::validate)
+    }
+
+    /// The settings for a run without a configuration file, on any free port.
+    pub(crate) fn temporary(store: &Path) -> Self {
+        Self { listen: "127.0.0.1:0".to_owned(), store: store.to_owned(), ..Self::default() }
+    }
+
+    fn validate(&self) -> Result<()> {
+        if let Some(output) = &self.output {
+            ensure!(output.starts_with("s3://"), "`output` must look like s3://bucket/prefix");
+            // The URL is stored and printed, so it must not contain a secret.
+            ensure!(!output.contains('@'), "S3 credentials belong in AWS_* variables");
+        }
+        if let Some(url) = &self.url {
+            ensure!(url.is_empty() || url.ends_with('/'), "`url` must end with a slash");
+        }
+
+        let Plan { widths, avif, quality, memory, seconds } = &self.picture;
+        let is_width = |width: &u32| (16..=10_000).contains(width);
+        let are_widths = !widths.is_empty() && widths.iter().all(is_width);
+        ensure!(are_widths, "`widths` must be numbers from 16 to 10000");
+        ensure!(is_width(avif), "`avif` must be a width from 16 to 10000");
+        ensure!((1..=100).contains(quality), "`quality` must be from 1 to 100");
+        ensure!((50..=1_000_000).contains(memory), "`memory` must be from 50 to 1000000");
+        ensure!((1..=86_400).contains(seconds), "`seconds` must be from 1 to 86400");
+        Ok(())
     }
 }
 
 impl Plan {
+    /// Returns the widths for a step, in ascending order.
     pub(crate) fn widths(&self, step: Step) -> Vec<u32> {
-        let most = if step == Step::Avif { self.avif } else { u32::MAX };
-        self.widths.iter().map(|it| *it.min(&most)).collect()
+        let limit = if step == Step::Avif { self.avif } else { u32::MAX };
+        let mut widths: Vec<_> = self.widths.iter().map(|&width| width.min(limit)).collect();
+        widths.sort_unstable();
+        widths.dedup();
+        widths
     }
 
-    /// What was made by a plan of another name is made again.
-    pub(crate) fn name(&self) -> String {
-        format!("{:?} up to {} at {}", self.widths, self.avif, self.quality)
+    /// Describes the settings that affect the files. If it changes, all pictures are redone.
+    pub(crate) fn fingerprint(&self) -> String {
+        format!("widths {:?}, avif {}, quality {}", self.widths, self.avif, self.quality)
     }
 }

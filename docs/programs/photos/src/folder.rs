@@ -1,83 +1,124 @@
-//! A whole folder at once, with a bar that shows how far it is.
+//! Converts all pictures in a folder, and writes their tags to `index.html`.
 
 use std::fs::{self, File};
-use std::io::{IsTerminal as _, copy, stderr};
+use std::io::{self, IsTerminal as _, stderr};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use anyhow::Context as _;
+use anyhow::{Context as _, Result, ensure};
 use pipeline::stage;
 use tokio::task::block_in_place;
-use tokio::time::timeout;
 
-use crate::desk::Desk;
-use crate::page;
-use crate::store::{New, Step};
+use crate::coordinator::Coordinator;
+use crate::disk::{self, NewFile};
+use crate::picture::Step;
+use crate::store::Store;
+use crate::{log, sleep, tag};
 
-/// This includes formats that cannot be read, so that each such file is named with the reason.
-const KNOWN: [&str; 13] = [
-    "jpg", "jpeg", "png", "webp", "gif", "heic", "heif", "avif", "tif", "tiff", "svg", "bmp", "jxl",
+/// This includes unsupported formats, so that such files are reported instead of being skipped.
+const EXTENSIONS: [&str; 20] = [
+    "jpg", "jpeg", "jfif", "png", "webp", "gif", "heic", "heif", "avif", "tif", "tiff", "svg",
+    "bmp", "jxl", "psd", "dng", "cr2", "cr3", "nef", "arw",
 ];
 const INDEX_HEAD: &str = "<!doctype html>\n<meta charset=\"utf-8\">\n<title>Photos</title>\n\n";
-const BAR: usize = 30;
+const READ_AHEAD: usize = 4;
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
+const BAR_WIDTH: usize = 30;
 
-/// All pictures in it, and in the folders in it.
-pub(crate) fn find(folder: &Path, but: &Path) -> anyhow::Result<Vec<PathBuf>> {
-    let mut found = Vec::new();
-    for entry in fs::read_dir(folder).with_context(|| folder.display().to_string())? {
-        let entry = entry?;
-        let (path, kind) = (entry.path(), entry.file_type()?);
-        let ending = path.extension().unwrap_or_default().to_string_lossy().to_lowercase();
-        if kind.is_dir() && path != but {
-            found.extend(find(&path, but)?);
-        } else if kind.is_file() && KNOWN.contains(&&*ending) {
-            found.push(path);
-        }
-    }
-    found.sort();
-    Ok(found)
+/// A file of the folder that has been handed to the coordinator.
+struct Added {
+    name: String,
+    hash: String,
 }
 
-/// Returns how many were set aside.
-pub(crate) async fn work(desk: &Desk, files: Vec<PathBuf>) -> anyhow::Result<usize> {
-    let (all, start, folder) = (files.len(), Instant::now(), desk.store.originals.clone());
-    // One thread reads, up to four ahead, while the first are in work.
-    let mut copies = stage(files.into_iter().map(Ok), 1, 4, move |path| {
-        let mut picture = New::begin(&folder)?;
-        copy(&mut File::open(&path)?, &mut picture).with_context(|| path.display().to_string())?;
-        anyhow::Ok((picture, path))
+/// Lists the pictures in a folder and its subfolders, except for those in the store.
+pub(crate) fn find_pictures(folder: &Path, store: &Path) -> Result<Vec<PathBuf>> {
+    let mut pictures = Vec::new();
+    for entry in fs::read_dir(folder).with_context(|| folder.display().to_string())? {
+        let entry = entry?;
+        let path = entry.path();
+        let extension = path.extension().unwrap_or_default().to_string_lossy().to_lowercase();
+        if entry.file_type()?.is_dir() && path != store {
+            pictures.extend(find_pictures(&path, store)?);
+        } else if path.is_file() && EXTENSIONS.contains(&extension.as_str()) {
+            pictures.push(path);
+        }
+    }
+    pictures.sort();
+    Ok(pictures)
+}
+
+/// Fails at the end if any of the files could not be converted.
+pub(crate) async fn convert(coordinator: &Coordinator, files: Vec<PathBuf>) -> Result<()> {
+    let store = &coordinator.store;
+    let progress = Progress { total: files.len(), start: Instant::now() };
+
+    // One thread copies the next few files into the store while the earlier ones are queued.
+    let originals = store.originals.clone();
+    let mut copies = stage(files.into_iter().map(Ok), 1, READ_AHEAD, move |path: PathBuf| {
+        let copy = copy_file(&path, &originals).with_context(|| path.display().to_string())?;
+        anyhow::Ok((path, copy))
     });
-    let (mut taken, mut done) = (0, 0);
-    while done < all {
-        if let Some(copied) = block_in_place(|| if taken < all { copies.next() } else { None }) {
-            let (picture, path) = copied?;
-            let name = path.file_name().unwrap_or_default().to_string_lossy();
-            desk.take_in(picture, &name).await?;
-            taken += 1;
+    let mut added = Vec::new();
+    while let Some(copied) = block_in_place(|| copies.next()) {
+        let (path, copy) = copied?;
+        let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+        let hash = coordinator.add(copy, &name).await?;
+        added.push(Added { name, hash });
+        progress.show(added.len().saturating_sub(store.counts().await?.unfinished));
+    }
+
+    while let unfinished @ 1.. = store.counts().await?.unfinished {
+        progress.show(added.len().saturating_sub(unfinished));
+        sleep(PROGRESS_INTERVAL).await;
+    }
+    log(format!("\r{} pictures in {:.1?}{:BAR_WIDTH$}", added.len(), progress.start.elapsed(), ""));
+
+    let failures = write_index(store, &added).await?;
+    // The folder still has these files. Originals that were uploaded are the only copy, and stay.
+    for file in &added {
+        disk::remove_if_present(&store.originals.join(&file.hash)).await?;
+    }
+    ensure!(failures == 0, "{failures} of {} pictures could not be converted", added.len());
+    Ok(())
+}
+
+fn copy_file(path: &Path, folder: &Path) -> io::Result<NewFile> {
+    let mut copy = NewFile::create(folder)?;
+    io::copy(&mut File::open(path)?, &mut copy)?;
+    Ok(copy)
+}
+
+/// Writes a tag for each converted file, reports the others, and returns their number.
+async fn write_index(store: &Store, files: &[Added]) -> Result<usize> {
+    let mut index = INDEX_HEAD.to_owned();
+    let mut failures = 0;
+    for Added { name, hash } in files {
+        let picture = store.get(hash).await?.with_context(|| format!("{name} was removed"))?;
+        if picture.step == Step::Done {
+            index += &format!("{}\n\n", tag::render(&picture, name, ""));
         } else {
-            let _ = timeout(Duration::from_millis(100), desk.shutdown.stopped()).await;
+            failures += 1;
+            log(format!("{name} failed: {}", picture.error));
         }
-        done = taken - page::count(desk).await?.2.min(taken);
+    }
+    fs::write(store.folder.join("index.html"), index).context("cannot write index.html")?;
+    Ok(failures)
+}
+
+struct Progress {
+    total: usize,
+    start: Instant,
+}
+
+impl Progress {
+    fn show(&self, finished: usize) {
         if stderr().is_terminal() {
-            let (full, left) =
-                (BAR * done / all, start.elapsed() / done.max(1) as u32 * (all - done) as u32);
-            eprint!("\r[{:BAR$}] {done} of {all}, {} s left   ", "#".repeat(full), left.as_secs());
+            let total = self.total;
+            let bar = "#".repeat(BAR_WIDTH * finished / total);
+            let per_picture = self.start.elapsed().as_secs_f64() / finished.max(1) as f64;
+            let seconds_left = per_picture * (total - finished) as f64;
+            eprint!("\r[{bar:BAR_WIDTH$}] {finished} of {total}, {seconds_left:.0} s left   ");
         }
     }
-    eprintln!("\r{all} pictures in {:.1?}{:BAR$}", start.elapsed(), "");
-    let mut tags = INDEX_HEAD.to_owned();
-    let mut aside = 0;
-    for it in desk.store.find("ORDER BY name", &[]).await? {
-        if it.step == Step::Done {
-            tags += &format!("{}\n\n", page::tag(&it, &desk.url));
-        } else {
-            aside += 1;
-            eprintln!("{} was set aside: {}", it.name, it.problem);
-        }
-    }
-    fs::write(desk.store.files.with_file_name("index.html"), tags)?;
-    for copy in fs::read_dir(&desk.store.originals)? {
-        fs::remove_file(copy?.path())?; // the folder still has them
-    }
-    Ok(aside)
 }

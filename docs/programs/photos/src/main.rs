@@ -1,138 +1,191 @@
-//! Drop in pictures, and get the sizes and formats that a web site needs.
+//! Converts pictures to the sizes and formats that a website needs.
+//!
+//! One process is the coordinator, which stores the pictures and queues a job for each step of
+//! their conversion. Workers, on this machine or on others, fetch the jobs over HTTP and run each
+//! in a child process.
 
 mod config;
+mod convert;
+mod coordinator;
+mod decode;
 mod demo;
-mod desk;
+mod disk;
 mod folder;
+mod health;
+mod output;
 mod page;
 mod picture;
+mod protocol;
+#[cfg(feature = "s3")]
+mod s3;
 mod store;
+mod tag;
 mod web;
 mod worker;
 
-use std::fs::File;
-use std::io::{self, Read as _};
+use std::env;
+use std::ffi::OsString;
+use std::fmt::Display;
+use std::future::pending;
+use std::io::{Write as _, stderr};
 use std::path::{Path, PathBuf};
-use std::thread::available_parallelism;
-use std::{env, future::pending, process::ExitCode, sync::Arc, time::Duration};
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::time::Duration;
 
-use anyhow::{bail, ensure};
-use live_page::{Board, GRACE_PERIOD, RESTART_POLICY, Server, listen, supervisor};
-use parking_lot::Mutex;
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
+use live_page::{GRACE_PERIOD, RESTART_POLICY};
 use shutdown::{Shutdown, signal};
-use supervisor::Supervisor;
-use tokio::{runtime::Runtime, sync::RwLock, time::timeout};
+use tokio::runtime::Runtime;
 
-use crate::{config::Config, desk::Desk, store::Store, worker::Worker};
+use config::Config;
+use coordinator::Coordinator;
+use web::App;
+use worker::Worker;
+
+/// Where a coordinator gets its pictures from, in addition to uploads.
+enum Mode {
+    Service,
+    Demo,
+    /// The program exits when these files are converted.
+    Folder(Vec<PathBuf>),
+}
 
 fn main() -> ExitCode {
-    run().unwrap_or_else(|error| {
-        eprintln!("error: {error:#}");
-        ExitCode::FAILURE
-    })
-}
-
-fn run() -> anyhow::Result<ExitCode> {
-    let arguments: Vec<_> = env::args_os().skip(1).collect();
-    let words: Vec<_> = arguments.iter().map(|it| it.to_str().unwrap_or_default()).collect();
-    let (listen, mut temporary) = ("127.0.0.1:0".to_owned(), None);
-    let (config, files) = match words[..] {
-        ["--help" | "-h"] => {
-            print!("{}", include_str!("../help.txt"));
-            return Ok(ExitCode::SUCCESS);
+    let arguments: Vec<OsString> = env::args_os().skip(1).collect();
+    match run(&arguments) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            log(format!("error: {error:#}"));
+            ExitCode::FAILURE
         }
-        // The child of a worker.
-        ["--one", task] => return picture::one(&serde_json::from_str(task)?),
-        ["work", first] => return Runtime::new()?.block_on(work(first)),
-        [] => {
-            let store = temporary.insert(tempfile::tempdir()?).path().to_owned();
-            (Config { listen, store, ..Config::default() }, vec![])
-        }
-        [_] if Path::new(&arguments[0]).is_dir() => {
-            let (folder, url) = (Path::new(&arguments[0]), Some(String::new()));
-            let store = folder.join("photos");
-            let files = folder::find(folder, &store)?;
-            ensure!(!files.is_empty(), "there are no pictures in {}", folder.display());
-            (Config { listen, store, url, ..Config::default() }, files)
-        }
-        [_] => (Config::read(arguments[0].as_ref())?, vec![]),
-        _ => bail!("name a folder, a file, or nothing; --help tells more"),
-    };
-    Runtime::new()?.block_on(serve(config, words.is_empty(), files))
-}
-
-/// Does these files, or serves until it is told to stop.
-async fn serve(config: Config, is_demo: bool, photos: Vec<PathBuf>) -> anyhow::Result<ExitCode> {
-    let listener = listen(&config.listen).await?;
-    let address = listener.local_addr()?;
-    let plan = config.picture;
-    let is_generated = config.token.is_none();
-    let is_private = address.ip().is_loopback();
-    ensure!(is_private || !is_generated, "others can reach {address}: that needs a `token`");
-    // Even loopback needs a token, because a reverse proxy makes every request look local.
-    let token = config.token.map_or_else(random_token, Ok)?;
-    let here = format!("http://{address}/");
-    let (url, shutdown) = (config.url.unwrap_or_else(|| here.clone()), Shutdown::new());
-    let store = Store::open(&config.store).await?;
-    let (board, given, files) = (Board::default(), Mutex::default(), RwLock::default());
-    let desk = Desk { store, plan, url, board, shutdown: shutdown.clone(), given, files };
-    let (desk, server) = (Arc::new(desk), Server::new(&shutdown));
-    let site = web::site(&desk, &server, token.clone());
-    shutdown.spawn("the server", server.serve(listener, site));
-    let supervisor = supervisor(&shutdown);
-    let shown = Arc::clone(&desk);
-    supervisor.spawn("the page", RESTART_POLICY, move |_| web::paint(Arc::clone(&shown)));
-    employ(&supervisor, &Worker::new(&here, Some(token.clone()), &shutdown)?, config.workers);
-
-    let password = if is_generated { &token } else { "TOKEN" };
-    println!("{here}");
-    println!("Drop pictures on http://:{password}@{address}/ or upload one with");
-    println!("curl -u :{password} -T photo.jpg {here}");
-    let work = async {
-        if !photos.is_empty() {
-            return folder::work(&desk, photos).await;
-        }
-        desk.resume().await?;
-        if is_demo {
-            demo::send(&desk).await?;
-        }
-        pending().await
-    };
-    let stopped =
-        tokio::select! { aside = work => Some(aside?), _ = shutdown.run(signal()) => None };
-    shutdown.stop();
-    shutdown.finish(GRACE_PERIOD).await;
-    desk.given.lock().clear(); // what was in work waits for the next start
-    for queue in [&desk.store.now, &desk.store.later] {
-        let _ = timeout(Duration::from_secs(1), queue.dead_letters()).await; // it is answered after all that was said before
     }
-    Ok(if stopped.is_none_or(|aside| aside == 0) { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-fn random_token() -> io::Result<String> {
-    let mut bytes = [0; 16];
-    File::open("/dev/urandom")?.read_exact(&mut bytes)?;
-    Ok(format!("{:032x}", u128::from_le_bytes(bytes)))
+fn run(arguments: &[OsString]) -> Result<()> {
+    let words: Vec<_> = arguments.iter().map(|word| word.to_str().unwrap_or_default()).collect();
+    match words[..] {
+        ["--help" | "-h"] => print!("{}", include_str!("../help.txt")),
+        ["--version" | "-V"] => println!("photos {}", env!("CARGO_PKG_VERSION")),
+        [convert::OPTION, task] => convert::run(&serde_json::from_str(task)?)?,
+        [option] if option.starts_with("--") => bail!("unknown option {option}; see --help"),
+        ["work", coordinator] => block_on(work_for(coordinator))?,
+        [] => {
+            let store = tempfile::tempdir()?;
+            block_on(serve(Config::temporary(store.path()), Mode::Demo))?;
+        }
+        [_] if Path::new(&arguments[0]).is_dir() => convert_folder(Path::new(&arguments[0]))?,
+        [_] => block_on(serve(Config::read(Path::new(&arguments[0]))?, Mode::Service))?,
+        _ => bail!("expected a folder, a configuration file, or `work URL`; see --help"),
+    }
+    Ok(())
 }
 
-/// Works for another machine, until it is told to stop.
-async fn work(first: &str) -> anyhow::Result<ExitCode> {
+fn block_on(work: impl Future<Output = Result<()>>) -> Result<()> {
+    let runtime = Runtime::new()?;
+    let result = runtime.block_on(work);
+    // Dropping the runtime would wait for a thread that is stuck on a hanging disk.
+    runtime.shutdown_timeout(Duration::from_millis(500));
+    result
+}
+
+fn convert_folder(folder: &Path) -> Result<()> {
+    let store = folder.join("photos");
+    let files = folder::find_pictures(folder, &store)?;
+    ensure!(!files.is_empty(), "there are no pictures in {}", folder.display());
+
+    let config = Config { url: Some(String::new()), ..Config::temporary(&store) };
+    block_on(serve(config, Mode::Folder(files)))
+}
+
+/// Runs a coordinator and its local workers.
+async fn serve(config: Config, mode: Mode) -> Result<()> {
+    let listener = live_page::listen(&config.listen).await?;
+    let address = listener.local_addr()?;
+    let own_url = format!("http://{address}/");
+    ensure!(
+        config.token.is_some() || address.ip().is_loopback(),
+        "other machines can reach {address}, so the configuration needs a `token`"
+    );
+    // Even loopback needs a token, because a reverse proxy makes every request look local.
+    let token = live_page::token_or_generate(config.token.as_deref())?;
+
+    let coordinator = Arc::new(Coordinator::open(&config).await?);
+    if matches!(mode, Mode::Service) {
+        // A folder's store keeps no originals, from which its pictures could be converted again.
+        coordinator.store.apply_settings().await?;
+    }
+
     let shutdown = Shutdown::new();
-    let worker = Worker::new(first, env::var("PHOTOS_TOKEN").ok(), &shutdown)?;
-    let supervisor = supervisor(&shutdown);
-    employ(&supervisor, &worker, None);
-    println!("Works for {first}");
+    let site_url = config.url.as_ref().unwrap_or(&own_url);
+    let app = App::new(&coordinator, site_url, &shutdown);
+    shutdown.spawn("the server", app.clone().serve(listener, token.clone()));
+    spawn_background_tasks(app, &coordinator, &shutdown);
+    Worker::new(&own_url, &token, &shutdown)?.spawn(config.workers);
+
+    let password = if config.token.is_some() { "TOKEN" } else { &token };
+    println!("{own_url}");
+    println!("Open http://:{password}@{address}/ or upload a picture with");
+    println!("curl -u :{password} -T photo.jpg {own_url}");
+
+    let is_folder = matches!(mode, Mode::Folder(_));
+    let result = tokio::select! {
+        result = add_pictures(&coordinator, mode) => result,
+        _ = shutdown.run(signal()) => if is_folder {
+            Err(anyhow!("interrupted; run it again to convert the remaining pictures"))
+        } else {
+            Ok(())
+        },
+    };
+    shutdown.finish(GRACE_PERIOD).await;
+    coordinator.release_leases().await;
+    result
+}
+
+fn spawn_background_tasks(app: App, coordinator: &Arc<Coordinator>, shutdown: &Shutdown) {
+    let supervisor = live_page::supervisor(shutdown);
+    supervisor.spawn("the live page", RESTART_POLICY, move |_| app.clone().update_page());
+
+    let coordinator = Arc::clone(coordinator);
+    let shutdown = shutdown.clone();
+    supervisor.spawn("the coordinator", RESTART_POLICY, move |_| {
+        let coordinator = Arc::clone(&coordinator);
+        let shutdown = shutdown.clone();
+        async move {
+            shutdown.run(coordinator.maintain()).await;
+        }
+    });
+}
+
+/// Returns when the program should exit.
+async fn add_pictures(coordinator: &Coordinator, mode: Mode) -> Result<()> {
+    match mode {
+        Mode::Service => {}
+        Mode::Demo => demo::add_pictures(coordinator).await?,
+        Mode::Folder(files) => return folder::convert(coordinator, files).await,
+    }
+    pending().await
+}
+
+/// Runs workers for a coordinator on another machine.
+async fn work_for(coordinator: &str) -> Result<()> {
+    let token = env::var("PHOTOS_TOKEN").ok();
+    let token = token.context("set PHOTOS_TOKEN to the token of the other machine")?;
+    let shutdown = Shutdown::new();
+    Worker::new(coordinator, &token, &shutdown)?.spawn(None);
+    println!("Working for {coordinator}");
+
     shutdown.run(signal()).await;
     shutdown.finish(GRACE_PERIOD).await;
-    Ok(ExitCode::SUCCESS)
+    Ok(())
 }
 
-/// One for each core, and one more for what is urgent while they are busy.
-fn employ(supervisor: &Supervisor, worker: &Arc<Worker>, count: Option<usize>) {
-    let count = count.unwrap_or_else(|| available_parallelism().map_or(1, usize::from));
-    for number in 0..count + usize::from(count > 0) {
-        let worker = Arc::clone(worker);
-        supervisor
-            .spawn("a worker", RESTART_POLICY, move |_| Arc::clone(&worker).work(number == count));
-    }
+/// Writes a line to standard error. Unlike `eprintln!`, it does not panic on a full disk.
+fn log(message: impl Display) {
+    let _ = writeln!(stderr(), "{message}");
+}
+
+#[expect(clippy::disallowed_methods, reason = "retries and heartbeats wait for time itself")]
+async fn sleep(duration: Duration) {
+    tokio::time::sleep(duration).await;
 }

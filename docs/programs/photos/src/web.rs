@@ -1,189 +1,285 @@
-//! The door for pictures, the live page, and what workers ask for.
+//! The HTTP routes for uploads, for the live page and for workers.
 
-use std::{io::Write as _, path::Path as File, sync::Arc, time::Duration};
+use std::io::Write as _;
+use std::sync::Arc;
+use std::time::Duration;
 
 use axum::Router;
-use axum::body::{Body, to_bytes};
+use axum::body::{Body, Bytes, to_bytes};
 use axum::extract::{Extension, Path, Request, State};
-use axum::http::{StatusCode, header};
+use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::middleware::{Next, from_fn, from_fn_with_state};
-use axum::response::{IntoResponse, Response};
+use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post, put};
 use futures_util::StreamExt as _;
-use live_page::{Connection, Server, files, guard};
+use live_page::{Board, Connection, Server};
 use semaphore::Semaphore;
-use tokio::task::{block_in_place, spawn};
+use shutdown::Shutdown;
+use tokio::net::TcpListener;
+use tokio::task::block_in_place;
 use tokio::time::timeout;
-use tokio_util::io::ReaderStream;
 
-use crate::store::{LEASE, New, Step};
-use crate::{desk::Desk, page};
+use crate::coordinator::Coordinator;
+use crate::disk::NewFile;
+use crate::health::Health;
+use crate::output::{CACHE_CONTROL, Download};
+use crate::picture::{Format, Step};
+use crate::protocol::{LEASE, TRANSFER_TIMEOUT};
+use crate::{log, page, sleep, tag};
 
-/// A picture with more bytes is not taken.
-const LARGEST_PICTURE: usize = 100 << 20;
-/// So many pictures arrive at the same time. The others wait.
-const AT_ONCE: usize = 16;
-const PAINT: Duration = Duration::from_millis(200);
-
-/// Why not, in words for people.
-type Refused = (StatusCode, String);
-type Answer = Result<Response, Refused>;
+/// `nginx.conf` has the same limit.
+const MAX_UPLOAD_BYTES: usize = 100 << 20;
+const MAX_REPORT_BYTES: usize = 500 << 20;
+const MAX_NAME_CHARS: usize = 200;
+/// Further uploads wait.
+const MAX_CONCURRENT_UPLOADS: usize = 16;
+/// An upload that sends nothing for this long is cancelled, which frees its permit.
+const UPLOAD_IDLE_TIMEOUT: Duration = Duration::from_secs(15);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 #[derive(Clone)]
-struct App {
-    desk: Arc<Desk>,
+pub(crate) struct App {
+    coordinator: Arc<Coordinator>,
+    /// The address below which the website serves `files`.
+    site_url: Arc<str>,
+    board: Arc<Board>,
+    health: Arc<Health>,
+    uploads: Semaphore,
     server: Server,
-    places: Semaphore,
+    shutdown: Shutdown,
 }
 
-pub(crate) fn site(desk: &Arc<Desk>, server: &Server, token: String) -> Router {
-    let places = Semaphore::new(AT_ONCE);
-    let app = App { desk: Arc::clone(desk), server: server.clone(), places };
-    Router::new()
-        .route("/{name}", put(add))
-        .route("/again/{hash}", post(again))
-        .route("/remove/{hash}", post(remove))
-        .route("/jobs/{what}/{ticket}", post(back))
-        .route_layer(from_fn(to_its_end))
-        .route("/", get(page))
-        .route("/events", get(events))
-        .route("/originals/{hash}", get(original))
-        .route("/jobs/{which}", post(give))
-        .layer(from_fn_with_state(Arc::<str>::from(token), guard))
-        .route("/files/{name}", get(result))
-        .merge(files(include_str!("../page/style.css"), include_str!("../page/page.js")))
-        .route("/health", get(health))
-        .with_state(app)
+/// A response that says why a request has failed.
+struct Rejection {
+    status: StatusCode,
+    message: String,
 }
 
-fn away(error: impl Into<anyhow::Error>) -> Refused {
-    let error = error.into();
-    eprintln!("{error:#}");
-    (StatusCode::SERVICE_UNAVAILABLE, format!("not now: {error}\n"))
-}
+type Result<T = Response> = std::result::Result<T, Rejection>;
 
-fn refuse<T>(status: StatusCode, words: &str) -> Result<T, Refused> {
-    Err((status, format!("{words}\n")))
-}
-
-/// What changes anything goes on, also if whoever asked for it has gone.
-async fn to_its_end(request: Request, next: Next) -> Answer {
-    spawn(next.run(request)).await.map_err(away)
-}
-
-/// Waits for the tag, unless somebody prefers not to.
-async fn add(State(app): State<App>, Path(called): Path<String>, request: Request) -> Answer {
-    let place = app.places.acquire().await;
-    let waits =
-        live_page::header(request.headers(), "prefer").is_none_or(|it| it != "respond-async");
-    let (mut body, mut bytes) = (request.into_body().into_data_stream(), 0);
-    let mut picture = New::begin(&app.desk.store.originals).map_err(away)?;
-    while let Some(piece) = timeout(LEASE, body.next()).await.transpose() {
-        let Ok(Ok(piece)) = piece else { return refuse(StatusCode::BAD_REQUEST, "it is cut off") };
-        bytes += piece.len();
-        if bytes > LARGEST_PICTURE {
-            return refuse(StatusCode::PAYLOAD_TOO_LARGE, "it has more than 100 megabytes");
-        }
-        block_in_place(|| picture.write_all(&piece)).map_err(away)?;
-    }
-    let called: String = called.chars().filter(|it| !it.is_control()).take(200).collect();
-    let hash = app.desk.take_in(picture, &called).await.map_err(away)?;
-    drop(place);
-    while waits && !app.desk.shutdown.is_stopping() {
-        let it = app.desk.store.get(&hash).await.map_err(away)?;
-        match it.step {
-            Step::Done => return Ok((page::tag(&it, &app.desk.url) + "\n").into_response()),
-            Step::Aside => return refuse(StatusCode::UNPROCESSABLE_ENTITY, &it.problem),
-            _ => drop(timeout(PAINT, app.desk.shutdown.stopped()).await),
+impl App {
+    pub(crate) fn new(coordinator: &Arc<Coordinator>, site_url: &str, shutdown: &Shutdown) -> Self {
+        Self {
+            coordinator: Arc::clone(coordinator),
+            site_url: site_url.into(),
+            board: Arc::default(),
+            health: Arc::default(),
+            uploads: Semaphore::new(MAX_CONCURRENT_UPLOADS),
+            server: Server::new(shutdown),
+            shutdown: shutdown.clone(),
         }
     }
-    Ok((StatusCode::ACCEPTED, "It is safe, and will be done.\n").into_response())
-}
 
-async fn again(State(app): State<App>, Path(hash): Path<String>) -> Answer {
-    app.desk.again(&hash).await.map_err(away)?;
-    Ok((StatusCode::SEE_OTHER, [(header::LOCATION, "../")]).into_response())
-}
+    /// Serves requests until shutdown.
+    pub(crate) async fn serve(self, listener: TcpListener, token: String) {
+        let private = Router::new()
+            .route("/retry/{hash}", post(retry))
+            .route("/remove/{hash}", post(remove))
+            .route("/v1/results/{ticket}", post(accept_results))
+            .route("/v1/failure/{ticket}", post(accept_failure))
+            .route_layer(from_fn(run_to_completion))
+            .route("/", get(show_page))
+            .route("/{name}", put(upload))
+            .route("/events", get(events))
+            .route("/v1/jobs/{queue}", post(assign))
+            .route("/v1/originals/{hash}", get(download_original))
+            .route("/v1/heartbeat/{ticket}", post(heartbeat))
+            .layer(from_fn_with_state(Arc::<str>::from(token), live_page::guard));
+        let assets =
+            live_page::files(include_str!("../page/style.css"), include_str!("../page/page.js"));
+        let router = private
+            .merge(assets)
+            .route("/files/{name}", get(download_file))
+            .route("/health", get(health).layer(from_fn(run_to_completion)));
+        self.server.clone().serve(listener, router.with_state(self)).await;
+    }
 
-async fn remove(State(app): State<App>, Path(hash): Path<String>) -> Answer {
-    app.desk.remove(&hash).await.map_err(away)?;
-    Ok((StatusCode::SEE_OTHER, [(header::LOCATION, "../")]).into_response())
-}
-
-/// The newest pictures, older ones, or all about one.
-async fn page(State(app): State<App>, request: Request) -> Answer {
-    let (what, value) = request.uri().query().and_then(|it| it.split_once('=')).unwrap_or_default();
-    let page = if what == "picture" {
-        match app.desk.store.get(value).await {
-            Ok(it) => page::picture(&app.desk, &it),
-            Err(_) => return refuse(StatusCode::NOT_FOUND, "there is no such picture"),
+    /// Sends the latest changes to all open pages, until shutdown.
+    pub(crate) async fn update_page(self) {
+        while !self.shutdown.is_stopping() {
+            match page::changed_parts(&self.coordinator, &self.site_url).await {
+                Ok(parts) => {
+                    self.board.show(parts);
+                    self.shutdown.run(self.coordinator.changed()).await;
+                }
+                Err(error) => log(format!("cannot update the page: {error:#}")),
+            }
+            // The changes of this interval are shown together.
+            sleep(POLL_INTERVAL).await;
         }
+    }
+}
+
+/// Runs a handler in its own task, so that it is not cancelled when the client disconnects.
+async fn run_to_completion(request: Request, next: Next) -> Result {
+    Ok(tokio::spawn(next.run(request)).await?)
+}
+
+/// Responds with the picture's tag, unless the client prefers not to wait for it.
+async fn upload(
+    State(app): State<App>,
+    Path(name): Path<String>,
+    headers: HeaderMap,
+    body: Body,
+) -> Result {
+    let name = name.chars().filter(|character| !character.is_control());
+    let name: String = name.take(MAX_NAME_CHARS).collect();
+    // If the client disconnects, only the waiting below is cancelled.
+    let hash = tokio::spawn(receive_picture(app.clone(), name.clone(), body)).await??;
+
+    let is_async = headers.get("prefer").is_some_and(|value| value == "respond-async");
+    while !is_async && !app.shutdown.is_stopping() {
+        let picture = app.coordinator.store.get(&hash).await?.ok_or_else(not_found)?;
+        match picture.step {
+            Step::Done => {
+                let tag = tag::render(&picture, &name, &app.site_url);
+                return Ok(format!("{tag}\n").into_response());
+            }
+            Step::Failed => return Err(reject(StatusCode::UNPROCESSABLE_ENTITY, &picture.error)),
+            Step::Quick | Step::Avif | Step::Removing => sleep(POLL_INTERVAL).await,
+        }
+    }
+    Ok((StatusCode::ACCEPTED, "The picture is stored and will be converted.\n").into_response())
+}
+
+/// Streams an upload to the disk, and returns its hash.
+async fn receive_picture(app: App, name: String, body: Body) -> Result<String> {
+    let _permit = app.uploads.acquire().await;
+    let mut original = NewFile::create(&app.coordinator.store.originals)?;
+    let mut chunks = body.into_data_stream();
+    while let Some(chunk) = timeout(UPLOAD_IDLE_TIMEOUT, chunks.next()).await.transpose() {
+        let Ok(Ok(chunk)) = chunk else { return Err(incomplete()) };
+        if original.length() + chunk.len() > MAX_UPLOAD_BYTES {
+            return Err(reject(StatusCode::PAYLOAD_TOO_LARGE, "the limit is 100 MB"));
+        }
+        block_in_place(|| original.write_all(&chunk))?;
+    }
+    Ok(app.coordinator.add(original, &name).await?)
+}
+
+async fn retry(State(app): State<App>, Path(hash): Path<String>) -> Result<Redirect> {
+    app.coordinator.retry(&hash).await?;
+    Ok(Redirect::to("../"))
+}
+
+async fn remove(State(app): State<App>, Path(hash): Path<String>) -> Result<Redirect> {
+    app.coordinator.remove(&hash).await?;
+    Ok(Redirect::to("../"))
+}
+
+/// Shows the newest pictures, those `?before=NUMBER`, or the details of `?picture=HASH`.
+async fn show_page(State(app): State<App>, uri: Uri) -> Result {
+    let store = &app.coordinator.store;
+    let query = uri.query().unwrap_or_default();
+    let page = if let Some(hash) = query.strip_prefix("picture=") {
+        let picture = store.get(hash).await?.ok_or_else(not_found)?;
+        page::details(&picture, &app.site_url)
     } else {
-        page::whole(&app.desk, value.parse().ok()).await.map_err(away)?
+        let before = query.strip_prefix("before=").and_then(|number| number.parse().ok());
+        page::gallery(store, before, &app.site_url).await?
     };
     Ok(live_page::uncached(page))
 }
 
 async fn events(State(app): State<App>, Extension(connection): Extension<Connection>) -> Response {
-    app.server.follow(connection, move || app.desk.board.subscribe())
+    app.server.follow(connection, move || app.board.subscribe())
 }
 
 async fn health(State(app): State<App>) -> Response {
-    let away = app.desk.store.find("LIMIT 1", &[]).await.err().map(|_| "the store is away");
-    live_page::health(away.or(app.desk.shutdown.is_stopping().then_some("it stops")))
+    if app.shutdown.is_stopping() {
+        return live_page::health(Some("shutting down"));
+    }
+    live_page::health(app.health.problem(&app.coordinator).await)
 }
 
-/// Named by its content, it never changes.
-async fn result(State(app): State<App>, Path(name): Path<String>) -> Answer {
-    let kind = format!("image/{}", name.rsplit('.').next().unwrap_or_default());
-    let age = "public, max-age=31536000, immutable".to_owned();
-    let head = [(header::CONTENT_TYPE, kind), (header::CACHE_CONTROL, age)];
-    Ok((head, send(&app.desk.store.files, &name).await?).into_response())
+async fn download_file(State(app): State<App>, Path(name): Path<String>) -> Result {
+    let format = Format::of_file(&name).ok_or_else(not_found)?;
+    let file = app.coordinator.output.get(&name).await?.ok_or_else(not_found)?;
+    let headers = [
+        (header::CONTENT_TYPE, format.content_type()),
+        (header::CACHE_CONTROL, CACHE_CONTROL.to_owned()),
+    ];
+    Ok((headers, file).into_response())
 }
 
-/// For workers: it has all that the camera wrote into it.
-async fn original(State(app): State<App>, Path(hash): Path<String>) -> Answer {
-    send(&app.desk.store.originals, &hash).await
+/// This needs the token, because an original still has the camera's metadata.
+async fn download_original(State(app): State<App>, Path(hash): Path<String>) -> Result<Download> {
+    let store = &app.coordinator.store;
+    let picture = store.get(&hash).await?.ok_or_else(not_found)?;
+    Download::open(&store.originals.join(picture.hash)).await?.ok_or_else(not_found)
 }
 
-async fn send(folder: &File, name: &str) -> Answer {
-    let is_name = name.chars().all(|it| it.is_ascii_alphanumeric() || it == '.');
-    let file = tokio::fs::File::open(folder.join(name)).await;
-    let (true, false, Ok(file)) = (is_name, name.starts_with('.'), file) else {
-        return refuse(StatusCode::NOT_FOUND, "there is no such file");
-    };
-    let length = file.metadata().await.map_err(away)?.len();
-    let body = Body::from_stream(ReaderStream::with_capacity(file, 1 << 16));
-    Ok(([(header::CONTENT_LENGTH, length)], body).into_response())
-}
-
-/// Waits a while for a picture.
-async fn give(State(app): State<App>, Path(which): Path<String>) -> Answer {
-    let given = app.desk.shutdown.run(app.desk.give(which == "urgent"));
-    let Ok(Some(offer)) = timeout(LEASE, given).await else {
+/// Gives a worker a job from the queue `urgent` or from `any`, waiting a while if there is none.
+async fn assign(State(app): State<App>, Path(queue): Path<String>) -> Result {
+    let assign = app.shutdown.run(app.coordinator.assign(queue == "urgent"));
+    let Ok(Some(task)) = timeout(LEASE, assign).await else {
         return Ok(StatusCode::NO_CONTENT.into_response());
     };
-    Ok(serde_json::to_string(&offer.map_err(away)?).map_err(away)?.into_response())
+    Ok(serde_json::to_string(&task?)?.into_response())
 }
 
-/// What workers say of a picture.
-async fn back(State(app): State<App>, Path(path): Path<[String; 2]>, body: Body) -> Answer {
-    let [what, ticket] = path;
-    let taken = match &*what {
-        "renew" => app.desk.renew(&ticket).await,
-        "results" => app.desk.accept(&ticket, body).await,
-        _ => match timeout(LEASE, to_bytes(body, 1 << 16)).await {
-            Ok(Ok(death)) => app.desk.bury(&ticket, &death).await,
-            _ => return refuse(StatusCode::BAD_REQUEST, "it is cut off"),
-        },
-    };
-    if taken.map_err(away)? {
-        return Ok(StatusCode::OK.into_response());
+async fn heartbeat(State(app): State<App>, Path(ticket): Path<String>) -> Result<()> {
+    require_lease(app.coordinator.renew(&ticket))
+}
+
+async fn accept_results(
+    State(app): State<App>,
+    Path(ticket): Path<String>,
+    body: Body,
+) -> Result<()> {
+    let message = read_report(body).await?;
+    require_lease(app.coordinator.accept_results(&ticket, message).await?)
+}
+
+async fn accept_failure(
+    State(app): State<App>,
+    Path(ticket): Path<String>,
+    body: Body,
+) -> Result<()> {
+    let failure = serde_json::from_slice(&read_report(body).await?)?;
+    require_lease(app.coordinator.accept_failure(&ticket, failure).await?)
+}
+
+async fn read_report(body: Body) -> Result<Bytes> {
+    match timeout(TRANSFER_TIMEOUT, to_bytes(body, MAX_REPORT_BYTES)).await {
+        Ok(Ok(report)) => Ok(report),
+        _ => Err(incomplete()),
     }
-    refuse(StatusCode::GONE, "too late: another has this picture now")
 }
 
-pub(crate) async fn paint(desk: Arc<Desk>) {
-    let read = async || page::parts(&desk).await.map_err(away).unwrap_or_default();
-    desk.board.refresh(PAINT, &desk.shutdown, read).await;
+fn require_lease(is_valid: bool) -> Result<()> {
+    if is_valid { Ok(()) } else { Err(reject(StatusCode::GONE, "the lease has ended")) }
+}
+
+fn reject(status: StatusCode, message: &str) -> Rejection {
+    Rejection { status, message: message.to_owned() }
+}
+
+fn not_found() -> Rejection {
+    reject(StatusCode::NOT_FOUND, "there is no such picture")
+}
+
+fn incomplete() -> Rejection {
+    reject(StatusCode::BAD_REQUEST, "the request is incomplete")
+}
+
+/// Any other error is the server's, so it is logged and the client may try again.
+impl<E: Into<anyhow::Error>> From<E> for Rejection {
+    fn from(error: E) -> Self {
+        let error = error.into();
+        log(format!("{error:#}"));
+        reject(StatusCode::SERVICE_UNAVAILABLE, &format!("try again later: {error}"))
+    }
+}
+
+impl IntoResponse for Rejection {
+    fn into_response(self) -> Response {
+        (self.status, self.message + "\n").into_response()
+    }
+}
+
+impl IntoResponse for Download {
+    fn into_response(self) -> Response {
+        ([(header::CONTENT_LENGTH, self.length)], self.body).into_response()
+    }
 }

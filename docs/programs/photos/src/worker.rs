@@ -1,158 +1,198 @@
-//! Takes pictures from the first machine, has a child process make what is wanted, and brings the results back.
+//! Fetches jobs from the coordinator, runs each in a child process, and reports the outcome.
 //!
-//! Nothing here touches a pixel, so the lease is renewed whatever the child does. The child has limits, and what happens
-//! to it becomes a sentence for the page.
+//! A worker never decodes a picture itself, so it keeps sending heartbeats whatever the child does.
 
+use std::convert::Infallible;
 use std::os::unix::process::ExitStatusExt as _;
-use std::{future::pending, process::Stdio, sync::Arc, time::Duration};
+use std::process::{ExitStatus, Stdio};
+use std::thread::available_parallelism;
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use axum::http::{Method, StatusCode};
-use futures_util::StreamExt as _;
-use reqwest::{Body, Client, Response, Url};
-use serde::{Deserialize, Serialize};
-use serde_json::json;
+use live_page::RESTART_POLICY;
+use reqwest::{Client, RequestBuilder, Response, StatusCode, Url};
 use sha2::{Digest as _, Sha256};
 use shutdown::Shutdown;
-use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
-use tokio::{process::Command, select, time::timeout};
-use tokio_util::io::ReaderStream;
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::process::Command;
+use tokio::time::timeout;
+use tokio::{select, try_join};
 
-use crate::store::{LEASE, Step, name};
-use crate::{config::Plan, picture::BAD};
+use crate::config::Plan;
+use crate::disk::short_hash;
+use crate::protocol::{Failure, LEASE, TRANSFER_TIMEOUT, Task};
+use crate::{convert, log, sleep};
 
-/// What is to be done with a picture.
-#[derive(Serialize, Deserialize)]
-pub(crate) struct Offer {
-    /// Whoever has it may bring results, until another has the picture.
-    pub(crate) ticket: String,
-    pub(crate) hash: String,
-    pub(crate) bytes: usize,
-    pub(crate) step: Step,
-    pub(crate) plan: Plan,
-}
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+const MAX_STDERR_BYTES: u64 = 10_000;
+/// The signal that Linux sends when a process has used up its CPU time.
+const SIGXCPU: i32 = 24;
 
-/// Why the child died, and whether that is certain to happen again.
-pub(crate) type Death = (String, bool);
-
+#[derive(Clone)]
 pub(crate) struct Worker {
-    first: Url,
-    token: Option<String>,
+    /// The coordinator's URL, followed by the protocol's version.
+    base_url: String,
+    token: String,
     client: Client,
     shutdown: Shutdown,
 }
 
+enum Outcome {
+    /// Contains the encoded [`Results`](crate::protocol::Results).
+    Converted(Vec<u8>),
+    Failed(Failure),
+}
+
 impl Worker {
-    pub(crate) fn new(
-        first: &str,
-        token: Option<String>,
-        shutdown: &Shutdown,
-    ) -> Result<Arc<Self>> {
-        let first = Url::parse(&format!("{}/", first.trim_end_matches('/')));
-        let first = first.ok().filter(|it| it.scheme().starts_with("http"));
-        let first = first.context("the address begins with http:// or https://")?;
-        // Longer than results take over a slow line. Whether the other machine is there at all, the system asks.
-        let client =
-            Client::builder().read_timeout(40 * LEASE).connect_timeout(LEASE / 3).build()?;
-        Ok(Self { first, token, client, shutdown: shutdown.clone() }.into())
+    pub(crate) fn new(coordinator: &str, token: &str, shutdown: &Shutdown) -> Result<Self> {
+        let base_url = format!("{}/v1", coordinator.trim_end_matches('/'));
+        let is_http = Url::parse(&base_url).is_ok_and(|url| url.scheme().starts_with("http"));
+        ensure!(is_http, "the address must start with http:// or https://");
+
+        let client = Client::builder()
+            .no_proxy()
+            .connect_timeout(CONNECT_TIMEOUT)
+            .read_timeout(TRANSFER_TIMEOUT)
+            .build()?;
+        Ok(Self { base_url, token: token.to_owned(), client, shutdown: shutdown.clone() })
     }
 
-    /// One picture after the other.
-    pub(crate) async fn work(self: Arc<Self>, is_urgent: bool) {
-        let path = if is_urgent { "jobs/urgent" } else { "jobs/any" };
-        let mut was_away = false;
-        while let Some(worked) = self.shutdown.run(self.serve(path)).await {
-            if let Err(error) = &worked {
-                if !was_away {
-                    eprintln!("{}: {error:#}", self.first);
-                }
-                let _ = timeout(LEASE / 15, self.shutdown.stopped()).await;
-            }
-            was_away = worked.is_err();
+    /// Starts `count` tasks, by default one per core, and one more that only takes urgent jobs. A
+    /// new picture therefore does not have to wait for a slow AVIF.
+    pub(crate) fn spawn(self, count: Option<usize>) {
+        let count = count.unwrap_or_else(|| available_parallelism().map_or(1, usize::from));
+        let mut queues = vec!["any"; count];
+        if count > 0 {
+            queues.push("urgent");
+        }
+        let supervisor = live_page::supervisor(&self.shutdown);
+        for queue in queues {
+            let worker = self.clone();
+            supervisor.spawn("a worker", RESTART_POLICY, move |_| worker.clone().run(queue));
         }
     }
 
-    /// An error is not the picture's fault. It is given to another when its lease is over.
-    async fn serve(&self, path: &str) -> Result<()> {
-        let answer = self.ask(Method::POST, path, Body::default()).await?;
-        if answer.status() == StatusCode::NO_CONTENT {
+    /// Runs one job after another until shutdown. Only the first error of an outage is logged.
+    async fn run(self, queue: &'static str) {
+        let mut was_failing = false;
+        while let Some(result) = self.shutdown.run(self.run_job(queue)).await {
+            if let Err(error) = &result {
+                if !was_failing {
+                    log(format!("worker: {error:#}"));
+                }
+                self.shutdown.run(sleep(RETRY_DELAY)).await;
+            }
+            was_failing = result.is_err();
+        }
+    }
+
+    /// An error is not the picture's fault. The job goes to another worker when its lease expires.
+    async fn run_job(&self, queue: &str) -> Result<()> {
+        let response = self.send(self.post("jobs", queue)).await?;
+        if response.status() == StatusCode::NO_CONTENT {
             return Ok(());
         }
-        let offer: Offer = serde_json::from_slice(&answer.bytes().await?)?;
-        // The child has its own limit. Here the machine may be busy with other things.
-        let (ticket, limit) = (&offer.ticket, Duration::from_secs(10 * offer.plan.seconds));
-        let work = async {
-            let late = |_| Ok(Err((format!("it takes longer than {limit:?}"), false)));
-            let (what, body) = match timeout(limit, self.make(&offer)).await.unwrap_or_else(late)? {
-                Ok(results) => ("results", results),
-                Err(death) => ("death", json!(death).to_string().into()),
-            };
-            self.ask(Method::POST, &format!("jobs/{what}/{ticket}"), body).await
-        };
-        select! { answer = work => answer.map(drop), never = self.renew(ticket) => never }
+        let task: Task = serde_json::from_slice(&response.bytes().await?)?;
+        select! {
+            result = self.convert_and_report(&task) => result,
+            never = self.send_heartbeats(&task.ticket) => match never {},
+        }
     }
 
-    /// For as long as it is not dropped.
-    async fn renew(&self, ticket: &str) -> Result<()> {
-        let path = format!("jobs/renew/{ticket}");
+    async fn send_heartbeats(&self, ticket: &str) -> Infallible {
         loop {
-            let _ = timeout(LEASE / 4, pending::<()>()).await;
-            let _ = timeout(LEASE / 4, self.ask(Method::POST, &path, Body::default())).await;
+            sleep(LEASE / 4).await;
+            let _ = self.send(self.post("heartbeat", ticket).timeout(LEASE / 4)).await;
         }
     }
 
-    /// Returns the results, which come as the child writes them. An error is not the picture's.
-    async fn make(&self, offer: &Offer) -> Result<Result<Body, Death>> {
-        // This program, also if its file was replaced meanwhile.
-        let mut child = Command::new("/proc/self/exe");
-        child.arg("--one").arg(serde_json::to_string(offer)?).kill_on_drop(true);
-        child.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let mut child = child.spawn().context("no process can be started")?;
-        let mut input = child.stdin.take().context("no pipe")?; // the child ends when this is closed
-        let mut output = BufReader::new(child.stdout.take().context("no pipe")?);
-        let mut errors = child.stderr.take().context("no pipe")?.take(10_000);
-
-        let path = format!("originals/{}", offer.hash);
-        let mut picture = self.ask(Method::GET, &path, Body::default()).await?;
-        let mut hash = Sha256::new();
-        while let Some(piece) = picture.chunk().await? {
-            hash.update(&piece);
-            if input.write_all(&piece).await.is_err() {
-                break; // it has died, and its last words say why
-            }
-        }
-        // Once it says anything, all is made.
-        if !output.fill_buf().await?.is_empty() {
-            if name(hash) != offer.hash {
-                return Ok(Err(("its file has changed".to_owned(), false)));
-            }
-            let family = (child, input, errors); // it lives as long as they do
-            let results = ReaderStream::new(output).inspect(move |_| _ = &family);
-            return Ok(Ok(Body::wrap_stream(results)));
-        }
-        let mut words = Vec::new();
-        errors.read_to_end(&mut words).await?;
-        drop(errors); // if it has more to say, it dies
-        let status = child.wait().await?;
-        drop(input);
-        let words = String::from_utf8_lossy(&words);
-        let last = words.lines().last().unwrap_or_default();
-        let plan = &offer.plan;
-        let cause = match status.code() {
-            Some(BAD) => last.to_owned(),
-            _ if status.signal() == Some(24) => format!("it takes more than {} s", plan.seconds),
-            _ if words.contains("memory alloc") => format!("it needs more than {} MB", plan.memory),
-            _ => format!("its process died ({status}) {last}"),
+    async fn convert_and_report(&self, task: &Task) -> Result<()> {
+        // The child limits its CPU time. This catches a hang, and allows for a busy machine.
+        let limit = Duration::from_secs(10 * task.plan.seconds);
+        let outcome = match timeout(limit, self.convert(task)).await {
+            Ok(outcome) => outcome?,
+            Err(_) => crashed(format!("the conversion takes longer than {limit:?}")),
         };
-        Ok(Err((cause, status.code() == Some(BAD))))
+        let report = match outcome {
+            Outcome::Converted(results) => self.post("results", &task.ticket).body(results),
+            Outcome::Failed(failure) => {
+                self.post("failure", &task.ticket).body(serde_json::to_vec(&failure)?)
+            }
+        };
+        self.send(report).await?;
+        Ok(())
     }
 
-    async fn ask(&self, method: Method, path: &str, body: Body) -> Result<Response> {
-        let request = self.client.request(method, self.first.join(path)?).body(body);
-        let request = request.bearer_auth(self.token.as_deref().unwrap_or_default());
-        let answer = request.send().await?;
-        let status = answer.status();
-        ensure!(status.is_success(), "{status}: {}", answer.text().await?.trim());
-        Ok(answer)
+    /// Streams the original into a child process. Dropping the future kills the child.
+    async fn convert(&self, task: &Task) -> Result<Outcome> {
+        // This path is the running program, even if an upgrade has replaced its file.
+        let mut child = Command::new("/proc/self/exe")
+            .args([convert::OPTION, &serde_json::to_string(task)?])
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .kill_on_drop(true)
+            .spawn()
+            .context("cannot start a child process")?;
+        // The child exits if its input is closed, so this stays open until the end.
+        let mut stdin = child.stdin.take().expect("it is piped");
+        let stdout = child.stdout.take().expect("it is piped");
+        let stderr = child.stderr.take().expect("it is piped");
+
+        let url = format!("{}/originals/{}", self.base_url, task.hash);
+        let mut original = self.send(self.client.get(url)).await?;
+        let mut hasher = Sha256::new();
+        while let Some(chunk) = original.chunk().await? {
+            hasher.update(&chunk);
+            // This fails if the child has died. Its exit status will say why.
+            let _ = stdin.write_all(&chunk).await;
+        }
+        if short_hash(hasher) != task.hash {
+            return Ok(crashed("the original is damaged".to_owned()));
+        }
+
+        let (results, errors) =
+            try_join!(read_all(stdout), read_all(stderr.take(MAX_STDERR_BYTES)))?;
+        let status = child.wait().await?;
+        if status.success() {
+            return Ok(Outcome::Converted(results));
+        }
+        Ok(explain_exit(status, &String::from_utf8_lossy(&errors), &task.plan))
     }
+
+    fn post(&self, action: &str, argument: &str) -> RequestBuilder {
+        self.client.post(format!("{}/{action}/{argument}", self.base_url))
+    }
+
+    async fn send(&self, request: RequestBuilder) -> Result<Response> {
+        let response = request.bearer_auth(&self.token).send().await?;
+        let status = response.status();
+        ensure!(status.is_success(), "{status}: {}", response.text().await?.trim());
+        Ok(response)
+    }
+}
+
+async fn read_all(mut pipe: impl AsyncRead + Unpin) -> Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    pipe.read_to_end(&mut bytes).await?;
+    Ok(bytes)
+}
+
+/// Turns a child's unsuccessful exit into a sentence for the page.
+fn explain_exit(status: ExitStatus, stderr: &str, plan: &Plan) -> Outcome {
+    let last_line = stderr.lines().last().unwrap_or_default();
+    if status.code() == Some(convert::BAD_PICTURE) {
+        Outcome::Failed(Failure { reason: last_line.to_owned(), is_permanent: true })
+    } else if status.signal() == Some(SIGXCPU) {
+        crashed(format!("the conversion needs more than {} s of CPU time", plan.seconds))
+    } else if stderr.contains("memory alloc") {
+        crashed(format!("the conversion needs more than {} MB", plan.memory))
+    } else {
+        crashed(format!("the conversion crashed ({status}) {last_line}"))
+    }
+}
+
+fn crashed(reason: String) -> Outcome {
+    Outcome::Failed(Failure { reason, is_permanent: false })
 }

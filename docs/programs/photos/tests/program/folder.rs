@@ -1,0 +1,71 @@
+//! `photos FOLDER`
+
+use std::fs;
+
+use crate::harness::{Program, run};
+use crate::samples::{HEIC, animated_png, animated_webp, cmyk_with_profile, gif, hash, noise};
+
+#[tokio::test]
+async fn every_file_gets_a_tag_and_the_next_run_converts_only_new_ones() {
+    let parent = tempfile::tempdir().unwrap();
+    let name = "holidays #1?";
+    let folder = parent.path().join(name);
+    fs::create_dir_all(folder.join("day 2")).unwrap();
+    let twice = noise();
+    fs::write(folder.join("Beach.JPG"), &twice).unwrap();
+    fs::write(folder.join("day 2/Sand.jpg"), &twice).unwrap();
+    fs::write(folder.join("notes.txt"), "not a picture").unwrap();
+
+    let exit = run(parent.path(), name, &[]).await;
+    assert!(exit.is_success && exit.output.contains("2 pictures in"), "{}", exit.output);
+    let index = || fs::read_to_string(folder.join("photos/index.html")).unwrap();
+    assert!(index().starts_with("<!doctype html>"));
+    assert!(index().contains(r#"alt="Beach""#) && index().contains(r#"alt="Sand""#), "{}", index());
+
+    // Converting the picture again would overwrite this.
+    let converted = fs::read_dir(folder.join("photos/files")).unwrap().next().unwrap().unwrap();
+    fs::write(converted.path(), "untouched").unwrap();
+    fs::write(folder.join("still.gif"), gif(1)).unwrap();
+    assert!(run(parent.path(), name, &[]).await.is_success);
+    assert_eq!(index().matches("<picture>").count(), 3);
+    assert_eq!(fs::read(converted.path()).unwrap(), b"untouched");
+}
+
+#[tokio::test]
+async fn unsupported_files_are_named_with_the_reason() {
+    let folder = tempfile::tempdir().unwrap();
+    let files = [
+        ("phone.HEIC", HEIC.to_vec(), "HEIC and AVIF are not supported"),
+        ("new.avif", b"\0\0\0\x18ftypavif".to_vec(), "HEIC and AVIF are not supported"),
+        ("scan.tiff", b"II*\0\x08\0\0\0".to_vec(), "The image format Tiff is not supported"),
+        ("logo.svg", b"<svg/>".to_vec(), "this is not a picture in JPEG"),
+        ("dance.gif", gif(2), "an animation"),
+        ("dance.png", animated_png(), "an animation"),
+        ("dance.webp", animated_webp(), "an animation"),
+        ("print.jpg", cmyk_with_profile(), "CMYK"),
+    ];
+    for (name, content, _) in &files {
+        fs::write(folder.path().join(name), content).unwrap();
+    }
+    fs::write(folder.path().join("good.jpg"), noise()).unwrap();
+
+    let exit = run(folder.path(), ".", &[]).await;
+    assert!(!exit.is_success);
+    for (name, _, reason) in files {
+        assert!(exit.output.contains(&format!("{name} failed: {reason}")), "{}", exit.output);
+    }
+    let index = fs::read_to_string(folder.path().join("photos/index.html")).unwrap();
+    assert_eq!(index.matches("<picture>").count(), 1);
+}
+
+#[tokio::test]
+async fn uploaded_originals_survive_a_run_on_the_folder_around_their_store() {
+    let mut program = Program::start(0, "");
+    let uploaded = noise();
+    program.upload(uploaded.clone()).await;
+    program.kill();
+
+    fs::write(program.path("other.jpg"), noise()).unwrap();
+    assert!(run(&program.path(""), ".", &[]).await.is_success);
+    assert!(program.path("photos/originals").join(hash(&uploaded)).exists());
+}

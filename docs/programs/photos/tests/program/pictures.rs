@@ -1,0 +1,144 @@
+//! What becomes of good and bad pictures.
+
+use std::io::Write as _;
+use std::process::{Command, Stdio};
+
+use image::Rgb;
+use reqwest::{Method, StatusCode};
+use serde_json::json;
+use test_support::wait_until;
+
+use crate::harness::{PHOTOS, Program, TWO_SIZES, linked_files};
+use crate::samples::{HEIC, LOCATION, hash, noise, photo, png_bomb};
+
+fn find(content: &[u8], text: &str) -> Option<usize> {
+    content.windows(text.len()).position(|window| window == text.as_bytes())
+}
+
+/// There is no AVIF decoder here, but the size is in a box of its own.
+fn avif_size(avif: &[u8]) -> (u32, u32) {
+    let start = find(avif, "ispe").unwrap() + 8;
+    let number = |offset: usize| u32::from_be_bytes(*avif[start + offset..].first_chunk().unwrap());
+    (number(0), number(4))
+}
+
+#[tokio::test]
+async fn all_files_are_upright_and_have_no_metadata() {
+    let program = Program::start(1, TWO_SIZES);
+    assert!(find(&photo(0), LOCATION).is_some());
+    let names = linked_files(&program.convert("photo.jpg", photo(0)).await);
+    assert_eq!(names.len(), 6);
+    assert_eq!(names, program.files().await);
+
+    for name in names {
+        let url = program.url(&format!("files/{name}"));
+        let response = program.client.get(url).send().await.unwrap();
+        let extension = name.split_once('.').unwrap().1;
+        assert_eq!(response.headers()["content-type"], format!("image/{extension}"));
+        assert!(response.headers()["cache-control"].to_str().unwrap().contains("immutable"));
+        let content = response.bytes().await.unwrap();
+        assert!(name.starts_with(&hash(&content)));
+        assert_eq!(find(&content, "Exif").or(find(&content, LOCATION)), None, "{name}");
+
+        let size = if extension == "avif" {
+            avif_size(&content)
+        } else {
+            let image = image::load_from_memory(&content).unwrap().into_rgb8();
+            let Rgb([red_above, _, _]) = *image.get_pixel(50, 20);
+            let Rgb([_, _, blue_below]) = *image.get_pixel(50, 130);
+            assert!(red_above > 180 && blue_below > 180, "{name} is not upright");
+            image.dimensions()
+        };
+        assert!([(100, 150), (160, 240)].contains(&size), "{name} has the size {size:?}");
+    }
+}
+
+#[tokio::test]
+async fn one_picture_under_two_names_is_stored_once_and_gets_both_alt_texts() {
+    let program = Program::start(1, "");
+    let picture = noise();
+    let first = program.convert("My%20cat.jpg", picture.clone()).await;
+    assert!(first.contains(r#"alt="My cat""#), "{first}");
+    for _ in 0..2 {
+        let second = program.convert("Tiger.jpg", picture.clone()).await;
+        assert_eq!(second, first.replace("My cat", "Tiger"));
+    }
+
+    assert!(program.text("").await.contains("1 picture converted"));
+    let details = program.text(&format!("?picture={}", hash(&picture))).await;
+    assert_eq!(details.matches("<textarea").count(), 2);
+    assert!(details.contains("alt=&quot;Tiger&quot;"), "{details}");
+}
+
+#[tokio::test]
+async fn a_bad_picture_fails_with_its_reason_and_affects_no_other() {
+    let program = Program::start(1, "[picture]\nmemory = 100");
+    let whole = photo(0);
+    for (picture, expected) in [
+        (png_bomb(60_000), "60000 x 60000 pixels are too many"),
+        (png_bomb(7_000), "needs more than 100 MB"),
+        (whole[..whole.len() / 2].to_vec(), "the file is truncated"),
+        (b"Dear Anna, here are the pictures".to_vec(), "this is not a picture"),
+        (Vec::new(), "this is not a picture"),
+        (HEIC.to_vec(), "HEIC"),
+    ] {
+        let response = program.request(Method::PUT, "bad.jpg").body(picture).send().await.unwrap();
+        assert_eq!(response.status(), StatusCode::UNPROCESSABLE_ENTITY, "{expected}");
+        let reason = response.text().await.unwrap();
+        assert!(reason.contains(expected), "{reason}");
+    }
+    program.convert("good.jpg", noise()).await;
+    assert!(program.text("").await.contains("6 pictures failed"));
+}
+
+#[tokio::test]
+async fn a_crashing_picture_gets_three_attempts_and_three_more_after_a_retry() {
+    let mut program = Program::start(1, "[picture]\nmemory = 100");
+    program.upload(png_bomb(7_000)).await;
+    program.wait_for("", "1 picture failed").await;
+    assert_eq!(program.post(&format!("retry/{}", hash(&png_bomb(7_000)))).await, StatusCode::OK);
+    program.wait_for("", "1 picture failed").await;
+
+    let log = program.process().kill().await.join("\n");
+    assert_eq!(log.matches("needs more than 100 MB").count(), 6, "{log}");
+}
+
+#[tokio::test]
+async fn new_sizes_replace_the_old_ones_in_the_tag_but_the_old_files_stay() {
+    let mut program = Program::start(1, "[picture]\nwidths = [20]");
+    let old = linked_files(&program.convert("photo.jpg", photo(0)).await);
+
+    program.settings = program.settings.replace("[20]", "[30]");
+    program.restart();
+    let details = format!("?picture={}", hash(&photo(0)));
+    wait_until("all three files are replaced", async || {
+        linked_files(&program.text(&details).await).is_disjoint(&old)
+    })
+    .await;
+    let new = linked_files(&program.text(&details).await);
+    assert_eq!(new.len(), 3);
+    assert_eq!(program.files().await, &old | &new);
+}
+
+/// Exit code 3 would mean that the picture is bad, and it would never be tried again.
+#[test]
+fn a_thread_that_cannot_start_is_not_blamed_on_the_picture() {
+    let picture = noise();
+    let task =
+        json!({ "ticket": "", "hash": "", "bytes": picture.len(), "step": "Quick", "plan": {} });
+
+    // The memory limit allows one such stack, which goes to the thread that watches the input.
+    let mut child = Command::new(PHOTOS)
+        .args(["--convert", &task.to_string()])
+        .env("RUST_MIN_STACK", "600000000")
+        .stdin(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let mut input = child.stdin.take().unwrap();
+    input.write_all(&picture).unwrap();
+
+    let output = child.wait_with_output().unwrap();
+    assert_eq!(output.status.code(), Some(1));
+    assert!(String::from_utf8_lossy(&output.stderr).contains("cannot start the encoder threads"));
+}
