@@ -1,4 +1,4 @@
-//! Cancel safety of `Wire::open`, which is the crate's only public async method.
+//! Cancel safety of `Wire::open`.
 
 use std::sync::Arc;
 

@@ -1,11 +1,13 @@
-//! Two logs become one, and no step of it cuts what was agreed on.
+//! The log in memory: repairing a follower, compaction, and batches.
 
 use std::sync::Arc;
 
 use proptest::prelude::*;
+use raft_cluster::Term;
 use raft_cluster::log::{AppendError, Entry, Log, Payload};
 use raft_cluster::membership::{Change, Membership};
-use raft_cluster::{Index, Position, Term};
+
+use crate::test_node::at;
 
 fn entry(term: Term) -> Entry {
     Entry { term, payload: Payload::Empty }
@@ -27,26 +29,22 @@ fn terms(log: &Log) -> Vec<Term> {
     (log.base().index + 1..=log.last().index).map(|index| log.term(index).unwrap()).collect()
 }
 
-const fn at(term: Term, index: Index) -> Position {
-    Position { term, index }
-}
-
-/// Sends from the leader's log until the follower has it all; says how many messages it took.
+/// Replicates the leader's log to the follower, and returns the number of messages that it took.
 fn repair(leader: &Log, follower: &mut Log) -> usize {
     let mut next = leader.last().index + 1;
     for messages in 1.. {
-        let previous = at(leader.term(next - 1).expect("it is not gone"), next - 1);
-        let entries = leader.batch(next, usize::MAX).expect("it is not gone");
+        let previous = at(leader.term(next - 1).unwrap(), next - 1);
+        let entries = leader.batch(next, usize::MAX).unwrap();
         match follower.append(previous, entries, 0) {
             Ok(_) => return messages,
             Err(AppendError::Differs(earlier)) => {
-                assert!(earlier < next, "{earlier} leads nowhere from {next}");
+                assert!(earlier < next, "no progress from {next} to {earlier}");
                 next = earlier;
             }
             Err(AppendError::Committed) => panic!("nothing is committed"),
         }
     }
-    unreachable!("the loop has no end of its own")
+    unreachable!("the range is unbounded")
 }
 
 /// Figure 7 of the paper: the leader of term 8 and six followers.
@@ -72,7 +70,7 @@ fn every_follower_of_figure_7_is_repaired_within_three_messages() {
 }
 
 #[test]
-fn a_compacted_log_still_knows_who_takes_part() {
+fn a_compacted_log_keeps_its_membership() {
     let mut log = log(&[1]);
     let four = log.membership().simple(&[Change::Voter(4)]).unwrap();
     log.push(Entry { term: 1, payload: Payload::Membership(Arc::new(four.clone())) });
@@ -80,13 +78,13 @@ fn a_compacted_log_still_knows_who_takes_part() {
     log.compact(2, 0);
     assert_eq!((**log.membership()).clone(), four);
     log.append(at(1, 2), vec![entry(2)], 2).unwrap();
-    assert_eq!((**log.membership()).clone(), four, "that cut off only what came later");
+    assert_eq!((**log.membership()).clone(), four, "only later entries were truncated");
     log.compact(1, 0);
-    assert_eq!(log.base(), at(1, 2), "it does not go back");
+    assert_eq!(log.base(), at(1, 2), "the base never decreases");
 }
 
 #[test]
-fn a_batch_holds_what_fits_and_one_entry_at_least() {
+fn a_batch_contains_the_entries_that_fit_but_at_least_one() {
     let mut log = log(&[]);
     for size in [10, 10, 1000, 10] {
         log.push(command(1, size));
@@ -97,40 +95,41 @@ fn a_batch_holds_what_fits_and_one_entry_at_least() {
     assert_eq!(sizes(&log, 3, 1), Some(1));
     assert_eq!(sizes(&log, 5, 1), Some(0), "nothing is there yet");
     log.compact(2, 0);
-    assert_eq!((sizes(&log, 2, 1), sizes(&log, 3, 1)), (None, Some(1)));
+    assert_eq!(sizes(&log, 2, 1), None);
+    assert_eq!(sizes(&log, 3, 1), Some(1));
 }
 
-/// Logs that Raft can bring about: each leader's log is the common beginning and its own terms.
+/// Generates two logs that Raft can produce: a common prefix, followed by the entries of different
+/// leaders.
 fn two_logs() -> impl Strategy<Value = (Vec<Term>, Vec<Term>)> {
-    let own = || prop::collection::vec(1_u64..4, 0..8);
-    (prop::collection::vec(0_u64..2, 0..6), own(), own()).prop_map(|(common, one, other)| {
-        let rising = |start: Term, steps: &[Term], parity: Term| {
-            // Leaders of odd terms wrote the one, those of even terms the other.
-            let mut term = start;
-            steps
-                .iter()
-                .map(|step| {
-                    term = (term + step) / 2 * 2 + parity;
-                    term
-                })
-                .collect::<Vec<_>>()
-        };
+    let suffix = || prop::collection::vec(1_u64..4, 0..8);
+    let prefix = prop::collection::vec(0_u64..2, 0..6);
+    (prefix, suffix(), suffix()).prop_map(|(prefix_steps, odd_steps, even_steps)| {
+        let mut prefix = Vec::new();
         let mut term = 1;
-        let common: Vec<_> = common
-            .iter()
-            .map(|step| {
-                term += step;
-                term
-            })
-            .collect();
-        let join = |own: &[Term], parity| [common.clone(), rising(term + 1, own, parity)].concat();
-        (join(&one, 1), join(&other, 2))
+        for step in prefix_steps {
+            term += step;
+            prefix.push(term);
+        }
+        // One log continues in odd terms and the other in even ones, so they never match again.
+        (extend(&prefix, &odd_steps, 1), extend(&prefix, &even_steps, 2))
     })
+}
+
+/// Appends one term per step. Each is rounded down to an even number, and then increased by `offset`.
+fn extend(prefix: &[Term], steps: &[Term], offset: Term) -> Vec<Term> {
+    let mut terms = prefix.to_vec();
+    let mut term = prefix.last().unwrap_or(&1) + 1;
+    for step in steps {
+        term = (term + step) / 2 * 2 + offset;
+        terms.push(term);
+    }
+    terms
 }
 
 proptest! {
     #[test]
-    fn any_follower_becomes_its_leader_in_few_messages((ours, theirs) in two_logs()) {
+    fn any_follower_is_repaired_with_one_message_per_term((ours, theirs) in two_logs()) {
         let mut leader = log(&ours);
         leader.push(entry(100));
         let mut follower = log(&theirs);

@@ -1,48 +1,53 @@
-//! A whole node, whose machine takes its time.
+//! A running node whose state machine is slow to take a snapshot.
 
-use std::io;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::time::{Duration, Instant};
+use std::{io, thread};
 
 use raft_cluster::{
     Answerer, Config, Disk, Frozen, Index, Machine, Network, Node, NodeId, Request, RoleName, Save,
     Stored,
 };
 
-struct Nobody;
+const TIMEOUT: Duration = Duration::from_mins(1);
 
-impl Network for Nobody {
+struct NoNetwork;
+
+impl Network for NoNetwork {
     fn ask(&self, _: NodeId, _: Request, _: Answerer) {}
 }
 
-struct Nowhere;
+struct NoDisk;
 
-impl Disk for Nowhere {
+impl Disk for NoDisk {
     fn write(&mut self, _: &Save) -> io::Result<()> {
         Ok(())
     }
 }
 
-/// Says when it begins a snapshot, and makes it when it is told to.
-struct Slow(SyncSender<()>, Arc<Mutex<Receiver<()>>>);
+/// Reports when it starts to serialize a snapshot, and then blocks until `resume` is closed.
+struct SlowSnapshots {
+    started: SyncSender<()>,
+    resume: Arc<Mutex<Receiver<()>>>,
+}
 
-impl Machine for Slow {
-    type Answer = Index;
+impl Machine for SlowSnapshots {
+    type Answer = ();
 
-    fn apply(&mut self, index: Index, _: &[u8]) -> Index {
-        index
-    }
+    fn apply(&mut self, _: Index, _: &[u8]) {}
 
     fn snapshot(&self) -> Vec<u8> {
         self.freeze()()
     }
 
     fn freeze(&self) -> Frozen {
-        let (begins, goes_on) = (self.0.clone(), Arc::clone(&self.1));
+        let started = self.started.clone();
+        let resume = Arc::clone(&self.resume);
         Box::new(move || {
-            let _ = begins.send(()); // unless the test is over
-            let _ = goes_on.lock().expect("nobody panicked").recv();
+            // Both calls fail once the test is over.
+            let _ = started.send(());
+            let _ = resume.lock().unwrap().recv();
             Vec::new()
         })
     }
@@ -50,22 +55,33 @@ impl Machine for Slow {
     fn restore(&mut self, _: &[u8]) {}
 }
 
-/// A snapshot of 500 MB once held up all that came meanwhile.
-#[test]
-fn commands_go_on_while_a_snapshot_is_made() {
-    let ((begins, begun), (go_on, goes_on)) = (sync_channel(9), sync_channel(9));
-    let mut config = Config::new(1, [1]).expect("it makes sense");
-    config.snapshot_after = 1000;
-    let machine = Slow(begins, Arc::new(Mutex::new(goes_on)));
-    let node = Node::start(config, Stored::default(), machine, Nowhere, Arc::new(Nobody)).unwrap();
-    while node.status().unwrap().role != RoleName::Leader {
-        std::thread::yield_now();
+fn propose_many(node: &Node<SlowSnapshots>, count: usize) {
+    for _ in 0..count {
+        let outcome = node.submit(vec![0; 100]).wait_timeout(TIMEOUT);
+        outcome.expect("the snapshot blocks commands").unwrap();
     }
-    let limit = Duration::from_secs(20);
-    let propose = || node.submit(vec![0; 100]).wait_timeout(limit).expect("it holds up commands");
-    (0..20).for_each(|_| _ = propose().unwrap());
-    begun.recv_timeout(limit).expect("a snapshot is due");
-    (0..50).for_each(|_| _ = propose().unwrap());
-    assert!(begun.try_recv().is_err(), "one is made at a time");
-    drop(go_on);
+}
+
+#[test]
+fn commands_are_applied_while_a_snapshot_is_serialized() {
+    let (started_sender, started) = sync_channel(9);
+    let (resume, resume_receiver) = sync_channel(0);
+    let machine =
+        SlowSnapshots { started: started_sender, resume: Arc::new(Mutex::new(resume_receiver)) };
+    let mut config = Config::new(1, [1]).unwrap();
+    config.snapshot_after = 1000;
+    let node =
+        Node::start(config, Stored::default(), machine, NoDisk, Arc::new(NoNetwork)).unwrap();
+
+    let deadline = Instant::now() + TIMEOUT;
+    while node.status().unwrap().role != RoleName::Leader {
+        assert!(Instant::now() < deadline, "the node was not elected");
+        thread::yield_now();
+    }
+
+    propose_many(&node, 20);
+    started.recv_timeout(TIMEOUT).expect("a snapshot is due");
+    propose_many(&node, 50);
+    assert!(started.try_recv().is_err(), "a second snapshot was started");
+    drop(resume);
 }

@@ -1,14 +1,14 @@
-//! The rules of Raft without threads, clock, disk or network, and the folder that keeps what they say.
+//! The fast tests: the rules of Raft, driven step by step, and the storage on real files.
 
 mod cancellation;
 mod cluster;
+mod config;
 mod log;
 mod machine;
 mod paper;
 mod quorum;
 mod regressions;
 mod sessions;
-mod slow_lines;
-mod solo;
-mod starts;
+mod slow_links;
 mod storage;
+mod test_node;

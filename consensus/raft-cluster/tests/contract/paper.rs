@@ -1,10 +1,8 @@
-//! One test for each rule of the paper, and of the dissertation where it adds one, named after it.
-//! Sections are those of the extended version of the paper, unless they say dissertation.
+//! One test for each rule of the Raft paper and of Ongaro's dissertation.
+//!
+//! Section numbers refer to the extended version of the paper, unless they say "dissertation".
 
-#![expect(
-    clippy::unchecked_time_subtraction,
-    reason = "a time that comes before what it is taken from fails the test"
-)]
+#![expect(clippy::unchecked_time_subtraction, reason = "an underflow fails the test, as it should")]
 
 mod commits;
 mod disk;
@@ -17,19 +15,19 @@ mod reads;
 mod replication;
 mod snapshots;
 mod terms;
-mod waits;
+mod timers;
 
-use crate::cluster::{Cluster, command, ms};
+use crate::cluster::Cluster;
+use crate::test_node::{command, ms};
 
-/// Section 5.2: a leader, one alone, within a few time-outs; and what it takes goes to all.
+/// Section 5.2: a single leader is elected within a few timeouts.
 #[test]
-fn a_cluster_elects_a_leader_and_applies_what_it_takes() {
+fn a_cluster_elects_one_leader_and_all_nodes_apply_its_commands() {
     let mut cluster = Cluster::new(3);
     cluster.run(ms(1000));
-    let leaders: Vec<_> = cluster.nodes.values().filter(|node| node.core.is_leader()).collect();
+    let leaders = cluster.leaders();
     assert_eq!(leaders.len(), 1);
-    let leader = leaders[0].core.id();
-    cluster.core(leader).propose(command("a")).expect("it leads");
+    cluster.core(leaders[0]).propose(command("a")).unwrap();
     cluster.run(ms(100));
     for node in cluster.nodes.values() {
         assert_eq!(node.commands(), ["a"], "node {}", node.core.id());

@@ -1,9 +1,9 @@
-//! The 28 bugs that other implementations had, by their numbers, and our own. Each test says where its bug was
-//! seen.
+//! Regression tests for 28 numbered bugs of other implementations, and for our own. Each test says
+//! where its bug was seen.
 //!
-//! Some belong to what surrounds the rules. Of 15, 16 and 26, about disks, there is more in `storage` and in the
-//! long tests' `nodes/fail.rs`; 22, about calls under the lock, is in `nodes/work.rs`; and the network refuses
-//! the wiped disk of 17.
+//! Some bugs are outside of the rules. Bugs 15, 16 and 26 concern disks, and are tested in
+//! `storage` and in the long tests' `nodes/failures.rs`. Bug 22, a callback under the lock, is in
+//! `nodes/reentrancy.rs`. The network rejects the wiped disk of bug 17.
 
 mod elections;
 mod found_here;

@@ -1,140 +1,140 @@
-//! What is durable, and who says so (section 5.1 "persistent state"; dissertation, 10.2.1).
+//! What must be durable before a node acts on it (section 5.1, "persistent state"; dissertation,
+//! 10.2.1).
 
 use raft_cluster::HardState;
 use raft_cluster::message::{Answer, Ballot, Request};
 use raft_cluster::rules::RoleName;
 
-use crate::solo::{Solo, append, at, disk, ms, vote};
+use crate::test_node::{TestNode, append, at, disk, ms, vote};
 
 /// Dissertation, 10.2.1: "The leader can write to its disk in parallel with replicating to the
-/// followers"; it counts itself when its own write is done.
+/// followers". It counts towards the majority only when its own write has finished.
 #[test]
 fn leader_sends_before_its_own_disk_has_the_entry() {
-    let mut solo = Solo::new(3);
-    solo.rule();
-    let place = solo.propose("work");
-    let save = solo.take().expect("the entry is to be written");
-    let sent = solo.next(2).expect("and sent meanwhile");
-    solo.agree(2, &sent);
-    assert_eq!(solo.core.commit(), place.index - 1, "one disk of three has it");
-    solo.keep(save);
-    assert_eq!(solo.core.commit(), place.index);
+    let mut node = TestNode::leader(3);
+    let position = node.propose("work");
+    let save = node.start_save().unwrap();
+    node.accept_next(2);
+    assert_eq!(node.core.commit(), position.index - 1, "only one of three disks has it");
+    node.finish_save(save);
+    assert_eq!(node.core.commit(), position.index);
 }
 
-/// Dissertation, 10.2.1: "it may even commit an entry before it has been written to the leader's disk,
-/// if a majority of followers have written it"; but it applies nothing that its disk could lose.
+/// Dissertation, 10.2.1: "it may even commit an entry before it has been written to the leader's
+/// disk, if a majority of followers have written it". The leader only applies the entry after its
+/// own write.
 #[test]
-fn majority_of_others_commits_without_the_leaders_disk() {
-    let mut solo = Solo::new(3);
-    solo.rule();
-    solo.apply();
-    let place = solo.propose("work");
+fn majority_of_followers_commits_without_the_leaders_disk() {
+    let mut node = TestNode::leader(3);
+    node.apply();
+    let position = node.propose("work");
     for peer in [2, 3] {
-        let sent = solo.next(peer).expect("there is an entry");
-        solo.agree(peer, &sent);
+        node.accept_next(peer);
     }
-    assert_eq!(solo.core.commit(), place.index);
-    assert_eq!(solo.apply(), None);
-    solo.save();
-    assert_eq!(solo.apply(), Some(place.index));
+    assert_eq!(node.core.commit(), position.index);
+    assert_eq!(node.apply(), None);
+    node.flush();
+    assert_eq!(node.apply(), Some(position.index));
 }
 
 /// Figure 2: "Updated on stable storage before responding to RPCs".
 #[test]
-fn answers_wait_for_what_they_rest_on() {
-    let mut solo = Solo::with(3, disk(1, &[1]), |config| config);
-    let voted = solo.hear(2, vote(Ballot::Real, 2, at(1, 1))).expect("it is good");
-    assert_eq!(solo.answer(voted), None);
-    let first = solo.take().expect("the vote");
+fn replies_wait_until_their_state_is_durable() {
+    let mut node = TestNode::with_disk(3, disk(1, &[1]));
+    let voted = node.receive(2, vote(Ballot::Real, 2, at(1, 1)));
+    assert_eq!(node.answer(voted), None);
+    let first = node.start_save().unwrap();
     assert_eq!(first.hard_state, Some(HardState { term: 2, vote: Some(2) }));
-    let stored = solo.hear(2, append(2, at(1, 1), &[2], 0)).expect("it is good");
-    assert_eq!(solo.answer(stored), None);
-    solo.keep(first);
-    assert!(solo.answer(voted).is_some() && solo.answer(stored).is_none());
-    solo.save();
-    assert_eq!(solo.answer(stored).map(|reply| reply.answer), Some(Answer::Yes));
+    let stored = node.receive(2, append(2, at(1, 1), &[2], 0));
+    assert_eq!(node.answer(stored), None);
+    node.finish_save(first);
+    assert!(node.answer(voted).is_some() && node.answer(stored).is_none());
+    node.flush();
+    assert_eq!(node.answer(stored), Some(Answer::Yes));
 }
 
-/// A candidate's own vote counts when it is durable, and nobody hears of the term before.
+/// A candidate neither counts its own vote nor announces its term until both are durable.
 #[test]
 fn candidate_counts_its_own_vote_when_it_is_durable() {
-    let mut solo = Solo::new(1);
-    solo.time_out();
-    assert_eq!((solo.core.role(), solo.core.term()), (RoleName::Candidate, 1));
-    solo.save();
-    assert_eq!(solo.core.role(), RoleName::Leader);
+    let mut node = TestNode::new(1);
+    node.time_out();
+    assert_eq!(node.core.role(), RoleName::Candidate);
+    assert_eq!(node.core.term(), 1);
+    node.flush();
+    assert_eq!(node.core.role(), RoleName::Leader);
 
-    let mut solo = Solo::new(3);
-    solo.time_out();
-    let trial = solo.next(2).expect("it asks");
-    solo.agree(2, &trial);
-    assert_eq!((solo.core.term(), solo.next(2), solo.next(3)), (1, None, None));
-    solo.save();
-    assert!(matches!(solo.next(2), Some((_, Request::Vote(asked))) if asked.term == 1));
+    let mut node = TestNode::new(3);
+    node.time_out();
+    node.accept_next(2);
+    assert_eq!(node.core.term(), 1);
+    assert_eq!(node.next_request(2), None);
+    assert_eq!(node.next_request(3), None);
+    node.flush();
+    assert!(matches!(node.expect_request(2).request, Request::Vote(vote) if vote.term == 1));
 }
 
-/// A heartbeat is answered while entries wait for the disk.
 #[test]
 fn heartbeat_is_answered_while_the_disk_is_busy() {
-    let mut solo = Solo::with(3, disk(1, &[1]), |config| config);
-    solo.ask(2, append(1, at(1, 1), &[], 0));
-    let entries = solo.hear(2, append(1, at(1, 1), &[1, 1], 0)).expect("it is good");
-    let beat = solo.hear(2, append(1, at(1, 1), &[], 0)).expect("it is good");
-    assert!(solo.answer(beat).is_some() && solo.answer(entries).is_none());
-    solo.save();
-    assert!(solo.answer(entries).is_some());
+    let mut node = TestNode::with_disk(3, disk(1, &[1]));
+    node.handle(2, append(1, at(1, 1), &[], 0));
+    let entries = node.receive(2, append(1, at(1, 1), &[1, 1], 0));
+    let empty = node.receive(2, append(1, at(1, 1), &[], 0));
+    assert!(node.answer(empty).is_some() && node.answer(entries).is_none());
+    node.flush();
+    assert!(node.answer(entries).is_some());
 }
 
-/// A follower's word is about what is on its disk: a heartbeat at the end of its log waits.
+/// Accepting such a heartbeat tells the leader that the entries are durable.
 #[test]
-fn question_about_unwritten_entries_waits_for_them() {
-    let mut solo = Solo::new(3);
-    solo.hear(2, append(1, at(0, 0), &[1, 1], 0)).expect("it is good");
-    let again = solo.hear(2, append(1, at(1, 2), &[], 0)).expect("it is good");
-    assert_eq!(solo.answer(again), None);
-    solo.save();
-    assert!(solo.answer(again).is_some());
+fn heartbeat_that_refers_to_unwritten_entries_waits_for_them() {
+    let mut node = TestNode::new(3);
+    node.receive(2, append(1, at(0, 0), &[1, 1], 0));
+    let again = node.receive(2, append(1, at(1, 2), &[], 0));
+    assert_eq!(node.answer(again), None);
+    node.flush();
+    assert!(node.answer(again).is_some());
 }
 
-/// Saves are taken while others are on their way, and the last word vouches for all before it.
+/// Several saves can be in progress, and confirming one also confirms all earlier ones.
 #[test]
 fn saves_are_pipelined() {
-    let mut solo = Solo::new(1);
-    solo.lead();
-    let saves: Vec<_> = (0..3)
-        .map(|_| {
-            solo.propose("work");
-            solo.take().expect("an entry")
-        })
-        .collect();
-    assert_eq!(solo.core.commit(), 1);
-    let (second, third) = (saves[1].seq, saves[2].seq);
-    for save in saves {
-        solo.disk.apply(save);
+    let mut node = TestNode::new(1);
+    node.become_leader();
+    let mut saves = Vec::new();
+    for _ in 0..3 {
+        node.propose("work");
+        saves.push(node.start_save().unwrap());
     }
-    solo.core.saved(ms(0), second);
-    assert_eq!(solo.core.commit(), 3);
-    solo.core.saved(ms(0), third);
-    assert_eq!(solo.core.commit(), 4);
+    assert_eq!(node.core.commit(), 1);
+    let second = saves[1].seq;
+    let third = saves[2].seq;
+    for save in saves {
+        node.disk.apply(save);
+    }
+    node.core.saved(ms(0), second);
+    assert_eq!(node.core.commit(), 3);
+    node.core.saved(ms(0), third);
+    assert_eq!(node.core.commit(), 4);
 }
 
-/// Figure 2: what was acknowledged is there after a crash, at each point between a save and its word.
+/// Figure 2: the acknowledged entries survive, however many saves have finished at the crash.
 #[test]
 fn crash_loses_nothing_that_was_acknowledged() {
-    for safe in 0..=3 {
-        let mut solo = Solo::new(3);
+    for finished in 0..=3 {
+        let mut node = TestNode::new(3);
         let mut saves = Vec::new();
-        let mut tickets = Vec::new();
+        let mut replies = Vec::new();
         for index in 0..3 {
             let previous = at(u64::from(index > 0), index);
-            tickets.push(solo.hear(2, append(1, previous, &[1], 0)).expect("it is good"));
-            saves.extend(solo.take());
+            replies.push(node.receive(2, append(1, previous, &[1], 0)));
+            saves.extend(node.start_save());
         }
-        for save in saves.into_iter().take(safe) {
-            solo.keep(save);
+        for save in saves.into_iter().take(finished) {
+            node.finish_save(save);
         }
-        let answered = tickets.iter().filter(|ticket| solo.answer(**ticket).is_some()).count();
-        solo.restart(Solo::config(3));
-        assert_eq!((answered, solo.core.log().last().index), (safe, safe as u64));
+        let answered = replies.iter().filter(|reply| node.answer(**reply).is_some()).count();
+        node.restart();
+        assert_eq!(answered, finished);
+        assert_eq!(node.core.log().last().index, finished as u64);
     }
 }

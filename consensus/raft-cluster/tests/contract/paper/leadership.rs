@@ -1,4 +1,5 @@
-//! How a lead ends: no majority (dissertation, 6.2), or by hand-over (dissertation, 3.10).
+//! How leadership ends: by losing the majority (dissertation, 6.2), or by a transfer (dissertation,
+//! 3.10).
 
 use raft_cluster::Error;
 use raft_cluster::membership::Change;
@@ -6,71 +7,69 @@ use raft_cluster::message::{Answer, Ballot, Reply, Request};
 use raft_cluster::rules::RoleName;
 
 use crate::cluster::Cluster;
-use crate::solo::{Solo, beat, command, ms};
+use crate::test_node::{TestNode, command, heartbeat, ms};
 
 /// Dissertation, 6.2: "A leader steps down if an election timeout elapses without a successful round of
 /// heartbeats to a majority of its cluster."
 #[test]
 fn leader_without_a_majority_steps_down() {
-    let mut solo = Solo::new(5);
-    solo.rule();
+    let mut node = TestNode::leader(5);
     for _ in 0..20 {
-        solo.pass(ms(50));
-        solo.obey(&[2, 3]);
-        assert!(solo.core.is_leader(), "two others are enough");
+        node.advance(ms(50));
+        node.accept_all(&[2, 3]);
+        assert!(node.core.is_leader(), "two followers are enough");
     }
-    let term = solo.core.term();
+    let term = node.core.term();
     for _ in 0..4 {
-        solo.pass(ms(50));
-        solo.obey(&[2]);
+        node.advance(ms(50));
+        node.accept_all(&[2]);
     }
-    assert_eq!((solo.core.role(), solo.core.term()), (RoleName::Follower, term));
-    assert_eq!(solo.core.leader(), None);
-    assert_eq!(solo.core.propose(command("late")), Err(Error::NotLeader { leader: None }));
+    assert_eq!(node.core.role(), RoleName::Follower);
+    assert_eq!(node.core.term(), term);
+    assert_eq!(node.core.leader(), None);
+    assert_eq!(node.core.propose(command("late")), Err(Error::NotLeader { leader: None }));
 }
 
-/// Dissertation, 6.2: an answer proves that a peer followed when the question was sent, and no later.
+/// Dissertation, 6.2: a reply only proves that the peer followed this leader when the request was
+/// sent.
 #[test]
-fn late_answer_proves_only_when_its_question_was_sent() {
-    let mut solo = Solo::new(3);
-    solo.rule();
-    solo.pass(ms(50));
-    let early = solo.next(2).expect("a heartbeat is due");
-    solo.pass(ms(95));
-    solo.agree(2, &early);
-    solo.pass(ms(54));
-    assert!(solo.core.is_leader());
-    solo.pass(ms(1));
-    assert!(!solo.core.is_leader(), "the question is an election old, the answer is not");
+fn late_reply_counts_from_when_its_request_was_sent() {
+    let mut node = TestNode::leader(3);
+    node.advance(ms(50));
+    let early = node.expect_request(2);
+    node.advance(ms(95));
+    node.accept(2, &early);
+    node.advance(ms(54));
+    assert!(node.core.is_leader());
+    node.advance(ms(1));
+    assert!(!node.core.is_leader(), "the request is one election timeout old");
 }
 
-/// Dissertation, 3.10: no new command; the other gets the whole log; then it is told to start an
-/// election at once.
+/// Dissertation, 3.10: the leader stops accepting commands, brings the successor up to date, and
+/// then tells it to start an election.
 #[test]
-fn leader_brings_the_log_before_it_hands_over() {
-    let mut solo = Solo::new(3);
-    solo.rule();
-    solo.propose("last");
-    solo.core.transfer(solo.now, 2).expect("it leads");
-    assert_eq!(solo.core.propose(command("late")), Err(Error::HandingOver));
-    let entries = solo.next(2).expect("it lacks an entry");
-    assert!(matches!(&entries.1, Request::Append(append) if append.entries.len() == 1));
-    assert_eq!(solo.next(2), None, "it has not said that it has it");
-    solo.agree(2, &entries);
-    let (_, request) = solo.next(2).expect("it has all");
+fn leader_replicates_its_log_before_a_transfer() {
+    let mut node = TestNode::leader(3);
+    node.propose("last");
+    node.core.transfer(node.now, 2).unwrap();
+    assert_eq!(node.core.propose(command("late")), Err(Error::HandingOver));
+    let entries = node.expect_request(2);
+    assert_eq!(entries.append().entries.len(), 1);
+    assert_eq!(node.next_request(2), None, "the entry has not been acknowledged");
+    node.accept(2, &entries);
+    let request = node.expect_request(2).request;
     assert_eq!(request, Request::TimeoutNow { term: 1 });
-    assert_eq!(solo.next(2), None, "once");
+    assert_eq!(node.next_request(2), None, "it is sent once");
 }
 
-/// Dissertation, 3.10: the other does not wait, asks for no trial, and its peers vote though their
-/// leader lives.
+/// Dissertation, 3.10: the successor skips the pre-vote, and its peers vote although they have a
+/// live leader.
 #[test]
-fn lead_passes_without_a_pause() {
-    let mut cluster = Cluster::new(3);
-    cluster.elect(1);
-    cluster.run(ms(100));
-    let (now, term) = (cluster.now, cluster.core(1).term());
-    cluster.core(1).transfer(now, 3).expect("it leads");
+fn transfer_needs_no_timeout() {
+    let mut cluster = Cluster::led_by_node_1();
+    let now = cluster.now;
+    let term = cluster.core(1).term();
+    cluster.core(1).transfer(now, 3).unwrap();
     cluster.settle();
     assert!(cluster.core(3).is_leader(), "no time has passed");
     assert_eq!(cluster.core(3).term(), term + 1);
@@ -81,51 +80,54 @@ fn lead_passes_without_a_pause() {
 /// Dissertation, 3.10: "If leadership transfer does not complete after about an election timeout, the
 /// prior leader aborts the transfer and resumes accepting client requests."
 #[test]
-fn leader_resumes_when_the_other_does_not_take_over() {
-    let mut solo = Solo::new(3);
-    solo.rule();
-    solo.core.transfer(solo.now, 2).expect("it leads");
-    assert_eq!(solo.core.transfer(solo.now, 3), Err(Error::HandingOver));
-    let changed = solo.core.propose_change(solo.now, &[Change::Remove(3)]);
+fn leader_abandons_a_transfer_that_does_not_complete() {
+    let mut node = TestNode::leader(3);
+    node.core.transfer(node.now, 2).unwrap();
+    assert_eq!(node.core.transfer(node.now, 3), Err(Error::HandingOver));
+    let changed = node.core.propose_change(node.now, &[Change::Remove(3)]);
     assert_eq!(changed, Err(Error::HandingOver));
     for _ in 0..3 {
-        solo.pass(ms(49));
-        solo.obey(&[3]);
-        assert!(solo.core.propose(command("early")).is_err());
+        node.advance(ms(49));
+        node.accept_all(&[3]);
+        assert!(node.core.propose(command("early")).is_err());
     }
-    solo.pass(ms(3));
-    assert!(solo.core.is_leader());
-    solo.propose("again");
-    solo.core.transfer(solo.now, 3).expect("the first try is over");
+    node.advance(ms(3));
+    assert!(node.core.is_leader());
+    node.propose("again");
+    node.core.transfer(node.now, 3).unwrap();
 }
 
-/// Dissertation, 3.10: to another voter only.
 #[test]
-fn lead_goes_to_no_stranger() {
-    let mut solo = Solo::new(3);
-    assert_eq!(solo.core.transfer(ms(0), 2), Err(Error::NotLeader { leader: None }));
-    solo.rule();
+fn only_another_voter_can_be_the_successor() {
+    let mut node = TestNode::new(3);
+    assert_eq!(node.core.transfer(ms(0), 2), Err(Error::NotLeader { leader: None }));
+    node.become_leader_and_replicate();
     for to in [0, 1, 4] {
-        assert_eq!(solo.core.transfer(solo.now, to), Err(Error::NoVoter(to)));
+        assert_eq!(node.core.transfer(node.now, to), Err(Error::NoVoter(to)));
     }
 }
 
-/// Dissertation, 3.10: who is told to lead by somebody who does not lead itself stays where it is.
 #[test]
-fn only_the_leader_can_hand_over() {
-    let mut solo = Solo::new(3);
-    solo.ask(2, beat(1));
+fn timeout_now_is_only_accepted_from_the_current_leader() {
+    let mut node = TestNode::new(3);
+    node.handle(2, heartbeat(1));
     for (from, term) in [(3, 1), (2, 2), (3, 9)] {
-        assert_eq!(solo.ask(from, Request::TimeoutNow { term }).answer, Answer::No);
-        assert_eq!((solo.core.term(), solo.core.role()), (1, RoleName::Follower));
+        assert_eq!(node.handle(from, Request::TimeoutNow { term }).answer, Answer::No);
+        assert_eq!(node.core.term(), 1);
+        assert_eq!(node.core.role(), RoleName::Follower);
     }
     assert_eq!(
-        solo.ask(2, Request::TimeoutNow { term: 1 }),
+        node.handle(2, Request::TimeoutNow { term: 1 }),
         Reply { term: 2, answer: Answer::Yes }
     );
-    let (_, request) = solo.next(3).expect("it asks for votes");
-    let Request::Vote(asked) = request else { panic!("{request:?}") };
-    assert_eq!((asked.term, asked.ballot), (2, Ballot::Handed));
-    assert_eq!(solo.ask(2, Request::TimeoutNow { term: 1 }).answer, Answer::No, "repeated");
-    assert_eq!(solo.core.term(), 2);
+    let request = node.expect_request(3).request;
+    let Request::Vote(vote) = request else { panic!("{request:?}") };
+    assert_eq!(vote.term, 2);
+    assert_eq!(vote.ballot, Ballot::Handed);
+    assert_eq!(
+        node.handle(2, Request::TimeoutNow { term: 1 }).answer,
+        Answer::No,
+        "a duplicate is rejected"
+    );
+    assert_eq!(node.core.term(), 2);
 }

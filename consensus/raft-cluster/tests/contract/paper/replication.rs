@@ -1,49 +1,49 @@
-//! How logs become one (section 5.3).
+//! Log replication (section 5.3).
 
 use raft_cluster::Term;
-use raft_cluster::message::{Answer, Request};
+use raft_cluster::message::Answer;
 
-use crate::solo::{Solo, append, at, beat, carried, disk, ms};
+use crate::test_node::{TestNode, append, at, disk, heartbeat, ms};
 
-/// Section 5.2: a leader that has nothing to say says so, to all, each heartbeat.
+/// Section 5.2: an idle leader sends an empty append to every follower once per heartbeat interval.
 #[test]
 fn leader_sends_heartbeats() {
-    let mut solo = Solo::new(3);
-    solo.rule();
+    let mut node = TestNode::leader(3);
     for _ in 0..3 {
-        solo.pass(ms(49));
-        assert!(solo.sent(2).is_empty() && solo.sent(3).is_empty(), "too early");
-        solo.pass(ms(1));
+        node.advance(ms(49));
+        assert!(node.all_requests(2).is_empty() && node.all_requests(3).is_empty(), "too early");
+        node.advance(ms(1));
         for peer in [2, 3] {
-            let sent = solo.next(peer).expect("the heartbeat is due");
-            assert_eq!(carried(&sent).1, [0; 0]);
-            assert_eq!(solo.next(peer), None, "once");
-            solo.agree(peer, &sent);
+            let sent = node.expect_request(peer);
+            assert!(sent.append().entries.is_empty());
+            assert_eq!(node.next_request(peer), None, "it is sent once");
+            node.accept(peer, &sent);
         }
     }
 }
 
-/// Section 5.3: a command becomes an entry of the leader's term, and goes with its place and the entry
-/// before it to all.
+/// Section 5.3: a command becomes an entry of the leader's term. It is sent to all followers, along
+/// with the position of the previous entry.
 #[test]
 fn leader_starts_replication() {
-    let mut solo = Solo::new(3);
-    solo.rule();
-    let (term, last) = (solo.core.term(), solo.core.log().last());
-    assert_eq!(solo.propose("work"), at(term, last.index + 1));
+    let mut node = TestNode::leader(3);
+    let term = node.core.term();
+    let last = node.core.log().last();
+    assert_eq!(node.propose("work"), at(term, last.index + 1));
     for peer in [2, 3] {
-        let (_, request) = solo.next(peer).expect("there is an entry");
-        let Request::Append(asked) = &request else { panic!("{request:?}") };
-        assert_eq!((asked.previous, asked.commit), (last, last.index));
-        assert_eq!(asked.entries[0], *solo.core.log().entry(last.index + 1).expect("pushed"));
+        let sent = node.expect_request(peer);
+        let append = sent.append();
+        assert_eq!(append.previous, last);
+        assert_eq!(append.commit, last.index);
+        assert_eq!(append.entries[0], *node.core.log().entry(last.index + 1).unwrap());
     }
-    assert_eq!(solo.core.commit(), last.index, "nobody has it yet");
+    assert_eq!(node.core.commit(), last.index, "no follower has it yet");
 }
 
-/// Section 5.3: "If the follower does not find an entry in its log with the same index and term, then
-/// it refuses the new entries", and says where its own stand.
+/// Section 5.3: "If the follower does not find an entry in its log with the same index and term,
+/// then it refuses the new entries". Its answer says where the leader should retry.
 #[test]
-fn follower_checks_what_it_is_sent() {
+fn follower_checks_the_previous_entry() {
     let cases = [
         (at(0, 0), Answer::Yes),
         (at(1, 1), Answer::Yes),
@@ -53,11 +53,11 @@ fn follower_checks_what_it_is_sent() {
         (at(3, 9), Answer::Differs(3)),
     ];
     for (previous, answer) in cases {
-        let mut solo = Solo::with(3, disk(2, &[1, 2]), |config| config);
-        let reply = solo.ask(2, append(3, previous, &[], 0));
+        let mut node = TestNode::with_disk(3, disk(2, &[1, 2]));
+        let reply = node.handle(2, append(3, previous, &[], 0));
         assert_eq!(reply.answer, answer, "{previous}");
-        assert_eq!(solo.terms(), [1, 2]);
-        assert_eq!(solo.core.leader(), Some(2), "either way it leads");
+        assert_eq!(node.terms(), [1, 2]);
+        assert_eq!(node.core.leader(), Some(2), "the sender is the leader either way");
     }
 }
 
@@ -73,46 +73,48 @@ fn follower_appends() {
         (at(1, 1), &[2], &[1, 2]),
         (at(1, 1), &[2, 4], &[1, 2, 4]),
     ];
-    for (previous, sent, then) in cases {
-        let mut solo = Solo::with(3, disk(2, &[1, 2]), |config| config);
-        let reply = solo.ask(2, append(5, previous, sent, 0));
-        assert_eq!((reply.answer, solo.terms()), (Answer::Yes, then.to_vec()));
-        let kept: Vec<_> = solo.disk.entries.iter().map(|entry| entry.term).collect();
-        assert_eq!(kept, then, "so says its disk");
+    for (previous, sent, expected) in cases {
+        let mut node = TestNode::with_disk(3, disk(2, &[1, 2]));
+        let reply = node.handle(2, append(5, previous, sent, 0));
+        assert_eq!(reply.answer, Answer::Yes);
+        assert_eq!(node.terms(), expected.to_vec());
+        let on_disk: Vec<_> = node.disk.entries.iter().map(|entry| entry.term).collect();
+        assert_eq!(on_disk, expected, "the disk matches the log");
     }
 }
 
 /// Section 5.3: "a leader never overwrites or deletes entries in its log".
 #[test]
 fn leader_only_appends() {
-    let mut solo = Solo::with(3, disk(2, &[1, 2, 2]), |config| config);
-    solo.lead();
-    assert_eq!(solo.terms(), [1, 2, 2, 3]);
-    let probe = solo.next(2).expect("a new leader asks");
-    solo.reply(2, &probe, Answer::Differs(1));
-    solo.obey(&[2, 3]);
-    assert_eq!(solo.terms(), [1, 2, 2, 3]);
-    assert_eq!(solo.hear(3, append(3, at(0, 0), &[3], 0)), None);
-    assert_eq!(solo.terms(), [1, 2, 2, 3]);
+    let mut node = TestNode::with_disk(3, disk(2, &[1, 2, 2]));
+    node.become_leader();
+    assert_eq!(node.terms(), [1, 2, 2, 3]);
+    let probe = node.expect_request(2);
+    node.reply(2, &probe, Answer::Differs(1));
+    node.accept_all(&[2, 3]);
+    assert_eq!(node.terms(), [1, 2, 2, 3]);
+    assert_eq!(node.try_receive(3, append(3, at(0, 0), &[3], 0)), None);
+    assert_eq!(node.terms(), [1, 2, 2, 3]);
 }
 
-/// Section 5.3: requests are idempotent: one that comes again changes nothing, whatever came since.
+/// Section 5.3: requests are idempotent, even if later ones have been handled in between.
 #[test]
-fn follower_ignores_what_it_has_already() {
-    let mut solo = Solo::with(3, disk(2, &[1]), |config| config);
+fn duplicate_append_changes_nothing() {
+    let mut node = TestNode::with_disk(3, disk(2, &[1]));
     let first = append(2, at(1, 1), &[2, 2], 1);
-    solo.ask(2, first.clone());
-    solo.ask(2, append(2, at(2, 3), &[2, 2], 3));
-    assert_eq!(solo.ask(2, first).answer, Answer::Yes);
-    assert_eq!((solo.terms(), solo.core.commit()), (vec![1, 2, 2, 2, 2], 3));
-    assert_eq!(solo.take(), None, "there is nothing to write");
+    node.handle(2, first.clone());
+    node.handle(2, append(2, at(2, 3), &[2, 2], 3));
+    assert_eq!(node.handle(2, first).answer, Answer::Yes);
+    assert_eq!(node.terms(), vec![1, 2, 2, 2, 2]);
+    assert_eq!(node.core.commit(), 3);
+    assert_eq!(node.start_save(), None, "there is nothing to write");
 }
 
-/// Section 5.1: a follower answers its leader though it heard the same before.
+/// Section 5.1: a follower also answers a request that it has seen before.
 #[test]
 fn follower_answers_each_heartbeat() {
-    let mut solo = Solo::new(3);
+    let mut node = TestNode::new(3);
     for _ in 0..3 {
-        assert_eq!(solo.ask(2, beat(1)).answer, Answer::Yes);
+        assert_eq!(node.handle(2, heartbeat(1)).answer, Answer::Yes);
     }
 }

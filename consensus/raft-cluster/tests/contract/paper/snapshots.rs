@@ -1,4 +1,4 @@
-//! Snapshots, in pieces (section 7).
+//! Snapshots, which are sent in pieces (section 7).
 
 use std::sync::Arc;
 
@@ -6,192 +6,211 @@ use raft_cluster::message::{Answer, Request};
 use raft_cluster::rules::RoleName;
 use raft_cluster::{Membership, Piece, Snapshot, Stored};
 
-use crate::cluster::{Cluster, command};
-use crate::solo::{Sent, Solo, append, at, beat, chunk, disk, ms, snapshot};
+use crate::cluster::Cluster;
+use crate::test_node::{
+    Sent, TestNode, append, at, command, disk, heartbeat, install, ms, snapshot,
+};
 
-/// A leader whose log begins behind (1, 5), and whose snapshot goes in three pieces. Peer 2 lacks it.
-fn leader() -> Solo {
+/// Returns a leader whose snapshot ends at (1, 5) and needs three pieces. Peer 2 has an empty log.
+fn leader() -> TestNode {
     let stored = Stored { snapshot: Some(snapshot(at(1, 5), 25)), ..disk(1, &[1]) };
-    let mut solo = Solo::with(3, stored, |mut config| {
+    let mut node = TestNode::with_config(3, stored, |config| {
         config.chunk = 10;
-        config
     });
-    solo.apply();
-    solo.lead();
-    let probe = solo.next(2).expect("a new leader asks");
-    solo.reply(2, &probe, Answer::Differs(1));
-    solo
+    node.apply();
+    node.become_leader();
+    let probe = node.expect_request(2);
+    node.reply(2, &probe, Answer::Differs(1));
+    node
 }
 
-fn piece((_, request): &Sent) -> &Piece {
-    let Request::InstallSnapshot { piece, .. } = request else { panic!("no piece: {request:?}") };
+fn piece(sent: &Sent) -> &Piece {
+    let Request::InstallSnapshot { piece, .. } = &sent.request else {
+        panic!("not a piece: {sent:?}")
+    };
     piece
 }
 
-/// Section 7: "The leader uses a new RPC called `InstallSnapshot` to send snapshots to followers that are
-/// too far behind", in order, one piece at a time; then the log goes on.
+/// Section 7: "The leader uses a new RPC called `InstallSnapshot` to send snapshots to followers
+/// that are too far behind". It sends one piece at a time, and then continues with the log.
 #[test]
 fn leader_sends_the_snapshot_in_pieces() {
-    let mut solo = leader();
+    let mut node = leader();
     for (offset, length) in [(0, 10), (10, 10), (20, 5)] {
-        let sent = solo.next(2).expect("a piece is missing");
+        let sent = node.expect_request(2);
         assert_eq!(piece(&sent), &snapshot(at(1, 5), 25).piece(offset, length));
-        assert_eq!(solo.next(2), None, "the next one when this is there");
-        solo.agree(2, &sent);
+        assert_eq!(node.next_request(2), None, "only one piece is in flight");
+        node.accept(2, &sent);
     }
-    assert_eq!(solo.matched(2), Some(5));
-    let (_, request) = solo.next(2).expect("the log goes on");
-    assert!(matches!(&request, Request::Append(append) if append.previous == at(1, 5)));
+    assert_eq!(node.matched(2), Some(5));
+    assert_eq!(node.expect_request(2).append().previous, at(1, 5));
 }
 
-/// A piece that is lost is sent again; and the peer says how much it has, which is nothing if it fell.
+/// A lost piece is sent again. The peer reports how many bytes it has, which is 0 after a restart.
 #[test]
 fn interrupted_transfer_is_resumed() {
-    let mut solo = leader();
-    let sent = solo.next(2).expect("a piece is missing");
-    solo.agree(2, &sent);
-    let lost = solo.next(2).expect("a piece is missing");
-    solo.core.on_lost(solo.now, 2, lost.0);
-    solo.pass(ms(26));
-    let again = solo.next(2).expect("it is lost");
-    assert_eq!((piece(&again).offset, again.1 == lost.1), (10, true));
-    solo.reply(2, &again, Answer::Have(0));
-    assert_eq!(piece(&solo.next(2).expect("from the beginning")).offset, 0);
+    let mut node = leader();
+    node.accept_next(2);
+    let lost = node.expect_request(2);
+    node.core.on_lost(node.now, 2, lost.context);
+    node.advance(ms(26));
+    let again = node.expect_request(2);
+    assert_eq!(piece(&again).offset, 10);
+    assert_eq!(again.request, lost.request);
+    node.reply(2, &again, Answer::Have(0));
+    assert_eq!(piece(&node.expect_request(2)).offset, 0);
 }
 
-/// A newer snapshot does not disturb the one that is on its way: the old one is sent to its end.
 #[test]
-fn newer_snapshot_of_the_leader_waits() {
-    let mut solo = leader();
-    let first = solo.next(2).expect("a piece is missing");
-    solo.obey(&[3]);
-    solo.apply().expect("it has committed");
-    solo.compact(7);
-    solo.agree(2, &first);
-    let next = solo.next(2).expect("a piece is missing");
-    assert_eq!((piece(&next).last, piece(&next).offset), (at(1, 5), 10));
+fn transfer_is_completed_although_there_is_a_newer_snapshot() {
+    let mut node = leader();
+    let first = node.expect_request(2);
+    node.accept_all(&[3]);
+    node.apply().unwrap();
+    node.compact(7);
+    node.accept(2, &first);
+    let next = node.expect_request(2);
+    assert_eq!(piece(&next).last, at(1, 5));
+    assert_eq!(piece(&next).offset, 10);
 }
 
-/// Section 7: the follower keeps the pieces, and with the last one the snapshot takes the place of the
-/// log; the answer leaves when the disk has it.
+/// Section 7: with the last piece, the snapshot replaces the log. The reply waits until it is
+/// durable.
 #[test]
 fn follower_installs_the_snapshot_with_its_last_piece() {
-    let mut solo = Solo::with(3, disk(1, &[1, 1]), |config| config);
-    let whole = snapshot(at(2, 9), 15);
-    assert_eq!(solo.ask(2, chunk(3, &whole, 0, 10)).answer, Answer::Have(10));
-    assert_eq!(solo.core.log().last(), at(1, 2));
-    let ticket = solo.hear(2, chunk(3, &whole, 10, 5)).expect("it is good");
-    assert_eq!(solo.core.committed(0, 9).snapshot, None, "it is not on the disk");
-    assert_eq!(solo.answer(ticket), None);
-    solo.save();
-    assert_eq!(solo.answer(ticket).map(|reply| reply.answer), Some(Answer::Have(15)));
-    assert_eq!((solo.core.log().last(), solo.core.commit()), (at(2, 9), 9));
-    assert_eq!((solo.disk.snapshot.as_ref(), solo.disk.entries.len()), (Some(&whole), 0));
-    solo.ask(2, append(3, at(2, 9), &[3], 10));
-    let next = solo.core.committed(0, 9);
-    assert_eq!((next.snapshot, next.first, next.entries.len()), (Some(whole), 10, 1));
-    assert_eq!(solo.core.committed(9, 9).snapshot, None, "once");
+    let mut node = TestNode::with_disk(3, disk(1, &[1, 1]));
+    let complete = snapshot(at(2, 9), 15);
+    assert_eq!(node.handle(2, install(3, &complete, 0, 10)).answer, Answer::Have(10));
+    assert_eq!(node.core.log().last(), at(1, 2));
+    let reply = node.receive(2, install(3, &complete, 10, 5));
+    assert_eq!(node.core.committed(0, 9).snapshot, None, "it is not durable yet");
+    assert_eq!(node.answer(reply), None);
+    node.flush();
+    assert_eq!(node.answer(reply), Some(Answer::Have(15)));
+    assert_eq!(node.core.log().last(), at(2, 9));
+    assert_eq!(node.core.commit(), 9);
+    assert_eq!(node.disk.snapshot.as_ref(), Some(&complete));
+    assert_eq!(node.disk.entries.len(), 0);
+    node.handle(2, append(3, at(2, 9), &[3], 10));
+    let next = node.core.committed(0, 9);
+    assert_eq!(next.snapshot, Some(complete));
+    assert_eq!(next.first, 10);
+    assert_eq!(next.entries.len(), 1);
+    assert_eq!(node.core.committed(9, 9).snapshot, None, "it is restored once");
 }
 
-/// Pieces that come twice or too early are not taken; the answer says what is here.
+/// The answer always reports how many bytes the follower has.
 #[test]
-fn repeated_pieces_change_nothing() {
-    let mut solo = Solo::new(3);
-    let whole = snapshot(at(1, 9), 30);
-    for (offset, have) in [(0, 10), (0, 10), (20, 10), (10, 20), (20, 30), (20, 30)] {
-        assert_eq!(solo.ask(2, chunk(1, &whole, offset, 10)).answer, Answer::Have(have));
+fn duplicate_and_reordered_pieces_are_ignored() {
+    let mut node = TestNode::new(3);
+    let complete = snapshot(at(1, 9), 30);
+    for (offset, received) in [(0, 10), (0, 10), (20, 10), (10, 20), (20, 30), (20, 30)] {
+        assert_eq!(
+            node.handle(2, install(1, &complete, offset, 10)).answer,
+            Answer::Have(received)
+        );
     }
-    assert_eq!((solo.core.log().last(), solo.take()), (at(1, 9), None), "and is written once");
+    assert_eq!(node.core.log().last(), at(1, 9), "the duplicate is not saved");
+    assert_eq!(node.start_save(), None);
 }
 
-/// Another one in between begins from its first byte, be it newer or another leader's: that one's bytes may
-/// differ though all else is the same.
+/// A newer snapshot starts at offset 0. So does that of another leader, which may serialize the
+/// same state differently.
 #[test]
-fn nothing_is_put_together_of_two_snapshots() {
-    let mut solo = Solo::new(3);
-    let (old, new) = (snapshot(at(1, 9), 30), snapshot(at(1, 12), 20));
-    solo.ask(2, chunk(1, &old, 0, 10));
-    assert_eq!(solo.ask(2, chunk(1, &new, 10, 10)).answer, Answer::Have(0));
-    assert_eq!(solo.ask(2, chunk(1, &new, 0, 10)).answer, Answer::Have(10));
-    assert_eq!(solo.ask(3, chunk(2, &new, 10, 10)).answer, Answer::Have(0));
-    assert_eq!(solo.ask(3, chunk(2, &new, 0, 10)).answer, Answer::Have(10));
-    assert_eq!(solo.ask(2, chunk(1, &new, 10, 10)).answer, Answer::No, "its term is over");
-    assert_eq!(solo.ask(3, chunk(2, &new, 10, 10)).answer, Answer::Have(20));
-    assert_eq!(solo.ask(3, chunk(2, &old, 0, 10)).answer, Answer::Have(30), "it is behind that");
-    assert_eq!(solo.core.log().last(), at(1, 12));
+fn pieces_of_different_snapshots_are_never_mixed() {
+    let mut node = TestNode::new(3);
+    let old = snapshot(at(1, 9), 30);
+    let new = snapshot(at(1, 12), 20);
+    node.handle(2, install(1, &old, 0, 10));
+    assert_eq!(node.handle(2, install(1, &new, 10, 10)).answer, Answer::Have(0));
+    assert_eq!(node.handle(2, install(1, &new, 0, 10)).answer, Answer::Have(10));
+    assert_eq!(node.handle(3, install(2, &new, 10, 10)).answer, Answer::Have(0));
+    assert_eq!(node.handle(3, install(2, &new, 0, 10)).answer, Answer::Have(10));
+    assert_eq!(node.handle(2, install(1, &new, 10, 10)).answer, Answer::No, "that term is over");
+    assert_eq!(node.handle(3, install(2, &new, 10, 10)).answer, Answer::Have(20));
+    assert_eq!(node.handle(3, install(2, &old, 0, 10)).answer, Answer::Have(30), "already covered");
+    assert_eq!(node.core.log().last(), at(1, 12));
 }
 
-/// A follower that crashes in the middle has its log as it was, and asks for all of it.
+/// A follower that crashes during a transfer keeps its old log, and asks for the whole snapshot
+/// again.
 #[test]
 fn restarted_follower_begins_again() {
-    let mut solo = Solo::with(3, disk(1, &[1, 1]), |config| config);
-    let whole = snapshot(at(1, 9), 20);
-    solo.ask(2, chunk(1, &whole, 0, 10));
-    solo.hear(2, chunk(1, &whole, 10, 10)).expect("it is good");
-    // The last piece was on no disk.
-    solo.restart(Solo::config(3));
-    assert_eq!((solo.core.log().last(), solo.core.commit()), (at(1, 2), 0));
-    assert_eq!(solo.ask(2, chunk(1, &whole, 10, 10)).answer, Answer::Have(0));
+    let mut node = TestNode::with_disk(3, disk(1, &[1, 1]));
+    let complete = snapshot(at(1, 9), 20);
+    node.handle(2, install(1, &complete, 0, 10));
+    node.receive(2, install(1, &complete, 10, 10));
+    // The last piece has not been saved.
+    node.restart();
+    assert_eq!(node.core.log().last(), at(1, 2));
+    assert_eq!(node.core.commit(), 0);
+    assert_eq!(node.handle(2, install(1, &complete, 10, 10)).answer, Answer::Have(0));
 }
 
-/// Section 7: "If instead the follower receives a snapshot that describes a prefix of its log ... entries
-/// following the snapshot are still valid and must be retained." One that contradicts the log takes the
-/// place of all of it.
+/// Section 7: "If instead the follower receives a snapshot that describes a prefix of its log ...
+/// entries following the snapshot are still valid and must be retained." A snapshot that conflicts
+/// with the log replaces all of it.
 #[test]
 fn snapshot_of_a_prefix_keeps_the_rest() {
-    let mut solo = Solo::with(3, disk(2, &[1, 1, 2, 2]), |config| config);
-    let reply = solo.ask(2, chunk(2, &snapshot(at(2, 3), 9), 0, 9));
-    assert_eq!(reply.answer, Answer::Have(9), "it has all of that already");
-    assert_eq!((solo.terms(), solo.core.commit()), (vec![1, 1, 2, 2], 3));
-    let mut solo = Solo::with(3, disk(2, &[1, 2, 2, 2]), |config| config);
-    solo.ask(2, chunk(3, &snapshot(at(3, 3), 9), 0, 9));
-    assert_eq!((solo.core.log().last(), solo.disk.entries.len()), (at(3, 3), 0));
+    let mut node = TestNode::with_disk(3, disk(2, &[1, 1, 2, 2]));
+    let reply = node.handle(2, install(2, &snapshot(at(2, 3), 9), 0, 9));
+    assert_eq!(reply.answer, Answer::Have(9), "the log covers the snapshot");
+    assert_eq!(node.terms(), vec![1, 1, 2, 2]);
+    assert_eq!(node.core.commit(), 3);
+    let mut node = TestNode::with_disk(3, disk(2, &[1, 2, 2, 2]));
+    node.handle(2, install(3, &snapshot(at(3, 3), 9), 0, 9));
+    assert_eq!(node.core.log().last(), at(3, 3));
+    assert_eq!(node.disk.entries.len(), 0);
 }
 
-/// Section 7: a snapshot holds the latest configuration up to it.
+/// Section 7: a snapshot includes the latest configuration as of its last entry.
 #[test]
-fn snapshot_says_who_takes_part() {
-    let mut solo = Solo::new(3);
-    let whole = Snapshot { members: Arc::new(Membership::new([2, 3])), ..snapshot(at(1, 9), 4) };
-    solo.ask(2, chunk(1, &whole, 0, 4));
-    assert_eq!((solo.core.role(), solo.core.deadline()), (RoleName::Learner, None));
-    solo.restart(Solo::config(3));
-    assert_eq!(solo.core.role(), RoleName::Learner, "so says its disk");
-    assert_eq!(solo.core.committed(0, 9).snapshot, Some(whole));
+fn snapshot_contains_the_membership() {
+    let mut node = TestNode::new(3);
+    let complete = Snapshot { members: Arc::new(Membership::new([2, 3])), ..snapshot(at(1, 9), 4) };
+    node.handle(2, install(1, &complete, 0, 4));
+    assert_eq!(node.core.role(), RoleName::Learner);
+    assert_eq!(node.core.deadline(), None);
+    node.restart();
+    assert_eq!(node.core.role(), RoleName::Learner, "the membership is durable");
+    assert_eq!(node.core.committed(0, 9).snapshot, Some(complete));
 }
 
-/// The disk gets with the snapshot what stands behind it: all that it had before may go.
+/// The disk can then delete everything that it stored before.
 #[test]
-fn a_save_with_a_snapshot_holds_the_log_behind_it() {
-    let mut solo = Solo::new(1);
-    solo.lead();
-    (0..4).for_each(|_| _ = solo.propose("work"));
-    solo.save();
-    solo.applied = 3;
-    let taken = solo.compact(1);
-    assert_eq!(solo.core.log().base(), at(0, 0), "what is little stays, for peers that are behind");
-    let save = solo.take().expect("there is a snapshot");
-    assert_eq!((save.snapshot.as_ref(), save.hard_state), (Some(&taken), None));
+fn save_with_a_snapshot_repeats_the_later_entries() {
+    let mut node = TestNode::new(1);
+    node.become_leader();
+    for _ in 0..4 {
+        node.propose("work");
+    }
+    node.flush();
+    node.applied = 3;
+    let taken = node.compact(1);
+    assert_eq!(node.core.log().base(), at(0, 0), "a short log is kept for lagging peers");
+    let save = node.start_save().unwrap();
+    assert_eq!(save.snapshot.as_ref(), Some(&taken));
+    assert_eq!(save.hard_state, None);
     assert_eq!(save.tail.as_ref().map(|tail| (tail.from, tail.entries.len())), Some((4, 2)));
-    solo.keep(save);
-    solo.restart(Solo::config(1));
-    assert_eq!((solo.core.log().base(), solo.core.log().last()), (at(1, 3), at(1, 5)));
+    node.finish_save(save);
+    node.restart();
+    assert_eq!(node.core.log().base(), at(1, 3));
+    assert_eq!(node.core.log().last(), at(1, 5));
 }
 
-/// The whole way: a node that lacks what is gone gets the snapshot in pieces, then the rest.
 #[test]
-fn lagging_node_is_brought_up_by_a_snapshot() {
-    let mut cluster = Cluster::with(3, |mut config| {
-        (config.chunk, config.snapshot_after) = (3, 1);
-        config
+fn lagging_node_catches_up_with_a_snapshot_and_the_later_entries() {
+    let mut cluster = Cluster::with_config(3, |config| {
+        config.chunk = 3;
+        config.snapshot_after = 1;
     });
     cluster.elect(1);
     cluster.isolate(3);
     for round in 0..9 {
-        cluster.core(1).propose(command(&round.to_string())).expect("it leads");
+        cluster.core(1).propose(command(&round.to_string())).unwrap();
     }
     cluster.run(ms(100));
-    let last = cluster.core(1).log().position(8).expect("it is in the log");
+    let last = cluster.core(1).log().position(8).unwrap();
     let taken = snapshot(last, 20);
     cluster.core(1).compact(taken.clone());
     cluster.heal();
@@ -202,13 +221,13 @@ fn lagging_node_is_brought_up_by_a_snapshot() {
     assert_eq!(node.core.commit(), cluster.nodes[&1].core.commit());
 }
 
-/// An aborted transfer leaves nothing behind that an append could trip over.
 #[test]
-fn append_goes_on_after_an_aborted_snapshot() {
-    let mut solo = Solo::with(3, disk(1, &[1, 1]), |config| config);
-    solo.ask(2, chunk(1, &snapshot(at(1, 9), 30), 0, 10));
-    solo.ask(3, append(2, at(1, 2), &[2], 3));
-    assert_eq!((solo.terms(), solo.core.commit()), (vec![1, 1, 2], 3));
-    assert_eq!(solo.apply(), Some(3));
-    assert_eq!(solo.ask(3, beat(2)).answer, Answer::Yes);
+fn appends_work_after_an_aborted_transfer() {
+    let mut node = TestNode::with_disk(3, disk(1, &[1, 1]));
+    node.handle(2, install(1, &snapshot(at(1, 9), 30), 0, 10));
+    node.handle(3, append(2, at(1, 2), &[2], 3));
+    assert_eq!(node.terms(), vec![1, 1, 2]);
+    assert_eq!(node.core.commit(), 3);
+    assert_eq!(node.apply(), Some(3));
+    assert_eq!(node.handle(3, heartbeat(2)).answer, Answer::Yes);
 }

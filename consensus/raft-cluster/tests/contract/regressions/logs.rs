@@ -1,239 +1,247 @@
-//! Rows about the log and what is committed: 1, 2, 4, 5, 8, 12, 14, 18, 19, 20, 25.
+//! Bugs in the log and in commits: 1, 2, 4, 5, 8, 12, 14, 18, 19, 20 and 25.
 
 use std::sync::Arc;
 
-use raft_cluster::message::{Answer, Asked};
+use raft_cluster::message::Answer;
 use raft_cluster::net::Options;
 use raft_cluster::{Config, Error, Stored, Term};
 
 use crate::cluster::Cluster;
-use crate::solo::{Solo, append, at, beat, carried, command, disk, ms, snapshot};
+use crate::test_node::{TestNode, append, at, command, disk, heartbeat, ms, snapshot};
 
-/// Row 1: an answer that was late, or of an earlier term, turned the leader's view of a peer back (seed
-/// 002, last paragraph). It is read beside its question, and what a peer has only grows.
+/// Bug 1: a reply that was late, or from an earlier term, moved the leader's view of a peer
+/// backwards (seed document 002, last paragraph).
 #[test]
-fn a_late_answer_turns_nothing_back() {
-    let mut solo = Solo::new(3);
-    solo.rule();
-    solo.propose("work");
-    let late = solo.next(2).expect("there is an entry");
-    solo.propose("more");
+fn a_late_reply_does_not_lower_the_match_index() {
+    let mut node = TestNode::leader(3);
+    node.propose("work");
+    let late = node.expect_request(2);
+    node.propose("more");
     for _ in 0..4 {
-        solo.pass(ms(49));
-        solo.obey(&[3]);
+        node.advance(ms(49));
+        node.accept_all(&[3]);
     }
-    // By now the first is taken for lost, and has come all the same.
-    solo.obey(&[2]);
-    assert_eq!(solo.matched(2), Some(3));
-    solo.agree(2, &late);
-    solo.reply(2, &late, Answer::Differs(1));
-    assert_eq!((solo.matched(2), solo.next(2)), (Some(3), None));
-    // The same node leads again in a later term: what it knew of the peer is gone, and so are answers.
-    solo.ask(3, beat(2));
-    solo.lead();
-    solo.agree(2, &late);
-    assert_eq!(solo.matched(2), Some(0), "the question is of an earlier term");
+    // The first append counts as lost by now, but its reply still arrives.
+    node.accept_all(&[2]);
+    assert_eq!(node.matched(2), Some(3));
+    node.accept(2, &late);
+    node.reply(2, &late, Answer::Differs(1));
+    assert_eq!(node.matched(2), Some(3));
+    assert_eq!(node.next_request(2), None);
+    // The same node becomes the leader of a later term, and must ignore the old reply.
+    node.handle(3, heartbeat(2));
+    node.become_leader();
+    node.accept(2, &late);
+    assert_eq!(node.matched(2), Some(0), "the request is from an earlier term");
 }
 
-/// Row 2: an entry of an earlier term was committed because a majority had it (paper, figure 8).
+/// Bug 2: an entry of an earlier term was committed because a majority had stored it (figure 8).
 #[test]
 fn an_old_entry_is_not_committed_by_counting() {
-    let mut solo = Solo::with(3, disk(2, &[1, 2]), |config| config);
-    solo.lead();
+    let mut node = TestNode::with_disk(3, disk(2, &[1, 2]));
+    node.become_leader();
     for peer in [2, 3] {
-        let mut sent = solo.next(peer).expect("a new leader asks");
-        let Asked::Append { length, .. } = &mut sent.0.asked else { panic!("{:?}", sent.1) };
-        *length = 0;
-        solo.agree(peer, &sent);
+        let mut sent = node.expect_request(peer);
+        sent.truncate(0);
+        node.accept(peer, &sent);
     }
-    assert_eq!((solo.matched(2), solo.matched(3)), (Some(2), Some(2)));
-    assert_eq!(solo.core.commit(), 0, "all three have (2, 2)");
+    assert_eq!(node.matched(2), Some(2));
+    assert_eq!(node.matched(3), Some(2));
+    assert_eq!(node.core.commit(), 0, "all three have (2, 2)");
 }
 
-/// Row 4: an older, shorter message cut off what a newer one had brought, and what was committed
-/// (openraft 9540c904). Only at the first conflict is anything cut, and never what is committed.
+/// Bug 4: an older, shorter message truncated entries that a newer one had delivered, even
+/// committed ones (openraft 9540c904). Only a conflict may truncate the log.
 #[test]
-fn a_late_shorter_append_cuts_nothing_off() {
-    let mut solo = Solo::new(3);
-    solo.ask(2, append(1, at(0, 0), &[1, 1, 1], 3));
-    for late in [append(1, at(0, 0), &[1], 1), append(1, at(1, 1), &[1], 0), beat(1)] {
-        assert_eq!(solo.ask(2, late).answer, Answer::Yes);
-        assert_eq!((solo.terms(), solo.core.commit()), (vec![1, 1, 1], 3));
-        assert_eq!(solo.take(), None);
+fn a_late_shorter_append_truncates_nothing() {
+    let mut node = TestNode::new(3);
+    node.handle(2, append(1, at(0, 0), &[1, 1, 1], 3));
+    for late in [append(1, at(0, 0), &[1], 1), append(1, at(1, 1), &[1], 0), heartbeat(1)] {
+        assert_eq!(node.handle(2, late).answer, Answer::Yes);
+        assert_eq!(node.terms(), vec![1, 1, 1]);
+        assert_eq!(node.core.commit(), 3);
+        assert_eq!(node.start_save(), None);
     }
-    assert_eq!(solo.hear(3, append(2, at(1, 1), &[2], 3)), None, "(1, 2) is committed");
-    assert_eq!((solo.terms(), solo.core.term()), (vec![1, 1, 1], 1));
+    assert_eq!(node.try_receive(3, append(2, at(1, 1), &[2], 3)), None, "(1, 2) is committed");
+    assert_eq!(node.terms(), vec![1, 1, 1]);
+    assert_eq!(node.core.term(), 1);
 }
 
-/// Row 5: the entry before the message was compacted already, taken for a conflict, and the follower's
-/// log thrown away (openraft #511, databend #7112).
+/// Bug 5: the previous entry had been compacted, which was treated as a conflict, and the follower
+/// discarded its log (openraft #511, databend #7112).
 #[test]
-fn an_append_from_before_the_snapshot_fits() {
+fn an_append_that_starts_before_the_snapshot_is_accepted() {
     let stored = Stored { snapshot: Some(snapshot(at(2, 5), 4)), ..disk(2, &[2, 2]) };
     for (previous, terms) in [(at(1, 3), &[1, 2, 2][..]), (at(1, 1), &[1]), (at(2, 5), &[2, 2, 2])]
     {
-        let mut solo = Solo::with(3, stored.clone(), |config| config);
-        assert_eq!(solo.ask(2, append(2, previous, terms, 0)).answer, Answer::Yes, "{previous}");
-        assert_eq!(solo.core.log().base(), at(2, 5));
-        assert!(solo.terms().starts_with(&[2, 2]), "the log is still there");
+        let mut node = TestNode::with_disk(3, stored.clone());
+        assert_eq!(node.handle(2, append(2, previous, terms, 0)).answer, Answer::Yes, "{previous}");
+        assert_eq!(node.core.log().base(), at(2, 5));
+        assert!(node.terms().starts_with(&[2, 2]), "the log is still there");
     }
 }
 
-/// Row 8: acknowledged before it was durable (etcd #14370): the leader of one node counted itself
-/// before its disk had the entry.
+/// Bug 8: the leader of a single-node cluster acknowledged an entry before it was durable (etcd
+/// #14370).
 #[test]
-fn a_node_alone_commits_nothing_before_its_disk_has_it() {
-    let mut solo = Solo::new(1);
-    solo.lead();
-    solo.apply();
-    solo.propose("work");
-    assert_eq!((solo.core.commit(), solo.apply()), (1, None));
-    let save = solo.take().expect("the entry");
-    assert_eq!(solo.core.commit(), 1);
-    solo.keep(save);
-    assert_eq!((solo.core.commit(), solo.apply()), (2, Some(2)));
+fn a_single_node_commits_an_entry_only_when_it_is_durable() {
+    let mut node = TestNode::new(1);
+    node.become_leader();
+    node.apply();
+    node.propose("work");
+    assert_eq!(node.core.commit(), 1);
+    assert_eq!(node.apply(), None);
+    let save = node.start_save().unwrap();
+    assert_eq!(node.core.commit(), 1);
+    node.finish_save(save);
+    assert_eq!(node.core.commit(), 2);
+    assert_eq!(node.apply(), Some(2));
 }
 
-/// Row 8: durability goes by the number of the save. Entry 3 of term 1 is being written when entry 3 of
-/// term 2 takes its place: the word about the first says nothing about the second.
+/// Bug 8: entry 3 of term 1 is being written when entry 3 of term 2 replaces it. Durability must
+/// therefore be tracked by save, and not by index.
 #[test]
-fn the_word_about_a_write_says_nothing_of_what_took_its_place() {
-    let mut solo = Solo::with(3, disk(1, &[1, 1]), |config| config);
-    let first = solo.hear(2, append(1, at(1, 2), &[1], 0)).expect("it is good");
-    let old = solo.take().expect("(1, 3)");
-    let second = solo.hear(3, append(2, at(1, 2), &[2], 3)).expect("it is good");
-    assert_eq!((solo.terms(), solo.core.commit()), (vec![1, 1, 2], 3));
-    solo.keep(old);
-    assert_eq!(solo.apply(), Some(2), "(2, 3) is committed, and not on this disk");
-    assert!(solo.answer(first).is_some() && solo.answer(second).is_none());
-    solo.save();
-    assert_eq!(solo.answer(second).map(|reply| reply.answer), Some(Answer::Yes));
-    assert_eq!(solo.apply(), Some(3));
-    let kept: Vec<_> = solo.disk.entries.iter().map(|entry| entry.term).collect();
-    assert_eq!(kept, [1, 1, 2]);
+fn confirming_a_save_does_not_confirm_the_entry_that_replaced_it() {
+    let mut node = TestNode::with_disk(3, disk(1, &[1, 1]));
+    let first = node.receive(2, append(1, at(1, 2), &[1], 0));
+    let old = node.start_save().unwrap();
+    let second = node.receive(3, append(2, at(1, 2), &[2], 3));
+    assert_eq!(node.terms(), vec![1, 1, 2]);
+    assert_eq!(node.core.commit(), 3);
+    node.finish_save(old);
+    assert_eq!(node.apply(), Some(2), "(2, 3) is committed, but not durable here");
+    assert!(node.answer(first).is_some() && node.answer(second).is_none());
+    node.flush();
+    assert_eq!(node.answer(second), Some(Answer::Yes));
+    assert_eq!(node.apply(), Some(3));
+    let on_disk: Vec<_> = node.disk.entries.iter().map(|entry| entry.term).collect();
+    assert_eq!(on_disk, [1, 1, 2]);
 }
 
-/// Row 8, cut between taken and saved, and the other way round: the later save is safe first.
+/// Bug 8: the log is truncated while a save is in progress, and the later save is confirmed first.
 #[test]
-fn a_word_vouches_for_all_saves_before_it() {
-    let mut solo = Solo::with(3, disk(1, &[1]), |config| config);
-    solo.hear(2, append(1, at(1, 1), &[1, 1, 1], 0)).expect("it is good");
-    let one = solo.take().expect("three entries");
-    solo.hear(3, append(2, at(1, 2), &[2], 3)).expect("it is good");
-    let two = solo.take().expect("what takes their place");
+fn confirming_a_save_also_confirms_all_earlier_ones() {
+    let mut node = TestNode::with_disk(3, disk(1, &[1]));
+    node.receive(2, append(1, at(1, 1), &[1, 1, 1], 0));
+    let one = node.start_save().unwrap();
+    node.receive(3, append(2, at(1, 2), &[2], 3));
+    let two = node.start_save().unwrap();
     assert_eq!(two.tail.as_ref().map(|tail| tail.from), Some(3));
-    let (first, last) = (one.seq, two.seq);
-    solo.disk.apply(one);
-    solo.disk.apply(two);
-    solo.core.saved(ms(0), last);
-    assert_eq!(solo.apply(), Some(3));
-    solo.core.saved(ms(0), first);
-    assert_eq!(solo.disk.entries.len(), 3);
+    let first = one.seq;
+    let last = two.seq;
+    node.disk.apply(one);
+    node.disk.apply(two);
+    node.core.saved(ms(0), last);
+    assert_eq!(node.apply(), Some(3));
+    node.core.saved(ms(0), first);
+    assert_eq!(node.disk.entries.len(), 3);
 }
 
-/// Row 12: the leader went back one entry at a time (MIT backup case: 50 conflicting entries). One
-/// question for each term that differs, and one more.
+/// Bug 12: the leader went back one entry at a time (MIT's backup test, with 50 conflicting
+/// entries).
 #[test]
-fn backing_up_takes_a_question_for_each_term() {
+fn log_repair_takes_one_request_per_conflicting_term() {
     let follower: Vec<Term> = [[2; 50], [3; 50]].concat();
     let leader: Vec<Term> = [vec![1; 10], vec![4; 90], vec![5; 50]].concat();
     let mut cluster = Cluster::new(3);
     for (id, terms) in [(1, &leader[..]), (2, &follower), (3, &[])] {
-        let config = raft_cluster::Config::new(id, 1..=3).expect("the list is good");
+        let config = Config::new(id, 1..=3).unwrap();
         cluster.start(config, disk(5, terms));
     }
     let before = cluster.requests;
     cluster.elect(1);
     let last = cluster.core(1).log().last();
     assert_eq!(cluster.core(2).log().last(), last);
-    // To each: would you, will you, the new entry, the entries; and 2 conflicts with the one, 1 with the
-    // other.
+    // Each follower gets a pre-vote, a vote, the new entry and the missing entries. Finding the
+    // conflict takes two more requests for node 2, and one more for node 3.
     let requests = cluster.requests - before;
     assert!(requests <= 11, "{requests} requests");
 }
 
-/// Row 14: a message whose answer never came held its place for ever, and the peer was paused (etcd PR
-/// #14633). After an election's time it counts as lost.
+/// Bug 14: a message that was never answered stayed in flight, and blocked replication to that peer
+/// forever (etcd PR #14633).
 #[test]
-fn a_peer_is_not_paused_for_ever() {
-    let mut solo = Solo::new(3);
-    solo.rule();
-    solo.propose("work");
-    let sent = solo.next(2).expect("there is an entry");
-    solo.propose("more");
+fn an_unanswered_append_is_repeated_after_an_election_timeout() {
+    let mut node = TestNode::leader(3);
+    node.propose("work");
+    let sent = node.expect_request(2);
+    node.propose("more");
     for _ in 0..3 {
-        assert!(solo.sent(2).iter().all(|sent| carried(sent).1.is_empty()), "a heartbeat at most");
-        solo.pass(ms(50));
-        solo.obey(&[3]);
+        assert!(
+            node.all_requests(2).iter().all(|sent| sent.append().entries.is_empty()),
+            "only heartbeats"
+        );
+        node.advance(ms(50));
+        node.accept_all(&[3]);
     }
-    solo.pass(ms(1));
-    let again = solo.sent(2).pop().expect("time");
-    assert_eq!((carried(&again).0, carried(&again).1.len()), (carried(&sent).0, 2));
+    node.advance(ms(1));
+    let again = node.all_requests(2).pop().unwrap();
+    assert_eq!(again.append().previous, sent.append().previous);
+    assert_eq!(again.append().entries.len(), 2);
 }
 
-/// Row 18: entries behind a gap were taken, or the leader went on behind it (`LogCabin` #97).
+/// Bug 18: a follower accepted entries after a gap, or the leader continued after it (`LogCabin`
+/// #97).
 #[test]
-fn a_gap_is_filled() {
-    let mut cluster = Cluster::new(3);
-    cluster.elect(1);
-    cluster.run(ms(100));
+fn a_lost_append_leaves_no_gap() {
+    let mut cluster = Cluster::led_by_node_1();
     for round in 0..5 {
-        cluster.core(1).propose(command(&round.to_string())).expect("it leads");
-        cluster.collect();
+        cluster.core(1).propose(command(&round.to_string())).unwrap();
+        cluster.send_all();
         if round == 2 {
-            cluster.mail.clear();
+            cluster.in_flight.clear();
         }
         cluster.run(ms(1));
     }
     cluster.run(ms(200));
     let last = cluster.core(1).log().last();
-    assert_eq!((cluster.core(2).log().last(), cluster.core(3).log().last()), (last, last));
+    assert_eq!(cluster.core(2).log().last(), last);
+    assert_eq!(cluster.core(3).log().last(), last);
 }
 
-/// Row 19: without a majority the log grew until memory was gone (raft-rs 0.6 notes).
+/// Bug 19: the log grew until the leader ran out of memory (release notes of raft-rs 0.6).
 #[test]
-fn a_leader_without_a_majority_stops_taking_commands() {
-    let mut solo = Solo::with(3, Stored::default(), |mut config| {
+fn a_leader_without_a_majority_limits_its_uncommitted_entries() {
+    let mut node = TestNode::with_config(3, Stored::default(), |config| {
         config.uncommitted = 10_000;
-        config
     });
-    solo.rule();
-    let before = solo.core.log().last().index;
-    let why = loop {
-        if let Err(why) = solo.core.propose(command("a hundred bytes or so")) {
-            break why;
+    node.become_leader_and_replicate();
+    let before = node.core.log().last().index;
+    let error = loop {
+        if let Err(error) = node.core.propose(command("a hundred bytes or so")) {
+            break error;
         }
     };
-    assert_eq!(why, Error::Full);
-    assert!(solo.core.log().bytes(before, solo.core.log().last().index) < 10_100);
-    assert!(solo.core.log().last().index > before + 90);
-    // One that no message holds would never get to the others, nor anything behind it.
-    assert_eq!(solo.core.propose(Arc::from(vec![0; 10_001])), Err(Error::TooLong(10_001)));
-    let longest = Config::new(1, [1]).expect("it makes sense").uncommitted;
+    assert_eq!(error, Error::Full);
+    assert!(node.core.log().bytes(before, node.core.log().last().index) < 10_100);
+    assert!(node.core.log().last().index > before + 90);
+    // A command that does not fit into a message would block all later ones.
+    assert_eq!(node.core.propose(Arc::from(vec![0; 10_001])), Err(Error::TooLong(10_001)));
+    let longest = Config::new(1, [1]).unwrap().uncommitted;
     assert!(longest + 1000 < Options::new(1, 1, 1).max_pending_bytes);
 }
 
-/// Row 20, the core's part: a client may send again what certainly was not done (dissertation, 6.3). That
-/// is known only when another entry is committed in the place; what was merely cut off may still be brought
-/// back by another leader. Sessions do the rest.
+/// Bug 20: a client may only retry a command that has certainly failed (dissertation, 6.3). That is
+/// known once another entry is committed at its index. Until then, another leader can restore it.
 #[test]
-fn what_was_cut_off_is_not_called_undone_too_early() {
-    let mut solo = Solo::new(3);
-    solo.rule();
-    let proposal = solo.propose("once");
-    solo.save();
-    solo.ask(2, append(2, at(1, 1), &[2], 1));
-    assert_eq!((solo.terms(), solo.apply()), (vec![1, 2], Some(1)), "no word of index 2");
-    solo.ask(3, append(3, at(1, 1), &[1, 3], 3));
-    assert_eq!(solo.core.log().position(2), Some(proposal));
-    assert_eq!(solo.apply(), Some(3));
+fn a_truncated_entry_can_still_be_committed() {
+    let mut node = TestNode::leader(3);
+    let proposal = node.propose("once");
+    node.flush();
+    node.handle(2, append(2, at(1, 1), &[2], 1));
+    assert_eq!(node.terms(), vec![1, 2], "index 2 is still undecided");
+    assert_eq!(node.apply(), Some(1));
+    node.handle(3, append(3, at(1, 1), &[1, 3], 3));
+    assert_eq!(node.core.log().position(2), Some(proposal));
+    assert_eq!(node.apply(), Some(3));
 }
 
-/// Row 25: a follower committed up to the end of its own log, where entries of another leader stood
-/// (seed 004 2.4).
+/// Bug 25: a follower committed up to the end of its own log, which contained another leader's
+/// entries (seed document 004, 2.4).
 #[test]
 fn a_follower_commits_no_entry_that_its_leader_did_not_send() {
-    let mut solo = Solo::with(3, disk(2, &[1, 2, 2]), |config| config);
-    solo.ask(3, append(3, at(1, 1), &[], 3));
-    assert_eq!((solo.core.commit(), solo.apply()), (1, Some(1)));
+    let mut node = TestNode::with_disk(3, disk(2, &[1, 2, 2]));
+    node.handle(3, append(3, at(1, 1), &[], 3));
+    assert_eq!(node.core.commit(), 1);
+    assert_eq!(node.apply(), Some(1));
 }

@@ -1,162 +1,162 @@
-//! Rows about reads, members and snapshots: 3, 9, 11, 13, 23, 24.
+//! Bugs in reads, membership changes and snapshots: 3, 9, 11, 13, 23 and 24.
 
 use raft_cluster::membership::{Change, Membership};
 use raft_cluster::message::{Answer, Request};
 use raft_cluster::{Error, Stored};
 
-use crate::solo::{Solo, append, at, chunk, disk, ms, snapshot};
+use crate::test_node::{TestNode, append, at, disk, install, ms, snapshot};
 
-/// Row 3: two leaders each changed one server before either had committed in its term, and their
-/// majorities did not meet (the correction of 2015 to the dissertation).
+/// Bug 3: two leaders each changed one server before committing in their terms, and their
+/// majorities did not overlap (the 2015 correction to the dissertation).
 #[test]
-fn a_new_leader_changes_nobody_before_it_has_committed() {
-    let mut solo = Solo::with(4, disk(1, &[1]), |config| config);
-    solo.lead();
-    let refused = solo.core.propose_change(solo.now, &[Change::Remove(4)]);
-    assert_eq!(refused, Err(Error::TooSoon));
-    solo.obey(&[2, 3]);
-    assert!(solo.core.propose_change(solo.now, &[Change::Remove(4)]).is_ok());
+fn a_new_leader_changes_no_members_before_its_first_commit() {
+    let mut node = TestNode::with_disk(4, disk(1, &[1]));
+    node.become_leader();
+    let result = node.core.propose_change(node.now, &[Change::Remove(4)]);
+    assert_eq!(result, Err(Error::TooSoon));
+    node.accept_all(&[2, 3]);
+    assert!(node.core.propose_change(node.now, &[Change::Remove(4)]).is_ok());
 }
 
-/// Row 9: a deposed leader answered a read by its role alone (consul #54); a new one with an old commit
-/// index (sofa-jraft #25); a round that began before the read counted (tikv PR #9239).
+/// Bug 9: a deposed leader answered a read because it still had that role (consul #54), or because
+/// of a round of heartbeats that began before the read (tikv PR #9239).
 #[test]
 fn a_deposed_leader_answers_no_read() {
-    let mut solo = Solo::new(3);
-    solo.rule();
-    solo.pass(ms(50));
-    let before = solo.next(2).expect("a heartbeat is due");
-    let read = solo.core.read().expect("it believes to lead");
-    // Another leads, and has committed: nobody answers in this term any more.
-    solo.agree(2, &before);
-    assert_eq!(solo.core.confirms(&read), Some(false), "role and an old round are not enough");
-    solo.pass(ms(200));
-    assert_eq!(solo.core.confirms(&read), None, "and it does not hang");
+    let mut node = TestNode::leader(3);
+    node.advance(ms(50));
+    let before = node.expect_request(2);
+    let read = node.core.read().unwrap();
+    // Another node has become the leader, so only this delayed reply arrives.
+    node.accept(2, &before);
+    assert_eq!(node.core.confirms(&read), Some(false), "that heartbeat predates the read");
+    node.advance(ms(200));
+    assert_eq!(node.core.confirms(&read), None, "the read fails instead of hanging");
 }
 
-/// Row 9, the commit index: what the leader before it acknowledged is committed, and the new one does
-/// not know.
+/// Bug 9: a new leader read at an outdated commit index, and missed writes that its predecessor had
+/// acknowledged (sofa-jraft #25).
 #[test]
-fn a_new_leader_reads_behind_its_first_entry() {
-    let mut solo = Solo::with(3, disk(1, &[1, 1]), |config| config);
-    solo.lead();
-    let read = solo.core.read().expect("it leads");
-    assert_eq!((solo.core.commit(), solo.core.confirms(&read)), (0, Some(false)));
-    solo.obey(&[2]);
-    assert_eq!((solo.core.confirms(&read), read.index), (Some(true), 3));
+fn a_read_on_a_new_leader_waits_for_its_first_entry() {
+    let mut node = TestNode::with_disk(3, disk(1, &[1, 1]));
+    node.become_leader();
+    let read = node.core.read().unwrap();
+    assert_eq!(node.core.commit(), 0);
+    assert_eq!(node.core.confirms(&read), Some(false));
+    node.accept_all(&[2]);
+    assert_eq!(node.core.confirms(&read), Some(true));
+    assert_eq!(read.index, 3);
 }
 
-/// Row 9, the quorum: in a joint change both majorities must confirm.
+/// Bug 9, during a membership change.
 #[test]
 fn a_read_in_a_joint_change_needs_both_majorities() {
-    let mut solo = Solo::new(3);
-    solo.rule();
+    let mut node = TestNode::leader(3);
     let changes = [Change::Voter(4), Change::Voter(5), Change::Remove(2), Change::Remove(3)];
-    solo.core.propose_change(solo.now, &changes).expect("it leads");
-    solo.save();
-    let read = solo.core.read().expect("it leads");
-    solo.obey(&[4, 5]);
-    assert_eq!(solo.core.confirms(&read), Some(false), "the old ones could have another leader");
-    solo.obey(&[2]);
-    assert_eq!(solo.core.confirms(&read), Some(true));
+    node.core.propose_change(node.now, &changes).unwrap();
+    node.flush();
+    let read = node.core.read().unwrap();
+    node.accept_all(&[4, 5]);
+    assert_eq!(node.core.confirms(&read), Some(false), "the old voters have not confirmed");
+    node.accept_all(&[2]);
+    assert_eq!(node.core.confirms(&read), Some(true));
 }
 
-/// Row 11: a change took effect when it was applied: a candidate counted the votes of an old
-/// configuration (etcd #7280, #12359).
+/// Bug 11: a change only took effect when it was applied, so a candidate counted the votes of an
+/// old configuration (etcd #7280, #12359).
 #[test]
-fn a_candidate_counts_by_the_members_in_its_log() {
-    let mut solo = Solo::new(3);
-    solo.rule();
-    solo.core.propose_change(solo.now, &[Change::Voter(4)]).expect("it leads");
-    solo.save();
-    solo.restart(Solo::config(3));
-    assert_eq!(solo.core.commit(), 0, "nothing is applied");
-    solo.time_out();
-    let trial = solo.next(4).expect("4 votes too");
-    assert!(matches!(trial.1, Request::Vote(_)));
-    let other = solo.next(2).expect("and 2");
-    solo.agree(2, &other);
-    assert_eq!(solo.core.term(), 1, "two of four are no majority");
-    solo.agree(4, &trial);
-    assert_eq!(solo.core.term(), 2);
+fn a_candidate_uses_the_latest_membership_in_its_log() {
+    let mut node = TestNode::leader(3);
+    node.core.propose_change(node.now, &[Change::Voter(4)]).unwrap();
+    node.flush();
+    node.restart();
+    assert_eq!(node.core.commit(), 0, "nothing is applied");
+    node.time_out();
+    let pre_vote = node.expect_request(4);
+    assert!(matches!(pre_vote.request, Request::Vote(_)));
+    node.accept_next(2);
+    assert_eq!(node.core.term(), 1, "two of four are not a majority");
+    node.accept(4, &pre_vote);
+    assert_eq!(node.core.term(), 2);
 }
 
-/// Row 13: a snapshot arrived while entries were being applied (openraft #1829), and its state was
-/// put under them. It comes with the entries behind it when the state machine asks for more.
+/// Bug 13: a snapshot was restored while entries were being applied (openraft #1829). Here the
+/// state machine gets the snapshot when it next asks for work.
 #[test]
 fn a_snapshot_waits_for_the_entries_that_are_being_applied() {
-    let mut solo = Solo::new(3);
-    solo.ask(2, append(1, at(0, 0), &[1, 1, 1], 3));
-    assert_eq!(solo.core.committed(0, 9).last(), 3);
-    // They are with the state machine. Meanwhile:
-    let whole = snapshot(at(1, 9), 4);
-    solo.ask(2, chunk(1, &whole, 0, 4));
-    solo.ask(2, append(1, at(1, 9), &[1], 10));
-    assert_eq!(solo.core.snapshot_due(3), None, "(1, 3) is gone");
-    let next = solo.core.committed(3, 9);
-    assert_eq!((next.snapshot, next.first, next.entries.len()), (Some(whole), 10, 1));
+    let mut node = TestNode::new(3);
+    node.handle(2, append(1, at(0, 0), &[1, 1, 1], 3));
+    assert_eq!(node.core.committed(0, 9).last(), 3);
+    // The snapshot arrives while the state machine is applying those entries.
+    let complete = snapshot(at(1, 9), 4);
+    node.handle(2, install(1, &complete, 0, 4));
+    node.handle(2, append(1, at(1, 9), &[1], 10));
+    assert_eq!(node.core.snapshot_due(3), None, "(1, 3) has been compacted");
+    let next = node.core.committed(3, 9);
+    assert_eq!(next.snapshot, Some(complete));
+    assert_eq!(next.first, 10);
+    assert_eq!(next.entries.len(), 1);
 }
 
-/// Row 13: the own snapshot is ready when a leader's, which reaches further, is installed already.
+/// Bug 13: the node's own snapshot is finished after it has installed a newer one from the leader.
 #[test]
-fn an_own_snapshot_that_is_late_takes_nothing_back() {
-    let mut solo = Solo::new(3);
-    solo.ask(2, append(1, at(0, 0), &[1, 1, 1], 3));
-    let whole = snapshot(at(1, 9), 4);
-    solo.ask(2, chunk(1, &whole, 0, 4));
-    solo.core.compact(snapshot(at(1, 3), 1));
-    assert_eq!((solo.core.log().base(), solo.take()), (at(1, 9), None));
+fn a_late_local_snapshot_does_not_replace_a_newer_one() {
+    let mut node = TestNode::new(3);
+    node.handle(2, append(1, at(0, 0), &[1, 1, 1], 3));
+    let complete = snapshot(at(1, 9), 4);
+    node.handle(2, install(1, &complete, 0, 4));
+    node.core.compact(snapshot(at(1, 3), 1));
+    assert_eq!(node.core.log().base(), at(1, 9));
+    assert_eq!(node.start_save(), None);
 }
 
-/// Row 13: a transfer that was cut off left the peer paused (tikv #11618). A piece that is not answered is
-/// sent again, and the peer may get the entries some other way.
+/// Bug 13: an interrupted transfer blocked replication to that peer (tikv #11618). An unanswered
+/// piece is sent again, unless the peer turns out to have the entries.
 #[test]
-fn an_aborted_snapshot_pauses_nobody() {
+fn an_aborted_snapshot_does_not_block_replication() {
     let stored = Stored { snapshot: Some(snapshot(at(1, 5), 25)), ..disk(1, &[1]) };
-    let mut solo = Solo::with(3, stored, |config| config);
-    solo.lead();
-    let probe = solo.next(2).expect("a new leader asks");
-    solo.reply(2, &probe, Answer::Differs(1));
-    assert!(matches!(solo.next(2), Some((_, Request::InstallSnapshot { .. }))));
+    let mut node = TestNode::with_disk(3, stored);
+    node.become_leader();
+    let probe = node.expect_request(2);
+    node.reply(2, &probe, Answer::Differs(1));
+    assert!(matches!(node.expect_request(2).request, Request::InstallSnapshot { .. }));
     for _ in 0..3 {
-        solo.pass(ms(50));
-        solo.obey(&[3]);
+        node.advance(ms(50));
+        node.accept_all(&[3]);
     }
-    solo.pass(ms(1));
+    node.advance(ms(1));
     assert!(
-        solo.sent(2).iter().any(|(_, request)| matches!(request, Request::InstallSnapshot { .. }))
+        node.all_requests(2)
+            .iter()
+            .any(|sent| matches!(sent.request, Request::InstallSnapshot { .. }))
     );
-    solo.agree(2, &probe);
-    solo.pass(ms(151));
-    assert!(solo.sent(2).iter().all(|(_, request)| matches!(request, Request::Append(_))));
+    node.accept(2, &probe);
+    node.advance(ms(151));
+    assert!(node.all_requests(2).iter().all(|sent| matches!(sent.request, Request::Append(_))));
 }
 
-/// Row 23: a read was served by a lease after the lead was being handed over (etcd #10082), or after the
-/// process had been stopped for longer. There are no leases here: each read asks a majority.
+/// Bug 23: a read was served under a lease during a leadership transfer (etcd #10082), or after a
+/// long pause. This implementation has no leases, and confirms each read with a majority.
 #[test]
-fn a_read_rests_on_no_clock() {
-    let mut solo = Solo::new(3);
-    solo.rule();
-    solo.core.transfer(solo.now, 2).expect("it leads");
-    let read = solo.core.read().expect("it leads");
-    assert_eq!(solo.core.confirms(&read), Some(false), "a majority has just answered, but before");
-    solo.obey(&[3]);
-    assert_eq!(solo.core.confirms(&read), Some(true));
+fn a_read_never_relies_on_a_lease() {
+    let mut node = TestNode::leader(3);
+    node.core.transfer(node.now, 2).unwrap();
+    let read = node.core.read().unwrap();
+    assert_eq!(node.core.confirms(&read), Some(false), "earlier replies do not count");
+    node.accept_all(&[3]);
+    assert_eq!(node.core.confirms(&read), Some(true));
 }
 
-/// Row 24: a change whose entry was cut off stayed in force (dissertation, 4.1). Who takes part follows
-/// from the log.
+/// Bug 24: a change stayed in effect after its entry had been truncated (dissertation, 4.1).
 #[test]
-fn a_change_that_is_cut_off_is_taken_back() {
-    let mut solo = Solo::new(3);
-    solo.rule();
-    solo.core.propose_change(solo.now, &[Change::Voter(4)]).expect("it leads");
-    solo.save();
-    assert_eq!(**solo.core.log().membership(), Membership::new(1..=4));
-    solo.ask(2, append(2, at(1, 1), &[2], 1));
-    assert_eq!(**solo.core.log().membership(), Membership::new(1..=3));
-    solo.stand();
-    assert_eq!(solo.next(4), None, "4 is nobody");
-    solo.restart(Solo::config(3));
-    assert_eq!(**solo.core.log().membership(), Membership::new(1..=3), "so says its disk");
+fn truncating_a_change_undoes_it() {
+    let mut node = TestNode::leader(3);
+    node.core.propose_change(node.now, &[Change::Voter(4)]).unwrap();
+    node.flush();
+    assert_eq!(**node.core.log().membership(), Membership::new(1..=4));
+    node.handle(2, append(2, at(1, 1), &[2], 1));
+    assert_eq!(**node.core.log().membership(), Membership::new(1..=3));
+    node.become_candidate();
+    assert_eq!(node.next_request(4), None, "node 4 is not a member");
+    node.restart();
+    assert_eq!(**node.core.log().membership(), Membership::new(1..=3), "the disk agrees");
 }

@@ -1,0 +1,124 @@
+//! Folders that are corrupted, missing, in use, or belong to another node.
+
+use std::fs;
+
+use borsh::to_vec;
+use raft_cluster::Tail;
+use raft_cluster::disk::{Folder, OpenError};
+use tempfile::TempDir;
+use wal::{Record, Wal};
+
+use super::{SMALL_SEGMENTS, write_entries, write_snapshot, write_vote};
+
+fn open_error(directory: &TempDir) -> OpenError {
+    Folder::open_with(directory.path(), &SMALL_SEGMENTS).unwrap_err()
+}
+
+/// Creates a write-ahead log that contains these records.
+fn log_with(records: &[Record<'_>]) -> TempDir {
+    let directory = TempDir::new().unwrap();
+    let (log, _) = Wal::open(directory.path(), &SMALL_SEGMENTS, |_| ()).unwrap();
+    log.force(records).unwrap();
+    log.shutdown().unwrap();
+    directory
+}
+
+#[test]
+fn the_folder_of_another_node_is_rejected() {
+    let directory = TempDir::new().unwrap();
+    drop(Folder::open(directory.path(), 1).unwrap());
+    let error = Folder::open(directory.path(), 2).unwrap_err();
+    assert!(matches!(error, OpenError::Log(wal::OpenError::OtherLog { .. })), "{error}");
+}
+
+#[test]
+fn a_folder_that_is_in_use_is_rejected() {
+    let directory = TempDir::new().unwrap();
+    let (_folder, _) = Folder::open_with(directory.path(), &SMALL_SEGMENTS).unwrap();
+    let error = open_error(&directory);
+    assert!(matches!(error, OpenError::Log(wal::OpenError::InUse(_))), "{error}");
+}
+
+/// Bug 15: a record that could not be read became an empty entry, or was skipped. The cases are an
+/// unknown kind, two invalid bodies, and a log that lacks its first entries.
+#[test]
+fn an_unreadable_record_is_reported_with_its_number() {
+    let tail = to_vec(&Tail { from: 5, entries: Vec::new() }).unwrap();
+    for (record, expected) in [
+        (Record::new(9, b"what"), "unknown kind"),
+        (Record::new(1, b"short"), "Unexpected length"),
+        (Record::new(3, &[0; 17]), "Unexpected length"),
+        (Record::new(2, &tail), "missing"),
+    ] {
+        let directory = log_with(&[Record::new(1, &[0; 9]), record]);
+        let error = open_error(&directory).to_string();
+        assert!(error.contains("record 2") && error.contains(expected), " {error}");
+    }
+}
+
+/// Bug 15, for corruption on the disk.
+#[test]
+fn a_flipped_bit_in_an_acknowledged_entry_is_reported() {
+    let directory = TempDir::new().unwrap();
+    let (mut folder, _) = Folder::open_with(directory.path(), &SMALL_SEGMENTS).unwrap();
+    write_vote(&mut folder, 1);
+    for round in 0..30 {
+        write_entries(&mut folder, round * 10 + 1, 10);
+    }
+    drop(folder);
+    let mut files: Vec<_> = fs::read_dir(directory.path())
+        .unwrap()
+        .map(|file| file.unwrap().path())
+        .filter(|file| file.metadata().is_ok_and(|metadata| metadata.len() >= 4096))
+        .collect();
+    files.sort();
+    let mut bytes = fs::read(&files[1]).unwrap();
+    let command = bytes.windows(9).position(|window| window == [7; 9]).unwrap();
+    bytes[command] ^= 1;
+    fs::write(&files[1], bytes).unwrap();
+    let error = open_error(&directory);
+    assert!(matches!(error, OpenError::Log(wal::OpenError::Corrupt { .. })), "{error}");
+}
+
+/// Bug 16: the last write was interrupted. It was never acknowledged, so it can be removed.
+#[test]
+fn a_torn_write_is_discarded() {
+    let directory = TempDir::new().unwrap();
+    let (mut folder, _) = Folder::open(directory.path(), 1).unwrap();
+    write_entries(&mut folder, 1, 10);
+    write_snapshot(&mut folder, 10, 4);
+    write_entries(&mut folder, 11, 10);
+    // Copy the open log, as a power loss would leave it, and erase the end of the last write.
+    let copy = TempDir::new().unwrap();
+    for file in fs::read_dir(directory.path()).unwrap() {
+        let file = file.unwrap();
+        let mut bytes = fs::read(file.path()).unwrap();
+        let end = bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
+        if end > 4096 {
+            bytes[end - 600..end].fill(0);
+        }
+        fs::write(copy.path().join(file.file_name()), bytes).unwrap();
+    }
+    let (_, stored) = Folder::open(copy.path(), 1).unwrap();
+    assert_eq!(stored.base(), 10);
+    assert_eq!(stored.entries.len(), 0);
+}
+
+/// With a new log, the node could vote twice and would lack the entries that it has acknowledged.
+#[test]
+fn reopen_reports_a_missing_or_replaced_log_as_data_loss() {
+    let directory = TempDir::new().unwrap();
+    let log = directory.path().join("log");
+    let reopen = || Folder::reopen(&log, 1).map(|(_, stored)| stored.hard_state.term);
+    let (mut folder, _) = Folder::open(&log, 1).unwrap();
+    write_vote(&mut folder, 3);
+    assert!(!reopen().unwrap_err().is_loss());
+    drop(folder);
+    assert_eq!(reopen().unwrap(), 3);
+    fs::remove_dir_all(&log).unwrap();
+    let error = reopen().unwrap_err();
+    assert!(error.is_loss(), "{error}");
+    drop(Folder::open(&log, 2).unwrap());
+    let error = reopen().unwrap_err();
+    assert!(error.is_loss(), "{error}");
+}
