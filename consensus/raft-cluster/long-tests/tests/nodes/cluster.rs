@@ -1,184 +1,178 @@
-//! A cluster of nodes that run, with the wires between them and the disks under them.
+//! Starts, stops and inspects the nodes of one cluster.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use raft_cluster::disk::Folder;
-use raft_cluster::{
-    Answerer, Config, Error, Index, Machine, Network, Node, NodeId, Pending, Request, RoleName,
-    Status,
-};
+use raft_cluster::{Config, Error, Index, Machine, Node, NodeId, Pending, RoleName, Status, Term};
 use tempfile::TempDir;
 
-use crate::disk::{Brake, Memory};
-use crate::news::{News, lock};
-use crate::tape::{Shelf, Tape};
-use crate::wires::{Socket, Wires};
+use crate::disk::MemoryDisk;
+use crate::events::{Events, TIMEOUT};
+use crate::gate::Gate;
+use crate::network::{Endpoint, TestNetwork};
+use crate::recorder::{AppliedLog, Recorder};
 
-/// Whatever a test waits for comes by then, however busy the machine is.
-pub(crate) const LIMIT: Duration = Duration::from_secs(20);
-/// As the labs' at a tenth, and longer, for threads that wait for one of two busy cores.
+/// The default election timeout. A busy machine can exceed it, so the leader may change at any time.
 pub(crate) const ELECTION: Duration = Duration::from_millis(60);
+/// The election timeout for tests that rely on the leader not changing by accident.
+pub(crate) const LONG_ELECTION: Duration = Duration::from_millis(600);
 pub(crate) const HEARTBEAT: Duration = Duration::from_millis(20);
 
-pub(crate) struct Cluster<M: Machine = Tape> {
-    pub(crate) news: Arc<News>,
-    pub(crate) wires: Arc<Wires>,
-    pub(crate) shelf: Arc<Shelf>,
-    pub(crate) disks: BTreeMap<NodeId, Memory>,
-    /// Stop the machines of tapes.
-    pub(crate) brakes: Arc<BTreeMap<NodeId, Arc<Brake>>>,
-    /// Where each node has a folder beside its disk in memory, if the test wants that.
+pub(crate) struct Cluster<M: Machine = Recorder> {
+    pub(crate) events: Arc<Events>,
+    pub(crate) network: Arc<TestNetwork>,
+    pub(crate) applied: Arc<AppliedLog>,
+    pub(crate) disks: BTreeMap<NodeId, MemoryDisk>,
+    /// The gates in the nodes' [`Recorder`]s.
+    pub(crate) machine_gates: BTreeMap<NodeId, Arc<Gate>>,
+    /// If this is set, each node also writes to real files in it.
     folders: Option<TempDir>,
     nodes: BTreeMap<NodeId, Arc<Node<M>>>,
     handles: BTreeMap<NodeId, Handle<M>>,
     founders: NodeId,
+    starts: u64,
     configure: Box<dyn Fn(&mut Config)>,
-    make: Box<dyn Fn(NodeId) -> M>,
-    courier: Option<JoinHandle<()>>,
+    new_machine: NewMachine<M>,
+    network_thread: Option<JoinHandle<()>>,
 }
 
-/// The way to a node for a thread beside the test: it may fall, and come back.
+type NewMachine<M> = Box<dyn Fn(NodeId, &Arc<AppliedLog>, &Arc<Gate>) -> M>;
+
+/// Gives another thread access to a node. It stays valid when the node is restarted.
 pub(crate) struct Handle<M: Machine>(Arc<Mutex<Weak<Node<M>>>>);
-
-type Surroundings = (Arc<News>, Arc<Shelf>, Arc<BTreeMap<NodeId, Arc<Brake>>>, Option<TempDir>);
-
-/// There are never more nodes.
-const MOST: NodeId = 9;
 
 impl Cluster {
     pub(crate) fn new(count: NodeId) -> Self {
-        Self::with(count, |_| {})
+        Self::with_config(count, |_| {})
     }
 
-    pub(crate) fn with(count: NodeId, configure: impl Fn(&mut Config) + 'static) -> Self {
-        Self::start_all(count, None, configure)
+    /// Starts a cluster with a [`LONG_ELECTION`] timeout.
+    pub(crate) fn stable(count: NodeId) -> Self {
+        Self::with_config(count, |config| config.election = LONG_ELECTION)
     }
 
-    /// Each disk is a folder too.
+    pub(crate) fn with_config(count: NodeId, configure: impl Fn(&mut Config) + 'static) -> Self {
+        Self::build(count, None, configure, Box::new(Recorder::new))
+    }
+
+    /// Starts a cluster whose nodes also write to real files.
     pub(crate) fn on_folders(count: NodeId, configure: impl Fn(&mut Config) + 'static) -> Self {
-        let folders = TempDir::new().expect("there is room for temporary files");
-        Self::start_all(count, Some(folders), configure)
+        Self::build(count, Some(TempDir::new().unwrap()), configure, Box::new(Recorder::new))
     }
 
-    fn start_all(
-        count: NodeId,
-        folders: Option<TempDir>,
-        configure: impl Fn(&mut Config) + 'static,
-    ) -> Self {
-        let news = Arc::new(News::default());
-        let shelf = Arc::new(Shelf::new(&news));
-        let brakes = (1..=MOST).map(|id| (id, Arc::new(Brake::new(&news))));
-        let brakes = Arc::new(brakes.collect::<BTreeMap<_, _>>());
-        let (tapes, held) = (Arc::clone(&shelf), Arc::clone(&brakes));
-        let make = move |id| Tape::new(id, &tapes, &held[&id]);
-        Self::build(count, (news, shelf, brakes, folders), configure, make)
-    }
-
-    /// Has a command done by so many nodes; proposes it again when it is not, as the labs do.
-    pub(crate) fn one(&self, command: impl Into<Vec<u8>>, nodes: usize) -> Index {
+    /// Proposes a command until it succeeds, and waits until this number of nodes has applied it.
+    /// The command may be applied more than once. This is `one` in the MIT labs.
+    #[track_caller]
+    pub(crate) fn commit(&self, command: impl Into<Vec<u8>>, nodes: usize) -> Index {
         let command = command.into();
-        let end = Instant::now() + LIMIT;
-        while Instant::now() < end {
+        let deadline = Instant::now() + TIMEOUT;
+        while Instant::now() < deadline {
             let Some(leader) = self.find_leader() else { continue };
             let pending = self.node(leader).submit(command.clone());
             let Ok(Ok(index)) = pending.wait_timeout(Duration::from_secs(1)) else { continue };
-            let left = end.saturating_duration_since(Instant::now());
-            let done = || (self.shelf.count(index) >= nodes).then_some(index);
-            if let Some(index) = self.news.until(left, done) {
-                return index;
-            }
+            self.wait_until_applied(index, nodes);
+            return index;
         }
-        panic!("{nodes} nodes never did it; {:?}", self.statuses());
+        panic!("the command was never committed: {:?}", self.statuses());
     }
 
-    /// Waits until so many nodes have done the command at this index.
-    pub(crate) fn until_done(&self, index: Index, nodes: usize) {
-        let done = || (self.shelf.count(index) >= nodes).then_some(());
-        let done = self.news.until(LIMIT, done).is_some();
-        let count = self.shelf.count(index);
-        assert!(done, "{count} of {nodes} did {index}; {:?}", self.statuses());
+    #[track_caller]
+    pub(crate) fn wait_until_applied(&self, index: Index, nodes: usize) {
+        let is_applied = || (self.applied.nodes_at(index) >= nodes).then_some(());
+        let applied = self.events.poll(TIMEOUT, is_applied);
+        assert!(applied.is_some(), "{nodes} nodes did not apply {index}: {:?}", self.statuses());
     }
 }
 
 impl<M: Machine> Cluster<M> {
-    /// With machines of another kind.
-    pub(crate) fn of(
+    /// Starts a cluster with another state machine than [`Recorder`].
+    pub(crate) fn with_machine(
         count: NodeId,
         configure: impl Fn(&mut Config) + 'static,
-        make: impl Fn(NodeId) -> M + 'static,
+        new_machine: impl Fn() -> M + 'static,
     ) -> Self {
-        Self::build(count, <_>::default(), configure, make)
+        Self::build(count, None, configure, Box::new(move |_, _, _| new_machine()))
     }
 
     fn build(
         founders: NodeId,
-        (news, shelf, brakes, folders): Surroundings,
+        folders: Option<TempDir>,
         configure: impl Fn(&mut Config) + 'static,
-        make: impl Fn(NodeId) -> M + 'static,
+        new_machine: NewMachine<M>,
     ) -> Self {
-        let (wires, courier) = Wires::start(Arc::clone(&news));
+        let events = Arc::new(Events::default());
+        let (network, network_thread) = TestNetwork::start(Arc::clone(&events));
         let mut cluster = Self {
-            news,
-            wires,
-            shelf,
+            applied: Arc::new(AppliedLog::new(&events)),
+            events,
+            network,
             disks: BTreeMap::new(),
-            brakes,
+            machine_gates: BTreeMap::new(),
             folders,
             nodes: BTreeMap::new(),
             handles: BTreeMap::new(),
             founders,
+            starts: 0,
             configure: Box::new(configure),
-            make: Box::new(make),
-            courier: Some(courier),
+            new_machine,
+            network_thread: Some(network_thread),
         };
-        (1..=founders).for_each(|id| cluster.start(id));
+        cluster.start_missing();
         cluster
     }
 
-    /// Starts a node with what its disk holds.
+    /// Starts a node from its disk. A node that is not a founder waits to be added.
     pub(crate) fn start(&mut self, id: NodeId) {
-        let config = if id <= self.founders {
-            Config::new(id, 1..=self.founders)
-        } else {
-            Config::joining(id)
-        };
-        let mut config = config.expect("good names");
-        (config.election, config.heartbeat) = (ELECTION, HEARTBEAT);
-        // Another life has other random numbers.
-        config.seed = self.wires.count().bytes + id;
-        (self.configure)(&mut config);
-        let memory = self.disks.entry(id).or_insert_with(|| Memory::new(&self.news));
-        let found = lock(&memory.found).clone();
+        self.starts += 1;
+        let config = self.config(id);
+
+        let memory = self.disks.entry(id).or_default();
+        let stored = memory.stored.lock().clone();
         let mut disk = memory.open();
         if let Some(folders) = &self.folders {
-            let folder = Folder::open(folders.path().join(id.to_string()), id);
-            let (folder, kept) = folder.expect("nothing damages it");
-            assert_eq!(kept, found);
+            let (folder, in_files) = Folder::open(folders.path().join(id.to_string()), id).unwrap();
+            assert_eq!(in_files, stored);
             disk.folder = Some(folder);
         }
-        let socket = Arc::new(Socket(id, Arc::clone(&self.wires)));
-        let node = Node::start(config, found, (self.make)(id), disk, socket);
-        let node = Arc::new(node.expect("a good configuration"));
-        let door = Arc::downgrade(&node);
-        self.wires.connect(id, move |from, request, answer| {
-            if let Some(node) = door.upgrade() {
+
+        let gate = self.machine_gates.entry(id).or_default();
+        let machine = (self.new_machine)(id, &self.applied, gate);
+        let endpoint = Arc::new(Endpoint { id, network: Arc::clone(&self.network) });
+        let node = Arc::new(Node::start(config, stored, machine, disk, endpoint).unwrap());
+
+        let weak = Arc::downgrade(&node);
+        *self.handles.entry(id).or_default().0.lock() = Weak::clone(&weak);
+        self.network.connect(id, move |from, request, answer| {
+            if let Some(node) = weak.upgrade() {
                 node.serve(from, request, answer);
             }
         });
-        *lock(&self.handles.entry(id).or_default().0) = Arc::downgrade(&node);
         self.nodes.insert(id, node);
     }
 
-    /// Stops a node; its disk keeps what it has written. Does nothing to one that is down.
+    fn config(&self, id: NodeId) -> Config {
+        let is_founder = id <= self.founders;
+        let config =
+            if is_founder { Config::new(id, 1..=self.founders) } else { Config::joining(id) };
+        let mut config = config.unwrap();
+        config.election = ELECTION;
+        config.heartbeat = HEARTBEAT;
+        // Each start gets different random timeouts.
+        config.seed = self.starts;
+        (self.configure)(&mut config);
+        config
+    }
+
+    /// Stops a node, if it is running. Its disk is not written to after this returns.
     pub(crate) fn kill(&mut self, id: NodeId) {
-        self.wires.disconnect(id);
+        self.network.disconnect(id);
         let Some(mut node) = self.nodes.remove(&id) else { return };
         node.close();
-        // A client may be in it for a moment. Nothing may write to the disk when this returns.
+        // A client may still hold a reference for a moment.
         while let Err(in_use) = Arc::try_unwrap(node) {
             node = in_use;
             thread::yield_now();
@@ -190,10 +184,22 @@ impl<M: Machine> Cluster<M> {
         self.start(id);
     }
 
-    /// All that are down.
+    /// Kills all nodes before it starts any of the founders again.
+    pub(crate) fn restart_all(&mut self) {
+        self.kill_all();
+        self.start_missing();
+    }
+
+    fn kill_all(&mut self) {
+        while let Some(&id) = self.nodes.keys().next() {
+            self.kill(id);
+        }
+    }
+
+    /// Starts the founders that are not running.
     pub(crate) fn start_missing(&mut self) {
         for id in 1..=self.founders {
-            if !self.is_up(id) {
+            if !self.is_running(id) {
                 self.start(id);
             }
         }
@@ -203,7 +209,12 @@ impl<M: Machine> Cluster<M> {
         Handle(Arc::clone(&self.handles[&id].0))
     }
 
-    pub(crate) fn is_up(&self, id: NodeId) -> bool {
+    /// Returns a handle for every node that has ever been started.
+    pub(crate) fn handles(&self) -> Vec<Handle<M>> {
+        self.handles.keys().map(|id| self.handle(*id)).collect()
+    }
+
+    pub(crate) fn is_running(&self, id: NodeId) -> bool {
         self.nodes.contains_key(&id)
     }
 
@@ -215,83 +226,106 @@ impl<M: Machine> Cluster<M> {
         self.nodes.values()
     }
 
-    /// The node that stands so many places behind this one, of those that founded the cluster.
-    pub(crate) fn after(&self, id: NodeId, places: u64) -> NodeId {
-        (id - 1 + places) % self.founders + 1
+    /// Returns the founder that comes `offset` places after `id`, wrapping around.
+    pub(crate) fn after(&self, id: NodeId, offset: u64) -> NodeId {
+        (id - 1 + offset) % self.founders + 1
     }
 
-    pub(crate) fn cut_off(&self, ids: impl IntoIterator<Item = NodeId>) {
-        ids.into_iter().for_each(|id| self.wires.cut_off(id));
+    pub(crate) fn isolate(&self, ids: impl IntoIterator<Item = NodeId>) {
+        for id in ids {
+            self.network.isolate(id);
+        }
     }
 
-    pub(crate) fn mend(&self, ids: impl IntoIterator<Item = NodeId>) {
-        ids.into_iter().for_each(|id| self.wires.mend(id));
+    pub(crate) fn heal(&self, ids: impl IntoIterator<Item = NodeId>) {
+        for id in ids {
+            self.network.heal(id);
+        }
     }
 
-    /// Of all that are up and not cut off.
+    pub(crate) fn status(&self, id: NodeId) -> Status {
+        self.node(id).status().expect("the node has stopped")
+    }
+
+    /// Returns the status of every node that is running and not isolated.
     pub(crate) fn statuses(&self) -> BTreeMap<NodeId, Status> {
-        let connected = self.nodes.iter().filter(|(id, _)| !self.wires.is_off(**id));
+        let connected = self.nodes.iter().filter(|(id, _)| !self.network.is_isolated(**id));
         connected.filter_map(|(id, node)| Some((*id, node.status()?))).collect()
     }
 
-    /// Whoever of the connected leads in the latest term. Two in one term fail the test.
+    /// Waits up to a second for a connected leader, and returns the one with the highest term.
     pub(crate) fn find_leader(&self) -> Option<NodeId> {
-        let find = || {
+        self.events.poll(Duration::from_secs(1), || {
             let mut leaders = BTreeMap::new();
             for (id, status) in self.statuses() {
-                if status.role == RoleName::Leader
-                    && let Some(other) = leaders.insert(status.term, id)
-                {
-                    panic!("{id} and {other} lead in term {}", status.term);
+                if status.role == RoleName::Leader {
+                    let other = leaders.insert(status.term, id);
+                    assert_eq!(other, None, "term {} has two leaders", status.term);
                 }
             }
             leaders.pop_last().map(|(_, id)| id)
-        };
-        self.news.until(Duration::from_secs(1), find)
+        })
     }
 
-    pub(crate) fn role(&self, id: NodeId) -> RoleName {
-        self.node(id).status().expect("it runs").role
-    }
-
-    /// Waits until all that are connected follow one leader; says whom, and in which term.
-    pub(crate) fn leads(&self) -> (NodeId, u64) {
-        let agreed = || {
+    /// Waits until all connected nodes follow the same leader.
+    pub(crate) fn leader_and_term(&self) -> (NodeId, Term) {
+        let agreed = self.events.poll(TIMEOUT, || {
             let statuses = self.statuses();
-            let Status { leader, term, .. } = *statuses.first_key_value()?.1;
-            let leads = statuses.get(&leader?).is_some_and(|it| it.role == RoleName::Leader);
-            let agree = |it: &Status| (it.term, it.leader) == (term, leader);
-            (leads && statuses.values().all(agree)).then_some((leader?, term))
-        };
-        self.news.until(LIMIT, agreed).unwrap_or_else(|| panic!("no leader; {:?}", self.statuses()))
+            let (&leader, Status { term, .. }) =
+                statuses.iter().find(|(_, status)| status.role == RoleName::Leader)?;
+            let follows = |status: &Status| status.term == *term && status.leader == Some(leader);
+            statuses.values().all(follows).then_some((leader, *term))
+        });
+        agreed.unwrap_or_else(|| panic!("there is no leader: {:?}", self.statuses()))
     }
 
     pub(crate) fn leader(&self) -> NodeId {
-        self.leads().0
+        let (leader, _) = self.leader_and_term();
+        leader
     }
 
-    pub(crate) fn term(&self) -> u64 {
-        self.leads().1
+    pub(crate) fn term(&self) -> Term {
+        let (_, term) = self.leader_and_term();
+        term
     }
 
-    /// Waits until no connected node leads, and looks for a while whether one does.
-    pub(crate) fn has_no_leader(&self) {
-        let leads = || self.statuses().values().any(|it| it.role == RoleName::Leader);
-        let gone = self.news.until(LIMIT, || (!leads()).then_some(()));
-        assert!(gone.is_some(), "{:?}", self.statuses());
-        assert!(self.news.never(ELECTION * 4, leads), "{:?}", self.statuses());
+    /// Repeats a leadership transfer until it has succeeded.
+    pub(crate) fn make_leader(&self, id: NodeId) {
+        let transferred = self.events.poll(TIMEOUT, || {
+            let leader = self.find_leader()?;
+            let _ = self.node(leader).transfer(id);
+            (leader == id).then_some(())
+        });
+        assert!(transferred.is_some(), "node {id} did not become the leader");
+    }
+
+    /// Waits until no connected node is the leader, and checks for a while that none is elected.
+    pub(crate) fn assert_no_leader(&self) {
+        let has_leader = || self.statuses().values().any(|status| status.role == RoleName::Leader);
+        self.events.wait_until("the leader stepped down", || !has_leader());
+        assert!(self.events.never(ELECTION * 4, has_leader), "{:?}", self.statuses());
+    }
+
+    /// Waits until a node has committed its whole log.
+    pub(crate) fn wait_until_committed(&self, id: NodeId) {
+        self.events.wait_until("all entries were committed", || {
+            let status = self.status(id);
+            status.commit == status.last.index
+        });
     }
 }
 
 impl<M: Machine> Drop for Cluster<M> {
     fn drop(&mut self) {
-        // A test that failed may have left them so.
-        let disks = self.disks.values().map(|disk| &disk.brake);
-        disks.chain(self.brakes.values()).for_each(|brake| brake.release());
-        (1..=MOST).for_each(|id| self.kill(id));
-        self.wires.end();
-        if let Some(courier) = self.courier.take() {
-            let _ = courier.join();
+        // A failed test may have left gates closed, and the threads behind them could not be joined.
+        let disk_gates = self.disks.values().map(|disk| &disk.gate);
+        for gate in disk_gates.chain(self.machine_gates.values()) {
+            gate.open();
+        }
+        self.kill_all();
+        self.network.stop();
+        if let Some(thread) = self.network_thread.take() {
+            let _ = thread.join();
         }
     }
 }
@@ -303,52 +337,20 @@ impl<M: Machine> Default for Handle<M> {
 }
 
 impl<M: Machine> Handle<M> {
-    /// `None` if the node is down.
-    pub(crate) fn with<R>(&self, act: impl FnOnce(&Node<M>) -> R) -> Option<R> {
-        let node = lock(&self.0).upgrade()?;
-        Some(act(&node))
+    /// Calls the node, or returns `None` if it is down.
+    pub(crate) fn with<R>(&self, action: impl FnOnce(&Node<M>) -> R) -> Option<R> {
+        let node = self.0.lock().upgrade()?;
+        Some(action(&node))
     }
 }
 
-/// What became of a command, which must be known soon.
-pub(crate) trait Fate<A> {
-    fn fate(self) -> Result<A, Error>;
+pub(crate) trait Outcome<A> {
+    /// Waits for the result of a command, and panics if there is none within [`TIMEOUT`].
+    fn outcome(self) -> Result<A, Error>;
 }
 
-impl<A> Fate<A> for Pending<A> {
-    fn fate(self) -> Result<A, Error> {
-        self.wait_timeout(LIMIT).expect("by now it is known what became of it")
+impl<A> Outcome<A> for Pending<A> {
+    fn outcome(self) -> Result<A, Error> {
+        self.wait_timeout(TIMEOUT).expect("the command is still pending")
     }
-}
-
-/// The network of a node that is alone.
-pub(crate) struct Nobody;
-
-impl Network for Nobody {
-    fn ask(&self, _: NodeId, _: Request, _: Answerer) {}
-}
-
-/// Proposes one command after the other to whoever takes it; gives those that were answered.
-pub(crate) fn client(
-    me: u8,
-    doors: &[Handle<Tape>],
-    is_over: &AtomicBool,
-) -> Vec<(Vec<u8>, Index)> {
-    let mut answered = Vec::new();
-    for number in 0_u32.. {
-        if is_over.load(Ordering::SeqCst) {
-            break;
-        }
-        let command = [&[me][..], &number.to_le_bytes()].concat();
-        for door in doors {
-            // The node may be down, or be stopped while this waits.
-            let Some(pending) = door.with(|node| node.submit(command.clone())) else { continue };
-            if let Ok(Ok(index)) = pending.wait_timeout(Duration::from_millis(100)) {
-                answered.push((command.clone(), index));
-                break;
-            }
-        }
-        thread::yield_now();
-    }
-    answered
 }

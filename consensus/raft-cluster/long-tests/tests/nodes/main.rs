@@ -1,15 +1,18 @@
-//! Whole nodes on their threads: what they promise, the labs of MIT, and what clients saw.
+//! Complete nodes on their own threads, connected by an in-process network.
 
+mod clients;
 mod cluster;
 mod disk;
-mod fail;
-mod histories;
+mod events;
+mod failures;
+mod gate;
+mod linearizability;
 mod mit;
-mod news;
+mod network;
+mod recorder;
+mod reentrancy;
 #[path = "../simulated/register.rs"]
 mod register;
+mod requests;
+mod shutdown;
 mod slow;
-mod stop;
-mod tape;
-mod wires;
-mod work;

@@ -1,5 +1,5 @@
-//! The 28 cases by which students of MIT 6.5840 test their Raft (labs 3A to 3D), by their names. Times are
-//! about a tenth of the labs'; bounds on messages, bytes and logs are the labs' own.
+//! The 28 test cases of MIT 6.5840's Raft labs 3A to 3D, under their original names. The times are
+//! about a tenth of those in the labs. The limits on messages, bytes and log sizes are unchanged.
 
 mod lab_3a;
 mod lab_3b;

@@ -1,176 +1,165 @@
-//! What is slow holds up nobody else.
+//! A slow disk, state machine or peer delays only what depends on it.
 
 use std::time::{Duration, Instant};
 
-use raft_cluster::{Config, NodeId, RoleName};
+use raft_cluster::{NodeId, RoleName};
 
-use crate::cluster::{Cluster, Fate, HEARTBEAT, LIMIT};
-use crate::disk::Mode;
-use crate::tape::Tape;
-use crate::wires::Weather;
+use crate::cluster::{Cluster, HEARTBEAT, LONG_ELECTION, Outcome};
+use crate::events::let_run;
+use crate::network::Conditions;
+use crate::recorder::Recorder;
 
-/// Long enough that no busy machine holds up heartbeats so long.
-const ELECTION: Duration = Duration::from_millis(400);
-
-fn calm(config: &mut Config) {
-    config.election = ELECTION;
-}
-
-/// Whether a node leads in a term for three elections.
-fn leads_on(cluster: &Cluster, leader: NodeId) -> bool {
-    let term = cluster.node(leader).status().unwrap().term;
-    cluster.news.never(ELECTION * 3, || {
-        let status = cluster.node(leader).status().unwrap();
-        (status.role, status.term) != (RoleName::Leader, term)
+/// Returns whether a node remains the leader for three election timeouts.
+fn stays_leader(cluster: &Cluster, leader: NodeId) -> bool {
+    let term = cluster.status(leader).term;
+    cluster.events.never(LONG_ELECTION * 3, || {
+        let status = cluster.status(leader);
+        status.role != RoleName::Leader || status.term != term
     })
 }
 
 #[test]
-fn a_followers_slow_disk_holds_up_nobody() {
-    let cluster = Cluster::with(3, calm);
-    cluster.one([1], 3);
+fn a_followers_slow_disk_does_not_delay_commits() {
+    let cluster = Cluster::stable(3);
+    cluster.commit([1], 3);
     let leader = cluster.leader();
     let slow = cluster.after(leader, 1);
-    let disk = &cluster.disks[&slow].brake;
-    disk.set(Mode::Waits);
+    let disk = &cluster.disks[&slow].gate;
+    disk.close();
     for number in 0..20 {
-        let index = cluster.node(leader).submit(vec![2, number]).fate().unwrap();
-        cluster.until_done(index, 2);
+        let index = cluster.node(leader).submit(vec![2, number]).outcome().unwrap();
+        cluster.wait_until_applied(index, 2);
     }
-    cluster.news.until(LIMIT, || disk.holds().then_some(())).expect("its disk is held");
-    assert!(leads_on(&cluster, leader));
-    assert_eq!(cluster.shelf.count_of(&[2, 0]), 2, "not done where it is not on the disk");
-    disk.release();
-    cluster.one([3], 3);
+    cluster.events.wait_until("the disk was blocked", || disk.has_waiter());
+    assert!(stays_leader(&cluster, leader));
+    assert_eq!(cluster.applied.nodes_with(&[2, 0]), 2, "a node only applies durable entries");
+    disk.open();
+    cluster.commit([3], 3);
 }
 
-/// Only a follower with a slow disk is left: nothing is committed, and yet the leader is followed.
+/// It is the only follower left, so nothing can be committed. But it still answers heartbeats.
 #[test]
-fn a_leader_lives_on_heartbeats_of_a_slow_disk() {
-    let cluster = Cluster::with(3, calm);
-    cluster.one([1], 3);
+fn a_follower_with_a_slow_disk_still_confirms_the_leader() {
+    let cluster = Cluster::stable(3);
+    cluster.commit([1], 3);
     let leader = cluster.leader();
-    let [slow, gone] = [1, 2].map(|places| cluster.after(leader, places));
-    let disk = &cluster.disks[&slow].brake;
-    disk.set(Mode::Waits);
-    cluster.cut_off([gone]);
+    let [slow, isolated] = [1, 2].map(|offset| cluster.after(leader, offset));
+    let disk = &cluster.disks[&slow].gate;
+    disk.close();
+    cluster.isolate([isolated]);
     let pending = cluster.node(leader).submit(vec![2]);
-    cluster.news.until(LIMIT, || disk.holds().then_some(())).expect("its disk is held");
-    assert!(leads_on(&cluster, leader));
-    // Nor does a read wait for that disk.
-    assert!(cluster.node(leader).read(Tape::last).is_ok());
-    let pending = pending.wait_timeout(Duration::ZERO).expect_err("no majority has it");
-    disk.release();
-    assert!(pending.fate().is_ok());
+    cluster.events.wait_until("the disk was blocked", || disk.has_waiter());
+    assert!(stays_leader(&cluster, leader));
+    // A read does not wait for that disk either.
+    assert!(cluster.node(leader).read(Recorder::last).is_ok());
+    let pending = pending.wait_timeout(Duration::ZERO).unwrap_err();
+    disk.open();
+    assert!(pending.outcome().is_ok());
 }
 
-/// The others commit; the leader answers when it has it too.
+/// The followers commit the entry. The leader applies it once its own write has finished.
 #[test]
-fn a_leaders_slow_disk_holds_up_only_its_answers() {
-    let cluster = Cluster::with(3, calm);
-    cluster.one([1], 3);
+fn a_leaders_slow_disk_delays_only_its_own_answers() {
+    let cluster = Cluster::stable(3);
+    cluster.commit([1], 3);
     let leader = cluster.leader();
-    let disk = &cluster.disks[&leader].brake;
-    disk.set(Mode::Waits);
+    let disk = &cluster.disks[&leader].gate;
+    disk.close();
     let pending = cluster.node(leader).submit(vec![2]);
-    let others = || (cluster.shelf.count_of(&[2]) == 2).then_some(());
-    cluster.news.until(LIMIT, others).expect("the others have done it");
-    assert!(disk.holds());
-    assert!(leads_on(&cluster, leader));
-    let pending = pending.wait_timeout(Duration::ZERO).expect_err("it is not on the own disk");
-    disk.release();
-    cluster.until_done(pending.fate().unwrap(), 3);
+    cluster.events.wait_until("2 nodes applied it", || cluster.applied.nodes_with(&[2]) == 2);
+    assert!(disk.has_waiter());
+    assert!(stays_leader(&cluster, leader));
+    let pending = pending.wait_timeout(Duration::ZERO).unwrap_err();
+    disk.open();
+    cluster.wait_until_applied(pending.outcome().unwrap(), 3);
 }
 
 #[test]
-fn a_slow_peer_holds_up_nobody_else() {
-    let cluster = Cluster::with(3, calm);
-    cluster.one([1], 3);
+fn a_slow_link_to_one_follower_does_not_delay_commits() {
+    let cluster = Cluster::stable(3);
+    cluster.commit([1], 3);
     let leader = cluster.leader();
-    let late = Duration::from_millis(150);
-    cluster.wires.slow_down(cluster.after(leader, 1), late);
-    let start = Instant::now();
+    let slow = cluster.after(leader, 1);
+    cluster.network.set_delay(slow, Duration::from_hours(1));
     for number in 0..30 {
-        assert!(cluster.node(leader).submit(vec![number]).fate().is_ok());
+        cluster.node(leader).submit(vec![number]).outcome().unwrap();
     }
-    let waited = start.elapsed();
-    assert!(waited < late * 2 * 30 / 2, "{waited:?} for 30 commands");
-    cluster.one([100], 3);
+    cluster.network.set_delay(slow, Duration::ZERO);
+    cluster.commit([100], 3);
 }
 
-/// Its network says at once that a message is lost.
+/// This network reports a lost message at once, so only the node's own pause limits the retries.
 #[test]
-fn who_cannot_be_reached_is_not_asked_without_end() {
-    let cluster = Cluster::with(3, calm);
+fn an_unreachable_peer_is_not_retried_in_a_tight_loop() {
+    let cluster = Cluster::stable(3);
     let leader = cluster.leader();
-    let [one, two] = [1, 2].map(|places| cluster.after(leader, places));
-    let requests = || {
-        let (before, start) = (cluster.wires.count().requests, Instant::now());
-        cluster.news.never(HEARTBEAT * 10, || false);
-        let beats = start.elapsed().as_micros() / HEARTBEAT.as_micros() + 1;
-        // Three nodes, two peers each: no more than three a heartbeat.
-        (cluster.wires.count().requests - before, beats as u64 * 3 * 2 * 3)
+    let [one, two] = [1, 2].map(|offset| cluster.after(leader, offset));
+    let assert_few_requests = || {
+        let start = Instant::now();
+        let before = cluster.network.traffic().requests;
+        let_run(HEARTBEAT * 10);
+        let requests = cluster.network.traffic().requests - before;
+        let heartbeats = (start.elapsed().as_micros() / HEARTBEAT.as_micros() + 1) as u64;
+        // Each of the three nodes may send each of its two peers three requests per heartbeat.
+        assert!(requests <= heartbeats * 3 * 2 * 3, "{requests} in {heartbeats} heartbeats");
     };
-    cluster.cut_off([one]);
+    cluster.isolate([one]);
     let _ = cluster.node(leader).submit(vec![1]);
-    let (asked, most) = requests();
-    assert!(asked <= most, "a leader asked {asked} times, and not {most}");
-    cluster.cut_off([leader, two]);
-    let tries = || (1..=3).any(|id| cluster.role(id) == RoleName::Candidate).then_some(());
-    cluster.news.until(LIMIT, tries).expect("they try to lead");
-    let (asked, most) = requests();
-    assert!(asked <= most, "candidates asked {asked} times, and not {most}");
+    assert_few_requests();
+
+    cluster.isolate([leader, two]);
+    let has_candidate = || (1..=3).any(|id| cluster.status(id).role == RoleName::Candidate);
+    cluster.events.wait_until("an election started", has_candidate);
+    assert_few_requests();
 }
 
 #[test]
-fn what_is_lost_in_silence_is_sent_again() {
+fn a_silently_lost_message_is_sent_again() {
     let cluster = Cluster::new(3);
-    cluster.wires.set(Weather { silent: true, ..Weather::BAD });
+    cluster.network.set(Conditions { silent_loss: true, ..Conditions::UNRELIABLE });
     for number in 0..10 {
-        cluster.one([number], 2);
+        cluster.commit([number], 2);
     }
-    cluster.wires.set(Weather::default());
-    cluster.one([100], 3);
+    cluster.network.set(Conditions::default());
+    cluster.commit([100], 3);
 }
 
-/// One is enough, until it is safe or no news any more.
 #[test]
-fn a_slow_disk_asks_for_no_second_snapshot() {
-    let cluster = Cluster::with(1, |config| config.snapshot_after = 400);
-    let (machine, disk) = (&cluster.brakes[&1], &cluster.disks[&1].brake);
-    cluster.one([1], 1);
-    machine.set(Mode::Waits);
+fn no_second_snapshot_is_taken_while_the_first_is_being_written() {
+    let cluster = Cluster::with_config(1, |config| config.snapshot_after = 400);
+    let machine = &cluster.machine_gates[&1];
+    let disk = &cluster.disks[&1].gate;
+    cluster.commit([1], 1);
+    machine.close();
     let all: Vec<_> =
         (0..4000).map(|n: u16| cluster.node(1).submit(n.to_le_bytes().to_vec())).collect();
-    let committed = || cluster.node(1).status().filter(|it| it.commit == it.last.index);
-    cluster.news.until(LIMIT, committed).expect("all are committed");
-    disk.set(Mode::Waits);
-    machine.release();
+    cluster.wait_until_committed(1);
+    disk.close();
+    machine.open();
     for pending in all {
-        assert!(pending.fate().is_ok());
+        assert!(pending.outcome().is_ok());
     }
-    cluster.news.until(LIMIT, || disk.holds().then_some(())).expect("the snapshot is written");
-    assert_eq!(cluster.shelf.snapshots(1).0, 1, "4,000 commands were done meanwhile");
-    disk.release();
-    cluster.one([2], 1);
+    cluster.events.wait_until("the disk was blocked", || disk.has_waiter());
+    assert_eq!(cluster.applied.snapshots(1).taken, 1);
+    disk.open();
+    cluster.commit([2], 1);
 }
 
-/// The machine may take its time: nobody holds the lock while it works.
+/// The node's lock is not blocked while the state machine runs.
 #[test]
-fn a_slow_machine_holds_up_nobody() {
-    let cluster = Cluster::with(3, calm);
-    cluster.one([1], 3);
+fn a_slow_state_machine_does_not_delay_replication() {
+    let cluster = Cluster::stable(3);
+    cluster.commit([1], 3);
     let leader = cluster.leader();
-    let machine = &cluster.brakes[&leader];
-    machine.set(Mode::Waits);
-    let held = cluster.node(leader).submit(vec![2]);
-    cluster.news.until(LIMIT, || machine.holds().then_some(())).expect("it applies");
-    let behind: Vec<_> = (3..10).map(|n| cluster.node(leader).submit(vec![n])).collect();
-    let others = || (cluster.shelf.count_of(&[9]) == 2).then_some(());
-    cluster.news.until(LIMIT, others).expect("the leader commits, and the others apply");
-    assert!(leads_on(&cluster, leader) && machine.holds());
-    machine.release();
-    for pending in behind.into_iter().chain([held]) {
-        pending.fate().unwrap();
+    let machine = &cluster.machine_gates[&leader];
+    machine.close();
+    let blocked = cluster.node(leader).submit(vec![2]);
+    cluster.events.wait_until("the machine was blocked", || machine.has_waiter());
+    let queued: Vec<_> = (3..10).map(|n| cluster.node(leader).submit(vec![n])).collect();
+    cluster.events.wait_until("2 nodes applied it", || cluster.applied.nodes_with(&[9]) == 2);
+    assert!(stays_leader(&cluster, leader) && machine.has_waiter());
+    machine.open();
+    for pending in queued.into_iter().chain([blocked]) {
+        pending.outcome().unwrap();
     }
 }

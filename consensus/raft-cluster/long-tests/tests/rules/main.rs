@@ -1,10 +1,11 @@
-//! Every order in which messages, time-outs, disks and crashes can come, within a bound: the rules
-//! themselves, in a model that leaves none out.
+//! Model checks the rules of Raft: every order of messages, timeouts, writes and crashes, within
+//! bounds.
 //!
-//! A message that was sent may arrive at any time after, any number of times, or never. So loss,
-//! delay, disorder and duplicates are there without an action of their own. It is always the end of
-//! time: every deadline has come, and nobody is loyal to a leader. So what rests on time is not shown
-//! here: heartbeats, and that a cluster gets somewhere. Snapshots are left out too.
+//! Once a message has been sent, it can be delivered at any time, any number of times, or never.
+//! That covers loss, delay, reordering and duplication without further actions.
+//!
+//! The clock is fixed at its maximum, so every deadline has passed and no follower refuses a vote
+//! because of a live leader. Heartbeats, liveness and snapshots are therefore not covered.
 
 use std::io::Write as _;
 
@@ -13,171 +14,169 @@ use raft_cluster::{NodeId, Term};
 use stateright::{Checker, HasDiscoveries, Model};
 
 mod model;
-mod promises;
+mod properties;
 mod state;
 
-use promises::{A_COMMIT, A_CUT, A_FALL, A_LEADER, A_REFUSAL};
+use properties::{ENTRY_COMMITTED, LEADER_DEPOSED, LEADER_ELECTED, LOG_TRUNCATED, VOTE_DENIED};
 
-/// How far a model goes.
+/// The initial state and the bounds of one model.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Bound {
-    /// In its count.
+pub(crate) struct Scenario {
+    /// The name under which the number of states is reported.
     name: &'static str,
-    /// How many nodes there are. All of them vote.
+    /// The number of nodes, all of which are voters.
     nodes: NodeId,
-    /// What the disks hold when it begins, node 1's first. Those that are not named are empty.
-    disks: &'static [Disk],
-    /// Begins when this node leads and all that it has to say has arrived.
-    settled: Option<NodeId>,
-    /// No node goes past this term, and no log past this index.
-    term: Term,
-    length: u64,
-    /// So many time-outs are there of each node. A leader's is that it no longer hears a majority.
-    time_outs: &'static [u8],
-    /// Otherwise the messages of trials too arrive whenever they want.
-    trials_at_once: bool,
-    /// Whether a leader proposes a command, one in each term.
+    /// The initial disks, starting with that of node 1. Any further disks are empty.
+    disks: &'static [InitialDisk],
+    /// A node that has been elected, and has replicated its log, before the exploration starts.
+    initial_leader: Option<NodeId>,
+    max_term: Term,
+    max_index: u64,
+    /// How often each node can time out. A leader that times out steps down.
+    timeouts: &'static [u8],
+    /// Whether pre-votes are delivered immediately, which saves many states.
+    instant_pre_votes: bool,
+    /// Whether each leader proposes one command.
     proposes: bool,
-    /// The change that a leader proposes, once.
+    /// A membership change that is proposed once.
     change: &'static [Change],
     crashes: u8,
-    /// So often a leader takes what it sent a peer for lost, and asks again.
+    /// How often a leader can conclude that a message was lost, and send it again.
     retries: u8,
-    /// Otherwise what is written is safe at once.
+    /// Whether completing a write is a separate action. Otherwise writes are durable at once.
     slow_disks: bool,
-    /// What must happen in some order.
-    happens: &'static [&'static str],
+    /// The events that must occur in at least one order.
+    reachable: &'static [&'static str],
 }
 
-/// What a disk holds.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Disk {
+pub(crate) struct InitialDisk {
     term: Term,
     vote: Option<NodeId>,
     /// The terms of its entries.
     log: &'static [Term],
 }
 
-const BOUND: Bound = Bound {
+const DEFAULTS: Scenario = Scenario {
     name: "",
     nodes: 3,
     disks: &[],
-    settled: None,
-    term: 2,
-    length: 3,
-    time_outs: &[],
-    trials_at_once: true,
+    initial_leader: None,
+    max_term: 2,
+    max_index: 3,
+    timeouts: &[],
+    instant_pre_votes: true,
     proposes: false,
     change: &[],
     crashes: 0,
     retries: 0,
     slow_disks: false,
-    happens: &[A_LEADER, A_COMMIT, A_CUT, A_REFUSAL, A_FALL],
+    reachable: &[LEADER_ELECTED, ENTRY_COMMITTED, LOG_TRUNCATED, VOTE_DENIED, LEADER_DEPOSED],
 };
 
-/// All of it; the number of states is known.
-fn check(bound: Bound, states: usize) {
-    let name = bound.name;
-    let checker = bound.checker().finish_when(HasDiscoveries::AnyFailures).spawn_bfs().join();
+/// Explores the whole model. The number of states shows that no part of it was skipped.
+fn check(scenario: Scenario, states: usize) {
+    let name = scenario.name;
+    let checker = scenario.checker().finish_when(HasDiscoveries::AnyFailures).spawn_bfs().join();
     checker.assert_properties();
     let found = checker.unique_state_count();
     assert_eq!(found, states, "{name}");
-    writeln!(std::io::stderr(), "COUNT raft_model_states_{name}={found}").expect("stderr is open");
+    writeln!(std::io::stderr(), "COUNT raft_model_states_{name}={found}").unwrap();
 }
 
-/// With nobody to ask, it is the own vote alone that must be on the disk.
+/// A single node needs only its own vote, but that must be durable.
 #[test]
-fn every_order_of_events_of_one_node_that_crashes_and_whose_disk_is_slow() {
-    let bound = Bound {
+fn one_node_with_crashes_and_a_slow_disk() {
+    let scenario = Scenario {
         name: "alone",
         nodes: 1,
-        time_outs: &[3],
+        timeouts: &[3],
         proposes: true,
         crashes: 2,
         slow_disks: true,
-        happens: &[A_LEADER, A_COMMIT],
-        ..BOUND
+        reachable: &[LEADER_ELECTED, ENTRY_COMMITTED],
+        ..DEFAULTS
     };
-    check(bound, 731);
+    check(scenario, 731);
 }
 
-/// Two can cut nothing off: nobody is elected without the vote of whoever has more.
+/// No log is truncated, because a candidate needs the vote of the node with the longer log.
 #[test]
-fn every_order_of_events_of_two_nodes_that_crash_and_whose_disks_are_slow() {
-    let bound = Bound {
+fn two_nodes_with_crashes_and_slow_disks() {
+    let scenario = Scenario {
         name: "crash",
         nodes: 2,
-        length: 2,
-        time_outs: &[2, 1],
+        max_index: 2,
+        timeouts: &[2, 1],
         proposes: true,
         crashes: 1,
         slow_disks: true,
-        happens: &[A_LEADER, A_COMMIT, A_REFUSAL, A_FALL],
-        ..BOUND
+        reachable: &[LEADER_ELECTED, ENTRY_COMMITTED, VOTE_DENIED, LEADER_DEPOSED],
+        ..DEFAULTS
     };
-    check(bound, 34_624);
+    check(scenario, 34_624);
 }
 
-/// A vote that is told before it is on the disk can be given twice.
+/// A vote that is sent before it is durable could be granted twice.
 #[test]
-fn every_order_of_events_of_three_nodes_that_elect_and_crash_and_whose_disks_are_slow() {
-    let bound = Bound {
+fn an_election_of_three_nodes_with_crashes_and_slow_disks() {
+    let scenario = Scenario {
         name: "elect_crash",
-        term: 1,
-        length: 1,
-        time_outs: &[1, 1, 0],
+        max_term: 1,
+        max_index: 1,
+        timeouts: &[1, 1, 0],
         crashes: 1,
         slow_disks: true,
-        happens: &[A_LEADER, A_COMMIT],
-        ..BOUND
+        reachable: &[LEADER_ELECTED, ENTRY_COMMITTED],
+        ..DEFAULTS
     };
-    check(bound, 15_940);
+    check(scenario, 15_940);
 }
 
-/// Figure 8 with three nodes: node 1 led in term 2, and node 3 in term 3, and each has an entry that
-/// nobody else has. When node 1 leads again and brings its entry to node 2, a majority has it; and still
-/// node 3 may lead, and cut it off.
+/// Figure 8 with three nodes. Node 1 leaders in term 2 and node 3 in term 3, and each has an entry that
+/// no other node has. Even after node 1 has replicated its entry to a majority, node 3 can be
+/// elected and overwrite it.
 #[test]
-fn every_order_of_events_of_figure_8() {
-    let bound = Bound {
+fn figure_8() {
+    let scenario = Scenario {
         name: "figure_8",
         disks: &[
-            Disk { term: 3, vote: None, log: &[1, 2] },
-            Disk { term: 3, vote: Some(3), log: &[1] },
-            Disk { term: 3, vote: Some(3), log: &[1, 3] },
+            InitialDisk { term: 3, vote: None, log: &[1, 2] },
+            InitialDisk { term: 3, vote: Some(3), log: &[1] },
+            InitialDisk { term: 3, vote: Some(3), log: &[1, 3] },
         ],
-        term: 5,
-        time_outs: &[1, 0, 1],
-        ..BOUND
+        max_term: 5,
+        timeouts: &[1, 0, 1],
+        ..DEFAULTS
     };
-    check(bound, 177_891);
+    check(scenario, 177_891);
 }
 
-/// The command of the first leader is superseded, or committed by the second.
+/// The first leader's command is either superseded or committed by the second leader.
 #[test]
-fn every_order_of_events_of_three_nodes_that_take_a_command_in_each_of_two_terms() {
-    let bound = Bound {
+fn one_command_in_each_of_two_terms() {
+    let scenario = Scenario {
         name: "commands",
-        settled: Some(1),
-        time_outs: &[0, 1, 0],
+        initial_leader: Some(1),
+        timeouts: &[0, 1, 0],
         proposes: true,
         retries: 1,
-        ..BOUND
+        ..DEFAULTS
     };
-    check(bound, 5_632);
+    check(scenario, 5_632);
 }
 
-/// Two of three voters go. Those two are a majority of the old voters, and the one that stays is a
-/// majority of the new: so both must agree until all is over.
+/// The two removed voters are a majority of the old membership, and the remaining voter is a
+/// majority of the new one. Both groups must agree until the change is complete.
 #[test]
-fn every_order_of_events_of_a_change_that_leaves_one_voter_of_three() {
-    let bound = Bound {
+fn a_change_that_removes_two_of_three_voters() {
+    let scenario = Scenario {
         name: "change",
-        settled: Some(1),
-        term: 3,
-        time_outs: &[0, 1, 1],
+        initial_leader: Some(1),
+        max_term: 3,
+        timeouts: &[0, 1, 1],
         change: &[Change::Remove(2), Change::Remove(3)],
-        ..BOUND
+        ..DEFAULTS
     };
-    check(bound, 30_222);
+    check(scenario, 30_222);
 }

@@ -1,4 +1,4 @@
-//! What can happen next.
+//! The actions of the model.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,33 +10,31 @@ use raft_cluster::rules::Core;
 use raft_cluster::{Config, HardState, NodeId, Stored};
 use stateright::{Model, Property};
 
-use crate::promises;
-use crate::state::{Answered, Asked, Left, NOW, Node, Past, State, Ticket};
-use crate::{Bound, Disk};
+use crate::properties;
+use crate::state::{Budget, History, NOW, Node, RequestId, SentReply, SentRequest, State};
+use crate::{InitialDisk, Scenario};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Action {
-    /// A request arrives.
-    Ask(Ticket),
-    /// A reply arrives.
-    Answer(u64),
+    DeliverRequest(RequestId),
+    DeliverReply(u64),
     TimeOut(NodeId),
     Propose(NodeId),
     Change(NodeId),
-    /// A leader takes what is on its way to a peer for lost.
+    /// A leader concludes that its message to a peer was lost.
     Retry(NodeId, NodeId),
     Saved(NodeId),
     Crash(NodeId),
     Restart(NodeId),
 }
 
-impl Bound {
+impl Scenario {
     fn core(self, id: NodeId, disk: Stored) -> Core {
-        let mut config = Config::new(id, 1..=self.nodes).expect("the list is good");
+        let mut config = Config::new(id, 1..=self.nodes).unwrap();
         config.seed = 0;
-        // Each entry goes alone, so that some arrive and some do not.
+        // Each entry gets its own message, so that they can be lost individually.
         config.batch = 1;
-        Core::new(config, disk, NOW).expect("the disk is good")
+        Core::new(config, disk, NOW).unwrap()
     }
 
     fn boot(self, state: &mut State, id: NodeId) {
@@ -45,114 +43,120 @@ impl Bound {
     }
 
     fn time_out(self, state: &mut State, id: NodeId) {
-        state.left.time_outs[id as usize - 1] -= 1;
-        state.does(id, |core| core.tick(NOW));
-        if self.trials_at_once {
-            try_at_once(state);
+        state.budget.timeouts[id as usize - 1] -= 1;
+        state.update(id, |core| core.tick(NOW));
+        if self.instant_pre_votes {
+            deliver_pre_votes(state);
         }
     }
 
-    /// What a node that runs can do by itself, or meet.
+    /// Adds the actions that a running node can take or suffer.
     fn actions_of(self, state: &State, node: &Node, core: &Core, actions: &mut Vec<Action>) {
-        let (id, left) = (core.id(), &state.left);
-        let time_outs = left.time_outs.get(id as usize - 1).copied().unwrap_or_default();
+        let id = core.id();
+        let budget = &state.budget;
+        let timeouts = budget.timeouts.get(id as usize - 1).copied().unwrap_or_default();
         let proposes = self.proposes && core.is_leader() && !has_proposed(core);
         let own = [
-            (time_outs > 0 && core.deadline().is_some(), Action::TimeOut(id)),
+            (timeouts > 0 && core.deadline().is_some(), Action::TimeOut(id)),
             (proposes, Action::Propose(id)),
-            (left.changes > 0 && core.is_leader(), Action::Change(id)),
+            (budget.changes > 0 && core.is_leader(), Action::Change(id)),
             (node.write.is_some(), Action::Saved(id)),
-            (left.crashes > 0, Action::Crash(id)),
+            (budget.crashes > 0, Action::Crash(id)),
         ];
         actions.extend(own.into_iter().filter_map(|(can, action)| can.then_some(action)));
-        if left.retries > 0 && core.is_leader() {
+        if budget.retries > 0 && core.is_leader() {
             let peers = (1..=self.nodes).filter(|peer| *peer != id);
             actions.extend(peers.map(|peer| Action::Retry(id, peer)));
         }
     }
 
-    /// Whether the leader takes the change.
+    /// Proposes the membership change, and returns whether the leader has accepted it.
     fn change(self, state: &mut State, id: NodeId) -> bool {
-        let mut taken = false;
-        state.left.changes -= 1;
-        state.does(id, |core| taken = core.propose_change(NOW, self.change).is_ok());
-        taken
+        let mut is_accepted = false;
+        state.budget.changes -= 1;
+        state.update(id, |core| is_accepted = core.propose_change(NOW, self.change).is_ok());
+        is_accepted
     }
 }
 
-/// One leads, and all that there is to say has arrived.
+/// Elects a leader, and delivers all messages until nothing changes any more.
 fn settle(state: &mut State, leader: NodeId) {
-    state.does(leader, |core| core.tick(NOW));
+    state.update(leader, |core| core.tick(NOW));
     let mut last = None;
     while last.as_ref() != Some(state) {
         last = Some(state.clone());
-        let asked: Vec<_> = state.asked.keys().copied().collect();
-        for ticket in asked {
-            ask(state, ticket);
+        let requests: Vec<_> = state.requests.keys().copied().collect();
+        for request_id in requests {
+            deliver_request(state, request_id);
         }
-        let answered: Vec<_> = state.answered.values().copied().collect();
-        for answered in answered {
-            answer(state, answered);
+        let replies: Vec<_> = state.replies.values().copied().collect();
+        for reply in replies {
+            deliver_reply(state, reply);
         }
     }
-    state.asked = Arc::default();
-    state.answered = Arc::default();
+    state.requests = Arc::default();
+    state.replies = Arc::default();
 }
 
-/// The trial before an election changes nobody but who tries: so its messages arrive before anything
-/// else happens, and are gone.
-fn try_at_once(state: &mut State) {
-    let asked = Arc::clone(&state.asked);
-    let is_pre_vote = |asked: &Asked| asked.context.asked == message::Asked::Vote(Ballot::PreVote);
-    let trials = asked.iter().filter(|(_, asked)| is_pre_vote(asked));
-    for (ticket, Asked { to, .. }) in trials {
+/// Delivers all pre-votes and their replies, and then removes them. This loses no behavior, because
+/// a pre-vote only changes its candidate.
+fn deliver_pre_votes(state: &mut State) {
+    let requests = Arc::clone(&state.requests);
+    let is_pre_vote =
+        |sent: &SentRequest| sent.context.asked == message::Asked::Vote(Ballot::PreVote);
+    let pre_votes = requests.iter().filter(|(_, sent)| is_pre_vote(sent));
+    for (request_id, SentRequest { to, .. }) in pre_votes {
         if state.node(*to).core.is_some() {
-            ask(state, *ticket);
-            let answered = state.answered.values().find(|it| it.ticket == *ticket).copied();
-            if let Some(answered) = answered {
-                answer(state, answered);
+            deliver_request(state, *request_id);
+            let reply =
+                state.replies.values().find(|reply| reply.request_id == *request_id).copied();
+            if let Some(reply) = reply {
+                deliver_reply(state, reply);
             }
         }
     }
-    Arc::make_mut(&mut state.asked).retain(|_, asked| !is_pre_vote(asked));
-    let asked = Arc::clone(&state.asked);
-    Arc::make_mut(&mut state.answered).retain(|_, it| asked.contains_key(&it.ticket));
+    Arc::make_mut(&mut state.requests).retain(|_, sent| !is_pre_vote(sent));
+    let requests = Arc::clone(&state.requests);
+    Arc::make_mut(&mut state.replies).retain(|_, reply| requests.contains_key(&reply.request_id));
 }
 
-fn ask(state: &mut State, ticket: Ticket) {
-    let Asked { from, to, request, .. } = state.asked[&ticket].clone();
-    state.happens(to, |core, held| {
-        let reply = core.handle(NOW, from, request);
-        reply.map(|reply| held.insert(ticket, reply)).is_some()
+fn deliver_request(state: &mut State, request_id: RequestId) {
+    let SentRequest { from, to, request, .. } = state.requests[&request_id].clone();
+    state.update_with_replies(to, |core, held| {
+        let Some(reply) = core.handle(NOW, from, request) else { return false };
+        held.insert(request_id, reply);
+        true
     });
 }
 
-fn answer(state: &mut State, Answered { ticket, reply }: Answered) {
-    let Asked { from, to, context, .. } = state.asked[&ticket];
-    state.does(from, |core| core.on_reply(NOW, to, context, reply));
+fn deliver_reply(state: &mut State, SentReply { request_id, reply }: SentReply) {
+    let SentRequest { from, to, context, .. } = state.requests[&request_id];
+    state.update(from, |core| core.on_reply(NOW, to, context, reply));
 }
 
 fn propose(state: &mut State, id: NodeId) {
-    state.does(id, |core| {
+    state.update(id, |core| {
         let command = Arc::from([core.term() as u8]);
-        core.propose(command).expect("it leads, and there is room");
+        core.propose(command).unwrap();
     });
 }
 
 fn retry(state: &mut State, id: NodeId, peer: NodeId) {
-    state.left.retries -= 1;
-    state.does(id, |core| {
-        let (term, asked) = (core.term(), message::Asked::TimeoutNow);
-        // Long ago: it may be asked again now.
-        core.on_lost(
-            Duration::ZERO,
-            peer,
-            Context { term, sent_at: NOW, lost_at: NOW, round: 0, asked },
-        );
+    state.budget.retries -= 1;
+    state.update(id, |core| {
+        let context = Context {
+            term: core.term(),
+            sent_at: NOW,
+            lost_at: NOW,
+            round: 0,
+            asked: message::Asked::TimeoutNow,
+        };
+        // The loss is reported at time zero, so that the pause before the retry is already over.
+        core.on_lost(Duration::ZERO, peer, context);
     });
 }
 
-/// In its term.
+/// Returns whether the leader has proposed a command in its term.
 fn has_proposed(core: &Core) -> bool {
     let mut entries = (1..=core.log().last().index).filter_map(|index| core.log().entry(index));
     let is_own =
@@ -160,7 +164,7 @@ fn has_proposed(core: &Core) -> bool {
     entries.any(is_own)
 }
 
-impl Disk {
+impl InitialDisk {
     fn stored(self) -> Stored {
         let Self { term, vote, log } = self;
         let entries =
@@ -169,32 +173,33 @@ impl Disk {
     }
 }
 
-impl Model for Bound {
+impl Model for Scenario {
     type State = State;
     type Action = Action;
 
     fn init_states(&self) -> Vec<State> {
-        let node = |at: usize| {
-            let disk = self.disks.get(at).map_or_else(Stored::default, |disk| disk.stored());
-            let (core, write, held, life) = (None, None, BTreeMap::new(), 0);
-            Arc::new(Node { core, disk, write, held, life })
+        let node = |index: usize| {
+            let disk = self.disks.get(index).map_or_else(Stored::default, |disk| disk.stored());
+            Arc::new(Node { core: None, disk, write: None, held: BTreeMap::new(), incarnation: 0 })
         };
-        let left = Left {
-            time_outs: self.time_outs.to_vec(),
+        let budget = Budget {
+            timeouts: self.timeouts.to_vec(),
             changes: u8::from(!self.change.is_empty()),
             crashes: self.crashes,
             retries: self.retries,
         };
         let mut state = State {
             nodes: (0..self.nodes as usize).map(node).collect(),
-            asked: Arc::new(BTreeMap::new()),
-            answered: Arc::new(BTreeMap::new()),
-            past: Arc::new(Past::default()),
-            left,
+            requests: Arc::new(BTreeMap::new()),
+            replies: Arc::new(BTreeMap::new()),
+            history: Arc::new(History::default()),
+            budget,
             slow_disks: false,
         };
-        (1..=self.nodes).for_each(|id| self.boot(&mut state, id));
-        if let Some(leader) = self.settled {
+        for id in 1..=self.nodes {
+            self.boot(&mut state, id);
+        }
+        if let Some(leader) = self.initial_leader {
             settle(&mut state, leader);
         }
         state.slow_disks = self.slow_disks;
@@ -208,23 +213,27 @@ impl Model for Bound {
                 Some(core) => self.actions_of(state, node, core, actions),
             }
         }
-        let arrives = |(ticket, asked): (&Ticket, &Asked)| {
-            let to = state.node(asked.to);
-            // A second answer would wait for the same save as the first.
-            (to.core.is_some() && !to.held.contains_key(ticket)).then_some(Action::Ask(*ticket))
+        let deliverable = |(request_id, sent): (&RequestId, &SentRequest)| {
+            let to = state.node(sent.to);
+            // A second reply would wait for the same save as the first.
+            (to.core.is_some() && !to.held.contains_key(request_id))
+                .then_some(Action::DeliverRequest(*request_id))
         };
-        actions.extend(state.asked.iter().filter_map(arrives));
-        actions.extend(state.answered.keys().map(|mark| Action::Answer(*mark)));
+        actions.extend(state.requests.iter().filter_map(deliverable));
+        actions.extend(state.replies.keys().map(|key| Action::DeliverReply(*key)));
     }
 
     fn next_state(&self, last: &State, action: Action) -> Option<State> {
         let mut state = last.clone();
         match action {
-            Action::Ask(ticket) => ask(&mut state, ticket),
-            Action::Answer(mark) => answer(&mut state, last.answered[&mark]),
+            Action::DeliverRequest(request_id) => deliver_request(&mut state, request_id),
+            Action::DeliverReply(key) => deliver_reply(&mut state, last.replies[&key]),
             Action::TimeOut(id) => self.time_out(&mut state, id),
             Action::Propose(id) => propose(&mut state, id),
-            Action::Change(id) => return self.change(&mut state, id).then_some(state),
+            Action::Change(id) => {
+                let is_accepted = self.change(&mut state, id);
+                return is_accepted.then_some(state);
+            }
             Action::Retry(id, peer) => retry(&mut state, id, peer),
             Action::Saved(id) => state.saved(id),
             Action::Crash(id) => state.crash(id),
@@ -234,12 +243,12 @@ impl Model for Bound {
     }
 
     fn within_boundary(&self, state: &State) -> bool {
-        state
-            .cores()
-            .all(|(_, core)| core.term() <= self.term && core.log().last().index <= self.length)
+        state.cores().all(|(_, core)| {
+            core.term() <= self.max_term && core.log().last().index <= self.max_index
+        })
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
-        promises::all(self)
+        properties::all(self)
     }
 }

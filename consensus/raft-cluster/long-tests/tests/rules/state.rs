@@ -1,4 +1,4 @@
-//! What a world of nodes is at a moment, and what happens in it.
+//! The state of the model, and the steps that change it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher as _};
@@ -11,29 +11,29 @@ use raft_cluster::message::{self, Ballot, Context, Reply, Request};
 use raft_cluster::rules::{Core, RoleName};
 use raft_cluster::{NodeId, Position, Save, Stored, Term};
 
-/// It is always the end of time: every deadline has come, and none is later than another.
+/// The clock is fixed at its maximum, so every deadline has passed.
 pub(crate) const NOW: Duration = Duration::MAX;
 
-/// Names a request, by [`mark`].
-pub(crate) type Ticket = u64;
+/// The [`hash`] of a request.
+pub(crate) type RequestId = u64;
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct State {
-    /// Node 1 is the first.
+    /// Element `i` is node `i + 1`.
     pub(crate) nodes: Vec<Arc<Node>>,
-    /// All that was ever asked, by [`mark`].
-    pub(crate) asked: Arc<BTreeMap<Ticket, Asked>>,
-    /// All that was ever answered and is not void, by [`mark`].
-    pub(crate) answered: Arc<BTreeMap<u64, Answered>>,
-    pub(crate) past: Arc<Past>,
-    pub(crate) left: Left,
+    /// Every request that has been sent.
+    pub(crate) requests: Arc<BTreeMap<RequestId, SentRequest>>,
+    /// Every reply that has been sent and is not obsolete, by its [`hash`].
+    pub(crate) replies: Arc<BTreeMap<u64, SentReply>>,
+    pub(crate) history: Arc<History>,
+    pub(crate) budget: Budget,
     pub(crate) slow_disks: bool,
 }
 
-/// How often something may happen yet.
+/// How many more times each kind of action can be taken.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(crate) struct Left {
-    pub(crate) time_outs: Vec<u8>,
+pub(crate) struct Budget {
+    pub(crate) timeouts: Vec<u8>,
     pub(crate) changes: u8,
     pub(crate) crashes: u8,
     pub(crate) retries: u8,
@@ -44,60 +44,59 @@ pub(crate) struct Node {
     /// `None` while it is down.
     pub(crate) core: Option<Core>,
     pub(crate) disk: Stored,
-    /// What is being written.
+    /// The write that is in progress.
     pub(crate) write: Option<Save>,
-    /// Answers to requests, each with the save that it rests on.
-    pub(crate) held: BTreeMap<Ticket, (Reply, u64)>,
-    /// How often it was started. It hears no answer to what it asked before.
-    pub(crate) life: u64,
+    /// Replies, each with the number of the save that must be durable before it is sent.
+    pub(crate) held: BTreeMap<RequestId, (Reply, u64)>,
+    /// Counts its starts. It ignores replies to the requests of earlier incarnations.
+    pub(crate) incarnation: u64,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(crate) struct Asked {
+pub(crate) struct SentRequest {
     pub(crate) from: NodeId,
     pub(crate) to: NodeId,
-    /// Of who asks.
-    pub(crate) life: u64,
+    /// The sender's incarnation.
+    pub(crate) incarnation: u64,
     pub(crate) context: Context,
     pub(crate) request: Request,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) struct Answered {
-    pub(crate) ticket: Ticket,
+pub(crate) struct SentReply {
+    pub(crate) request_id: RequestId,
     pub(crate) reply: Reply,
 }
 
-/// What no node may contradict, though no node remembers all of it.
+/// Facts about the whole execution, which no single node remembers.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-pub(crate) struct Past {
-    /// Who led in which term, and in which of its lives.
-    pub(crate) led: BTreeSet<(Term, NodeId, u64)>,
-    /// The log as far as anybody ever took it for committed.
+pub(crate) struct History {
+    /// The term, ID and incarnation of every leader.
+    pub(crate) leaders: BTreeSet<(Term, NodeId, u64)>,
+    /// The entries that any node has regarded as committed.
     pub(crate) committed: Vec<Committed>,
-    /// Whether a log was ever cut off.
-    pub(crate) cut: bool,
-    /// Whether somebody found that another contradicts what it knows.
-    pub(crate) refused: bool,
+    /// Whether any log has been truncated.
+    pub(crate) was_truncated: bool,
+    /// Whether a node has discarded a request that contradicted its own state.
+    pub(crate) was_contradicted: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Committed {
     pub(crate) entry: Entry,
-    /// Of the node that knew it first.
+    /// The term of the first node that regarded it as committed.
     pub(crate) term: Term,
-    /// Who took part there.
+    /// The membership at that entry.
     pub(crate) members: Arc<Membership>,
 }
 
-/// A number that says what a message says.
-fn mark(message: &impl Hash) -> u64 {
+fn hash(message: &impl Hash) -> u64 {
     let mut hasher = DefaultHasher::new();
     message.hash(&mut hasher);
     hasher.finish()
 }
 
-/// Of all entries of its log.
+/// Returns the positions of all entries in the log.
 fn positions(core: &Core) -> Vec<Position> {
     (1..=core.log().last().index).filter_map(|index| core.log().position(index)).collect()
 }
@@ -111,7 +110,7 @@ impl State {
         Arc::make_mut(&mut self.nodes[id as usize - 1])
     }
 
-    /// Those that run, with their names.
+    /// Returns the running nodes.
     pub(crate) fn cores(&self) -> impl Iterator<Item = (&Node, &Core)> {
         self.nodes.iter().filter_map(|node| Some((&**node, node.core.as_ref()?)))
     }
@@ -120,67 +119,72 @@ impl State {
         self.cores().filter(|(_, core)| core.is_leader())
     }
 
-    /// Something happens to a node that runs, and what it wants is done. Says no if it refuses it.
-    pub(crate) fn happens(
+    /// Passes an event to a running node, and carries out the resulting writes and messages.
+    /// `event` returns `false` if the node has discarded a request.
+    pub(crate) fn update_with_replies(
         &mut self,
         id: NodeId,
-        what: impl FnOnce(&mut Core, &mut BTreeMap<Ticket, (Reply, u64)>) -> bool,
+        event: impl FnOnce(&mut Core, &mut BTreeMap<RequestId, (Reply, u64)>) -> bool,
     ) {
         let slow_disks = self.slow_disks;
         let node = self.node_mut(id);
         let Some(core) = &mut node.core else { return };
         let before = positions(core);
-        let refused = !what(core, &mut node.held);
-        let cut = !positions(core).starts_with(&before);
+        let was_contradicted = !event(core, &mut node.held);
+        let was_truncated = !positions(core).starts_with(&before);
         node.write(slow_disks);
-        self.note(id, refused, cut);
+        self.record_history(id, was_contradicted, was_truncated);
         self.send(id);
-        self.drop_void_answers();
-        // Chance decides nothing where time stands still.
+        self.drop_obsolete_replies();
+        // Random timeouts have no effect here, and would only multiply the states.
         if let Some(core) = &mut self.node_mut(id).core {
             core.reseed(0);
         }
     }
 
-    /// The same, of what is never refused.
-    pub(crate) fn does(&mut self, id: NodeId, what: impl FnOnce(&mut Core)) {
-        self.happens(id, |core, _| {
-            what(core);
+    /// Like [`update_with_replies`](Self::update_with_replies), for an event that needs no reply.
+    pub(crate) fn update(&mut self, id: NodeId, event: impl FnOnce(&mut Core)) {
+        self.update_with_replies(id, |core, _| {
+            event(core);
             true
         });
     }
 
-    /// Collects what a node has to say.
+    /// Sends the node's requests, and the replies that no longer wait for the disk.
     fn send(&mut self, from: NodeId) {
         let others = (1..=self.nodes.len() as NodeId).filter(|id| *id != from);
         let node = Arc::make_mut(&mut self.nodes[from as usize - 1]);
         let Some(core) = &mut node.core else { return };
-        for (ticket, (reply, _)) in node.held.extract_if(.., |_, (_, save)| core.is_saved(*save)) {
-            let answered = Answered { ticket, reply };
-            let mark = mark(&answered);
-            // Nobody waits for what a trial was answered after all.
-            if self.asked.contains_key(&ticket) && !self.answered.contains_key(&mark) {
-                Arc::make_mut(&mut self.answered).insert(mark, answered);
+        for (request_id, (reply, _)) in
+            node.held.extract_if(.., |_, (_, save)| core.is_saved(*save))
+        {
+            let sent = SentReply { request_id, reply };
+            let key = hash(&sent);
+            // The request is missing if it was an instant pre-vote.
+            if self.requests.contains_key(&request_id) && !self.replies.contains_key(&key) {
+                Arc::make_mut(&mut self.replies).insert(key, sent);
             }
         }
         for to in others {
             while let Some((context, request)) = core.next_for(NOW, to) {
-                let asked = Asked { from, to, life: node.life, context, request };
-                let ticket = mark(&asked);
-                if !self.asked.contains_key(&ticket) {
-                    Arc::make_mut(&mut self.asked).insert(ticket, asked);
+                let sent =
+                    SentRequest { from, to, incarnation: node.incarnation, context, request };
+                let request_id = hash(&sent);
+                if !self.requests.contains_key(&request_id) {
+                    Arc::make_mut(&mut self.requests).insert(request_id, sent);
                 }
             }
         }
     }
 
-    /// Drops what its asker would take no notice of, whenever it came: the answers to an earlier life or
-    /// to an earlier term, and those to a part that it plays no more; unless they tell of a later term.
-    fn drop_void_answers(&mut self) {
-        let is_void = |Answered { ticket, reply }: &Answered| {
-            let Asked { from, to, life, context, .. } = &self.asked[ticket];
+    /// Removes the replies that their receiver would ignore at any later time, which saves many
+    /// states. Those are the replies to an earlier incarnation, term or role, unless they carry a
+    /// later term.
+    fn drop_obsolete_replies(&mut self) {
+        let is_obsolete = |SentReply { request_id, reply }: &SentReply| {
+            let SentRequest { from, to, incarnation, context, .. } = &self.requests[request_id];
             let node = self.node(*from);
-            let Some(core) = node.core.as_ref().filter(|_| node.life == *life) else {
+            let Some(core) = node.core.as_ref().filter(|_| node.incarnation == *incarnation) else {
                 return true;
             };
             let is_awaited = match context.asked {
@@ -195,65 +199,69 @@ impl State {
             };
             reply.term <= core.term() && (context.term < core.term() || !is_awaited)
         };
-        let void: Vec<_> =
-            self.answered.iter().filter(|(_, it)| is_void(it)).map(|(mark, _)| *mark).collect();
-        if !void.is_empty() {
-            Arc::make_mut(&mut self.answered).retain(|mark, _| !void.contains(mark));
+        let obsolete: Vec<_> = self
+            .replies
+            .iter()
+            .filter(|(_, reply)| is_obsolete(reply))
+            .map(|(key, _)| *key)
+            .collect();
+        if !obsolete.is_empty() {
+            Arc::make_mut(&mut self.replies).retain(|key, _| !obsolete.contains(key));
         }
     }
 
-    /// Remembers what must stay true.
-    fn note(&mut self, id: NodeId, refused: bool, cut: bool) {
+    fn record_history(&mut self, id: NodeId, was_contradicted: bool, was_truncated: bool) {
         let node = Arc::make_mut(&mut self.nodes[id as usize - 1]);
         let Some(core) = &mut node.core else { return };
-        let mut past = Past::clone(&self.past);
-        past.cut |= cut;
-        past.refused |= refused;
+        let mut history = History::clone(&self.history);
+        history.was_truncated |= was_truncated;
+        history.was_contradicted |= was_contradicted;
         if core.is_leader() {
-            past.led.insert((core.term(), id, node.life));
+            history.leaders.insert((core.term(), id, node.incarnation));
         }
-        for index in past.committed.len() as u64 + 1..=core.commit() {
-            let entry =
-                core.log().entry(index).expect("it is committed, and nothing is gone").clone();
-            let members = core.log().memberships_since(index).next().expect("some take part");
-            let (term, members) = (core.term(), Arc::clone(members));
-            past.committed.push(Committed { entry, term, members });
+        for index in history.committed.len() as u64 + 1..=core.commit() {
+            let entry = core.log().entry(index).unwrap().clone();
+            let members = core.log().memberships_since(index).next().unwrap();
+            let term = core.term();
+            let members = Arc::clone(members);
+            history.committed.push(Committed { entry, term, members });
         }
-        if past != *self.past {
-            self.past = Arc::new(past);
+        if history != *self.history {
+            self.history = Arc::new(history);
         }
     }
 
-    /// What was being written is safe.
+    /// Completes the write that is in progress.
     pub(crate) fn saved(&mut self, id: NodeId) {
         let node = self.node_mut(id);
         let Some(save) = node.write.take() else { return };
         let seq = save.seq;
         node.disk.apply(save);
-        self.does(id, |core| core.saved(NOW, seq));
+        self.update(id, |core| core.saved(NOW, seq));
     }
 
-    /// What was being written is lost.
+    /// Crashes a node. The write that is in progress is lost.
     pub(crate) fn crash(&mut self, id: NodeId) {
-        self.left.crashes -= 1;
+        self.budget.crashes -= 1;
         let node = self.node_mut(id);
-        let (core, disk, held) = (None, std::mem::take(&mut node.disk), BTreeMap::new());
-        *node = Node { core, disk, write: None, held, life: node.life };
-        self.drop_void_answers();
+        node.core = None;
+        node.write = None;
+        node.held.clear();
+        self.drop_obsolete_replies();
     }
 
-    /// Starts a node with what its disk holds.
+    /// Starts a node with this core.
     pub(crate) fn boot(&mut self, core: Core) {
         let id = core.id();
         let node = self.node_mut(id);
-        node.life += 1;
+        node.incarnation += 1;
         node.core = Some(core);
-        self.does(id, |_| ());
+        self.update(id, |_| ());
     }
 }
 
 impl Node {
-    /// Does what the disk has to do.
+    /// Starts the next write. Unless the disk is slow, it also completes all writes.
     fn write(&mut self, slow_disk: bool) {
         let Some(core) = &mut self.core else { return };
         loop {

@@ -1,4 +1,4 @@
-//! Clients of one node: they run on its machine and ask only that node, whether it leads or not.
+//! The clients of one node. They run on the same machine, and send all requests to that node.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -9,197 +9,210 @@ use raft_cluster::rules::Read;
 use raft_cluster::{Error, Index, NodeId, Position, Term};
 use simnet::Rng;
 
-use crate::ledger::{Call, Shared};
+use crate::oracle::{Call, Oracle};
 use crate::process::Node;
 use crate::register::{Op, Swap};
 
-/// So many of a node's clients wait for a write at once, and as many for a read.
-const MOST: usize = 3;
-/// Few, so that operations on one meet.
+/// The limit on a node's pending writes, and separately on its pending reads.
+const MAX_PENDING: usize = 3;
+/// There are few keys, so that operations conflict.
 const KEYS: u64 = 4;
 
 #[derive(Debug)]
 pub(crate) struct Client {
     rng: Rng,
-    wishes: Wishes,
-    next: Duration,
-    /// Proposals whose fate is open. A change of the members has no call.
-    open: BTreeMap<Position, Option<Call>>,
-    reads: Vec<(Read, Reading)>,
+    workload: Workload,
+    pub(crate) next_request_at: Duration,
+    /// The proposals whose outcome is open. A membership change has no call.
+    proposals: BTreeMap<Position, Option<Call>>,
+    /// Reads that wait for a majority.
+    unconfirmed: Vec<PendingRead>,
     /// Reads that wait for the state machine.
-    ready: Vec<Ready>,
+    confirmed: Vec<PendingRead>,
 }
 
-/// What clients ask for, beside swaps and reads.
 #[derive(Debug, Clone)]
-pub(crate) struct Wishes {
-    /// The time from one request to the next.
-    pub(crate) gap: RangeInclusive<Duration>,
-    /// Among so many nodes members come and go, if at all.
-    pub(crate) members: Option<NodeId>,
+pub(crate) struct Workload {
+    /// The time between two requests.
+    pub(crate) interval: RangeInclusive<Duration>,
+    /// If set, the clients also add and remove the nodes up to this ID.
+    pub(crate) changes_up_to: Option<NodeId>,
 }
 
 #[derive(Debug)]
-struct Reading {
+struct PendingRead {
+    read: Read,
     call: Call,
-    /// All up to here was acknowledged, or read by somebody, when it began.
-    floor: Index,
-}
-
-#[derive(Debug)]
-struct Ready {
-    call: Call,
-    index: Index,
+    /// Some client had seen the log up to this index when the read began.
+    min_index: Index,
 }
 
 impl Client {
-    pub(crate) fn new(rng: Rng, wishes: Wishes) -> Self {
-        let (open, reads, ready) = <_>::default();
-        Self { rng, wishes, next: Duration::ZERO, open, reads, ready }
+    pub(crate) fn new(rng: Rng, workload: Workload) -> Self {
+        Self {
+            rng,
+            workload,
+            next_request_at: Duration::ZERO,
+            proposals: BTreeMap::new(),
+            unconfirmed: Vec::new(),
+            confirmed: Vec::new(),
+        }
     }
 
-    /// When the next of them wants something.
-    pub(crate) fn next(&self) -> Duration {
-        self.next
+    pub(crate) fn pending_reads(&self) -> usize {
+        self.unconfirmed.len() + self.confirmed.len()
     }
 
-    /// Whether somebody waits for a read.
-    pub(crate) fn is_reading(&self) -> bool {
-        !self.reads.is_empty() || !self.ready.is_empty()
+    /// Proposals of earlier terms do not count, because their clients have given up.
+    fn pending_writes(&self, term: Term) -> usize {
+        self.proposals.keys().filter(|proposal| proposal.term == term).count()
     }
 
-    /// Whether as many wait for a write as may. Nobody waits for what an earlier term began.
-    fn may_write(&self, term: Term) -> bool {
-        self.open.keys().filter(|at| at.term == term).count() < MOST
-    }
-
-    /// The same of reads: they go on when writes are stuck, as with a leader that was deposed and has
-    /// not heard of it.
-    fn may_read(&self) -> bool {
-        self.reads.len() + self.ready.len() < MOST
-    }
-
-    /// An entry was done here; `old` is what its register held. Whoever waits for its place hears what became
-    /// of that.
-    pub(crate) fn applied(&mut self, at: Position, old: u64, now: Duration, ledger: &Shared) {
-        let mut ledger = ledger.borrow_mut();
-        for (proposal, call) in self.open.extract_if(.., |it, _| it.index <= at.index) {
-            if proposal == at {
-                ledger.acknowledged(at, call);
+    /// Completes the proposals up to an entry that has been applied with the result `answer`.
+    pub(crate) fn on_applied(
+        &mut self,
+        applied: Position,
+        answer: u64,
+        time: Duration,
+        oracle: &mut Oracle,
+    ) {
+        let decided = self.proposals.extract_if(.., |proposal, _| proposal.index <= applied.index);
+        for (proposal, call) in decided {
+            if proposal == applied {
+                oracle.acknowledged(proposal, call);
                 if let Some(call) = call {
-                    ledger.answer(now, call, old);
+                    oracle.answer(time, call, answer);
                 }
-            } else if proposal.index == at.index {
-                ledger.superseded(proposal, call);
+            } else if proposal.index == applied.index {
+                oracle.superseded(proposal, call);
             } else {
-                ledger.counts.unknown += 1; // a snapshot covers it
+                // Its index was covered by a snapshot.
+                oracle.counts.unknown += 1;
             }
         }
     }
 
-    fn wish(&mut self) -> Vec<Change> {
-        let most = self.wishes.members.unwrap_or(1);
-        // More than one voter at once makes it a joint change.
+    fn random_key(&mut self) -> u8 {
+        self.rng.below(KEYS) as u8
+    }
+
+    fn random_changes(&mut self) -> Vec<Change> {
+        let max_id = self.workload.changes_up_to.expect("the workload includes changes");
+        // Changing several voters at once needs a joint membership.
         let count = if self.rng.chance(500) { 1 } else { 3 };
-        let mut wish = || {
-            let id = 1 + self.rng.below(most);
-            match self.rng.below(10) {
+        let mut changes = Vec::new();
+        for _ in 0..count {
+            let id = 1 + self.rng.below(max_id);
+            changes.push(match self.rng.below(10) {
                 0..5 => Change::Voter(id),
                 5..7 => Change::Learner(id),
                 _ => Change::Remove(id),
-            }
-        };
-        (0..count).map(|_| wish()).collect()
+            });
+        }
+        changes
     }
 }
 
+/// `now` is the time on the node's clock, and `time` is the world's time, for the history.
 impl Node {
-    /// Somebody asks for something, if it is time.
-    pub(crate) fn serve(&mut self, now: Duration, at: Duration) {
-        if now < self.client.next || !self.ledger.borrow().is_open() {
+    /// Makes a random request, if one is due.
+    pub(crate) fn run_client(&mut self, now: Duration, time: Duration) {
+        if now < self.client.next_request_at || !self.oracle.borrow().are_clients_running() {
             return;
         }
-        self.client.next = now + self.client.rng.duration(&self.client.wishes.gap);
-        let is_storm = self.ledger.borrow().is_storm();
-        let may_write = self.client.may_write(self.core.term());
+        let pause = self.client.rng.duration(&self.client.workload.interval);
+        self.client.next_request_at = now + pause;
+
+        let has_faults = self.oracle.borrow().is_injecting_faults();
         if let Some(leader) = self.core.leader()
             && leader != self.core.id()
-            && is_storm
+            && has_faults
         {
-            return self.forward(leader, at);
+            self.forward(leader, time);
+            return;
         }
+        // Reads continue while writes are stuck, as on a leader that does not know that it is deposed.
+        let may_write = self.client.pending_writes(self.core.term()) < MAX_PENDING;
+        let may_read = self.client.pending_reads() < MAX_PENDING;
+        let may_change = self.client.workload.changes_up_to.is_some();
         match self.client.rng.below(100) {
-            0..4 if is_storm => self.hand_over(now),
-            4..12 if is_storm && self.client.wishes.members.is_some() => self.change(now),
-            ..60 if may_write => self.swap(at),
-            _ if self.client.may_read() => self.read(at),
+            0..4 if has_faults => self.transfer_leadership(now),
+            4..12 if has_faults && may_change => self.change_members(now),
+            ..60 if may_write => self.swap(time),
+            _ if may_read => self.read(time),
             _ => {}
         }
     }
 
-    fn forward(&mut self, leader: NodeId, at: Duration) {
-        let key = self.client.rng.below(KEYS) as u8;
+    fn forward(&mut self, leader: NodeId, time: Duration) {
+        let key = self.client.random_key();
         match self.client.rng.below(10) {
-            0 => self.forward_write(leader, key, at),
-            1 => self.forward_read(leader, key, at),
+            0 => self.forward_write(leader, key, time),
+            1 => self.forward_read(leader, key, time),
             _ => {}
         }
     }
 
-    fn swap(&mut self, at: Duration) {
-        let key = self.client.rng.below(KEYS) as u8;
-        let mut ledger = self.ledger.borrow_mut();
-        let swap = Swap { key, value: ledger.next_value() };
+    fn swap(&mut self, time: Duration) {
+        let key = self.client.random_key();
+        let mut oracle = self.oracle.borrow_mut();
+        let swap = Swap { key, value: oracle.next_value() };
         match self.core.propose(swap.to_bytes().into()) {
             Ok(position) => {
-                let call = ledger.call(at, Op::Swap(swap));
-                self.client.open.insert(position, Some(call));
+                let call = oracle.call(time, Op::Swap(swap));
+                self.client.proposals.insert(position, Some(call));
             }
-            Err(refused) => ledger.counts.full += u64::from(refused == Error::Full),
+            Err(Error::Full) => oracle.counts.full += 1,
+            Err(_) => {}
         }
     }
 
-    fn read(&mut self, at: Duration) {
-        let key = self.client.rng.below(KEYS) as u8;
+    fn read(&mut self, time: Duration) {
+        let key = self.client.random_key();
         let Ok(read) = self.core.read() else { return };
-        let mut ledger = self.ledger.borrow_mut();
-        let (call, floor) = (ledger.call(at, Op::Read(key)), ledger.floor());
-        self.client.reads.push((read, Reading { call, floor }));
+        let mut oracle = self.oracle.borrow_mut();
+        let call = oracle.call(time, Op::Read(key));
+        let min_index = oracle.min_read_index();
+        self.client.unconfirmed.push(PendingRead { read, call, min_index });
     }
 
-    fn hand_over(&mut self, now: Duration) {
-        let peers: Vec<_> =
-            (1..=9).filter(|id| self.core.log().membership().is_voter(*id)).collect();
-        if let Some(&to) = self.client.rng.pick(&peers) {
-            // Refused if it does not lead, or is asked to hand over to itself.
-            let _ = self.core.transfer(now, to);
+    fn transfer_leadership(&mut self, now: Duration) {
+        let members = self.core.log().membership();
+        let voters: Vec<NodeId> = members.voters.union(&members.outgoing).copied().collect();
+        let successor = self.client.rng.pick(&voters);
+        if let Some(&successor) = successor {
+            // This fails if the node is not the leader, or is itself the successor.
+            let _ = self.core.transfer(now, successor);
         }
     }
 
-    fn change(&mut self, now: Duration) {
-        let wish = self.client.wish();
-        if let Ok(position) = self.core.propose_change(now, &wish) {
-            self.client.open.insert(position, None);
+    fn change_members(&mut self, now: Duration) {
+        let changes = self.client.random_changes();
+        let proposed = self.core.propose_change(now, &changes);
+        if let Ok(position) = proposed {
+            self.client.proposals.insert(position, None);
         }
     }
 
-    pub(crate) fn answer_reads(&mut self, at: Duration) {
-        let (core, mut ledger) = (&self.core, self.ledger.borrow_mut());
-        let is_known = |(read, _): &mut (Read, _)| core.confirms(read) != Some(false);
-        for (Read { index, .. }, Reading { call, floor }) in
-            self.client.reads.extract_if(.., is_known)
-        {
-            if core.is_leader() {
-                assert!(index >= floor, "a read at {index} began when {floor} was known");
-                self.client.ready.push(Ready { call, index });
+    pub(crate) fn answer_reads(&mut self, time: Duration) {
+        let mut oracle = self.oracle.borrow_mut();
+        let Client { unconfirmed, confirmed, .. } = &mut self.client;
+
+        let is_decided =
+            |pending: &mut PendingRead| self.core.confirms(&pending.read) != Some(false);
+        for pending in unconfirmed.extract_if(.., is_decided) {
+            if self.core.is_leader() {
+                assert!(pending.read.index >= pending.min_index, "a stale read: {pending:?}");
+                confirmed.push(pending);
             } else {
-                ledger.never_was(call);
-                ledger.counts.lost_reads += 1;
+                oracle.has_no_effect(pending.call);
+                oracle.counts.failed_reads += 1;
             }
         }
-        let upto = self.machine.upto;
-        for Ready { call, .. } in self.client.ready.extract_if(.., |it| it.index <= upto) {
-            ledger.read(at, call, &self.machine);
+
+        let applied = self.machine.applied;
+        for pending in confirmed.extract_if(.., |pending| pending.read.index <= applied) {
+            oracle.answer_read(time, pending.call, &self.machine);
         }
     }
 }

@@ -1,21 +1,8 @@
-//! What nodes send each other, and what they write down.
+//! A node's simulated disk.
 
 use std::fmt;
 
-use raft_cluster::message::{Reply, Request};
 use raft_cluster::{Position, Save, Stored};
-
-use crate::forward::Forwarded;
-
-/// Names a request.
-pub(crate) type Ticket = u64;
-
-#[derive(Clone)]
-pub(crate) enum Message {
-    Ask(Ticket, Request),
-    Answer(Ticket, Reply),
-    Forwarded(Forwarded),
-}
 
 #[derive(Clone)]
 pub(crate) struct Write(pub(crate) Save);
@@ -26,30 +13,20 @@ pub(crate) struct Disk {
 }
 
 impl Disk {
+    /// Applies a write, and checks that it neither lowers the term nor changes a vote within a term.
     pub(crate) fn apply(&mut self, Write(save): Write) {
         let before = self.stored.hard_state;
         self.stored.apply(save);
         let after = self.stored.hard_state;
-        let is_kept = before.term == after.term && before.vote.is_none_or(|_| before == after);
-        assert!(is_kept || after.term > before.term, "from {before:?} to {after:?}");
+        let keeps_vote = before.vote.is_none() || before.vote == after.vote;
+        let is_valid = after.term > before.term || (after.term == before.term && keeps_vote);
+        assert!(is_valid, "{before:?} was overwritten with {after:?}");
     }
 
-    /// Whether an entry is on it, in the log or in the snapshot.
-    pub(crate) fn holds(&self, Position { term, index }: Position) -> bool {
-        match index.checked_sub(self.stored.base() + 1) {
-            None => true,
-            Some(at) => self.stored.entries.get(at as usize).is_some_and(|it| it.term == term),
-        }
-    }
-}
-
-impl fmt::Display for Message {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Ask(_, request) => write!(f, "{request:?}"),
-            Self::Answer(_, reply) => write!(f, "{reply:?}"),
-            Self::Forwarded(message) => write!(f, "{message:?}"),
-        }
+    /// Returns whether the entry is in the log, or is covered by the snapshot.
+    pub(crate) fn contains(&self, position: Position) -> bool {
+        let Some(offset) = position.index.checked_sub(self.stored.base() + 1) else { return true };
+        self.stored.entries.get(offset as usize).is_some_and(|entry| entry.term == position.term)
     }
 }
 

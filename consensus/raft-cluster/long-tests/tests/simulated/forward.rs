@@ -9,7 +9,7 @@ use std::time::Duration;
 use raft_cluster::rules::Read;
 use raft_cluster::{Entry, Index, NodeId, Payload, Position, Term};
 
-use crate::ledger::{Call, Shared};
+use crate::oracle::{Call, Oracle};
 use crate::process::Node;
 use crate::register::{Op, Swap};
 
@@ -39,59 +39,58 @@ struct Write {
 }
 
 impl Forwarder {
-    /// Completes the writes whose outcome this entry shows. `old` is its answer.
-    pub(crate) fn applied(
+    /// Completes the writes whose outcome this entry shows. `answer` is its result.
+    pub(crate) fn on_applied(
         &mut self,
         index: Index,
         entry: &Entry,
-        old: u64,
-        at: Duration,
-        ledger: &Shared,
+        answer: u64,
+        time: Duration,
+        oracle: &mut Oracle,
     ) {
-        let mut ledger = ledger.borrow_mut();
         let swap = match &entry.payload {
-            Payload::Command(bytes) => Some(Swap::read(bytes)),
+            Payload::Command(bytes) => Some(Swap::from_bytes(bytes)),
             _ => None,
         };
         if let Some(swap) = swap {
-            ledger.decide(swap, true);
+            oracle.decide(swap, true);
         }
         for write in self.writes.extract_if(.., |write| Some(write.swap) == swap) {
-            ledger.acknowledged(Position { term: entry.term, index }, Some(write.call));
-            ledger.answer(at, write.call, old);
-            ledger.counts.forwarded_writes += 1;
+            oracle.acknowledged(Position { term: entry.term, index }, Some(write.call));
+            oracle.answer(time, write.call, answer);
+            oracle.counts.forwarded_writes += 1;
         }
         for write in self.writes.extract_if(.., |write| write.term < entry.term) {
-            ledger.decide(write.swap, false);
-            ledger.counts.failed_forwards += 1;
+            oracle.decide(write.swap, false);
+            oracle.counts.failed_forwards += 1;
         }
     }
 
     /// A snapshot may contain any of the open writes, so their outcomes stay unknown.
-    pub(crate) fn restored(&mut self) {
+    pub(crate) fn on_restored(&mut self) {
         self.writes.clear();
     }
 }
 
 impl Node {
-    pub(crate) fn forward_write(&mut self, leader: NodeId, key: u8, at: Duration) {
+    pub(crate) fn forward_write(&mut self, leader: NodeId, key: u8, time: Duration) {
         let term = self.core.term();
         if self.forwarder.writes.iter().any(|write| write.term == term) {
             return;
         }
-        let mut ledger = self.ledger.borrow_mut();
-        let swap = Swap { key, value: ledger.next_value() };
-        let call = ledger.call(at, Op::Swap(swap));
-        // The judge need not consider it until a leader has appended it.
-        ledger.never_was(call);
+        let mut oracle = self.oracle.borrow_mut();
+        let swap = Swap { key, value: oracle.next_value() };
+        let call = oracle.call(time, Op::Swap(swap));
+        // The linearizability check need not consider it until a leader has appended it.
+        oracle.has_no_effect(call);
         self.forwarder.writes.push(Write { call, term, swap });
         self.forwarder.outgoing.push((leader, Forwarded::Propose { call, term, swap }));
     }
 
-    pub(crate) fn forward_read(&mut self, leader: NodeId, key: u8, at: Duration) {
-        let mut ledger = self.ledger.borrow_mut();
-        let call = ledger.call(at, Op::Read(key));
-        self.forwarder.reads.insert(call, ledger.floor());
+    pub(crate) fn forward_read(&mut self, leader: NodeId, key: u8, time: Duration) {
+        let mut oracle = self.oracle.borrow_mut();
+        let call = oracle.call(time, Op::Read(key));
+        self.forwarder.reads.insert(call, oracle.min_read_index());
         self.forwarder.outgoing.push((leader, Forwarded::ReadIndex(call)));
     }
 
@@ -99,13 +98,14 @@ impl Node {
         match message {
             Forwarded::Propose { call, term, swap } => {
                 // The simulated network duplicates messages, which a TCP connection does not.
-                let mut ledger = self.ledger.borrow_mut();
-                let is_first_delivery = ledger.delivered.insert(call);
+                let mut oracle = self.oracle.borrow_mut();
+                let is_first_delivery = oracle.delivered.insert(call);
                 if !is_first_delivery || self.core.check_term(term).is_err() {
                     return;
                 }
-                if self.core.propose(swap.to_bytes().into()).is_ok() {
-                    ledger.may_happen(call);
+                let proposed = self.core.propose(swap.to_bytes().into());
+                if proposed.is_ok() {
+                    oracle.may_have_effect(call);
                 }
             }
             Forwarded::ReadIndex(call) => {
@@ -114,15 +114,15 @@ impl Node {
                 }
             }
             Forwarded::ReadAt(call, index) => {
-                if let Some(floor) = self.forwarder.reads.remove(&call) {
-                    assert!(index >= floor, "a read at {index} began when {floor} was known");
+                if let Some(min_index) = self.forwarder.reads.remove(&call) {
+                    assert!(index >= min_index, "a stale read at {index}, below {min_index}");
                     self.forwarder.ready.push((call, index));
                 }
             }
         }
     }
 
-    pub(crate) fn answer_forwarded_reads(&mut self, at: Duration) {
+    pub(crate) fn answer_forwarded_reads(&mut self, time: Duration) {
         let Forwarder { confirming, outgoing, ready, .. } = &mut self.forwarder;
         let is_decided = |(read, ..): &mut (Read, _, _)| self.core.confirms(read) != Some(false);
         for (read, from, call) in confirming.extract_if(.., is_decided) {
@@ -130,10 +130,10 @@ impl Node {
                 outgoing.push((from, Forwarded::ReadAt(call, read.index)));
             }
         }
-        for (call, _) in ready.extract_if(.., |(_, index)| *index <= self.machine.upto) {
-            let mut ledger = self.ledger.borrow_mut();
-            ledger.read(at, call, &self.machine);
-            ledger.counts.forwarded_reads += 1;
+        for (call, _) in ready.extract_if(.., |(_, index)| *index <= self.machine.applied) {
+            let mut oracle = self.oracle.borrow_mut();
+            oracle.answer_read(time, call, &self.machine);
+            oracle.counts.forwarded_reads += 1;
         }
     }
 }

@@ -1,13 +1,13 @@
-//! Registers that clients read and swap, and the judge of what they saw.
+//! Registers that clients read and swap, and the linearizability check of their history.
 
 use std::fmt;
 
 use simnet::linearizability::{History, Model, Operation, Verdict};
 
-/// Steps for each register. Nearly all histories take a few hundred.
-const BUDGET: u64 = 200_000;
+/// The limit on the search for each register. Most histories need a few hundred steps.
+const MAX_STEPS: u64 = 200_000;
 
-/// Puts a value into a register, and answers what stood there: 0 if nothing was put there before.
+/// Writes a value to a register, and returns the previous one, which is initially 0.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct Swap {
     pub(crate) key: u8,
@@ -45,8 +45,8 @@ impl Swap {
         [&[self.key][..], &self.value.to_le_bytes()].concat()
     }
 
-    pub(crate) fn read(bytes: &[u8]) -> Self {
-        let value = bytes[1..].try_into().expect("a number has eight bytes");
+    pub(crate) fn from_bytes(bytes: &[u8]) -> Self {
+        let value = bytes[1..].try_into().unwrap();
         Self { key: bytes[0], value: u64::from_le_bytes(value) }
     }
 }
@@ -68,17 +68,14 @@ impl fmt::Display for Op {
     }
 }
 
-/// Says how many operations were judged; panics if no registers could have answered so.
-pub(crate) fn judge(operations: Vec<Operation<Op, u64>>) -> usize {
-    let count = operations.len();
+pub(crate) fn assert_linearizable(operations: Vec<Operation<Op, u64>>) {
     for (key, part) in History::from(operations).by_key(Op::key) {
-        match part.check(&Register, BUDGET) {
+        match part.check(&Register, MAX_STEPS) {
             Verdict::Linearizable(_) => {}
-            Verdict::GaveUp => panic!("register {key}: the judge gave up on\n{part}"),
+            Verdict::GaveUp => panic!("register {key}: the check gave up on\n{part}"),
             Verdict::Violation { stuck, .. } => {
-                panic!("register {key}: operation {stuck} fits nowhere\n{part}")
+                panic!("register {key}: operation {stuck} is not linearizable\n{part}")
             }
         }
     }
-    count
 }

@@ -1,52 +1,52 @@
-//! A run from a seed: a storm, then calm.
+//! One run of the simulation: a period of faults, followed by a recovery.
 
 use std::ops::RangeInclusive;
 use std::rc::Rc;
 use std::time::Duration;
+use std::{env, thread};
 
 use raft_cluster::{Config, NodeId, Stored, Term};
 use simnet::{Chaos, Fault, Rng, World};
 
-use crate::client::{Client, Wishes};
+use crate::client::{Client, Workload};
 use crate::disk::Disk;
-use crate::ledger::Shared;
-use crate::process::{Habits, Node};
-use crate::register::judge;
-use crate::watch::Watch;
+use crate::invariants::Invariants;
+use crate::oracle::SharedOracle;
+use crate::process::{Limits, Node};
+use crate::register::assert_linearizable;
 
-pub(crate) const ELECTION: Duration = Duration::from_millis(100);
-const HEARTBEAT: Duration = Duration::from_millis(30);
-/// How long the faults last.
-const STORM: Duration = Duration::from_millis(2500);
-/// How far a clock may be off in a storm, in millionths.
-const DRIFT: u32 = 100_000;
+pub(crate) const ELECTION: Duration = ms(100);
+const HEARTBEAT: Duration = ms(30);
+const FAULT_DURATION: Duration = ms(2500);
+/// The size of a command, as the log counts it.
+const ENTRY_BYTES: usize = 73;
 
-/// In a calm world a leader commits a new write within so many election time-outs.
+/// Without faults, a new write must be committed within this time.
 ///
-/// A leader that nobody hears notices after one, and a hand-over to the dead is given up after one.
-/// Each attempt of the others takes two at most; that several fail one after the other, because two
-/// nodes always try within the same few milliseconds, is a matter of chance.
-pub(crate) const TIMEOUTS: u32 = 16;
+/// A leader without a majority steps down after one election timeout, and a transfer to a dead node
+/// is abandoned after one. Each election then takes at most two. The rest allows for split votes.
+pub(crate) const RECOVERY_TIME: Duration = ELECTION.saturating_mul(16);
 
-/// What differs from seed to seed.
+/// The settings that vary from seed to seed.
 #[derive(Debug, Clone)]
 pub(crate) struct Plan {
     pub(crate) founders: NodeId,
+    /// If there are more nodes than founders, the clients change the membership.
     pub(crate) nodes: NodeId,
-    /// Whether members come and go.
-    pub(crate) changes: bool,
-    pub(crate) small: bool,
+    /// Whether messages and the uncommitted part of the log hold only two or three entries.
+    pub(crate) has_small_buffers: bool,
     pub(crate) announce_commits: bool,
-    pub(crate) habits: Habits,
+    pub(crate) limits: Limits,
     pub(crate) max_down: usize,
-    /// This node's disk holds a term, and nothing else.
-    pub(crate) stranger: Option<(NodeId, Term)>,
+    /// A node that starts in this term, with an empty log.
+    pub(crate) initial_term: Option<(NodeId, Term)>,
 }
 
 pub(crate) struct Run {
     pub(crate) world: World<Node>,
-    pub(crate) ledger: Shared,
-    pub(crate) watch: Watch,
+    pub(crate) oracle: SharedOracle,
+    invariants: Invariants,
+    is_recorded: bool,
 }
 
 pub(crate) const fn ms(millis: u64) -> Duration {
@@ -54,50 +54,52 @@ pub(crate) const fn ms(millis: u64) -> Duration {
 }
 
 impl Plan {
-    /// A cluster that stays as it is, of three or five.
-    pub(crate) fn fixed(seed: u64) -> Self {
+    /// Returns a plan for three or five nodes.
+    pub(crate) fn fixed_members(seed: u64) -> Self {
         let mut rng = Rng::new(seed ^ 0x5eed);
         let count = if rng.chance(500) { 3 } else { 5 };
-        Self::of(rng, count, count, false)
+        Self::random(rng, count, count)
     }
 
-    /// Three nodes found it; five come and go.
-    pub(crate) fn changing(seed: u64) -> Self {
-        Self::of(Rng::new(seed ^ 0x5eed), 3, 5, true)
+    /// Returns a plan for five nodes, of which three are founders.
+    pub(crate) fn changing_members(seed: u64) -> Self {
+        Self::random(Rng::new(seed ^ 0x5eed), 3, 5)
     }
 
-    /// Nothing is small, slow or off.
-    pub(crate) fn calm(count: NodeId) -> Self {
-        let habits = Habits { saves: 4, snapshot_every: 10, apply: 8 };
-        let (changes, small) = (false, false);
+    pub(crate) fn without_faults(count: NodeId) -> Self {
         Self {
             founders: count,
             nodes: count,
-            changes,
-            small,
+            has_small_buffers: false,
             announce_commits: false,
-            habits,
+            limits: Limits { pending_saves: 4, entries_per_snapshot: 10, apply_batch: 8 },
             max_down: 0,
-            stranger: None,
+            initial_term: None,
         }
     }
 
-    fn of(mut rng: Rng, founders: NodeId, nodes: NodeId, changes: bool) -> Self {
-        let habits = Habits {
-            saves: 1 + rng.below(4) as usize,
-            snapshot_every: 10 + rng.below(11) as usize,
-            apply: 1 + rng.below(8) as usize,
+    fn random(mut rng: Rng, founders: NodeId, nodes: NodeId) -> Self {
+        let limits = Limits {
+            pending_saves: 1 + rng.below(4) as usize,
+            entries_per_snapshot: 10 + rng.below(11) as usize,
+            apply_batch: 1 + rng.below(8) as usize,
         };
         let max_down = if rng.chance(250) { usize::MAX } else { founders as usize / 2 };
-        let small = rng.chance(250);
-        let announce_commits = rng.chance(500);
-        Self { founders, nodes, changes, small, announce_commits, habits, max_down, stranger: None }
+        Self {
+            founders,
+            nodes,
+            has_small_buffers: rng.chance(250),
+            announce_commits: rng.chance(500),
+            limits,
+            max_down,
+            initial_term: None,
+        }
     }
 
     fn stored(&self, id: NodeId, disk: &Disk) -> Stored {
         let mut stored = disk.stored.clone();
-        if let Some((stranger, term)) = self.stranger
-            && id == stranger
+        if let Some((node, term)) = self.initial_term
+            && node == id
         {
             stored.hard_state.term = stored.hard_state.term.max(term);
         }
@@ -105,148 +107,161 @@ impl Plan {
     }
 
     fn config(&self, id: NodeId, seed: u64) -> Config {
-        let mut config = if id <= self.founders {
-            Config::new(id, 1..=self.founders)
-        } else {
-            Config::joining(id)
-        }
-        .expect("the list is good");
-        (config.election, config.heartbeat) = (ELECTION, HEARTBEAT);
-        (config.chunk, config.seed) = (16, seed);
+        let is_founder = id <= self.founders;
+        let config =
+            if is_founder { Config::new(id, 1..=self.founders) } else { Config::joining(id) };
+        let mut config = config.unwrap();
+        config.election = ELECTION;
+        config.heartbeat = HEARTBEAT;
+        config.chunk = 16;
+        config.seed = seed;
         config.announce_commits = self.announce_commits;
-        // A command takes 73 bytes.
-        config.snapshot_after = 73 * self.habits.snapshot_every;
-        if self.small {
-            (config.batch, config.uncommitted) = (150, 200);
+        config.snapshot_after = ENTRY_BYTES * self.limits.entries_per_snapshot;
+        if self.has_small_buffers {
+            config.batch = 150;
+            config.uncommitted = 200;
         }
         config
     }
 
-    fn storm(&self) -> Chaos {
+    fn chaos(&self) -> Chaos {
         use Fault::{ChangeLinks, Crash, CutOneWay, Drift, Heal, Partition, Pause, SlowDisk};
-        let nodes = [Crash, Crash, Crash, Pause, SlowDisk, SlowDisk, SlowDisk, Drift];
-        let links = [Partition, Partition, CutOneWay, Heal, Heal, ChangeLinks, ChangeLinks];
+        let node_faults = [Crash, Crash, Crash, Pause, SlowDisk, SlowDisk, SlowDisk, Drift];
+        let link_faults = [Partition, Partition, CutOneWay, Heal, Heal, ChangeLinks, ChangeLinks];
         Chaos {
             interval: ms(10)..=ms(150),
-            faults: [&nodes[..], &links].concat(),
+            faults: [&node_faults[..], &link_faults].concat(),
             max_down: self.max_down,
             max_write_delay: ms(30),
-            max_drift: DRIFT,
+            max_drift: 100_000,
             ..Chaos::default()
         }
     }
 }
 
 impl Run {
-    /// Nodes that are not started yet.
-    pub(crate) fn new(seed: u64, plan: &Plan, gap: RangeInclusive<Duration>) -> Self {
-        let ledger = Shared::default();
-        let (theirs, plan) = (Rc::clone(&ledger), plan.clone());
-        let (nodes, mut rng, mut life) = (plan.nodes, Rng::new(seed), 0);
-        let members = plan.changes.then_some(plan.nodes);
-        let wishes = Wishes { gap, members };
-        let boot = move |id, disk: &Disk| {
-            life += 1;
-            let config = plan.config(id, rng.next());
-            let client = Client::new(rng.fork(), wishes.clone());
-            let rest = (plan.habits.clone(), client, Rc::clone(&theirs));
-            Node::new(config, life, plan.stored(id, disk), rest)
+    /// Creates a cluster whose nodes are not started yet. `interval` is the time between requests.
+    pub(crate) fn new(seed: u64, plan: &Plan, interval: RangeInclusive<Duration>) -> Self {
+        let oracle = SharedOracle::default();
+        let changes_up_to = (plan.nodes > plan.founders).then_some(plan.nodes);
+        let workload = Workload { interval, changes_up_to };
+        let boot = {
+            let plan = plan.clone();
+            let oracle = Rc::clone(&oracle);
+            let mut rng = Rng::new(seed);
+            let mut incarnation = 0;
+            move |id, disk: &Disk| {
+                incarnation += 1;
+                let config = plan.config(id, rng.next());
+                let client = Client::new(rng.fork(), workload.clone());
+                let stored = plan.stored(id, disk);
+                Node::new(config, stored, incarnation, plan.limits, client, Rc::clone(&oracle))
+            }
         };
-        let world = World::new(seed, 1..=nodes, boot);
-        Self { world, watch: Watch::new(Rc::clone(&ledger)), ledger }
+        let world = World::new(seed, 1..=plan.nodes, boot);
+        Self { world, invariants: Invariants::new(Rc::clone(&oracle)), oracle, is_recorded: false }
     }
 
-    /// All faults, then none.
-    pub(crate) fn storm(&mut self, plan: &Plan) {
-        (1..=plan.nodes).for_each(|id| self.world.set_disk(id, ms(1)..=ms(10)));
+    /// Starts all nodes, waits for the first commit, and then injects random faults.
+    pub(crate) fn inject_faults(&mut self, plan: &Plan) {
+        for id in 1..=plan.nodes {
+            self.world.set_disk(id, ms(1)..=ms(10));
+        }
         self.world.start_all();
-        if is_looked_at() {
+        // A seed is run alone in order to debug it, so a failure should print its trace.
+        self.is_recorded = env::var_os(simnet::SEED).is_some();
+        if self.is_recorded {
             self.world.record();
         }
-        let ledger = Rc::clone(&self.ledger);
-        self.until(TIMEOUTS * ELECTION, |_| ledger.borrow().last() > 0);
-        let (watch, end) = (&mut self.watch, self.world.now() + STORM);
-        plan.storm().run(&mut self.world, end, |world| watch.look(world));
+        let oracle = Rc::clone(&self.oracle);
+        self.until(RECOVERY_TIME, |_| oracle.borrow().last_committed() > 0);
+
+        let end = self.world.now() + FAULT_DURATION;
+        plan.chaos().run(&mut self.world, end, |world| self.invariants.check(world));
     }
 
-    /// Runs until something holds; says how long that took.
+    /// Ends the faults, and returns how long it took to commit a new write. All members must then
+    /// catch up, and the leader must be stable.
+    pub(crate) fn recover(&mut self) -> Duration {
+        self.world.end_faults();
+        self.oracle.borrow_mut().begin_recovery();
+        let oracle = Rc::clone(&self.oracle);
+        let elapsed = self.until(RECOVERY_TIME, |_| oracle.borrow().has_recovered());
+        assert!(elapsed.is_some(), "no write was committed:\n{}", self.describe());
+
+        self.oracle.borrow_mut().stop_clients();
+        let caught_up = self.until(RECOVERY_TIME, |world| has_converged(world, &oracle));
+        assert!(caught_up.is_some(), "the members did not catch up:\n{}", self.describe());
+
+        // A delayed `TimeoutNow` can still cause one more election.
+        self.run_for(2 * ELECTION);
+        let elections = self.elections();
+        self.run_for(5 * ELECTION);
+        assert_eq!(self.elections(), elections, "the leader is unstable:\n{}", self.describe());
+        elapsed.unwrap_or_default()
+    }
+
+    /// Runs until `condition` is true, and returns how long that took, or `None` after `timeout`.
     pub(crate) fn until(
         &mut self,
-        most: Duration,
-        mut holds: impl FnMut(&World<Node>) -> bool,
+        timeout: Duration,
+        mut condition: impl FnMut(&World<Node>) -> bool,
     ) -> Option<Duration> {
-        let watch = &mut self.watch;
-        self.world.run_until_condition(most, |world| {
-            watch.look(world);
-            holds(world)
+        self.world.run_until_condition(timeout, |world| {
+            self.invariants.check(world);
+            condition(world)
         })
     }
 
-    /// Says how long it took in the calm until a new write was committed. All must come to have it,
-    /// and the leader must last.
-    pub(crate) fn settle(&mut self) -> Duration {
-        self.world.end_faults();
-        self.ledger.borrow_mut().calm();
-        let ledger = Rc::clone(&self.ledger);
-        let time = self.until(TIMEOUTS * ELECTION, |_| ledger.borrow().fresh().is_some());
-        self.check(time.is_some(), "no write is committed");
-        self.ledger.borrow_mut().close();
-        let all = self.until(TIMEOUTS * ELECTION, |world| is_settled(world, &ledger));
-        self.check(all.is_some(), "not all members apply everything");
-        // A word to lead that was sent in the storm is obeyed, however late it comes.
-        self.until(2 * ELECTION, |_| false);
-        let elections = self.watch.leaders.len();
-        self.until(5 * ELECTION, |_| false);
-        self.check(self.watch.leaders.len() == elections, "the leader does not last");
-        time.unwrap_or_default()
+    pub(crate) fn run_for(&mut self, duration: Duration) {
+        self.until(duration, |_| false);
     }
 
-    fn check(&self, holds: bool, complaint: &str) {
-        if holds {
-            return;
+    /// Returns the number of terms that have had a leader.
+    pub(crate) fn elections(&self) -> usize {
+        self.invariants.leaders.len()
+    }
+
+    /// Checks the clients' history, and returns the number of operations in it.
+    pub(crate) fn check_linearizability(&self) -> usize {
+        let operations = self.oracle.borrow().operations();
+        let count = operations.len();
+        assert_linearizable(operations);
+        count
+    }
+
+    fn describe(&self) -> String {
+        let mut text = String::new();
+        for (id, Node { core, machine, client, .. }) in self.world.nodes() {
+            let log = core.log();
+            text += &format!("{id}: {:?} in term {}, ", core.role(), core.term());
+            text += &format!("log {}..{}, commit {}, ", log.base(), log.last(), core.commit());
+            text += &format!("applied {}, {:?}, {client:?}\n", machine.applied, log.membership());
         }
-        let nodes: Vec<_> = self.world.nodes().map(|(id, node)| describe(id, node)).collect();
-        panic!("{complaint}, {TIMEOUTS} time-outs after the storm:\n{}", nodes.join("\n"));
-    }
-
-    /// What clients saw is judged; says how many operations.
-    pub(crate) fn judge(&mut self) -> usize {
-        judge(self.ledger.borrow_mut().operations())
+        text
     }
 }
 
 impl Drop for Run {
     fn drop(&mut self) {
-        if std::thread::panicking() && is_looked_at() {
-            crate::say(self.world.trace());
+        if thread::panicking() && self.is_recorded {
+            crate::report(self.world.trace());
         }
     }
 }
 
-fn describe(id: NodeId, Node { core, machine, client, .. }: &Node) -> String {
-    let (role, term, last, log) = (core.role(), core.term(), core.log().last(), core.log());
-    let (base, members) = (log.base(), log.membership());
-    let (commit, applied) = (core.commit(), machine.upto);
-    format!(
-        "{id}: {role:?} {term}, log {base}..{last}, {commit} committed, {applied} applied, {members:?}; {client:?}"
-    )
-}
-
-/// Every member has applied all there is, and nobody waits for a read.
-fn is_settled(world: &World<Node>, ledger: &Shared) -> bool {
-    let last = ledger.borrow().last();
+/// Returns whether every member has applied the whole log, and no read is pending.
+fn has_converged(world: &World<Node>, oracle: &SharedOracle) -> bool {
+    let last = oracle.borrow().last_committed();
     let leader = world.nodes().map(|(_, node)| node).find(|node| {
-        node.core.is_leader() && node.core.log().last().index == last && node.machine.upto == last
+        node.core.is_leader()
+            && node.core.log().last().index == last
+            && node.machine.applied == last
     });
     let Some(leader) = leader else { return false };
     let members = leader.core.log().membership();
     let is_done = |(id, node): (NodeId, &Node)| {
-        !node.client.is_reading() && (!members.contains(id) || node.machine.upto == last)
+        node.client.pending_reads() == 0 && (!members.contains(id) || node.machine.applied == last)
     };
     !members.is_joint() && world.nodes().all(is_done)
-}
-
-/// One seed is run alone to be looked at.
-pub(crate) fn is_looked_at() -> bool {
-    std::env::var_os(simnet::SEED).is_some()
 }

@@ -2,17 +2,17 @@
 
 use crate::cluster::{Cluster, ELECTION};
 
-/// One leads, and as long as nothing fails it goes on leading in its term.
+/// A leader is elected, and keeps its term while nothing fails.
 #[test]
 fn initial_election() {
     let cluster = Cluster::new(3);
     cluster.leader();
     let term = cluster.term();
     assert!(term >= 1);
-    let changed = |it: &Cluster| it.statuses().values().any(|it| it.term != term);
-    let is_calm = cluster.news.never(ELECTION * 2, || changed(&cluster));
-    // The labs only warn: a busy machine may have held a heartbeat up.
-    assert!(is_calm || cluster.term() > term);
+    let has_new_term = || cluster.statuses().values().any(|status| status.term != term);
+    let is_stable = cluster.events.never(ELECTION * 2, has_new_term);
+    // As in the labs, a new term is tolerated, because a busy machine can delay heartbeats.
+    assert!(is_stable || cluster.term() > term);
     cluster.leader();
 }
 
@@ -20,37 +20,37 @@ fn initial_election() {
 fn re_election() {
     let cluster = Cluster::new(3);
     let first = cluster.leader();
-    cluster.cut_off([first]);
+    cluster.isolate([first]);
     let second = cluster.leader();
-    assert_ne!(first, second, "the first was cut off");
+    assert_ne!(first, second);
 
-    // The old leader comes back, and follows.
-    cluster.mend([first]);
+    // The old leader rejoins as a follower.
+    cluster.heal([first]);
     let second = cluster.leader();
 
-    // One of three leads nobody.
+    // A single node cannot elect a leader.
     let other = cluster.after(second, 1);
-    cluster.cut_off([second, other]);
-    cluster.has_no_leader();
+    cluster.isolate([second, other]);
+    cluster.assert_no_leader();
 
-    // Two of three do, and all three.
-    cluster.mend([other]);
+    // Two nodes can, and the third does not disrupt them.
+    cluster.heal([other]);
     cluster.leader();
-    cluster.mend([second]);
+    cluster.heal([second]);
     cluster.leader();
 }
 
-/// Ten times, three of seven are cut off.
+/// In each of ten rounds, three of seven nodes are isolated.
 #[test]
 fn many_elections() {
     let cluster = Cluster::new(7);
     let mut leader = cluster.leader();
     for round in 1..=10 {
-        let off = [leader, cluster.after(leader, round % 5 + 1), cluster.after(leader, 6)];
-        cluster.cut_off(off);
+        let isolated = [leader, cluster.after(leader, round % 5 + 1), cluster.after(leader, 6)];
+        cluster.isolate(isolated);
         let next = cluster.leader();
-        assert!(!off.contains(&next), "the other four have elected one of their own");
-        cluster.mend(off);
+        assert!(!isolated.contains(&next), "an isolated node was elected");
+        cluster.heal(isolated);
         leader = cluster.leader();
     }
 }

@@ -1,16 +1,17 @@
-//! Lab 3B: agreement, what it costs, and leaders that come back with entries nobody wants.
+//! Lab 3B: log replication, its cost in messages, and old leaders with uncommitted entries.
 
 use std::thread;
 use std::time::Duration;
 
 use raft_cluster::{Config, Index, NodeId, Pending};
 
-use crate::cluster::{Cluster, ELECTION, Fate, LIMIT};
+use crate::cluster::{Cluster, ELECTION, Outcome};
+use crate::events::let_run;
 
-/// Proposes to a node that leads, and sees for a while that nobody does it.
-fn nobody_does(cluster: &Cluster, command: &[u8]) {
-    let done = || cluster.shelf.count_of(command) > 0;
-    assert!(cluster.news.never(ELECTION * 3, done), "{command:?}");
+/// Checks for a while that no node applies the command.
+fn assert_not_applied(cluster: &Cluster, command: &[u8]) {
+    let is_applied = || cluster.applied.nodes_with(command) > 0;
+    assert!(cluster.events.never(ELECTION * 3, is_applied), "{command:?}");
 }
 
 #[test]
@@ -18,250 +19,257 @@ fn basic_agree() {
     let cluster = Cluster::new(3);
     let mut last = 0;
     for number in 1..=3_u8 {
-        assert_eq!(cluster.shelf.count_of(&[number]), 0, "nobody has proposed it");
-        let index = cluster.one([number], 3);
+        assert_eq!(cluster.applied.nodes_with(&[number]), 0);
+        let index = cluster.commit([number], 3);
         assert!(index > last);
-        assert_eq!(cluster.shelf.command(index), Some(vec![number]));
+        assert_eq!(cluster.applied.command(index), Some(vec![number]));
         last = index;
     }
 }
 
-/// Each command is sent once to each peer, as far as bytes can tell.
+/// The number of bytes shows that each command is sent to each peer only once.
 #[test]
 fn rpc_bytes() {
-    let cluster = Cluster::new(3);
-    cluster.one([99], 3);
-    let before = cluster.wires.count().bytes;
+    let cluster = Cluster::stable(3);
+    cluster.commit([99], 3);
+    let before = cluster.network.traffic().bytes;
     let mut sent = 0;
     for number in 0..10_u8 {
         let command = vec![number; 5000];
         sent += command.len() as u64;
-        cluster.one(command, 3);
+        cluster.commit(command, 3);
     }
-    let bytes = cluster.wires.count().bytes - before;
-    assert!(bytes >= 2 * sent, "both followers did it: {bytes}");
+    let bytes = cluster.network.traffic().bytes - before;
+    assert!(bytes >= 2 * sent, "only {bytes} bytes for two followers");
     assert!(bytes <= 3 * sent + 50_000, "{bytes} bytes for {sent}");
 }
 
 #[test]
 fn follower_failure() {
     let cluster = Cluster::new(3);
-    cluster.one([101], 3);
+    cluster.commit([101], 3);
     let leader = cluster.leader();
-    cluster.cut_off([cluster.after(leader, 1)]);
-    cluster.one([102], 2);
-    cluster.one([103], 2);
+    cluster.isolate([cluster.after(leader, 1)]);
+    cluster.commit([102], 2);
+    cluster.commit([103], 2);
 
-    // The other follower goes too.
+    // Isolate the other follower too.
     let leader = cluster.leader();
-    cluster.cut_off((1..=3).filter(|id| *id != leader));
+    cluster.isolate((1..=3).filter(|id| *id != leader));
     let pending = cluster.node(leader).submit(vec![104]);
-    nobody_does(&cluster, &[104]);
+    assert_not_applied(&cluster, &[104]);
     assert!(!matches!(pending.wait_timeout(Duration::ZERO), Ok(Ok(_))));
 }
 
 #[test]
 fn leader_failure() {
     let cluster = Cluster::new(3);
-    cluster.one([101], 3);
+    cluster.commit([101], 3);
     let first = cluster.leader();
-    cluster.cut_off([first]);
-    cluster.one([102], 2);
-    cluster.one([103], 2);
+    cluster.isolate([first]);
+    cluster.commit([102], 2);
+    cluster.commit([103], 2);
     let second = cluster.leader();
     assert_ne!(first, second);
-    cluster.cut_off([second]);
+    cluster.isolate([second]);
     let pending: Vec<_> = cluster.nodes().map(|node| node.submit(vec![104])).collect();
-    nobody_does(&cluster, &[104]);
+    assert_not_applied(&cluster, &[104]);
     for pending in pending {
         assert!(!matches!(pending.wait_timeout(Duration::ZERO), Ok(Ok(_))));
     }
 }
 
-/// A follower that was away catches up.
+/// A follower that was isolated catches up.
 #[test]
 fn fail_agree() {
     let cluster = Cluster::new(3);
-    cluster.one([101], 3);
-    let away = cluster.after(cluster.leader(), 1);
-    cluster.cut_off([away]);
+    cluster.commit([101], 3);
+    let isolated = cluster.after(cluster.leader(), 1);
+    cluster.isolate([isolated]);
     for command in 102..=105_u8 {
-        cluster.one([command], 2);
+        cluster.commit([command], 2);
     }
-    assert_eq!(cluster.shelf.count_of(&[105]), 2);
-    cluster.mend([away]);
-    cluster.one([106], 3);
-    cluster.one([107], 3);
+    assert_eq!(cluster.applied.nodes_with(&[105]), 2);
+    cluster.heal([isolated]);
+    cluster.commit([106], 3);
+    cluster.commit([107], 3);
 }
 
-/// Two of five commit nothing; what they proposed does no harm when the others are back.
+/// Two of five nodes commit nothing, and their entries do no harm when the others return.
 #[test]
 fn fail_no_agree() {
     let cluster = Cluster::new(5);
-    cluster.one([10], 5);
+    cluster.commit([10], 5);
     let leader = cluster.leader();
-    let away = [1, 2, 3].map(|places| cluster.after(leader, places));
-    cluster.cut_off(away);
+    let isolated = [1, 2, 3].map(|offset| cluster.after(leader, offset));
+    cluster.isolate(isolated);
     let lost = cluster.node(leader).submit(vec![20]);
-    nobody_does(&cluster, &[20]);
-    cluster.mend(away);
-    let index = cluster.one([30], 5);
-    // It was committed after all, or it never will be.
-    match lost.fate() {
+    assert_not_applied(&cluster, &[20]);
+    cluster.heal(isolated);
+    let index = cluster.commit([30], 5);
+    // The command has either been committed after all, or never will be.
+    match lost.outcome() {
         Ok(before) => assert!(before < index),
-        Err(_) => assert_eq!(cluster.shelf.count_of(&[20]), 0),
+        Err(_) => assert_eq!(cluster.applied.nodes_with(&[20]), 0),
     }
-    cluster.one([100], 5);
+    cluster.commit([100], 5);
 }
 
-/// Five threads propose at once, in one term.
+/// Five threads propose commands concurrently, within one term.
 #[test]
 fn concurrent_starts() {
-    let cluster = Cluster::new(3);
+    let cluster = Cluster::stable(3);
     for attempt in 0..5 {
-        cluster.one([attempt], 3);
-        let (leader, term) = cluster.leads();
+        cluster.commit([attempt], 3);
+        let (leader, term) = cluster.leader_and_term();
         let node = cluster.node(leader);
-        let propose = |number: u8| node.submit(vec![100 + number]).fate();
+        let propose = |number: u8| node.submit(vec![100 + number]).outcome();
         let answers: Vec<_> = thread::scope(|scope| {
             let threads: Vec<_> = (0..5).map(|n| scope.spawn(move || propose(n))).collect();
-            threads.into_iter().map(|it| it.join().unwrap()).collect()
+            threads.into_iter().map(|thread| thread.join().unwrap()).collect()
         });
         if cluster.term() != term {
-            continue; // the leader was held up
+            continue; // The machine was busy, so try again.
         }
-        let indices: Vec<Index> = answers.into_iter().map(|it| it.unwrap()).collect();
+        let indices: Vec<Index> = answers.into_iter().map(Result::unwrap).collect();
         for (number, index) in (0..).zip(&indices) {
-            cluster.until_done(*index, 3);
-            assert_eq!(cluster.shelf.command(*index), Some(vec![100 + number]));
+            cluster.wait_until_applied(*index, 3);
+            assert_eq!(cluster.applied.command(*index), Some(vec![100 + number]));
         }
         return;
     }
     panic!("the term changed five times");
 }
 
-/// How many requests it takes to elect, to agree, and to do nothing. With the waits of a local network,
-/// so that the labs' bounds hold in the labs' time: one second.
+/// Counts the requests for an election, for ten commands, and during one idle second. This test
+/// uses the labs' own timeouts, so that their limits apply.
 #[test]
 fn count() {
-    let calm = |config: &mut Config| {
+    let lab_timeouts = |config: &mut Config| {
         config.election = Duration::from_millis(300);
         config.heartbeat = Duration::from_millis(100);
     };
-    let cluster = Cluster::with(3, calm);
+    let cluster = Cluster::with_config(3, lab_timeouts);
     cluster.leader();
-    let elected = cluster.wires.count().requests;
+    let elected = cluster.network.traffic().requests;
     assert!((1..=30).contains(&elected), "{elected} requests to elect a leader");
-    let cheap = (0..5).any(|attempt| ten_agreements(&cluster, attempt));
-    assert!(cheap, "the term changed five times");
+    let mut attempt = 0;
+    while !ten_agreements(&cluster, attempt) {
+        attempt += 1;
+        assert!(attempt < 5, "the term changed five times");
+    }
 
-    let (before, term) = (cluster.wires.count().requests, cluster.term());
-    cluster.news.never(Duration::from_secs(1), || false);
-    let idle = cluster.wires.count().requests - before;
+    let before = cluster.network.traffic().requests;
+    let term = cluster.term();
+    let_run(Duration::from_secs(1));
+    let idle = cluster.network.traffic().requests - before;
     assert!(cluster.term() > term || idle <= 60, "{idle} requests in an idle second");
 }
 
-/// Whether nobody else came to lead meanwhile.
+/// Checks the cost of a batch of commands. Returns `false` if the leader changed in the meantime.
 fn ten_agreements(cluster: &Cluster, attempt: u8) -> bool {
-    cluster.one([attempt], 3);
-    let (leader, term) = cluster.leads();
-    let before = cluster.wires.count().requests;
+    cluster.commit([attempt], 3);
+    let (leader, term) = cluster.leader_and_term();
+    let before = cluster.network.traffic().requests;
     let node = cluster.node(leader);
     let all: Vec<_> = (100..112).map(|number| node.submit(vec![number])).collect();
-    let answers: Vec<_> = all.into_iter().map(Fate::fate).collect();
+    let answers: Vec<_> = all.into_iter().map(Outcome::outcome).collect();
     let Some(Ok(last)) = answers.last() else { return false };
-    cluster.until_done(*last, 3);
-    let requests = cluster.wires.count().requests - before;
-    let is_calm = cluster.term() == term && answers.iter().all(Result::is_ok);
-    assert!(!is_calm || requests <= (10 + 1 + 3) * 3, "{requests} requests for ten agreements");
-    is_calm
+    cluster.wait_until_applied(*last, 3);
+    let requests = cluster.network.traffic().requests - before;
+    let is_stable = cluster.term() == term && answers.iter().all(Result::is_ok);
+    assert!(!is_stable || requests <= (10 + 1 + 3) * 3, "{requests} requests for ten agreements");
+    is_stable
 }
 
-/// Proposes 50 commands that only one follower gets.
-fn fifty(cluster: &Cluster, (leader, follower): (NodeId, NodeId), name: u8) -> Vec<Pending<Index>> {
-    let submit = |number| cluster.node(leader).submit(vec![name, number]);
+/// Proposes 50 commands, and waits until the leader's only follower has them.
+fn propose_fifty(
+    cluster: &Cluster,
+    leader: NodeId,
+    follower: NodeId,
+    batch: u8,
+) -> Vec<Pending<Index>> {
+    let submit = |number| cluster.node(leader).submit(vec![batch, number]);
     let all = (0..50).map(submit).collect();
-    let last = |id| cluster.node(id).status().map(|status| status.last);
-    let same = || (last(leader) == last(follower)).then_some(());
-    cluster.news.until(LIMIT, same).expect("the follower gets them");
+    let is_replicated = || cluster.status(leader).last == cluster.status(follower).last;
+    cluster.events.wait_until("the follower received them", is_replicated);
     all
 }
 
-/// Has 50 commands done by three nodes.
-fn fifty_done(cluster: &Cluster, name: u8) {
+/// Commits 50 commands on three nodes.
+fn commit_fifty(cluster: &Cluster, batch: u8) {
     for number in 0..49 {
-        let answer = cluster.node(cluster.leader()).submit(vec![name, number]);
-        if answer.fate().is_err() {
-            cluster.one([name, number], 3);
+        let answer = cluster.node(cluster.leader()).submit(vec![batch, number]);
+        if answer.outcome().is_err() {
+            cluster.commit([batch, number], 3);
         }
     }
-    cluster.one([name, 49], 3);
+    cluster.commit([batch, 49], 3);
 }
 
-/// How many of these were done by anybody.
-fn done(cluster: &Cluster, name: u8) -> usize {
-    (0..50).filter(|number| cluster.shelf.count_of(&[name, *number]) > 0).count()
+/// Returns how many of a batch of 50 commands have been applied by any node.
+fn count_applied(cluster: &Cluster, batch: u8) -> usize {
+    (0..50).filter(|number| cluster.applied.nodes_with(&[batch, *number]) > 0).count()
 }
 
-/// An old leader comes back, whose log has what the others' lack.
+/// An old leader rejoins with entries that the other nodes do not have.
 #[test]
 fn rejoin() {
     let cluster = Cluster::new(3);
-    cluster.one([101], 3);
+    cluster.commit([101], 3);
     let first = cluster.leader();
-    cluster.cut_off([first]);
+    cluster.isolate([first]);
     let lost = [102, 103, 104].map(|number| cluster.node(first).submit(vec![0, number]));
 
-    // The others go on, and then their leader goes.
-    cluster.one([103], 2);
+    // The other two continue, and then their leader is isolated instead.
+    cluster.commit([103], 2);
     let second = cluster.leader();
-    cluster.cut_off([second]);
-    cluster.mend([first]);
-    cluster.one([104], 2);
+    cluster.isolate([second]);
+    cluster.heal([first]);
+    cluster.commit([104], 2);
 
-    cluster.mend([second]);
-    cluster.one([105], 3);
+    cluster.heal([second]);
+    cluster.commit([105], 3);
     for (number, lost) in [102, 103, 104].into_iter().zip(lost) {
-        assert!(lost.fate().is_err(), "others were committed in its place");
-        assert_eq!(cluster.shelf.count_of(&[0, number]), 0);
+        assert!(lost.outcome().is_err(), "the entry was overwritten");
+        assert_eq!(cluster.applied.nodes_with(&[0, number]), 0);
     }
 }
 
-/// Three groups of 50 entries at the same places. Whoever is behind is set right at once, not entry
-/// by entry.
+/// Different leaders put 50 entries each at the same indexes, and the logs are then repaired.
 #[test]
 fn backup() {
-    let cluster = Cluster::new(5);
-    cluster.one([0], 5);
+    let cluster = Cluster::stable(5);
+    cluster.commit([0], 5);
     let first = cluster.leader();
-    let mate = cluster.after(first, 1);
-    let three = [2, 3, 4].map(|places| cluster.after(first, places));
+    let first_follower = cluster.after(first, 1);
+    let three = [2, 3, 4].map(|offset| cluster.after(first, offset));
 
     // The leader and one follower get 50 entries that cannot be committed.
-    cluster.cut_off(three);
-    let lost = fifty(&cluster, (first, mate), 1);
-    cluster.cut_off([first, mate]);
+    cluster.isolate(three);
+    let lost = propose_fifty(&cluster, first, first_follower, 1);
+    cluster.isolate([first, first_follower]);
 
     // The other three commit 50 of their own.
-    cluster.mend(three);
-    fifty_done(&cluster, 2);
+    cluster.heal(three);
+    commit_fifty(&cluster, 2);
 
-    // Then one of them goes, and the other two get 50 that cannot be committed.
+    // Then one of them is isolated, and the other two get 50 that cannot be committed.
     let second = cluster.leader();
-    let other = three.into_iter().find(|id| *id != second).expect("there are three");
-    let stays = three.into_iter().find(|id| ![second, other].contains(id)).expect("the third");
-    cluster.cut_off([other]);
-    let lost_too = fifty(&cluster, (second, stays), 3);
+    let other = three.into_iter().find(|id| *id != second).unwrap();
+    let second_follower = three.into_iter().find(|id| ![second, other].contains(id)).unwrap();
+    cluster.isolate([other]);
+    let lost_too = propose_fifty(&cluster, second, second_follower, 3);
 
-    // The first leader comes back, with its follower and the one that went.
-    cluster.cut_off(1..=5);
-    cluster.mend([first, mate, other]);
-    fifty_done(&cluster, 4);
-    cluster.mend(1..=5);
-    cluster.one([5], 5);
+    // The first leader and its follower form a majority with the node that was just isolated.
+    cluster.isolate(1..=5);
+    cluster.heal([first, first_follower, other]);
+    commit_fifty(&cluster, 4);
+    cluster.heal(1..=5);
+    cluster.commit([5], 5);
 
-    assert_eq!([1, 2, 3, 4].map(|name| done(&cluster, name)), [0, 50, 0, 50]);
+    assert_eq!([1, 2, 3, 4].map(|batch| count_applied(&cluster, batch)), [0, 50, 0, 50]);
     for lost in lost.into_iter().chain(lost_too) {
-        assert!(lost.fate().is_err(), "others were committed in its place");
+        assert!(lost.outcome().is_err(), "the entry was overwritten");
     }
 }
