@@ -1,4 +1,4 @@
-//! Three nodes in one process, beside three of the crate `raft`, `TiKV`'s, on the same log.
+//! Three nodes in one process, compared with `TiKV`'s `raft` crate on the same write-ahead log.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, OnceLock};
@@ -14,84 +14,106 @@ use wal::{Options, Record, Wal};
 #[path = "../peers/raft_rs.rs"]
 mod raft_rs;
 
-fn folder(place: &str, name: &str, id: NodeId) -> PathBuf {
-    let folder = PathBuf::from(place).join(format!("{name}-{id}"));
+fn folder(parent: &str, name: &str, id: NodeId) -> PathBuf {
+    let folder = PathBuf::from(parent).join(format!("{name}-{id}"));
     let _ = fs::remove_dir_all(&folder);
     folder
 }
 
-/// The time until all commands are applied, of which so many are in flight.
-fn keep<P>(most: usize, submit: impl Fn() -> P, wait: impl Fn(P)) -> impl Fn(u64) -> Duration {
+/// Measures the time to apply some commands, with at in_flight `in_flight` of them pending.
+fn pipelined<P>(
+    in_flight: usize,
+    submit: impl Fn() -> P,
+    wait: impl Fn(P),
+) -> impl Fn(u64) -> Duration {
     move |commands| {
-        let (start, mut open) = (Instant::now(), VecDeque::with_capacity(most));
+        let start = Instant::now();
+        let mut pending = VecDeque::with_capacity(in_flight);
         for _ in 0..commands {
-            if open.len() == most {
-                open.pop_front().map(&wait);
+            if pending.len() == in_flight {
+                wait(pending.pop_front().unwrap());
             }
-            open.push_back(submit());
+            pending.push_back(submit());
         }
-        open.into_iter().for_each(&wait);
+        for command in pending {
+            wait(command);
+        }
         start.elapsed()
     }
 }
 
-struct Nothing;
-impl Machine for Nothing {
+struct NoState;
+
+impl Machine for NoState {
     type Answer = ();
+
     fn apply(&mut self, _: Index, _: &[u8]) {}
+
     fn snapshot(&self) -> Vec<u8> {
         Vec::new()
     }
+
     fn restore(&mut self, _: &[u8]) {}
 }
 
-/// The nodes, which end with the process. A network is a function call.
-type Nodes = Arc<[OnceLock<Node<Nothing>>; 3]>;
-struct Wire(NodeId, Nodes);
-impl Network for Wire {
+/// The nodes run until the process ends.
+type Nodes = Arc<[OnceLock<Node<NoState>>; 3]>;
+
+/// Sending a request is a function call.
+struct InProcess {
+    from: NodeId,
+    nodes: Nodes,
+}
+
+impl Network for InProcess {
     fn ask(&self, to: NodeId, request: Request, answer: Answerer) {
-        if let Some(node) = self.1[to as usize - 1].get() {
-            node.serve(self.0, request, answer);
+        if let Some(node) = self.nodes[to as usize - 1].get() {
+            node.serve(self.from, request, answer);
         }
     }
 }
 
-fn start(place: &str) -> Nodes {
+fn start(parent: &str) -> Nodes {
     let nodes = Nodes::default();
     for id in 1..=3 {
         let mut config = Config::new(id, 1..=3).unwrap();
-        config.election *= if id == 1 { 4 } else { 20 }; // the first leads, however busy the machine is
-        let (disk, found) = Folder::open(folder(place, "raft-cluster", id), id).unwrap();
-        let wire = Arc::new(Wire(id, Arc::clone(&nodes)));
-        let node = Node::start(config, found, Nothing, disk, wire).unwrap();
+        // Node 1 becomes the leader and stays it, even on a busy machine.
+        config.election *= if id == 1 { 4 } else { 20 };
+        let (disk, stored) = Folder::open(folder(parent, "raft-cluster", id), id).unwrap();
+        let network = Arc::new(InProcess { from: id, nodes: Arc::clone(&nodes) });
+        let node = Node::start(config, stored, NoState, disk, network).unwrap();
         nodes[id as usize - 1].set(node).unwrap();
     }
+    // Proposals fail until node 1 has been elected.
     while nodes[0].get().unwrap().propose([7; 64]).is_err() {}
     nodes
 }
 
-fn compare(criterion: &mut Criterion, name: &str, place: &str) {
-    let (nodes, mut scenario) = (start(place), Scenario::new(criterion, name));
+fn compare(criterion: &mut Criterion, name: &str, parent: &str) {
+    let nodes = start(parent);
+    let mut scenario = Scenario::new(criterion, name);
     let leader = nodes[0].get().unwrap();
     let propose = raft_rs::start(|id| {
-        let folder = folder(place, "raft-rs", id);
+        let folder = folder(parent, "raft-rs", id);
         let (disk, _) = Wal::open(folder, &Options::new(id), |_| ()).unwrap();
         move |entries: &[u8]| _ = disk.force(&[Record::new(1, entries)]).unwrap()
     });
     for commands in [1, 64, 1_024] {
-        let ours = keep(commands, || leader.submit([7; 64]), |it| it.wait().unwrap());
-        let theirs = keep(commands, &propose, |it| it.recv().unwrap());
+        let ours =
+            pipelined(commands, || leader.submit([7; 64]), |command| command.wait().unwrap());
+        let theirs = pipelined(commands, &propose, |applied| applied.recv().unwrap());
         let all = vec![Contender::new("raft-cluster", ours), Contender::new("raft_rs", theirs)];
         scenario.compare(commands, all);
     }
 }
 
-/// `raft-cluster/memory` by commands: so many are in flight at once, and their files are in memory.
+/// `raft-cluster/memory` by commands: the number of commands in flight, with the logs in memory.
 fn memory(criterion: &mut Criterion) {
     compare(criterion, "raft-cluster/memory", "/dev/shm");
 }
 
-/// `raft-cluster/durable` by commands: so many are in flight at once, each until the leader has applied it.
+/// `raft-cluster/durable` by commands: the number of commands in flight, each until the leader has
+/// applied it.
 fn durable(criterion: &mut Criterion) {
     compare(criterion, "raft-cluster/durable", env!("CARGO_TARGET_TMPDIR"));
 }

@@ -1,4 +1,4 @@
-//! What it costs to make a record safe, and what it brings to share fsyncs.
+//! The cost of making a record durable, with and without group commit.
 
 use std::fs::File;
 use std::io::{self, Seek, SeekFrom, Write};
@@ -14,16 +14,17 @@ use wal::{Options, Record, Wal};
 
 const SIZE: u64 = 16 << 20;
 
-/// On the disk that builds are on; a folder for temporary files may be in memory.
+/// Creates a folder next to the build output, because the system's temporary folder may be in
+/// memory.
 fn folder() -> TempDir {
     TempDir::new_in(env!("CARGO_TARGET_TMPDIR")).expect("the target directory is writable")
 }
 
-/// Needs nothing of what was written.
+/// Ignores the contents of an `okaywal` log.
 #[derive(Debug)]
-struct Forgetful;
+struct NoRecovery;
 
-impl LogManager for Forgetful {
+impl LogManager for NoRecovery {
     fn recover(&mut self, _: &mut Entry<'_>) -> io::Result<()> {
         Ok(())
     }
@@ -40,25 +41,32 @@ impl LogManager for Forgetful {
 
 fn okaywal(folder: &Path) -> WriteAheadLog {
     let log = Configuration::default_for(folder).preallocate_bytes(SIZE as u32);
-    log.checkpoint_after_bytes(SIZE).open(Forgetful).expect("a new folder")
+    log.checkpoint_after_bytes(SIZE).open(NoRecovery).unwrap()
 }
 
-/// A file of zeros, written from its beginning again when it is full.
-fn zeros(folder: &Path) -> Mutex<(File, u64)> {
-    let mut file = File::create(folder.join("file")).expect("a new folder");
-    file.write_all(&vec![0; SIZE as usize]).expect("there is room");
-    file.sync_all().expect("the disk works");
-    Mutex::new((file, 0))
+/// A preallocated file that is synced after every record, and overwritten when it is full.
+struct PlainFile {
+    file: File,
+    end: u64,
 }
 
-fn write_and_sync((file, end): &mut (File, u64), record: &[u8]) -> io::Result<()> {
-    file.seek(SeekFrom::Start(*end % SIZE))?;
-    *end += 512;
-    file.write_all(record)?;
-    file.sync_data()
+impl PlainFile {
+    fn create(folder: &Path) -> io::Result<Self> {
+        let mut file = File::create(folder.join("file"))?;
+        file.write_all(&vec![0; SIZE as usize])?;
+        file.sync_all()?;
+        Ok(Self { file, end: 0 })
+    }
+
+    fn write_and_sync(&mut self, record: &[u8]) -> io::Result<()> {
+        self.file.seek(SeekFrom::Start(self.end % SIZE))?;
+        self.end += 512;
+        self.file.write_all(record)?;
+        self.file.sync_data()
+    }
 }
 
-/// Each thread makes one record after the other safe, for a while.
+/// Measures threads that each make one record after another durable.
 fn forces(threads: usize, force: impl Fn(&[u8]) + Sync) -> impl Fn(u64) -> Duration {
     move |operations| {
         let race = race(threads, Duration::from_millis(60), |caller| {
@@ -70,33 +78,34 @@ fn forces(threads: usize, force: impl Fn(&[u8]) + Sync) -> impl Fn(u64) -> Durat
     }
 }
 
-/// `wal/force` by threads: each appends 64 bytes and waits until they are safe, again and again; how long
-/// a record takes. `fsync-each` shares nothing.
+/// `wal/force` by threads: the time per record, when each thread appends 64 bytes and waits until
+/// they are durable. `fsync-each` syncs every record separately.
 fn force(criterion: &mut Criterion) {
     let mut scenario = Scenario::new(criterion, "wal/force");
     for threads in [1, 64] {
         let folders = [folder(), folder(), folder()];
-        let [ours, other, file] = folders.each_ref().map(TempDir::path);
-        let (ours, _) = Wal::open(ours, &Options::new(1), |_| ()).expect("a new folder");
-        let (other, file) = (okaywal(other), zeros(file));
+        let [ours, theirs, file] = folders.each_ref().map(TempDir::path);
+        let (ours, _) = Wal::open(ours, &Options::new(1), |_| ()).unwrap();
+        let theirs = okaywal(theirs);
+        let file = Mutex::new(PlainFile::create(file).unwrap());
         let ours = |record: &[u8]| {
-            let last = ours.force(&[Record::new(1, record)]).expect("the disk works");
+            let last = ours.force(&[Record::new(1, record)]).unwrap();
             if last % 100_000 == 0 {
-                ours.release(last).expect("the disk works");
+                ours.release(last).unwrap();
             }
         };
-        let other = |record: &[u8]| {
-            let mut entry = other.begin_entry().expect("the disk works");
-            entry.write_chunk(record).expect("the disk works");
-            entry.commit().expect("the disk works");
+        let theirs = |record: &[u8]| {
+            let mut entry = theirs.begin_entry().unwrap();
+            entry.write_chunk(record).unwrap();
+            entry.commit().unwrap();
         };
-        let alone = |record: &[u8]| {
-            write_and_sync(&mut file.lock().expect("no panic"), record).expect("the disk works");
+        let fsync_each = |record: &[u8]| {
+            file.lock().unwrap().write_and_sync(record).unwrap();
         };
         let all = vec![
             Contender::new("wal", forces(threads, ours)),
-            Contender::new("okaywal", forces(threads, other)),
-            Contender::new("fsync-each", forces(threads, alone)),
+            Contender::new("okaywal", forces(threads, theirs)),
+            Contender::new("fsync-each", forces(threads, fsync_each)),
         ];
         scenario.compare(threads, all);
     }

@@ -1,4 +1,4 @@
-//! Three nodes of the crate `raft`, `TiKV`'s, each with a thread. A network is a channel.
+//! Three nodes of `TiKV`'s `raft` crate, each on its own thread, connected by channels.
 
 use std::collections::VecDeque;
 use std::{iter, thread};
@@ -6,62 +6,111 @@ use std::{iter, thread};
 use crossbeam_channel::{Receiver, Sender, bounded};
 use raft_rs::{Config, RawNode, eraftpb::Message, storage::MemStorage};
 
-/// A message, or whom to tell when a command is applied.
-type Event = Result<Message, Sender<()>>;
+#[expect(clippy::large_enum_variant, reason = "an allocation per message would be unfair to it")]
+enum Event {
+    Message(Message),
+    /// Proposes a command, and notifies the sender once it has been applied.
+    Propose(Sender<()>),
+}
 
-/// A node of the other crate: it takes in all that has come, sends, saves and applies.
-fn run(id: u64, save: impl Fn(&[u8]), events: &Receiver<Event>, doors: &[Sender<Event>]) {
-    let how = Config { id, batch_append: true, max_size_per_msg: 1 << 20, ..<_>::default() };
-    let store = MemStorage::new_with_conf_state((vec![1, 2, 3], vec![]));
-    let mut raft = RawNode::with_default_logger(&how, store.clone()).unwrap();
-    let post = |it: Message| doors[it.to as usize - 1].send(Ok(it)).unwrap();
-    let send = |messages: Vec<Message>| messages.into_iter().for_each(post);
-    let mut waiting = VecDeque::<Sender<()>>::new();
-    (id == 1).then(|| raft.campaign().unwrap());
-    loop {
-        while raft.has_ready() {
-            let mut ready = raft.ready();
-            send(ready.take_messages());
-            let entries = ready.take_entries();
-            if ready.must_sync() {
-                let bytes: Vec<_> = entries.iter().flat_map(|it| it.data.to_vec()).collect();
-                save(&bytes);
-            }
-            store.wl().append(&entries).unwrap();
-            ready.hs().into_iter().for_each(|state| store.wl().set_hardstate(state.clone()));
-            send(ready.take_persisted_messages());
-            let mut applied = ready.take_committed_entries();
-            let mut light = raft.advance(ready);
-            send(light.take_messages());
-            applied.extend(light.take_committed_entries());
-            applied.retain(|entry| !entry.data.is_empty());
-            waiting.drain(..applied.len().min(waiting.len())).for_each(|it| it.send(()).unwrap());
-            raft.advance_apply();
+struct Node<S> {
+    raft: RawNode<MemStorage>,
+    store: MemStorage,
+    /// Makes the given bytes durable.
+    save: S,
+    inboxes: Vec<Sender<Event>>,
+    /// The callers whose commands have not been applied yet, oldest first.
+    waiting: VecDeque<Sender<()>>,
+}
+
+impl<S: Fn(&[u8])> Node<S> {
+    fn new(id: u64, save: S, inboxes: Vec<Sender<Event>>) -> Self {
+        let config =
+            Config { id, batch_append: true, max_size_per_msg: 1 << 20, ..Config::default() };
+        let store = MemStorage::new_with_conf_state((vec![1, 2, 3], vec![]));
+        let mut raft = RawNode::with_default_logger(&config, store.clone()).unwrap();
+        if id == 1 {
+            raft.campaign().unwrap();
         }
-        for event in iter::once(events.recv().unwrap()).chain(events.try_iter()) {
-            match event {
-                Ok(message) => raft.step(message).unwrap(),
-                Err(done) if raft.propose(vec![], vec![7; 64]).is_ok() => waiting.push_back(done),
-                Err(_) => {} // it does not lead yet
+        Self { raft, store, save, inboxes, waiting: VecDeque::new() }
+    }
+
+    /// Handles all queued events at once, so that their entries share one write.
+    fn run(&mut self, inbox: &Receiver<Event>) {
+        loop {
+            while self.raft.has_ready() {
+                self.process_ready();
             }
+            for event in iter::once(inbox.recv().unwrap()).chain(inbox.try_iter()) {
+                self.handle(event);
+            }
+        }
+    }
+
+    fn handle(&mut self, event: Event) {
+        match event {
+            Event::Message(message) => self.raft.step(message).unwrap(),
+            Event::Propose(caller) => {
+                // This fails until the node has been elected.
+                let proposed = self.raft.propose(vec![], vec![7; 64]);
+                if proposed.is_ok() {
+                    self.waiting.push_back(caller);
+                }
+            }
+        }
+    }
+
+    /// Sends, saves and applies, in the order that the crate prescribes.
+    fn process_ready(&mut self) {
+        let mut ready = self.raft.ready();
+        self.send(ready.take_messages());
+
+        let entries = ready.take_entries();
+        if ready.must_sync() {
+            let bytes: Vec<_> = entries.iter().flat_map(|entry| entry.data.to_vec()).collect();
+            (self.save)(&bytes);
+        }
+        self.store.wl().append(&entries).unwrap();
+        if let Some(hard_state) = ready.hs() {
+            self.store.wl().set_hardstate(hard_state.clone());
+        }
+        self.send(ready.take_persisted_messages());
+
+        let mut committed = ready.take_committed_entries();
+        let mut light = self.raft.advance(ready);
+        self.send(light.take_messages());
+        committed.extend(light.take_committed_entries());
+        let commands = committed.iter().filter(|entry| !entry.data.is_empty()).count();
+        for caller in self.waiting.drain(..commands.min(self.waiting.len())) {
+            caller.send(()).unwrap();
+        }
+        self.raft.advance_apply();
+    }
+
+    fn send(&self, messages: Vec<Message>) {
+        for message in messages {
+            self.inboxes[message.to as usize - 1].send(Event::Message(message)).unwrap();
         }
     }
 }
 
-/// They end with the process. What it returns proposes a command; the receiver hears when that is applied.
+/// Starts the nodes, which run until the process ends. Returns a function that proposes a command,
+/// and whose result receives a message once that command has been applied.
 pub(crate) fn start<S: Fn(&[u8]) + Send + 'static>(
-    save: impl Fn(u64) -> S,
+    open_log: impl Fn(u64) -> S,
 ) -> impl Fn() -> Receiver<()> {
-    let (doors, events): (Vec<_>, Vec<_>) = (0..3).map(|_| bounded(1 << 16)).unzip();
-    for (id, events) in (1..).zip(events) {
-        let (save, doors) = (save(id), doors.clone());
-        thread::spawn(move || run(id, save, &events, &doors));
+    let (inboxes, receivers): (Vec<_>, Vec<_>) = (0..3).map(|_| bounded(1 << 16)).unzip();
+    for (id, inbox) in (1..).zip(receivers) {
+        let save = open_log(id);
+        let inboxes = inboxes.clone();
+        thread::spawn(move || Node::new(id, save, inboxes).run(&inbox));
     }
     let propose = move || {
-        let (done, applied) = bounded(1);
-        doors[0].send(Err(done)).unwrap();
+        let (caller, applied) = bounded(1);
+        inboxes[0].send(Event::Propose(caller)).unwrap();
         applied
     };
+    // Proposals fail until node 1 has been elected.
     while propose().recv().is_err() {}
     propose
 }

@@ -4,9 +4,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::{env, fs, path::Path, process, thread};
 
+use parking_lot::Mutex;
 use raft_cluster::disk::Folder;
 use raft_cluster::{Answerer, Config, Index, Machine, Network, Node, NodeId, Request, RoleName};
 
@@ -20,9 +21,11 @@ impl Machine for Numbers {
     fn apply(&mut self, _: Index, command: &[u8]) {
         self.0.extend(command.as_chunks().0.iter().copied().map(u64::from_le_bytes));
     }
+
     fn snapshot(&self) -> Vec<u8> {
         self.0.iter().flat_map(|number| number.to_le_bytes()).collect()
     }
+
     fn restore(&mut self, snapshot: &[u8]) {
         self.0.clear();
         self.apply(0, snapshot);
@@ -33,34 +36,37 @@ impl Machine for Numbers {
 type Nodes = Arc<Mutex<BTreeMap<NodeId, Arc<Node<Numbers>>>>>;
 
 /// An in-process network is a function call. If the target is down, `answer` is dropped.
-struct Wire(NodeId, Nodes);
+struct InProcess {
+    from: NodeId,
+    nodes: Nodes,
+}
 
-impl Network for Wire {
+impl Network for InProcess {
     fn ask(&self, to: NodeId, request: Request, answer: Answerer) {
-        let node = self.1.lock().expect("no thread panics with the lock").get(&to).cloned();
+        let node = self.nodes.lock().get(&to).cloned();
         if let Some(node) = node {
-            node.serve(self.0, request, answer);
+            node.serve(self.from, request, answer);
         }
     }
 }
 
-/// `life` counts the starts, so that each one gets different random timeouts.
-fn start(nodes: &Nodes, folder: &Path, id: NodeId, life: u64) -> Result<(), Box<dyn Error>> {
-    let (disk, found) = Folder::open(folder.join(id.to_string()), id)?;
+/// `run` counts the starts, so that each one gets different random timeouts.
+fn start(nodes: &Nodes, folder: &Path, id: NodeId, run: u64) -> Result<(), Box<dyn Error>> {
+    let (disk, stored) = Folder::open(folder.join(id.to_string()), id)?;
     let mut config = Config::new(id, 1..=3)?;
-    config.seed = life * 10 + id;
-    let wire = Arc::new(Wire(id, Arc::clone(nodes)));
-    let node = Arc::new(Node::start(config, found, Numbers::default(), disk, wire)?);
-    nodes.lock().expect("no thread panics with the lock").insert(id, node);
+    config.seed = run * 10 + id;
+    let network = Arc::new(InProcess { from: id, nodes: Arc::clone(nodes) });
+    let node = Arc::new(Node::start(config, stored, Numbers::default(), disk, network)?);
+    nodes.lock().insert(id, node);
     Ok(())
 }
 
 fn leader(nodes: &Nodes) -> (NodeId, Arc<Node<Numbers>>) {
     loop {
-        let all = nodes.lock().expect("no thread panics with the lock").clone();
-        let leads =
+        let all = nodes.lock().clone();
+        let is_leader =
             |node: &Node<_>| node.status().is_some_and(|status| status.role == RoleName::Leader);
-        if let Some(leader) = all.into_iter().find(|(_, node)| leads(node)) {
+        if let Some(leader) = all.into_iter().find(|(_, node)| is_leader(node)) {
             return leader;
         }
         thread::yield_now();
@@ -69,7 +75,7 @@ fn leader(nodes: &Nodes) -> (NodeId, Arc<Node<Numbers>>) {
 
 /// Stops a node abruptly. Anything that it had not written is lost.
 fn crash(nodes: &Nodes, id: NodeId) {
-    let node = nodes.lock().expect("no thread panics with the lock").remove(&id);
+    let node = nodes.lock().remove(&id);
     let Some(mut node) = node else { return };
     node.close();
     while let Err(in_use) = Arc::try_unwrap(node) {
@@ -81,34 +87,40 @@ fn crash(nodes: &Nodes, id: NodeId) {
 fn main() -> Result<(), Box<dyn Error>> {
     let folder = env::temp_dir().join(format!("cluster-{}", process::id()));
     let nodes = Nodes::default();
-    (1..=3).try_for_each(|id| start(&nodes, &folder, id, id))?;
-    let mut open: Vec<u64> = (0..3_000).collect();
+    for id in 1..=3 {
+        start(&nodes, &folder, id, id)?;
+    }
+    let mut remaining: Vec<u64> = (0..3_000).collect();
     for round in 4.. {
         let (id, node) = leader(&nodes);
-        println!("Node {id} leads. {} numbers are not acknowledged yet.", open.len());
+        println!("Node {id} leads. {} numbers are not acknowledged yet.", remaining.len());
         let pending: Vec<_> =
-            open.iter().map(|number| (*number, node.submit(number.to_le_bytes()))).collect();
+            remaining.iter().map(|number| (*number, node.submit(number.to_le_bytes()))).collect();
         drop(node);
         if round < 6 {
             println!("It crashes while they are in flight.");
             crash(&nodes, id);
             start(&nodes, &folder, id, round)?;
         }
-        open = pending
-            .into_iter()
-            .filter_map(|(number, sent)| sent.wait().err().map(|_| number))
-            .collect();
-        if open.is_empty() && round >= 6 {
+        remaining.clear();
+        for (number, command) in pending {
+            if command.wait().is_err() {
+                remaining.push(number);
+            }
+        }
+        if remaining.is_empty() && round >= 6 {
             break;
         }
     }
     for id in 1..=3 {
-        let node = nodes.lock().expect("no thread panics with the lock")[&id].clone();
+        let node = nodes.lock()[&id].clone();
         while node.read_stale(|numbers| numbers.0.len())? < 3_000 {
             thread::yield_now(); // A follower learns of a commit slightly later.
         }
         println!("Node {id} has all 3,000.");
     }
-    (1..=3).for_each(|id| crash(&nodes, id));
+    for id in 1..=3 {
+        crash(&nodes, id);
+    }
     Ok(fs::remove_dir_all(&folder)?)
 }

@@ -7,13 +7,13 @@ use datadriven::TestCase;
 use raft_cluster::membership::{Change, ChangeError, Membership, Nodes};
 use raft_cluster::{Index, NodeId};
 
-/// What one file leads to, case by case.
+/// The state that the cases of one file build up.
 #[derive(Default)]
 pub(crate) struct State {
     membership: Membership,
-    /// Whether the joint change under way ends by itself. Ours always do.
+    /// Whether the current joint change ends automatically. In raft-cluster it always does.
     auto_leave: bool,
-    /// By node, at which case it came in: what the leader would send it first.
+    /// The case in which each node was added, which the expected output shows as its next index.
     next: BTreeMap<NodeId, Index>,
     cases: Index,
 }
@@ -32,11 +32,11 @@ pub(crate) fn outcome(state: &mut State, mut case: TestCase) -> String {
             new
         }
         "leave-joint" => old.leave_joint(),
-        other => panic!("there is no case {other}"),
+        other => panic!("unknown directive {other}"),
     };
     let text = match new {
         Ok(new) => state.describe(new),
-        Err(error) => format!("{}\n", foreign(error, &case.directive)),
+        Err(error) => format!("{}\n", foreign_message(error, &case.directive)),
     };
     state.cases += 1;
     text
@@ -63,7 +63,7 @@ impl State {
     }
 }
 
-/// `voters=(1 2 3)&&(1) learners=(4) learners_next=(5)`
+/// Formats a membership like `voters=(1 2 3)&&(1) learners=(4) learners_next=(5)`
 fn describe(members: &Membership) -> String {
     let list = |nodes: &Nodes| {
         let ids: Vec<_> = nodes.iter().map(NodeId::to_string).collect();
@@ -85,12 +85,12 @@ fn change(word: &str) -> Change {
         "v" => Change::Voter(id),
         "l" => Change::Learner(id),
         "r" => Change::Remove(id),
-        other => panic!("there is no change {other}"),
+        other => panic!("unknown change {other}"),
     }
 }
 
-/// The same, in their words.
-fn foreign(error: ChangeError, directive: &str) -> &'static str {
+/// Returns the other crate's message for an error.
+fn foreign_message(error: ChangeError, directive: &str) -> &'static str {
     match error {
         ChangeError::Joint if directive == "simple" => {
             "can't apply simple config change in joint config"

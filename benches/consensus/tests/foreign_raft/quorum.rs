@@ -22,15 +22,15 @@ pub(crate) fn outcome((): &mut (), mut case: TestCase) -> String {
     let outgoing: Nodes = others.iter().filter_map(|id| id.parse().ok()).collect();
     match case.directive.as_str() {
         "vote" => {
-            let said: BTreeMap<_, _> = order.into_iter().zip(list(&mut case, "votes")).collect();
-            votes(&voters, &outgoing, &said)
+            let given: BTreeMap<_, _> = order.into_iter().zip(list(&mut case, "votes")).collect();
+            votes(&voters, &outgoing, &given)
         }
         "committed" => {
-            let said = order.into_iter().zip(list(&mut case, "idx"));
-            let known = said.filter_map(|(id, index)| Some((id, index.parse().ok()?))).collect();
+            let given = order.into_iter().zip(list(&mut case, "idx"));
+            let known = given.filter_map(|(id, index)| Some((id, index.parse().ok()?))).collect();
             indices(&voters, &outgoing, &known)
         }
-        other => panic!("there is no case {other}"),
+        other => panic!("unknown directive {other}"),
     }
 }
 
@@ -38,14 +38,15 @@ fn list(case: &mut TestCase, key: &str) -> Vec<String> {
     case.try_take_args(key).expect("a list").unwrap_or_default()
 }
 
-fn votes(voters: &Nodes, outgoing: &Nodes, said: &BTreeMap<NodeId, String>) -> String {
-    let vote = |id| match said.get(&id).map(String::as_str) {
+fn votes(voters: &Nodes, outgoing: &Nodes, given: &BTreeMap<NodeId, String>) -> String {
+    let vote = |id| match given.get(&id).map(String::as_str) {
         Some("y") => Some(true),
         Some("n") => Some(false),
         _ => None,
     };
-    let (one, other) = (tally(voters, vote), tally(outgoing, vote));
-    assert_eq!(one.and(other), other.and(one), "the order of the two groups is all the same");
+    let one = tally(voters, vote);
+    let other = tally(outgoing, vote);
+    assert_eq!(one.and(other), other.and(one), "the order of the groups must not matter");
     let word = match one.and(other) {
         Tally::Won => "VoteWon",
         Tally::Lost => "VoteLost",
@@ -55,8 +56,8 @@ fn votes(voters: &Nodes, outgoing: &Nodes, said: &BTreeMap<NodeId, String>) -> S
 }
 
 fn indices(voters: &Nodes, outgoing: &Nodes, known: &BTreeMap<NodeId, Index>) -> String {
-    let holds = |id| known.get(&id).copied().unwrap_or(0);
-    let index = committed(voters, holds).min(committed(outgoing, holds));
+    let stored = |id| known.get(&id).copied().unwrap_or(0);
+    let index = committed(voters, stored).min(committed(outgoing, stored));
     let mut text = chart(&voters.union(outgoing).copied().collect(), known);
     match index {
         Index::MAX => text.push_str("\u{221e}\n"),
@@ -65,7 +66,8 @@ fn indices(voters: &Nodes, outgoing: &Nodes, known: &BTreeMap<NodeId, Index>) ->
     text
 }
 
-/// Their picture of what is known. The bar of a node is as long as there are nodes behind it.
+/// Draws the other crate's chart of the indexes. A node's bar shows how many nodes have a lower
+/// index.
 fn chart(nodes: &Nodes, known: &BTreeMap<NodeId, Index>) -> String {
     let count = nodes.len();
     if count == 0 {
@@ -75,13 +77,14 @@ fn chart(nodes: &Nodes, known: &BTreeMap<NodeId, Index>) -> String {
         nodes.iter().map(|id| (known.get(id).copied().unwrap_or(0), *id)).collect();
     ranks.sort_unstable();
     let bar = |id: NodeId| {
-        let at = ranks.iter().position(|rank| rank.1 == id).expect("it is one of them");
-        if at > 0 && ranks[at - 1].0 < ranks[at].0 { at } else { 0 }
+        let rank = ranks.iter().position(|(_, node)| *node == id).unwrap();
+        if rank > 0 && ranks[rank - 1].0 < ranks[rank].0 { rank } else { 0 }
     };
     let mut text = format!("{}    idx\n", " ".repeat(count));
     for id in nodes {
         let (sign, bar) = if known.contains_key(id) { (">", bar(*id)) } else { ("?", 0) };
-        let (x, gap) = ("x".repeat(bar), " ".repeat(count - bar));
+        let x = "x".repeat(bar);
+        let gap = " ".repeat(count - bar);
         let index = known.get(id).copied().unwrap_or(0);
         let _ = writeln!(text, "{x}{sign}{gap} {index:>5}    (id={id})");
     }

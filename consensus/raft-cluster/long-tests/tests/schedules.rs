@@ -1,14 +1,13 @@
-//! The threads of a node under every schedule with few preemptions. The other nodes, the disk and the machine
-//! are the scenario.
+//! Runs the threads of one node under every schedule with up to one or two preemptions.
 //!
-//! The files are those that ship: the lines below put the explorer's threads, locks, channels and clock under
-//! the real names. Time passes when a scenario says so.
+//! The `extern crate` lines compile the node's real source files against interleave's threads,
+//! locks, channels and clock. The scenarios play the other nodes, and advance the clock.
 
 #![allow(
     unreachable_pub,
     dead_code,
     unused_imports,
-    reason = "it is public and used where it ships"
+    reason = "these items are public or used in the real crate"
 )]
 
 extern crate interleave as parking_lot;
@@ -30,7 +29,7 @@ mod time {
 }
 
 #[path = "../../src"]
-mod ships {
+mod sources {
     pub mod config;
     pub mod error;
     pub mod log;
@@ -44,7 +43,7 @@ mod ships {
     pub mod traits;
     pub mod types;
 }
-use ships::*;
+use sources::*;
 
 use real::collections::BTreeSet;
 use real::io::Write as _;
@@ -63,38 +62,40 @@ use stored::{Save, Stored};
 use traits::{Answerer, Disk, Machine, Network};
 use types::{Index, NodeId, Position, Term};
 
-/// In place of `oneshot`'s.
+/// Replaces `oneshot::channel`.
 fn channel<T>() -> (Sender<T>, Receiver<T>) {
     bounded(1)
 }
 
-/// However long a node waits before it runs for the lead, it is less.
-const LONG: Duration = Duration::from_secs(1);
+const BEYOND_ELECTION_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// What a node's parts did. It is looked at in one step, so a plain mutex guards it.
+/// What the node's state machine and disk have done. A real mutex protects it, so that accessing it
+/// adds no schedules.
 #[derive(Default)]
-struct Traces {
+struct Record {
     /// The commands that the machine applied.
     applied: Vec<Vec<u8>>,
     /// All entries that the disk was given.
     written: Vec<Entry>,
 }
 
-type Shared = Arc<Mutex<Traces>>;
+type SharedRecord = Arc<Mutex<Record>>;
 
-fn look<R>(traces: &Shared, look: impl FnOnce(&mut Traces) -> R) -> R {
-    look(&mut traces.lock().unwrap_or_else(PoisonError::into_inner))
+fn with_record<R>(record: &SharedRecord, access: impl FnOnce(&mut Record) -> R) -> R {
+    access(&mut record.lock().unwrap_or_else(PoisonError::into_inner))
 }
 
-/// A machine that notes what it applies.
-struct Notes(Shared, Sender<()>);
+struct TestMachine {
+    record: SharedRecord,
+    applied: Sender<()>,
+}
 
-impl Machine for Notes {
+impl Machine for TestMachine {
     type Answer = ();
 
     fn apply(&mut self, _: Index, command: &[u8]) {
-        look(&self.0, |it| it.applied.push(command.to_vec()));
-        let _ = self.1.try_send(());
+        with_record(&self.record, |record| record.applied.push(command.to_vec()));
+        let _ = self.applied.try_send(());
     }
 
     fn snapshot(&self) -> Vec<u8> {
@@ -104,87 +105,104 @@ impl Machine for Notes {
     fn restore(&mut self, _: &[u8]) {}
 }
 
-/// A disk that notes what it writes, says when it begins, and waits before it returns from such a command.
-struct Slate(Shared, Sender<()>, Option<(&'static [u8], Receiver<()>)>);
+struct TestDisk {
+    record: SharedRecord,
+    write_started: Sender<()>,
+    gate: Option<Gate>,
+}
 
-impl Disk for Slate {
+/// Blocks the write of one command until `opened` receives a message.
+struct Gate {
+    command: &'static [u8],
+    opened: Receiver<()>,
+}
+
+impl Disk for TestDisk {
     fn write(&mut self, save: &Save) -> io::Result<()> {
         let entries = save.tail.as_ref().map_or(Vec::new(), |tail| tail.entries.clone());
         if !entries.is_empty() {
-            let _ = self.1.try_send(());
+            let _ = self.write_started.try_send(());
         }
-        if let Some((command, gate)) = &self.2
-            && entries.iter().any(|entry| is(entry, command))
+        if let Some(gate) = &self.gate
+            && entries.iter().any(|entry| has_command(entry, gate.command))
         {
-            let _ = gate.recv();
+            let _ = gate.opened.recv();
         }
-        look(&self.0, |it| it.written.extend(entries));
+        with_record(&self.record, |record| record.written.extend(entries));
         Ok(())
     }
 }
 
-/// Hands each request to the scenario.
-struct Wire(Sender<(NodeId, Request, Answerer)>);
+/// Passes each request to the scenario.
+struct TestNetwork(Sender<(NodeId, Request, Answerer)>);
 
-impl Network for Wire {
+impl Network for TestNetwork {
     fn ask(&self, to: NodeId, request: Request, answer: Answerer) {
         let _ = self.0.try_send((to, request, answer));
     }
 }
 
-/// The scenario's ends of what a node is given.
-struct Ends {
-    traces: Shared,
-    /// The disk begins to write entries.
-    begins: Receiver<()>,
-    /// The machine has applied something.
+/// The scenario's view of the node's state machine, disk and network.
+struct Probes {
+    record: SharedRecord,
+    /// Receives a message when the disk starts to write entries.
+    write_started: Receiver<()>,
+    /// Receives a message when a command has been applied.
     applied: Receiver<()>,
-    asked: Receiver<(NodeId, Request, Answerer)>,
+    requests: Receiver<(NodeId, Request, Answerer)>,
 }
 
-impl Ends {
-    /// The next request of such a kind to a peer; to the others the answer is no to votes, and yes to entries.
-    fn next(&self, is_it: impl Fn(NodeId, &Request) -> bool) -> Answerer {
+impl Probes {
+    /// Waits for a matching request. Until then, it denies all votes and accepts all entries.
+    fn wait_for_request(&self, matches: impl Fn(NodeId, &Request) -> bool) -> Answerer {
         loop {
-            let (to, request, answer) = self.asked.recv().expect("the node lives");
-            if is_it(to, &request) {
+            let (to, request, answer) = self.requests.recv().unwrap();
+            if matches(to, &request) {
                 return answer;
             }
             match request {
                 Request::Vote(vote) => answer.answer(Reply { term: vote.term, answer: Answer::No }),
-                Request::Append(it) => answer.answer(yes(it.term)),
+                Request::Append(append) => answer.answer(yes(append.term)),
                 Request::InstallSnapshot { .. } | Request::TimeoutNow { .. } => drop(answer),
             }
         }
     }
 }
 
-fn start(founders: NodeId, gate: Option<(&'static [u8], Receiver<()>)>) -> (Node<Notes>, Ends) {
+fn start(founders: NodeId, gate: Option<Gate>) -> (Node<TestMachine>, Probes) {
     clock::pause();
-    let traces = Shared::default();
-    let ((tells, begins), (says, applied), (asks, asked)) = (bounded(8), bounded(8), bounded(16));
-    let config = Config::new(1, 1..=founders).expect("good names");
-    let machine = Notes(Arc::clone(&traces), says);
-    let disk = Slate(Arc::clone(&traces), tells, gate);
-    let node = Node::start(config, Stored::default(), machine, disk, Arc::new(Wire(asks)));
-    let node = node.expect("a good configuration");
-    (node, Ends { traces, begins, applied, asked })
+    let record = SharedRecord::default();
+    let (write_started_sender, write_started) = bounded(8);
+    let (applied_sender, applied) = bounded(8);
+    let (request_sender, requests) = bounded(16);
+    let config = Config::new(1, 1..=founders).unwrap();
+    let machine = TestMachine { record: Arc::clone(&record), applied: applied_sender };
+    let disk = TestDisk { record: Arc::clone(&record), write_started: write_started_sender, gate };
+    let node = Node::start(
+        config,
+        Stored::default(),
+        machine,
+        disk,
+        Arc::new(TestNetwork(request_sender)),
+    );
+    let node = node.unwrap();
+    (node, Probes { record, write_started, applied, requests })
 }
 
-/// A node alone that leads, and has nothing left to do.
-fn leader(gate: Option<(&'static [u8], Receiver<()>)>) -> (Node<Notes>, Ends) {
+/// Returns a single node that is the leader, and is idle.
+fn leader(gate: Option<Gate>) -> (Node<TestMachine>, Probes) {
     calm(|| {
-        let (node, ends) = start(1, gate);
-        clock::advance(LONG);
-        ends.begins.recv().expect("the node lives");
-        node.propose(*b"first").expect("it leads");
-        ends.begins.try_iter().for_each(drop);
-        (node, ends)
+        let (node, probes) = start(1, gate);
+        clock::advance(BEYOND_ELECTION_TIMEOUT);
+        probes.write_started.recv().unwrap();
+        node.propose(*b"first").unwrap();
+        probes.write_started.try_iter().for_each(drop);
+        (node, probes)
     })
 }
 
-fn is(entry: &Entry, command: &[u8]) -> bool {
-    matches!(&entry.payload, Payload::Command(it) if **it == *command)
+fn has_command(entry: &Entry, command: &[u8]) -> bool {
+    matches!(&entry.payload, Payload::Command(bytes) if **bytes == *command)
 }
 
 fn yes(term: Term) -> Reply {
@@ -195,174 +213,180 @@ fn vote_in(term: Term) -> impl Fn(NodeId, &Request) -> bool {
     move |_, request| matches!(request, Request::Vote(vote) if vote.term == term)
 }
 
-/// It is told that `from` leads, and then that it is to lead itself.
-fn hand_over(node: &Node<Notes>, from: NodeId, term: Term) {
-    let (entries, previous) = (Vec::new(), Position::default());
-    let beat = AppendRequest { term, previous, entries, commit: 0 };
-    for request in [Request::Append(beat), Request::TimeoutNow { term }] {
+/// Sends the node a heartbeat from a leader, and then tells it to start an election.
+fn transfer_from(node: &Node<TestMachine>, from: NodeId, term: Term) {
+    let entries = Vec::new();
+    let previous = Position::default();
+    let heartbeat = AppendRequest { term, previous, entries, commit: 0 };
+    for request in [Request::Append(heartbeat), Request::TimeoutNow { term }] {
         node.serve(from, request, Answerer::new(|_| {}));
     }
 }
 
-/// What was answered was applied, once and after it was safe; and what was not taken was not.
-fn check(pending: Pending<()>, command: &[u8], ends: &Ends) -> &'static str {
-    let outcome = pending.wait();
-    let (told, allowed) = match outcome {
+/// Waits for a command's outcome, and returns it as a word. A command that has succeeded must be
+/// durable and applied exactly once, and one that has failed must not be applied.
+fn check(pending: Pending<()>, command: &[u8], probes: &Probes) -> &'static str {
+    let (outcome, allowed) = match pending.wait() {
         Ok(()) => ("done", 1..=1),
         Err(Error::Stopped) => ("stopped", 0..=0),
         Err(Error::Superseded) => ("superseded", 0..=0),
         Err(Error::Unknown) => ("unknown", 0..=1),
         Err(_) => ("refused", 0..=0),
     };
-    note!("{command:?} is {told}");
-    look(&ends.traces, |it| {
-        let count = it.applied.iter().filter(|it| *it == command).count();
-        assert!(allowed.contains(&count), "{told}, and applied {count} times");
-        let is_safe = it.written.iter().any(|entry| is(entry, command));
-        assert!(is_safe || told != "done", "it was answered before it was safe");
+    note!("{command:?} is {outcome}");
+    with_record(&probes.record, |record| {
+        let count = record.applied.iter().filter(|applied| *applied == command).count();
+        assert!(allowed.contains(&count), "{outcome}, and applied {count} times");
+        let is_durable = record.written.iter().any(|entry| has_command(entry, command));
+        assert!(is_durable || outcome != "done", "it was acknowledged before it was durable");
     });
-    told
+    outcome
 }
 
-/// Whatever the threads held is free: they have ended.
-fn has_ended(ends: &Ends) {
-    assert_eq!(Arc::strong_count(&ends.traces), 1);
+/// The threads own the state machine and the disk, which hold references to the record.
+fn assert_threads_ended(probes: &Probes) {
+    assert_eq!(Arc::strong_count(&probes.record), 1);
 }
 
-/// Explores a scenario, which says what came of its commands: exactly these words, in one schedule or another.
-fn explore(name: &str, preemptions: usize, words: &[&str], scenario: fn() -> Vec<&'static str>) {
+/// Explores a scenario that returns the outcomes of its commands. Over all schedules, exactly the
+/// expected outcomes must occur.
+fn explore(name: &str, preemptions: usize, expected: &[&str], scenario: fn() -> Vec<&'static str>) {
     let seen: Arc<Mutex<BTreeSet<&str>>> = Arc::default();
-    let told = Arc::clone(&seen);
+    let shared = Arc::clone(&seen);
     let schedules = holds(preemptions, move || {
-        let words = scenario();
-        told.lock().expect("nobody panics with it").extend(words);
+        let outcomes = scenario();
+        shared.lock().unwrap().extend(outcomes);
     });
-    assert!(schedules > 20, "{schedules} schedules are too few to have met each other");
-    let seen = seen.lock().expect("nobody panics with it").iter().copied().collect::<Vec<_>>();
-    assert_eq!(seen, words);
-    writeln!(real::io::stderr(), "COUNT schedules_raft_{name}={schedules}")
-        .expect("stderr is open");
+    assert!(schedules > 20, "{schedules} schedules are too few for a race");
+    let seen = seen.lock().unwrap().iter().copied().collect::<Vec<_>>();
+    assert_eq!(seen, expected);
+    writeln!(real::io::stderr(), "COUNT schedules_raft_{name}={schedules}").unwrap();
 }
 
 #[test]
 fn a_node_stops_at_any_moment_of_its_first_election() {
-    // The command is done only with more preemptions than the bound, in a random schedule.
+    // The command succeeds only with more preemptions than the bound, in a random schedule.
     explore("stop", 1, &["done", "refused", "unknown"], || {
-        let (node, ends) = start(1, None);
-        clock::advance(LONG);
+        let (node, probes) = start(1, None);
+        clock::advance(BEYOND_ELECTION_TIMEOUT);
         let pending = node.submit(*b"a");
         drop(node);
-        has_ended(&ends);
-        vec![check(pending, b"a", &ends)]
+        assert_threads_ended(&probes);
+        vec![check(pending, b"a", &probes)]
     });
 }
 
 #[test]
-fn close_tells_who_waits() {
+fn close_wakes_a_waiting_caller() {
     explore("close", 2, &["done", "stopped", "unknown"], || {
-        let (node, ends) = leader(None);
-        let told = thread::scope(|scope| {
-            let caller = scope.spawn(|| check(node.submit(*b"a"), b"a", &ends));
+        let (node, probes) = leader(None);
+        let outcome = thread::scope(|scope| {
+            let caller = scope.spawn(|| check(node.submit(*b"a"), b"a", &probes));
             node.close();
             note!("closed");
-            caller.join().expect("no panic")
+            caller.join().unwrap()
         });
         drop(node);
-        has_ended(&ends);
-        vec![told]
+        assert_threads_ended(&probes);
+        vec![outcome]
     });
 }
 
 #[test]
 fn two_callers_are_both_answered() {
     explore("callers", 1, &["done"], || {
-        let (node, ends) = leader(None);
-        let told = thread::scope(|scope| {
-            let caller = scope.spawn(|| check(node.submit(*b"a"), b"a", &ends));
-            vec![check(node.submit(*b"b"), b"b", &ends), caller.join().expect("no panic")]
+        let (node, probes) = leader(None);
+        let outcome = thread::scope(|scope| {
+            let caller = scope.spawn(|| check(node.submit(*b"a"), b"a", &probes));
+            vec![check(node.submit(*b"b"), b"b", &probes), caller.join().unwrap()]
         });
         calm(|| drop(node));
-        told
+        outcome
     });
 }
 
 #[test]
-fn a_drop_waits_for_the_write_under_way() {
+fn dropping_a_node_waits_for_the_write_in_progress() {
     explore("write", 1, &["done", "unknown"], || {
-        let (opens, gate) = bounded(1);
-        let (node, ends) = leader(Some((b"a", gate)));
+        let (open, opened) = bounded(1);
+        let (node, probes) = leader(Some(Gate { command: b"a", opened }));
         let pending = node.submit(*b"a");
-        ends.begins.recv().expect("it is written");
+        probes.write_started.recv().unwrap();
         let opener = thread::spawn(move || {
-            note!("the disk goes on");
-            opens.try_send(()).expect("there is room");
+            note!("the write continues");
+            open.try_send(()).unwrap();
         });
         drop(node);
         note!("dropped");
-        has_ended(&ends);
-        opener.join().expect("no panic");
-        vec![check(pending, b"a", &ends)]
+        assert_threads_ended(&probes);
+        opener.join().unwrap();
+        vec![check(pending, b"a", &probes)]
     });
 }
 
-/// The scenario is node 2, and wins term 3 while a caller proposes to the leader of term 2.
+/// Node 2 wins term 3 while a caller proposes a command to the leader of term 2.
 #[test]
-fn a_step_down_gives_one_outcome() {
+fn a_proposal_during_a_step_down_gets_exactly_one_outcome() {
     explore("step_down", 1, &["refused", "superseded"], || {
-        let (node, ends) = calm(|| {
-            let (node, ends) = start(2, None);
-            hand_over(&node, 2, 1);
-            ends.next(vote_in(2)).answer(yes(2));
-            ends.begins.recv().expect("it leads in term 2");
-            (node, ends)
+        let (node, probes) = calm(|| {
+            let (node, probes) = start(2, None);
+            transfer_from(&node, 2, 1);
+            probes.wait_for_request(vote_in(2)).answer(yes(2));
+            probes.write_started.recv().unwrap();
+            (node, probes)
         });
-        let told = thread::scope(|scope| {
-            let caller = scope.spawn(|| check(node.submit(*b"a"), b"a", &ends));
-            let command = |it: &[u8]| Entry { term: 3, payload: Payload::Command(it.into()) };
-            let (entries, previous) = (vec![command(b"x"), command(b"y")], Position::default());
+        let outcome = thread::scope(|scope| {
+            let caller = scope.spawn(|| check(node.submit(*b"a"), b"a", &probes));
+            let command = |bytes: &[u8]| Entry { term: 3, payload: Payload::Command(bytes.into()) };
+            let entries = vec![command(b"x"), command(b"y")];
+            let previous = Position::default();
             let append = AppendRequest { term: 3, previous, entries, commit: 2 };
             node.serve(2, Request::Append(append), Answerer::new(|_| {}));
             note!("term 3");
-            caller.join().expect("no panic")
+            caller.join().unwrap()
         });
-        // The machine applies what the other committed.
+        // The machine applies what the new leader has committed.
         calm(|| {
-            (0..2).for_each(|_| ends.applied.recv().expect("the node lives"));
+            for _ in 0..2 {
+                probes.applied.recv().unwrap();
+            }
             drop(node);
         });
-        assert_eq!(look(&ends.traces, |it| it.applied.clone()), [b"x", b"y"]);
-        vec![told]
+        assert_eq!(with_record(&probes.record, |record| record.applied.clone()), [b"x", b"y"]);
+        vec![outcome]
     });
 }
 
-/// The scenario is nodes 2 and 3. A vote of node 2 for term 2 comes when the node runs in term 4.
+/// Node 2's vote for term 2 arrives while the node is a candidate in term 4.
 #[test]
-fn a_late_vote_makes_no_leader() {
+fn a_vote_from_an_earlier_term_does_not_count() {
     explore("late_vote", 1, &["refused"], || {
-        let (node, ends, late) = calm(|| {
-            let (node, ends) = start(3, None);
-            hand_over(&node, 3, 1);
-            let late = ends.next(|to, request| to == 2 && vote_in(2)(to, request));
-            (node, ends, late)
+        let (node, probes, late) = calm(|| {
+            let (node, probes) = start(3, None);
+            transfer_from(&node, 3, 1);
+            let late = probes.wait_for_request(|to, request| to == 2 && vote_in(2)(to, request));
+            (node, probes, late)
         });
         thread::scope(|scope| {
             scope.spawn(|| {
                 note!("the late vote comes");
                 late.answer(yes(2));
             });
-            hand_over(&node, 3, 3);
+            transfer_from(&node, 3, 3);
         });
         calm(|| {
-            let vote = ends.next(|to, request| to == 3 && vote_in(4)(to, request));
-            // One of three is for it, and one was.
-            let told = check(node.submit(*b"a"), b"a", &ends);
-            let led = look(&ends.traces, |it| it.written.iter().any(|entry| entry.term == 4));
-            assert!(!led, "it led by a vote of another term");
-            ends.begins.try_iter().for_each(drop);
+            let vote = probes.wait_for_request(|to, request| to == 3 && vote_in(4)(to, request));
+            // The node has only its own vote in this term.
+            let outcome = check(node.submit(*b"a"), b"a", &probes);
+            let was_leader = with_record(&probes.record, |record| {
+                record.written.iter().any(|entry| entry.term == 4)
+            });
+            assert!(!was_leader, "it was elected with a vote from another term");
+            probes.write_started.try_iter().for_each(drop);
             vote.answer(yes(4));
-            ends.begins.recv().expect("it leads");
+            probes.write_started.recv().unwrap();
             drop(node);
-            vec![told]
+            vec![outcome]
         })
     });
 }

@@ -1,4 +1,4 @@
-//! Who certifies nodes, for as long as a test takes.
+//! A certificate authority for one test.
 
 use raft_cluster::NodeId;
 use raft_cluster::net::Tls;
@@ -6,7 +6,7 @@ use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, 
 
 pub(crate) struct Authority(CertifiedIssuer<'static, KeyPair>);
 
-/// Two PEM files.
+/// A certificate and its private key, both as PEM.
 pub(crate) struct Certified {
     pub(crate) certificate: String,
     pub(crate) key: String,
@@ -17,11 +17,11 @@ impl Authority {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.distinguished_name.push(DnType::CommonName, name);
-        let key = KeyPair::generate().expect("there is chance");
-        Self(CertifiedIssuer::self_signed(params, key).expect("a good certificate"))
+        let key = KeyPair::generate().unwrap();
+        Self(CertifiedIssuer::self_signed(params, key).unwrap())
     }
 
-    /// Its own certificate.
+    /// Returns the authority's own certificate.
     pub(crate) fn pem(&self) -> String {
         self.0.pem()
     }
@@ -31,25 +31,23 @@ impl Authority {
     }
 
     pub(crate) fn certify_until(&self, node: NodeId, year: i32) -> Certified {
-        let params = CertificateParams::new([format!("node-{node}")]);
-        let mut params = params.expect("a good name");
+        let mut params = CertificateParams::new([format!("node-{node}")]).unwrap();
         params.not_after = rcgen::date_time_ymd(year, 1, 1);
-        let key = KeyPair::generate().expect("there is chance");
-        let signed = params.signed_by(&key, &self.0).expect("a good certificate");
+        let key = KeyPair::generate().unwrap();
+        let signed = params.signed_by(&key, &self.0).unwrap();
         Certified { certificate: signed.pem(), key: key.serialize_pem() }
     }
 
-    /// For a node of its cluster.
+    /// Returns the settings of a node that trusts only this authority.
     pub(crate) fn tls(&self, node: NodeId) -> Tls {
         self.certify(node).tls(&self.pem())
     }
 }
 
 impl Certified {
-    /// For who takes the certificates of these authorities.
+    /// Returns the settings of a node that has this certificate, and trusts these authorities.
     pub(crate) fn tls(&self, authorities: &str) -> Tls {
         let Self { certificate, key } = self;
-        Tls::from_pem(certificate.as_bytes(), key.as_bytes(), authorities.as_bytes())
-            .expect("they fit")
+        Tls::from_pem(certificate.as_bytes(), key.as_bytes(), authorities.as_bytes()).unwrap()
     }
 }

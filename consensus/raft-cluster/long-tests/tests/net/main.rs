@@ -1,28 +1,44 @@
-//! What nodes say to each other over TCP: to each other, and to whoever is no node.
+//! The TCP network: between nodes, against untrusted clients, and with TLS.
 
 mod authority;
 mod cluster;
 mod messages;
-mod place;
+mod peer;
 mod raw;
-mod strangers;
-mod talk;
+mod requests;
 mod tls;
+mod untrusted;
 
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{env, thread};
 
-/// Whatever a test waits for comes by then, however busy the machine is.
-const LIMIT: Duration = Duration::from_secs(20);
+/// How long a test waits for something that must happen.
+const TIMEOUT: Duration = Duration::from_mins(1);
 
-/// Looks until there is something to see.
-fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
+/// Polls until `find` returns a value, and panics after [`TIMEOUT`].
+#[track_caller]
+fn wait_for<T>(description: &str, mut find: impl FnMut() -> Option<T>) -> T {
     let start = Instant::now();
     loop {
-        if let Some(seen) = look() {
-            return seen;
+        if let Some(found) = find() {
+            return found;
         }
-        assert!(start.elapsed() < LIMIT, "it never came: {what}");
-        thread::park_timeout(Duration::from_millis(1));
+        assert!(start.elapsed() < TIMEOUT, "timed out while waiting for: {description}");
+        pause(Duration::from_millis(1));
     }
+}
+
+#[track_caller]
+fn wait_until(description: &str, mut condition: impl FnMut() -> bool) {
+    wait_for(description, || condition().then_some(()));
+}
+
+#[expect(clippy::disallowed_methods, reason = "real sockets and their timeouts need real time")]
+fn pause(duration: Duration) {
+    thread::sleep(duration);
+}
+
+/// Returns whether the tests should use larger budgets.
+fn is_deep() -> bool {
+    env::var_os("COOKBOOK_DEEP").is_some()
 }

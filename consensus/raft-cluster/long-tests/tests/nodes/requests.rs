@@ -95,7 +95,6 @@ fn members_can_be_added_and_removed_under_load() {
         cluster.commit([2], 5);
         // Removing two voters needs a joint membership. One of them may be the leader.
         change(cluster, &[Change::Remove(1), Change::Remove(2)]);
-
         cluster.kill(1);
         cluster.kill(2);
         cluster.commit([3], 3);

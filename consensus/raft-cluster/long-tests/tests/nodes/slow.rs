@@ -67,7 +67,7 @@ fn a_leaders_slow_disk_delays_only_its_own_answers() {
     disk.close();
     let pending = cluster.node(leader).submit(vec![2]);
     cluster.events.wait_until("2 nodes applied it", || cluster.applied.nodes_with(&[2]) == 2);
-    assert!(disk.has_waiter());
+    cluster.events.wait_until("the disk was blocked", || disk.has_waiter());
     assert!(stays_leader(&cluster, leader));
     let pending = pending.wait_timeout(Duration::ZERO).unwrap_err();
     disk.open();
@@ -132,7 +132,7 @@ fn no_second_snapshot_is_taken_while_the_first_is_being_written() {
     cluster.commit([1], 1);
     machine.close();
     let all: Vec<_> =
-        (0..4000).map(|n: u16| cluster.node(1).submit(n.to_le_bytes().to_vec())).collect();
+        (0..4000).map(|number: u16| cluster.node(1).submit(number.to_le_bytes())).collect();
     cluster.wait_until_committed(1);
     disk.close();
     machine.open();
@@ -145,7 +145,7 @@ fn no_second_snapshot_is_taken_while_the_first_is_being_written() {
     cluster.commit([2], 1);
 }
 
-/// The node's lock is not blocked while the state machine runs.
+/// The node's lock is not held while the state machine runs.
 #[test]
 fn a_slow_state_machine_does_not_delay_replication() {
     let cluster = Cluster::stable(3);
@@ -155,7 +155,7 @@ fn a_slow_state_machine_does_not_delay_replication() {
     machine.close();
     let blocked = cluster.node(leader).submit(vec![2]);
     cluster.events.wait_until("the machine was blocked", || machine.has_waiter());
-    let queued: Vec<_> = (3..10).map(|n| cluster.node(leader).submit(vec![n])).collect();
+    let queued: Vec<_> = (3..10).map(|number| cluster.node(leader).submit(vec![number])).collect();
     cluster.events.wait_until("2 nodes applied it", || cluster.applied.nodes_with(&[9]) == 2);
     assert!(stays_leader(&cluster, leader) && machine.has_waiter());
     machine.open();

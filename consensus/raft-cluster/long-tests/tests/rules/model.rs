@@ -50,20 +50,26 @@ impl Scenario {
         }
     }
 
-    /// Adds the actions that a running node can take or suffer.
+    /// Adds the actions that a running node can take.
     fn actions_of(self, state: &State, node: &Node, core: &Core, actions: &mut Vec<Action>) {
         let id = core.id();
         let budget = &state.budget;
         let timeouts = budget.timeouts.get(id as usize - 1).copied().unwrap_or_default();
-        let proposes = self.proposes && core.is_leader() && !has_proposed(core);
-        let own = [
-            (timeouts > 0 && core.deadline().is_some(), Action::TimeOut(id)),
-            (proposes, Action::Propose(id)),
-            (budget.changes > 0 && core.is_leader(), Action::Change(id)),
-            (node.write.is_some(), Action::Saved(id)),
-            (budget.crashes > 0, Action::Crash(id)),
-        ];
-        actions.extend(own.into_iter().filter_map(|(can, action)| can.then_some(action)));
+        if timeouts > 0 && core.deadline().is_some() {
+            actions.push(Action::TimeOut(id));
+        }
+        if self.proposes && core.is_leader() && !has_proposed(core) {
+            actions.push(Action::Propose(id));
+        }
+        if budget.changes > 0 && core.is_leader() {
+            actions.push(Action::Change(id));
+        }
+        if node.write.is_some() {
+            actions.push(Action::Saved(id));
+        }
+        if budget.crashes > 0 {
+            actions.push(Action::Crash(id));
+        }
         if budget.retries > 0 && core.is_leader() {
             let peers = (1..=self.nodes).filter(|peer| *peer != id);
             actions.extend(peers.map(|peer| Action::Retry(id, peer)));

@@ -11,7 +11,7 @@ use tempfile::TempDir;
 
 use crate::links::Links;
 use crate::list::List;
-use crate::{LIMIT, until, within};
+use crate::{TIMEOUT, until, within};
 
 pub(crate) struct Cluster {
     nodes: BTreeMap<NodeId, Arc<Service<List>>>,
@@ -88,7 +88,7 @@ impl Cluster {
         options.raft.election = Duration::from_millis(300);
         options.raft.heartbeat = Duration::from_millis(50);
         // A request that hangs must fail its test, and not be rescued by this timeout.
-        options.request_timeout = 2 * LIMIT;
+        options.request_timeout = 2 * TIMEOUT;
         options.info = format!("I am {id}");
         (self.configure)(&mut options);
         configure(&mut options);

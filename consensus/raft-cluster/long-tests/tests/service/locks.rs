@@ -16,7 +16,7 @@ use std::{env, thread};
 
 use parking_lot::Mutex;
 
-use crate::LIMIT;
+use crate::TIMEOUT;
 use processes::{Processes, exit_with_parent, free_base_port, pause, request};
 
 const TTL: Duration = Duration::from_millis(400);
@@ -103,7 +103,7 @@ fn a_lock_never_has_two_holders_while_nodes_are_killed() {
             let enough = grants.lock().len() + 8;
             let round_start = Instant::now();
             while grants.lock().len() < enough {
-                assert!(round_start.elapsed() < LIMIT, "the lock is no longer granted");
+                assert!(round_start.elapsed() < TIMEOUT, "the lock is no longer granted");
                 pause();
             }
             rounds += 1;

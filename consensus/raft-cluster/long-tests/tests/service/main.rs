@@ -14,12 +14,12 @@ use std::time::Duration;
 use tokio::time::{interval, timeout};
 
 /// How long a test waits for something that must happen.
-const LIMIT: Duration = Duration::from_secs(40);
+const TIMEOUT: Duration = Duration::from_secs(40);
 /// How long a test watches for something that must not happen.
 const BRIEFLY: Duration = Duration::from_millis(300);
 
 async fn within<T>(future: impl Future<Output = T>) -> T {
-    timeout(LIMIT, future).await.expect("it timed out")
+    timeout(TIMEOUT, future).await.expect("it timed out")
 }
 
 async fn until(what: &str, mut condition: impl FnMut() -> bool) {
@@ -29,5 +29,5 @@ async fn until(what: &str, mut condition: impl FnMut() -> bool) {
             ticks.tick().await;
         }
     };
-    timeout(LIMIT, wait).await.unwrap_or_else(|_| panic!("timed out before {what}"));
+    timeout(TIMEOUT, wait).await.unwrap_or_else(|_| panic!("timed out before {what}"));
 }

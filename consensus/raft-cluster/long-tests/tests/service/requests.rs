@@ -13,7 +13,7 @@ use tokio::time::timeout;
 
 use crate::cluster::Cluster;
 use crate::list::List;
-use crate::{BRIEFLY, LIMIT, until, within};
+use crate::{BRIEFLY, TIMEOUT, until, within};
 
 /// The runtime has one thread, so the requests cannot be waiting on a thread each.
 #[tokio::test]
@@ -196,7 +196,7 @@ fn single_node(folder: &TempDir) -> Service<List> {
     options.founders.insert(1, "127.0.0.1:1".to_owned());
     options.raft.election = Duration::from_millis(10);
     options.raft.heartbeat = Duration::from_millis(5);
-    options.request_timeout = LIMIT;
+    options.request_timeout = TIMEOUT;
     let (sender, mut calls) = mpsc::channel(1);
     options.calls = Some(sender);
     std::thread::spawn(move || {

@@ -47,7 +47,7 @@ fn leader_commits_preceding_entries() {
         let mut node = TestNode::with_disk(3, disk(2, terms));
         node.become_leader_and_replicate();
         assert_eq!(node.core.commit(), terms.len() as u64 + 1);
-        assert_eq!(node.apply(), Some(terms.len() as u64 + 1), "in order");
+        assert_eq!(node.apply(), Some(terms.len() as u64 + 1));
     }
 }
 

@@ -1,7 +1,6 @@
 //! Membership changes (section 6; dissertation, chapter 4).
 
 use raft_cluster::membership::{Change, ChangeError, Membership};
-
 use raft_cluster::rules::RoleName;
 use raft_cluster::{Config, Error, NodeId, Stored};
 

@@ -52,7 +52,7 @@ fn an_unreadable_record_is_reported_with_its_number() {
     ] {
         let directory = log_with(&[Record::new(1, &[0; 9]), record]);
         let error = open_error(&directory).to_string();
-        assert!(error.contains("record 2") && error.contains(expected), " {error}");
+        assert!(error.contains("record 2") && error.contains(expected), "{error}");
     }
 }
 

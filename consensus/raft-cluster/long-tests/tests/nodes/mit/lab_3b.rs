@@ -125,7 +125,8 @@ fn concurrent_starts() {
         let node = cluster.node(leader);
         let propose = |number: u8| node.submit(vec![100 + number]).outcome();
         let answers: Vec<_> = thread::scope(|scope| {
-            let threads: Vec<_> = (0..5).map(|n| scope.spawn(move || propose(n))).collect();
+            let threads: Vec<_> =
+                (0..5).map(|number| scope.spawn(move || propose(number))).collect();
             threads.into_iter().map(|thread| thread.join().unwrap()).collect()
         });
         if cluster.term() != term {

@@ -90,7 +90,8 @@ fn run(faults: Faults) {
 /// Proposes about enough commands for a snapshot, all at once, and checks that the logs stay short.
 fn fill(cluster: &Cluster, sender: u64, round: u64, nodes: usize) {
     let sent = INTERVAL as u64 / 2 + round * 7 % INTERVAL as u64;
-    let all: Vec<_> = (0..sent).map(|n| cluster.node(sender).submit(command(n))).collect();
+    let all: Vec<_> =
+        (0..sent).map(|number| cluster.node(sender).submit(command(number))).collect();
     // They fail if the sender is not the leader, which does not matter.
     for pending in all {
         let _ = pending.wait_timeout(Duration::from_millis(50));
