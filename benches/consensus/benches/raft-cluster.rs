@@ -20,7 +20,7 @@ fn folder(parent: &str, name: &str, id: NodeId) -> PathBuf {
     folder
 }
 
-/// Measures the time to apply some commands, with at in_flight `in_flight` of them pending.
+/// Measures the time to apply some commands, with at most `in_flight` of them pending.
 fn pipelined<P>(
     in_flight: usize,
     submit: impl Fn() -> P,
@@ -77,7 +77,7 @@ fn start(parent: &str) -> Nodes {
     let nodes = Nodes::default();
     for id in 1..=3 {
         let mut config = Config::new(id, 1..=3).unwrap();
-        // Node 1 becomes the leader and stays it, even on a busy machine.
+        // Node 1 is elected and remains the leader, even on a busy machine.
         config.election *= if id == 1 { 4 } else { 20 };
         let (disk, stored) = Folder::open(folder(parent, "raft-cluster", id), id).unwrap();
         let network = Arc::new(InProcess { from: id, nodes: Arc::clone(&nodes) });

@@ -64,6 +64,7 @@ proptest! {
         let has_majority = |index: &u64| {
             stored.values().filter(|last| *last >= index).count() >= majority(voters.len())
         };
-        prop_assert_eq!(committed(&voters, |id| stored[&id]), (0..50).filter(has_majority).max().unwrap());
+        let expected = (0..50).filter(has_majority).max().unwrap();
+        prop_assert_eq!(committed(&voters, |id| stored[&id]), expected);
     }
 }

@@ -56,12 +56,12 @@ proptest! {
         snapshot_at in 0_usize..60,
         capacity in 1_usize..6,
     ) {
-let mut original = Sessions::new(capacity);
-let mut sum = 0;
-let mut restored = Sessions::new(capacity);
-let mut restored_sum = 0;
+        let mut original = Sessions::new(capacity);
+        let mut sum = 0;
+        let mut restored = Sessions::new(capacity);
+        let mut restored_sum = 0;
         for (index, key) in requests.into_iter().enumerate() {
-            if index  == snapshot_at {
+            if index == snapshot_at {
                 restored_sum = sum;
                 restored = Sessions::new(capacity);
                 for (key, request, answer) in original.answers() {
@@ -69,7 +69,7 @@ let mut restored_sum = 0;
                 }
             }
             let answer = add(&mut original, &mut sum, key, u64::from(key));
-            if index  >= snapshot_at {
+            if index >= snapshot_at {
                 prop_assert_eq!(answer, add(&mut restored, &mut restored_sum, key, u64::from(key)));
             }
         }

@@ -280,7 +280,7 @@ fn inject_fault(cluster: &RwLock<Cluster>, rng: &mut Rng) {
         }
         1 => {
             cluster.read().isolate(id);
-            // This is large enough for an election, if the node was the leader.
+            // This is long enough for an election, if the node was the leader.
             pause(Duration::from_millis(400));
             cluster.read().connect(id);
         }

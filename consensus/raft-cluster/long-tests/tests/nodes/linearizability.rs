@@ -94,7 +94,7 @@ impl<'a> Client<'a> {
     fn read_all(mut self) -> Vec<Operation<Op, u64>> {
         let deadline = Instant::now() + TIMEOUT;
         // Only a successful read is added to the history.
-        while self.history.len() < KEYS.into() {
+        while self.history.len() < usize::from(KEYS) {
             assert!(Instant::now() < deadline, "no node answers");
             self.perform(Op::Read(self.history.len() as u8));
         }

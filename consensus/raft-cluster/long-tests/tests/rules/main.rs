@@ -133,7 +133,7 @@ fn an_election_of_three_nodes_with_crashes_and_slow_disks() {
     check(scenario, 15_940);
 }
 
-/// Figure 8 with three nodes. Node 1 leaders in term 2 and node 3 in term 3, and each has an entry that
+/// Figure 8 with three nodes. Node 1 led in term 2 and node 3 in term 3, and each has an entry that
 /// no other node has. Even after node 1 has replicated its entry to a majority, node 3 can be
 /// elected and overwrite it.
 #[test]
