@@ -260,7 +260,8 @@ fn explore(name: &str, preemptions: usize, expected: &[&str], scenario: fn() -> 
     assert!(schedules > 20, "{schedules} schedules are too few for a race");
     let seen = seen.lock().unwrap().iter().copied().collect::<Vec<_>>();
     assert_eq!(seen, expected);
-    writeln!(real::io::stderr(), "COUNT schedules_raft_{name}={schedules}").unwrap();
+    writeln!(real::io::stderr(), "COUNT schedules_raft_{name}={schedules}")
+        .expect("stderr is open");
 }
 
 #[test]

@@ -250,7 +250,8 @@ fn every_history_is_linearizable() {
         let Coverage { operations, unknown_outcomes, leader_changes } = coverage;
         let is_enough = operations > 1_000 && unknown_outcomes > 5 && leader_changes >= 14;
         if seed >= MIN_HISTORIES && is_enough {
-            writeln!(io::stderr(), "COUNT raft_nodes_checked_operations={operations}").unwrap();
+            writeln!(io::stderr(), "COUNT raft_nodes_checked_operations={operations}")
+                .expect("stderr is open");
             return;
         }
     }

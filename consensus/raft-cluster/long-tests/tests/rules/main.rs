@@ -81,7 +81,7 @@ fn check(scenario: Scenario, states: usize) {
     checker.assert_properties();
     let found = checker.unique_state_count();
     assert_eq!(found, states, "{name}");
-    writeln!(std::io::stderr(), "COUNT raft_model_states_{name}={found}").unwrap();
+    writeln!(std::io::stderr(), "COUNT raft_model_states_{name}={found}").expect("stderr is open");
 }
 
 /// A single node needs only its own vote, but that must be durable.

@@ -27,7 +27,7 @@ const SEEDS: u64 = 1000;
 
 /// Prints a line that the test harness does not capture.
 fn report(line: &str) {
-    writeln!(io::stderr(), "{line}").unwrap();
+    writeln!(io::stderr(), "{line}").expect("stderr is open");
 }
 
 /// What has happened in all runs together.

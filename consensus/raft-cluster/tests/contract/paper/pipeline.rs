@@ -71,7 +71,7 @@ fn a_lost_message_is_sent_again_after_a_pause() {
     node.core.on_lost(node.now, 2, sent.context);
     assert_eq!(node.next_request(2), None);
     node.advance(ms(26));
-    assert_eq!(node.expect_request(2).1, sent.request);
+    assert_eq!(node.expect_request(2).request, sent.request);
 }
 
 /// A late rejection must not undo an acknowledgment.
