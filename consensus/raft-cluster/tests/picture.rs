@@ -1,5 +1,5 @@
-//! The picture on the recipe's page. The others are in `docs/book/tests/pictures`; this one is here because a plain
-//! `cargo test` does not build this crate.
+//! Draws the picture on the recipe's page. The other pictures are in `docs/book/tests/pictures`. This
+//! one is here because a plain `cargo test` does not build this crate.
 
 #[allow(dead_code, reason = "other pictures need more of it")]
 #[path = "../../../docs/book/tests/pictures/timeline.rs"]
@@ -9,73 +9,138 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use raft_cluster::rules::Core;
-use raft_cluster::{Config, Stored};
-use timeline::Shape::{Bar, Dot, DottedLine, Moment, ThinLine};
+use raft_cluster::{Config, Index, NodeId, Stored};
+use timeline::Shape::{self, Bar, Dot, DottedLine, Moment, ThinLine};
 use timeline::{add_lanes, now, record};
 
-#[tokio::test(start_paused = true)]
-#[expect(clippy::disallowed_methods, reason = "what is shown is time itself")]
-async fn each_node_is_restarted_and_no_client_waits() {
-    let ids = [1, 2, 3];
-    let start = |id, disk| Core::new(Config::new(id, ids).unwrap(), disk, now()).unwrap();
-    let mut disks = BTreeMap::from(ids.map(|id| (id, Stored::default())));
-    let mut nodes = BTreeMap::from(ids.map(|id| (id, start(id, Stored::default()))));
-    let mut since = BTreeMap::new();
-    add_lanes(["client", "node 1", "node 2", "node 3"]);
-    let (mut asked, mut wants) = (now(), None);
-    for time in 0..300_u64 {
-        tokio::time::sleep(Duration::from_millis(5)).await;
-        // Each in turn: it hands over the lead, is gone for 0.2 s, and comes back with its disk.
-        let (id, step) = (time.saturating_sub(70) / 75 + 1, time.saturating_sub(70) % 75);
-        if time > 70 && id <= 3 {
-            match step {
-                1 if nodes[&id].is_leader() => {
-                    nodes.get_mut(&id).unwrap().transfer(now(), id % 3 + 1).unwrap();
-                }
-                10 => {
-                    nodes.remove(&id);
-                    record(format!("restart {id}"), Moment, now());
-                }
-                50 => _ = nodes.insert(id, start(id, disks[&id].clone())),
-                _ => {}
+const IDS: [NodeId; 3] = [1, 2, 3];
+const STEP: Duration = Duration::from_millis(5);
+const STEPS: u64 = 300;
+const FIRST_RESTART_STEP: u64 = 70;
+const STEPS_PER_RESTART: u64 = 75;
+const PAUSE_BETWEEN_WRITES: Duration = Duration::from_millis(60);
+
+/// Three nodes whose disks and network take no time, and one client.
+#[derive(Default)]
+struct Scene {
+    nodes: BTreeMap<NodeId, Core>,
+    disks: BTreeMap<NodeId, Stored>,
+    /// When the client began, or will begin, its current write.
+    write_at: Duration,
+    /// The index of that write, once a leader has accepted it.
+    write_index: Option<Index>,
+    spans: BTreeMap<NodeId, Span>,
+}
+
+/// A period in which a node has one role. `shape` is `None` while it is down.
+struct Span {
+    shape: Option<Shape>,
+    start: Duration,
+}
+
+impl Scene {
+    fn start(&mut self, id: NodeId) {
+        let disk = self.disks.entry(id).or_default().clone();
+        let core = Core::new(Config::new(id, IDS).unwrap(), disk, now()).unwrap();
+        self.nodes.insert(id, core);
+    }
+
+    fn node(&mut self, id: NodeId) -> &mut Core {
+        self.nodes.get_mut(&id).unwrap()
+    }
+
+    /// Each node in turn transfers its leadership, stops for 200 ms, and starts again.
+    fn advance_rolling_restart(&mut self, step: u64) {
+        let Some(step) = step.checked_sub(FIRST_RESTART_STEP) else { return };
+        let Some(&id) = IDS.get((step / STEPS_PER_RESTART) as usize) else { return };
+        match step % STEPS_PER_RESTART {
+            1 if self.nodes[&id].is_leader() => self.node(id).transfer(now(), id % 3 + 1).unwrap(),
+            10 => {
+                self.nodes.remove(&id);
+                record(format!("restart {id}"), Moment, now());
             }
+            50 => self.start(id),
+            _ => {}
         }
-        for from in ids {
-            let Some(node) = nodes.get_mut(&from) else { continue };
-            node.tick(now());
-            if wants.is_none() && now() >= asked {
-                wants = node.propose((*b"more").into()).ok().map(|it| it.index);
-            }
-            for to in node.peers() {
-                let Some(node) = nodes.get_mut(&from) else { break };
-                let Some((context, request)) = node.next_for(now(), to) else { continue };
-                let other = nodes.get_mut(&to);
-                let reply = other.and_then(|other| other.handle(now(), from, request));
-                save(&mut nodes, &mut disks);
-                let node = nodes.get_mut(&from).unwrap();
-                match reply {
-                    Some((reply, _)) => node.on_reply(now(), to, context, reply),
-                    None => node.on_lost(now(), to, context),
-                }
-            }
+    }
+
+    fn run_node(&mut self, id: NodeId) {
+        let Some(node) = self.nodes.get_mut(&id) else { return };
+        node.tick(now());
+        if self.write_index.is_none() && now() >= self.write_at {
+            let proposed = node.propose((*b"more").into());
+            self.write_index = proposed.ok().map(|position| position.index);
         }
-        save(&mut nodes, &mut disks);
-        if wants.is_some_and(|index| nodes.values().any(|node| node.commit() >= index)) {
-            record("client", DottedLine, asked);
-            record("client", Dot, now());
-            (asked, wants) = (now() + Duration::from_millis(60), None);
+        for peer in node.peers() {
+            self.send_request(id, peer);
         }
-        for id in ids {
-            let is = nodes.get(&id).map(|node| if node.is_leader() { Bar } else { ThinLine });
-            let (was, from) = *since.entry(id).or_insert((is, now()));
-            if was != is || time == 299 {
-                since.insert(id, (is, now()));
-                if let Some(was) = was {
-                    record(format!("node {id}"), was, from);
-                }
+    }
+
+    fn send_request(&mut self, from: NodeId, to: NodeId) {
+        let Some((context, request)) = self.node(from).next_for(now(), to) else { return };
+        let reply = self.nodes.get_mut(&to).and_then(|peer| peer.handle(now(), from, request));
+        self.save_all();
+        match reply {
+            Some((reply, _)) => self.node(from).on_reply(now(), to, context, reply),
+            None => self.node(from).on_lost(now(), to, context),
+        }
+    }
+
+    fn save_all(&mut self) {
+        for (id, node) in &mut self.nodes {
+            while let Some(save) = node.take_unsaved() {
+                let seq = save.seq;
+                self.disks.get_mut(id).unwrap().apply(save);
+                node.saved(now(), seq);
             }
         }
     }
+
+    fn record_committed_write(&mut self) {
+        let Some(index) = self.write_index else { return };
+        if self.nodes.values().any(|node| node.commit() >= index) {
+            record("client", DottedLine, self.write_at);
+            record("client", Dot, now());
+            self.write_at = now() + PAUSE_BETWEEN_WRITES;
+            self.write_index = None;
+        }
+    }
+
+    /// Records a node's current span if it has ended.
+    fn record_role(&mut self, id: NodeId, is_last_step: bool) {
+        let shape = self.nodes.get(&id).map(|node| if node.is_leader() { Bar } else { ThinLine });
+        let span = self.spans.entry(id).or_insert(Span { shape, start: now() });
+        if span.shape != shape || is_last_step {
+            if let Some(ended) = span.shape {
+                record(format!("node {id}"), ended, span.start);
+            }
+            *span = Span { shape, start: now() };
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+#[expect(clippy::disallowed_methods, reason = "the picture shows time, on a paused clock")]
+async fn each_node_is_restarted_and_no_client_waits() {
+    let mut scene = Scene::default();
+    for id in IDS {
+        scene.start(id);
+    }
+    add_lanes(["client", "node 1", "node 2", "node 3"]);
+
+    for step in 0..STEPS {
+        tokio::time::sleep(STEP).await;
+        scene.advance_rolling_restart(step);
+        for id in IDS {
+            scene.run_node(id);
+        }
+        scene.save_all();
+        scene.record_committed_write();
+        for id in IDS {
+            scene.record_role(id, step == STEPS - 1);
+        }
+    }
+
     let legend = [
         (Bar, "leader"),
         (ThinLine, "follower"),
@@ -83,15 +148,4 @@ async fn each_node_is_restarted_and_no_client_waits() {
         (Dot, "committed"),
     ];
     timeline::draw("raft-cluster", &legend);
-}
-
-/// No disk is faster.
-fn save(nodes: &mut BTreeMap<u64, Core>, disks: &mut BTreeMap<u64, Stored>) {
-    for (id, node) in nodes {
-        while let Some(save) = node.take_unsaved() {
-            let number = save.seq;
-            disks.get_mut(id).unwrap().apply(save);
-            node.saved(now(), number);
-        }
-    }
 }
