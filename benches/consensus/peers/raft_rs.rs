@@ -6,7 +6,6 @@ use std::{iter, thread};
 use crossbeam_channel::{Receiver, Sender, bounded};
 use raft_rs::{Config, RawNode, eraftpb::Message, storage::MemStorage};
 
-#[expect(clippy::large_enum_variant, reason = "an allocation per message would be unfair to it")]
 enum Event {
     Message(Message),
     /// Proposes a command, and notifies the sender once it has been applied.
