@@ -98,7 +98,8 @@ macro_rules! impl_for_variant {
 
         impl SharedCounter for $variant::Handle<Counter> {
             fn start() -> Self {
-                $spawn.0
+                let (handle, _task) = $spawn;
+                handle
             }
 
             async fn add(&self, amount: u64) -> u64 {

@@ -2,7 +2,6 @@
 
 use std::time::{Duration, Instant};
 
-use batcher::{channel, lock};
 use benches::{Contender, Scenario};
 use criterion::Criterion;
 use tokio::runtime::Runtime;
@@ -15,6 +14,29 @@ pub(crate) fn run(criterion: &mut Criterion) {
     items(criterion);
 }
 
+/// Runs a load on one variant. This is a macro because the variants share no trait.
+macro_rules! with_variant {
+    ($variant:ident) => {
+        async |load: Load| {
+            let limits = batcher::$variant::Limits { items: ITEMS, bytes: BYTES, age: AGE };
+            let (batcher, mut batches) = batcher::$variant::batcher(limits, |_| 8);
+            for batcher in vec![batcher; load.tasks] {
+                tokio::spawn(async move {
+                    for item in 0..load.items_per_task {
+                        batcher.add(item).await.expect("the consumer is running");
+                    }
+                });
+            }
+
+            let mut received = 0;
+            while let Some(batch) = batches.next().await {
+                received += batch.len();
+            }
+            received
+        }
+    };
+}
+
 /// `batcher/items` by tasks: tasks add numbers as fast as they can, and another takes them in
 /// batches of up to 1,000.
 fn items(criterion: &mut Criterion) {
@@ -22,8 +44,8 @@ fn items(criterion: &mut Criterion) {
     let mut scenario = Scenario::new(criterion, "batcher/items");
     for tasks in [1, 4] {
         let contenders = vec![
-            contender("lock", &runtime, tasks, with_lock),
-            contender("channel", &runtime, tasks, with_channel),
+            contender("lock", &runtime, tasks, with_variant!(lock)),
+            contender("channel", &runtime, tasks, with_variant!(channel)),
             #[cfg(feature = "competitors")]
             contender("chunks_timeout", &runtime, tasks, competitors::with_chunks_timeout),
             #[cfg(feature = "competitors")]
@@ -53,42 +75,6 @@ fn contender<'a>(
         assert_eq!(received, load.tasks * load.items_per_task);
         start.elapsed()
     })
-}
-
-async fn with_lock(load: Load) -> usize {
-    let limits = lock::Limits { items: ITEMS, bytes: BYTES, age: AGE };
-    let (batcher, mut batches) = lock::batcher(limits, |_| 8);
-    for batcher in vec![batcher; load.tasks] {
-        tokio::spawn(async move {
-            for item in 0..load.items_per_task {
-                batcher.add(item).await.expect("the consumer is running");
-            }
-        });
-    }
-
-    let mut received = 0;
-    while let Some(batch) = batches.next().await {
-        received += batch.len();
-    }
-    received
-}
-
-async fn with_channel(load: Load) -> usize {
-    let limits = channel::Limits { items: ITEMS, bytes: BYTES, age: AGE };
-    let (batcher, mut batches) = channel::batcher(limits, |_| 8);
-    for batcher in vec![batcher; load.tasks] {
-        tokio::spawn(async move {
-            for item in 0..load.items_per_task {
-                batcher.add(item).await.expect("the consumer is running");
-            }
-        });
-    }
-
-    let mut received = 0;
-    while let Some(batch) = batches.next().await {
-        received += batch.len();
-    }
-    received
 }
 
 #[cfg(feature = "competitors")]

@@ -30,14 +30,14 @@ fn open(criterion: &mut Criterion) {
 fn calls(criterion: &mut Criterion, name: &str, result: Result<(), ()>) {
     let mut scenario = Scenario::new(criterion, name);
     for threads in [1, 2] {
-        let all = vec![
+        let contenders = vec![
             contender("breaker", threads, result.is_ok(), breaker(result)),
             #[cfg(feature = "competitors")]
             contender("failsafe", threads, result.is_ok(), competitors::failsafe(result)),
             #[cfg(feature = "competitors")]
             contender("recloser", threads, result.is_ok(), competitors::recloser(result)),
         ];
-        scenario.compare(threads, all);
+        scenario.compare(threads, contenders);
     }
 }
 

@@ -31,7 +31,8 @@ fn primes(criterion: &mut Criterion) {
         let expected = count_primes(0..end) as u64;
         let contenders = vec![
             repeat("cpu_pool", expected, async || {
-                let job = move || (0..end).into_par_iter().filter(|&n| is_prime(n)).count();
+                let job =
+                    move || (0..end).into_par_iter().filter(|&number| is_prime(number)).count();
                 cpu_pool.run(job).await as u64
             }),
             repeat("sequential", expected, async || count_primes(0..black_box(end)) as u64),

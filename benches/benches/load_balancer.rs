@@ -4,7 +4,7 @@ use std::convert::Infallible;
 use std::future::ready;
 use std::time::Duration;
 
-use benches::{Contender, Scenario, race};
+use benches::{Contender, Scenario, race_in_batches};
 use criterion::Criterion;
 use futures_util::FutureExt;
 use load_balancer::LoadBalancer;
@@ -55,15 +55,10 @@ fn compare(scenario: &mut Scenario<'_>, parameter: usize, threads: usize, server
 /// Returns a function that measures the time for a given number of calls.
 fn timer(threads: usize, call: impl Fn() -> bool + Sync) -> impl Fn(u64) -> Duration {
     move |operations| {
-        let race = race(threads, Duration::from_millis(20), |caller| {
-            while caller.next_calls(100) {
-                for _ in 0..100 {
-                    let succeeded = call();
-                    assert!(succeeded);
-                }
-            }
-        });
-        race.time_of(operations)
+        race_in_batches::<100>(threads, operations, |_| {
+            let succeeded = call();
+            assert!(succeeded);
+        })
     }
 }
 

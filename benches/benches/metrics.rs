@@ -19,7 +19,7 @@ pub(crate) fn run(criterion: &mut Criterion) {
     labels(criterion);
     observe(criterion);
     #[cfg(feature = "competitors")]
-    lines(criterion);
+    false_sharing(criterion);
 }
 
 /// `metrics/count` by threads: all threads add to one counter through a handle.
@@ -60,24 +60,26 @@ fn labels(criterion: &mut Criterion) {
     let mut scenario = Scenario::new(criterion, "metrics/labels");
     for threads in [1, 2] {
         let contenders = vec![
-            contender("lock", threads, |n| {
-                lock.counter("requests_total", &[("path", path(n)), ("status", "200")]).add(1);
+            contender("lock", threads, |call| {
+                lock.counter("requests_total", &[("path", path(call)), ("status", "200")]).add(1);
             }),
-            contender("fast", threads, |n| {
-                fast.counter("requests_total", &[("path", path(n)), ("status", "200")]).add(1);
+            contender("fast", threads, |call| {
+                fast.counter("requests_total", &[("path", path(call)), ("status", "200")]).add(1);
             }),
-            contender("channel", threads, |n| {
-                channel.counter("requests_total", &[("path", path(n)), ("status", "200")]).add(1);
+            contender("channel", threads, |call| {
+                channel
+                    .counter("requests_total", &[("path", path(call)), ("status", "200")])
+                    .add(1);
             }),
             #[cfg(feature = "competitors")]
-            contender("metrics-rs", threads, |n| {
-                let path = path(n).to_owned();
+            contender("metrics-rs", threads, |call| {
+                let path = path(call).to_owned();
                 metrics_rs::counter!("requests_total", "path" => path, "status" => "200")
                     .increment(1);
             }),
             #[cfg(feature = "competitors")]
-            contender("prometheus-client", threads, |n| {
-                let labels = [("path", path(n).to_owned()), ("status", "200".to_owned())];
+            contender("prometheus-client", threads, |call| {
+                let labels = [("path", path(call).to_owned()), ("status", "200".to_owned())];
                 family.get_or_create(&labels).inc();
             }),
         ];
@@ -86,8 +88,8 @@ fn labels(criterion: &mut Criterion) {
 }
 
 /// Returns a path that the compiler cannot predict.
-fn path(n: u64) -> &'static str {
-    black_box(PATHS[n as usize % 4])
+fn path(call: u64) -> &'static str {
+    black_box(PATHS[call as usize % 4])
 }
 
 /// `metrics/observe` by threads: all threads record values in one histogram with 11 buckets.
@@ -100,10 +102,10 @@ fn observe(criterion: &mut Criterion) {
     let mut scenario = Scenario::new(criterion, "metrics/observe");
     for threads in [1, 2] {
         let contenders = vec![
-            contender("lock", threads, |n| lock.observe(n as f64 / 100.0)),
-            contender("channel", threads, |n| channel.observe(n as f64 / 100.0)),
+            contender("lock", threads, |call| lock.observe(call as f64 / 100.0)),
+            contender("channel", threads, |call| channel.observe(call as f64 / 100.0)),
             #[cfg(feature = "competitors")]
-            contender("prometheus-client", threads, |n| client.observe(n as f64 / 100.0)),
+            contender("prometheus-client", threads, |call| client.observe(call as f64 / 100.0)),
         ];
         scenario.compare(threads, contenders);
     }
@@ -111,7 +113,7 @@ fn observe(criterion: &mut Criterion) {
 
 /// `metrics/lines` by bytes: two threads update separate counters that are this far apart.
 #[cfg(feature = "competitors")]
-fn lines(criterion: &mut Criterion) {
+fn false_sharing(criterion: &mut Criterion) {
     use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 
     #[repr(align(128))]
@@ -148,8 +150,8 @@ fn contender<'a>(
 
 fn count_in_batches(caller: &mut Caller, count: impl Fn(u64)) {
     while caller.next_calls(100) {
-        for n in 0..100 {
-            count(n);
+        for call in 0..100 {
+            count(call);
         }
     }
 }

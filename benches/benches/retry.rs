@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 #[cfg(feature = "competitors")]
 use backon::{ExponentialBuilder, Retryable};
-use benches::{Contender, Scenario, race};
+use benches::{Contender, Scenario, race_in_batches};
 use criterion::Criterion;
 use futures_util::FutureExt;
 use futures_util::future::join_all;
@@ -73,14 +73,7 @@ fn on_threads<'a>(
     call: impl Fn() -> Option<Result<(), ()>> + Sync + 'a,
 ) -> Contender<'a> {
     Contender::new(name, move |operations| {
-        let race = race(threads, MILLISECOND * 20, |caller| {
-            while caller.next_calls(1_000) {
-                for _ in 0..1_000 {
-                    assert_eq!(call(), Some(Ok(())));
-                }
-            }
-        });
-        race.time_of(operations)
+        race_in_batches::<1_000>(threads, operations, |_| assert_eq!(call(), Some(Ok(()))))
     })
 }
 

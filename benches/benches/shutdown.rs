@@ -1,9 +1,9 @@
 //! Compares the shutdown's variants with tokio-util's `CancellationToken` and `TaskTracker`.
 
 use std::hint::black_box;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-use benches::{Contender, Scenario, race};
+use benches::{Contender, Scenario, race_in_batches};
 use criterion::Criterion;
 use shutdown::{channel, lock};
 use tokio::runtime::Builder;
@@ -43,14 +43,7 @@ fn on_threads<'a>(
     is_stopping: impl Fn() -> bool + Sync + 'a,
 ) -> Contender<'a> {
     Contender::new(name, move |operations| {
-        let race = race(threads, Duration::from_millis(20), |caller| {
-            while caller.next_calls(1_000) {
-                for _ in 0..1_000 {
-                    assert!(!black_box(is_stopping()));
-                }
-            }
-        });
-        race.time_of(operations)
+        race_in_batches::<1_000>(threads, operations, |_| assert!(!black_box(is_stopping())))
     })
 }
 

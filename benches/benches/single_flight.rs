@@ -73,7 +73,8 @@ fn contender(
         let start = Instant::now();
         LocalSet::new().block_on(&runtime, async {
             for _ in 0..rounds {
-                let key = next_key.replace(next_key.get() + 1).to_string();
+                let key = next_key.get().to_string();
+                next_key.update(|key| key + 1);
                 let missing_callers = Cell::new(callers);
                 let round = Rc::new(Round { key, missing_callers, executions: Cell::new(0) });
 

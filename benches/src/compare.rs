@@ -48,7 +48,10 @@ fn costs(contender: &Contender<'_>, samples: &[Sample]) -> Costs {
 
     let (sample, allocations) = count_allocations(|| Sample::take(contender));
 
-    let time_each_call = |_| observe(true, || contender.nanoseconds_per_operation()).1?.p99;
+    let time_each_call = |_| {
+        let (_time, contention) = observe(true, || contender.nanoseconds_per_operation());
+        contention?.p99
+    };
     let p99 = slowest_share.and_then(|_| median_of((0..LATENCY_ROUNDS).map(time_each_call)));
 
     Costs {

@@ -1,4 +1,4 @@
-//! Measurements that are not times, such as a number of messages. Each is taken once and passed to
+//! Measurements that are not times, such as a number of messages. Each is made once and passed to
 //! criterion, which filters, prints and stores it like any other result.
 
 use std::cell::OnceCell;
@@ -8,7 +8,7 @@ use std::time::Duration;
 use criterion::measurement::{Measurement, ValueFormatter};
 use criterion::{BenchmarkId, Criterion, SamplingMode, Throughput};
 
-/// What a figure counts, such as `percent`; the same word as in the scenario's definition.
+/// A criterion measurement that counts something in the given unit, such as `messages`.
 #[derive(Debug)]
 pub struct Figure(pub &'static str);
 
@@ -19,7 +19,7 @@ impl Measurement for Figure {
     fn start(&self) {}
 
     fn end(&self, (): ()) -> f64 {
-        f64::NAN // only `iter_custom` is used
+        f64::NAN // This is never called, because figures are reported through `iter_custom`.
     }
 
     fn add(&self, one: &f64, other: &f64) -> f64 {
@@ -62,23 +62,25 @@ pub fn figures(unit: &'static str) -> Criterion<Figure> {
 
 /// Returns whether the benchmarks are only being run once, as a test.
 pub fn is_test() -> bool {
-    let asked = |flag: &str| env::args().any(|arg| arg == flag);
-    !asked("--bench") || asked("--test")
+    let has_flag = |flag: &str| env::args().any(|arg| arg == flag);
+    !has_flag("--bench") || has_flag("--test")
 }
 
-/// Takes a figure of `scenario` (`recipe/scenario`). It must be above zero.
+/// Calls `measure` once, and reports its result under `scenario`, such as `bully/messages`.
+///
+/// Criterion requires the result to be above zero.
 pub fn figure(
     criterion: &mut Criterion<Figure>,
     scenario: &str,
     contender: &str,
     parameter: usize,
-    take: impl Fn() -> f64,
+    measure: impl Fn() -> f64,
 ) {
     let mut group = criterion.benchmark_group(scenario);
     group.sampling_mode(SamplingMode::Flat);
-    let taken = OnceCell::new();
+    let result = OnceCell::new();
     group.bench_function(BenchmarkId::new(contender, parameter), |bencher| {
-        bencher.iter_custom(|iterations| taken.get_or_init(&take) * iterations as f64);
+        bencher.iter_custom(|iterations| result.get_or_init(&measure) * iterations as f64);
     });
     group.finish();
 }

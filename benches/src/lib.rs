@@ -23,7 +23,7 @@ mod usage;
 
 pub use compare::compare;
 pub use figure::{Figure, figure, figures, is_test};
-pub use race::{Caller, Race, race, race_tasks};
+pub use race::{Caller, Race, race, race_in_batches, race_tasks};
 
 /// One variant or crate that is measured in a scenario.
 #[expect(missing_debug_implementations, reason = "it holds a closure")]

@@ -137,6 +137,25 @@ pub fn race(threads: usize, limit: Duration, work: impl Fn(&mut Caller) + Sync) 
     Race::finish(&callers, end - start)
 }
 
+/// Lets threads repeat a very short call for 20 milliseconds, and returns the time of `operations`.
+///
+/// The threads check for the end only after each batch, so that the check does not distort the result.
+/// `call` gets its index within the batch.
+pub fn race_in_batches<const BATCH_SIZE: u64>(
+    threads: usize,
+    operations: u64,
+    call: impl Fn(u64) + Sync,
+) -> Duration {
+    let result = race(threads, Duration::from_millis(20), |caller| {
+        while caller.next_calls(BATCH_SIZE) {
+            for index in 0..BATCH_SIZE {
+                call(index);
+            }
+        }
+    });
+    result.time_of(operations)
+}
+
 /// Runs `work` in several tasks, and tells them to stop after `limit`. Each returns its caller.
 pub fn race_tasks<F>(
     runtime: &Runtime,
@@ -157,7 +176,7 @@ where
     Race::finish(&callers.expect("the work does not panic"), start.elapsed())
 }
 
-#[expect(clippy::disallowed_methods, reason = "the length of the race is the point")]
+#[expect(clippy::disallowed_methods, reason = "a race lasts for a fixed time")]
 fn stop_after(limit: Duration, stop: &AtomicBool) {
     thread::sleep(limit);
     stop.store(true, Relaxed);
