@@ -68,10 +68,10 @@ fn a_failed_job_wakes_an_idle_worker() {
 fn a_cancelled_next_loses_no_job_and_no_attempt() {
     let schedules = holds(3, || {
         let queue = new_queue(1, 1);
-        let impatient = spawn(&queue, |queue| poll_once(queue.next()));
+        let cancelled = spawn(&queue, |queue| poll_once(queue.next()));
         queue.try_push(High, 7).unwrap();
 
-        if impatient.join().unwrap().is_pending() {
+        if cancelled.join().unwrap().is_pending() {
             assert_eq!(finish_next(&queue), 7);
         }
     });
@@ -84,10 +84,10 @@ fn a_cancelled_push_loses_no_slot() {
         let queue = new_queue(1, 1);
         queue.try_push(High, 1).unwrap();
         let job = block_on(queue.next());
-        let impatient = spawn(&queue, |queue| poll_once(queue.push(High, 2)));
+        let cancelled = spawn(&queue, |queue| poll_once(queue.push(High, 2)));
 
         job.done();
-        let was_added = impatient.join().unwrap().is_ready();
+        let was_added = cancelled.join().unwrap().is_ready();
         let is_full = queue.try_push(High, 3).is_err();
         assert_eq!(is_full, was_added);
     });

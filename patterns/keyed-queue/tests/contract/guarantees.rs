@@ -166,14 +166,14 @@ async fn a_rejected_job_that_panics_when_dropped_does_not_break_the_queue() {
 
     // The caller polls once and leaves, so in the channel variant the dispatcher drops the job.
     let producer = queue.clone();
-    let impatient = tokio::spawn(async move {
+    let cancelled = tokio::spawn(async move {
         tokio::select! {
             biased;
             _ = producer.push("a", PanicsOnDrop(true)) => {}
             () = async {} => {}
         }
     });
-    let _ = impatient.await;
+    let _ = cancelled.await;
 
     finish(queue.push("b", PanicsOnDrop(false))).await.unwrap();
 }

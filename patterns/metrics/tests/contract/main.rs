@@ -32,6 +32,8 @@ mod lock {
     mod stress;
 }
 
+#[path = "../../../../.ci/test-support/standalone/allocator.rs"]
+mod allocator;
 mod memory;
 mod mistakes;
 

@@ -1,56 +1,32 @@
 //! Measures memory use with an allocator that counts the bytes that each thread allocates.
-#![expect(unsafe_code, reason = "`GlobalAlloc` is an unsafe trait")]
 
-use std::alloc::{GlobalAlloc, Layout, System};
-use std::cell::Cell;
 use std::sync::Barrier;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::{AtomicIsize, Ordering::Relaxed};
 use std::thread;
 
-struct CountingAllocator;
-
-#[global_allocator]
-static ALLOCATOR: CountingAllocator = CountingAllocator;
-
-thread_local! {
-    static ALLOCATED: Cell<usize> = const { Cell::new(0) };
-}
-
-// SAFETY: Every call is passed on to the system allocator.
-unsafe impl GlobalAlloc for CountingAllocator {
-    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        ALLOCATED.set(ALLOCATED.get().wrapping_add(layout.size()));
-        // SAFETY: The caller upholds the same contract.
-        unsafe { System.alloc(layout) }
-    }
-
-    unsafe fn dealloc(&self, pointer: *mut u8, layout: Layout) {
-        // SAFETY: The caller upholds the same contract.
-        unsafe { System.dealloc(pointer, layout) }
-    }
-}
+use crate::allocator::bytes_in_use;
 
 #[test]
 fn a_fast_series_stays_small_however_many_threads_update_it() {
     const THREADS: usize = 64;
 
-    let total = AtomicUsize::new(0);
+    let total = AtomicIsize::new(0);
     let metrics = metrics::fast::Metrics::default();
 
-    let before = ALLOCATED.get();
+    let before = bytes_in_use();
     let counter = metrics.counter("requests_total", &[]);
     let histogram = metrics.histogram("request_seconds", &[], &metrics::SECONDS);
-    total.fetch_add(ALLOCATED.get() - before, Relaxed);
+    total.fetch_add(bytes_in_use() - before, Relaxed);
 
     // The barrier keeps all threads alive, so that none can reuse the storage of another.
     let all_done = Barrier::new(THREADS);
     thread::scope(|scope| {
         for _ in 0..THREADS {
             scope.spawn(|| {
-                let before = ALLOCATED.get();
+                let before = bytes_in_use();
                 counter.add(1);
                 histogram.observe(1.0);
-                total.fetch_add(ALLOCATED.get() - before, Relaxed);
+                total.fetch_add(bytes_in_use() - before, Relaxed);
                 all_done.wait();
             });
         }

@@ -21,6 +21,7 @@ mod lock {
     mod stress;
 }
 
+#[path = "../../../../.ci/test-support/standalone/allocator.rs"]
 mod allocator;
 mod mistakes;
 

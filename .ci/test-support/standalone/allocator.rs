@@ -1,4 +1,7 @@
 //! An allocator that counts the bytes in use by each thread, so that parallel tests do not mix.
+//!
+//! Recipes include this file with `#[path]`, so that their tests do not depend on the rest of this
+//! crate, which needs Unix.
 
 #![expect(unsafe_code, reason = "`GlobalAlloc` is an unsafe trait")]
 
