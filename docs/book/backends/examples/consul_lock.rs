@@ -64,7 +64,7 @@ impl Session {
         self.put(&format!("kv/{KEY}?acquire={}", self.id)).await?;
 
         // The lock may have moved on since, so take the holder and the token from a single read.
-        // `LockIndex` counts the acquisitions. It starts again if the key is deleted, so never do that.
+        // `LockIndex` counts the acquisitions. Deleting the key or a plain `PUT` would reset it.
         let request = self.client.get(format!("{}/v1/kv/{KEY}?consistent", self.consul));
         let entries: Value = request.send().await?.error_for_status()?.json().await?;
         let is_ours = entries[0]["Session"] == self.id;

@@ -123,7 +123,7 @@ fn rsyslog_loses_nothing_to_a_kill_and_a_full_disk() {
     let mut rsyslog = Command::new("/usr/sbin/rsyslogd");
     let _rsyslog =
         Process::spawn(rsyslog.args(["-n", "-iNONE", "-f"]).arg(program.path("rsyslog.conf")));
-    program.wait_for("index=syslog level=error", "shipped 999 ");
+    program.wait_for("index=syslog-web1 level=error", "shipped 999 ");
 
     // The program is killed while rsyslog is waiting for an answer.
     program.shell("prlimit --pid $PID --fsize=1:");
