@@ -23,6 +23,8 @@ use crate::protocol::{Results, Task, file_name};
 pub(crate) const OPTION: &str = "--convert";
 /// The exit code for a picture that can never be converted. After any other failure, it is retried.
 pub(crate) const BAD_PICTURE: i32 = 3;
+/// The stack of each thread counts towards the memory limit.
+const MAX_THREADS: usize = 8;
 /// WebP allows only slightly more.
 const MAX_HEIGHT: u32 = 16_000;
 /// On a scale up to 10. The next slower setting saves 2 % of the bytes and takes twice as long.
@@ -42,7 +44,7 @@ pub(crate) fn run(task: &Task) -> Result<()> {
         exit(1);
     });
 
-    let pool = Pool::with_name("encode", available_parallelism()?.get(), 1);
+    let pool = Pool::with_name("encode", available_parallelism()?.get().min(MAX_THREADS), 1);
     let pool = pool.context("cannot start the encoder threads")?;
     let results = convert(task, original, &pool).unwrap_or_else(|error| {
         eprintln!("{error:#}");

@@ -43,6 +43,8 @@ pub(crate) struct Coordinator {
     /// Shared while files and the row that names them are written, and exclusive during a removal.
     /// Otherwise a removal could delete a file that an identical picture is about to name.
     files: RwLock<()>,
+    /// The same for originals. It is a separate lock so that a slow output does not block uploads.
+    originals: RwLock<()>,
     /// The numbers of the pictures that were removed last.
     removed: Mutex<VecDeque<i64>>,
     changed: Notify,
@@ -67,6 +69,7 @@ impl Coordinator {
             plan: config.picture.clone(),
             assignments: Mutex::default(),
             files: RwLock::default(),
+            originals: RwLock::default(),
             removed: Mutex::default(),
             changed: Notify::new(),
             write_failed: Notify::new(),
@@ -80,13 +83,13 @@ impl Coordinator {
     pub(crate) async fn add(&self, original: NewFile, name: &str) -> Result<String> {
         let hash = original.hash();
         let bytes = original.length();
-        let _files = self.files.read().await;
+        let _originals = self.originals.read().await;
         block_in_place(|| original.persist(&hash))?;
 
         self.run_write(async {
             self.store.insert(&hash, name, bytes).await?;
             let mut picture = self.store.get(&hash).await?.context("the new row is missing")?;
-            if picture.step == Step::Removing {
+            if matches!(picture.step, Step::Failed | Step::Removing) {
                 picture.start_over();
                 return self.save(&picture).await;
             }
@@ -236,16 +239,15 @@ impl Coordinator {
 
     async fn finish_removal(&self, hash: &str) -> Result<()> {
         let _files = self.files.write().await;
-        // The picture may have been added again in the meantime.
-        let picture = self.store.get(hash).await?;
-        let Some(picture) = picture.filter(|picture| picture.step == Step::Removing) else {
-            return Ok(());
-        };
-
+        let Some(picture) = self.get_if_removing(hash).await? else { return Ok(()) };
         let shared = self.store.shared_files(&picture).await?;
         for file in picture.files.iter().filter(|file| !shared.contains(&file.name)) {
             self.output.delete(&file.name).await?;
         }
+
+        // If the picture was added again in the meantime, its files are about to be made again.
+        let _originals = self.originals.write().await;
+        let Some(picture) = self.get_if_removing(hash).await? else { return Ok(()) };
         disk::remove_if_present(&self.store.originals.join(hash)).await?;
         self.store.delete(&picture).await?;
 
@@ -253,6 +255,11 @@ impl Coordinator {
         removed.push_front(picture.number);
         removed.truncate(MAX_REMOVED);
         Ok(())
+    }
+
+    async fn get_if_removing(&self, hash: &str) -> Result<Option<Picture>> {
+        let picture = self.store.get(hash).await?;
+        Ok(picture.filter(|picture| picture.step == Step::Removing))
     }
 
     async fn expire_silent_workers(&self) -> Infallible {

@@ -7,7 +7,7 @@ use fast_image_resize::Resizer;
 use image::codecs::{gif::GifDecoder, png::PngDecoder, webp::WebPDecoder};
 use image::metadata::Orientation::{self, Rotate90, Rotate90FlipH, Rotate270, Rotate270FlipH};
 use image::{AnimationDecoder as _, DynamicImage, ImageDecoder as _, ImageFormat, ImageReader};
-use moxcms::{ColorProfile, Layout, TransformOptions};
+use moxcms::{ColorProfile, DataColorSpace, Layout, TransformOptions};
 
 const MAX_PIXELS: u64 = 120_000_000;
 
@@ -123,9 +123,18 @@ fn to_eight_bits(image: DynamicImage) -> DynamicImage {
 fn to_srgb(image: &DynamicImage, profile: &[u8]) -> Option<DynamicImage> {
     let layout = if image.color().has_alpha() { Layout::Rgba } else { Layout::Rgb };
     let profile = ColorProfile::new_from_slice(profile).ok()?;
+    let (source_layout, source) = match (profile.color_space, layout) {
+        (DataColorSpace::Gray, Layout::Rgb) => {
+            (Layout::Gray, &DynamicImage::from(image.to_luma8()))
+        }
+        (DataColorSpace::Gray, _) => {
+            (Layout::GrayAlpha, &DynamicImage::from(image.to_luma_alpha8()))
+        }
+        _ => (layout, image),
+    };
     let srgb = ColorProfile::new_srgb();
     let options = TransformOptions::default();
-    let transform = profile.create_transform_8bit(layout, &srgb, layout, options).ok()?;
+    let transform = profile.create_transform_8bit(source_layout, &srgb, layout, options).ok()?;
 
     let mut converted = image.clone();
     let pixels: &mut [u8] = match &mut converted {
@@ -133,6 +142,6 @@ fn to_srgb(image: &DynamicImage, profile: &[u8]) -> Option<DynamicImage> {
         DynamicImage::ImageRgba8(rgba) => rgba,
         _ => return None,
     };
-    transform.transform(image.as_bytes(), pixels).ok()?;
+    transform.transform(source.as_bytes(), pixels).ok()?;
     Some(converted)
 }

@@ -21,6 +21,8 @@ const EXTENSIONS: [&str; 20] = [
     "bmp", "jxl", "psd", "dng", "cr2", "cr3", "nef", "arw",
 ];
 const INDEX_HEAD: &str = "<!doctype html>\n<meta charset=\"utf-8\">\n<title>Photos</title>\n\n";
+/// This file marks a store as the result of `photos FOLDER`.
+const MARKER: &str = "from-folder";
 const READ_AHEAD: usize = 4;
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 const BAR_WIDTH: usize = 30;
@@ -48,23 +50,41 @@ pub(crate) fn find_pictures(folder: &Path, store: &Path) -> Result<Vec<PathBuf>>
     Ok(pictures)
 }
 
+/// Marks the store as ours, unless it is a service's store or a folder with the user's own files.
+pub(crate) fn claim_store(store: &Path) -> Result<()> {
+    let claim = || {
+        fs::create_dir_all(store)?;
+        let is_empty = fs::read_dir(store)?.next().is_none();
+        ensure!(is_empty || is_claimed(store), "it contains other files, so rename it first");
+        Ok(fs::write(store.join(MARKER), "")?)
+    };
+    claim().with_context(|| format!("cannot write the results to {}", store.display()))
+}
+
+pub(crate) fn is_claimed(store: &Path) -> bool {
+    store.join(MARKER).exists()
+}
+
 /// Fails at the end if any of the files could not be converted.
 pub(crate) async fn convert(coordinator: &Coordinator, files: Vec<PathBuf>) -> Result<()> {
     let store = &coordinator.store;
-    let progress = Progress { total: files.len(), start: Instant::now() };
+    let total = files.len();
+    let progress = Progress { total, start: Instant::now() };
 
     // One thread copies the next few files into the store while the earlier ones are queued.
     let originals = store.originals.clone();
     let mut copies = stage(files.into_iter().map(Ok), 1, READ_AHEAD, move |path: PathBuf| {
-        let copy = copy_file(&path, &originals).with_context(|| path.display().to_string())?;
+        let copy = copy_file(&path, &originals);
         anyhow::Ok((path, copy))
     });
     let mut added = Vec::new();
     while let Some(copied) = block_in_place(|| copies.next()) {
         let (path, copy) = copied?;
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        let hash = coordinator.add(copy, &name).await?;
-        added.push(Added { name, hash });
+        match copy {
+            Ok(copy) => added.push(Added { hash: coordinator.add(copy, &name).await?, name }),
+            Err(error) => log(format!("{name} failed: {error}")),
+        }
         progress.show(added.len().saturating_sub(store.counts().await?.unfinished));
     }
 
@@ -72,14 +92,14 @@ pub(crate) async fn convert(coordinator: &Coordinator, files: Vec<PathBuf>) -> R
         progress.show(added.len().saturating_sub(unfinished));
         sleep(PROGRESS_INTERVAL).await;
     }
-    log(format!("\r{} pictures in {:.1?}{:BAR_WIDTH$}", added.len(), progress.start.elapsed(), ""));
+    log(format!("\r{total} pictures in {:.1?}{:BAR_WIDTH$}", progress.start.elapsed(), ""));
 
-    let failures = write_index(store, &added).await?;
-    // The folder still has these files. Originals that were uploaded are the only copy, and stay.
+    let failures = total - write_index(store, &added).await?;
+    // The copies are no longer needed, because the folder still has these files.
     for file in &added {
         disk::remove_if_present(&store.originals.join(&file.hash)).await?;
     }
-    ensure!(failures == 0, "{failures} of {} pictures could not be converted", added.len());
+    ensure!(failures == 0, "{failures} of {total} pictures could not be converted");
     Ok(())
 }
 
@@ -89,21 +109,21 @@ fn copy_file(path: &Path, folder: &Path) -> io::Result<NewFile> {
     Ok(copy)
 }
 
-/// Writes a tag for each converted file, reports the others, and returns their number.
+/// Writes a tag for each converted file, reports the others, and returns the number of tags.
 async fn write_index(store: &Store, files: &[Added]) -> Result<usize> {
     let mut index = INDEX_HEAD.to_owned();
-    let mut failures = 0;
+    let mut tags = 0;
     for Added { name, hash } in files {
         let picture = store.get(hash).await?.with_context(|| format!("{name} was removed"))?;
         if picture.step == Step::Done {
             index += &format!("{}\n\n", tag::render(&picture, name, ""));
+            tags += 1;
         } else {
-            failures += 1;
             log(format!("{name} failed: {}", picture.error));
         }
     }
     fs::write(store.folder.join("index.html"), index).context("cannot write index.html")?;
-    Ok(failures)
+    Ok(tags)
 }
 
 struct Progress {

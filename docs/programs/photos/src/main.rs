@@ -75,7 +75,7 @@ fn run(arguments: &[OsString]) -> Result<()> {
             block_on(serve(Config::temporary(store.path()), Mode::Demo))?;
         }
         [_] if Path::new(&arguments[0]).is_dir() => convert_folder(Path::new(&arguments[0]))?,
-        [_] => block_on(serve(Config::read(Path::new(&arguments[0]))?, Mode::Service))?,
+        [_] => run_service(Path::new(&arguments[0]))?,
         _ => bail!("expected a folder, a configuration file, or `work URL`; see --help"),
     }
     Ok(())
@@ -89,11 +89,22 @@ fn block_on(work: impl Future<Output = Result<()>>) -> Result<()> {
     result
 }
 
+fn run_service(config_file: &Path) -> Result<()> {
+    let config = Config::read(config_file)?;
+    ensure!(
+        !folder::is_claimed(&config.store),
+        "{} was written by `photos FOLDER` and has no originals: choose another `store`",
+        config.store.display()
+    );
+    block_on(serve(config, Mode::Service))
+}
+
 fn convert_folder(folder: &Path) -> Result<()> {
     let store = folder.join("photos");
     let files = folder::find_pictures(folder, &store)?;
     ensure!(!files.is_empty(), "there are no pictures in {}", folder.display());
 
+    folder::claim_store(&store)?;
     let config = Config { url: Some(String::new()), ..Config::temporary(&store) };
     block_on(serve(config, Mode::Folder(files)))
 }

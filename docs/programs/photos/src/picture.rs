@@ -121,7 +121,8 @@ impl Format {
     pub(crate) fn of_file(name: &str) -> Option<Self> {
         let (hash, extension) = name.split_once('.')?;
         let format = Self::ALL.into_iter().find(|format| format.extension() == extension)?;
-        hash.bytes().all(|byte| byte.is_ascii_hexdigit()).then_some(format)
+        let is_hash = hash.len() == 32 && hash.bytes().all(|byte| byte.is_ascii_hexdigit());
+        is_hash.then_some(format)
     }
 
     pub(crate) fn extension(self) -> &'static str {

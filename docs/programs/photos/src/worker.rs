@@ -49,8 +49,17 @@ impl Worker {
         let base_url = format!("{}/v1", coordinator.trim_end_matches('/'));
         let is_http = Url::parse(&base_url).is_ok_and(|url| url.scheme().starts_with("http"));
         ensure!(is_http, "the address must start with http:// or https://");
+        ensure!(
+            !coordinator.contains('@'),
+            "the token belongs in PHOTOS_TOKEN, not in the address"
+        );
 
-        let client = Client::builder()
+        let mut builder = Client::builder();
+        if coordinator.starts_with("http://") {
+            // Loading the system's certificates fails on a machine that has none.
+            builder = builder.tls_certs_only([]);
+        }
+        let client = builder
             .no_proxy()
             .connect_timeout(CONNECT_TIMEOUT)
             .read_timeout(TRANSFER_TIMEOUT)

@@ -1,9 +1,10 @@
 //! `photos FOLDER`
 
 use std::fs;
+use std::os::unix::fs::symlink;
 
-use crate::harness::{Program, run};
-use crate::samples::{HEIC, animated_png, animated_webp, cmyk_with_profile, gif, hash, noise};
+use crate::harness::run;
+use crate::samples::{HEIC, animated_png, animated_webp, cmyk_with_profile, gif, noise};
 
 #[tokio::test]
 async fn every_file_gets_a_tag_and_the_next_run_converts_only_new_ones() {
@@ -48,9 +49,11 @@ async fn unsupported_files_are_named_with_the_reason() {
         fs::write(folder.path().join(name), content).unwrap();
     }
     fs::write(folder.path().join("good.jpg"), noise()).unwrap();
+    // Not even root can read the start of this file.
+    symlink("/proc/self/mem", folder.path().join("broken.jpg")).unwrap();
 
     let exit = run(folder.path(), ".", &[]).await;
-    assert!(!exit.is_success);
+    assert!(!exit.is_success && exit.output.contains("broken.jpg failed"), "{}", exit.output);
     for (name, _, reason) in files {
         assert!(exit.output.contains(&format!("{name} failed: {reason}")), "{}", exit.output);
     }
@@ -59,13 +62,27 @@ async fn unsupported_files_are_named_with_the_reason() {
 }
 
 #[tokio::test]
-async fn uploaded_originals_survive_a_run_on_the_folder_around_their_store() {
-    let mut program = Program::start(0, "");
-    let uploaded = noise();
-    program.upload(uploaded.clone()).await;
-    program.kill();
+async fn a_folder_named_photos_that_has_other_files_is_left_alone() {
+    let site = tempfile::tempdir().unwrap();
+    let gallery = site.path().join("photos/index.html");
+    fs::create_dir(site.path().join("photos")).unwrap();
+    fs::write(&gallery, "my own page").unwrap();
+    fs::write(site.path().join("logo.jpg"), noise()).unwrap();
 
-    fs::write(program.path("other.jpg"), noise()).unwrap();
-    assert!(run(&program.path(""), ".", &[]).await.is_success);
-    assert!(program.path("photos/originals").join(hash(&uploaded)).exists());
+    let exit = run(site.path(), ".", &[]).await;
+    assert!(!exit.is_success && exit.output.contains("contains other files"), "{}", exit.output);
+    assert_eq!(fs::read(gallery).unwrap(), b"my own page");
+}
+
+#[tokio::test]
+async fn a_folder_needs_no_certificates_and_its_store_cannot_become_a_service() {
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("photo.jpg"), noise()).unwrap();
+    let no_certificates = [("SSL_CERT_FILE", "/dev/null"), ("SSL_CERT_DIR", "/nowhere")];
+    let exit = run(folder.path(), ".", &no_certificates).await;
+    assert!(exit.is_success, "{}", exit.output);
+
+    fs::write(folder.path().join("photos.toml"), "").unwrap();
+    let exit = run(folder.path(), "photos.toml", &[]).await;
+    assert!(!exit.is_success && exit.output.contains("has no originals"), "{}", exit.output);
 }

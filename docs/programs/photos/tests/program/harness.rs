@@ -183,7 +183,8 @@ impl Program {
     /// Returns the names of the files in the output, after checking that none is damaged.
     pub(crate) async fn files(&self) -> BTreeSet<String> {
         let mut files = self.read_output().await;
-        files.remove(".probe");
+        // The program tests its output with hidden files, which come and go.
+        files.retain(|name, _| !name.starts_with('.'));
         for (name, content) in &files {
             assert!(name.starts_with(&hash(content)), "{name} is damaged");
         }
@@ -198,7 +199,7 @@ impl Program {
         let mut files = BTreeMap::new();
         for entry in fs::read_dir(self.path("photos/files")).unwrap() {
             let entry = entry.unwrap();
-            // The probe file may be gone already.
+            // A hidden file may be gone already.
             if let Ok(content) = tokio::fs::read(entry.path()).await {
                 files.insert(entry.file_name().into_string().unwrap(), content);
             }

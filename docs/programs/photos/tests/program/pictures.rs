@@ -9,7 +9,7 @@ use serde_json::json;
 use test_support::wait_until;
 
 use crate::harness::{PHOTOS, Program, TWO_SIZES, linked_files};
-use crate::samples::{HEIC, LOCATION, hash, noise, photo, png_bomb};
+use crate::samples::{HEIC, LOCATION, grey_with_profile, hash, noise, photo, png_bomb};
 
 fn find(content: &[u8], text: &str) -> Option<usize> {
     content.windows(text.len()).position(|window| window == text.as_bytes())
@@ -54,6 +54,16 @@ async fn all_files_are_upright_and_have_no_metadata() {
 }
 
 #[tokio::test]
+async fn colours_are_converted_to_srgb() {
+    let program = Program::start(1, "");
+    let names = linked_files(&program.convert("scan.jpg", grey_with_profile()).await);
+    let name = names.iter().find(|name| name.contains(".jpeg")).unwrap();
+    let jpeg = program.get(&format!("files/{name}")).await.bytes().await.unwrap();
+    let grey = image::load_from_memory(&jpeg).unwrap().into_luma8().get_pixel(8, 8)[0];
+    assert!((142..=150).contains(&grey), "{grey}");
+}
+
+#[tokio::test]
 async fn one_picture_under_two_names_is_stored_once_and_gets_both_alt_texts() {
     let program = Program::start(1, "");
     let picture = noise();
@@ -92,15 +102,17 @@ async fn a_bad_picture_fails_with_its_reason_and_affects_no_other() {
 }
 
 #[tokio::test]
-async fn a_crashing_picture_gets_three_attempts_and_three_more_after_a_retry() {
+async fn a_crashing_picture_gets_three_attempts_and_three_more_for_each_retry_or_upload() {
     let mut program = Program::start(1, "[picture]\nmemory = 100");
     program.upload(png_bomb(7_000)).await;
     program.wait_for("", "1 picture failed").await;
     assert_eq!(program.post(&format!("retry/{}", hash(&png_bomb(7_000)))).await, StatusCode::OK);
     program.wait_for("", "1 picture failed").await;
+    program.upload(png_bomb(7_000)).await;
+    program.wait_for("", "1 picture failed").await;
 
     let log = program.process().kill().await.join("\n");
-    assert_eq!(log.matches("needs more than 100 MB").count(), 6, "{log}");
+    assert_eq!(log.matches("needs more than 100 MB").count(), 9, "{log}");
 }
 
 #[tokio::test]

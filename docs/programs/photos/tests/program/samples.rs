@@ -47,6 +47,16 @@ pub(crate) fn noise() -> Vec<u8> {
     jpeg
 }
 
+/// A JPEG of the grey level 128 with a gamma of 1.8, which is the level 146 in sRGB.
+pub(crate) fn grey_with_profile() -> Vec<u8> {
+    let profile = moxcms::ColorProfile::new_gray_with_gamma(1.8).encode().unwrap();
+    let mut jpeg = Vec::new();
+    let mut encoder = Encoder::new(&mut jpeg, 90);
+    encoder.add_icc_profile(&profile).unwrap();
+    encoder.encode(&[128; 16 * 16], 16, 16, ColorType::Luma).unwrap();
+    jpeg
+}
+
 pub(crate) fn cmyk_with_profile() -> Vec<u8> {
     let mut profile = [0; 128];
     profile[16..20].copy_from_slice(b"CMYK");

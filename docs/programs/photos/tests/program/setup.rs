@@ -35,7 +35,8 @@ async fn without_the_token_only_files_and_the_health_are_served() {
 
     fs::write(program.path("photos/secret.jpeg"), "").unwrap();
     let absolute = program.path("photos/secret.jpeg").display().to_string().replace('/', "%2f");
-    for name in ["..%2fpictures.db", "..%2fsecret.jpeg", &absolute, ".new-1", "1.webp"] {
+    let too_long = format!("{}.jpeg", "0".repeat(300));
+    for name in ["..%2fpictures.db", "..%2fsecret.jpeg", &absolute, &too_long, ".new-1"] {
         assert_eq!(status(Method::GET, &format!("files/{name}")).await, StatusCode::NOT_FOUND);
     }
     assert_eq!(status(Method::GET, "health").await, StatusCode::OK);
