@@ -27,6 +27,6 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - run: rustup component add clippy rustfmt
-      - if: contains(fromJSON('["consul", "kv-kubernetes", "opensearch", "s3"]'), matrix.part)
+      - if: contains(fromJSON('["consul", "kafka", "kv-kubernetes", "opensearch", "s3"]'), matrix.part)
         uses: mamba-org/setup-micromamba@v2
       - run: bash .ci/nightly ${{ matrix.part }}

@@ -35,6 +35,8 @@ pub(crate) async fn report_failure(courier: &Courier, delivery: &Delivery) -> Re
 pub(crate) async fn watch_receiver(courier: Arc<Courier>, name: String) {
     let receiver = &courier.receivers[&name];
     let mut attempts = receiver.subscribe();
+    // The first attempts may have been made before this task started.
+    attempts.mark_changed();
     let mut worst = Health::Up;
 
     while courier.shutdown.run(attempts.changed()).await.is_some() {

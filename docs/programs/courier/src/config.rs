@@ -97,8 +97,12 @@ impl Config {
         );
         ensure!(self.keep > 0, "`keep` must be at least 1 day");
         if let Some(rabbit) = &self.rabbit {
-            let is_amqp = |url: Url| matches!(url.scheme(), "amqp" | "amqps");
-            ensure!(Url::parse(&rabbit.url).is_ok_and(is_amqp), "`rabbit` needs an amqp:// URL");
+            // The client is built without TLS, and would connect to an `amqps` URL in plain text.
+            let is_amqp = |url: Url| url.scheme() == "amqp" && url.has_host();
+            ensure!(
+                Url::parse(&rabbit.url).is_ok_and(is_amqp),
+                "`rabbit` needs a URL such as amqp://host:5672; TLS is not supported"
+            );
         }
         if let Some(kafka) = &self.kafka {
             kafka.validate()?;

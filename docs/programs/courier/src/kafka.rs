@@ -25,6 +25,8 @@ const POLL_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long the partitions of a crashed process stay unread.
 const SESSION_TIMEOUT: Duration = Duration::from_secs(10);
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(2);
+/// `check_topic` only contacts the broker once the cached answer is this old.
+const METADATA_MAX_AGE: Duration = Duration::from_secs(10);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
 const RECONNECT_DELAY: Duration = Duration::from_secs(2);
@@ -48,7 +50,8 @@ async fn join_and_consume(courier: &Courier, config: &KafkaConfig) -> Result<()>
 }
 
 async fn connect(config: &KafkaConfig) -> Result<Consumer> {
-    let kafka = Kafka::builder(config.brokers()).client_id("courier").connect().await?;
+    let client = Kafka::builder(config.brokers()).client_id("courier");
+    let kafka = client.metadata_max_age(METADATA_MAX_AGE).connect().await?;
     let builder = kafka
         .consumer(&config.group)
         // Automatic commits would include records that were polled but are not stored yet.
@@ -92,5 +95,5 @@ fn message(record: &ConsumerRecord) -> Message {
     // Offsets start again at zero if the topic is recreated, but the timestamps differ.
     let idempotency_key = format!("{}/{}/{}", record.partition, record.offset, record.timestamp);
     let body = record.value.as_deref().unwrap_or(b"null");
-    Message::from_broker(&record.topic, &idempotency_key, Some(&partition), body)
+    Message::from_untrusted(&record.topic, &idempotency_key, Some(&partition), body)
 }

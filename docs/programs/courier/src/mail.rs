@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use lettre::message::{MultiPart, header::ContentType};
+use lettre::transport::smtp;
 use lettre::{AsyncSmtpTransport, AsyncTransport as _, Message, Tokio1Executor};
 use serde::Deserialize;
 
@@ -27,11 +28,19 @@ pub(crate) async fn send(relay: &Relay, id: &str, body: &str) -> Attempt {
     };
     match relay.send(email).await {
         Ok(response) => Attempt::new(Outcome::Delivered, response.message().collect()),
-        Err(error) if error.is_permanent() => Attempt::from_error(Outcome::Rejected, &error),
-        Err(error) if error.is_transient() => {
-            Attempt::from_error(Outcome::Retry(Duration::ZERO), &error)
-        }
-        Err(error) => Attempt::from_error(Outcome::Unreachable(Duration::ZERO), &error),
+        Err(error) => Attempt::from_error(classify(&error), &error),
+    }
+}
+
+fn classify(error: &smtp::Error) -> Outcome {
+    match error.status().map(u16::from) {
+        // The login failed, which is not the fault of this email.
+        Some(530 | 534 | 535) => Outcome::Unreachable(Duration::ZERO),
+        Some(500..) => Outcome::Rejected,
+        Some(_) => Outcome::Retry(Duration::ZERO),
+        // The relay lacks something that this email needs, such as non-ASCII addresses.
+        None if error.is_client() => Outcome::Retry(Duration::ZERO),
+        None => Outcome::Unreachable(Duration::ZERO),
     }
 }
 

@@ -7,7 +7,7 @@ use sha2::{Digest as _, Sha256};
 use thiserror::Error;
 
 pub(crate) const MAX_BODY_BYTES: usize = 1 << 20;
-const MAX_NAME_BYTES: usize = 300;
+pub(crate) const MAX_NAME_BYTES: usize = 300;
 
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Message {
@@ -38,19 +38,21 @@ pub(crate) enum Rejection {
 }
 
 impl Message {
-    /// Converts whatever a broker delivered into a message that the store can hold.
+    /// Converts whatever a broker or the outbox holds into a message that the store can hold.
     ///
     /// Input that had to be changed for that fails [`Self::validate`], so it is reported as a
     /// failed message instead of being delivered.
-    pub(crate) fn from_broker(
+    pub(crate) fn from_untrusted(
         topic: &str,
         idempotency_key: &str,
         ordering_key: Option<&str>,
         body: &[u8],
     ) -> Self {
-        // PostgreSQL cannot store a NUL, so it becomes another control character.
-        let storable =
-            |name: &str| name.replace('\0', "\x1a").chars().take(MAX_NAME_BYTES + 1).collect();
+        // PostgreSQL cannot store a NUL. It and the mark of invalid UTF-8 become a control character.
+        let storable = |name: &str| {
+            let name = name.replace(['\0', char::REPLACEMENT_CHARACTER], "\x1a");
+            name.chars().take(MAX_NAME_BYTES + 1).collect()
+        };
         let body = &body[..body.len().min(MAX_BODY_BYTES + 1)];
         let body = match str::from_utf8(body) {
             Ok(text) if !text.contains('\0') => text.to_owned(),

@@ -67,5 +67,5 @@ fn message(delivery: &Delivery, queue: &str) -> Message {
         AMQPValue::LongString(text) => text.to_string(),
         other => format!("{other:?}"),
     });
-    Message::from_broker(topic, &idempotency_key, ordering_key.as_deref(), &delivery.data)
+    Message::from_untrusted(topic, &idempotency_key, ordering_key.as_deref(), &delivery.data)
 }

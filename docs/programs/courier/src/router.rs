@@ -13,8 +13,8 @@ use tokio::time::timeout;
 
 use crate::courier::{Courier, Part, now};
 use crate::deliveries::{self, NO_RECEIVER};
-use crate::message::{MAX_BODY_BYTES, Message};
-use crate::store::{BatchInsert, MAX_BATCH_BYTES, batch_insert};
+use crate::message::{MAX_BODY_BYTES, MAX_NAME_BYTES, Message};
+use crate::store::{BatchInsert, Bytes, MAX_BATCH_BYTES, batch_insert};
 use crate::{intake, worker};
 
 /// How often to look for rows that other processes have inserted.
@@ -36,13 +36,21 @@ const DELETE_ROWS: &str = "
 #[derive(Deserialize)]
 struct Candidate {
     number: i64,
-    topic: String,
+    topic: Bytes,
     bytes: usize,
     /// The number of the oldest row with the same ordering key.
     first_with_key: Option<i64>,
 }
 
 #[derive(Deserialize)]
+struct RawRow {
+    number: i64,
+    topic: Bytes,
+    idempotency_key: Bytes,
+    ordering_key: Option<Bytes>,
+    body: Bytes,
+}
+
 struct Row {
     number: i64,
     message: Message,
@@ -75,7 +83,7 @@ async fn route_next(courier: &Courier, last_topic: &mut String) -> anyhow::Resul
     let clause = "WHERE topic > $1 ORDER BY topic, number";
     let mut next = candidates(courier, clause, &[last_topic.as_str()]).await?;
     next.truncate(first_batch(&next).len());
-    *last_topic = next.last().map(|row| row.topic.clone()).unwrap_or_default();
+    *last_topic = next.last().map(|row| row.topic.to_text()).unwrap_or_default();
     // A row must not overtake an older one with the same ordering key.
     next.retain(|row| row.first_with_key.is_none_or(|first| first == row.number));
     route(courier, &next).await?;
@@ -87,10 +95,13 @@ async fn candidates(
     clause: &str,
     parameters: &[&str],
 ) -> anyhow::Result<Vec<Candidate>> {
-    let columns = "number, topic, octet_length(body),
-        (SELECT min(number) FROM courier_outbox WHERE ordering_key = candidate.ordering_key)";
+    let topic = courier.store.bytes("topic", MAX_NAME_BYTES);
+    let columns = format!(
+        "number, {topic}, octet_length(body),
+        (SELECT min(number) FROM courier_outbox WHERE ordering_key = candidate.ordering_key)"
+    );
     let source = format!("courier_outbox AS candidate {clause} LIMIT {BATCH_ROWS}");
-    courier.store.read(columns, &source, parameters).await
+    courier.store.read(&columns, &source, parameters).await
 }
 
 /// Returns as many rows as fit into a batch, but at least one.
@@ -120,13 +131,26 @@ async fn route(courier: &Courier, candidates: &[Candidate]) -> anyhow::Result<()
 }
 
 async fn read_rows(courier: &Courier, candidates: &[Candidate]) -> anyhow::Result<Vec<Row>> {
-    // A body that is too large is cut off, but stays long enough to be rejected.
-    let body = format!("substr(CAST(body AS TEXT), 1, {})", MAX_BODY_BYTES + 1);
-    let columns = format!("number, {{array}}(topic, idempotency_key, ordering_key, {body})");
+    // A value that is too large is cut off, but stays long enough to be rejected.
+    let store = &courier.store;
+    let names = ["topic", "idempotency_key", "ordering_key"];
+    let names = names.map(|name| store.bytes(name, MAX_NAME_BYTES + 1)).join(", ");
+    let columns = format!("number, {names}, {}", store.bytes("body", MAX_BODY_BYTES + 1));
     let source = "courier_outbox WHERE number IN (SELECT CAST(value AS BIGINT) FROM {elements})
         ORDER BY number";
     let numbers: Vec<i64> = candidates.iter().map(|row| row.number).collect();
-    courier.store.read(&columns, source, &[&json!(numbers).to_string()]).await
+    let rows: Vec<RawRow> = store.read(&columns, source, &[&json!(numbers).to_string()]).await?;
+
+    let convert = |row: RawRow| {
+        let message = Message::from_untrusted(
+            &row.topic.to_text(),
+            &row.idempotency_key.to_text(),
+            row.ordering_key.as_ref().map(Bytes::to_text).as_deref(),
+            &row.body.0,
+        );
+        Row { number: row.number, message }
+    };
+    Ok(rows.into_iter().map(convert).collect())
 }
 
 /// Returns the IDs of the messages. A message that must be rejected gets a delivery to
@@ -175,7 +199,12 @@ mod tests {
     #[test]
     fn a_batch_is_limited_in_bytes_but_never_empty() {
         let batch_size = |bytes| {
-            let row = |number| Candidate { number, topic: "a".into(), bytes, first_with_key: None };
+            let row = |number| Candidate {
+                number,
+                topic: Bytes(Vec::new()),
+                bytes,
+                first_with_key: None,
+            };
             first_batch(&(0..100).map(row).collect::<Vec<_>>()).len()
         };
         assert_eq!([10, 250_000, 50_000_000].map(batch_size), [100, 4, 1]);

@@ -5,12 +5,14 @@
 //! prepared statement, so they work behind a pooler such as pgbouncer.
 
 use std::mem;
+use std::num::ParseIntError;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use futures_util::future::try_join_all;
 use job_queue::database::JobQueue;
 use pool::Pool;
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use sqlx::any::{AnyRow, install_default_drivers};
@@ -49,6 +51,26 @@ pub(crate) struct Store {
     pub(crate) queue: JobQueue<Job>,
     readers: Pool<Connection, anyhow::Error>,
     is_postgres: bool,
+}
+
+/// A column that was read with [`Store::bytes`].
+#[derive(Deserialize)]
+#[serde(try_from = "String")]
+pub(crate) struct Bytes(pub(crate) Vec<u8>);
+
+impl Bytes {
+    pub(crate) fn to_text(&self) -> String {
+        String::from_utf8_lossy(&self.0).into_owned()
+    }
+}
+
+impl TryFrom<String> for Bytes {
+    type Error = ParseIntError;
+
+    fn try_from(hex: String) -> Result<Self, ParseIntError> {
+        let byte = |index: usize| u8::from_str_radix(&hex[2 * index..2 * index + 2], 16);
+        (0..hex.len() / 2).map(byte).collect::<Result<_, _>>().map(Self)
+    }
 }
 
 /// An `INSERT` for a [`Batch`], in the syntax of each backend.
@@ -122,6 +144,17 @@ impl Store {
     pub(crate) fn batch(&self, insert: BatchInsert) -> Batch<'_> {
         let statement = if self.is_postgres { insert.postgres } else { insert.sqlite };
         Batch { store: self, statement, rows: Vec::new(), bytes: 0 }
+    }
+
+    /// Returns an expression that reads at most `limit` bytes of a column as [`Bytes`].
+    ///
+    /// SQLite lets an application put anything into a text column, which could not be read as text.
+    pub(crate) fn bytes(&self, column: &str, limit: usize) -> String {
+        if self.is_postgres {
+            format!("encode(substr(convert_to({column}, 'UTF8'), 1, {limit}), 'hex')")
+        } else {
+            format!("iif({column} IS NULL, NULL, hex(substr(CAST({column} AS BLOB), 1, {limit})))")
+        }
     }
 
     /// Runs `SELECT columns FROM source`. The columns become the fields of `T`, in order.

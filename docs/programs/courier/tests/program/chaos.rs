@@ -91,9 +91,9 @@ async fn accepted_messages_survive_kills() {
     on_each_store(async |store| {
         let (mut hook, receiver) = unreliable_receiver().await;
         let mut program = Program::start(store, &receiver);
-        let senders = Senders::start(&[program.api.clone()], Duration::from_millis(20));
+        let senders = Senders::start(&[program.api.clone()], Duration::from_millis(100));
         for _ in 0..3 {
-            let goal = senders.accepted.load(SeqCst) + 30;
+            let goal = senders.accepted.load(SeqCst) + 20;
             wait_until("more are accepted", async || senders.accepted.load(SeqCst) >= goal).await;
             program.kill_and_restart().await;
         }

@@ -79,6 +79,8 @@ fn a_mistake_is_named_with_its_line_and_without_secrets() {
         (receiver("url = 'http://a'\nlimits = 9"), "line 5: unknown field `limits`"),
         (receiver("url = 'http://a'\nretry_delays = [0]"), "shop: a delay must be between"),
         (receiver("url = 'http://a'\nformer_name = 'shop'"), "two receivers are named shop"),
+        ("rabbit = { url = 'amqps://me:hunter2@a', queue = 'a' }".to_owned(), "TLS"),
+        ("rabbit = { url = 'amqp:me:hunter2@a', queue = 'a' }".to_owned(), "amqp://host"),
         ("token = 'hunter2'".to_owned(), "at least 16 characters"),
         ("store = 'mysql://me:hunter2@db'".to_owned(), "starts with postgres://"),
         ("kafka = { url = 'kafka://me:hunter2@a', topic = 'a', group = 'a' }".to_owned(), "SASL"),

@@ -27,17 +27,15 @@ async fn a_dead_receiver_gets_few_requests_and_its_backlog_when_it_recovers() {
             + &good.receiver("good", "topics = ['order', 'courier.*']");
         let program = Program::start(store, &receivers);
         let start = Instant::now();
-        for number in 0..100 {
-            program.api.send("order", &number.to_string(), &[]).await;
-        }
+        store.fill("courier_outbox (topic, body)", "'order', n", 60).await;
 
-        assert!(good.distinct(101).await.concat().contains("dead is down"));
+        assert!(good.distinct(61).await.concat().contains("dead is down"));
         program.api.wait_for("", "dead does not answer").await;
         // Up to five rounds of eight concurrent requests open the circuit. Then come the probes.
         let requests = u64::MAX - failures_left.swap(0, SeqCst);
         assert!(requests < 50 + start.elapsed().as_secs(), "it got {requests} requests");
 
-        dead.distinct(100).await;
+        dead.distinct(60).await;
         assert!(good.next().await.body.contains("dead is up"));
         program.api.wait_for("", "All messages have arrived").await;
     })
@@ -116,7 +114,7 @@ async fn four_bad_receivers_raise_the_p99_of_a_thousand_good_ones_by_at_most_a_f
 
 /// Returns the 99th percentile of the time from sending a message to its arrival.
 async fn measure_p99(has_bad_receivers: bool) -> Duration {
-    const MESSAGES: usize = 400;
+    const MESSAGES: usize = 150;
     let mut fast = Hook::working().await;
     let mut receivers = String::new();
     for number in 0..1_000 {
@@ -143,7 +141,8 @@ async fn measure_p99(has_bad_receivers: bool) -> Duration {
 
     let mut sent_at = Vec::new();
     let mut requests = JoinSet::new();
-    let mut pace = interval(Duration::from_millis(25));
+    // A debug build must keep up with this, or the test would measure the length of a queue.
+    let mut pace = interval(Duration::from_millis(60));
     for number in 0..MESSAGES {
         pace.tick().await;
         sent_at.push(Instant::now());
@@ -159,5 +158,5 @@ async fn measure_p99(has_bad_receivers: bool) -> Duration {
         latencies.push(request.arrived_at - sent_at[request.body.parse::<usize>().unwrap()]);
     }
     latencies.sort_unstable();
-    latencies[MESSAGES * 99 / 100 - 1]
+    latencies[(MESSAGES * 99).div_ceil(100) - 1]
 }

@@ -1,11 +1,12 @@
-//! Consuming a Kafka topic. The broker is the program at `TANSU`, which each test starts and kills.
+//! Consuming a Kafka topic. Each test starts the broker `tansu`, which keeps its data in `minio`.
 
 use std::collections::BTreeSet;
-use std::env;
 use std::net::{TcpListener, TcpStream};
+use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use std::{env, fs};
 
 use krafka::admin::{CreateTopicsOptions, NewTopic};
 use krafka::consumer::{AutoOffsetReset, Consumer, OffsetAndMetadata, TopicPartition};
@@ -16,7 +17,7 @@ use test_support::{Process, chaos_duration, report, sleep, wait_until};
 use tokio::time::timeout;
 
 use crate::chaos::sleep_up_to;
-use crate::harness::{Hook, Program, Store, TIMEOUT, streams};
+use crate::harness::{CLIENT, Hook, Program, Store, TIMEOUT, streams};
 
 const TOPIC: &str = "orders";
 const GROUP: &str = "couriers";
@@ -28,20 +29,30 @@ struct Broker {
     address: String,
     /// The number of records in each partition.
     length: usize,
+    _storage: Process,
     _folder: TempDir,
 }
 
 impl Broker {
     async fn start() -> Self {
-        let program = env::var("TANSU").expect("TANSU must be the path of the broker");
         let folder = tempfile::tempdir().unwrap();
-        let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
+        let endpoint = free_address();
+        let storage = start_minio(folder.path(), &endpoint).await;
+
+        let address = free_address();
         let url = format!("tcp://{address}");
-        let mut command = Command::new(program);
-        command.args(["broker", "--storage-engine", "sqlite://tansu.db"]).current_dir(&folder);
+        let mut command = Command::new("tansu");
+        command.args(["broker", "--storage-engine", "s3://tansu/"]);
         command.args(["--listener-url", &url, "--advertised-listener-url", &url]);
+        command.env("AWS_ENDPOINT", format!("http://{endpoint}")).envs([
+            ("AWS_ALLOW_HTTP", "true"),
+            ("AWS_DEFAULT_REGION", "us-east-1"),
+            ("AWS_ACCESS_KEY_ID", "minioadmin"),
+            ("AWS_SECRET_ACCESS_KEY", "minioadmin"),
+        ]);
         let process = Process::spawn(&mut command);
-        let broker = Self { process, command, address, length: 0, _folder: folder };
+        let broker =
+            Self { process, command, address, length: 0, _storage: storage, _folder: folder };
 
         let admin = broker.connect().await.admin();
         let topic = NewTopic::new(TOPIC, PARTITIONS.try_into().unwrap(), 1).unwrap();
@@ -91,6 +102,24 @@ impl Broker {
             assert_eq!(*offsets, expected);
         }
     }
+}
+
+fn free_address() -> String {
+    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string()
+}
+
+async fn start_minio(folder: &Path, address: &str) -> Process {
+    // A folder that exists at the start becomes a bucket.
+    fs::create_dir(folder.join("tansu")).unwrap();
+    let mut command = Command::new("minio");
+    command.args(["server", "--quiet", "--address", address]).arg(folder);
+    let minio = Process::spawn(command.envs([("MINIO_BROWSER", "off"), ("MINIO_UPDATE", "off")]));
+    wait_until("MinIO is ready", async || {
+        let response = CLIENT.get(format!("http://{address}/minio/health/cluster")).send().await;
+        response.is_ok_and(|response| response.status().is_success())
+    })
+    .await;
+    minio
 }
 
 fn settings(address: &str) -> String {

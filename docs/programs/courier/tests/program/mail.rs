@@ -12,7 +12,7 @@ use tokio::time::timeout;
 
 use crate::harness::{Program, Store, TIMEOUT};
 
-/// Refuses the very first recipient for now, and `nobody` for good.
+/// Refuses the very first recipient for now and `nobody` for good, and wants a login for `boss`.
 async fn serve_smtp(
     mut stream: TcpStream,
     is_first: Arc<AtomicBool>,
@@ -25,6 +25,8 @@ async fn serve_smtp(
         let mut reply = "250 ok\r\n";
         if line.starts_with("RCPT") && line.contains("nobody") {
             reply = "550 no such person\r\n";
+        } else if line.starts_with("RCPT") && line.contains("boss") {
+            reply = "530 login required\r\n";
         } else if line.starts_with("RCPT") && is_first.swap(false, SeqCst) {
             reply = "451 greylisted\r\n";
         } else if line == "DATA" {
@@ -56,13 +58,14 @@ async fn a_temporary_refusal_is_retried_and_a_permanent_one_is_not() {
         format!("[[receiver]]\nname = 'post'\nurl = 'smtp://{address}'\nretry_delays = [0.1]");
     let program = Program::start(&store, &relay);
 
-    for to in ["anna@example.org", "nobody@example.org"] {
+    for to in ["anna@example.org", "nobody@example.org", "boss@example.org"] {
         let email = json!({ "from": "Shop <shop@example.org>", "to": to, "subject": "Hi", "text": "Hello" });
         program.api.send("mail", &email.to_string(), &[]).await;
     }
     let email = timeout(TIMEOUT, inbox.recv()).await.unwrap().unwrap();
     assert!(email.contains("Subject: Hi\n") && email.contains("Message-ID: <msg_"), "{email}");
-    let page = program.api.wait_for("", "1 message failed").await;
+    let page = program.api.wait_for("", "2 messages failed").await;
     assert_eq!(page.matches("no such person").count(), 1, "{page}");
-    assert!(page.contains("greylisted"), "{page}");
+    assert_eq!(page.matches("login required").count(), 2, "{page}");
+    program.api.wait_for("", "greylisted").await;
 }

@@ -27,6 +27,23 @@ async fn a_row_is_delivered_or_shown_as_failed_with_the_reason() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn binary_values_in_sqlite_do_not_block_the_outbox() {
+    let mut hook = Hook::working().await;
+    let store = Store::sqlite();
+    let program = Program::start(&store, &hook.receiver("shop", ""));
+    store
+        .execute(
+            "INSERT INTO courier_outbox (topic, idempotency_key, body) VALUES
+            (x'ff', 'a', '1'), ('order', x'00ff', '2'), ('order', 'c', CAST(x'22e922' AS TEXT)),
+            ('order', 'd', CAST('4' AS BLOB))",
+        )
+        .await;
+
+    assert_eq!(hook.next().await.body, "4");
+    program.api.wait_for("", "3 messages failed").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_message_that_no_receiver_wanted_can_be_resent_to_a_new_one() {
     let mut hook = Hook::working().await;
     let store = Store::sqlite();
