@@ -1,35 +1,41 @@
 import { follow, write } from './live.js';
 
-// Each part goes to the place of the old one.
+const DAY = 24 * 60 * 60_000;
+const BARS = 90;
+let lastRedraw = 0;
+
 follow((parts) => {
   for (const part of parts) {
     const old = document.getElementById(part.id);
-    const [from, to] = [old, part].map((it) => it?.querySelector(':scope > figure > img'));
-    if (from) to?.replaceWith(from);
+    if (part.id === 'layout' && part.content !== old.content) return location.reload();
+    // Keeping the loaded charts avoids a flicker.
+    const oldCharts = old?.querySelector('.charts');
+    const newCharts = part.querySelector('.charts');
+    if (oldCharts && oldCharts.children.length === newCharts.children.length) newCharts.replaceWith(oldCharts);
     old?.replaceWith(part);
   }
-  for (const number of document.getElementById('seen').dataset.checked.split(' ')) {
-    draw(document.querySelector(`#s${number}[open] img`));
-  }
+  if (Date.now() - lastRedraw > 1000) redrawCharts();
 });
 
-// The old picture stays until the new one is there.
-function draw(picture) {
-  if (picture?.complete) picture.src = `${picture.src.split('?')[0]}?${Date.now()}`;
+// The browser shows the old image until the new one has loaded.
+function redrawCharts() {
+  lastRedraw = Date.now();
+  for (const image of document.querySelectorAll('details[open] img')) {
+    if (image.complete) image.src = `${image.src.split('?')[0]}?${lastRedraw}`;
+  }
 }
 
-document.addEventListener('toggle', ({ target }) => target.open && draw(target.querySelector('img')), true);
-
-// Where the finger or the mouse is on the bars, the line below tells of that day.
-function tellDay(event) {
+// Describes the day under the pointer in the line below the bars.
+function describeDay(event) {
   for (const tip of document.querySelectorAll('.tip[data-day]')) tip.removeAttribute('data-day');
   const bar = event.target.closest?.('.days > i');
   if (!bar) return;
-  const { left, width } = bar.parentElement.getBoundingClientRect();
-  const ago = Math.min(89, Math.max(0, Math.floor((left + width - event.clientX) / width * 90)));
-  const date = write.day(Date.now() - ago * 24 * 60 * 60_000);
-  bar.closest('summary').querySelector('.tip').dataset.day = `${date}: ${bar.dataset.is}`;
+  const { right, width } = bar.parentElement.getBoundingClientRect();
+  const daysAgo = Math.min(BARS - 1, Math.max(0, Math.floor((right - event.clientX) / width * BARS)));
+  const date = write.day(Date.now() - daysAgo * DAY);
+  bar.closest('summary').querySelector('.tip').dataset.day = `${date}: ${bar.dataset.description}`;
 }
 
-document.addEventListener('pointermove', tellDay);
-document.addEventListener('pointerdown', tellDay);
+document.addEventListener('click', (event) => event.target.closest('summary') && setTimeout(redrawCharts));
+document.addEventListener('pointermove', describeDay);
+document.addEventListener('pointerdown', describeDay);

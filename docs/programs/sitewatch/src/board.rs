@@ -1,287 +1,146 @@
-//! What is known of the sites, and what of it the page shows. Whoever looks gets all of it once, and then each change.
+//! The state that the page shows, and the task that stores and publishes its changes.
 //!
-//! A check is judged at once, so that an alert waits for nothing. It is shown when it is stored, or when the store has
-//! had its time: so what was shown is there again after a crash.
+//! A result is shown only after it has been stored, so what was shown survives a crash. If the
+//! store fails or hangs, results are shown anyway and written later. The backlog is bounded,
+//! because it holds at most one record for each slot.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
+use std::mem;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use axum::body::Bytes;
+use anyhow::Context as _;
 use batcher::Batches;
-use broadcast_hub::{Hub, Subscriber};
 use deadline::Deadline;
-use live_page::event;
 use metrics::Metrics;
-use parking_lot::Mutex;
+use parking_lot::RwLock;
+use tokio::sync::oneshot;
+use tokio::time::timeout;
 
-use crate::config::{Config, public};
+use crate::config::{Config, Site};
+use crate::history::{History, Record};
 use crate::page;
-use crate::store::{HOUR, History, Rows, Store};
+use crate::store::{Row, Store};
+use crate::text::log;
 
-/// So many checks of each site are shown, and so many days.
-pub(crate) const SHOWN: i64 = 90;
-pub(crate) const DAY: i64 = 24 * HOUR;
-/// What takes the store longer is shown before it is stored, and written later.
-const PATIENCE: Duration = Duration::from_secs(2);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// A large backlog is written in pieces, each of which fits into the timeout.
+const MAX_ROWS_PER_WRITE: usize = 2_000;
 
 #[derive(Debug)]
 pub(crate) struct Board {
     pub(crate) title: String,
-    sites: Mutex<Vec<Site>>,
-    /// All there is, made once for all who begin to look until something changes.
-    all: Mutex<Option<Bytes>>,
-    /// Each change, as it goes to those who look.
-    changes: Hub<Bytes>,
-    /// The last checks could be stored.
-    pub(crate) stores: AtomicBool,
+    pub(crate) sites: Vec<Site>,
+    /// The histories, in the order of `sites`. Only `store_and_show` changes them.
+    pub(crate) histories: RwLock<Vec<History>>,
+    pub(crate) live: live_page::Board,
+    pub(crate) is_writable: AtomicBool,
     pub(crate) metrics: Metrics,
 }
 
+/// The records that one check has changed.
 #[derive(Debug)]
-pub(crate) struct Site {
-    pub(crate) name: String,
-    pub(crate) address: Option<String>,
-    /// When its certificate ends.
-    pub(crate) certificate: Option<i64>,
-    /// What is shown.
-    pub(crate) history: History,
-    /// Its part of the page, as it was last sent.
-    pub(crate) card: String,
-    /// What is known.
-    state: State,
+pub(crate) struct Update {
+    pub(crate) site: usize,
+    pub(crate) records: Vec<Record>,
+    /// Receives whether the records were stored.
+    pub(crate) stored: oneshot::Sender<bool>,
 }
 
-#[derive(Debug)]
-struct State {
-    /// How many checks there were.
-    count: i64,
-    last: Option<Instant>,
-    /// How many failed in a row, and when the first did.
-    failures: u32,
-    began: i64,
-    incident: Option<Incident>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Check {
-    /// The first of a site has 0.
-    pub(crate) number: i64,
-    /// Milliseconds since 1970, as browsers count.
-    pub(crate) at: i64,
-    /// How long it took.
-    pub(crate) ms: i64,
-    /// What is wrong.
-    pub(crate) problem: Option<String>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Incident {
-    pub(crate) began: i64,
-    pub(crate) ended: Option<i64>,
-    pub(crate) problem: String,
-}
-
-/// Milliseconds.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Span {
-    pub(crate) watched: i64,
-    pub(crate) down: i64,
-}
-
-/// A check, and the incident that began or ended with it.
-#[derive(Clone, Debug)]
-pub(crate) struct Change {
-    site: usize,
-    check: Check,
-    /// The time since the check before.
-    span: Span,
-    pub(crate) incident: Option<Incident>,
-}
-
-impl Span {
-    pub(crate) fn add(&mut self, other: Self) {
-        self.watched += other.watched;
-        self.down += other.down;
-    }
-}
+/// The records that are not stored yet, by site and slot.
+type Backlog = BTreeMap<(usize, i64), Record>;
 
 impl Board {
-    /// With what was stored before.
-    pub(crate) async fn open(config: &Config, store: &mut Store) -> anyhow::Result<Self> {
-        let (metrics, mut sites) = (Metrics::default(), Vec::new());
+    pub(crate) async fn load(config: &Config, store: &mut Store) -> anyhow::Result<Self> {
+        let mut histories = Vec::new();
         for site in &config.sites {
-            for result in ["up", "down"] {
-                // From 0, or Prometheus would not see the first one as one more.
-                metrics
-                    .counter("sitewatch_checks_total", &[("result", result), ("site", &site.name)]);
-            }
-            let history = store.read(&site.name, now() / DAY - SHOWN).await?;
-            let incident = history.incidents.last().filter(|it| it.ended.is_none()).cloned();
-            let count = history.checks.last().map_or(0, |last| last.number + 1);
-            let state = State { count, last: None, failures: 0, began: 0, incident };
-            let address = (!site.hidden).then(|| public(&site.url));
-            let (name, certificate, card) = (site.name.clone(), None, String::new());
-            sites.push(Site { name, address, certificate, history, card, state });
+            let history = store.read(&site.history_key()).await;
+            histories
+                .push(history.with_context(|| format!("cannot read {}'s history", site.name))?);
         }
-        let (title, changes, stores) = (config.title.clone(), Hub::new(1_000), true.into());
-        let all = Mutex::default();
-        Ok(Self { title, sites: Mutex::new(sites), all, changes, stores, metrics })
+        let board = Self {
+            title: config.title.clone(),
+            sites: config.sites.clone(),
+            histories: RwLock::new(histories),
+            live: live_page::Board::default(),
+            is_writable: AtomicBool::new(true),
+            metrics: Metrics::default(),
+        };
+        board.live.show(page::parts(&board));
+        Ok(board)
     }
 
-    /// All there is, and what comes after it.
-    pub(crate) fn look(&self) -> (Bytes, Subscriber<Bytes>) {
-        let sites = self.sites.lock(); // nothing changes in between
-        let mut all = self.all.lock();
-        let all = all.get_or_insert_with(|| event(&page::all(&self.title, &sites)));
-        (all.clone(), self.changes.subscribe())
-    }
-
-    pub(crate) fn page(&self) -> String {
-        page::whole(&self.title, &self.sites.lock())
-    }
-
-    pub(crate) fn times(&self, number: usize) -> Option<String> {
-        self.sites.lock().get(number).map(page::times)
-    }
-
-    /// Says what a check means. So many failures in a row are an incident, or three.
-    pub(crate) fn judge(
-        &self,
-        number: usize,
-        (at, took, problem): (i64, Duration, Option<String>),
-        limit: Option<u32>,
-    ) -> Change {
-        let site = &mut self.sites.lock()[number];
-        let State { count, last, failures, began, incident } = &mut site.state;
-        // By this clock, which is never set. Before the first check nobody watched.
-        let watched = last.replace(Instant::now()).map_or(took, |last| last.elapsed());
-        let watched = watched.as_millis() as i64;
-        let down = if problem.is_some() { watched } else { 0 };
-        let check = Check { number: *count, at, ms: took.as_millis() as i64, problem };
-        *count += 1;
-        let mut news = None;
-        match (&check.problem, &mut *incident) {
-            (None, it) => {
-                *failures = 0;
-                news = it.take().map(|it| Incident { ended: Some(at), ..it });
-            }
-            (Some(problem), it) => {
-                *failures = failures.saturating_add(1);
-                if *failures == 1 {
-                    *began = at;
-                }
-                if it.is_none() && *failures >= limit.unwrap_or(3) {
-                    news = Some(Incident { began: *began, ended: None, problem: problem.clone() });
-                    it.clone_from(&news);
-                }
-            }
-        }
-        Change { site: number, check, span: Span { watched, down }, incident: news }
-    }
-
-    /// Stores and shows all changes until the last who could add one is gone.
-    pub(crate) async fn keep(&self, mut store: Store, mut batches: Batches<Change>) {
-        let mut rows = Rows::default();
-        while let Some(batch) = batches.next().await {
-            for change in &batch {
-                self.sites.lock()[change.site].note(change, &mut rows);
-            }
-            let write = async {
-                if store.connect().await? {
-                    rows = self.all_rows(&batch);
-                }
-                store.write(&rows).await
+    /// Runs until all producers of updates are gone.
+    pub(crate) async fn store_and_show(
+        self: Arc<Self>,
+        mut store: Store,
+        mut batches: Batches<Update>,
+    ) {
+        let mut backlog = Backlog::new();
+        let mut is_last = false;
+        while !is_last {
+            let next = if backlog.is_empty() {
+                batches.next().await
+            } else {
+                timeout(RETRY_INTERVAL, batches.next()).await.unwrap_or(Some(Vec::new()))
             };
-            let error = match Deadline::after(PATIENCE).run(write).await {
-                Ok(Ok(())) => None,
-                Ok(Err(error)) => Some(error.to_string()),
-                Err(_) => Some(format!("it takes more than {} s", PATIENCE.as_secs())),
-            };
-            if let Some(error) = &error
-                && self.stores.load(Relaxed)
-            {
-                eprintln!("the history cannot be written: {error}");
+            // After the last batch, the backlog gets one more attempt.
+            is_last = next.is_none();
+            let batch = next.unwrap_or_default();
+            for update in &batch {
+                for record in &update.records {
+                    backlog.insert((update.site, record.slot()), record.clone());
+                }
             }
-            self.stores.store(error.is_none(), Relaxed);
-            if error.is_none() {
-                rows = Rows::default();
+            let result = self.write(&mut store, &mut backlog).await;
+            let was_writable = self.is_writable.swap(result.is_ok(), Relaxed);
+            match &result {
+                Err(error) if was_writable => log(&format!("cannot write the history: {error}")),
+                Ok(()) if !was_writable => log("the history is being written again"),
+                _ => {}
             }
-            self.show(batch);
+
+            for update in batch {
+                let history = &mut self.histories.write()[update.site];
+                for record in update.records {
+                    history.insert(record);
+                }
+                let _ = update.stored.send(result.is_ok());
+            }
+            self.live.show(page::parts(&self));
         }
     }
 
-    /// For a history that has nothing in it: what is shown, and what will be.
-    fn all_rows(&self, batch: &[Change]) -> Rows {
-        let (sites, mut rows) = (self.sites.lock(), Rows::default());
-        for site in &*sites {
-            site.note_all(&mut rows);
+    async fn write(&self, store: &mut Store, backlog: &mut Backlog) -> anyhow::Result<()> {
+        let keys: Vec<String> = self.sites.iter().map(Site::history_key).collect();
+        while !backlog.is_empty() {
+            let piece = backlog.iter().take(MAX_ROWS_PER_WRITE);
+            let rows: Vec<Row<'_>> =
+                piece.map(|((site, _), record)| Row { site: &keys[*site], record }).collect();
+            Deadline::after(WRITE_TIMEOUT).run(store.write(&rows)).await??;
+
+            let written = rows.len();
+            let was_new = mem::take(&mut store.is_new);
+            if was_new {
+                // The piece stays in the backlog, so that no older record can replace it.
+                self.add_everything_shown(backlog);
+            } else {
+                for _ in 0..written {
+                    backlog.pop_first();
+                }
+            }
         }
-        for change in batch {
-            sites[change.site].note(change, &mut rows);
-        }
-        rows
+        Ok(())
     }
 
-    /// One event for all of it: there may be a thousand who look.
-    fn show(&self, batch: Vec<Change>) {
-        let (mut sites, mut checked, mut is_more) = (self.sites.lock(), BTreeSet::new(), false);
-        for change in batch {
-            checked.insert(change.site);
-            is_more |= change.incident.is_some() || change.check.number == 0;
-            sites[change.site].show(change);
-        }
-        *self.all.lock() = None;
-        self.changes.publish(event(&page::changes(&self.title, &mut sites, &checked, is_more)));
-    }
-
-    /// False if this certificate is a new one.
-    pub(crate) fn certificate(&self, number: usize, ends: i64) -> bool {
-        self.sites.lock()[number].certificate.replace(ends) == Some(ends)
-    }
-}
-
-impl Site {
-    fn note(&self, change: &Change, rows: &mut Rows) {
-        let key = |of: i64| (self.name.clone(), of);
-        rows.checks.insert(key(change.check.number), change.check.clone());
-        rows.checks.remove(&key(change.check.number - SHOWN)); // it waits for a store that hangs
-        rows.hours.entry(key(change.check.at / HOUR)).or_default().add(change.span);
-        if let Some(incident) = &change.incident {
-            rows.incidents.insert(key(incident.began), incident.clone());
+    /// Refills a store that has lost its contents.
+    fn add_everything_shown(&self, backlog: &mut Backlog) {
+        for (site, history) in self.histories.read().iter().enumerate() {
+            for record in history.records() {
+                backlog.entry((site, record.slot())).or_insert_with(|| record.clone());
+            }
         }
     }
-
-    fn note_all(&self, rows: &mut Rows) {
-        let key = |of: i64| (self.name.clone(), of);
-        let History { checks, days, incidents } = &self.history;
-        rows.checks.extend(checks.iter().map(|it| (key(it.number), it.clone())));
-        for (day, span) in days {
-            rows.hours.insert(key(day * 24), *span);
-        }
-        rows.incidents.extend(incidents.iter().map(|it| (key(it.began), it.clone())));
-    }
-
-    fn show(&mut self, Change { check, span, incident, .. }: Change) {
-        let History { checks, days, incidents } = &mut self.history;
-        days.entry(check.at / DAY).or_default().add(span);
-        if days.len() > 2 * SHOWN as usize {
-            days.pop_first(); // by their number, as a clock that jumps would take all
-        }
-        checks.push(check);
-        checks.drain(..checks.len().saturating_sub(SHOWN as usize));
-        if let Some(incident) = incident {
-            incidents.retain(|it| it.began != incident.began);
-            incidents.push(incident);
-            incidents.drain(..incidents.len().saturating_sub(20));
-        }
-    }
-
-    pub(crate) fn incident(&self) -> Option<&Incident> {
-        self.history.incidents.last().filter(|it| it.ended.is_none())
-    }
-}
-
-pub(crate) fn now() -> i64 {
-    chrono::Utc::now().timestamp_millis()
 }

@@ -1,232 +1,345 @@
-//! The page, and the parts of it that change. Each part has an id: whoever looks puts it in the place of the old one.
+//! Renders the page. Each part that can change has an id, and is sent again when it has changed.
+//!
+//! A few sites get a card each. Many sites get a tile each, which links to the card.
 
-use std::collections::BTreeSet;
-use std::fmt::Write as _;
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 use live_page::time;
-use maud::{Markup, PreEscaped, html};
+use maud::{Markup, html};
+use serde::Deserialize;
 
-use crate::board::{Check, DAY, Incident, SHOWN, Site, Span, now};
-use crate::store::History;
+use crate::board::Board;
+use crate::config::{Site, origin};
+use crate::history::{DAY, DAYS, HOURS, History, Summary, now};
+use crate::{chart, text};
 
-/// So many sites that are down, or were, stand in a list.
-const MOST: usize = 20;
+const MAX_CARDS: usize = 20;
+/// Beyond this number, tiles are small squares that show their name only on hover.
+const MAX_NAMED_TILES: usize = 100;
+/// Tiles are updated in blocks, so that an update does not resend all of them.
+const TILES_PER_BLOCK: usize = 50;
+const MAX_PROBLEMS: usize = 5;
+const MAX_NAMES_PER_PROBLEM: usize = 12;
+const MAX_PAST_INCIDENTS: usize = 8;
+const BARS: i64 = 90;
 
-pub(crate) fn whole(title: &str, sites: &[Site]) -> String {
-    live_page::document(&head(title, sites), &body(title, sites), true)
+/// The query string, which selects cards by the site's number or by a part of its name.
+#[derive(Debug, Deserialize)]
+pub(crate) struct Selection {
+    site: Option<usize>,
+    find: Option<String>,
 }
 
-/// All that changes.
-pub(crate) fn all(title: &str, sites: &[Site]) -> String {
-    head(title, sites).into_string() + &body(title, sites).into_string()
+#[derive(Clone, Copy)]
+struct Entry<'a> {
+    index: usize,
+    site: &'a Site,
+    history: &'a History,
 }
 
-/// What is new after some checks: nothing of a site that is as it was. `is_more`: there is an incident, or a first check.
-pub(crate) fn changes(
-    title: &str,
-    sites: &mut [Site],
-    checked: &BTreeSet<usize>,
-    is_more: bool,
-) -> String {
-    let mut page = String::new();
-    for &number in checked {
-        let card = card(number, &sites[number]).into_string();
-        if card != sites[number].card {
-            page += &card;
-            sites[number].card = card;
+#[derive(PartialEq)]
+struct Bar {
+    class: &'static str,
+    description: String,
+}
+
+pub(crate) fn document(board: &Board, selection: &Selection) -> String {
+    let histories = board.histories.read();
+    let entries = entries(board, &histories);
+    if selection.site.is_some() || selection.find.is_some() {
+        return selected(board, &entries, selection);
+    }
+    let head = html! { (layout(board)) (title(board, &entries)) (icon(&entries)) };
+    let body = html! {
+        main {
+            p.title { (board.title) }
+            (summary(&entries))
+            (outages(&entries))
+            @if entries.len() > MAX_CARDS {
+                (search_form(""))
+                div.tiles.small[entries.len() > MAX_NAMED_TILES] { @for part in sites(&entries) { (part) } }
+            } @else {
+                div.cards { @for part in sites(&entries) { (part) } }
+            }
+            (past_incidents(&entries))
         }
-    }
-    if is_more {
-        page += &html! { (head(title, sites)) (banner(sites)) (past(sites)) }.into_string();
-    }
-    page + &seen(sites, checked).into_string()
+    };
+    live_page::document(&head, &body, true)
 }
 
-fn down(sites: &[Site]) -> impl Iterator<Item = (usize, &Site, &Incident)> {
-    sites.iter().enumerate().filter_map(|(number, site)| Some((number, site, site.incident()?)))
+/// Returns the parts of the main page that can change.
+pub(crate) fn parts(board: &Board) -> Vec<String> {
+    let histories = board.histories.read();
+    let entries = entries(board, &histories);
+    let mut parts = vec![
+        layout(board),
+        title(board, &entries),
+        icon(&entries),
+        summary(&entries),
+        outages(&entries),
+        past_incidents(&entries),
+    ];
+    parts.extend(sites(&entries));
+    parts.into_iter().map(Markup::into_string).collect()
 }
 
-fn head(title: &str, sites: &[Site]) -> Markup {
-    let count = down(sites).count();
-    let color = if count > 0 { "d1242f" } else { "1a7f37" };
+fn entries<'a>(board: &'a Board, histories: &'a [History]) -> Vec<Entry<'a>> {
+    let pairs = board.sites.iter().zip(histories).enumerate();
+    pairs.map(|(index, (site, history))| Entry { index, site, history }).collect()
+}
+
+/// A page with the selected cards. It reloads itself instead of following the event stream.
+fn selected(board: &Board, entries: &[Entry<'_>], selection: &Selection) -> String {
+    let find = selection.find.as_deref().unwrap_or_default();
+    let lowercase = find.to_lowercase();
+    let is_selected = |entry: &&Entry<'_>| {
+        selection.site.is_none_or(|index| index == entry.index)
+            && entry.site.name.to_lowercase().contains(&lowercase)
+    };
+    let found: Vec<_> = entries.iter().filter(is_selected).collect();
+    let head = html! {
+        (title(board, entries))
+        (icon(entries))
+        meta http-equiv="refresh" content="60";
+    };
+    let body = html! {
+        main {
+            p.title { a href="./" { (board.title) " - back to all sites" } }
+            (search_form(find))
+            div.cards { @for entry in found.iter().take(MAX_CARDS) { (card(entry, found.len() == 1)) } }
+            @if found.is_empty() { p.more { "No site has such a name." } }
+            @if found.len() > MAX_CARDS { p.more { (found.len() - MAX_CARDS) " more sites match." } }
+        }
+    };
+    live_page::document(&head, &body, false)
+}
+
+/// Changes with the number of sites, which makes open pages reload after a restart.
+fn layout(board: &Board) -> Markup {
+    html! { meta id="layout" name="sites" content=(board.sites.len()); }
+}
+
+fn down<'a>(entries: &'a [Entry<'a>]) -> Vec<&'a Entry<'a>> {
+    entries.iter().filter(|entry| entry.history.open_incident().is_some()).collect()
+}
+
+fn title(board: &Board, entries: &[Entry<'_>]) -> Markup {
+    let count = down(entries).len();
+    html! { title id="title" { @if count > 0 { (count) " down - " } (board.title) } }
+}
+
+fn icon(entries: &[Entry<'_>]) -> Markup {
+    let color = if down(entries).is_empty() { "1a7f37" } else { "d1242f" };
     let icon = format!(
         "data:image/svg+xml,<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 16 16'>\
          <circle cx='8' cy='8' r='7' fill='%23{color}'/></svg>"
     );
-    html! {
-        title id="title" { @if count > 0 { (count) " down - " } (title) }
-        link id="icon" rel="icon" href=(icon);
-    }
+    html! { link id="icon" rel="icon" href=(icon); }
 }
 
-fn body(title: &str, sites: &[Site]) -> Markup {
-    html! {
-        main id="all" {
-            p.title { (title) }
-            (banner(sites))
-            div.sites { @for (number, site) in sites.iter().enumerate() { (card(number, site)) } }
-            (past(sites))
-        }
-    }
-}
-
-fn banner(sites: &[Site]) -> Markup {
-    let down: Vec<_> = down(sites).collect();
-    let (class, words) = match &down[..] {
-        [] if sites.is_empty() => ("none", "Nothing is watched yet".to_owned()),
-        [] if last(sites).is_none() => ("none", "The first checks are under way".to_owned()),
+fn summary(entries: &[Entry<'_>]) -> Markup {
+    let checks = entries.iter().filter_map(|entry| entry.history.last_check.as_ref());
+    let last_check = checks.map(|check| check.at).max();
+    let (class, heading) = match &down(entries)[..] {
+        [] if entries.is_empty() => ("none", "No sites yet".to_owned()),
+        [] if last_check.is_none() => ("none", "Waiting for the first checks".to_owned()),
         [] => ("good", "All sites are up".to_owned()),
-        [(_, site, _)] => ("bad", format!("{} is down", site.name)),
-        more => ("bad", format!("{} of {} sites are down", more.len(), sites.len())),
+        [entry] => ("bad", format!("{} is down", entry.site.name)),
+        several => ("bad", format!("{} of {} sites are down", several.len(), entries.len())),
     };
     html! {
         header id="summary" class=(class) {
-            h1 { (words) }
-            @if sites.is_empty() { p { "Write a " code { "[[site]]" } " into the file that sitewatch was started with." } }
-            @else { p { "Last checked " (seen(sites, &BTreeSet::new())) } }
+            h1 { (heading) }
+            @if entries.is_empty() {
+                p { "Add a " code { "[[site]]" } " to the configuration file, and restart sitewatch." }
+            } @else if let Some(at) = last_check {
+                p { "Last checked " (time(at, "ago")) }
+            }
         }
     }
 }
 
-fn last(sites: &[Site]) -> Option<i64> {
-    sites.iter().filter_map(|site| Some(site.history.checks.last()?.at)).max()
+/// Lists each problem once, with the sites that have it.
+fn outages(entries: &[Entry<'_>]) -> Markup {
+    let mut by_problem = BTreeMap::<&str, Vec<&Entry<'_>>>::new();
+    for entry in entries {
+        if let Some(incident) = entry.history.open_incident() {
+            by_problem.entry(&incident.problem).or_default().push(entry);
+        }
+    }
+    let mut groups: Vec<_> = by_problem.into_iter().collect();
+    groups.sort_by_key(|(_, group)| Reverse(group.len()));
+    let unlisted: usize = groups.iter().skip(MAX_PROBLEMS).map(|(_, group)| group.len()).sum();
+    html! {
+        ul id="outages" {
+            @for (problem, group) in groups.iter().take(MAX_PROBLEMS) {
+                @let incidents = group.iter().filter_map(|entry| entry.history.open_incident());
+                @let began = incidents.map(|incident| incident.began).min().unwrap_or_default();
+                li {
+                    p.names {
+                        @for entry in group.iter().take(MAX_NAMES_PER_PROBLEM) {
+                            a href={ "?site=" (entry.index) } { (entry.site.name) } " "
+                        }
+                        @if group.len() > MAX_NAMES_PER_PROBLEM {
+                            span { "and " (group.len() - MAX_NAMES_PER_PROBLEM) " more" }
+                        }
+                    }
+                    p { "Since " (time(began, "clock")) ": " (problem) }
+                }
+            }
+            @if unlisted > 0 { li { p { "Down for other reasons: " (unlisted) } } }
+        }
+    }
 }
 
-/// With the numbers of those that were checked, for whoever looks closer at one.
-fn seen(sites: &[Site], checked: &BTreeSet<usize>) -> Markup {
-    let checked: Vec<_> = checked.iter().map(ToString::to_string).collect();
-    html! { span id="seen" data-checked=(checked.join(" ")) { @if let Some(at) = last(sites) { (time(at, "ago")) } @else { "never" } } }
+fn search_form(find: &str) -> Markup {
+    html! {
+        form role="search" {
+            input type="search" name="find" value=(find) placeholder="Find a site" aria-label="Find a site";
+        }
+    }
 }
 
-pub(crate) fn card(number: usize, site: &Site) -> Markup {
-    let (class, state) = match (site.incident(), site.history.checks.last()) {
+fn sites(entries: &[Entry<'_>]) -> Vec<Markup> {
+    if entries.len() <= MAX_CARDS {
+        return entries.iter().map(|entry| card(entry, false)).collect();
+    }
+    let block = |block: &[Entry<'_>]| {
+        html! {
+            div id={ "tiles" (block[0].index) } {
+                @for entry in block {
+                    @let (class, state) = state(entry.history);
+                    a class=(class) href={ "?site=" (entry.index) } title={ (entry.site.name) ": " (state) } {
+                        (entry.site.name)
+                    }
+                }
+            }
+        }
+    };
+    entries.chunks(TILES_PER_BLOCK).map(block).collect()
+}
+
+/// Returns a CSS class and a label.
+fn state(history: &History) -> (&'static str, &'static str) {
+    match (history.open_incident(), &history.last_check) {
         (Some(_), _) => ("down", "Down"),
         (None, Some(_)) => ("up", "Up"),
         (None, None) => ("new", "Not checked yet"),
-    };
-    let problem = site.history.checks.last().and_then(|it| it.problem.as_ref());
+    }
+}
+
+fn card(entry: &Entry<'_>, is_open: bool) -> Markup {
+    let Entry { index, site, history } = *entry;
+    let (class, state) = state(history);
     let today = now() / DAY;
-    let mut total = Span::default();
-    let days = || (today - SHOWN + 1..=today).map(|day| (day, site.history.days.get(&day)));
-    days().filter_map(|(_, span)| span).for_each(|span| total.add(*span));
+    let days: Vec<_> = (today - BARS + 1..=today).map(|day| history.summary(DAYS, day)).collect();
+    let watched = days.iter().flatten().map(|day| day.watched).sum();
+    let downtime = days.iter().flatten().map(|day| day.down).sum();
+    // On its first day, a site shows a bar for each check instead of each day.
+    let shows_days = history.has_several(DAYS);
+    let bars = if shows_days {
+        days.iter().map(|day| day_bar(*day)).collect()
+    } else {
+        check_bars(history)
+    };
     html! {
-        details id={ "s" (number) } class=(class) {
+        details id={ "s" (index) } class=(class) open[is_open] {
             summary {
                 h2 { (site.name) }
                 span.state { (state) }
-                @if let Some(incident) = site.incident() {
-                    p.why { (incident.problem) ", since " (time(incident.began, "clock")) }
+                div.bars.days[shows_days] {
+                    // A run of equal bars is one element, which the style sheet cuts into bars.
+                    @for run in bars.chunk_by(PartialEq::eq) {
+                        @let width = (run.len() < bars.len()).then(|| format!("flex:{}", run.len()));
+                        i class=(run[0].class) data-description=(run[0].description) style=[width] {}
+                    }
                 }
-                (bars(site))
                 span.legend {
-                    span { @if is_new(site) { "last checks" } @else { (SHOWN) " days ago" } }
-                    span.tip { @if total.watched > 0 { (percent(total)) " % up" } }
-                    span { @if is_new(site) { "now" } @else { "today" } }
+                    span { @if shows_days { (BARS) " days ago" } @else { "latest checks" } }
+                    span.tip { @if watched > 0 { (uptime_percent(watched, downtime)) " % uptime" } }
+                    span { @if shows_days { "today" } @else { "now" } }
                 }
             }
+            (charts(entry))
+            (facts(entry, &days))
+        }
+    }
+}
+
+/// The images are loaded when the card is opened.
+fn charts(entry: &Entry<'_>) -> Markup {
+    let figure = |range: &str, caption: &str| {
+        html! {
             figure {
-                figcaption { @if let Some(problem) = problem { (problem) } @else { "Response times" } }
-                img src={ "times/" (number) } alt="" loading="lazy";
-            }
-            dl {
-                @if let Some(address) = &site.address {
-                    dt { "Address" }
-                    dd { @if address.starts_with("http") { a href=(address) rel="noopener" { (address) } } @else { (address) } }
-                }
-                @if let Some(ends) = site.certificate { dt { "Certificate" } dd { (days_left(ends)) " days left" } }
-                @for (day, span) in days().rev().filter_map(|(day, it)| Some((day, it?))).filter(|it| it.1.down > 0).take(10) {
-                    dt { (time(day * DAY, "day")) }
-                    dd { "down for " (lasting(span.down.max(1000))) ", " (percent(*span)) " % up" }
-                }
+                figcaption { (caption) }
+                img src={ "charts/" (entry.index) "/" (range) } alt="" loading="lazy";
             }
         }
-    }
-}
-
-/// On its first day a site shows its last checks in place of days.
-fn is_new(site: &Site) -> bool {
-    site.history.days.len() < 2
-}
-
-/// What is equal is one stripe, and the style cuts all of it into 90 bars.
-fn bars(site: &Site) -> Markup {
-    let History { checks, days, .. } = &site.history;
-    let spans: Vec<_> = if is_new(site) {
-        let check = |it: &Check| Some(Span { watched: 1, down: it.problem.is_some().into() });
-        checks.iter().map(check).collect()
-    } else {
-        let today = now() / DAY;
-        (today - SHOWN + 1..=today).map(|day| days.get(&day).copied()).collect()
     };
-    let bar = |day: &Option<Span>| match day {
-        None => ("none", "not watched".to_owned()),
-        Some(Span { down: 0, .. }) => ("good", "always up".to_owned()),
-        Some(Span { down, watched }) => {
-            let class = if down * 50 < *watched { "some" } else { "bad" };
-            (class, format!("down for {}", lasting(*down.max(&1000))))
-        }
-    };
-    let bars: Vec<_> = spans.iter().map(bar).collect();
     html! {
-        div.bars.days[!is_new(site)] {
-            @for equal in bars.chunk_by(|one, next| one == next) {
-                // One alone is as long as all, and stays as it is.
-                @let length = (equal.len() < bars.len()).then(|| format!("flex:{}", equal.len()));
-                i class=(equal[0].0) data-is=(equal[0].1) style=[length] {}
-            }
+        div.charts {
+            (figure("checks", chart::caption(entry.site)))
+            @if entry.history.has_several(HOURS) { (figure("week", "By hour")) }
+            @if entry.history.has_several(DAYS) { (figure("year", "By day")) }
         }
     }
 }
 
-/// A picture of how long the last checks took. It is loaded when somebody opens the site.
-pub(crate) fn times(site: &Site) -> String {
-    let checks = &site.history.checks;
-    let answers = checks.iter().filter(|it| it.problem.is_none());
-    let most = answers.map(|it| it.ms).max().unwrap_or(1).max(1);
-    let power = 10_i64.pow(most.ilog10());
-    let top = power * [1, 2, 5, 10].into_iter().find(|it| it * power >= most).unwrap_or(10);
-    let (mut line, mut failed, mut pen) = (String::new(), String::new(), 'M');
-    for (at, check) in checks.iter().enumerate() {
-        let x = (at + SHOWN as usize - checks.len()) * 4 + 2;
-        if check.problem.is_some() {
-            let _ = write!(failed, "M{x} 0V60");
-            pen = 'M';
-        } else {
-            let _ = write!(line, "{pen}{x} {}", 60 - 58 * check.ms / top);
-            pen = 'L';
-        }
-    }
-    let since = checks.first().zip(checks.last()).map_or(0, |(first, last)| last.at - first.at);
-    let picture = html! {
-        svg xmlns="http://www.w3.org/2000/svg" {
-            style { (PreEscaped(include_str!("../page/times.css"))) }
-            text y="12" { (top) " ms" }
-            @if let Some(last) = checks.last().filter(|it| it.problem.is_none()) {
-                text.now x="100%" y="12" { "last: " (last.ms) " ms" }
-            }
-            svg y="18" height="84" viewBox={ "0 0 " (SHOWN * 4) " 60" } preserveAspectRatio="none" {
-                path.failed d=(failed) {}
-                path.line d=(line) {}
-            }
-            text y="118" { (lasting(since)) " ago" }
-            text.now x="100%" y="118" { "now" }
-        }
-    };
-    picture.into_string()
-}
-
-fn past(sites: &[Site]) -> Markup {
-    let all = sites.iter().flat_map(|site| site.history.incidents.iter().map(move |it| (site, it)));
-    let mut ended: Vec<_> = all.filter_map(|(site, it)| Some((site, it, it.ended?))).collect();
-    ended.sort_by_key(|(_, incident, _)| -incident.began);
+fn facts(entry: &Entry<'_>, days: &[Option<Summary>]) -> Markup {
+    let Entry { site, history, .. } = entry;
+    let outcome = history.last_check.as_ref().map(|check| &check.outcome);
     html! {
-        section id="past" {
+        dl {
+            @if let Some(problem) = outcome.and_then(|outcome| outcome.problem.as_ref()) {
+                dt { "Problem" } dd { (problem) }
+            }
+            @if let Some(url) = site.url.as_ref().filter(|_| !site.hidden) {
+                dt { "Host" } dd { (origin(url)) }
+            }
+            @if let Some(expiry) = outcome.and_then(|outcome| outcome.certificate_expiry) {
+                dt { "Certificate" } dd { "expires in " (text::duration(expiry - now())) }
+            }
+            @for day in days.iter().rev().flatten().filter(|day| day.down > 0).take(5) {
+                dt { (time(day.period * DAY, "day")) }
+                dd { (day_bar(Some(*day)).description) ", " (uptime_percent(day.watched, day.down)) " % uptime" }
+            }
+        }
+    }
+}
+
+fn day_bar(day: Option<Summary>) -> Bar {
+    match day {
+        None => Bar { class: "none", description: "not monitored".to_owned() },
+        Some(Summary { down: 0, .. }) => Bar { class: "good", description: "up".to_owned() },
+        Some(Summary { down, watched, .. }) => Bar {
+            class: if down * 50 < watched { "some" } else { "bad" },
+            description: format!("down for {}", text::duration(down.max(1000))),
+        },
+    }
+}
+
+fn check_bars(history: &History) -> Vec<Bar> {
+    let bar =
+        |failed| Bar { class: if failed { "bad" } else { "good" }, description: String::new() };
+    history.checks().iter().map(|check| bar(check.outcome.problem.is_some())).collect()
+}
+
+fn past_incidents(entries: &[Entry<'_>]) -> Markup {
+    let mut past = Vec::new();
+    for entry in entries {
+        let ended = entry.history.incidents().filter(|incident| !incident.is_open);
+        past.extend(ended.map(|incident| (entry.site, incident)));
+    }
+    past.sort_by_key(|(_, incident)| Reverse(incident.began));
+    html! {
+        section id="past" hidden[entries.is_empty()] {
             h2 { "Past incidents" }
-            @if ended.is_empty() { p { "None so far." } }
+            @if past.is_empty() { p { "None so far." } }
             ol {
-                @for (site, incident, end) in ended.iter().take(MOST) {
+                @for (site, incident) in past.iter().take(MAX_PAST_INCIDENTS) {
                     li {
-                        strong { (site.name) } " was down for " (lasting(end - incident.began))
+                        strong { (site.name) } " was down for " (text::duration(incident.duration))
                         p { (time(incident.began, "clock")) ": " (incident.problem) }
                     }
                 }
@@ -235,21 +348,7 @@ fn past(sites: &[Site]) -> Markup {
     }
 }
 
-/// Never rounded up: 100 is said of no site that was down.
-fn percent(Span { watched, down }: Span) -> f64 {
+/// Rounds down, so that a site that was down never shows 100.
+fn uptime_percent(watched: i64, down: i64) -> f64 {
     (10_000 * (watched - down).max(0) / watched.max(1)) as f64 / 100.0
-}
-
-pub(crate) fn days_left(ends: i64) -> i64 {
-    (ends - now()).div_euclid(DAY)
-}
-
-/// It may end before it began, if the clock was set.
-pub(crate) fn lasting(ms: i64) -> String {
-    match ms.max(0) / 1000 {
-        seconds @ ..60 => format!("{seconds} s"),
-        seconds @ ..7_200 => format!("{} min", seconds / 60),
-        seconds @ ..172_800 => format!("{} h", seconds / 3_600),
-        seconds => format!("{} days", seconds / 86_400),
-    }
 }

@@ -1,0 +1,160 @@
+//! Schedules the checks of each site, and passes their results on to the alerts and the board.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use anyhow::Context as _;
+use batcher::Batcher;
+use chrono::Local;
+use reqwest::Url;
+use scheduler::Scheduler;
+use semaphore::Semaphore;
+use shutdown::Shutdown;
+use tokio::sync::{Mutex, oneshot};
+use tokio::time::timeout;
+
+use crate::alerts::Alerts;
+use crate::board::{Board, Update};
+use crate::config::Site;
+use crate::heartbeat::Heartbeats;
+use crate::history::{DAY, Outcome, now};
+use crate::probe::{self, Clients};
+use crate::tracker::{Status, Tracker};
+
+const DEFAULT_FAILURES: u32 = 3;
+/// After a failure, a site is checked again within this time, whatever its schedule.
+const RECHECK_INTERVAL: Duration = Duration::from_secs(30);
+const CERTIFICATE_WARNING: i64 = 14 * DAY;
+
+/// What the monitors of all sites share.
+#[derive(Debug)]
+pub(crate) struct Context {
+    pub(crate) clients: Clients,
+    pub(crate) permits: Semaphore,
+    pub(crate) alerts: Alerts,
+    pub(crate) board: Arc<Board>,
+    pub(crate) updates: Batcher<Update>,
+    pub(crate) shutdown: Shutdown,
+}
+
+/// Records the results of one site.
+#[derive(Debug)]
+pub(crate) struct Monitor {
+    context: Arc<Context>,
+    index: usize,
+    tracker: Tracker,
+}
+
+/// Adds a job for each site, and returns the sites that wait for heartbeats.
+pub(crate) fn start(context: &Arc<Context>, jobs: &mut Scheduler) -> anyhow::Result<Heartbeats> {
+    let mut heartbeats = Heartbeats::default();
+    for (index, site) in context.board.sites.iter().enumerate() {
+        let history = &context.board.histories.read()[index];
+        let threshold = if site.heartbeat.is_some() { 1 } else { DEFAULT_FAILURES };
+        let tracker = Tracker::new(site.failures.unwrap_or(threshold), history);
+        let monitor = Monitor { context: Arc::clone(context), index, tracker };
+        // Prometheus sees the first increment of a counter only if it has seen the zero.
+        monitor.counter("up");
+        monitor.counter("down");
+
+        let Some(url) = site.url.clone() else {
+            heartbeats.add(site, history, monitor, jobs);
+            continue;
+        };
+        let monitor = Arc::new(Mutex::new(monitor));
+        let job = move || {
+            let monitor = Arc::clone(&monitor);
+            let url = url.clone();
+            async move { monitor.lock().await.check_until_up(&url).await }
+        };
+        let Some(cron) = &site.cron else {
+            jobs.every(site.every, job);
+            continue;
+        };
+        // The history misses a failure if the disk was full, but the outboxes do not.
+        let failed = history.last_check.as_ref().is_some_and(|last| last.outcome.problem.is_some());
+        if failed || context.alerts.is_down(&site.name) {
+            context.shutdown.spawn("a check after a restart", job());
+        }
+        jobs.cron(cron, Local::now, job).with_context(|| site.name.clone())?;
+    }
+    Ok(heartbeats)
+}
+
+impl Monitor {
+    pub(crate) fn site(&self) -> &Site {
+        &self.context.board.sites[self.index]
+    }
+
+    /// Records a result. The returned channel receives whether it was stored.
+    ///
+    /// The alerts are saved first, so an incident that is on the page is also in every outbox.
+    /// Only a result that `proves_recovery` may tell the receivers that the site is back.
+    pub(crate) async fn record(
+        &mut self,
+        outcome: Outcome,
+        proves_recovery: bool,
+    ) -> oneshot::Receiver<bool> {
+        self.counter(if outcome.problem.is_none() { "up" } else { "down" }).add(1);
+        let (status, records) =
+            self.tracker.add(outcome, &self.context.board.histories.read()[self.index]);
+
+        let Context { alerts, updates, .. } = &*self.context;
+        let name = &self.site().name;
+        match status {
+            Status::Down { problem } => alerts.down(name, &problem).await,
+            Status::Up { downtime } if proves_recovery => alerts.up(name, downtime).await,
+            Status::Up { .. } | Status::Unsure => {}
+        }
+        let (stored, is_stored) = oneshot::channel();
+        // This fails only if the board's task has panicked, which stops the program.
+        let _ = updates.add(Update { site: self.index, records, stored }).await;
+        is_stored
+    }
+
+    /// Checks once. If the schedule is slow, repeats a failed check until it succeeds.
+    async fn check_until_up(&mut self, url: &Url) {
+        let shutdown = self.context.shutdown.clone();
+        let every = self.site().every;
+        let is_slow = self.site().cron.is_some() || every > RECHECK_INTERVAL;
+        while let Some(outcome) = shutdown.run(self.check(url)).await {
+            let is_up = outcome.problem.is_none();
+            if let Some(expiry) = outcome.certificate_expiry {
+                self.watch_certificate(expiry).await;
+            }
+            drop(self.record(outcome, true).await);
+            if is_up || !is_slow {
+                return;
+            }
+            let _ = timeout(every.min(RECHECK_INTERVAL), shutdown.stopped()).await;
+        }
+    }
+
+    async fn check(&self, url: &Url) -> Outcome {
+        let Context { permits, clients, board, .. } = &*self.context;
+        let _permit = permits.acquire().await;
+        let start = Instant::now();
+        let outcome = probe::check(clients, self.site(), url).await;
+        let labels = [("site", self.site().name.as_str())];
+        let seconds =
+            board.metrics.histogram("sitewatch_check_seconds", &labels, &metrics::SECONDS);
+        seconds.observe(start.elapsed().as_secs_f64());
+        outcome
+    }
+
+    async fn watch_certificate(&self, expiry: i64) {
+        let Context { alerts, board, .. } = &*self.context;
+        let name = self.site().name.as_str();
+        let remaining = expiry - now();
+        let days = board.metrics.gauge("sitewatch_certificate_days", &[("site", name)]);
+        days.set((remaining / DAY) as f64);
+        if remaining < CERTIFICATE_WARNING {
+            alerts.certificate_expires(name, expiry).await;
+        }
+    }
+
+    fn counter(&self, result: &str) -> metrics::Counter {
+        let labels = [("result", result), ("site", &self.site().name)];
+        self.context.board.metrics.counter("sitewatch_checks_total", &labels)
+    }
+}

@@ -1,0 +1,157 @@
+//! Checks a site once, over HTTP or TCP.
+
+use std::fs;
+use std::net::SocketAddr;
+use std::path::Path;
+use std::time::Instant;
+
+use anyhow::{Context as _, ensure};
+use deadline::Deadline;
+use reqwest::redirect::Policy;
+use reqwest::tls::TlsInfo;
+use reqwest::{Certificate, Client, Response, Url};
+use tokio::net::{TcpStream, lookup_host};
+
+use crate::config::{Config, Site};
+use crate::history::Outcome;
+use crate::problem::{self, UNKNOWN_HOST};
+
+/// Words and metrics are searched for in this much of a response.
+const SEARCHED_BYTES: usize = 1 << 20;
+const MAX_RESPONSE_BYTES: usize = 16 << 20;
+/// Larger values could overflow when they are averaged.
+const MAX_VALUE: f64 = 1e100;
+
+#[derive(Debug)]
+pub(crate) struct Clients {
+    following_redirects: Client,
+    pub(crate) direct: Client,
+}
+
+impl Clients {
+    pub(crate) fn new(config: &Config) -> anyhow::Result<Self> {
+        let authorities = match &config.ca {
+            Some(file) => read_certificates(file).with_context(|| file.display().to_string())?,
+            None => Vec::new(),
+        };
+        let build = |redirects| {
+            Client::builder()
+                .user_agent("sitewatch")
+                .redirect(redirects)
+                // The referrer would give a secret path to the target of a redirect.
+                .referer(false)
+                // An old connection may still work when a site accepts no new ones.
+                .pool_max_idle_per_host(0)
+                .tls_certs_merge(authorities.clone())
+                .tls_info(true)
+                .build()
+        };
+        Ok(Self { following_redirects: build(Policy::default())?, direct: build(Policy::none())? })
+    }
+}
+
+/// Returns within the site's timeout, which also covers the body of the response.
+pub(crate) async fn check(clients: &Clients, site: &Site, url: &Url) -> Outcome {
+    let start = Instant::now();
+    let attempt = async {
+        if url.scheme() == "tcp" { connect(url).await } else { fetch(clients, site, url).await }
+    };
+    let mut outcome = match Deadline::after(site.timeout).run(attempt).await {
+        Ok(Ok(outcome)) => outcome,
+        Ok(Err(problem)) => return Outcome::failed(problem),
+        Err(_) => {
+            let seconds = site.timeout.as_secs_f32();
+            return Outcome::failed(format!("no complete response within {seconds} s"));
+        }
+    };
+    if site.value.is_none() {
+        outcome.value = Some(start.elapsed().as_micros() as f64 / 1000.0);
+    }
+    outcome
+}
+
+async fn connect(url: &Url) -> Result<Outcome, String> {
+    let host = url.host_str().unwrap_or_default();
+    let port = url.port().unwrap_or_default();
+    let addresses = lookup_host(format!("{host}:{port}")).await.map_err(|_| UNKNOWN_HOST)?;
+    let addresses: Vec<SocketAddr> = addresses.collect();
+    TcpStream::connect(&addresses[..]).await.map_err(|error| problem::describe(&error))?;
+    Ok(Outcome::default())
+}
+
+async fn fetch(clients: &Clients, site: &Site, url: &Url) -> Result<Outcome, String> {
+    let expects_redirect = site.status.iter().any(|status| (300..400).contains(status));
+    // A redirect could carry a secret header to another host.
+    let may_follow = !expects_redirect && site.headers.is_empty();
+    let client = if may_follow { &clients.following_redirects } else { &clients.direct };
+    let request = client.get(url.clone()).headers(site.headers.clone());
+    let response = request.send().await.map_err(|error| problem::describe(&error))?;
+
+    let status = response.status();
+    let is_accepted = match &site.status[..] {
+        [] => status.is_success(),
+        accepted => accepted.contains(&status.as_u16()),
+    };
+    if !is_accepted {
+        return Err(problem::status(status));
+    }
+    let certificate_expiry = certificate_expiry(&response);
+    let body = read_body(response).await?;
+    if site.word.as_ref().is_some_and(|word| !body.contains(word)) {
+        return Err("the expected text is missing".to_owned());
+    }
+
+    let mut outcome = Outcome { certificate_expiry, ..Outcome::default() };
+    if let Some(metric) = &site.value {
+        if body.len() >= SEARCHED_BYTES {
+            return Err("the response is too large to search for a metric".to_owned());
+        }
+        let name = site.metric_name().unwrap_or_default();
+        let value = highest_value(&body, metric).ok_or_else(|| format!("{name} is missing"))?;
+        if !(-MAX_VALUE..MAX_VALUE).contains(&value) {
+            return Err(format!("{name} is not a usable number"));
+        }
+        outcome.value = Some(value);
+        let exceeded = site.below.filter(|limit| value >= *limit);
+        outcome.problem = exceeded.map(|limit| format!("{name} is not below {limit}"));
+    }
+    Ok(outcome)
+}
+
+/// Reads the whole body, and returns its beginning.
+async fn read_body(mut response: Response) -> Result<String, String> {
+    let mut beginning = Vec::new();
+    let mut length = 0;
+    while let Some(chunk) = response.chunk().await.map_err(|_| "the response was cut off")? {
+        length += chunk.len();
+        if length > MAX_RESPONSE_BYTES {
+            return Err(format!("the response is larger than {} MB", MAX_RESPONSE_BYTES >> 20));
+        }
+        let wanted = chunk.len().min(SEARCHED_BYTES - beginning.len());
+        beginning.extend_from_slice(&chunk[..wanted]);
+    }
+    Ok(String::from_utf8_lossy(&beginning).into_owned())
+}
+
+/// Returns the highest sample of a Prometheus metric. Labels matter only if `metric` has some.
+fn highest_value(body: &str, metric: &str) -> Option<f64> {
+    let samples = body.lines().filter_map(|line| {
+        let rest = line.strip_prefix(metric)?;
+        let labels_end = if rest.starts_with('{') { rest.rfind('}')? + 1 } else { 0 };
+        let rest = rest[labels_end..].strip_prefix(' ')?;
+        rest.split_whitespace().next()?.parse::<f64>().ok()
+    });
+    samples.max_by(f64::total_cmp)
+}
+
+fn certificate_expiry(response: &Response) -> Option<i64> {
+    let der = response.extensions().get::<TlsInfo>()?.peer_certificate()?;
+    let (_, certificate) = x509_parser::parse_x509_certificate(der).ok()?;
+    Some(certificate.validity().not_after.timestamp() * 1000)
+}
+
+fn read_certificates(file: &Path) -> anyhow::Result<Vec<Certificate>> {
+    let certificates = Certificate::from_pem_bundle(&fs::read(file)?)?;
+    ensure!(!certificates.is_empty(), "the file contains no certificate in PEM format");
+    Ok(certificates)
+}

@@ -1,0 +1,287 @@
+//! Every receiver hears of every incident and of its end.
+
+use std::fs;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+
+use crate::harness::{FULL_DISK, Program, eventually, pause};
+use crate::servers::{Receiver, Site, read_request, serve};
+
+const ALL_SENT: &str = "sitewatch_alerts_waiting 0";
+
+fn start(receiver: &Receiver) -> (Site, Program) {
+    let site = Site::start();
+    let program = Program::start(&(receiver.config() + &site.config("Shop")));
+    program.wait_for_state(0, "up");
+    (site, program)
+}
+
+#[test]
+fn alerts_arrive_in_order_after_a_crash_and_although_other_receivers_hang() {
+    let site = Site::start();
+    let receiver = Receiver::start();
+    let hanging = serve(|stream| {
+        read_request(&stream);
+        pause(200_000);
+    });
+    let receivers =
+        format!("receivers = ['http://{hanging}/1', 'http://{hanging}/2', '{}']\n", receiver.url);
+    let mut program = Program::start(&(receivers + &site.config("Shop")));
+
+    receiver.set_status(500);
+    site.set_status(503);
+    program.wait_for_state(0, "down");
+    program.restart();
+    site.set_status(200);
+    program.wait_for_state(0, "up");
+    site.set_status(502);
+    program.wait_for_state(0, "down");
+    receiver.set_status(200);
+    receiver.expect("Shop is down: HTTP 503 Service Unavailable");
+    receiver.expect("Shop is back after");
+    receiver.expect("Shop is down: HTTP 502");
+
+    program.wait_for("/metrics", "sitewatch_checks_total{result=\"up\",site=\"Shop\"}");
+    program.wait_for("/health", "live, ready");
+    program.stop("TERM");
+    assert!(receiver.accepted.try_recv().is_err(), "an alert was sent twice");
+}
+
+#[test]
+fn a_rejected_message_does_not_silence_its_receiver() {
+    let receiver = Receiver::with(|body, _| if body.contains("HTTP 503") { 422 } else { 200 });
+    let (site, program) = start(&receiver);
+    site.set_status(503);
+    program.wait_for_state(0, "down");
+    site.set_status(200);
+    receiver.expect("Shop is back");
+    site.set_status(502);
+    receiver.expect("Shop is down");
+    assert!(program.log().contains("dropped an alert"), "{}", program.log());
+}
+
+#[test]
+fn an_outage_of_the_receiver_drops_nothing_and_late_alerts_say_so() {
+    let site = Site::start();
+    let receiver = Receiver::start();
+    let program = Program::start_with_clock(&(receiver.config() + &site.config("Shop")));
+    receiver.set_status(502);
+    site.set_status(503);
+    program.wait_for_state(0, "down");
+    site.set_status(200);
+    program.wait_for_state(0, "up");
+    program.shift_clock(40 * 24 * 3600);
+    let failures = || program.log().matches("cannot send an alert").count();
+    let enough = 4.max(failures() + 1);
+    assert!(eventually(|| failures() >= enough));
+
+    receiver.set_status(200);
+    assert!(receiver.expect("Shop is down").contains("delayed since"));
+    receiver.expect("Shop is back");
+}
+
+#[test]
+fn a_slow_receiver_gets_a_message_once() {
+    let requests = Arc::new(AtomicUsize::new(0));
+    let counter = Arc::clone(&requests);
+    let receiver = Receiver::with(move |_, status| {
+        counter.fetch_add(1, SeqCst);
+        pause(11_000);
+        status
+    });
+    let site = Site::start();
+    site.set_status(503);
+    let once = format!("[[site]]\nname = 'Shop'\nurl = '{}'\nfailures = 1", site.url);
+    let program = Program::start(&(receiver.config() + &once));
+    receiver.expect("Shop is down");
+    program.wait_for("/metrics", ALL_SENT);
+    assert_eq!(requests.load(SeqCst), 1);
+}
+
+#[test]
+fn is_back_is_sent_although_a_full_disk_kept_the_incident_out_of_the_history() {
+    let receiver = Receiver::start();
+    let (site, mut program) = start(&receiver);
+    program.stop("TERM");
+    // A limit on the size of files would allow small new ones, but a full disk would not.
+    let files = fs::read_dir(&program.folder).unwrap().flatten();
+    let outboxes = files.filter(|file| file.file_name().to_string_lossy().contains(".alerts."));
+    assert_eq!(outboxes.filter(|file| file.metadata().unwrap().len() > 60_000).count(), 2);
+
+    for signal in ["TERM", "KILL"] {
+        site.set_status(503);
+        program.restart_after(FULL_DISK);
+        receiver.expect("Shop is down");
+        program.wait_for("/health", "the history cannot be written");
+        program.wait_for("/metrics", ALL_SENT);
+        if signal == "TERM" {
+            program.stop(signal);
+        }
+        program.kill();
+
+        site.set_status(200);
+        program.restart_after(FULL_DISK);
+        // The kill may have come before the delivery was noted.
+        let message = receiver.next();
+        let message = if message.contains("is down") { receiver.next() } else { message };
+        assert!(message.contains("Shop is back\""), "{message}");
+        program.wait_for("/metrics", ALL_SENT);
+        program.stop("TERM");
+    }
+}
+
+#[test]
+fn a_disk_that_takes_no_writes_stops_no_alert() {
+    let receiver = Receiver::start();
+    let (site, mut program) = start(&receiver);
+    program.break_disk(true);
+    site.set_status(503);
+    receiver.expect("Shop is down");
+    site.set_status(200);
+    receiver.expect("Shop is back");
+    site.set_status(503);
+    receiver.expect("Shop is down");
+    program.wait_for("/health", "not ready");
+
+    // What could not be saved is saved later.
+    program.break_disk(false);
+    program.wait_for("/health", "live, ready");
+    program.wait_for("/metrics", ALL_SENT);
+    program.stop("TERM");
+    site.set_status(200);
+    program.restart();
+    receiver.expect("Shop is back");
+}
+
+#[test]
+fn a_restart_ends_the_incidents_of_removed_sites_and_rechecks_rare_ones() {
+    let site = Site::start();
+    let receiver = Receiver::start();
+    site.set_status(503);
+    let config = receiver.config() + &site.config("Shop");
+    let mut program = Program::start(&(config.clone() + &site.config("Old")));
+    program.wait_for("/", "2 of 2 sites are down");
+    program.wait_for("/metrics", ALL_SENT);
+    program.stop("TERM");
+    receiver.accepted.try_iter().for_each(drop);
+
+    // Without the history, only the outbox knows that the shop was down.
+    fs::remove_file(program.path("sitewatch.db")).unwrap();
+    site.set_status(200);
+    program.configure(&(config + "cron = '0 0 29 2 *'"));
+    program.restart();
+    receiver.expect("Old is no longer monitored");
+    receiver.expect("Shop is back");
+}
+
+#[test]
+fn a_torn_write_of_the_outbox_falls_back_to_the_previous_copy() {
+    let receiver = Receiver::start();
+    let (site, mut program) = start(&receiver);
+    site.set_status(503);
+    receiver.expect("Shop is down");
+    program.wait_for("/metrics", ALL_SENT);
+    program.stop("TERM");
+
+    // The second write, which noted the delivery, went to copy 0.
+    let mut paths = fs::read_dir(&program.folder).unwrap().map(|file| file.unwrap().path());
+    let copy = paths.find(|path| path.extension().is_some_and(|end| end == "0")).unwrap();
+    let text = fs::read_to_string(&copy).unwrap();
+    fs::write(&copy, text.replace("Shop", "Shoq")).unwrap();
+    site.set_status(200);
+    program.restart();
+    receiver.expect("Shop is down");
+    receiver.expect("Shop is back");
+
+    program.kill();
+    let content = "2 99 {}";
+    fs::write(&copy, format!("{:08x} {content}\n", crc32fast::hash(content.as_bytes()))).unwrap();
+    assert!(program.error_of(&["sites.toml"]).contains("it has format 2"));
+}
+
+#[test]
+fn two_hundred_sites_behind_one_link_share_their_messages() {
+    let site = Site::start();
+    let receiver = Receiver::start();
+    let mut config = receiver.config() + "group = 3\n";
+    for number in 0..200 {
+        config += &format!(
+            "[[site]]\nname = '{number}'\nurl = '{}'\nevery = 4\nfailures = 1\n",
+            site.url
+        );
+    }
+    site.set_status(503);
+    let _program = Program::start(&config);
+
+    for state in ["down", "up"] {
+        let mut sites = 0;
+        let mut messages = 0;
+        while sites < 200 {
+            let message: serde_json::Value = receiver.next().parse().unwrap();
+            assert_eq!(message["state"], state);
+            assert!(message["text"].as_str().unwrap().lines().count() <= 12, "{message}");
+            sites += message["sites"].as_array().unwrap().len();
+            messages += 1;
+        }
+        assert_eq!(sites, 200);
+        assert!(messages <= 10, "{messages} messages");
+        site.set_status(200);
+    }
+}
+
+#[test]
+fn a_clock_jump_does_not_lengthen_an_outage() {
+    let site = Site::start();
+    let receiver = Receiver::start();
+    let program = Program::start_with_clock(&(receiver.config() + &site.config("Shop")));
+    for shift in [26 * 3600, -26 * 3600] {
+        site.set_status(503);
+        receiver.expect("Shop is down");
+        program.wait_for_state(0, "down");
+        program.shift_clock(shift);
+        site.wait_for_requests(2);
+        site.set_status(200);
+        receiver.expect(" s\"");
+        program.wait_for_state(0, "up");
+    }
+    let page = program.get("/");
+    assert_eq!(page.matches(" s<p>").count(), 2, "{page}");
+}
+
+#[test]
+fn two_programs_in_one_folder_take_no_alerts_from_each_other() {
+    let first = Receiver::start();
+    let second = Receiver::start();
+    let (site, program) = start(&first);
+    assert!(program.error_of(&["sites.toml"]).contains("another sitewatch is using it"));
+
+    let mut other = Program::prepare(&(second.config() + &site.config("Mail")));
+    fs::copy(other.path("sites.toml"), program.path("sites.toml")).unwrap();
+    other.restart_after(&format!("cd {};", program.folder.path().display()));
+    first.set_status(500);
+    site.set_status(503);
+    second.expect("Mail is down");
+    first.set_status(200);
+    first.expect("Shop is down");
+}
+
+#[test]
+fn a_test_message_reaches_each_service_in_its_format_and_a_failure_is_named() {
+    let receiver = Receiver::start();
+    let program = Program::prepare("");
+    for (prefix, body) in [
+        ("ntfy+", "This is a test of the alerts of <A>"),
+        ("slack+", r#"{"text":"This is a test of the alerts of &lt;A&gt;"}"#),
+        ("discord+", r#""content":"This is a test"#),
+        ("", r#""state":"test""#),
+    ] {
+        program.configure(&format!("title = '<A>'\nreceivers = ['{prefix}{}']", receiver.url));
+        assert!(program.run(&["--test-alerts", "sites.toml"]).status.success());
+        assert_eq!(receiver.expect(body).starts_with('{'), prefix != "ntfy+");
+    }
+
+    receiver.set_status(404);
+    let output = program.run(&["--test-alerts", "sites.toml"]);
+    assert!(!output.status.success());
+    assert!(String::from_utf8_lossy(&output.stdout).contains("HTTP 404 Not Found"));
+}

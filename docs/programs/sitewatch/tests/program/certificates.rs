@@ -1,0 +1,97 @@
+//! Sites with TLS, whose certificates come from a private authority.
+
+use std::fs;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
+use rustls::pki_types::PrivateKeyDer;
+use rustls::{ServerConfig, ServerConnection, StreamOwned};
+
+use crate::harness::Program;
+use crate::servers::{Receiver, read_request, respond, serve};
+
+type Authority = CertifiedIssuer<'static, KeyPair>;
+
+fn authority(name: &str) -> Authority {
+    let mut params = CertificateParams::default();
+    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    params.distinguished_name.push(DnType::CommonName, name);
+    CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap()
+}
+
+/// Starts a site, and returns its URL. Without an authority, it signs for itself as OpenSSL does.
+fn start_site(host: &str, hours_left: i64, authority: Option<&Authority>) -> String {
+    let key = KeyPair::generate().unwrap();
+    let mut params = CertificateParams::new([host.to_owned()]).unwrap();
+    let expiry = test_support::unix_time().as_secs().strict_add_signed(hours_left * 3600);
+    params.not_after = rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(expiry);
+    let certificate = if let Some(authority) = authority {
+        params.signed_by(&key, authority)
+    } else {
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        params.self_signed(&key)
+    };
+
+    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+    let builder =
+        ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
+    let chain = vec![certificate.unwrap().der().clone()];
+    let key = PrivateKeyDer::try_from(key.serialize_der()).unwrap();
+    let config =
+        Arc::new(builder.unwrap().with_no_client_auth().with_single_cert(chain, key).unwrap());
+    let address = serve(move |stream| {
+        let mut stream =
+            StreamOwned::new(ServerConnection::new(Arc::clone(&config)).unwrap(), stream);
+        if read_request(&mut stream).is_some() {
+            respond(stream, 200, "Welcome");
+        }
+    });
+    format!("https://localhost:{}", address.port())
+}
+
+#[test]
+fn certificate_errors_are_plain_and_name_no_host() {
+    let trusted = authority("trusted");
+    let other = authority("other");
+    let cases = [
+        (start_site("localhost", 1_000, Some(&trusted)), "expires in 41 days"),
+        (start_site("localhost", -49, Some(&trusted)), "the certificate expired 2 days ago"),
+        (start_site("db.internal", 1_000, Some(&trusted)), "is for another host name"),
+        (start_site("localhost", 1_000, Some(&other)), "is not from a trusted authority"),
+        (start_site("localhost", 1_000, None), "the certificate is self-signed"),
+    ];
+    let mut config = "ca = 'ca.pem'\n".to_owned();
+    for (index, (url, _)) in cases.iter().enumerate() {
+        config +=
+            &format!("[[site]]\nname = '{index}'\nurl = '{url}'\nfailures = 1\nhidden = true\n");
+    }
+    let mut program = Program::prepare(&config);
+    fs::write(program.path("ca.pem"), trusted.pem()).unwrap();
+    program.restart();
+
+    for (index, (_, expected)) in cases.iter().enumerate() {
+        program.wait_for(&format!("/?site={index}"), expected);
+    }
+    program.wait_for_state(0, "up");
+    let public = program.get("/") + &program.get("/metrics") + &program.log();
+    assert!(!public.contains("localhost") && !public.contains("internal"), "{public}");
+}
+
+#[test]
+fn a_certificate_that_expires_soon_is_announced_once() {
+    let trusted = authority("trusted");
+    let receiver = Receiver::start();
+    let url = start_site("localhost", 73, Some(&trusted));
+    let site = format!("ca = 'ca.pem'\n[[site]]\nname = 'Shop'\nurl = '{url}'");
+    let mut program = Program::prepare(&(receiver.config() + &site));
+    fs::write(program.path("ca.pem"), trusted.pem()).unwrap();
+    for _ in 0..2 {
+        program.restart();
+        program.wait_for("/metrics", "{result=\"up\",site=\"Shop\"} 1");
+        program.wait_for("/metrics", "sitewatch_alerts_waiting 0");
+        program.stop("TERM");
+    }
+    receiver.expect("The certificate of Shop expires in 3 days");
+    assert!(receiver.accepted.try_recv().is_err(), "it was announced again");
+}

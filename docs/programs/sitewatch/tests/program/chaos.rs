@@ -1,0 +1,162 @@
+//! Takes sites down and up, while the program is killed, its disk fills up and its clock jumps.
+
+use std::fs::{self, File};
+use std::time::Instant;
+use std::{env, io};
+
+use test_support::ClockShift;
+
+use crate::harness::{Database, Program, eventually, pause};
+use crate::servers::{Receiver, Site};
+
+const SITES: usize = 4;
+const FAILURES: usize = 2;
+const HEARTBEAT: &str = "0123456789abcdef";
+
+struct Chaos {
+    program: Program,
+    receiver: Receiver,
+    sites: Vec<Site>,
+    /// For each site, the states that the receiver was told, without direct repetitions.
+    told: Vec<Vec<String>>,
+    /// For each site, the states that it really had.
+    expected: Vec<Vec<String>>,
+    restarts: usize,
+    full_disks: usize,
+    clock_jumps: usize,
+    repetitions: usize,
+}
+
+#[test]
+#[ignore = "run by .ci/nightly sitewatch"]
+fn every_incident_and_its_end_is_reported_in_order_under_chaos() {
+    let duration = test_support::chaos_duration(60);
+    let start = Instant::now();
+    let mut chaos = Chaos::start();
+    while start.elapsed() < duration {
+        let chosen: Vec<usize> = (0..SITES).filter(|_| fastrand::bool()).collect();
+        chaos.change(&chosen, "down");
+        chaos.change(&chosen, "up");
+        if fastrand::u8(..3) == 0 {
+            chaos.check_alerts();
+        }
+    }
+    chaos.check_alerts();
+
+    let Chaos { mut program, expected, restarts, full_disks, clock_jumps, repetitions, .. } = chaos;
+    let _ = fs::remove_file(program.path("filler"));
+    program.wait_for("/health", "live, ready");
+    program.wait_for("/", "All sites are up");
+    program.stop("TERM");
+    let mut database = Database::open(&program.store_url());
+    assert_eq!(database.run("PRAGMA integrity_check"), ["ok"]);
+    for incident in database.records("%", "incident") {
+        assert!(incident["duration"].as_i64() < Some(600_000), "{incident}");
+    }
+    assert!(!program.log().contains("panicked"), "{}", program.log());
+    let alerts: usize = expected.iter().map(Vec::len).sum();
+    let write_failures = program.log().matches("cannot write the history").count();
+    assert!(write_failures > 0 || full_disks < 5, "the disk was never really full");
+    println!(
+        "COUNT sitewatch: {alerts} alerts in order ({repetitions} repeated), across {restarts} \
+         restarts, {full_disks} full disks and {clock_jumps} clock jumps"
+    );
+}
+
+impl Chaos {
+    fn start() -> Self {
+        let receiver = Receiver::start();
+        let sites: Vec<Site> = (0..SITES).map(|_| Site::start()).collect();
+        let mut config = receiver.config() + "group = 0.3\n";
+        for (index, site) in sites.iter().enumerate() {
+            let url = &site.url;
+            config += &format!(
+                "[[site]]\nname = '{index}'\nurl = '{url}'\nevery = 0.5\nfailures = {FAILURES}\n"
+            );
+        }
+        // This job is never silent for long, so any alert about it is false.
+        config += &format!("[[site]]\nname = 'job'\nheartbeat = '{HEARTBEAT}'\nsilence = 600\n");
+
+        let mut program = Program::prepare("");
+        let disk = env::var("SMALL_DISK").expect("SMALL_DISK must be a file system to fill up");
+        program.folder = tempfile::tempdir_in(disk).unwrap();
+        program.configure(&config);
+        program.clock = Some(ClockShift::new(0));
+        program.restart();
+        Self {
+            program,
+            receiver,
+            sites,
+            told: vec![Vec::new(); SITES],
+            expected: vec![Vec::new(); SITES],
+            restarts: 0,
+            full_disks: 0,
+            clock_jumps: 0,
+            repetitions: 0,
+        }
+    }
+
+    /// Changes the state of some sites, and keeps it until the program must have noticed.
+    fn change(&mut self, chosen: &[usize], state: &str) {
+        for &index in chosen {
+            self.sites[index].set_status(if state == "up" { 200 } else { 503 });
+            self.expected[index].push(state.to_owned());
+        }
+        for _ in 0..fastrand::u8(1..4) {
+            pause(fastrand::u64(..1_200));
+            self.inject_fault();
+        }
+        // One request may be from a killed process, and the last shows that the rest are recorded.
+        let targets: Vec<usize> =
+            self.sites.iter().map(|site| site.requests() + FAILURES + 2).collect();
+        let reached = || self.sites.iter().zip(&targets).all(|(site, n)| site.requests() >= *n);
+        assert!(eventually(reached), "the checks have stopped:\n{}", self.program.log());
+        self.program.request("POST", &format!("/heartbeat/{HEARTBEAT}"));
+    }
+
+    fn inject_fault(&mut self) {
+        match fastrand::u8(..10) {
+            0..3 => {
+                self.program.restart();
+                self.restarts += 1;
+            }
+            3 => {
+                self.program.stop("TERM");
+                self.program.restart();
+                self.restarts += 1;
+            }
+            4..6 => {
+                let was_full = fs::remove_file(self.program.path("filler")).is_ok();
+                if !was_full {
+                    let mut filler = File::create(self.program.path("filler")).unwrap();
+                    let error = io::copy(&mut io::repeat(0), &mut filler).unwrap_err();
+                    assert_eq!(error.kind(), io::ErrorKind::StorageFull);
+                    self.full_disks += 1;
+                }
+            }
+            6..8 => {
+                self.program.shift_clock(fastrand::i64(-400..400) * 3 * 3600);
+                self.clock_jumps += 1;
+            }
+            _ => self.receiver.set_status(if fastrand::bool() { 200 } else { 500 }),
+        }
+    }
+
+    fn check_alerts(&mut self) {
+        self.receiver.set_status(200);
+        self.program.wait_for("/metrics", "sitewatch_alerts_waiting 0");
+        for message in self.receiver.accepted.try_iter() {
+            let message: serde_json::Value = message.parse().unwrap();
+            let state = message["state"].as_str().unwrap().to_owned();
+            for site in message["sites"].as_array().unwrap() {
+                let index: usize = site.as_str().unwrap().parse().expect("a false alarm");
+                if self.told[index].last() == Some(&state) {
+                    self.repetitions += 1;
+                } else {
+                    self.told[index].push(state.clone());
+                }
+            }
+        }
+        assert_eq!(self.told, self.expected, "{}", self.program.log());
+    }
+}

@@ -1,0 +1,75 @@
+//! Jobs that call the program.
+
+use crate::harness::{Database, Program, eventually, pause};
+use crate::servers::Receiver;
+
+const PATH: &str = "/heartbeat/0123456789abcdef";
+
+fn config(silence: u32) -> String {
+    format!(
+        "[[site]]\nname = 'Backup'\nheartbeat = '0123456789abcdef'\nsilence = {silence}\nevery = 0.2"
+    )
+}
+
+fn last_check(program: &Program) -> serde_json::Value {
+    let checks = Database::open(&program.store_url()).records("Backup%", "check");
+    checks.into_iter().max_by_key(|check| check["number"].as_i64()).unwrap_or_default()
+}
+
+#[test]
+fn silence_raises_the_alarm_and_only_the_secret_ends_it() {
+    let receiver = Receiver::start();
+    let program = Program::start(&(receiver.config() + &config(1)));
+    receiver.expect("Backup is down: no heartbeat for 1 s");
+    program.wait_for_state(0, "down");
+    assert!(program.request("POST", "/heartbeat/0123456789abcdeX").contains("404 Not Found"));
+    assert!(program.get(PATH).contains("405 Method Not Allowed"));
+    assert!(program.get("/").contains("Backup is down"));
+
+    program.request("POST", PATH);
+    receiver.expect("Backup is back");
+    receiver.expect("Backup is down");
+}
+
+#[test]
+fn restarts_do_not_postpone_the_alarm() {
+    let mut program = Program::start(&config(1_000));
+    program.wait_for_state(0, "up");
+    program.stop("TERM");
+    Database::open(&program.store_url()).run(
+        "UPDATE sitewatch_history SET record = json_set(record, '$.check.value', 999.5)
+         WHERE record LIKE '{\"check%'",
+    );
+    program.restart();
+    program.wait_for_state(0, "down");
+}
+
+#[test]
+fn a_heartbeat_is_acknowledged_only_when_it_is_stored() {
+    let mut program = Program::start(&config(1_000));
+    assert!(eventually(|| last_check(&program)["value"].as_f64() > Some(0.5)));
+    program.break_disk(true);
+    assert!(program.request("POST", PATH).contains("503 Service Unavailable"));
+
+    program.break_disk(false);
+    assert!(eventually(|| program.request("POST", PATH).contains("200 OK")));
+    program.kill();
+    let checks = Database::open(&program.store_url()).records("Backup%", "check");
+    assert!(checks.iter().filter(|check| check["value"] == 0.0).count() >= 2, "{checks:?}");
+}
+
+#[test]
+fn a_pause_of_the_program_is_not_blamed_on_the_job() {
+    let program = Program::start(&config(8));
+    program.request("POST", PATH);
+    program.process().pause();
+    pause(8_500);
+    let resumed = test_support::unix_time().as_millis() as i64;
+    program.process().resume();
+    assert!(eventually(|| last_check(&program)["at"].as_i64() >= Some(resumed + 500)));
+
+    let mut checks = Database::open(&program.store_url()).records("Backup%", "check");
+    checks.retain(|check| check["at"].as_i64() >= Some(resumed));
+    let first = checks.iter().min_by_key(|check| check["number"].as_i64()).unwrap();
+    assert!(first["problem"].is_null() && first["value"].as_f64() < Some(8.0), "{first}");
+}

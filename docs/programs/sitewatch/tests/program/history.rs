@@ -1,0 +1,187 @@
+//! What is stored, and what happens when the store fails.
+
+use std::sync::atomic::{AtomicU16, Ordering::SeqCst};
+use std::{env, fs};
+
+use crate::harness::{Database, Program, eventually};
+use crate::servers::{Receiver, Site, read_request, respond, serve, site_config};
+
+const DAY: i64 = 24 * 3600;
+
+#[test]
+fn sqlite_may_hang_without_stopping_checks_or_alerts() {
+    let program = Program::prepare("");
+    let url = program.store_url();
+    survives_a_hanging_store(program, "sitewatch.db", &url, "BEGIN EXCLUSIVE");
+}
+
+#[test]
+fn postgres_may_hang_without_stopping_checks_or_alerts() {
+    let Ok(url) = env::var("POSTGRES_URL") else {
+        eprintln!("SKIP sitewatch_postgres: POSTGRES_URL is not set");
+        return;
+    };
+    let with_tls = format!("{url}?sslmode=require");
+    survives_a_hanging_store(
+        Program::prepare(""),
+        &with_tls,
+        &url,
+        "BEGIN; LOCK sitewatch_history",
+    );
+}
+
+fn survives_a_hanging_store(mut program: Program, store: &str, url: &str, lock: &str) {
+    let site = Site::start();
+    let receiver = Receiver::start();
+    let name = format!("Shop {}", fastrand::u64(..));
+    program.configure(&format!("store = '{store}'\n{}{}", receiver.config(), site.config(&name)));
+    program.restart();
+    program.wait_for_state(0, "up");
+
+    let mut database = Database::open(url);
+    database.run(lock);
+    site.set_status(503);
+    receiver.expect("is down");
+    site.set_status(200);
+    receiver.expect("is back");
+    program.wait_for("/health", "the history cannot be written");
+    database.run("ROLLBACK");
+
+    program.wait_for("/", "was down for");
+    program.wait_for("/health", "live, ready");
+    program.restart();
+    assert!(program.get("/").contains("was down for"), "the incident was not written later");
+    assert_eq!(database.records(&name, "incident").len(), 1);
+}
+
+#[test]
+fn what_was_shown_survives_a_kill() {
+    // Every response has another status, which identifies its check.
+    let count = AtomicU16::new(0);
+    let address = serve(move |stream| {
+        read_request(&stream);
+        respond(stream, 500 + count.fetch_add(1, SeqCst) % 100, "");
+    });
+    let mut program = Program::prepare(&site_config("Shop", &format!("http://{address}")));
+    for round in 0..8 {
+        program.restart();
+        let status_of = |event: String| Some(event.split_once("<dd>HTTP ")?.1[..3].to_owned());
+        let shown = program.events().filter_map(status_of).nth(1 + round % 3).unwrap();
+        let has_timed_out = program.log().contains("cannot write the history");
+        program.kill();
+        let stored = Database::open(&program.store_url()).records("Shop", "check");
+        let is_stored = stored.iter().any(|check| check["problem"].to_string().contains(&shown));
+        assert!(is_stored || has_timed_out, "{shown} is not in {stored:?}");
+    }
+}
+
+#[test]
+fn a_deleted_file_is_written_again() {
+    let site = Site::start();
+    site.set_status(503);
+    let program = Program::start(&site.config("Shop"));
+    program.wait_for_state(0, "down");
+    site.set_status(200);
+    program.wait_for_state(0, "up");
+    fs::remove_file(program.path("sitewatch.db")).unwrap();
+
+    let has_table = || program.path("sitewatch.db").metadata().is_ok_and(|file| file.len() > 0);
+    assert!(eventually(has_table));
+    let mut database = Database::open(&program.store_url());
+    assert!(eventually(|| database.records("Shop", "incident").len() == 1));
+}
+
+#[test]
+fn a_failed_write_is_retried_without_waiting_for_the_next_check() {
+    let config =
+        "[[site]]\nname = 'Job'\nheartbeat = '0123456789abcdef'\nsilence = 9999\nevery = 999";
+    let program = Program::start(config);
+    program.wait_for_state(0, "up");
+    program.break_disk(true);
+    program.request("POST", "/heartbeat/0123456789abcdef");
+    program.wait_for("/health", "not ready");
+    program.break_disk(false);
+    program.wait_for("/health", "live, ready");
+}
+
+#[test]
+fn an_unknown_format_is_refused() {
+    let mut program = Program::start("");
+    program.stop("TERM");
+    Database::open(&program.store_url()).run("UPDATE sitewatch_format SET version = 2");
+    assert!(program.error_of(&["sites.toml"]).contains("it has format 2"));
+}
+
+#[test]
+fn a_clock_that_was_wrong_leaves_no_site_down_forever() {
+    let site = Site::start();
+    let mut program = Program::start_with_clock(&site.config("Shop"));
+    program.shift_clock(DAY);
+    site.set_status(503);
+    program.wait_for_state(0, "down");
+    program.kill();
+    program.shift_clock(0);
+    site.set_status(200);
+    program.restart();
+    program.wait_for_state(0, "up");
+}
+
+#[test]
+fn values_are_downsampled_drawn_and_replaced_after_a_year() {
+    let site = Site::start();
+    site.set_body("# HELP load x\nload{cpu=\"0\"} 1 1700000000\nload{cpu=\"1 }\"} 2\nload_5 99\n");
+    let mut program = Program::prepare(&(site.config("Server") + "value = 'load'\nbelow = 50"));
+    // Starting at noon keeps the end of an hour and of a day out of the test.
+    let noon = DAY / 2 - test_support::unix_time().as_secs().cast_signed() % DAY;
+    program.clock = Some(test_support::ClockShift::new(noon));
+    program.restart();
+    program.wait_for("/charts/0/checks", "latest: 2<");
+    site.set_body("load 70\n");
+    program.wait_for("/", "load is not below 50");
+
+    // The summaries continue after a restart.
+    site.set_body("load 6\n");
+    program.restart();
+    program.wait_for("/charts/0/checks", "latest: 6<");
+    program.stop("TERM");
+    let mut database = Database::open(&program.store_url());
+    let checks = database.records("Server%", "check");
+    let values: Vec<f64> = checks.iter().map(|check| check["value"].as_f64().unwrap()).collect();
+    for kind in ["hour", "day"] {
+        let summary = &database.records("Server%", kind)[0]["values"];
+        assert_eq!([&summary["min"], &summary["max"]], [2.0, 70.0]);
+        if summary["count"].as_u64() <= Some(90) {
+            let mean = values.iter().sum::<f64>() / values.len() as f64;
+            assert!((summary["mean"].as_f64().unwrap() - mean).abs() < 1e-9, "{summary}");
+        }
+    }
+
+    program.shift_clock(noon + 300 * DAY);
+    program.restart();
+    program.wait_for("/", "charts/0/year");
+    assert!(program.get("/charts/0/year").contains("highest: 70<"));
+    assert!(program.get("/charts/0/week").contains("highest: 6<"));
+    program.shift_clock(noon + 366 * DAY);
+    program.wait_for("/charts/0/year", "highest: 6<");
+    site.wait_for_requests(3);
+    program.stop("TERM");
+    assert_eq!(database.records("Server%", "day").len(), 2, "the first day's row was not reused");
+}
+
+#[test]
+fn a_full_history_takes_less_than_150_kb_per_site() {
+    let site = Site::start();
+    let mut program = Program::start(&site.config("Shop"));
+    site.wait_for_requests(5);
+    program.stop("TERM");
+
+    // Fills the 644 slots of 20 sites with copies of the longest real record.
+    Database::open(&program.store_url()).run(
+        "WITH RECURSIVE numbers(n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM numbers LIMIT 20 * 644)
+         INSERT INTO sitewatch_history SELECT 'A server, number ' || (n % 20), n / 20, record
+         FROM numbers, (SELECT record FROM sitewatch_history ORDER BY length(record) DESC LIMIT 1)",
+    );
+    let per_site = program.path("sitewatch.db").metadata().unwrap().len() / 20;
+    println!("COUNT sitewatch: {per_site} bytes per site and year");
+    assert!(per_site < 150_000, "{per_site} bytes");
+}
