@@ -54,8 +54,8 @@ struct Target {
 #[derive(Default)]
 struct Parsed {
     entries: Vec<Entry>,
-    /// The outcome for each document, in the order of the request.
-    items: Vec<Value>,
+    /// The outcome for each document, in order. As text it takes far less memory than as a `Value`.
+    items: Vec<String>,
 }
 
 /// Why a whole request failed.
@@ -80,7 +80,8 @@ async fn bulk(
 
     let has_errors = entries.len() < items.len();
     state.intake.store(entries).await;
-    Ok(json_response(StatusCode::OK, &json!({ "took": 0, "errors": has_errors, "items": items })))
+    let answer = format!(r#"{{"took":0,"errors":{has_errors},"items":[{}]}}"#, items.join(","));
+    Ok(json_response(StatusCode::OK, answer))
 }
 
 async fn read(headers: &HeaderMap, body: Body) -> Result<String, Rejection> {
@@ -119,7 +120,7 @@ fn parse(body: &str, default_index: &str) -> anyhow::Result<Parsed> {
             }
             Err(error) => failure(StatusCode::BAD_REQUEST, &format!("{error:#}")),
         };
-        parsed.items.push(json!({ name: outcome }));
+        parsed.items.push(json!({ name: outcome }).to_string());
     }
     Ok(parsed)
 }
@@ -144,13 +145,13 @@ fn failure(status: StatusCode, reason: &str) -> Value {
     json!({ "status": status.as_u16(), "error": error })
 }
 
-fn json_response(status: StatusCode, body: &Value) -> Response {
-    (status, [("content-type", "application/json")], body.to_string()).into_response()
+fn json_response(status: StatusCode, body: String) -> Response {
+    (status, [("content-type", "application/json")], body).into_response()
 }
 
 impl IntoResponse for Rejection {
     fn into_response(self) -> Response {
         let Self(status, reason) = self;
-        json_response(status, &failure(status, &reason))
+        json_response(status, failure(status, &reason).to_string())
     }
 }
