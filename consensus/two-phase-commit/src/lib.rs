@@ -1,4 +1,9 @@
 #![doc = include_str!("../README.md")]
+#![allow(unexpected_cfgs, reason = "`wal` is a feature of the `concurrency-cookbook` crate")]
+
+// In the `concurrency-cookbook` crate, `crate::wal` is a module instead.
+#[cfg(not(feature = "wal"))]
+use ::wal;
 
 pub mod channel;
 #[cfg(any(feature = "mysql", feature = "postgres"))]

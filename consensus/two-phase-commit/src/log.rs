@@ -7,10 +7,10 @@ use std::sync::{Arc, OnceLock};
 use std::{fmt, mem, slice};
 
 use parking_lot::Mutex;
-use wal::{OpenError, Wal};
 
 use super::error::{BoxError, ParseError, catch_panic};
 use super::protocol::{CoordinatorState, Record, TxId};
+use crate::wal::{self, OpenError, Wal};
 
 /// Stores records so that they survive a crash.
 ///

@@ -24,7 +24,8 @@ pub(crate) fn updates(folder: &Path) -> anyhow::Result<Vec<Update>> {
         let entry = entry?;
         let path = entry.path();
         let name = entry.file_name();
-        if name == "target" || name.to_string_lossy().starts_with('.') {
+        let is_hidden = name.to_string_lossy().starts_with('.');
+        if name == "target" || is_hidden || entry.file_type()?.is_symlink() {
             continue;
         }
 

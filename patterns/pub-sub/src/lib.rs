@@ -1,4 +1,12 @@
 #![doc = include_str!("../README.md")]
+#![allow(
+    unexpected_cfgs,
+    reason = "`broadcast-hub` is a feature of the `concurrency-cookbook` crate"
+)]
+
+// In the `concurrency-cookbook` crate, `crate::broadcast_hub` is a module instead.
+#[cfg(not(feature = "broadcast-hub"))]
+use ::broadcast_hub;
 
 pub mod channel;
 pub mod lock;

@@ -8,10 +8,10 @@ use std::collections::HashMap;
 use std::iter::once;
 use std::sync::{Arc, Weak};
 
-use broadcast_hub::Hub;
 use parking_lot::Mutex;
 
 use super::topic::{InvalidPattern, Message, validate_pattern};
+use crate::broadcast_hub::{self, Hub};
 
 /// Delivers messages to the subscribers of their topic.
 ///

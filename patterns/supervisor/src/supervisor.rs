@@ -11,8 +11,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use shutdown::Shutdown;
 use tokio::time::{Instant, sleep};
+
+use crate::shutdown::Shutdown;
 
 /// Restarts tasks that end, until the program shuts down.
 #[derive(Clone)]

@@ -13,6 +13,9 @@ extern crate interleave as std;
 // `account.rs` imports `BoxError` and `Resource` under the crate's real name.
 extern crate self as two_phase_commit;
 
+// `log.rs` imports it as `crate::wal`.
+use ::wal;
+
 use std::sync::Arc;
 use std::thread;
 
