@@ -44,6 +44,7 @@ fn run(arguments: &[&str]) -> io::Result<ExitCode> {
     let find = |name| exercise::find(&exercises, name);
     let text = match *arguments {
         ["help" | "--help" | "-h"] => USAGE.to_owned(),
+        ["--version" | "-V"] => format!("exercises {}\n", env!("CARGO_PKG_VERSION")),
         ["check", name] => return check_once(find(name)?),
         ["hint", name] | ["hint", name, "1"] => terminal::hint(find(name)?, 0),
         ["hint", name, "2"] => terminal::hint(find(name)?, 1),

@@ -1,0 +1,18 @@
+# Attaches the archives of .ci/release to a draft release when a version is tagged.
+name: release
+on:
+  push:
+    tags: ["v*"]
+permissions:
+  contents: write
+jobs:
+  release:
+    # The binaries need at least the C library that they were built with, so this is an older system.
+    runs-on: ubuntu-22.04
+    steps:
+      - uses: actions/checkout@v5
+      - run: rustup default 1.95
+      - run: bash .ci/release
+      - run: gh release create "$GITHUB_REF_NAME" --draft --notes-file CHANGELOG.md target/archives/*
+        env:
+          GH_TOKEN: ${{ github.token }}
