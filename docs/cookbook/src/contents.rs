@@ -52,6 +52,7 @@ const REFERENCE: &[&str] = &[
     "docs/book/src/origin.md",
     "docs/skill/concurrency-cookbook/SKILL.md",
     "CONTRIBUTING.md",
+    "docs/ARCHITECTURE.md",
     "CHANGELOG.md",
 ];
 

@@ -75,7 +75,7 @@ pub fn read_config<T: DeserializeOwned>(
         let config = toml::from_str(&text).map_err(|error| {
             let before = error.span().map_or("", |span| &text[..span.start]);
             let line = before.matches('\n').count() + 1;
-            anyhow!("line {line}: {}", hide_quoted(error.message()))
+            anyhow!("line {line}: {}", hide_value(error.message()))
         })?;
         validate(&config)?;
         Ok(config)
@@ -124,7 +124,12 @@ pub fn supervisor(shutdown: &Shutdown) -> Supervisor {
     Supervisor::new(shutdown, |failure| eprintln!("{failure}"))
 }
 
-fn hide_quoted(message: &str) -> String {
+/// Removes the value from a message of serde's, which quotes strings and numbers differently.
+fn hide_value(message: &str) -> String {
+    if let Some((before, number)) = message.split_once("integer `") {
+        let after = number.split_once('`').map_or("", |(_, after)| after);
+        return format!("{before}integer{after}");
+    }
     match (message.find('"'), message.rfind('"')) {
         (Some(first), Some(last)) => format!("{}..{}", &message[..first], &message[last + 1..]),
         _ => message.to_owned(),
