@@ -18,7 +18,9 @@ jobs:
   nightly:
     needs: list
     runs-on: ubuntu-latest
-    container: rust:1.95
+    container:
+      image: rust:1.95
+      options: --privileged --shm-size=1g # to boot a Debian, and for the browser
     timeout-minutes: 180
     strategy:
       fail-fast: false
@@ -27,6 +29,5 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - run: rustup component add clippy rustfmt
-      - if: contains(fromJSON('["consul", "kafka", "kv-kubernetes", "opensearch", "s3"]'), matrix.part)
-        uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v2
       - run: bash .ci/nightly ${{ matrix.part }}

@@ -1,15 +1,15 @@
-# Runs the gate as it stands, on Debian and as root, since it installs a browser and databases.
-name: gate
+# Runs .ci/run on Debian and as root, since it installs a browser and databases.
+name: ci
 on:
   push:
   pull_request:
 permissions:
   contents: read
 concurrency:
-  group: gate-${{ github.ref }}
+  group: ci-${{ github.ref }}
   cancel-in-progress: true
 jobs:
-  gate:
+  ci:
     runs-on: ubuntu-latest
     container:
       image: rust:1.95
