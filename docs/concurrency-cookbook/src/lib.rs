@@ -1,6 +1,9 @@
 #![doc = include_str!("../README.md")]
 #![allow(clippy::duplicate_mod, reason = "some recipes share a source file")]
-#![allow(clippy::module_inception, reason = "a recipe with one variant names that file after itself")]
+#![allow(
+    clippy::module_inception,
+    reason = "a recipe with one variant names that file after itself"
+)]
 
 // The folders next to `src` contain symbolic links to the recipes, which `cargo package` replaces
 // with copies. They mirror the workspace, so that one recipe can reach the files of another.
