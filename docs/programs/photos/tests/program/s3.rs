@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::process::{Command, Stdio};
+use std::time::Duration;
 
 use futures_util::TryStreamExt as _;
 use object_store::aws::{AmazonS3, AmazonS3Builder};
 use object_store::{Attribute, ObjectStore as _, ObjectStoreExt as _};
 use tempfile::TempDir;
-use test_support::{Process, free_port, wait_until};
+use test_support::{Process, free_port, sleep, wait_until};
 
 use crate::chaos::{Chaos, Fault};
 use crate::harness::{Program, S3_CREDENTIAL, linked_files, run, s3_variables};
@@ -169,6 +170,10 @@ async fn no_accepted_picture_is_lost_when_the_program_and_the_server_are_killed(
             chaos.end_round().await;
         }
         cycles += 1;
+        // Starting the server takes much CPU time, so a long run rests in between.
+        if chaos.has_time_left() {
+            sleep(Duration::from_secs(30)).await;
+        }
     }
     let kills = 2 * cycles;
     chaos.finish(&format!("{kills} kills each of MinIO and the coordinator")).await;
