@@ -1,6 +1,6 @@
 //! Checks two ways in which a chat server can read lines inside a `select!` loop.
 //!
-//! `cargo run -p cancel-anywhere --example chat`
+//! `cargo run -p cancel-anywhere --example lines`
 
 use std::io;
 
