@@ -44,6 +44,28 @@ async fn sleeping_after_the_last_attempt_delays_the_error() {
     assert_eq!(last_attempt.elapsed(), SECOND * 8);
 }
 
+/// The loop never looks at the error, and returns one of its own instead.
+///
+/// A wrong password is sent four times, and the caller never learns that it was wrong. Retry only
+/// the errors that can go away, and return the last one.
+#[test]
+fn ignoring_the_error_repeats_a_permanent_failure_and_hides_its_cause() {
+    fn retry(mut call: impl FnMut() -> Result<(), &'static str>) -> Result<(), &'static str> {
+        for _ in 0..4 {
+            let Err(_) = call() else { return Ok(()) };
+        }
+        Err("failed after 4 attempts")
+    }
+
+    let mut logins = 0;
+    let result = retry(|| {
+        logins += 1;
+        Err("wrong password")
+    });
+    assert_eq!(logins, 4);
+    assert_eq!(result, Err("failed after 4 attempts"));
+}
+
 /// A thousand calls fail at the same time, and all use the same delays.
 ///
 /// Every wave of retries hits the service within one millisecond. Add jitter to spread them out.
