@@ -6,6 +6,7 @@ use cancel_anywhere::cancel_anywhere;
 use event_log::database::EventLog;
 use pub_sub::redis::PubSub;
 use rate_limiter::redis::RateLimiter;
+use redis::AsyncConnectionConfig;
 use redis::aio::MultiplexedConnection;
 use test_support::sql::{holds_on_each_backend, server_checker};
 use test_support::{Redis, sleep};
@@ -29,8 +30,10 @@ fn holds_on_redis(test: impl AsyncFn(&str) + Send + Sync + 'static) {
 
 async fn connect(url: &str) -> MultiplexedConnection {
     let client = redis::Client::open(url).unwrap();
+    // The default is half a second, which a busy machine can exceed. The checker notices a hang.
+    let config = AsyncConnectionConfig::new().set_response_timeout(None);
     loop {
-        match client.get_multiplexed_async_connection().await {
+        match client.get_multiplexed_async_connection_with_config(&config).await {
             Ok(connection) => return connection,
             Err(_still_starting) => sleep(RETRY_DELAY).await,
         }
