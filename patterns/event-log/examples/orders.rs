@@ -36,8 +36,7 @@ fn write_orders(log: &EventLog) -> Result<(), Box<dyn Error>> {
 
         for (version, step) in (0..).zip(STEPS) {
             let body = format!("{step} {customer} {product} {price}");
-            let was_appended = log.append(&stream, version, &[&body])?;
-            assert!(was_appended, "this is the only writer");
+            log.append(&stream, version, &[&body])?;
         }
     }
     Ok(())

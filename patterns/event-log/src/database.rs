@@ -10,6 +10,7 @@
 //!
 //! A waiting reader is woken by appends through the same `EventLog`, and polls for all others.
 
+use std::fmt;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -78,6 +79,18 @@ pub struct Event {
     pub body: String,
 }
 
+/// The error returned by [`EventLog::append`].
+#[derive(Debug)]
+pub enum AppendError {
+    /// The stream does not have the expected version, so nothing was written.
+    Conflict {
+        /// The number of events in the stream.
+        current_version: i64,
+    },
+    /// The database failed or timed out. The events may have been appended anyway.
+    Database(Error),
+}
+
 impl EventLog {
     /// Opens the log at `sqlite:orders.db` or `postgres://user:password@host/database`.
     ///
@@ -108,13 +121,15 @@ impl EventLog {
 
     /// Appends events to a stream, provided that it has exactly `expected_version` events so far.
     ///
-    /// Returns `true` once all the events are on disk. Returns `false`, and writes nothing, if the
-    /// stream has a different version. In that case read the stream and decide again.
+    /// When this returns `Ok`, all the events are on disk.
     ///
     /// # Errors
     ///
-    /// If the database fails or takes more than 10 seconds. The events may have been appended
-    /// anyway, so read the stream to find out.
+    /// [`AppendError::Conflict`] if the stream has a different version. Nothing was written, so
+    /// read the stream and decide again.
+    ///
+    /// [`AppendError::Database`] if the database fails or takes more than 10 seconds. The events
+    /// may have been appended anyway, so read the stream to find out.
     ///
     /// # Cancel safety
     ///
@@ -124,10 +139,10 @@ impl EventLog {
         stream: &str,
         expected_version: i64,
         bodies: &[&str],
-    ) -> Result<bool, Error> {
-        let was_appended = self.call(self.insert(stream, expected_version, bodies)).await?;
+    ) -> Result<(), AppendError> {
+        self.call(self.insert(stream, expected_version, bodies)).await?;
         self.appended.notify_waiters();
-        Ok(was_appended)
+        Ok(())
     }
 
     /// Returns all events of one stream, oldest first.
@@ -144,7 +159,7 @@ impl EventLog {
             let mut transaction = self.database.begin(Access::Read).await?;
             let rows = transaction.query(READ_STREAM, &[stream]).await?;
             transaction.commit().await?;
-            Ok(rows)
+            Ok::<_, Error>(rows)
         };
         let rows = self.call(read).await?;
         rows.iter().map(event_from_row).collect()
@@ -185,7 +200,7 @@ impl EventLog {
         stream: &str,
         expected_version: i64,
         bodies: &[&str],
-    ) -> Result<bool, Error> {
+    ) -> Result<(), AppendError> {
         let mut transaction = self.database.begin(Access::Write).await?;
         transaction.lock(APPEND_LOCK).await?;
 
@@ -193,7 +208,7 @@ impl EventLog {
         let current_version: i64 = rows[0].try_get(0)?;
         if current_version != expected_version {
             transaction.commit().await?;
-            return Ok(false);
+            return Err(AppendError::Conflict { current_version });
         }
 
         for (version, body) in (expected_version + 1..).zip(bodies) {
@@ -201,7 +216,7 @@ impl EventLog {
             transaction.query(INSERT, &[&step, stream, &version.to_string(), body]).await?;
         }
         transaction.commit().await?;
-        Ok(true)
+        Ok(())
     }
 
     async fn rows_after(&self, position: i64) -> Result<Vec<AnyRow>, Error> {
@@ -221,7 +236,10 @@ impl EventLog {
     }
 
     /// Runs a transaction once a connection is free, and gives up after the call timeout.
-    async fn call<T>(&self, work: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+    async fn call<T, E: From<Error>>(
+        &self,
+        work: impl Future<Output = Result<T, E>>,
+    ) -> Result<T, E> {
         let call = async {
             let _permit = self.connections.acquire().await;
             work.await
@@ -229,6 +247,25 @@ impl EventLog {
         time::timeout(CALL_TIMEOUT, call).await.map_err(|elapsed| Error::Io(elapsed.into()))?
     }
 }
+
+impl From<Error> for AppendError {
+    fn from(error: Error) -> Self {
+        Self::Database(error)
+    }
+}
+
+impl fmt::Display for AppendError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Conflict { current_version } => {
+                write!(f, "the stream has version {current_version}: read it and decide again")
+            }
+            Self::Database(error) => write!(f, "the database failed: {error}"),
+        }
+    }
+}
+
+impl std::error::Error for AppendError {}
 
 fn event_from_row(row: &AnyRow) -> Result<Event, Error> {
     let millis: i64 = row.try_get("time")?;

@@ -7,4 +7,4 @@ mod connection;
 pub mod database;
 pub mod log;
 
-pub use log::{Event, EventLog};
+pub use log::{AppendError, Event, EventLog};

@@ -6,6 +6,7 @@
 //! Readers use a second connection, so they do not wait while a writer syncs to disk. A reader
 //! that has caught up waits on a condition variable, and polls for events of other processes.
 
+use std::fmt;
 use std::path::Path;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
@@ -68,6 +69,18 @@ pub struct Event {
     pub body: String,
 }
 
+/// The error returned by [`EventLog::append`].
+#[derive(Debug)]
+pub enum AppendError {
+    /// The stream does not have the expected version, so nothing was written.
+    Conflict {
+        /// The number of events in the stream.
+        current_version: i64,
+    },
+    /// SQLite failed.
+    Database(Error),
+}
+
 impl EventLog {
     /// Opens the log in a file, creating it if needed. Several processes may open the same file.
     ///
@@ -96,13 +109,21 @@ impl EventLog {
 
     /// Appends events to a stream, provided that it has exactly `expected_version` events so far.
     ///
-    /// Returns `true` once all the events are on disk. Returns `false`, and writes nothing, if the
-    /// stream has a different version. In that case read the stream and decide again.
+    /// When this returns `Ok`, all the events are on disk.
     ///
     /// # Errors
     ///
-    /// If SQLite fails, or another process keeps the file locked for 10 seconds.
-    pub fn append(&self, stream: &str, expected_version: i64, bodies: &[&str]) -> Result<bool> {
+    /// [`AppendError::Conflict`] if the stream has a different version. Nothing was written, so
+    /// read the stream and decide again.
+    ///
+    /// [`AppendError::Database`] if SQLite fails, or another process keeps the file locked for 10
+    /// seconds.
+    pub fn append(
+        &self,
+        stream: &str,
+        expected_version: i64,
+        bodies: &[&str],
+    ) -> Result<(), AppendError> {
         let mut writer = self.writer.lock();
         // This takes the write lock right away, so the version cannot change after the check.
         let transaction = writer.transaction_with_behavior(TransactionBehavior::Immediate)?;
@@ -111,7 +132,7 @@ impl EventLog {
         let current_version: i64 =
             transaction.prepare_cached(CURRENT_VERSION)?.query_row([stream], |row| row.get(0))?;
         if current_version != expected_version {
-            return Ok(false);
+            return Err(AppendError::Conflict { current_version });
         }
 
         for (version, body) in (expected_version + 1..).zip(bodies) {
@@ -121,7 +142,7 @@ impl EventLog {
 
         *self.appends.lock() += 1;
         self.appended.notify_all();
-        Ok(true)
+        Ok(())
     }
 
     /// Returns all events of one stream, oldest first.
@@ -166,6 +187,25 @@ impl EventLog {
         statement.query_map([parameter], event_from_row)?.collect()
     }
 }
+
+impl From<Error> for AppendError {
+    fn from(error: Error) -> Self {
+        Self::Database(error)
+    }
+}
+
+impl fmt::Display for AppendError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Conflict { current_version } => {
+                write!(f, "the stream has version {current_version}: read it and decide again")
+            }
+            Self::Database(error) => write!(f, "the database failed: {error}"),
+        }
+    }
+}
+
+impl std::error::Error for AppendError {}
 
 fn connect(path: &Path) -> Result<Connection> {
     let connection = Connection::open(path)?;

@@ -5,7 +5,7 @@
 use std::env;
 use std::time::{Duration, SystemTime};
 
-use event_log::database::{Event, EventLog};
+use event_log::database::{AppendError, Event, EventLog};
 use sqlx::{AnyConnection, AssertSqlSafe, Connection as _, Error, PgConnection, raw_sql};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -48,7 +48,7 @@ async fn follow(url: String, count: usize) -> Vec<Event> {
 async fn append_100_events(url: String, stream: &str) {
     let log = EventLog::open(&url).await.unwrap();
     for version in (0..100).step_by(2) {
-        assert!(log.append(stream, version, &["started", "finished"]).await.unwrap());
+        log.append(stream, version, &["started", "finished"]).await.unwrap();
     }
 }
 
@@ -81,10 +81,11 @@ async fn every_reader_sees_every_event_once_and_in_the_same_order() {
 async fn an_append_with_the_wrong_version_writes_nothing() {
     for_each_backend("log_versions", async |url| {
         let log = EventLog::open(&url).await.unwrap();
-        assert!(log.append("seat 7", 0, &["sold to Anna"]).await.unwrap());
+        log.append("seat 7", 0, &["sold to Anna"]).await.unwrap();
 
         for version in [-1, 0, 2, i64::MAX] {
-            assert!(!log.append("seat 7", version, &["sold to Bert", "paid"]).await.unwrap());
+            let result = log.append("seat 7", version, &["sold to Bert", "paid"]).await;
+            assert!(matches!(result, Err(AppendError::Conflict { current_version: 1 })));
         }
         let events = log.read_stream("seat 7").await.unwrap();
         assert_eq!(events.len(), 1);
@@ -97,13 +98,13 @@ async fn an_append_with_the_wrong_version_writes_nothing() {
 async fn a_reader_is_told_when_the_events_that_it_has_seen_are_lost() {
     for_each_backend("log_lost", async |url| {
         let log = EventLog::open(&url).await.unwrap();
-        assert!(log.append("order 1", 0, &["placed", "paid"]).await.unwrap());
+        log.append("order 1", 0, &["placed", "paid"]).await.unwrap();
         let position = log.read_stream("order 1").await.unwrap()[1].position;
 
         // Restoring a backup has the same effect.
         let mut connection = AnyConnection::connect(&url).await.unwrap();
         raw_sql("DELETE FROM events WHERE version = 2").execute(&mut connection).await.unwrap();
-        assert!(log.append("order 2", 0, &["placed", "paid"]).await.unwrap());
+        log.append("order 2", 0, &["placed", "paid"]).await.unwrap();
 
         let result = log.read_after(position, Duration::ZERO).await;
         assert!(matches!(result, Err(Error::InvalidArgument(_))), "{result:?}");
@@ -117,7 +118,7 @@ async fn an_event_records_when_it_was_written() {
         let log = EventLog::open(&url).await.unwrap();
         // Times are rounded to milliseconds.
         let before = SystemTime::now() - Duration::from_millis(1);
-        assert!(log.append("order 1", 0, &["placed"]).await.unwrap());
+        log.append("order 1", 0, &["placed"]).await.unwrap();
         let after = SystemTime::now() + Duration::from_millis(1);
 
         let events = log.read_stream("order 1").await.unwrap();
@@ -140,6 +141,6 @@ async fn a_paused_writer_blocks_the_others_only_until_it_is_disconnected() {
     raw_sql(take_lock).execute(&mut paused).await.unwrap();
 
     let start = Instant::now();
-    assert!(log.append("order 1", 0, &["placed"]).await.unwrap());
+    log.append("order 1", 0, &["placed"]).await.unwrap();
     assert!(start.elapsed() > Duration::from_secs(1), "the append did not wait for the lock");
 }

@@ -55,7 +55,7 @@ fn a_cancelled_open_leaves_an_event_log_that_can_be_opened() {
         cancel_anywhere(EventLog::open(&url)).await.transpose().unwrap();
 
         let log = EventLog::open(&url).await.unwrap();
-        assert!(log.append("order 1", 0, &["placed"]).await.unwrap());
+        log.append("order 1", 0, &["placed"]).await.unwrap();
     });
 }
 
@@ -66,7 +66,7 @@ fn a_cancelled_append_writes_all_of_its_events_or_none() {
         cancel_anywhere(log.append("order 1", 0, &["placed", "paid"])).await.transpose().unwrap();
 
         // This waits for the cancelled transaction to end, and may reuse its connection.
-        assert!(log.append("order 2", 0, &["placed"]).await.unwrap());
+        log.append("order 2", 0, &["placed"]).await.unwrap();
 
         // Another process sees only what has been committed.
         let other = EventLog::open(&url).await.unwrap();
@@ -81,7 +81,7 @@ fn a_cancelled_append_writes_all_of_its_events_or_none() {
 fn a_cancelled_read_of_the_event_log_affects_no_later_read() {
     holds_on_each_backend(async |url| {
         let log = EventLog::open(&url).await.unwrap();
-        assert!(log.append("order 1", 0, &["placed"]).await.unwrap());
+        log.append("order 1", 0, &["placed"]).await.unwrap();
 
         cancel_anywhere(log.read_stream("order 2")).await.transpose().unwrap();
         assert_eq!(log.read_stream("order 1").await.unwrap().len(), 1);

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::env;
 use std::time::Duration;
 
-use event_log::database::{Event, EventLog};
+use event_log::database::{AppendError, Event, EventLog};
 use sqlx::Error;
 use test_support::sql::Deployment;
 use test_support::{chaos_duration, open_with_retries, report, sleep, unix_time, wait_until};
@@ -27,7 +27,7 @@ async fn writer() {
         if let Ok(events) = log.read_stream(&stream).await {
             let version = events.last().map_or(0, |event| event.version);
             let result = log.append(&stream, version, &[&body]).await;
-            if let Ok(true) = result {
+            if result.is_ok() {
                 report(&body);
             }
         }
@@ -47,7 +47,7 @@ async fn blocking_writer() {
         let events = log.read_stream(&stream).unwrap_or_default();
         let version = events.last().map_or(0, |event| event.version);
         let result = log.append(&stream, version, &[&body]);
-        if let Ok(true) = result {
+        if result.is_ok() {
             report(&body);
         }
         sleep(WRITE_INTERVAL).await;
@@ -133,7 +133,9 @@ async fn run(mut deployment: Deployment) {
     // This waits for an append that a killed writer has left behind, and for the server to return.
     wait_until("the log accepts events", async || {
         let Ok(log) = EventLog::open(&url).await else { return false };
-        log.append("end", 0, &["end"]).await.is_ok()
+        // A conflict means that an earlier attempt succeeded, although it returned an error.
+        let result = log.append("end", 0, &["end"]).await;
+        matches!(result, Ok(()) | Err(AppendError::Conflict { .. }))
     })
     .await;
     let events = read_whole_log(&url).await;

@@ -174,8 +174,7 @@ fn event_log() {
         let views = [spawn_view("stock", 0), spawn_view("new view", 620)];
 
         for version in 0..12 {
-            let was_appended = log.append("order 7", version, &["placed"]).unwrap();
-            assert!(was_appended);
+            log.append("order 7", version, &["placed"]).unwrap();
             record("events", Dot, now());
             thread::sleep(ms(90));
         }

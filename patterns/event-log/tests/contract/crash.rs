@@ -60,7 +60,7 @@ fn worker() {
     let mut version = log.read_stream("account").unwrap().last().map_or(0, |event| event.version);
     loop {
         let amount = (version % 10).to_string();
-        assert!(log.append("account", version, &[&amount]).unwrap());
+        log.append("account", version, &[&amount]).unwrap();
         version += 1;
         println!("\n> {version}");
 

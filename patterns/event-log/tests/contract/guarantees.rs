@@ -4,7 +4,7 @@ use std::sync::Barrier;
 use std::time::{Duration, Instant, SystemTime};
 use std::{fs, thread};
 
-use event_log::{Event, EventLog};
+use event_log::{AppendError, Event, EventLog};
 use rusqlite::Connection;
 
 const NO_WAIT: Duration = Duration::ZERO;
@@ -29,9 +29,9 @@ fn follow(log: &EventLog, count: usize) -> Vec<Event> {
 #[test]
 fn a_stream_is_read_in_the_order_it_was_written() {
     let log = in_memory();
-    assert!(log.append("order 1", 0, &["placed", "paid"]).unwrap());
-    assert!(log.append("order 2", 0, &["placed"]).unwrap());
-    assert!(log.append("order 1", 2, &["shipped"]).unwrap());
+    log.append("order 1", 0, &["placed", "paid"]).unwrap();
+    log.append("order 2", 0, &["placed"]).unwrap();
+    log.append("order 1", 2, &["shipped"]).unwrap();
 
     let events = log.read_stream("order 1").unwrap();
     assert!(events.iter().map(|event| &event.body).eq(["placed", "paid", "shipped"]));
@@ -41,11 +41,13 @@ fn a_stream_is_read_in_the_order_it_was_written() {
 #[test]
 fn an_append_with_the_wrong_version_writes_nothing() {
     let log = in_memory();
-    assert!(log.append("seat 7", 0, &["sold to Anna"]).unwrap());
+    log.append("seat 7", 0, &["sold to Anna"]).unwrap();
 
     for version in [-1, 0, 2, i64::MAX] {
-        assert!(!log.append("seat 7", version, &["sold to Bert", "paid"]).unwrap());
-        assert!(!log.append("seat 7", version, &[]).unwrap());
+        let result = log.append("seat 7", version, &["sold to Bert", "paid"]);
+        assert!(matches!(result, Err(AppendError::Conflict { current_version: 1 })));
+        let result = log.append("seat 7", version, &[]);
+        assert!(matches!(result, Err(AppendError::Conflict { current_version: 1 })));
     }
     assert_eq!(log.read_after(0, NO_WAIT).unwrap().len(), 1);
 }
@@ -61,7 +63,7 @@ fn an_append_wakes_a_waiting_reader() {
             scope.spawn(move || {
                 for position in 0..100 {
                     if position % 2 == player {
-                        assert!(log.append("table tennis", position, &["hit"]).unwrap());
+                        log.append("table tennis", position, &["hit"]).unwrap();
                     } else {
                         assert_eq!(log.read_after(position, TIMEOUT).unwrap().len(), 1);
                     }
@@ -85,7 +87,7 @@ fn read_after_returns_nothing_when_it_times_out() {
 #[test]
 fn read_after_accepts_the_longest_timeout() {
     let log = in_memory();
-    assert!(log.append("order 1", 0, &["placed"]).unwrap());
+    log.append("order 1", 0, &["placed"]).unwrap();
     assert_eq!(log.read_after(0, Duration::MAX).unwrap().len(), 1);
 }
 
@@ -94,7 +96,7 @@ fn an_event_records_when_it_was_written() {
     let log = in_memory();
     // Times are rounded down to milliseconds.
     let before = SystemTime::now() - Duration::from_millis(1);
-    assert!(log.append("order 1", 0, &["placed", "paid"]).unwrap());
+    log.append("order 1", 0, &["placed", "paid"]).unwrap();
     let after = SystemTime::now();
 
     for event in log.read_stream("order 1").unwrap() {
@@ -107,7 +109,7 @@ fn readers_do_not_wait_for_a_blocked_writer() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("log");
     let log = EventLog::open(&path).unwrap();
-    assert!(log.append("order 1", 0, &["placed"]).unwrap());
+    log.append("order 1", 0, &["placed"]).unwrap();
 
     // While this transaction is open, `append` blocks.
     let other_process = Connection::open(&path).unwrap();
@@ -128,7 +130,7 @@ fn readers_do_not_wait_for_a_blocked_writer() {
         assert!(start.elapsed() < Duration::from_secs(5), "a reader waited for the writer");
 
         other_process.execute_batch("COMMIT").unwrap();
-        assert!(writer.join().unwrap().unwrap());
+        writer.join().unwrap().unwrap();
     });
     assert_eq!(log.read_after(0, NO_WAIT).unwrap().len(), 2);
 }
@@ -145,7 +147,7 @@ fn logs_that_open_a_new_file_at_once_see_each_others_events() {
                 scope.spawn(move || {
                     start.wait();
                     let log = EventLog::open(path).unwrap();
-                    assert!(log.append(&format!("process {process}"), 0, &["started"]).unwrap());
+                    log.append(&format!("process {process}"), 0, &["started"]).unwrap();
                     assert_eq!(follow(&log, 6).len(), 6);
                 });
             }
@@ -163,7 +165,7 @@ fn every_reader_sees_every_event_once_and_in_the_same_order() {
         for stream in streams {
             scope.spawn(move || {
                 for version in 0..250 {
-                    assert!(log.append(stream, version, &["written"]).unwrap());
+                    log.append(stream, version, &["written"]).unwrap();
                 }
             });
         }
@@ -181,7 +183,7 @@ fn every_reader_sees_every_event_once_and_in_the_same_order() {
 #[test]
 fn read_after_returns_at_most_a_thousand_events() {
     let log = in_memory();
-    assert!(log.append("book", 0, &vec!["a line"; 2_500]).unwrap());
+    log.append("book", 0, &vec!["a line"; 2_500]).unwrap();
 
     for (position, expected) in [(0, 1_000), (1_000, 1_000), (2_000, 500), (2_500, 0)] {
         assert_eq!(log.read_after(position, NO_WAIT).unwrap().len(), expected);
@@ -197,7 +199,7 @@ fn memory_use_does_not_grow_with_the_log() {
     let body = "x".repeat(1024);
     let bodies = vec![body.as_str(); 10_000];
     for version in (0..100_000).step_by(10_000) {
-        assert!(log.append("all", version, &bodies).unwrap());
+        log.append("all", version, &bodies).unwrap();
     }
 
     let mut position = 0;
@@ -234,10 +236,10 @@ fn a_conversion_to_a_newer_format_stops_new_and_running_programs() {
     newer_program.execute_batch("UPDATE format_versions SET version = 2").unwrap();
 
     for error in [
-        log.append("order 1", 0, &["placed"]).unwrap_err(),
-        log.read_after(0, NO_WAIT).unwrap_err(),
-        EventLog::open(&path).unwrap_err(),
+        log.append("order 1", 0, &["placed"]).unwrap_err().to_string(),
+        log.read_after(0, NO_WAIT).unwrap_err().to_string(),
+        EventLog::open(&path).unwrap_err().to_string(),
     ] {
-        assert!(error.to_string().contains("format version 2"), "{error}");
+        assert!(error.contains("format version 2"), "{error}");
     }
 }

@@ -34,7 +34,7 @@ fn saving_only_a_position_without_gaps_skips_nothing() {
 fn handled_after_a_crash(save_position: &str) -> Vec<i64> {
     let folder = tempfile::tempdir().unwrap();
     let log = EventLog::open(folder.path().join("log")).unwrap();
-    assert!(log.append("orders", 0, &["placed"; 5]).unwrap());
+    log.append("orders", 0, &["placed"; 5]).unwrap();
     let results = Connection::open(folder.path().join("results")).unwrap();
     let schema = "
         CREATE TABLE handled (event INTEGER PRIMARY KEY);

@@ -3,7 +3,7 @@
 use std::fs;
 use std::time::Duration;
 
-use event_log::database::EventLog;
+use event_log::database::{AppendError, EventLog};
 use job_queue::database::JobQueue;
 use job_queue::database::Priority::High;
 use lease::Lease;
@@ -36,7 +36,7 @@ impl Recipes {
 
         let events = self.log.read_stream("order").await.unwrap();
         let version = events.last().map_or(0, |event| event.version);
-        assert!(self.log.append("order", version, &["paid"]).await.unwrap());
+        self.log.append("order", version, &["paid"]).await.unwrap();
         assert!(!self.log.read_after(0, Duration::ZERO).await.unwrap().is_empty());
 
         drop(timeout(60 * SECOND, self.lease.acquire("test")).await.unwrap().unwrap());
@@ -131,7 +131,7 @@ async fn a_server_that_would_lose_commits_or_cannot_write_is_refused() {
 }
 
 #[tokio::test]
-async fn competing_appends_return_false_under_serializable_isolation() {
+async fn competing_appends_conflict_under_serializable_isolation() {
     on_postgres("serializable", async |url| {
         let url = format!("{url}&options[default_transaction_isolation]=serializable");
         let recipes = Recipes::open(&url).await;
@@ -141,10 +141,12 @@ async fn competing_appends_return_false_under_serializable_isolation() {
             let mut writers = JoinSet::new();
             for _ in 0..4 {
                 let log = recipes.log.clone();
-                writers.spawn(async move { log.append("seat", version, &["sold"]).await.unwrap() });
+                writers.spawn(async move { log.append("seat", version, &["sold"]).await });
             }
-            let winners = writers.join_all().await.into_iter().filter(|has_won| *has_won);
-            assert_eq!(winners.count(), 1);
+            let errors: Vec<_> =
+                writers.join_all().await.into_iter().filter_map(Result::err).collect();
+            assert_eq!(errors.len(), 3);
+            assert!(errors.iter().all(|error| matches!(error, AppendError::Conflict { .. })));
         }
     })
     .await;
@@ -255,14 +257,14 @@ async fn a_reader_is_told_when_a_failover_has_lost_its_events() {
     execute(&url, "ALTER DATABASE postgres SET cookbook.allow_asynchronous_standby = on").await;
 
     let log = EventLog::open(&url).await.unwrap();
-    assert!(log.append("kept", 0, &["event"]).await.unwrap());
+    log.append("kept", 0, &["event"]).await.unwrap();
     servers.wait_for_standby().await;
     servers.standby.kill();
-    assert!(log.append("lost", 0, &["event"; 50]).await.unwrap());
+    log.append("lost", 0, &["event"; 50]).await.unwrap();
     let seen = log.read_after(0, Duration::ZERO).await.unwrap();
 
     servers.fail_over().await;
-    assert!(log.append("new", 0, &["event"; 50]).await.unwrap());
+    log.append("new", 0, &["event"; 50]).await.unwrap();
     let result = log.read_after(seen[50].position, Duration::ZERO).await;
     assert!(matches!(result, Err(Error::InvalidArgument(_))), "{result:?}");
 
