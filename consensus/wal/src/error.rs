@@ -35,11 +35,15 @@ impl Failed {
 
 /// Why a log could not be opened.
 #[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum OpenError {
+    /// Another `Wal`, in this process or another one, has the directory open.
     #[error("{} is already in use; close the other log or process first", .0.display())]
     InUse(PathBuf),
+    /// The directory contains a log with a different ID.
     #[error("{file} belongs to log {found:#x}, not to {wanted:#x}; check the directory's path")]
     OtherLog { file: String, found: u64, wanted: u64 },
+    /// The log was written in a newer format.
     #[error(
         "{file} has format version {found}, which this program does not know: upgrade the program"
     )]
@@ -47,6 +51,7 @@ pub enum OpenError {
     /// Durable data is corrupted or missing. No file was changed.
     #[error("{file} is damaged at byte {offset}: {reason}; acknowledged records may be lost")]
     Corrupt { file: String, offset: usize, reason: &'static str },
+    /// A disk operation failed.
     #[error(transparent)]
     Failed(#[from] Failed),
 }
@@ -54,6 +59,7 @@ pub enum OpenError {
 /// Why records could not be appended.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum AppendError {
+    /// A record, or all records of the call together, exceed the limit. Nothing was appended.
     #[error("{bytes} bytes exceed the limit of {limit}; append less at once, or raise max_record")]
     TooLarge { bytes: usize, limit: usize },
     /// The records may or may not be in the log when it is reopened.

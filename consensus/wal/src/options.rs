@@ -1,5 +1,9 @@
 //! The settings of a log.
 
+const MIN_SEGMENT_BYTES: u64 = 4 << 10;
+pub(crate) const MAX_SEGMENT_BYTES: u64 = 1 << 30;
+const MAX_RECORD_BYTES: usize = 1 << 28;
+
 /// The settings of a log. Create them with [`Options::new`], then change fields.
 #[derive(Debug, Clone)]
 pub struct Options {
@@ -18,5 +22,13 @@ impl Options {
     /// Returns the default settings: segments of 16 MiB, and records of up to 4 MiB.
     pub const fn new(id: u64) -> Self {
         Self { id, must_exist: false, segment_bytes: 16 << 20, max_record: 4 << 20 }
+    }
+
+    pub(crate) fn assert_valid(&self) {
+        assert!(
+            (MIN_SEGMENT_BYTES..=MAX_SEGMENT_BYTES).contains(&self.segment_bytes),
+            "segment_bytes must be between 4 KiB and 1 GiB"
+        );
+        assert!(self.max_record <= MAX_RECORD_BYTES, "max_record must be at most 256 MiB");
     }
 }

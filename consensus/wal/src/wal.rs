@@ -19,8 +19,6 @@ use super::writer::{Counts, Writer};
 
 /// Appending blocks while more than this many bytes are waiting for the disk (backpressure).
 const MAX_PENDING_BYTES: usize = 4 << 20;
-/// The upper bound of [`Options::max_record`].
-const MAX_RECORD_BYTES: usize = 1 << 28;
 /// The limit on all records of one call, which keeps the length of a batch within 32 bits.
 const MAX_APPEND_BYTES: usize = 1 << 31;
 
@@ -63,11 +61,16 @@ impl Wal {
     ///
     /// If the directory is in use or contains another log, durable data is corrupted, or there is an
     /// I/O error.
+    ///
+    /// # Panics
+    ///
+    /// If [`Options::segment_bytes`] or [`Options::max_record`] is outside its documented range.
     pub fn open(
         directory: impl AsRef<Path>,
         options: &Options,
         mut replay: impl FnMut(Entry<'_>),
     ) -> Result<(Self, Recovery), OpenError> {
+        options.assert_valid();
         let (writer, recovery) = recover::open(directory.as_ref(), options, &mut replay)?;
         let state = State {
             commits: 0,
@@ -78,7 +81,7 @@ impl Wal {
             writer: WriterState::Idle(Box::new(writer)),
         };
         let log = Self {
-            max_record: options.max_record.min(MAX_RECORD_BYTES),
+            max_record: options.max_record,
             state: Mutex::new(state),
             waiters: [Condvar::new(), Condvar::new()],
         };

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use super::disk::{Directory, File};
 use super::error::Failed;
 use super::format::{Batch, Carried, Header, SECTOR, VERSION};
-use super::options::Options;
+use super::options::{MAX_SEGMENT_BYTES, Options};
 
 /// The file that holds the number of the newest segment (8 bytes) and the format version (4 bytes).
 /// Without it, a log that has lost its newest segments would look complete.
@@ -13,9 +13,6 @@ pub(crate) const NEWEST: &str = "newest";
 
 /// New files are written under this name, and renamed when they are complete.
 const TEMPORARY: &str = "next.new";
-
-const MIN_SEGMENT_BYTES: u64 = 4 << 10;
-const MAX_SEGMENT_BYTES: u64 = 1 << 30;
 
 /// Each later segment is twice as large, up to the configured size, so a small log stays small.
 const FIRST_SEGMENT_BYTES: u64 = 64 << 10;
@@ -179,8 +176,7 @@ pub(crate) fn write_newest(directory: &Directory, number: u64) -> Result<(), Fai
 fn usual_segment_size(options: &Options, number: u64) -> usize {
     let max_doublings = (MAX_SEGMENT_BYTES / FIRST_SEGMENT_BYTES).ilog2();
     let grown = FIRST_SEGMENT_BYTES << (number - 1).min(u64::from(max_doublings));
-    let configured = options.segment_bytes.clamp(MIN_SEGMENT_BYTES, MAX_SEGMENT_BYTES);
-    grown.min(configured) as usize
+    grown.min(options.segment_bytes) as usize
 }
 
 /// Creates a file of `size` bytes that contains `bytes` and then zeros. After a crash, the file is

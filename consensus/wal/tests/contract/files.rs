@@ -355,3 +355,16 @@ fn a_panic_during_replay_leaves_the_log_intact_and_unlocked() {
     catch_unwind(|| open(directory.path(), &OPTIONS, |_| panic!("an injected panic"))).unwrap_err();
     recover_sample(directory.path());
 }
+
+#[test]
+fn options_that_are_out_of_range_are_rejected() {
+    let directory = tempdir().unwrap();
+    for options in [
+        Options { segment_bytes: 4095, ..OPTIONS },
+        Options { segment_bytes: (1 << 30) + 1, ..OPTIONS },
+        Options { max_record: (1 << 28) + 1, ..OPTIONS },
+    ] {
+        catch_unwind(|| open(directory.path(), &options, |_| ())).unwrap_err();
+    }
+    assert!(files(directory.path()).is_empty());
+}
