@@ -41,6 +41,7 @@ pub struct Reader {
 ///
 /// Dropping the grant sends nothing.
 #[derive(Debug)]
+#[must_use = "nothing is sent until the grant is committed"]
 pub struct Grant<'a> {
     writer: &'a mut Writer,
     len: usize,

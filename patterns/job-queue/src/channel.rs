@@ -20,7 +20,7 @@ const DISPATCHER_GONE: &str = "a job queue must not outlive the runtime that it 
 const MAX_DELAY: Duration = Duration::from_hours(30 * 365 * 24);
 
 /// How urgent a job is. A job that has waited long enough goes first whatever its priority.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Priority {
     /// No job that is pushed later overtakes this one.
     High = 0,

@@ -38,7 +38,7 @@ const MAX_KEY_BYTES: usize = 1_000;
 const MAX_ROW_BYTES: usize = 16_000_000;
 
 /// How urgent a job is. A job that has waited long enough goes first whatever its priority.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Priority {
     /// No job that is pushed later overtakes this one.
     High = 0,

@@ -23,7 +23,7 @@ use tokio::time::{Instant, timeout_at};
 const MAX_DELAY: Duration = Duration::from_hours(30 * 365 * 24);
 
 /// How urgent a job is. A job that has waited long enough goes first whatever its priority.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Priority {
     /// No job that is pushed later overtakes this one.
     High = 0,
