@@ -1,4 +1,6 @@
 #![doc = include_str!("../README.md")]
+// On docs.rs, this labels every item with the features that it needs.
+#![cfg_attr(docsrs, feature(doc_cfg))]
 #![allow(clippy::duplicate_mod, reason = "some recipes share a source file")]
 #![allow(
     clippy::module_inception,
