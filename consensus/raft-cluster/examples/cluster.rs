@@ -4,12 +4,75 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
+use std::ops::RangeInclusive;
+use std::path::Path;
 use std::sync::Arc;
-use std::{env, fs, path::Path, process, thread};
+use std::{env, fs, process, thread};
 
 use parking_lot::Mutex;
 use raft_cluster::disk::Folder;
 use raft_cluster::{Answerer, Config, Index, Machine, Network, Node, NodeId, Request, RoleName};
+
+const IDS: RangeInclusive<NodeId> = 1..=3;
+/// The number of commands, each of which adds one number to the set.
+const COMMANDS: usize = 3_000;
+const CRASHES: u64 = 2;
+
+fn main() -> Result<(), Box<dyn Error>> {
+    let folder = env::temp_dir().join(format!("cluster-{}", process::id()));
+    let nodes = Nodes::default();
+    for id in IDS {
+        start(&nodes, &folder, id, id)?;
+    }
+    replicate_despite_crashes(&nodes, &folder)?;
+    for id in IDS {
+        let node = Arc::clone(&nodes.lock()[&id]);
+        while node.read_stale(|numbers| numbers.0.len())? < COMMANDS {
+            thread::yield_now(); // A follower learns of a commit slightly later.
+        }
+        println!("Node {id} has all 3,000.");
+    }
+    for id in IDS {
+        crash(&nodes, id);
+    }
+    Ok(fs::remove_dir_all(&folder)?)
+}
+
+/// Submits the numbers in rounds until all are acknowledged. The first rounds crash the leader.
+fn replicate_despite_crashes(nodes: &Nodes, folder: &Path) -> Result<(), Box<dyn Error>> {
+    let mut remaining: Vec<u64> = (0..COMMANDS as u64).collect();
+    let mut crashes = 0;
+    loop {
+        let (id, node) = wait_for_leader(nodes);
+        println!("Node {id} leads. {} numbers are not acknowledged yet.", remaining.len());
+        let mut in_flight = Vec::new();
+        for &number in &remaining {
+            let command = node.submit(number.to_le_bytes());
+            in_flight.push((number, command));
+        }
+        drop(node);
+
+        let should_crash = crashes < CRASHES;
+        if should_crash {
+            println!("It crashes while they are in flight.");
+            crash(nodes, id);
+            crashes += 1;
+            let run = *IDS.end() + crashes;
+            start(nodes, folder, id, run)?;
+        }
+
+        remaining.clear();
+        for (number, command) in in_flight {
+            let outcome = command.wait();
+            if outcome.is_err() {
+                remaining.push(number);
+            }
+        }
+        if remaining.is_empty() && !should_crash {
+            return Ok(());
+        }
+    }
+}
 
 /// The replicated state. It is a set, so proposing a number twice does no harm.
 #[derive(Default)]
@@ -53,7 +116,7 @@ impl Network for InProcess {
 /// `run` counts the starts, so that each one gets different random timeouts.
 fn start(nodes: &Nodes, folder: &Path, id: NodeId, run: u64) -> Result<(), Box<dyn Error>> {
     let (disk, stored) = Folder::open(folder.join(id.to_string()), id)?;
-    let mut config = Config::new(id, 1..=3)?;
+    let mut config = Config::new(id, IDS)?;
     config.seed = run * 10 + id;
     let network = Arc::new(InProcess { from: id, nodes: Arc::clone(nodes) });
     let node = Arc::new(Node::start(config, stored, Numbers::default(), disk, network)?);
@@ -61,7 +124,7 @@ fn start(nodes: &Nodes, folder: &Path, id: NodeId, run: u64) -> Result<(), Box<d
     Ok(())
 }
 
-fn leader(nodes: &Nodes) -> (NodeId, Arc<Node<Numbers>>) {
+fn wait_for_leader(nodes: &Nodes) -> (NodeId, Arc<Node<Numbers>>) {
     loop {
         let all = nodes.lock().clone();
         let is_leader =
@@ -82,45 +145,4 @@ fn crash(nodes: &Nodes, id: NodeId) {
         node = in_use; // Another node may be calling it.
         thread::yield_now();
     }
-}
-
-fn main() -> Result<(), Box<dyn Error>> {
-    let folder = env::temp_dir().join(format!("cluster-{}", process::id()));
-    let nodes = Nodes::default();
-    for id in 1..=3 {
-        start(&nodes, &folder, id, id)?;
-    }
-    let mut remaining: Vec<u64> = (0..3_000).collect();
-    for round in 4.. {
-        let (id, node) = leader(&nodes);
-        println!("Node {id} leads. {} numbers are not acknowledged yet.", remaining.len());
-        let pending: Vec<_> =
-            remaining.iter().map(|number| (*number, node.submit(number.to_le_bytes()))).collect();
-        drop(node);
-        if round < 6 {
-            println!("It crashes while they are in flight.");
-            crash(&nodes, id);
-            start(&nodes, &folder, id, round)?;
-        }
-        remaining.clear();
-        for (number, command) in pending {
-            if command.wait().is_err() {
-                remaining.push(number);
-            }
-        }
-        if remaining.is_empty() && round >= 6 {
-            break;
-        }
-    }
-    for id in 1..=3 {
-        let node = nodes.lock()[&id].clone();
-        while node.read_stale(|numbers| numbers.0.len())? < 3_000 {
-            thread::yield_now(); // A follower learns of a commit slightly later.
-        }
-        println!("Node {id} has all 3,000.");
-    }
-    for id in 1..=3 {
-        crash(&nodes, id);
-    }
-    Ok(fs::remove_dir_all(&folder)?)
 }

@@ -12,11 +12,17 @@ mod table;
 
 use std::env;
 use std::error::Error;
+use std::net::TcpStream;
 use std::path::Path;
 use std::process::{Command, ExitCode};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use processes::{Processes, exit_with_parent, free_base_port, pause, request};
+
+/// The environment variable that marks a node as started by the demonstration.
+const IS_CHILD: &str = "LOCKS_CHILD";
+/// How long the demonstration may take until the killed node listens again.
+const RESTART_TIMEOUT: Duration = Duration::from_secs(50);
 
 fn main() -> ExitCode {
     let arguments: Vec<_> = env::args().skip(1).collect();
@@ -31,7 +37,7 @@ fn main() -> ExitCode {
 }
 
 fn run_node(id: &str, base_port: &str, folder: &str) -> Result<(), Box<dyn Error>> {
-    if env::var_os("LOCKS_CHILD").is_some() {
+    if env::var_os(IS_CHILD).is_some() {
         exit_with_parent();
     } else {
         tracing_subscriber::fmt().init();
@@ -39,13 +45,14 @@ fn run_node(id: &str, base_port: &str, folder: &str) -> Result<(), Box<dyn Error
     Ok(server::run(id.parse()?, base_port.parse()?, Path::new(folder))?)
 }
 
+/// Shows that a lock survives the death of the leader, and does not expire early.
 fn demonstrate() -> Result<(), Box<dyn Error>> {
     let folder = tempfile::tempdir()?;
     let port = free_base_port();
     let program = env::current_exe()?;
-    let node = |id: u64| {
+    let node_command = |id: u64| {
         let mut command = Command::new(&program);
-        command.args([id.to_string(), port.to_string()]).arg(folder.path()).env("LOCKS_CHILD", "1");
+        command.args([id.to_string(), port.to_string()]).arg(folder.path()).env(IS_CHILD, "1");
         command
     };
     let show = |id, line: &str| {
@@ -55,7 +62,7 @@ fn demonstrate() -> Result<(), Box<dyn Error>> {
     };
     let mut processes = Processes::default();
     for id in 1..=3 {
-        processes.start(id, node(id))?;
+        processes.start(id, node_command(id))?;
     }
     assert_eq!(show(1, "holder printer"), "free");
 
@@ -79,9 +86,9 @@ fn demonstrate() -> Result<(), Box<dyn Error>> {
     assert!(waited.as_secs() >= 2, "the lock expired early");
 
     println!("Restarting node {leader}.");
-    processes.start(leader, node(leader))?;
-    while std::net::TcpStream::connect(server::client_address(port, leader)).is_err() {
-        assert!(alice_asked.elapsed().as_secs() < 50, "it did not restart");
+    processes.start(leader, node_command(leader))?;
+    while TcpStream::connect(server::client_address(port, leader)).is_err() {
+        assert!(alice_asked.elapsed() < RESTART_TIMEOUT, "it did not restart");
         pause();
     }
     assert!(show(leader, "holder printer").starts_with("held bob"));

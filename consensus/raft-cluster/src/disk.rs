@@ -8,10 +8,9 @@
 
 use std::fmt;
 use std::io;
-use std::mem;
 use std::path::Path;
 
-use borsh::{from_slice, to_vec};
+use borsh::{BorshSerialize, from_slice, to_vec};
 use wal::{Options, Record, Wal};
 
 use crate::log::Entry;
@@ -107,21 +106,24 @@ impl Folder {
         folder: impl AsRef<Path>,
         options: &Options,
     ) -> Result<(Self, Stored), OpenError> {
-        let mut found = Replay::default();
-        let mut wrong = None;
+        let mut replay = Replay::default();
+        let mut first_error = None;
         let (log, recovery) = Wal::open(folder, options, |record| {
-            if wrong.is_none() {
-                let read = found.read(record.kind, record.body);
-                wrong = read.err().map(|what| (record.sequence, what));
+            if first_error.is_some() {
+                return;
+            }
+            if let Err(what) = replay.read(record.kind, record.body) {
+                first_error = Some(OpenError::Foreign { sequence: record.sequence, what });
             }
         })?;
-        if found.has_gap && wrong.is_none() {
-            wrong = Some((recovery.last, io::Error::other("entries before it are missing")));
+        if let Some(error) = first_error {
+            return Err(error);
         }
-        match wrong {
-            Some((sequence, what)) => Err(OpenError::Foreign { sequence, what }),
-            None => Ok((Self { log, end: recovery.last, partial: None }, found.stored)),
+        if replay.has_gap {
+            let what = io::Error::other("entries before it are missing");
+            return Err(OpenError::Foreign { sequence: recovery.last, what });
         }
+        Ok((Self { log, end: recovery.last, partial: None }, replay.stored))
     }
 
     /// Returns how many records have ever been written to this log. All of them are durable.
@@ -129,16 +131,37 @@ impl Folder {
         self.end
     }
 
+    /// Returns how much of this snapshot has already been written.
     fn progress_of(&self, snapshot: &Snapshot) -> PartialSnapshot {
         let new =
             PartialSnapshot { last: snapshot.last, bytes_written: 0, first_record: self.end + 1 };
         self.partial.filter(|partial| partial.last == snapshot.last).unwrap_or(new)
     }
 
-    fn force(&mut self, records: &[(u8, Vec<u8>)]) -> io::Result<()> {
-        let records = records.iter().map(|(kind, body)| match *kind {
-            VOTE => Record::carried(VOTE, body),
-            kind => Record::new(kind, body),
+    /// Writes the rest of a snapshot, except for the last piece. That piece is returned, because it
+    /// must be written atomically with the entries that follow it.
+    fn write_all_but_last_piece(
+        &mut self,
+        snapshot: &Snapshot,
+        bytes_written: usize,
+    ) -> io::Result<Option<Encoded>> {
+        // Even an empty snapshot has one piece.
+        let end = snapshot.bytes.len().max(1);
+        let mut unwritten = None;
+        for offset in (bytes_written..end).step_by(MAX_RECORD_BYTES) {
+            if let Some(previous) = unwritten {
+                self.force(&[previous])?;
+            }
+            unwritten = Some(Encoded::new(PIECE, &snapshot.piece(offset, MAX_RECORD_BYTES))?);
+        }
+        Ok(unwritten)
+    }
+
+    /// Appends records, and blocks until they are durable.
+    fn force(&mut self, records: &[Encoded]) -> io::Result<()> {
+        let records = records.iter().map(|record| match record.kind {
+            VOTE => Record::carried(VOTE, &record.body),
+            kind => Record::new(kind, &record.body),
         });
         let records: Vec<_> = records.collect();
         self.end = self.log.force(&records).map_err(io::Error::other)?;
@@ -154,28 +177,14 @@ impl Disk for Folder {
             let partial = self.progress_of(snapshot);
             self.partial = None;
             keep_from = Some(partial.first_record);
-            for offset in
-                (partial.bytes_written..snapshot.bytes.len().max(1)).step_by(MAX_RECORD_BYTES)
-            {
-                // The last piece must be written atomically with the entries that follow it.
-                if !records.is_empty() {
-                    self.force(&mem::take(&mut records))?;
-                }
-                records.push((PIECE, to_vec(&snapshot.piece(offset, MAX_RECORD_BYTES))?));
-            }
+            let last_piece = self.write_all_but_last_piece(snapshot, partial.bytes_written)?;
+            records.extend(last_piece);
         }
         if let Some(state) = &save.hard_state {
-            records.push((VOTE, to_vec(state)?));
+            records.push(Encoded::new(VOTE, state)?);
         }
-        if let Some(Tail { from, entries }) = &save.tail {
-            let mut from = *from;
-            let mut rest = &entries[..];
-            while !rest.is_empty() {
-                let (part, later) = rest.split_at(entries_per_record(rest));
-                records.push((TAIL, to_vec(&(from, part))?));
-                from += part.len() as Index;
-                rest = later;
-            }
+        if let Some(tail) = &save.tail {
+            records.extend(encode_tail(tail)?);
         }
         self.force(&records)?;
         if let Some(sequence) = keep_from {
@@ -190,11 +199,38 @@ impl Disk for Folder {
         // The last piece is written by the save.
         let is_ready = next >= snapshot.bytes.len();
         if !is_ready {
-            self.force(&[(PIECE, to_vec(&snapshot.piece(partial.bytes_written, PIECE_BYTES))?)])?;
+            let piece = snapshot.piece(partial.bytes_written, PIECE_BYTES);
+            self.force(&[Encoded::new(PIECE, &piece)?])?;
             self.partial = Some(PartialSnapshot { bytes_written: next, ..partial });
         }
         Ok(is_ready)
     }
+}
+
+/// A record that is ready to be written.
+struct Encoded {
+    kind: u8,
+    body: Vec<u8>,
+}
+
+impl Encoded {
+    fn new(kind: u8, value: &impl BorshSerialize) -> io::Result<Self> {
+        Ok(Self { kind, body: to_vec(value)? })
+    }
+}
+
+/// Splits a tail into records of limited size, each of which is read back as a [`Tail`].
+fn encode_tail(tail: &Tail) -> io::Result<Vec<Encoded>> {
+    let mut records = Vec::new();
+    let mut from = tail.from;
+    let mut rest = &tail.entries[..];
+    while !rest.is_empty() {
+        let (part, later) = rest.split_at(entries_per_record(rest));
+        records.push(Encoded::new(TAIL, &(from, part))?);
+        from += part.len() as Index;
+        rest = later;
+    }
+    Ok(records)
 }
 
 /// Returns how many of these entries fit into one record.

@@ -9,6 +9,9 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use crate::membership::Membership;
 use crate::types::{Index, Position, Term};
 
+/// The approximate size of an entry in a message, without its command.
+const ENTRY_OVERHEAD_BYTES: usize = 64;
+
 /// A log entry. Cloning it is cheap, because the payload is shared.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, BorshSerialize, BorshDeserialize)]
 pub struct Entry {
@@ -37,7 +40,14 @@ pub struct Log {
     /// The total size of the compacted entries.
     compacted_bytes: u64,
     /// The membership at the base and after each change, so that the log need not be searched.
-    members: Vec<(Index, Arc<Membership>)>,
+    members: Vec<MembershipChange>,
+}
+
+/// A membership, and the index from which it applies.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+struct MembershipChange {
+    index: Index,
+    members: Arc<Membership>,
 }
 
 /// An entry with a running total of sizes, which gives the size of any range in constant time.
@@ -61,7 +71,7 @@ pub enum AppendError {
 impl Log {
     /// Returns an empty log that begins after `base`, with the given membership.
     pub fn after(base: Position, members: Arc<Membership>) -> Self {
-        let members = vec![(base.index, members)];
+        let members = vec![MembershipChange { index: base.index, members }];
         Self { base, entries: VecDeque::new(), compacted_bytes: 0, members }
     }
 
@@ -96,30 +106,31 @@ impl Log {
 
     /// Returns the index of the last membership change, or the base if that has been compacted.
     pub fn last_change(&self) -> Index {
-        self.members[self.members.len() - 1].0
+        self.members[self.members.len() - 1].index
     }
 
     /// Returns the current membership. It depends only on the log, so truncating a change undoes
     /// it.
     pub fn membership(&self) -> &Arc<Membership> {
-        &self.members[self.members.len() - 1].1
+        &self.members[self.members.len() - 1].members
     }
 
     /// Returns the membership at `index`, followed by all later ones.
     pub fn memberships_since(&self, index: Index) -> impl Iterator<Item = &Arc<Membership>> {
-        let later = self.members.partition_point(|(change, _)| *change <= index);
-        self.members[later.saturating_sub(1)..].iter().map(|(_, members)| members)
+        let later = self.members.partition_point(|change| change.index <= index);
+        self.members[later.saturating_sub(1)..].iter().map(|change| &change.members)
     }
 
     /// Appends an entry, and returns its position.
     pub fn push(&mut self, entry: Entry) -> Position {
-        let at = Position { term: entry.term, index: self.last().index + 1 };
+        let position = Position { term: entry.term, index: self.last().index + 1 };
         if let Payload::Membership(members) = &entry.payload {
-            self.members.push((at.index, Arc::clone(members)));
+            let members = Arc::clone(members);
+            self.members.push(MembershipChange { index: position.index, members });
         }
-        let end = self.end_of(at.index - 1) + entry.size() as u64;
+        let end = self.end_of(position.index - 1) + entry.size() as u64;
         self.entries.push_back(Slot { entry, end });
-        at
+        position
     }
 
     /// Appends a leader's entries after `previous`, and returns the first index that changed.
@@ -146,20 +157,20 @@ impl Log {
             };
             return Err(AppendError::Differs(next));
         }
-        let is_here = |(entry, index): &(&Entry, Index)| {
+        let is_present = |(entry, index): &(&Entry, Index)| {
             *index < self.base.index || self.term(*index) == Some(entry.term)
         };
-        let here = entries.iter().zip(previous.index + 1..).take_while(is_here).count();
-        if here == entries.len() {
+        let present = entries.iter().zip(previous.index + 1..).take_while(is_present).count();
+        if present == entries.len() {
             return Ok(None);
         }
-        let first = previous.index + 1 + here as Index;
+        let first = previous.index + 1 + present as Index;
         if first <= committed {
             return Err(AppendError::Committed);
         }
         self.entries.truncate((first - self.base.index - 1) as usize);
-        self.members.retain(|(change, _)| *change < first);
-        for entry in entries.into_iter().skip(here) {
+        self.members.retain(|change| change.index < first);
+        for entry in entries.into_iter().skip(present) {
             self.push(entry);
         }
         Ok(Some(first))
@@ -197,9 +208,10 @@ impl Log {
         self.end_of(upto).saturating_sub(self.end_of(after)) as usize
     }
 
+    /// Returns the total size of all entries through `index`, including the compacted ones.
     fn end_of(&self, index: Index) -> u64 {
         match self.offset(index.min(self.base.index + self.entries.len() as Index)) {
-            Some(at) => self.entries[at].end,
+            Some(offset) => self.entries[offset].end,
             None => self.compacted_bytes,
         }
     }
@@ -207,22 +219,22 @@ impl Log {
     /// Removes the entries through `upto`, except for the last `keep_bytes` of them. Returns them,
     /// so that the caller can free them outside of a lock.
     pub fn compact(&mut self, upto: Index, keep_bytes: usize) -> Option<impl Sized + use<>> {
-        let least = self.end_of(upto).saturating_sub(keep_bytes as u64);
-        let count = self.entries.partition_point(|slot| slot.end <= least);
+        let removable_end = self.end_of(upto).saturating_sub(keep_bytes as u64);
+        let count = self.entries.partition_point(|slot| slot.end <= removable_end);
         let last = &self.entries[count.checked_sub(1)?];
         self.base.term = last.entry.term;
         self.compacted_bytes = last.end;
         self.base.index += count as Index;
         let rest = self.entries.split_off(count);
-        let later = self.members.partition_point(|(change, _)| *change <= self.base.index);
+        let later = self.members.partition_point(|change| change.index <= self.base.index);
         self.members.drain(..later - 1);
-        self.members[0].0 = self.base.index;
+        self.members[0].index = self.base.index;
         Some(mem::replace(&mut self.entries, rest))
     }
 
     /// Returns the offset of an index in `entries`, or `None` if it has been compacted.
     fn offset(&self, index: Index) -> Option<usize> {
-        index.checked_sub(self.base.index + 1).map(|at| at as usize)
+        index.checked_sub(self.base.index + 1).map(|offset| offset as usize)
     }
 }
 
@@ -230,8 +242,8 @@ impl Entry {
     /// Returns the entry's approximate size in a message.
     pub fn size(&self) -> usize {
         match &self.payload {
-            Payload::Empty | Payload::Membership(_) => 64,
-            Payload::Command(bytes) => 64 + bytes.len(),
+            Payload::Empty | Payload::Membership(_) => ENTRY_OVERHEAD_BYTES,
+            Payload::Command(bytes) => ENTRY_OVERHEAD_BYTES + bytes.len(),
         }
     }
 }

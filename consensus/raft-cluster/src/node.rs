@@ -26,7 +26,10 @@ use crate::stored::Stored;
 use crate::traits::{Answerer, Disk, Machine, Network};
 use crate::types::{Index, NodeId, Position, Term};
 use state::{HeldReply, OutcomeReceiver, Query, State};
-use threads::Shared;
+use threads::{Shared, YIELDS_BEFORE_BLOCKING};
+
+/// The read index of a query that need not wait for any entry.
+const ANY_INDEX: Index = 0;
 
 /// A running Raft node with a blocking API, on a disk and a network of your choice. Dropping it
 /// stops it.
@@ -119,7 +122,9 @@ impl<M: Machine> Node<M> {
     ) -> Result<R, Error> {
         self.query(read, |state, query| {
             let read = state.core.read()?;
-            state.unconfirmed.extend(query.take().map(|query| (read, query)));
+            if let Some(query) = query.take() {
+                state.unconfirmed.push_back((read, query));
+            }
             Ok(())
         })
     }
@@ -138,7 +143,9 @@ impl<M: Machine> Node<M> {
         read: impl FnOnce(&M) -> R + Send + 'static,
     ) -> Result<R, Error> {
         self.query(read, |state, query| {
-            state.confirmed.extend(query.take().map(|query| (0, query)));
+            if let Some(query) = query.take() {
+                state.confirmed.push((ANY_INDEX, query));
+            }
             Ok(())
         })
     }
@@ -191,11 +198,12 @@ impl<M: Machine> Node<M> {
     /// Handles a request from another node. The reply goes to `answer` once the state that it
     /// depends on is durable. If there is no reply, `answer` is dropped.
     pub fn serve(&self, from: NodeId, request: Request, answer: Answerer) {
+        // Kept outside of the closure, so that an unused `answer` is not dropped under the lock.
         let mut answer = Some(answer);
         self.shared.with(|state, now| {
-            if let Some((reply, save)) = state.core.handle(now, from, request) {
-                state.held.extend(answer.take().map(|answer| HeldReply { save, reply, answer }));
-            }
+            let Some((reply, save)) = state.core.handle(now, from, request) else { return };
+            let Some(answer) = answer.take() else { return };
+            state.held.push(HeldReply { save, reply, answer });
         });
     }
 
@@ -261,7 +269,7 @@ impl<M: Machine> Node<M> {
 
     /// Runs `query` on the machine's thread, or drops it if the node stops first.
     pub(crate) fn inspect(&self, query: impl FnOnce(&M) + Send + 'static) {
-        self.shared.with(|state, _| state.confirmed.push((0, Box::new(query))));
+        self.shared.with(|state, _| state.confirmed.push((ANY_INDEX, Box::new(query))));
     }
 
     /// Sets the function that is called after the role, term, leader or own membership has changed,
@@ -279,8 +287,7 @@ impl<A> Pending<A> {
     /// If the command was rejected, another entry is committed in its place, or its outcome is unknown.
     pub fn wait(self) -> Result<A, Error> {
         let receiver = self.0?;
-        // Yielding a few times is cheaper than blocking and being woken, and is often enough.
-        for _ in 0..10 {
+        for _ in 0..YIELDS_BEFORE_BLOCKING {
             if let Ok(outcome) = receiver.try_recv() {
                 return outcome?.ok_or(Error::Unknown);
             }

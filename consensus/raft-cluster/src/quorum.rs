@@ -4,6 +4,9 @@ use std::collections::BTreeSet;
 
 use crate::types::{Index, NodeId};
 
+/// The largest group for which [`committed`] does not allocate.
+const MAX_VOTERS_ON_STACK: usize = 8;
+
 /// Returns the smallest group size at which any two groups overlap. Half is not enough, because
 /// four voters could then elect two leaders.
 pub fn majority(voters: usize) -> usize {
@@ -57,20 +60,20 @@ pub fn tally(voters: &BTreeSet<NodeId>, vote: impl Fn(NodeId) -> Option<bool>) -
 
 /// Returns the highest index that a majority has stored, given each voter's last stored index. An
 /// empty group has stored everything.
-pub fn committed(voters: &BTreeSet<NodeId>, holds: impl Fn(NodeId) -> Index) -> Index {
+pub fn committed(voters: &BTreeSet<NodeId>, last_stored: impl Fn(NodeId) -> Index) -> Index {
     // A leader calls this for every reply, so small clusters avoid an allocation.
-    let mut few = [0; 8];
-    let mut many = Vec::new();
-    let held = if let Some(held) = few.get_mut(..voters.len()) {
-        held
+    let mut on_stack = [0; MAX_VOTERS_ON_STACK];
+    let mut on_heap = Vec::new();
+    let indexes = if let Some(indexes) = on_stack.get_mut(..voters.len()) {
+        indexes
     } else {
-        many.resize(voters.len(), 0);
-        &mut many[..]
+        on_heap.resize(voters.len(), 0);
+        &mut on_heap[..]
     };
-    for (held, voter) in held.iter_mut().zip(voters) {
-        *held = holds(*voter);
+    for (index, voter) in indexes.iter_mut().zip(voters) {
+        *index = last_stored(*voter);
     }
-    held.sort_unstable_by(|one, other| other.cmp(one));
+    indexes.sort_unstable_by(|one, other| other.cmp(one));
     // In descending order, the last node of the majority has the lowest index in it.
-    held.get(majority(voters.len()) - 1).copied().unwrap_or(Index::MAX)
+    indexes.get(majority(voters.len()) - 1).copied().unwrap_or(Index::MAX)
 }

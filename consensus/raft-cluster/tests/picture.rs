@@ -18,6 +18,10 @@ const STEP: Duration = Duration::from_millis(5);
 const STEPS: u64 = 300;
 const FIRST_RESTART_STEP: u64 = 70;
 const STEPS_PER_RESTART: u64 = 75;
+// The steps of one restart, counted from its beginning.
+const TRANSFER_STEP: u64 = 1;
+const STOP_STEP: u64 = 10;
+const START_STEP: u64 = 50;
 const PAUSE_BETWEEN_WRITES: Duration = Duration::from_millis(60);
 
 /// Three nodes whose disks and network take no time, and one client.
@@ -54,12 +58,15 @@ impl Scene {
         let Some(step) = step.checked_sub(FIRST_RESTART_STEP) else { return };
         let Some(&id) = IDS.get((step / STEPS_PER_RESTART) as usize) else { return };
         match step % STEPS_PER_RESTART {
-            1 if self.nodes[&id].is_leader() => self.node(id).transfer(now(), id % 3 + 1).unwrap(),
-            10 => {
+            TRANSFER_STEP if self.nodes[&id].is_leader() => {
+                let successor = id % 3 + 1;
+                self.node(id).transfer(now(), successor).unwrap();
+            }
+            STOP_STEP => {
                 self.nodes.remove(&id);
                 record(format!("restart {id}"), Moment, now());
             }
-            50 => self.start(id),
+            START_STEP => self.start(id),
             _ => {}
         }
     }

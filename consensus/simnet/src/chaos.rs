@@ -7,6 +7,9 @@ use crate::network::Link;
 use crate::process::{NodeId, Process};
 use crate::world::World;
 
+/// A probability of one half, in parts per thousand.
+const EVEN_ODDS: u32 = 500;
+
 /// A kind of fault that [`Chaos`] can inject. Most of them can also end an earlier fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fault {
@@ -110,13 +113,13 @@ impl Chaos {
         let Some(&other) = rng.pick(&ids) else { return };
         let mut group = Vec::new();
         for &id in &ids {
-            let is_in_group = rng.chance(500);
+            let is_in_group = rng.chance(EVEN_ODDS);
             if is_in_group {
                 group.push(id);
             }
         }
         let write_delay = rng.duration(&(Duration::ZERO..=self.max_write_delay));
-        let is_disk_slow = rng.chance(500);
+        let is_disk_slow = rng.chance(EVEN_ODDS);
         let drift_offset = rng.below(2 * u64::from(self.max_drift) + 1);
         let drift = drift_offset.cast_signed() - i64::from(self.max_drift);
         let link = rng.pick(&self.links);

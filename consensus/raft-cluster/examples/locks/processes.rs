@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead as _, BufReader, Write as _};
-use std::net::{TcpListener, TcpStream};
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::ops::Range;
 use std::process::{self, Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -13,6 +14,10 @@ use super::server::{client_address, peer_address};
 
 /// How long a client keeps trying.
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(40);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// These ports are below the range that the system uses for outgoing connections.
+const BASE_PORTS: Range<u16> = 20_000..30_000;
+const PORT_ATTEMPTS: usize = 100;
 
 /// The running nodes. Dropping this kills them.
 #[derive(Default)]
@@ -20,7 +25,8 @@ pub(crate) struct Processes(BTreeMap<NodeId, Child>);
 
 impl Processes {
     pub(crate) fn start(&mut self, id: NodeId, mut command: Command) -> io::Result<()> {
-        self.0.insert(id, command.stdin(Stdio::piped()).spawn()?);
+        let child = command.stdin(Stdio::piped()).spawn()?;
+        self.0.insert(id, child);
         Ok(())
     }
 
@@ -35,7 +41,9 @@ impl Processes {
 
 impl Drop for Processes {
     fn drop(&mut self) {
-        (1..=3).for_each(|id| self.kill(id));
+        for id in 1..=3 {
+            self.kill(id);
+        }
     }
 }
 
@@ -47,14 +55,21 @@ pub(crate) fn exit_with_parent() {
     });
 }
 
-/// Finds six free ports, below the range that the system uses for outgoing connections.
+/// Finds a base port at which the client and peer ports of all three nodes are free.
 pub(crate) fn free_base_port() -> u16 {
-    let is_free = |base: &u16| {
-        let addresses = (1..=3).flat_map(|id| [client_address(*base, id), peer_address(*base, id)]);
-        addresses.map(TcpListener::bind).all(|bound| bound.is_ok())
-    };
-    let mut candidates = (0..100).map(|_| fastrand::u16(20_000..30_000));
-    candidates.find(is_free).expect("there are no free ports")
+    for _ in 0..PORT_ATTEMPTS {
+        let base = fastrand::u16(BASE_PORTS);
+        let mut addresses =
+            (1..=3).flat_map(|id| [client_address(base, id), peer_address(base, id)]);
+        if addresses.all(is_free) {
+            return base;
+        }
+    }
+    panic!("there are no free ports");
+}
+
+fn is_free(address: SocketAddr) -> bool {
+    TcpListener::bind(address).is_ok()
 }
 
 /// Sends a request to node `first`, and then to the others in turn until one can answer it. All
@@ -81,5 +96,5 @@ fn request_once(base_port: u16, id: NodeId, line: &str) -> io::Result<String> {
 
 #[expect(clippy::disallowed_methods, reason = "the protocol has no way to wait, so clients poll")]
 pub(crate) fn pause() {
-    thread::sleep(Duration::from_millis(20));
+    thread::sleep(POLL_INTERVAL);
 }

@@ -26,6 +26,10 @@ use tokio::time::{Instant, interval};
 use super::table::{Command, Table};
 
 const MAX_LINE_BYTES: u64 = 1024;
+/// Far below the default, so that a short run also takes snapshots.
+const SNAPSHOT_AFTER_BYTES: usize = 16 << 10;
+/// How often the leader looks for expired locks.
+const EXPIRY_INTERVAL: Duration = Duration::from_millis(50);
 
 pub(crate) fn client_address(base_port: u16, id: NodeId) -> SocketAddr {
     ([127, 0, 0, 1], base_port + id as u16).into()
@@ -41,8 +45,7 @@ pub(crate) async fn run(id: NodeId, base_port: u16, folder: &Path) -> io::Result
     let listener = TcpListener::bind(client_address(base_port, id)).await?;
     let mut options = Options::new(id, folder.join(id.to_string()), peer_address(base_port, id));
     options.founders = (1..=3).map(|id| (id, peer_address(base_port, id).to_string())).collect();
-    // Far below the default, so that a short run also takes snapshots.
-    options.raft.snapshot_after = 16 << 10;
+    options.raft.snapshot_after = SNAPSHOT_AFTER_BYTES;
     let service = Arc::new(Service::start(options, Table::default()).map_err(io::Error::other)?);
 
     tokio::spawn(expire_locks(Arc::clone(&service)));
@@ -72,29 +75,39 @@ async fn serve_client(service: Arc<Service<Table>>, socket: TcpStream) -> io::Re
     }
 }
 
+/// Executes one request, and returns the reply.
 async fn execute(service: &Service<Table>, line: &str) -> Result<String, Error> {
     let words: Vec<_> = line.split_whitespace().collect();
-    let command = match words[..] {
-        ["lock", name, owner, ttl] => {
-            let lock = |ttl_ms| Command::Lock { name: name.into(), owner: owner.into(), ttl_ms };
-            ttl.parse().ok().map(lock)
+    match words[..] {
+        ["holder", name] => describe_holder(service, name.to_owned()).await,
+        ["leader"] => Ok(service.leadership().borrow().leader.unwrap_or(0).to_string()),
+        _ => match parse_command(&words) {
+            Some(command) => service.propose(&command.to_bytes()).await,
+            None => Ok("invalid request".to_owned()),
+        },
+    }
+}
+
+/// Parses a request that changes the table.
+fn parse_command(words: &[&str]) -> Option<Command> {
+    match *words {
+        ["lock", name, owner, ttl_ms] => {
+            let ttl_ms = ttl_ms.parse().ok()?;
+            Some(Command::Lock { name: name.into(), owner: owner.into(), ttl_ms })
         }
         ["unlock", name, token] => {
-            token.parse().ok().map(|token| Command::Unlock { name: name.into(), token })
+            let token = token.parse().ok()?;
+            Some(Command::Unlock { name: name.into(), token })
         }
-        ["holder", name] => {
-            let name = name.to_owned();
-            let lock = service.read(move |table| table.locks.get(&name).cloned()).await?;
-            return Ok(
-                lock.map_or("free".into(), |lock| format!("held {} {}", lock.owner, lock.token))
-            );
-        }
-        ["leader"] => return Ok(service.leadership().borrow().leader.unwrap_or(0).to_string()),
         _ => None,
-    };
-    match command {
-        Some(command) => service.propose(&command.to_bytes()).await,
-        None => Ok("invalid request".to_owned()),
+    }
+}
+
+async fn describe_holder(service: &Service<Table>, name: String) -> Result<String, Error> {
+    let lock = service.read(move |table| table.locks.get(&name).cloned()).await?;
+    match lock {
+        Some(lock) => Ok(format!("held {} {}", lock.owner, lock.token)),
+        None => Ok("free".to_owned()),
     }
 }
 
@@ -114,7 +127,7 @@ async fn expire_locks(service: Arc<Service<Table>>) {
 /// client sent the request, so a lock may expire late, but never early.
 async fn run_timers(service: &Service<Table>, term: Term) {
     let mut first_seen = BTreeMap::new();
-    let mut ticks = interval(Duration::from_millis(50));
+    let mut ticks = interval(EXPIRY_INTERVAL);
     loop {
         ticks.tick().await;
         let Ok(locks) = service.read_stale(|table| table.locks.clone()).await else { continue };

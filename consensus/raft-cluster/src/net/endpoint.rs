@@ -125,19 +125,8 @@ impl Endpoint {
         other: &Greeting,
         connection: Option<oneshot::Sender<()>>,
     ) -> Result<(), &'static str> {
-        let Greeting { cluster, node, disk, to, ref info, .. } = *other;
-        if to == self.options.node {
-            let _ = self.cluster.compare_exchange(0, cluster, SeqCst, SeqCst);
-        }
-        if cluster == 0 || cluster != self.cluster() {
-            return Err("the node belongs to another cluster; check the addresses of the peers");
-        }
-        if to != self.options.node {
-            return Err("another node listens at that address; check the addresses of the peers");
-        }
-        if node == self.options.node {
-            return Err("both nodes have the same ID; give each its own");
-        }
+        let Greeting { node, disk, ref info, .. } = *other;
+        self.check_ids(other)?;
         let local = self.local();
         // `admits` may write to the disk.
         let admits = spawn_blocking(move || local.is_none_or(|local| local.admits(node, disk)));
@@ -155,6 +144,25 @@ impl Endpoint {
         let previous = known.remove(&node).and_then(|known| known.connection);
         let connection = connection.or(previous);
         known.insert(node, Known { disk, info: info.clone(), was_peer: is_peer(node), connection });
+        Ok(())
+    }
+
+    /// Checks that a greeting comes from another node of this cluster, and is meant for this node.
+    fn check_ids(&self, other: &Greeting) -> Result<(), &'static str> {
+        let Greeting { cluster, node, to, .. } = *other;
+        if to == self.options.node {
+            // A node that has no cluster yet joins that of the first node that asks for it.
+            let _ = self.cluster.compare_exchange(0, cluster, SeqCst, SeqCst);
+        }
+        if cluster == 0 || cluster != self.cluster() {
+            return Err("the node belongs to another cluster; check the addresses of the peers");
+        }
+        if to != self.options.node {
+            return Err("another node listens at that address; check the addresses of the peers");
+        }
+        if node == self.options.node {
+            return Err("both nodes have the same ID; give each its own");
+        }
         Ok(())
     }
 

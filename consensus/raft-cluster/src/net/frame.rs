@@ -16,6 +16,8 @@ use crate::message::{Reply, Request};
 const HEADER_BYTES: usize = 8;
 /// The size of the read buffer, unless a single frame is larger.
 const BUFFER_BYTES: usize = 64 << 10;
+/// An idle connection sends this number of keep-alives per timeout, so one may be late.
+const KEEP_ALIVES_PER_TIMEOUT: u32 = 3;
 
 /// One message. A reply or response carries the number of its request or call.
 #[derive(Debug, BorshSerialize, BorshDeserialize)]
@@ -91,7 +93,11 @@ pub(super) async fn read(
     mut handle: impl FnMut(Frame) -> io::Result<()>,
 ) -> io::Result<()> {
     let mut buffer = Vec::with_capacity(BUFFER_BYTES);
-    while timeout(idle_timeout, from.read_buf(&mut buffer)).await?? > 0 {
+    loop {
+        let bytes_read = timeout(idle_timeout, from.read_buf(&mut buffer)).await??;
+        if bytes_read == 0 {
+            return Ok(());
+        }
         let mut unread = &buffer[..];
         while let Some((frame, rest)) = split_first(unread, max_bytes)? {
             handle(frame)?;
@@ -103,7 +109,6 @@ pub(super) async fn read(
             buffer.shrink_to(BUFFER_BYTES);
         }
     }
-    Ok(())
 }
 
 /// Writes the frames from a queue, and keep-alives while the queue is empty.
@@ -119,7 +124,7 @@ pub(super) async fn write(
     let mut to = BufWriter::new(to);
     let mut reported = 0;
     loop {
-        let frame = match timeout(idle_timeout / 3, queue.recv()).await {
+        let frame = match timeout(idle_timeout / KEEP_ALIVES_PER_TIMEOUT, queue.recv()).await {
             Ok(Some(frame)) => frame,
             Ok(None) => return Ok(()),
             Err(_) => Frame::KeepAlive.to_bytes(),

@@ -15,6 +15,8 @@ use crate::types::NodeId;
 const RAFT_MAGIC: [u8; 8] = *b"raftwire";
 const APPLICATION_MAGIC: [u8; 8] = *b"raftopen";
 const VERSION: u16 = 1;
+/// The size of the magic, the version and the length.
+const HEADER_BYTES: usize = 12;
 /// The first byte of a TLS alert.
 const TLS_ALERT: u8 = 21;
 
@@ -43,7 +45,7 @@ impl Greeting {
     }
 
     pub(super) async fn read(from: &mut Box<dyn Stream>) -> io::Result<Self> {
-        let mut header = [0; 12];
+        let mut header = [0; HEADER_BYTES];
         let read = from.read_exact(&mut header).await;
         // An alert is shorter than a header, so look for one even if the read failed.
         if header[0] == TLS_ALERT {

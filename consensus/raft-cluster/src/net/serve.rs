@@ -21,6 +21,10 @@ use crate::traits::Answerer;
 /// The limit on connections that have not sent a greeting. A node sends one at once, so the oldest
 /// connection is closed first.
 const MAX_UNIDENTIFIED: usize = 64;
+/// The pause after a failed `accept`, which usually means that no file descriptor is free.
+const ACCEPT_RETRY: Duration = Duration::from_millis(20);
+/// The limit on what is read from a refused connection before it is closed.
+const MAX_DRAINED_BYTES: u64 = 64 << 10;
 
 enum Accepted {
     /// `replaced` completes when the same node connects again.
@@ -39,21 +43,27 @@ pub(super) async fn listen(endpoint: Arc<Endpoint>, listener: TcpListener) {
                 clippy::disallowed_methods,
                 reason = "nothing signals a free file descriptor"
             )]
-            sleep(Duration::from_millis(20)).await;
+            sleep(ACCEPT_RETRY).await;
             continue;
         };
-        let (keep_open, evicted) = oneshot::channel();
-        let mut unidentified = endpoint.unidentified.lock();
-        unidentified.retain(|connection| !connection.is_closed());
-        if unidentified.len() >= MAX_UNIDENTIFIED {
-            unidentified.pop_front();
-        }
-        unidentified.push_back(keep_open);
-        drop(unidentified);
+        let evicted = register_unidentified(&endpoint);
         tokio::spawn(handle(Arc::clone(&endpoint), socket, evicted));
     }
 }
 
+/// Registers a new connection. The result completes if it must make way for a newer one.
+fn register_unidentified(endpoint: &Endpoint) -> oneshot::Receiver<()> {
+    let (keep_open, evicted) = oneshot::channel();
+    let mut unidentified = endpoint.unidentified.lock();
+    unidentified.retain(|connection| !connection.is_closed());
+    if unidentified.len() >= MAX_UNIDENTIFIED {
+        unidentified.pop_front();
+    }
+    unidentified.push_back(keep_open);
+    evicted
+}
+
+/// Serves one connection until it ends.
 async fn handle(endpoint: Arc<Endpoint>, socket: TcpStream, evicted: oneshot::Receiver<()>) {
     let accepted = select! {
         accepted = timeout(endpoint.options.timeout, accept(&endpoint, socket)) => accepted,
@@ -124,10 +134,11 @@ async fn check_greeting(
 /// might never see the reason.
 async fn close_gently(mut stream: Box<dyn Stream>) -> Option<Accepted> {
     stream.shutdown().await.ok()?;
-    let _ = tokio::io::copy(&mut stream.take(64 << 10), &mut tokio::io::sink()).await;
+    let _ = tokio::io::copy(&mut stream.take(MAX_DRAINED_BYTES), &mut tokio::io::sink()).await;
     None
 }
 
+/// Passes each request to the local node or service, and sends the reply when it is ready.
 async fn answer_requests(endpoint: &Endpoint, connection: Connection) -> io::Result<()> {
     let from = connection.peer;
     let (queue, replies) = mpsc::channel(MAX_UNANSWERED);

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use tokio::net::TcpStream;
 use tokio_rustls::rustls::client::{Resumption, verify_server_name};
-use tokio_rustls::rustls::crypto::aws_lc_rs;
+use tokio_rustls::rustls::crypto::{CryptoProvider, aws_lc_rs};
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use tokio_rustls::rustls::server::{ParsedCertificate, WebPkiClientVerifier};
@@ -40,38 +40,15 @@ impl Tls {
     /// If a certificate or the key is missing or unsupported, or the two do not match.
     pub fn from_pem(chain: &[u8], key: &[u8], authority: &[u8]) -> io::Result<Self> {
         let chain = certificates(chain, "this node's certificate")?;
-        let key = PrivateKeyDer::pem_slice_iter(key).next().and_then(Result::ok);
-        let key = key.ok_or_else(|| {
-            invalid("there is no private key in the file of this node's key; give one in PEM, not encrypted")
-        })?;
+        let key = private_key(key)?;
         let mut roots = RootCertStore::empty();
         for root in certificates(authority, "the authority")? {
             roots.add(root).map_err(invalid)?;
         }
         let roots = Arc::new(roots);
         let provider = Arc::new(aws_lc_rs::default_provider());
-        let callers =
-            WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&provider));
-        let mut client = ClientConfig::builder_with_provider(Arc::clone(&provider))
-            .with_protocol_versions(&[&TLS13])
-            .map_err(invalid)?
-            .with_root_certificates(roots)
-            .with_client_auth_cert(chain.clone(), key.clone_key())
-            .map_err(|error| match error {
-                Error::InconsistentKeys(_) => invalid(
-                    "the key does not fit the certificate; give the one that it was made for",
-                ),
-                error => invalid(error),
-            })?;
-        let mut server = ServerConfig::builder_with_provider(provider)
-            .with_protocol_versions(&[&TLS13])
-            .map_err(invalid)?
-            .with_client_cert_verifier(callers.build().map_err(invalid)?)
-            .with_single_cert(chain.clone(), key)
-            .map_err(invalid)?;
-        // Every connection is authenticated from scratch.
-        client.resumption = Resumption::disabled();
-        server.send_tls13_tickets = 0;
+        let client = client_config(&provider, Arc::clone(&roots), chain.clone(), key.clone_key())?;
+        let server = server_config(provider, roots, chain.clone(), key)?;
         Ok(Self {
             own: chain[0].clone(),
             client: Arc::new(client).into(),
@@ -109,6 +86,47 @@ impl Stream for TlsStream<TcpStream> {
     }
 }
 
+/// Configures the side that dials. It never resumes a session, so every connection is
+/// authenticated from scratch.
+fn client_config(
+    provider: &Arc<CryptoProvider>,
+    roots: Arc<RootCertStore>,
+    chain: Vec<CertificateDer<'static>>,
+    key: PrivateKeyDer<'static>,
+) -> io::Result<ClientConfig> {
+    let mut config = ClientConfig::builder_with_provider(Arc::clone(provider))
+        .with_protocol_versions(&[&TLS13])
+        .map_err(invalid)?
+        .with_root_certificates(roots)
+        .with_client_auth_cert(chain, key)
+        .map_err(|error| match error {
+            Error::InconsistentKeys(_) => {
+                invalid("the key does not fit the certificate; give the one that it was made for")
+            }
+            error => invalid(error),
+        })?;
+    config.resumption = Resumption::disabled();
+    Ok(config)
+}
+
+/// Configures the side that accepts. It requires a client certificate, and issues no session tickets.
+fn server_config(
+    provider: Arc<CryptoProvider>,
+    roots: Arc<RootCertStore>,
+    chain: Vec<CertificateDer<'static>>,
+    key: PrivateKeyDer<'static>,
+) -> io::Result<ServerConfig> {
+    let verifier = WebPkiClientVerifier::builder_with_provider(roots, Arc::clone(&provider));
+    let mut config = ServerConfig::builder_with_provider(provider)
+        .with_protocol_versions(&[&TLS13])
+        .map_err(invalid)?
+        .with_client_cert_verifier(verifier.build().map_err(invalid)?)
+        .with_single_cert(chain, key)
+        .map_err(invalid)?;
+    config.send_tls13_tickets = 0;
+    Ok(config)
+}
+
 /// Returns the DNS name in a node's certificate.
 fn name(node: NodeId) -> ServerName<'static> {
     ServerName::try_from(format!("node-{node}")).expect("letters, a hyphen and digits")
@@ -119,13 +137,24 @@ fn is_for(certificate: &CertificateDer<'_>, node: NodeId) -> bool {
     parsed.is_ok_and(|parsed| verify_server_name(&parsed, &name(node)).is_ok())
 }
 
-fn certificates(pem: &[u8], whose: &str) -> io::Result<Vec<CertificateDer<'static>>> {
-    let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
-    let found = found.ok().filter(|found| !found.is_empty());
-    let none = || {
-        format!("there is no certificate in the file of {whose}, or half of one; give it in PEM")
+/// Parses at least one certificate. `owner` describes the file in the error message.
+fn certificates(pem: &[u8], owner: &str) -> io::Result<Vec<CertificateDer<'static>>> {
+    let parsed: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
+    match parsed {
+        Ok(certificates) if !certificates.is_empty() => Ok(certificates),
+        _ => Err(invalid(format!(
+            "there is no certificate in the file of {owner}, or half of one; give it in PEM"
+        ))),
+    }
+}
+
+fn private_key(pem: &[u8]) -> io::Result<PrivateKeyDer<'static>> {
+    let Some(Ok(key)) = PrivateKeyDer::pem_slice_iter(pem).next() else {
+        return Err(invalid(
+            "there is no private key in the file of this node's key; give one in PEM, not encrypted",
+        ));
     };
-    found.ok_or_else(|| invalid(none()))
+    Ok(key)
 }
 
 impl fmt::Debug for Tls {

@@ -16,6 +16,13 @@ use crate::snapshot::Snapshot;
 use crate::traits::{Answerer, Disk, Machine, Network};
 use crate::types::{Index, NodeId, Position};
 
+/// How often a thread yields before it blocks. Yielding a few times is cheaper than blocking and
+/// being woken, and is often enough.
+pub(super) const YIELDS_BEFORE_BLOCKING: u32 = 10;
+/// How often the disk's thread yields without seeing a new command before it writes a batch.
+const MAX_IDLE_YIELDS: u32 = 5;
+
+/// What a node's handle and its threads share.
 pub(super) struct Shared<M: Machine> {
     id: NodeId,
     /// `None` once the node has stopped. Dropping the state wakes every caller that was waiting.
@@ -132,15 +139,16 @@ impl<M: Machine> Shared<M> {
     /// Blocks until `take` returns a job. Returns `None` if the node has stopped.
     fn next_job<J>(&self, wake: &Condvar, take: impl Fn(&mut State<M>) -> Option<J>) -> Option<J> {
         let mut guard = self.state.lock();
-        let mut yields = 0..10;
+        let mut yields = 0;
         loop {
             if let Some(job) = take(guard.as_mut()?) {
                 return Some(job);
             }
-            // Yielding a few times is cheaper than blocking and being woken, and is often enough.
-            match yields.next() {
-                Some(_) => MutexGuard::unlocked(&mut guard, thread::yield_now),
-                None => wake.wait(&mut guard),
+            if yields < YIELDS_BEFORE_BLOCKING {
+                yields += 1;
+                MutexGuard::unlocked(&mut guard, thread::yield_now);
+            } else {
+                wake.wait(&mut guard);
             }
         }
     }
@@ -183,12 +191,15 @@ impl<M: Machine> Shared<M> {
         let deadline = Instant::now() + window.min(self.heartbeat / 4);
         let mut guard = self.state.lock();
         let mut previous_last = 0;
-        let mut idle_yields = 0..5;
+        let mut idle_yields = 0;
         while let Some(state) = &mut *guard {
             let last = state.core.log().last().index;
             let is_uncommitted = state.core.commit() < state.core.durable();
-            let expects_more =
-                is_uncommitted || last > previous_last || idle_yields.next().is_some();
+            let is_idle = !is_uncommitted && last <= previous_last;
+            if is_idle {
+                idle_yields += 1;
+            }
+            let expects_more = !is_idle || idle_yields <= MAX_IDLE_YIELDS;
             state.is_batching = expects_more && state.core.is_leader() && Instant::now() < deadline;
             if !state.is_batching {
                 return;
@@ -252,7 +263,8 @@ impl<M: Machine> Shared<M> {
             };
             // A proposal at an earlier index is covered by the snapshot. Its outcome is unknown, so
             // its sender is dropped. A send fails only if the caller has stopped waiting.
-            while let Some((proposed, sender)) = proposals.pop_front_if(|(at, _)| at.index <= index)
+            while let Some((proposed, sender)) =
+                proposals.pop_front_if(|(next, _)| next.index <= index)
             {
                 if proposed == position {
                     let _ = sender.send(Ok(answer.take()));

@@ -9,6 +9,10 @@ use crate::log::{AppendError, Entry};
 use crate::message::{Answer, AppendRequest, Asked, Context, Request};
 use crate::types::{Index, NodeId, Position};
 
+/// A leader steps down if its disk completes no write for this number of election timeouts.
+const HUNG_DISK_TIMEOUTS: u32 = 8;
+
+/// A request, and the context to keep until it is answered.
 type Outgoing = (Context, Request);
 
 impl Core {
@@ -17,8 +21,8 @@ impl Core {
     pub(super) fn next_for_follower(&mut self, now: Duration, id: NodeId) -> Option<Outgoing> {
         let Role::Leader(leader) = &self.role else { return None };
         let peer = leader.peers.get(&id)?;
-        let may_beat = peer.beats_after < now;
-        if may_beat && peer.sent_round < leader.round {
+        let may_send_heartbeat = peer.beats_after < now;
+        if may_send_heartbeat && peer.sent_round < leader.round {
             return self.heartbeat(now, id);
         }
         if peer.sends_after >= now {
@@ -33,7 +37,7 @@ impl Core {
             self.snapshot_piece(now, id)
         } else if peer.next <= last {
             self.entries(now, id)
-        } else if may_beat && self.has_commit_to_announce(peer) {
+        } else if may_send_heartbeat && self.has_commit_to_announce(peer) {
             self.heartbeat(now, id)
         } else {
             None
@@ -179,7 +183,7 @@ impl Core {
         let Role::Leader(leader) = &mut self.role else { return };
         if is_disk_idle || leader.peers.is_empty() {
             leader.wrote_at = now;
-        } else if leader.wrote_at.saturating_add(8 * election) <= now {
+        } else if leader.wrote_at.saturating_add(HUNG_DISK_TIMEOUTS * election) <= now {
             // Its disk hangs, so it cannot apply anything, but another node could.
             return self.follow(now, self.hard_state.term, None);
         }

@@ -24,12 +24,12 @@ impl Core {
     pub(super) fn advance_commit(&mut self, now: Duration) {
         let Role::Leader(leader) = &self.role else { return };
         let own = self.durable();
-        let held = self.log.membership().committed(|id| match id {
+        let replicated = self.log.membership().committed(|id| match id {
             id if id == self.config.id => own,
             id => leader.peers.get(&id).map_or(0, |peer| peer.matched),
         });
-        if held > self.commit && held >= leader.first {
-            self.commit = held;
+        if replicated > self.commit && replicated >= leader.first {
+            self.commit = replicated;
             self.on_commit(now);
         }
     }
@@ -47,8 +47,8 @@ impl Core {
         let ready = self.ready();
         let snapshot = self.snapshot.clone().filter(|_| applied < base && base <= ready);
         let applied = snapshot.as_ref().map_or(applied, |snapshot| snapshot.last.index);
-        let entries =
-            self.log.between(applied + 1, ready.min(applied.saturating_add(max_entries as Index)));
+        let last = ready.min(applied.saturating_add(max_entries as Index));
+        let entries = self.log.between(applied + 1, last);
         Committed { snapshot, first: applied + 1, entries }
     }
 }

@@ -43,9 +43,9 @@ impl Core {
                 peer.removed_at.get_or_insert(position.index);
             }
             for id in nodes.into_iter().filter(|id| *id != self.config.id) {
-                let peer = leader.peers.entry(id);
-                peer.or_insert_with(|| Peer::new(&self.config, position.index, now)).removed_at =
-                    None;
+                let new_peer = || Peer::new(&self.config, position.index, now);
+                let peer = leader.peers.entry(id).or_insert_with(new_peer);
+                peer.removed_at = None;
             }
         }
         position
@@ -70,7 +70,9 @@ impl Core {
     /// they would keep asking for votes.
     pub(super) fn forget_removed_peers(&mut self) {
         if let Role::Leader(leader) = &mut self.role {
-            leader.peers.retain(|_, peer| peer.removed_at.is_none_or(|at| at > peer.known_commit));
+            leader
+                .peers
+                .retain(|_, peer| peer.removed_at.is_none_or(|index| index > peer.known_commit));
         }
     }
 

@@ -11,6 +11,8 @@ use crate::types::{Index, NodeId, Position, Term};
 
 /// A message may always contain this many bytes of entries or of a snapshot.
 const MIN_MESSAGE_BYTES: usize = 16 << 10;
+/// The longest wait for an answer, as a multiple of the election timeout.
+const MAX_BACKOFF: u32 = 8;
 
 /// A node's role.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -158,7 +160,7 @@ impl Peer {
     pub(super) fn begin_send(&mut self, config: &Config, now: Duration) -> Duration {
         self.sends_after = now.saturating_add(self.pace.timeout);
         // If this message times out, it may only have been slow, so the next one waits longer.
-        self.pace.timeout = (2 * self.pace.timeout).min(8 * config.election);
+        self.pace.timeout = (2 * self.pace.timeout).min(MAX_BACKOFF * config.election);
         self.sends_after
     }
 
@@ -182,7 +184,8 @@ impl Peer {
         let Some(timer) = self.timer_of(context) else { return };
         *timer = Duration::ZERO;
         if !is_heartbeat {
-            self.pace.timeout = (2 * round_trip).clamp(config.election, 8 * config.election);
+            self.pace.timeout =
+                (2 * round_trip).clamp(config.election, MAX_BACKOFF * config.election);
             self.pace.max_bytes = (2 * self.pace.max_bytes).min(config.batch.max(config.chunk));
         }
     }

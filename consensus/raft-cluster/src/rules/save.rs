@@ -21,10 +21,10 @@ impl Core {
         let seq = self.saves.next;
         self.saves.next += 1;
         let snapshot = self.snapshot.clone().filter(|_| self.saves.snapshot == seq);
-        let changed = self.saves.tails.back().filter(|(_, save)| *save == seq);
+        let changed = self.saves.tails.back().filter(|tail| tail.seq == seq);
         // A save with a snapshot also contains all later entries.
         let after_snapshot = snapshot.as_ref().map(|snapshot| snapshot.last.index + 1);
-        let from = after_snapshot.or(changed.map(|(first, _)| *first));
+        let from = after_snapshot.or(changed.map(|tail| tail.first));
         let tail = from.map(|from| Tail { from, entries: self.log.between(from, Index::MAX) });
         let hard_state = (self.saves.hard_state == seq).then_some(self.hard_state);
         Some(Save { seq, hard_state, snapshot, tail })
@@ -32,13 +32,13 @@ impl Core {
 
     pub(crate) fn has_unsaved(&self) -> bool {
         let Saves { next, hard_state, snapshot, ref tails, .. } = self.saves;
-        hard_state == next || snapshot == next || tails.back().is_some_and(|(_, seq)| *seq == next)
+        hard_state == next || snapshot == next || tails.back().is_some_and(|tail| tail.seq == next)
     }
 
     /// Handles the disk's confirmation that save `seq`, and all earlier ones, are durable.
     pub fn saved(&mut self, now: Duration, seq: u64) {
         self.saves.saved = self.saves.saved.max(seq);
-        while self.saves.tails.pop_front_if(|(_, save)| *save <= seq).is_some() {}
+        while self.saves.tails.pop_front_if(|tail| tail.seq <= seq).is_some() {}
         match self.role {
             Role::Follower { .. } => {}
             Role::Candidate { .. } => self.count_votes(now),
@@ -61,7 +61,7 @@ impl Core {
 
     /// Returns the last durable index.
     pub(crate) fn durable(&self) -> Index {
-        self.saves.tails.front().map_or(self.log.last().index, |(first, _)| first - 1)
+        self.saves.tails.front().map_or(self.log.last().index, |tail| tail.first - 1)
     }
 }
 
@@ -76,9 +76,15 @@ pub(super) struct Saves {
     hard_state: u64,
     /// The save that contains the current snapshot.
     snapshot: u64,
-    /// Each pair is a first index and the save that contains the entries from there up to the next
-    /// pair. Both numbers increase. Entries before the first pair are durable.
-    tails: VecDeque<(Index, u64)>,
+    /// The entries that are not durable yet. Both `first` and `seq` increase along the queue.
+    tails: VecDeque<UnsavedTail>,
+}
+
+/// Save number `seq` contains the entries from `first` up to the start of the next tail.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+struct UnsavedTail {
+    first: Index,
+    seq: u64,
 }
 
 impl Saves {
@@ -99,9 +105,9 @@ impl Saves {
 
     /// Notes that the entries from index `from` on have changed.
     pub(super) fn tail(&mut self, from: Index) {
-        while self.tails.pop_back_if(|(first, _)| *first >= from).is_some() {}
-        if self.tails.back().is_none_or(|(_, seq)| *seq < self.next) {
-            self.tails.push_back((from, self.next));
+        while self.tails.pop_back_if(|tail| tail.first >= from).is_some() {}
+        if self.tails.back().is_none_or(|tail| tail.seq < self.next) {
+            self.tails.push_back(UnsavedTail { first: from, seq: self.next });
         }
     }
 
@@ -113,8 +119,9 @@ impl Saves {
         self.snapshot
     }
 
+    /// Returns the save that contains an entry, or 0 if the entry is already durable.
     pub(super) fn of_entry(&self, index: Index) -> u64 {
-        let tails = self.tails.partition_point(|(first, _)| *first <= index);
-        tails.checked_sub(1).map_or(0, |at| self.tails[at].1)
+        let tails = self.tails.partition_point(|tail| tail.first <= index);
+        tails.checked_sub(1).map_or(0, |last| self.tails[last].seq)
     }
 }

@@ -17,13 +17,14 @@ impl Core {
     pub fn snapshot_due(&self, applied: Index) -> Option<(Position, Arc<Membership>)> {
         let previous = self.snapshot.as_ref();
         let previous_size = previous.map_or(0, |snapshot| snapshot.bytes.len());
-        let held = self.log.bytes(0, applied);
-        let new = self.log.bytes(previous.map_or(0, |snapshot| snapshot.last.index), applied);
+        let applied_bytes = self.log.bytes(0, applied);
+        let new_bytes = self.log.bytes(previous.map_or(0, |snapshot| snapshot.last.index), applied);
         // Wait for as many bytes of entries as the last snapshot had, or a large state would be
         // rewritten constantly. Stagger the nodes, or they would all slow down at the same time.
         let minimum = previous_size.max(self.config.snapshot_after / 2);
         let stagger = minimum / 8 * (self.config.id % 4) as usize;
-        let is_large = held >= self.config.snapshot_after && new >= minimum + stagger;
+        let is_large =
+            applied_bytes >= self.config.snapshot_after && new_bytes >= minimum + stagger;
         // The previous snapshot must be durable first.
         let is_due = is_large && self.is_saved(self.saves.of_snapshot());
         let last = self.log.position(applied).filter(|_| is_due)?;
@@ -38,14 +39,23 @@ impl Core {
         if self.log.position(snapshot.last.index) != Some(snapshot.last) {
             return None;
         }
-        let have = self.role.peers().map(Peer::will_have);
-        let have = have.filter(|index| *index >= self.log.base().index);
-        let lack = have.map(|index| self.log.bytes(index, snapshot.last.index));
-        let keep = lack.filter(|bytes| *bytes <= snapshot.bytes.len()).max().unwrap_or(0);
-        let keep = keep.max(self.config.snapshot_after / 2);
-        let entries = self.log.compact(snapshot.last.index, keep);
+        let keep_bytes = self.bytes_to_keep(&snapshot);
+        let entries = self.log.compact(snapshot.last.index, keep_bytes);
         self.saves.snapshot();
         Some((entries, self.snapshot.replace(snapshot)))
+    }
+
+    /// Returns how much of the log to keep although `snapshot` covers it.
+    fn bytes_to_keep(&self, snapshot: &Snapshot) -> usize {
+        let largest_backlog = self
+            .role
+            .peers()
+            .map(Peer::will_have)
+            .filter(|index| *index >= self.log.base().index)
+            .map(|index| self.log.bytes(index, snapshot.last.index))
+            .filter(|backlog| *backlog <= snapshot.bytes.len())
+            .max();
+        largest_backlog.unwrap_or(0).max(self.config.snapshot_after / 2)
     }
 
     /// Handles a piece of the leader's snapshot. Returns the answer, and the save that must be

@@ -18,6 +18,7 @@ impl Core {
         self.log.memberships_since(self.commit).any(|members| members.is_voter(self.config.id))
     }
 
+    /// Becomes a candidate. Unless this is a pre-vote, it enters the next term and votes for itself.
     pub(super) fn campaign(&mut self, now: Duration, ballot: Ballot) {
         if ballot != Ballot::PreVote {
             let term = self.hard_state.term + 1;
@@ -47,35 +48,36 @@ impl Core {
         now: Duration,
         peer: NodeId,
     ) -> Option<(Context, Request)> {
-        let own = self.hard_state.term;
+        let own_term = self.hard_state.term;
         let last = self.log.last();
         let is_term_saved = self.is_saved(self.saves.of_hard_state());
         let Role::Candidate { ballot, asked, .. } = &mut self.role else { return None };
         let is_pre_vote = *ballot == Ballot::PreVote;
         let may_ask = peer != self.config.id && self.log.membership().is_voter(peer);
-        if !may_ask
-            || !(is_term_saved || is_pre_vote)
-            || asked.get(&peer).is_some_and(|after| *after >= now)
-        {
+        let may_announce_term = is_term_saved || is_pre_vote;
+        let is_already_asked = asked.get(&peer).is_some_and(|retry_after| *retry_after >= now);
+        if !may_ask || !may_announce_term || is_already_asked {
             return None;
         }
+        // The peer is not asked again unless the request is reported as lost.
         asked.insert(peer, Duration::MAX);
-        let request = VoteRequest { term: own + u64::from(is_pre_vote), last, ballot: *ballot };
-        Some((
-            self.context(now, Duration::MAX, Asked::Vote(request.ballot)),
-            Request::Vote(request),
-        ))
+
+        let term = if is_pre_vote { own_term + 1 } else { own_term };
+        let request = VoteRequest { term, last, ballot: *ballot };
+        let context = self.context(now, Duration::MAX, Asked::Vote(request.ballot));
+        Some((context, Request::Vote(request)))
     }
 
+    /// Decides whether to grant a vote or a pre-vote. A pre-vote changes nothing on this node.
     pub(super) fn on_vote(&mut self, now: Duration, from: NodeId, request: VoteRequest) -> Answer {
         let VoteRequest { term, last, ballot } = request;
-        let is_loyal = ballot != Ballot::Handed && self.is_loyal(now);
-        if is_loyal || term < self.hard_state.term {
+        let has_live_leader = ballot != Ballot::Handed && self.has_live_leader(now);
+        if has_live_leader || term < self.hard_state.term {
             return Answer::No;
         }
         if ballot == Ballot::PreVote {
-            let would = term > self.hard_state.term && last >= self.log.last();
-            return if would { Answer::Yes } else { Answer::No };
+            let would_grant = term > self.hard_state.term && last >= self.log.last();
+            return if would_grant { Answer::Yes } else { Answer::No };
         }
         if term > self.hard_state.term {
             self.follow(now, term, None);
@@ -95,7 +97,7 @@ impl Core {
 
     /// Returns whether this node has heard from a leader too recently to vote (dissertation,
     /// 4.2.3). This keeps a removed or partitioned node from disrupting the cluster.
-    fn is_loyal(&self, now: Duration) -> bool {
+    fn has_live_leader(&self, now: Duration) -> bool {
         match &self.role {
             Role::Leader(_) => true,
             Role::Candidate { .. } => false,

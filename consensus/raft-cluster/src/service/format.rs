@@ -7,6 +7,7 @@ use borsh::{BorshDeserialize, BorshSerialize, from_slice, to_vec};
 
 use super::directory::{Directory, Edit};
 
+/// Why deserializing cannot fail.
 const OWN_DATA: &str = "it was written by this module, and is covered by a checksum";
 
 /// Identifies one attempt to propose a command.
@@ -48,7 +49,7 @@ impl<'a> Command<'a> {
 pub(super) fn encode_snapshot(directory: &Directory, machine: Option<Vec<u8>>) -> Vec<u8> {
     let trailer = serialize(&(directory, machine.is_some()));
     let mut bytes = machine.unwrap_or_default();
-    bytes.reserve_exact(trailer.len() + 4);
+    bytes.reserve_exact(trailer.len() + size_of::<u32>());
     bytes.extend_from_slice(&trailer);
     bytes.extend_from_slice(&(trailer.len() as u32).to_le_bytes());
     bytes

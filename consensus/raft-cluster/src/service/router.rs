@@ -92,6 +92,7 @@ impl<M: Machine> Router<M> {
         command: Command<'_>,
         own_term: Option<Term>,
     ) -> Outcome<M::Answer> {
+        // If the request times out during an attempt, the command may still be applied.
         let mut is_in_flight = false;
         let attempts = async {
             let mut leadership = self.leadership.subscribe();

@@ -17,18 +17,22 @@ use crate::types::Term;
 /// The machine's answer, which is `None` for an edit of the directory.
 pub(super) type Outcome<A> = Result<Option<A>, Error>;
 
+/// The commands that callers in this process have proposed, and that have no outcome yet.
 pub(super) struct Waiters<A> {
+    /// A random number that distinguishes this process's commands from all others in the log.
     process: u64,
     table: Mutex<Table<A>>,
 }
 
 struct Table<A> {
     next_number: u64,
+    /// The term of the last applied entry.
     applied_term: Term,
-    open: HashMap<u64, Open<A>>,
+    /// Keyed by [`RequestId::number`].
+    pending: HashMap<u64, PendingCommand<A>>,
 }
 
-struct Open<A> {
+struct PendingCommand<A> {
     /// `None` if a snapshot may contain the command, so that a later term proves nothing.
     term: Option<Term>,
     outcome: oneshot::Sender<Outcome<A>>,
@@ -43,7 +47,7 @@ pub(super) struct Waiter<'a, A> {
 
 impl<A> Waiters<A> {
     pub(super) fn new() -> Self {
-        let table = Table { next_number: 0, applied_term: 0, open: HashMap::new() };
+        let table = Table { next_number: 0, applied_term: 0, pending: HashMap::new() };
         Self { process: random_id(), table: Mutex::new(table) }
     }
 
@@ -56,7 +60,7 @@ impl<A> Waiters<A> {
         }
         let number = table.next_number;
         table.next_number += 1;
-        table.open.insert(number, Open { term: Some(term), outcome: sender });
+        table.pending.insert(number, PendingCommand { term: Some(term), outcome: sender });
         Some(Waiter { id: RequestId { process: self.process, number }, outcome, waiters: self })
     }
 
@@ -65,9 +69,9 @@ impl<A> Waiters<A> {
         if id.process != self.process {
             return;
         }
-        let open = self.table.lock().open.remove(&id.number);
-        if let Some(open) = open {
-            let _ = open.outcome.send(outcome);
+        let pending = self.table.lock().pending.remove(&id.number);
+        if let Some(pending) = pending {
+            let _ = pending.outcome.send(outcome);
         }
     }
 
@@ -78,18 +82,19 @@ impl<A> Waiters<A> {
             return;
         }
         table.applied_term = term;
-        let is_over = |_: &u64, open: &mut Open<A>| open.term.is_some_and(|own| own < term);
-        let failed: Vec<_> = table.open.extract_if(is_over).collect();
+        let is_over =
+            |_: &u64, pending: &mut PendingCommand<A>| pending.term.is_some_and(|own| own < term);
+        let failed: Vec<_> = table.pending.extract_if(is_over).collect();
         drop(table);
-        for (_, open) in failed {
-            let _ = open.outcome.send(Err(Error::NotLeader));
+        for (_, pending) in failed {
+            let _ = pending.outcome.send(Err(Error::NotLeader));
         }
     }
 
-    /// Notes that this node skips entries by restoring a snapshot. Any open command may be among them.
+    /// Notes that this node skips entries by restoring a snapshot. It may skip any pending command.
     pub(super) fn skip_entries(&self) {
-        for open in self.table.lock().open.values_mut() {
-            open.term = None;
+        for pending in self.table.lock().pending.values_mut() {
+            pending.term = None;
         }
     }
 }
@@ -102,7 +107,7 @@ impl<A> Waiter<'_, A> {
 
 impl<A> Drop for Waiter<'_, A> {
     fn drop(&mut self) {
-        let open = self.waiters.table.lock().open.remove(&self.id.number);
-        drop(open);
+        let pending = self.waiters.table.lock().pending.remove(&self.id.number);
+        drop(pending);
     }
 }

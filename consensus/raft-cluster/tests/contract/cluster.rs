@@ -10,6 +10,8 @@ use raft_cluster::{Config, Index, NodeId, Stored};
 
 use crate::test_node::ms;
 
+const LONGER_THAN_ANY_TIMEOUT: Duration = ms(10_000);
+
 /// A core with its disk and its state machine.
 pub(crate) struct Node {
     pub(crate) core: Core,
@@ -17,8 +19,13 @@ pub(crate) struct Node {
     /// The last entry that the state machine has applied.
     pub(crate) applied: Index,
     applied_entries: Vec<Entry>,
-    /// Replies, each with the number of the save that must be durable before it is sent.
-    held_replies: Vec<(u64, Message)>,
+    held_replies: Vec<HeldReply>,
+}
+
+/// A reply that may only be sent once the save with this number is durable.
+struct HeldReply {
+    save: u64,
+    message: Message,
 }
 
 #[derive(Debug, Clone)]
@@ -91,8 +98,8 @@ impl Cluster {
     /// Sends all requests and replies that are ready.
     pub(crate) fn send_all(&mut self) {
         for (&from, node) in &mut self.nodes {
-            let ready = node.held_replies.extract_if(.., |(save, _)| node.core.is_saved(*save));
-            self.in_flight.extend(ready.map(|(_, reply)| reply));
+            let ready = node.held_replies.extract_if(.., |held| node.core.is_saved(held.save));
+            self.in_flight.extend(ready.map(|held| held.message));
             for to in node.core.peers() {
                 while let Some((context, request)) = node.core.next_for(self.now, to) {
                     self.requests += 1;
@@ -102,6 +109,7 @@ impl Cluster {
         }
     }
 
+    /// Passes a message to its receiver, unless that is down or either end is isolated.
     pub(crate) fn deliver(&mut self, message: Message) {
         let (Message::Request { from, to, .. } | Message::Reply { from, to, .. }) = message;
         if self.isolated.contains(&from) || self.isolated.contains(&to) {
@@ -112,7 +120,7 @@ impl Cluster {
             Message::Request { context, request, .. } => {
                 let (reply, save) = node.core.handle(self.now, from, request).unwrap();
                 let reply = Message::Reply { from: to, to: from, context, reply };
-                node.held_replies.push((save, reply));
+                node.held_replies.push(HeldReply { save, message: reply });
             }
             Message::Reply { context, reply, .. } => {
                 node.core.on_reply(self.now, from, context, reply);
@@ -153,7 +161,7 @@ impl Cluster {
     /// Makes a node the leader, by firing only its election timer.
     pub(crate) fn elect(&mut self, id: NodeId) {
         self.settle();
-        self.now += ms(10_000);
+        self.now += LONGER_THAN_ANY_TIMEOUT;
         let now = self.now;
         self.core(id).tick(now);
         self.settle();

@@ -72,13 +72,13 @@ fn every_follower_of_figure_7_is_repaired_within_three_messages() {
 #[test]
 fn a_compacted_log_keeps_its_membership() {
     let mut log = log(&[1]);
-    let four = log.membership().simple(&[Change::Voter(4)]).unwrap();
-    log.push(Entry { term: 1, payload: Payload::Membership(Arc::new(four.clone())) });
+    let four_voters = log.membership().simple(&[Change::Voter(4)]).unwrap();
+    log.push(Entry { term: 1, payload: Payload::Membership(Arc::new(four_voters.clone())) });
     log.push(entry(1));
     log.compact(2, 0);
-    assert_eq!((**log.membership()).clone(), four);
+    assert_eq!((**log.membership()).clone(), four_voters);
     log.append(at(1, 2), vec![entry(2)], 2).unwrap();
-    assert_eq!((**log.membership()).clone(), four, "only later entries were truncated");
+    assert_eq!((**log.membership()).clone(), four_voters, "only later entries were truncated");
     log.compact(1, 0);
     assert_eq!(log.base(), at(1, 2), "the base never decreases");
 }
@@ -89,14 +89,14 @@ fn a_batch_contains_the_entries_that_fit_but_at_least_one() {
     for size in [10, 10, 1000, 10] {
         log.push(command(1, size));
     }
-    let sizes = |log: &Log, from, bytes| log.batch(from, bytes).map(|batch| batch.len());
-    assert_eq!(sizes(&log, 1, 150), Some(2));
-    assert_eq!(sizes(&log, 1, 10_000), Some(4));
-    assert_eq!(sizes(&log, 3, 1), Some(1));
-    assert_eq!(sizes(&log, 5, 1), Some(0), "nothing is there yet");
+    let batch_length = |log: &Log, from, bytes| log.batch(from, bytes).map(|batch| batch.len());
+    assert_eq!(batch_length(&log, 1, 150), Some(2));
+    assert_eq!(batch_length(&log, 1, 10_000), Some(4));
+    assert_eq!(batch_length(&log, 3, 1), Some(1));
+    assert_eq!(batch_length(&log, 5, 1), Some(0), "nothing is there yet");
     log.compact(2, 0);
-    assert_eq!(sizes(&log, 2, 1), None);
-    assert_eq!(sizes(&log, 3, 1), Some(1));
+    assert_eq!(batch_length(&log, 2, 1), None);
+    assert_eq!(batch_length(&log, 3, 1), Some(1));
 }
 
 /// Generates two logs that Raft can produce: a common prefix, followed by the entries of different

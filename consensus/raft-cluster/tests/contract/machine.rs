@@ -55,6 +55,15 @@ impl Machine for SlowSnapshots {
     fn restore(&mut self, _: &[u8]) {}
 }
 
+fn wait_until_leader(node: &Node<SlowSnapshots>) {
+    let deadline = Instant::now() + TIMEOUT;
+    while node.status().unwrap().role != RoleName::Leader {
+        assert!(Instant::now() < deadline, "the node was not elected");
+        thread::yield_now();
+    }
+}
+
+/// Proposes commands of 100 bytes, and waits for each to be applied.
 fn propose_many(node: &Node<SlowSnapshots>, count: usize) {
     for _ in 0..count {
         let outcome = node.submit(vec![0; 100]).wait_timeout(TIMEOUT);
@@ -73,11 +82,7 @@ fn commands_are_applied_while_a_snapshot_is_serialized() {
     let node =
         Node::start(config, Stored::default(), machine, NoDisk, Arc::new(NoNetwork)).unwrap();
 
-    let deadline = Instant::now() + TIMEOUT;
-    while node.status().unwrap().role != RoleName::Leader {
-        assert!(Instant::now() < deadline, "the node was not elected");
-        thread::yield_now();
-    }
+    wait_until_leader(&node);
 
     propose_many(&node, 20);
     started.recv_timeout(TIMEOUT).expect("a snapshot is due");

@@ -13,6 +13,83 @@ use crate::test_node::{command, ms};
 
 /// The size of a message without its entries or its piece of a snapshot.
 const HEADER_BYTES: u64 = 100;
+/// Bandwidths are given in bytes per second.
+const MEGABYTE: u32 = 1_000_000;
+
+/// Each late answer used to put one more message in flight, whose answer was then late too.
+#[test]
+fn traffic_returns_to_normal_after_a_stall() {
+    let mut slow = SlowCluster::new(100 * MEGABYTE, ms(5), |_| {});
+    slow.run_with_writes(ms(1000), 1000);
+    let before = slow.run_with_writes(ms(1000), 1000);
+    slow.stalled_until = slow.cluster.now + ms(500);
+    slow.run_with_writes(ms(2000), 1000);
+    let after = slow.run_with_writes(ms(1000), 1000);
+    assert!(after * 10 <= before * 11, "{after} bytes per second, up from {before}");
+}
+
+/// Sends 6 MB at 1 MB/s, with the default timeouts, which are meant for a local network.
+#[test]
+fn a_large_snapshot_crosses_a_slow_link_without_causing_an_election() {
+    let mut slow = SlowCluster::new(MEGABYTE, ms(5), |config| config.snapshot_after = 100_000);
+    slow.snapshot_bytes = 6_000_000;
+    slow.cluster.isolate(3);
+    slow.run_with_writes(ms(1000), 500);
+    slow.cluster.heal();
+
+    let term = slow.term();
+    let sent_before = slow.bytes_sent;
+    let deadline = slow.cluster.now + ms(7800);
+    while slow.cluster.nodes[&3].applied < slow.cluster.nodes[&1].applied {
+        slow.step();
+        assert!(slow.cluster.now < deadline, "the transfer took 30% longer than necessary");
+    }
+    assert_eq!(slow.term(), term);
+    let sent = slow.bytes_sent - sent_before;
+    assert!(sent < 6_600_000, "{sent} bytes were sent");
+}
+
+/// The leader used to compact the entries after the snapshot in flight, so that the peer always
+/// needed yet another snapshot.
+#[test]
+fn a_peer_that_needs_a_snapshot_catches_up_while_writes_continue() {
+    let mut slow = SlowCluster::new(3 * MEGABYTE, ms(1), |config| config.snapshot_after = 500_000);
+    slow.snapshot_bytes = 6_000_000;
+    slow.cluster.isolate(3);
+    slow.run_with_writes(ms(1000), 1000);
+    slow.cluster.heal();
+    slow.run_with_writes(ms(8000), 1000);
+
+    let lag = slow.cluster.core(1).commit() - slow.cluster.core(3).commit();
+    assert!(lag < 100, "the peer is {lag} entries behind");
+}
+
+/// Heartbeats do not need the disk, so the followers would never start an election by themselves.
+#[test]
+fn a_leader_whose_disk_hangs_steps_down() {
+    let mut slow = SlowCluster::new(100 * MEGABYTE, ms(1), |_| {});
+    slow.run_with_writes(ms(100), 100);
+    slow.hung_disk = Some(1);
+    slow.cluster.core(1).propose(command("never written")).unwrap();
+
+    let deadline = slow.cluster.now + ms(3000);
+    while !slow.cluster.leaders().iter().any(|&leader| leader != 1) {
+        slow.step();
+        assert!(slow.cluster.now < deadline, "no other node was elected");
+    }
+}
+
+/// With the default timeouts, these nodes would keep deposing each other.
+#[test]
+fn distant_nodes_keep_their_leader_with_longer_timeouts() {
+    let mut slow = SlowCluster::new(100 * MEGABYTE, ms(100), |config| {
+        config.election = ms(500);
+        config.heartbeat = ms(125);
+    });
+    let term = slow.term();
+    slow.run_with_writes(ms(10_000), 100);
+    assert_eq!(slow.term(), term);
+}
 
 /// Three nodes, of which node 1 is elected first.
 struct SlowCluster {
@@ -56,7 +133,7 @@ impl SlowCluster {
     }
 
     /// Proposes one command per millisecond, and returns the number of bytes that were sent.
-    fn run(&mut self, duration: Duration, command_bytes: usize) -> u64 {
+    fn run_with_writes(&mut self, duration: Duration, command_bytes: usize) -> u64 {
         let sent_before = self.bytes_sent;
         let end = self.cluster.now + duration;
         while self.cluster.now < end {
@@ -131,79 +208,4 @@ fn payload_size(message: &Message) -> u64 {
         Request::InstallSnapshot { piece, .. } => piece.bytes.len() as u64,
         Request::Vote(_) | Request::TimeoutNow { .. } => 0,
     }
-}
-
-/// Each late answer used to put one more message in flight, whose answer was then late too.
-#[test]
-fn traffic_returns_to_normal_after_a_stall() {
-    let mut slow = SlowCluster::new(100_000_000, ms(5), |_| {});
-    slow.run(ms(1000), 1000);
-    let before = slow.run(ms(1000), 1000);
-    slow.stalled_until = slow.cluster.now + ms(500);
-    slow.run(ms(2000), 1000);
-    let after = slow.run(ms(1000), 1000);
-    assert!(after * 10 <= before * 11, "{after} bytes per second, up from {before}");
-}
-
-/// Sends 6 MB at 1 MB/s, with the default timeouts, which are meant for a local network.
-#[test]
-fn a_large_snapshot_crosses_a_slow_link_without_causing_an_election() {
-    let mut slow = SlowCluster::new(1_000_000, ms(5), |config| config.snapshot_after = 100_000);
-    slow.snapshot_bytes = 6_000_000;
-    slow.cluster.isolate(3);
-    slow.run(ms(1000), 500);
-    slow.cluster.heal();
-
-    let term = slow.term();
-    let sent_before = slow.bytes_sent;
-    let deadline = slow.cluster.now + ms(7800);
-    while slow.cluster.nodes[&3].applied < slow.cluster.nodes[&1].applied {
-        slow.step();
-        assert!(slow.cluster.now < deadline, "the transfer took 30% longer than necessary");
-    }
-    assert_eq!(slow.term(), term);
-    let sent = slow.bytes_sent - sent_before;
-    assert!(sent < 6_600_000, "{sent} bytes were sent");
-}
-
-/// The leader used to compact the entries after the snapshot in flight, so that the peer always
-/// needed yet another snapshot.
-#[test]
-fn a_peer_that_needs_a_snapshot_catches_up_while_writes_continue() {
-    let mut slow = SlowCluster::new(3_000_000, ms(1), |config| config.snapshot_after = 500_000);
-    slow.snapshot_bytes = 6_000_000;
-    slow.cluster.isolate(3);
-    slow.run(ms(1000), 1000);
-    slow.cluster.heal();
-    slow.run(ms(8000), 1000);
-
-    let lag = slow.cluster.core(1).commit() - slow.cluster.core(3).commit();
-    assert!(lag < 100, "the peer is {lag} entries behind");
-}
-
-/// Heartbeats do not need the disk, so the followers would never start an election by themselves.
-#[test]
-fn a_leader_whose_disk_hangs_steps_down() {
-    let mut slow = SlowCluster::new(100_000_000, ms(1), |_| {});
-    slow.run(ms(100), 100);
-    slow.hung_disk = Some(1);
-    slow.cluster.core(1).propose(command("never written")).unwrap();
-
-    let deadline = slow.cluster.now + ms(3000);
-    while !slow.cluster.leaders().iter().any(|&leader| leader != 1) {
-        slow.step();
-        assert!(slow.cluster.now < deadline, "no other node was elected");
-    }
-}
-
-/// With the default timeouts, these nodes would keep deposing each other.
-#[test]
-fn distant_nodes_keep_their_leader_with_longer_timeouts() {
-    let mut slow = SlowCluster::new(100_000_000, ms(100), |config| {
-        config.election = ms(500);
-        config.heartbeat = ms(125);
-    });
-    let term = slow.term();
-    slow.run(ms(10_000), 100);
-    assert_eq!(slow.term(), term);
 }

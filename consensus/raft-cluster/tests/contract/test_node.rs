@@ -1,4 +1,8 @@
 //! A single Raft node for which the test plays all peers, the disk and the clock.
+//!
+//! Nothing happens by itself: the test delivers each request, completes each write and fires each
+//! timer, so it can stop between any two steps. Logs are written as the terms of their entries, so
+//! `disk(2, &[1, 2])` is a node in term 2 whose log has one entry of term 1 and one of term 2.
 
 use std::iter;
 use std::sync::Arc;
@@ -42,6 +46,7 @@ pub(crate) const fn ms(millis: u64) -> Duration {
     Duration::from_millis(millis)
 }
 
+/// Returns the position of the entry with this term and index.
 pub(crate) const fn at(term: Term, index: Index) -> Position {
     Position { term, index }
 }
@@ -61,6 +66,7 @@ pub(crate) fn disk(term: Term, log_terms: &[Term]) -> Stored {
     Stored { hard_state, snapshot: None, entries: entries(log_terms) }
 }
 
+/// Returns a request that appends one entry for each of `terms` after `previous`.
 pub(crate) fn append(term: Term, previous: Position, terms: &[Term], commit: Index) -> Request {
     Request::Append(AppendRequest { term, previous, entries: entries(terms), commit })
 }
@@ -69,10 +75,12 @@ pub(crate) fn heartbeat(term: Term) -> Request {
     append(term, at(0, 0), &[], 0)
 }
 
+/// Returns the request of a candidate whose log ends at `last`.
 pub(crate) fn vote(ballot: Ballot, term: Term, last: Position) -> Request {
     Request::Vote(VoteRequest { term, last, ballot })
 }
 
+/// Returns a snapshot of `size` bytes, for a cluster of three nodes.
 pub(crate) fn snapshot(last: Position, size: u64) -> Snapshot {
     let bytes = (0..size).map(|offset| offset as u8).collect();
     Snapshot { last, members: Arc::new(Membership::new(1..=3)), bytes }

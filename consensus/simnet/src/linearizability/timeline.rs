@@ -7,6 +7,8 @@
 use std::iter;
 use std::time::Duration;
 
+const WORD_BITS: usize = u64::BITS as usize;
+
 /// When an operation was called and answered.
 pub(super) struct Interval {
     pub(super) called: Duration,
@@ -73,34 +75,22 @@ impl Timeline {
             Event::Answer(index) => (intervals[index].answered.unwrap_or(Duration::MAX), 1),
         });
 
-        let mut bits = vec![Bit::Unanswered(0); intervals.len()];
-        let mut answered = 0;
-        let mut unanswered = 0;
-        for &event in &events {
-            let Event::Call(index) = event else { continue };
-            if intervals[index].answered.is_some() {
-                bits[index] = Bit::Answered(answered);
-                answered += 1;
-            } else {
-                bits[index] = Bit::Unanswered(unanswered);
-                unanswered += 1;
-            }
-        }
-
         let mut next = vec![head; head + 1];
         let mut previous = vec![head; head + 1];
         let mut last = head;
-        for slot in events.into_iter().map(Event::slot) {
+        for slot in events.iter().copied().map(Event::slot) {
             next[last] = slot;
             previous[slot] = last;
             last = slot;
         }
         previous[head] = last;
 
+        let bits = assign_bits(intervals, &events);
+        let unanswered = intervals.iter().filter(|interval| interval.answered.is_none()).count();
         let removed = OperationSet {
             full_words: 0,
             window: Vec::new(),
-            unanswered: vec![0; unanswered.div_ceil(64)],
+            unanswered: vec![0; unanswered.div_ceil(WORD_BITS)],
         };
         Self { next, previous, bits, removed }
     }
@@ -147,13 +137,15 @@ impl OperationSet {
     fn toggle(&mut self, bit: Bit) {
         match bit {
             Bit::Answered(position) => self.toggle_answered(position),
-            Bit::Unanswered(position) => self.unanswered[position / 64] ^= 1 << (position % 64),
+            Bit::Unanswered(position) => {
+                self.unanswered[position / WORD_BITS] ^= 1 << (position % WORD_BITS)
+            }
         }
     }
 
     fn toggle_answered(&mut self, position: usize) {
         // Extend the window so that it contains the word.
-        let word = position / 64;
+        let word = position / WORD_BITS;
         if word < self.full_words {
             let reopened = iter::repeat_n(u64::MAX, self.full_words - word);
             self.window.splice(0..0, reopened);
@@ -164,7 +156,7 @@ impl OperationSet {
             self.window.resize(offset + 1, 0);
         }
 
-        self.window[offset] ^= 1 << (position % 64);
+        self.window[offset] ^= 1 << (position % WORD_BITS);
         self.shrink_window();
     }
 
@@ -177,4 +169,22 @@ impl OperationSet {
             self.window.pop();
         }
     }
+}
+
+/// Returns the bit of each operation, given all events in chronological order.
+fn assign_bits(intervals: &[Interval], events: &[Event]) -> Vec<Bit> {
+    let mut bits = vec![Bit::Unanswered(0); intervals.len()];
+    let mut answered = 0;
+    let mut unanswered = 0;
+    for &event in events {
+        let Event::Call(index) = event else { continue };
+        if intervals[index].answered.is_some() {
+            bits[index] = Bit::Answered(answered);
+            answered += 1;
+        } else {
+            bits[index] = Bit::Unanswered(unanswered);
+            unanswered += 1;
+        }
+    }
+    bits
 }

@@ -7,32 +7,34 @@ use simnet::{Chaos, Fault, World, seeds};
 
 use crate::peer::{Peer, busy_world, idle_world, ms, received, send};
 
-fn after_chaos(seed: u64, record: bool) -> World<Peer> {
-    let mut world = busy_world(seed);
-    if record {
-        world.record();
-    }
+/// Injects the default faults for five seconds.
+fn after_chaos(mut world: World<Peer>) -> World<Peer> {
     Chaos::default().run(&mut world, ms(5_000), |_| ());
+    world
+}
+
+fn recorded_world(seed: u64) -> World<Peer> {
+    let mut world = busy_world(seed);
+    world.record();
     world
 }
 
 #[test]
 fn the_same_seed_gives_the_same_run_whether_or_not_it_is_recorded() {
-    let world = after_chaos(1, true);
+    let world = after_chaos(recorded_world(1));
     assert!(world.trace().lines().count() > 1_000);
-    assert_eq!(after_chaos(1, true).trace(), world.trace());
-    assert_eq!(after_chaos(1, false).counts(), world.counts());
-    assert_ne!(after_chaos(2, true).trace(), world.trace());
+    assert_eq!(after_chaos(recorded_world(1)).trace(), world.trace());
+    assert_eq!(after_chaos(busy_world(1)).counts(), world.counts());
+    assert_ne!(after_chaos(recorded_world(2)).trace(), world.trace());
 
     // These numbers are the same on every machine. If they change, old seeds no longer reproduce.
-    let delivered = [1, 2, 3].map(|seed| after_chaos(seed, false).counts().delivered);
+    let delivered = [1, 2, 3].map(|seed| after_chaos(busy_world(seed)).counts().delivered);
     assert_eq!(delivered, [725, 650, 763]);
 }
 
 #[test]
 fn the_default_injects_every_kind_of_fault() {
-    let mut world = busy_world(3);
-    world.record();
+    let mut world = recorded_world(3);
     Chaos::default().run(&mut world, ms(60_000), |_| ());
 
     let counts = world.counts();

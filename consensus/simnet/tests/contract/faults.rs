@@ -6,26 +6,34 @@ use simnet::{Input, Link, Outbox, Process, World};
 
 use crate::peer::{idle_world, ms, received, save, send, set_deadline};
 
+/// The probabilities of a [`Link`] are given in parts per thousand, so this one is a certainty.
+const ALWAYS: u32 = 1000;
+
 #[test]
 fn a_link_delays_loses_and_duplicates_messages_as_configured() {
-    for (loss, duplication) in [(0, 0), (300, 0), (0, 200), (1000, 1000)] {
+    const MESSAGES: u64 = 10_000;
+    /// How far a random count may be from its expected value.
+    const TOLERANCE: u64 = 200;
+    let expected_count = |probability: u32| MESSAGES * u64::from(probability) / u64::from(ALWAYS);
+
+    for (loss, duplication) in [(0, 0), (300, 0), (0, 200), (ALWAYS, ALWAYS)] {
         let mut world = idle_world(1, 2);
         world.set_links(Link::with_delay(ms(3)..=ms(9)).loss(loss).duplication(duplication));
-        for message in 0..10_000 {
+        for message in 0..MESSAGES {
             send(&mut world, 1, 2, message);
         }
         world.run_for(ms(10));
 
         let arrivals = &world.node(2).unwrap().received;
-        assert!(arrivals.iter().all(|(time, _)| (ms(3)..=ms(9)).contains(time)));
-        let is_reordered = !arrivals.is_sorted_by_key(|(_, message)| message);
+        assert!(arrivals.iter().all(|arrival| (ms(3)..=ms(9)).contains(&arrival.time)));
+        let is_reordered = !arrivals.is_sorted_by_key(|arrival| arrival.message);
         assert!(is_reordered || arrivals.is_empty());
 
         let counts = world.counts();
-        assert_eq!(arrivals.len() as u64, 10_000 - counts.lost + counts.duplicated);
-        assert!(counts.lost.abs_diff(10 * u64::from(loss)) < 200, "{counts:?}");
-        let expected_duplicates = if loss == 1000 { 0 } else { 10 * u64::from(duplication) };
-        assert!(counts.duplicated.abs_diff(expected_duplicates) < 200, "{counts:?}");
+        assert_eq!(arrivals.len() as u64, MESSAGES - counts.lost + counts.duplicated);
+        assert!(counts.lost.abs_diff(expected_count(loss)) < TOLERANCE, "{counts:?}");
+        let expected_duplicates = if loss == ALWAYS { 0 } else { expected_count(duplication) };
+        assert!(counts.duplicated.abs_diff(expected_duplicates) < TOLERANCE, "{counts:?}");
     }
 }
 
@@ -38,7 +46,7 @@ fn one_link_can_differ_from_the_rest() {
     }
     world.run_for(ms(100));
 
-    let arrival_time = |id| world.node(id).unwrap().received[0].0;
+    let arrival_time = |id| world.node(id).unwrap().received[0].time;
     assert!(arrival_time(1) < ms(3));
     assert_eq!(arrival_time(2), ms(50));
     assert!(arrival_time(3) < ms(3));
@@ -176,6 +184,7 @@ fn a_timer_fires_by_the_nodes_own_clock() {
 
         let fired_at = world.node(1).unwrap().timers[0];
         assert!((ms(100)..ms(100) + Duration::from_micros(2)).contains(&fired_at), "{fired_at:?}");
+        // After the jump, 70 ms remain on a clock whose drift is in parts per million.
         let expected = 0.07 / (1.0 + f64::from(drift) / 1e6);
         assert!((elapsed.unwrap().as_secs_f64() - expected).abs() < 1e-5, "{drift}: {elapsed:?}");
     }

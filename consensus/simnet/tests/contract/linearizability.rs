@@ -1,4 +1,7 @@
 //! Which histories the checker accepts, and which it rejects.
+//!
+//! The object is a register that starts at 0. `write(1, 9, 5)` is a write of 5 that is called at
+//! time 1 and answered at time 9, and `read(1, 9, 5)` is a read that returns 5.
 
 use std::time::Duration;
 
@@ -108,10 +111,11 @@ fn brute_force(calls: &[Call], state: u64) -> bool {
     })
 }
 
+/// Returns a read or a write of 1 or 2, of which 15% are never answered.
 fn random_call(rng: &mut Rng, called: u64) -> Call {
     let value = 1 + rng.below(2);
     let is_answered = !rng.chance(150);
-    let answered_at = is_answered.then(|| called + 1 + rng.below(40));
+    let answered_at = if is_answered { Some(called + 1 + rng.below(40)) } else { None };
     let op = if rng.chance(500) { Op::Write(value) } else { Op::Read };
     let answered = answered_at.map(|time| (Duration::from_micros(time), value));
     Operation { answered, ..unanswered(called, op) }

@@ -4,11 +4,10 @@ use std::time::Duration;
 
 use simnet::{Input, NodeId, Outbox, Process, World};
 
-/// All times are those of the peer's own clock.
+/// A node that records its inputs. All times are those of the peer's own clock.
 #[derive(Debug, Default)]
 pub(crate) struct Peer {
-    /// Each message, with the time of its arrival.
-    pub(crate) received: Vec<(Duration, u64)>,
+    pub(crate) received: Vec<Arrival>,
     /// The times at which its timer fired.
     pub(crate) timers: Vec<Duration>,
     /// The numbers of the writes that were confirmed.
@@ -16,6 +15,13 @@ pub(crate) struct Peer {
     deadline: Option<Duration>,
     /// Unless this is empty, the peer writes to its disk and sends to these nodes every 20 ms.
     recipients: Vec<NodeId>,
+}
+
+/// A message, and when it was received.
+#[derive(Debug)]
+pub(crate) struct Arrival {
+    pub(crate) time: Duration,
+    pub(crate) message: u64,
 }
 
 impl Peer {
@@ -43,7 +49,7 @@ impl Process for Peer {
     fn handle(&mut self, now: Duration, input: Input<u64>, out: &mut Outbox<Self>) {
         match input {
             Input::Start => self.broadcast(now, out),
-            Input::Message { message, .. } => self.received.push((now, message)),
+            Input::Message { message, .. } => self.received.push(Arrival { time: now, message }),
             Input::Saved(write) => self.saved.push(write),
             Input::Timer => {
                 self.timers.push(now);
@@ -95,7 +101,7 @@ pub(crate) fn set_deadline(world: &mut World<Peer>, node: NodeId, deadline: Dura
 /// Returns the messages that a node has received, sorted by value.
 pub(crate) fn received(world: &World<Peer>, node: NodeId) -> Vec<u64> {
     let peer = world.node(node).expect("the node is not down");
-    let mut messages: Vec<u64> = peer.received.iter().map(|(_, message)| *message).collect();
+    let mut messages: Vec<u64> = peer.received.iter().map(|arrival| arrival.message).collect();
     messages.sort_unstable();
     messages
 }

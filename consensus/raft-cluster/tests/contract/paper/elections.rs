@@ -48,23 +48,31 @@ fn candidate_starts_new_election() {
 #[test]
 fn leader_election_in_one_round_of_messages() {
     for count in 1..=7 {
-        for yes in 0..count {
-            for no in 0..count - yes {
-                let mut node = TestNode::new(count);
-                node.become_candidate();
-                for peer in 2..2 + yes + no {
-                    if node.core.is_leader() {
-                        break;
-                    }
-                    let sent = node.expect_request(peer);
-                    let answer = if peer < 2 + yes { Answer::Yes } else { Answer::No };
-                    node.reply(peer, &sent, answer);
-                }
-                let wins = 1 + yes as usize >= majority(count as usize);
-                assert_eq!(node.core.is_leader(), wins, "{yes} yes, {no} no, of {count}");
+        for granted in 0..count {
+            for refused in 0..count - granted {
+                let is_majority = 1 + granted as usize >= majority(count as usize);
+                let wins = wins_election(count, granted, refused);
+                assert_eq!(wins, is_majority, "{granted} yes, {refused} no, of {count}");
             }
         }
     }
+}
+
+/// Runs an election among `count` nodes. The first peers grant their vote, the next ones refuse it,
+/// and the rest stay silent.
+fn wins_election(count: u64, granted: u64, refused: u64) -> bool {
+    let mut node = TestNode::new(count);
+    node.become_candidate();
+    let first_refusing = 2 + granted;
+    for peer in 2..first_refusing + refused {
+        if node.core.is_leader() {
+            break;
+        }
+        let sent = node.expect_request(peer);
+        let answer = if peer < first_refusing { Answer::Yes } else { Answer::No };
+        node.reply(peer, &sent, answer);
+    }
+    node.core.is_leader()
 }
 
 /// Section 5.2: "Each server will vote for at most one candidate in a given term, on a

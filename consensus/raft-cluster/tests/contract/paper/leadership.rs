@@ -19,6 +19,8 @@ fn leader_without_a_majority_steps_down() {
         node.accept_all(&[2, 3]);
         assert!(node.core.is_leader(), "two followers are enough");
     }
+
+    // Only one follower answers, for longer than the election timeout of 150 ms.
     let term = node.core.term();
     for _ in 0..4 {
         node.advance(ms(50));
@@ -37,6 +39,7 @@ fn late_reply_counts_from_when_its_request_was_sent() {
     let mut node = TestNode::leader(3);
     node.advance(ms(50));
     let early = node.expect_request(2);
+    // The reply takes 95 ms, which leaves 55 ms of the election timeout.
     node.advance(ms(95));
     node.accept(2, &early);
     node.advance(ms(54));
@@ -86,6 +89,8 @@ fn leader_abandons_a_transfer_that_does_not_complete() {
     assert_eq!(node.core.transfer(node.now, 3), Err(Error::HandingOver));
     let changed = node.core.propose_change(node.now, &[Change::Remove(3)]);
     assert_eq!(changed, Err(Error::HandingOver));
+
+    // Node 2 never answers, and the transfer is abandoned after 150 ms.
     for _ in 0..3 {
         node.advance(ms(49));
         node.accept_all(&[3]);
@@ -116,18 +121,15 @@ fn timeout_now_is_only_accepted_from_the_current_leader() {
         assert_eq!(node.core.term(), 1);
         assert_eq!(node.core.role(), RoleName::Follower);
     }
-    assert_eq!(
-        node.handle(2, Request::TimeoutNow { term: 1 }),
-        Reply { term: 2, answer: Answer::Yes }
-    );
+
+    let reply = node.handle(2, Request::TimeoutNow { term: 1 });
+    assert_eq!(reply, Reply { term: 2, answer: Answer::Yes });
     let request = node.expect_request(3).request;
     let Request::Vote(vote) = request else { panic!("{request:?}") };
     assert_eq!(vote.term, 2);
     assert_eq!(vote.ballot, Ballot::Handed);
-    assert_eq!(
-        node.handle(2, Request::TimeoutNow { term: 1 }).answer,
-        Answer::No,
-        "a duplicate is rejected"
-    );
+
+    let reply = node.handle(2, Request::TimeoutNow { term: 1 });
+    assert_eq!(reply.answer, Answer::No, "a duplicate is rejected");
     assert_eq!(node.core.term(), 2);
 }

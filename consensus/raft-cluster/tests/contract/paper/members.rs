@@ -49,6 +49,7 @@ fn learner_catches_up_and_does_not_count() {
     assert_eq!(cluster.nodes[&4].commands().len(), 20);
     assert_eq!(cluster.core(4).role(), RoleName::Learner);
     assert_eq!(cluster.core(4).deadline(), None);
+
     cluster.isolate(2);
     cluster.isolate(3);
     let last = cluster.core(1).propose(command("alone")).unwrap();
@@ -120,13 +121,19 @@ fn changes_do_not_overlap() {
     let mut node = TestNode::new(3);
     let result = node.core.propose_change(ms(0), &[Change::Voter(4)]);
     assert_eq!(result, Err(Error::NotLeader { leader: None }));
+
+    // The leader has not committed an entry of its own term yet.
     node.become_leader();
     let result = node.core.propose_change(node.now, &[Change::Voter(4)]);
     assert_eq!(result, Err(Error::TooSoon));
+
+    // An uncommitted change blocks the next one.
     node.accept_all(&[2, 3]);
     node.core.propose_change(node.now, &[Change::Voter(4)]).unwrap();
     let result = node.core.propose_change(node.now, &[Change::Remove(2)]);
     assert_eq!(result, Err(Error::Busy));
+
+    // Once it is committed, any valid change is accepted.
     node.accept_all(&[2, 3]);
     let remove_all = [1, 2, 3, 4].map(Change::Remove);
     let result = node.core.propose_change(node.now, &remove_all);

@@ -5,6 +5,9 @@ use raft_cluster::message::Answer;
 
 use crate::test_node::{Sent, TestNode, ms};
 
+/// With the overhead of an entry, such a command takes 100 bytes.
+const COMMAND_BYTES: usize = 36;
+
 /// Returns a leader whose messages hold three of the entries from [`propose`].
 fn leader() -> TestNode {
     let mut node = TestNode::with_config(3, Stored::default(), |config| {
@@ -17,7 +20,7 @@ fn leader() -> TestNode {
 /// Proposes commands that take 100 bytes each.
 fn propose(node: &mut TestNode, entries: usize) {
     for _ in 0..entries {
-        node.core.propose([0; 36].into()).unwrap();
+        node.core.propose([0; COMMAND_BYTES].into()).unwrap();
     }
     node.flush();
 }
@@ -70,7 +73,7 @@ fn a_lost_message_is_sent_again_after_a_pause() {
     let sent = node.expect_request(2);
     node.core.on_lost(node.now, 2, sent.context);
     assert_eq!(node.next_request(2), None);
-    node.advance(ms(26));
+    node.advance(ms(26)); // The pause is half a heartbeat interval.
     assert_eq!(node.expect_request(2).request, sent.request);
 }
 

@@ -11,6 +11,9 @@ use crate::test_node::{
     Sent, TestNode, append, at, command, disk, heartbeat, install, ms, snapshot,
 };
 
+/// A limit on the entries to apply at once, which these tests never reach.
+const MAX_ENTRIES: usize = 9;
+
 /// Returns a leader whose snapshot ends at (1, 5) and needs three pieces. Peer 2 has an empty log.
 fn leader() -> TestNode {
     let stored = Stored { snapshot: Some(snapshot(at(1, 5), 25)), ..disk(1, &[1]) };
@@ -82,8 +85,10 @@ fn follower_installs_the_snapshot_with_its_last_piece() {
     let complete = snapshot(at(2, 9), 15);
     assert_eq!(node.handle(2, install(3, &complete, 0, 10)).answer, Answer::Have(10));
     assert_eq!(node.core.log().last(), at(1, 2));
+
+    // The last piece takes effect once it is durable.
     let reply = node.receive(2, install(3, &complete, 10, 5));
-    assert_eq!(node.core.committed(0, 9).snapshot, None, "it is not durable yet");
+    assert_eq!(node.core.committed(0, MAX_ENTRIES).snapshot, None, "it is not durable yet");
     assert_eq!(node.answer(reply), None);
     node.flush();
     assert_eq!(node.answer(reply), Some(Answer::Have(15)));
@@ -91,12 +96,14 @@ fn follower_installs_the_snapshot_with_its_last_piece() {
     assert_eq!(node.core.commit(), 9);
     assert_eq!(node.disk.snapshot.as_ref(), Some(&complete));
     assert_eq!(node.disk.entries.len(), 0);
+
+    // The state machine gets the snapshot, and then the entries after it.
     node.handle(2, append(3, at(2, 9), &[3], 10));
-    let next = node.core.committed(0, 9);
+    let next = node.core.committed(0, MAX_ENTRIES);
     assert_eq!(next.snapshot, Some(complete));
     assert_eq!(next.first, 10);
     assert_eq!(next.entries.len(), 1);
-    assert_eq!(node.core.committed(9, 9).snapshot, None, "it is restored once");
+    assert_eq!(node.core.committed(9, MAX_ENTRIES).snapshot, None, "it is restored once");
 }
 
 /// The answer always reports how many bytes the follower has.
@@ -122,8 +129,12 @@ fn pieces_of_different_snapshots_are_never_mixed() {
     let old = snapshot(at(1, 9), 30);
     let new = snapshot(at(1, 12), 20);
     node.handle(2, install(1, &old, 0, 10));
+
+    // The same leader switches to a newer snapshot.
     assert_eq!(node.handle(2, install(1, &new, 10, 10)).answer, Answer::Have(0));
     assert_eq!(node.handle(2, install(1, &new, 0, 10)).answer, Answer::Have(10));
+
+    // The leader of term 2 sends a snapshot of the same position.
     assert_eq!(node.handle(3, install(2, &new, 10, 10)).answer, Answer::Have(0));
     assert_eq!(node.handle(3, install(2, &new, 0, 10)).answer, Answer::Have(10));
     assert_eq!(node.handle(2, install(1, &new, 10, 10)).answer, Answer::No, "that term is over");
@@ -157,6 +168,8 @@ fn snapshot_of_a_prefix_keeps_the_rest() {
     assert_eq!(reply.answer, Answer::Have(9), "the log covers the snapshot");
     assert_eq!(node.terms(), vec![1, 1, 2, 2]);
     assert_eq!(node.core.commit(), 3);
+
+    // Here entry 3 has another term than the snapshot says.
     let mut node = TestNode::with_disk(3, disk(2, &[1, 2, 2, 2]));
     node.handle(2, install(3, &snapshot(at(3, 3), 9), 0, 9));
     assert_eq!(node.core.log().last(), at(3, 3));
@@ -173,7 +186,7 @@ fn snapshot_contains_the_membership() {
     assert_eq!(node.core.deadline(), None);
     node.restart();
     assert_eq!(node.core.role(), RoleName::Learner, "the membership is durable");
-    assert_eq!(node.core.committed(0, 9).snapshot, Some(complete));
+    assert_eq!(node.core.committed(0, MAX_ENTRIES).snapshot, Some(complete));
 }
 
 /// The disk can then delete everything that it stored before.
@@ -188,10 +201,12 @@ fn save_with_a_snapshot_repeats_the_later_entries() {
     node.applied = 3;
     let taken = node.compact(1);
     assert_eq!(node.core.log().base(), at(0, 0), "a short log is kept for lagging peers");
+
     let save = node.start_save().unwrap();
     assert_eq!(save.snapshot.as_ref(), Some(&taken));
     assert_eq!(save.hard_state, None);
     assert_eq!(save.tail.as_ref().map(|tail| (tail.from, tail.entries.len())), Some((4, 2)));
+
     node.finish_save(save);
     node.restart();
     assert_eq!(node.core.log().base(), at(1, 3));
@@ -210,11 +225,13 @@ fn lagging_node_catches_up_with_a_snapshot_and_the_later_entries() {
         cluster.core(1).propose(command(&round.to_string())).unwrap();
     }
     cluster.run(ms(100));
+
     let last = cluster.core(1).log().position(8).unwrap();
     let taken = snapshot(last, 20);
     cluster.core(1).compact(taken.clone());
     cluster.heal();
     cluster.run(ms(400));
+
     let node = &cluster.nodes[&3];
     assert_eq!(node.disk.snapshot, Some(taken));
     assert_eq!(node.commands(), ["7", "8"]);

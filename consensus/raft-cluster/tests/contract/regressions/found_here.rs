@@ -22,8 +22,8 @@ fn a_read_needs_no_write_when_the_whole_log_is_compacted() {
     assert_eq!(read.index, last);
 }
 
-/// They used to be acknowledged earlier. After a crash, the leader would then have believed that
-/// the follower still had them.
+/// Such entries used to be acknowledged before the snapshot was durable. After a crash, the leader
+/// would then have believed that the follower still had them.
 #[test]
 fn entries_covered_by_a_snapshot_are_acknowledged_when_it_is_durable() {
     let mut node = TestNode::with_disk(3, disk(1, &[1, 1]));
@@ -36,7 +36,7 @@ fn entries_covered_by_a_snapshot_are_acknowledged_when_it_is_durable() {
     assert!(node.answer(piece_reply).is_some() && node.answer(late).is_some());
 }
 
-/// It refers to entries that were already committed and durable before the snapshot arrived.
+/// The heartbeat refers to entries that were committed and durable before the snapshot arrived.
 #[test]
 fn a_heartbeat_does_not_wait_for_the_snapshot() {
     let mut node = TestNode::with_disk(3, disk(1, &[1, 1]));
@@ -105,20 +105,20 @@ fn a_node_whose_removal_is_uncommitted_can_be_elected() {
 fn a_voter_between_two_uncommitted_changes_starts_elections() {
     let learner = Membership::new([1, 2]).simple(&[Change::Learner(3)]).unwrap();
     let voter = learner.simple(&[Change::Voter(3)]).unwrap();
-    let again = voter.simple(&[Change::Learner(3)]).unwrap();
+    let demoted = voter.simple(&[Change::Learner(3)]).unwrap();
     let mut stored = disk(2, &[1, 2, 2]);
-    for (entry, members) in stored.entries.iter_mut().zip([learner, voter, again]) {
+    for (entry, members) in stored.entries.iter_mut().zip([learner, voter, demoted]) {
         entry.payload = Payload::Membership(members.into());
     }
-    let core = Core::new(Config::joining(3).unwrap(), stored, ms(0));
-    let mut core = core.unwrap();
+    let mut core = Core::new(Config::joining(3).unwrap(), stored, ms(0)).unwrap();
     core.handle(ms(0), 1, append(2, at(1, 1), &[], 1)).unwrap();
     assert_eq!(core.commit(), 1);
     assert_eq!(core.role(), RoleName::Follower);
     assert!(core.deadline().is_some(), "the others may need its log");
 }
 
-/// It used to request votes forever, because it was never told that its removal was committed.
+/// A removed node used to request votes forever, because it was never told that its removal was
+/// committed.
 #[test]
 fn a_removed_node_learns_of_the_commit_and_stops_its_timer() {
     let mut cluster = Cluster::led_by_node_1();

@@ -21,6 +21,7 @@ fn a_late_reply_does_not_lower_the_match_index() {
         node.advance(ms(49));
         node.accept_all(&[3]);
     }
+
     // The first append counts as lost by now, but its reply still arrives.
     node.accept_all(&[2]);
     assert_eq!(node.matched(2), Some(3));
@@ -28,6 +29,7 @@ fn a_late_reply_does_not_lower_the_match_index() {
     node.reply(2, &late, Answer::Differs(1));
     assert_eq!(node.matched(2), Some(3));
     assert_eq!(node.next_request(2), None);
+
     // The same node becomes the leader of a later term, and must ignore the old reply.
     node.handle(3, heartbeat(2));
     node.become_leader();
@@ -123,17 +125,18 @@ fn confirming_a_save_does_not_confirm_the_entry_that_replaced_it() {
 fn confirming_a_save_also_confirms_all_earlier_ones() {
     let mut node = TestNode::with_disk(3, disk(1, &[1]));
     node.receive(2, append(1, at(1, 1), &[1, 1, 1], 0));
-    let one = node.start_save().unwrap();
+    let earlier = node.start_save().unwrap();
     node.receive(3, append(2, at(1, 2), &[2], 3));
-    let two = node.start_save().unwrap();
-    assert_eq!(two.tail.as_ref().map(|tail| tail.from), Some(3));
-    let first = one.seq;
-    let last = two.seq;
-    node.disk.apply(one);
-    node.disk.apply(two);
-    node.core.saved(ms(0), last);
+    let later = node.start_save().unwrap();
+    assert_eq!(later.tail.as_ref().map(|tail| tail.from), Some(3));
+
+    let earlier_seq = earlier.seq;
+    let later_seq = later.seq;
+    node.disk.apply(earlier);
+    node.disk.apply(later);
+    node.core.saved(ms(0), later_seq);
     assert_eq!(node.apply(), Some(3));
-    node.core.saved(ms(0), first);
+    node.core.saved(ms(0), earlier_seq);
     assert_eq!(node.disk.entries.len(), 3);
 }
 
@@ -167,10 +170,8 @@ fn an_unanswered_append_is_repeated_after_an_election_timeout() {
     let sent = node.expect_request(2);
     node.propose("more");
     for _ in 0..3 {
-        assert!(
-            node.all_requests(2).iter().all(|sent| sent.append().entries.is_empty()),
-            "only heartbeats"
-        );
+        let requests = node.all_requests(2);
+        assert!(requests.iter().all(|sent| sent.append().entries.is_empty()), "only heartbeats");
         node.advance(ms(50));
         node.accept_all(&[3]);
     }
@@ -215,6 +216,7 @@ fn a_leader_without_a_majority_limits_its_uncommitted_entries() {
     assert_eq!(error, Error::Full);
     assert!(node.core.log().bytes(before, node.core.log().last().index) < 10_100);
     assert!(node.core.log().last().index > before + 90);
+
     // A command that does not fit into a message would block all later ones.
     assert_eq!(node.core.propose(Arc::from(vec![0; 10_001])), Err(Error::TooLong(10_001)));
     let longest = Config::new(1, [1]).unwrap().uncommitted;

@@ -119,16 +119,17 @@ fn an_aborted_snapshot_does_not_block_replication() {
     let probe = node.expect_request(2);
     node.reply(2, &probe, Answer::Differs(1));
     assert!(matches!(node.expect_request(2).request, Request::InstallSnapshot { .. }));
+
+    // The piece stays unanswered for longer than the election timeout.
     for _ in 0..3 {
         node.advance(ms(50));
         node.accept_all(&[3]);
     }
     node.advance(ms(1));
-    assert!(
-        node.all_requests(2)
-            .iter()
-            .any(|sent| matches!(sent.request, Request::InstallSnapshot { .. }))
-    );
+    let requests = node.all_requests(2);
+    assert!(requests.iter().any(|sent| matches!(sent.request, Request::InstallSnapshot { .. })));
+
+    // A late answer shows that the peer has the entries after all.
     node.accept(2, &probe);
     node.advance(ms(151));
     assert!(node.all_requests(2).iter().all(|sent| matches!(sent.request, Request::Append(_))));

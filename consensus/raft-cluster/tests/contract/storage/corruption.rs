@@ -1,6 +1,7 @@
 //! Folders that are corrupted, missing, in use, or belong to another node.
 
 use std::fs;
+use std::path::{Path, PathBuf};
 
 use borsh::to_vec;
 use raft_cluster::Tail;
@@ -8,20 +9,18 @@ use raft_cluster::disk::{Folder, OpenError};
 use tempfile::TempDir;
 use wal::{Record, Wal};
 
-use super::{SMALL_SEGMENTS, write_entries, write_snapshot, write_vote};
+use super::{COMMAND_BYTE, SMALL_SEGMENTS, write_entries, write_snapshot, write_vote};
 
-fn open_error(directory: &TempDir) -> OpenError {
-    Folder::open_with(directory.path(), &SMALL_SEGMENTS).unwrap_err()
-}
+// The kinds of records in a folder's log.
+const VOTE: u8 = 1;
+const TAIL: u8 = 2;
+const PIECE: u8 = 3;
+const UNKNOWN_KIND: u8 = 9;
 
-/// Creates a write-ahead log that contains these records.
-fn log_with(records: &[Record<'_>]) -> TempDir {
-    let directory = TempDir::new().unwrap();
-    let (log, _) = Wal::open(directory.path(), &SMALL_SEGMENTS, |_| ()).unwrap();
-    log.force(records).unwrap();
-    log.shutdown().unwrap();
-    directory
-}
+/// Files with less data than this are not segments with entries in them.
+const MIN_SEGMENT_BYTES: usize = 4096;
+/// How much of the last write a simulated power loss erases.
+const TORN_BYTES: usize = 600;
 
 #[test]
 fn the_folder_of_another_node_is_rejected() {
@@ -45,12 +44,13 @@ fn a_folder_that_is_in_use_is_rejected() {
 fn an_unreadable_record_is_reported_with_its_number() {
     let tail = to_vec(&Tail { from: 5, entries: Vec::new() }).unwrap();
     for (record, expected) in [
-        (Record::new(9, b"what"), "unknown kind"),
-        (Record::new(1, b"short"), "Unexpected length"),
-        (Record::new(3, &[0; 17]), "Unexpected length"),
-        (Record::new(2, &tail), "missing"),
+        (Record::new(UNKNOWN_KIND, b"what"), "unknown kind"),
+        (Record::new(VOTE, b"short"), "Unexpected length"),
+        (Record::new(PIECE, &[0; 17]), "Unexpected length"),
+        (Record::new(TAIL, &tail), "missing"),
     ] {
-        let directory = log_with(&[Record::new(1, &[0; 9]), record]);
+        let valid_vote = Record::new(VOTE, &[0; 9]);
+        let directory = log_with(&[valid_vote, record]);
         let error = open_error(&directory).to_string();
         assert!(error.contains("record 2") && error.contains(expected), "{error}");
     }
@@ -66,16 +66,9 @@ fn a_flipped_bit_in_an_acknowledged_entry_is_reported() {
         write_entries(&mut folder, round * 10 + 1, 10);
     }
     drop(folder);
-    let mut files: Vec<_> = fs::read_dir(directory.path())
-        .unwrap()
-        .map(|file| file.unwrap().path())
-        .filter(|file| file.metadata().is_ok_and(|metadata| metadata.len() >= 4096))
-        .collect();
-    files.sort();
-    let mut bytes = fs::read(&files[1]).unwrap();
-    let command = bytes.windows(9).position(|window| window == [7; 9]).unwrap();
-    bytes[command] ^= 1;
-    fs::write(&files[1], bytes).unwrap();
+
+    let segments = full_segments(directory.path());
+    flip_a_bit_in_a_command(&segments[1]);
     let error = open_error(&directory);
     assert!(matches!(error, OpenError::Log(wal::OpenError::Corrupt { .. })), "{error}");
 }
@@ -88,17 +81,8 @@ fn a_torn_write_is_discarded() {
     write_entries(&mut folder, 1, 10);
     write_snapshot(&mut folder, 10, 4);
     write_entries(&mut folder, 11, 10);
-    // Copy the open log, as a power loss would leave it, and erase the end of the last write.
-    let copy = TempDir::new().unwrap();
-    for file in fs::read_dir(directory.path()).unwrap() {
-        let file = file.unwrap();
-        let mut bytes = fs::read(file.path()).unwrap();
-        let end = bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
-        if end > 4096 {
-            bytes[end - 600..end].fill(0);
-        }
-        fs::write(copy.path().join(file.file_name()), bytes).unwrap();
-    }
+
+    let copy = copy_with_torn_write(directory.path());
     let (_, stored) = Folder::open(copy.path(), 1).unwrap();
     assert_eq!(stored.base(), 10);
     assert_eq!(stored.entries.len(), 0);
@@ -112,13 +96,66 @@ fn reopen_reports_a_missing_or_replaced_log_as_data_loss() {
     let reopen = || Folder::reopen(&log, 1).map(|(_, stored)| stored.hard_state.term);
     let (mut folder, _) = Folder::open(&log, 1).unwrap();
     write_vote(&mut folder, 3);
+
+    // A log that is merely in use has lost nothing.
     assert!(!reopen().unwrap_err().is_loss());
     drop(folder);
     assert_eq!(reopen().unwrap(), 3);
+
+    // The log is missing.
     fs::remove_dir_all(&log).unwrap();
     let error = reopen().unwrap_err();
     assert!(error.is_loss(), "{error}");
+
+    // The log has been replaced by that of another disk.
     drop(Folder::open(&log, 2).unwrap());
     let error = reopen().unwrap_err();
     assert!(error.is_loss(), "{error}");
+}
+
+fn open_error(directory: &TempDir) -> OpenError {
+    Folder::open_with(directory.path(), &SMALL_SEGMENTS).unwrap_err()
+}
+
+/// Creates a write-ahead log that contains these records.
+fn log_with(records: &[Record<'_>]) -> TempDir {
+    let directory = TempDir::new().unwrap();
+    let (log, _) = Wal::open(directory.path(), &SMALL_SEGMENTS, |_| ()).unwrap();
+    log.force(records).unwrap();
+    log.shutdown().unwrap();
+    directory
+}
+
+/// Returns the paths of the full segments, oldest first.
+fn full_segments(directory: &Path) -> Vec<PathBuf> {
+    let mut segments: Vec<_> = fs::read_dir(directory)
+        .unwrap()
+        .map(|file| file.unwrap().path())
+        .filter(|file| file.metadata().is_ok_and(|file| file.len() >= MIN_SEGMENT_BYTES as u64))
+        .collect();
+    segments.sort();
+    segments
+}
+
+fn flip_a_bit_in_a_command(segment: &Path) {
+    let mut bytes = fs::read(segment).unwrap();
+    let pattern = [COMMAND_BYTE; 9];
+    let command = bytes.windows(pattern.len()).position(|window| window == pattern).unwrap();
+    bytes[command] ^= 1;
+    fs::write(segment, bytes).unwrap();
+}
+
+/// Copies an open log as a power loss would leave it, with the end of the last write erased.
+fn copy_with_torn_write(directory: &Path) -> TempDir {
+    let copy = TempDir::new().unwrap();
+    for file in fs::read_dir(directory).unwrap() {
+        let file = file.unwrap();
+        let mut bytes = fs::read(file.path()).unwrap();
+        let end = bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
+        if end > MIN_SEGMENT_BYTES {
+            bytes[end - TORN_BYTES..end].fill(0);
+        }
+        fs::write(copy.path().join(file.file_name()), bytes).unwrap();
+    }
+    copy
 }
