@@ -8,6 +8,8 @@ use thiserror::Error;
 
 pub(crate) const MAX_BODY_BYTES: usize = 1 << 20;
 pub(crate) const MAX_NAME_BYTES: usize = 300;
+/// The ASCII control character that stands for a character that could not be represented.
+const SUBSTITUTE: &str = "\x1a";
 
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Message {
@@ -48,9 +50,9 @@ impl Message {
         ordering_key: Option<&str>,
         body: &[u8],
     ) -> Self {
-        // PostgreSQL cannot store a NUL. It and the mark of invalid UTF-8 become a control character.
+        // PostgreSQL cannot store a NUL, and the replacement character marks invalid UTF-8.
         let storable = |name: &str| {
-            let name = name.replace(['\0', char::REPLACEMENT_CHARACTER], "\x1a");
+            let name = name.replace(['\0', char::REPLACEMENT_CHARACTER], SUBSTITUTE);
             name.chars().take(MAX_NAME_BYTES + 1).collect()
         };
         let body = &body[..body.len().min(MAX_BODY_BYTES + 1)];

@@ -30,13 +30,31 @@ const READERS: usize = 4;
 const MAX_BATCH_ROWS: usize = 200;
 pub(crate) const MAX_BATCH_BYTES: usize = 1_000_000;
 
-/// A word in a statement, its replacement on PostgreSQL, and its replacement on SQLite.
-const PLACEHOLDERS: [(&str, &str, &str); 4] = [
-    ("{auto_number}", "BIGSERIAL PRIMARY KEY", "INTEGER PRIMARY KEY AUTOINCREMENT"),
-    ("{random}", "gen_random_uuid()", "(lower(hex(randomblob(16))))"),
-    ("{array}", "json_build_array", "json_array"),
+/// A word in a statement that stands for different SQL on each backend.
+struct Placeholder {
+    word: &'static str,
+    postgres: &'static str,
+    sqlite: &'static str,
+}
+
+const PLACEHOLDERS: [Placeholder; 4] = [
+    Placeholder {
+        word: "{auto_number}",
+        postgres: "BIGSERIAL PRIMARY KEY",
+        sqlite: "INTEGER PRIMARY KEY AUTOINCREMENT",
+    },
+    Placeholder {
+        word: "{random}",
+        postgres: "gen_random_uuid()",
+        sqlite: "(lower(hex(randomblob(16))))",
+    },
+    Placeholder { word: "{array}", postgres: "json_build_array", sqlite: "json_array" },
     // A table with the elements of the JSON array `$1`, in the column `value`.
-    ("{elements}", "json_array_elements_text(CAST($1 AS json))", "json_each($1)"),
+    Placeholder {
+        word: "{elements}",
+        postgres: "json_array_elements_text(CAST($1 AS json))",
+        sqlite: "json_each($1)",
+    },
 ];
 
 /// The planner's statistics may date from when the tables were empty, so it must use the indexes.
@@ -264,7 +282,7 @@ impl Connection {
     /// Runs a statement with `$1`, `$2` and so on, or several statements without parameters.
     async fn query(&mut self, statement: &str, parameters: &[&str]) -> Result<Vec<AnyRow>, Error> {
         let mut statement = statement.to_owned();
-        for (word, postgres, sqlite) in PLACEHOLDERS {
+        for Placeholder { word, postgres, sqlite } in PLACEHOLDERS {
             statement = statement.replace(word, if self.is_postgres { postgres } else { sqlite });
         }
         if parameters.is_empty() {

@@ -15,6 +15,9 @@ use crate::worker;
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(2);
 const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(15);
 const EXPIRY_INTERVAL: Duration = Duration::from_mins(1);
+const MILLISECONDS_PER_DAY: i64 = 86_400_000;
+/// The total size of the bodies at which one round of deletions ends.
+const MAX_DELETED_BYTES: usize = 10 * MAX_BATCH_BYTES;
 
 const HEARTBEAT: &str =
     "UPDATE courier_heartbeat SET beats = beats + 1 WHERE EXISTS (SELECT 1 FROM ROWS)";
@@ -54,7 +57,7 @@ pub(crate) async fn expire(courier: Arc<Courier>, days: u32) {
 
 /// Deletes in small transactions, so that other writes get their turn, until nothing is left.
 async fn delete_old_rows(store: &Store, days: u32) -> Result<()> {
-    let cutoff = (now() - i64::from(days) * 86_400_000).to_string();
+    let cutoff = (now() - i64::from(days) * MILLISECONDS_PER_DAY).to_string();
     let old_deliveries = "courier_deliveries WHERE state <> 'waiting' AND time < CAST($1 AS BIGINT)
         ORDER BY time LIMIT 500";
     let old_keys = "courier_keys WHERE used_at < CAST($1 AS BIGINT) ORDER BY used_at LIMIT 500";
@@ -69,7 +72,7 @@ async fn delete_old_rows(store: &Store, days: u32) -> Result<()> {
         let mut rows = Vec::new();
         let mut total_bytes = 0;
         for (number, bytes) in sizes {
-            if total_bytes < 10 * MAX_BATCH_BYTES {
+            if total_bytes < MAX_DELETED_BYTES {
                 rows.push(json!({ "number": number }));
                 total_bytes += bytes;
             }

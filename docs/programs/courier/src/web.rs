@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
-use axum::body::to_bytes;
+use axum::body::{Body, to_bytes};
 use axum::extract::{Extension, Path, Request, State};
 use axum::http::{StatusCode, Uri, header};
 use axum::middleware::from_fn_with_state;
@@ -27,6 +27,7 @@ const MAX_REQUEST_BYTES: usize = 256 << 10;
 const CONCURRENT_REQUESTS: usize = 200;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const REFRESH_INTERVAL: Duration = Duration::from_millis(300);
+const MILLISECONDS_PER_HOUR: i64 = 3_600_000;
 
 #[derive(Clone)]
 pub(crate) struct App {
@@ -39,7 +40,10 @@ pub(crate) struct App {
 }
 
 /// An error response.
-struct Failure(StatusCode, String);
+struct Failure {
+    status: StatusCode,
+    text: String,
+}
 
 impl App {
     pub(crate) fn new(courier: &Arc<Courier>, example: String) -> Self {
@@ -88,19 +92,10 @@ async fn send(
     request: Request,
 ) -> Result<Response, Failure> {
     let Ok(_permit) = timeout(REQUEST_TIMEOUT, app.requests.acquire()).await else {
-        return Err(Failure(StatusCode::SERVICE_UNAVAILABLE, "too many requests at once".into()));
+        return Err(Failure::new(StatusCode::SERVICE_UNAVAILABLE, "too many requests at once"));
     };
     let (head, body) = request.into_parts();
-    let Ok(body) = timeout(REQUEST_TIMEOUT, to_bytes(body, MAX_REQUEST_BYTES)).await else {
-        return Err(Failure(StatusCode::REQUEST_TIMEOUT, "the body did not arrive in time".into()));
-    };
-    let Ok(body) = body else {
-        let text = format!("the body has more than {MAX_REQUEST_BYTES} bytes");
-        return Err(Failure(StatusCode::PAYLOAD_TOO_LARGE, text));
-    };
-    let Ok(body) = String::from_utf8(body.into()) else {
-        return Err(Failure(StatusCode::BAD_REQUEST, "the body is not UTF-8".into()));
-    };
+    let body = read_body(body).await?;
 
     let header = |name| live_page::header(&head.headers, name);
     let message = Message {
@@ -115,10 +110,25 @@ async fn send(
     Ok((StatusCode::ACCEPTED, json, format!("{{\"id\": \"{id}\"}}\n")).into_response())
 }
 
+/// Reads a request's body as text, within the limits on time and size.
+async fn read_body(body: Body) -> Result<String, Failure> {
+    let Ok(body) = timeout(REQUEST_TIMEOUT, to_bytes(body, MAX_REQUEST_BYTES)).await else {
+        return Err(Failure::new(StatusCode::REQUEST_TIMEOUT, "the body did not arrive in time"));
+    };
+    let Ok(body) = body else {
+        let text = format!("the body has more than {MAX_REQUEST_BYTES} bytes");
+        return Err(Failure::new(StatusCode::PAYLOAD_TOO_LARGE, text));
+    };
+    let Ok(body) = String::from_utf8(body.into()) else {
+        return Err(Failure::new(StatusCode::BAD_REQUEST, "the body is not UTF-8"));
+    };
+    Ok(body)
+}
+
 async fn resend(State(app): State<App>, Path(number): Path<i64>) -> Result<Redirect, Failure> {
     let store = &app.courier.store;
     let Some(mut delivery) = deliveries::get(store, number).await? else {
-        return Err(Failure(StatusCode::NOT_FOUND, "this message has been deleted".into()));
+        return Err(Failure::new(StatusCode::NOT_FOUND, "this message has been deleted"));
     };
     // An ordered message cannot overtake the one that it waits for, so that one is sent instead.
     if delivery.attempts == 0
@@ -135,7 +145,7 @@ async fn resend_failed(
     State(app): State<App>,
     Path(hours): Path<u32>,
 ) -> Result<Redirect, Failure> {
-    let since = if hours == 0 { 0 } else { now() - i64::from(hours) * 3_600_000 };
+    let since = if hours == 0 { 0 } else { now() - i64::from(hours) * MILLISECONDS_PER_HOUR };
     let failed = deliveries::State::Failed.condition();
     let condition = format!("{failed} AND time >= CAST($1 AS BIGINT)");
     worker::resend_all(&app.courier, &condition, &since.to_string()).await?;
@@ -181,6 +191,12 @@ async fn health(State(app): State<App>) -> Response {
     live_page::health(problem)
 }
 
+impl Failure {
+    fn new(status: StatusCode, text: impl Into<String>) -> Self {
+        Self { status, text: text.into() }
+    }
+}
+
 impl From<Rejection> for Failure {
     fn from(rejection: Rejection) -> Self {
         let status = match rejection {
@@ -190,19 +206,19 @@ impl From<Rejection> for Failure {
             Rejection::KeyConflict => StatusCode::CONFLICT,
             Rejection::Unavailable => StatusCode::SERVICE_UNAVAILABLE,
         };
-        Self(status, rejection.to_string())
+        Self::new(status, rejection.to_string())
     }
 }
 
 impl From<anyhow::Error> for Failure {
     fn from(error: anyhow::Error) -> Self {
         log(&format!("a request failed: {}", error.root_cause()));
-        Self(StatusCode::SERVICE_UNAVAILABLE, "the store is unavailable".into())
+        Self::new(StatusCode::SERVICE_UNAVAILABLE, "the store is unavailable")
     }
 }
 
 impl IntoResponse for Failure {
     fn into_response(self) -> Response {
-        (self.0, self.1 + "\n").into_response()
+        (self.status, self.text + "\n").into_response()
     }
 }

@@ -1,6 +1,7 @@
 //! Decodes an original to sRGB, and rejects the files that would come out wrong.
 
 use std::io::Cursor;
+use std::ops::Range;
 
 use anyhow::{Context as _, Result, ensure};
 use fast_image_resize::Resizer;
@@ -10,6 +11,12 @@ use image::{AnimationDecoder as _, DynamicImage, ImageDecoder as _, ImageFormat,
 use moxcms::{ColorProfile, DataColorSpace, Layout, TransformOptions};
 
 const MAX_PIXELS: u64 = 120_000_000;
+/// The bytes of an ICC profile that name its colour space.
+const ICC_COLOUR_SPACE: Range<usize> = 16..20;
+/// The bytes that read `ftyp` in the container format that HEIC and AVIF share.
+const FIRST_BOX_TYPE: Range<usize> = 4..8;
+/// The second byte of the marker that ends a JPEG. Every marker starts with `0xff`.
+const END_OF_IMAGE: u8 = 0xd9;
 
 #[derive(Clone, Copy)]
 pub(crate) struct Size {
@@ -38,7 +45,7 @@ impl Original {
         let orientation = decoder.orientation().unwrap_or(Orientation::NoTransforms);
         let profile = decoder.icc_profile().ok().flatten();
         // The decoder converts CMYK to RGB without the profile, which gives wrong colours.
-        let colour_space = profile.as_ref().and_then(|profile| profile.get(16..20));
+        let colour_space = profile.as_ref().and_then(|profile| profile.get(ICC_COLOUR_SPACE));
         ensure!(
             colour_space != Some(b"CMYK"),
             "CMYK with a colour profile is not supported: save it as RGB"
@@ -63,6 +70,7 @@ impl Original {
         Ok(resized)
     }
 
+    /// Converts between the stored size and the upright one, in either direction.
     fn rotate(&self, size: Size) -> Size {
         match self.orientation {
             Rotate90 | Rotate270 | Rotate90FlipH | Rotate270FlipH => {
@@ -73,8 +81,10 @@ impl Original {
     }
 }
 
+/// Detects the format, and rejects animations and truncated files.
 fn supported_format(bytes: &[u8]) -> Result<ImageFormat> {
-    ensure!(bytes.get(4..8) != Some(b"ftyp"), "HEIC and AVIF are not supported: save it as JPEG");
+    let is_heic_or_avif = bytes.get(FIRST_BOX_TYPE) == Some(b"ftyp");
+    ensure!(!is_heic_or_avif, "HEIC and AVIF are not supported: save it as JPEG");
     let format = image::guess_format(bytes).ok();
     let format = format.context("this is not a picture in JPEG, PNG, WebP or GIF format")?;
 
@@ -96,7 +106,7 @@ fn is_complete_jpeg(jpeg: &[u8]) -> bool {
     let mut position = 0;
     while let Some(pair) = pair_at(position) {
         position += match pair {
-            [0xff, 0xd9] => return true,
+            [0xff, END_OF_IMAGE] => return true,
             // This is padding or compressed data.
             [0xff, 0xff] | [0..0xff, _] => 1,
             // These markers have no content.

@@ -82,7 +82,10 @@ pub(crate) async fn convert(coordinator: &Coordinator, files: Vec<PathBuf>) -> R
         let (path, copy) = copied?;
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
         match copy {
-            Ok(copy) => added.push(Added { hash: coordinator.add(copy, &name).await?, name }),
+            Ok(copy) => {
+                let hash = coordinator.add(copy, &name).await?;
+                added.push(Added { name, hash });
+            }
             Err(error) => log(format!("{name} failed: {error}")),
         }
         progress.show(added.len().saturating_sub(store.counts().await?.unfinished));
@@ -92,9 +95,11 @@ pub(crate) async fn convert(coordinator: &Coordinator, files: Vec<PathBuf>) -> R
         progress.show(added.len().saturating_sub(unfinished));
         sleep(PROGRESS_INTERVAL).await;
     }
+    // The trailing spaces overwrite the rest of the progress bar.
     log(format!("\r{total} pictures in {:.1?}{:BAR_WIDTH$}", progress.start.elapsed(), ""));
 
-    let failures = total - write_index(store, &added).await?;
+    let converted = write_index(store, &added).await?;
+    let failures = total - converted;
     // The copies are no longer needed, because the folder still has these files.
     for file in &added {
         disk::remove_if_present(&store.originals.join(&file.hash)).await?;

@@ -43,7 +43,7 @@ pub(crate) struct Alerts {
     channels: Vec<Channel>,
 }
 
-/// The way to one receiver.
+/// One receiver with its outbox, and the actor that saves the outbox.
 #[derive(Clone, Debug)]
 struct Channel {
     shared: Arc<Shared>,

@@ -22,7 +22,10 @@ const TILES_PER_BLOCK: usize = 50;
 const MAX_PROBLEMS: usize = 5;
 const MAX_NAMES_PER_PROBLEM: usize = 12;
 const MAX_PAST_INCIDENTS: usize = 8;
+/// The number of days that a card has bars for.
 const BARS: i64 = 90;
+/// The number of days with downtime that an open card lists.
+const MAX_LISTED_DAYS: usize = 5;
 
 /// The query string, which selects cards by the site's number or by a part of its name.
 #[derive(Debug, Deserialize)]
@@ -31,6 +34,7 @@ pub(crate) struct Selection {
     find: Option<String>,
 }
 
+/// A site, with its position in the configuration and its history.
 #[derive(Clone, Copy)]
 struct Entry<'a> {
     index: usize,
@@ -38,12 +42,14 @@ struct Entry<'a> {
     history: &'a History,
 }
 
+/// One day or one check in the row of bars on a card.
 #[derive(PartialEq)]
 struct Bar {
     class: &'static str,
     description: String,
 }
 
+/// Returns the whole page: the main one, or the one with the selected cards.
 pub(crate) fn document(board: &Board, selection: &Selection) -> String {
     let histories = board.histories.read();
     let entries = entries(board, &histories);
@@ -201,6 +207,7 @@ fn search_form(find: &str) -> Markup {
     }
 }
 
+/// Returns a card for each site, or blocks of tiles if there are too many sites.
 fn sites(entries: &[Entry<'_>]) -> Vec<Markup> {
     if entries.len() <= MAX_CARDS {
         return entries.iter().map(|entry| card(entry, false)).collect();
@@ -300,7 +307,7 @@ fn facts(entry: &Entry<'_>, days: &[Option<Summary>]) -> Markup {
             @if let Some(expiry) = outcome.and_then(|outcome| outcome.certificate_expiry) {
                 dt { "Certificate" } dd { "expires in " (text::duration(expiry - now())) }
             }
-            @for day in days.iter().rev().flatten().filter(|day| day.down > 0).take(5) {
+            @for day in days.iter().rev().flatten().filter(|day| day.down > 0).take(MAX_LISTED_DAYS) {
                 dt { (time(day.period * DAY, "day")) }
                 dd { (day_bar(Some(*day)).description) ", " (uptime_percent(day.watched, day.down)) " % uptime" }
             }
@@ -313,6 +320,7 @@ fn day_bar(day: Option<Summary>) -> Bar {
         None => Bar { class: "none", description: "not monitored".to_owned() },
         Some(Summary { down: 0, .. }) => Bar { class: "good", description: "up".to_owned() },
         Some(Summary { down, watched, .. }) => Bar {
+            // Less than 2 % of downtime gets a milder colour.
             class: if down * 50 < watched { "some" } else { "bad" },
             description: format!("down for {}", text::duration(down.max(1000))),
         },

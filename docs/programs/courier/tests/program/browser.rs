@@ -15,13 +15,17 @@ async fn the_page_follows_failures_and_its_buttons_resend_them() {
     check_page(async |client, width| {
         let click =
             async |path: &str| wait_for_element(client, XPath(path)).await.click().await.unwrap();
+        // This runs once for each window width, so the width keeps the topics of the runs apart.
         let row = |topic: &str, state: &str| {
             format!("//details[contains(@class, '{state}')][.//b = '{topic}.{width}']")
         };
+
         switch.set(500);
-        client.goto(&program.api.url("").replace("//", &format!("//:{TOKEN}@"))).await.unwrap();
+        let url_with_password = program.api.url("").replace("//", &format!("//:{TOKEN}@"));
+        client.goto(&url_with_password).await.unwrap();
         wait_for_element(client, XPath("//h1")).await;
 
+        // Two messages appear without a reload, and each fails twice.
         let long_topic = "accounts_and_subscriptions_of_the_european_shops";
         for topic in ["paid", long_topic] {
             program.api.send(&format!("{topic}.{width}"), "{}", &[]).await;
@@ -30,7 +34,7 @@ async fn the_page_follows_failures_and_its_buttons_resend_them() {
         }
         wait_for_heading(client, "2 messages failed").await;
 
-        // One is resent from its own row, which stays open, and the other from the menu.
+        // One is resent from its own row, which stays open and shows the third attempt.
         switch.set(200);
         click(&(row(long_topic, "failed") + "/summary")).await;
         click(&(row(long_topic, "failed") + "//button")).await;
@@ -38,6 +42,8 @@ async fn the_page_follows_failures_and_its_buttons_resend_them() {
         wait_for_element(client, XPath(&success)).await;
         wait_for_heading(client, "1 message failed").await;
         wait_for_element(client, XPath("//nav/a[. = 'Waiting 0']")).await;
+
+        // The other is resent from the menu.
         click("//nav//summary").await;
         click("//nav//button[. = 'all']").await;
         wait_for_heading(client, "All messages have arrived").await;

@@ -2,15 +2,11 @@
 
 use std::process::Command;
 
-use test_support::Process;
+use test_support::{Process, wait_until};
 
 use crate::harness::{CLIENT, Hook, Program, Store, TOKEN, refusal};
 
 const README: &str = include_str!("../../README.md");
-
-fn code_blocks(language: &str) -> Vec<&'static str> {
-    README.split("```").filter_map(|block| block.strip_prefix(language)).collect()
-}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_examples_in_the_readme_work() {
@@ -28,19 +24,9 @@ async fn the_examples_in_the_readme_work() {
 #[test]
 fn the_example_in_the_help_is_valid() {
     let help = include_str!("../../help.txt");
-    let example = help.split("own receivers:").nth(1).unwrap().split("Send a message").next();
-    start_with_brokers(&example.unwrap().replace(":8090", ":0"));
-}
-
-fn start_with_brokers(config: &str) {
-    // The ports are replaced, so that the test does not consume from a broker that really runs here.
-    let config = config.replace(":5672", ":1").replace(":9092", ":1");
-    if cfg!(feature = "kafka") {
-        Program::start_with(&config, &[]);
-    } else {
-        assert!(refusal(&config).contains("build it with `--features kafka`"));
-        Program::start_with(&config.replace("kafka = ", "# kafka = "), &[]);
-    }
+    let from_example = help.split("own receivers:").nth(1).unwrap();
+    let example = from_example.split("Send a message").next().unwrap();
+    start_with_brokers(&example.replace(":8090", ":0"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -57,7 +43,7 @@ async fn without_a_token_one_is_generated_and_printed() {
 async fn the_demo_delivers_its_messages() {
     let (mut demo, port) = Process::spawn_server(&mut Command::new(env!("CARGO_BIN_EXE_courier")));
     let token = demo.word_after("curl -u :");
-    test_support::wait_until("all have arrived", async || {
+    wait_until("all have arrived", async || {
         let page = CLIENT.get(format!("http://127.0.0.1:{port}/")).bearer_auth(&token).send().await;
         let page = page.unwrap().text().await.unwrap();
         page.contains("All messages have arrived") && page.contains("the shop is restarting")
@@ -87,5 +73,22 @@ fn a_mistake_is_named_with_its_line_and_without_secrets() {
     ] {
         let error = refusal(&config);
         assert!(error.contains(expected) && !error.contains("hunter2"), "{config}: {error}");
+    }
+}
+
+/// Returns the README's code blocks in a language.
+fn code_blocks(language: &str) -> Vec<&'static str> {
+    README.split("```").filter_map(|block| block.strip_prefix(language)).collect()
+}
+
+/// Checks that the program starts with a configuration that names RabbitMQ and Kafka.
+fn start_with_brokers(config: &str) {
+    // The ports are replaced, so that the test does not consume from a broker that really runs here.
+    let config = config.replace(":5672", ":1").replace(":9092", ":1");
+    if cfg!(feature = "kafka") {
+        Program::start_with(&config, &[]);
+    } else {
+        assert!(refusal(&config).contains("build it with `--features kafka`"));
+        Program::start_with(&config.replace("kafka = ", "# kafka = "), &[]);
     }
 }

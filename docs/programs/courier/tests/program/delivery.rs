@@ -11,12 +11,6 @@ use crate::harness::{CLIENT, Hook, Program, Store, on_each_store, streams};
 /// The key in the example of Standard Webhooks.
 const KEY: &str = "MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
 
-fn sign(id: &str, timestamp: &str, body: &str) -> String {
-    let mac = Hmac::<Sha256>::new_from_slice(&BASE64_STANDARD.decode(KEY).unwrap()).unwrap();
-    let mac = mac.chain_update(format!("{id}.{timestamp}.{body}")).finalize();
-    format!("v1,{}", BASE64_STANDARD.encode(mac.into_bytes()))
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn a_webhook_is_signed_with_each_key() {
     let example = sign("msg_p5jXN8AQM9LWM0D4loKWxJek", "1614265330", r#"{"test": 2432232314}"#);
@@ -109,7 +103,9 @@ async fn of_different_bodies_with_one_idempotency_key_exactly_one_is_accepted() 
             join_all(bodies.map(|body| program.api.try_send("order", body, &key))).await;
 
         let winner = hook.next().await.body;
-        assert_eq!(statuses.remove(winner.parse().unwrap()), 202);
+        // Each body is its own index in `statuses`.
+        let status_of_winner = statuses.remove(winner.parse().unwrap());
+        assert_eq!(status_of_winner, 202);
         assert_eq!(statuses, [409; 3]);
         program.api.send("order", &winner, &key).await;
     })
@@ -145,4 +141,11 @@ async fn unauthorized_and_invalid_requests_are_rejected() {
     let latin1 = api.request(Method::POST, "send/order").body(&b"\"caf\xe9\""[..]);
     assert_eq!(latin1.send().await.unwrap().status(), 400);
     assert_eq!(CLIENT.get(api.url("health")).send().await.unwrap().status(), 200);
+}
+
+/// Computes a signature as Standard Webhooks specifies it, independently of the program.
+fn sign(id: &str, timestamp: &str, body: &str) -> String {
+    let mac = Hmac::<Sha256>::new_from_slice(&BASE64_STANDARD.decode(KEY).unwrap()).unwrap();
+    let mac = mac.chain_update(format!("{id}.{timestamp}.{body}")).finalize();
+    format!("v1,{}", BASE64_STANDARD.encode(mac.into_bytes()))
 }

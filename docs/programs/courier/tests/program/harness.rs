@@ -1,4 +1,8 @@
-//! The program under test, its store, and receivers for it.
+//! Runs courier as a child process, between a database and webhooks that the test controls.
+//!
+//! A test starts a [`Hook`] for each receiver, and a [`Program`] on an empty [`Store`]. It then
+//! sends messages through the program's [`Api`] or inserts them into the outbox table, and checks
+//! what arrives at the hooks.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
@@ -6,7 +10,7 @@ use std::process::Command;
 use std::sync::atomic::{AtomicU16, Ordering::SeqCst};
 use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
-use std::{env, mem};
+use std::{env, thread};
 
 use axum::Router;
 use axum::http::{HeaderMap, StatusCode};
@@ -20,8 +24,13 @@ use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
+/// Every secret in these tests contains `hunter2`, so that a test can search the output for leaks.
 pub(crate) const TOKEN: &str = "hunter2hunter2hunter2";
 pub(crate) const TIMEOUT: Duration = Duration::from_mins(2);
+/// What [`Api::try_send`] returns in place of a status if the connection failed.
+pub(crate) const NO_RESPONSE: u16 = 0;
+/// More requests than any test sends, so that a hook never has to drop one.
+const HOOK_CAPACITY: usize = 1_000_000;
 
 /// Each test has a runtime of its own, so connections must not be reused.
 pub(crate) static CLIENT: LazyLock<Client> = LazyLock::new(|| {
@@ -30,6 +39,7 @@ pub(crate) static CLIENT: LazyLock<Client> = LazyLock::new(|| {
 
 /// An empty database.
 pub(crate) struct Store {
+    /// The path of a SQLite file, or the URL of a PostgreSQL database.
     location: String,
     _folder: Option<TempDir>,
 }
@@ -38,7 +48,8 @@ pub(crate) struct Store {
 pub(crate) async fn on_each_store(test: impl AsyncFn(&Store)) {
     let on_postgres = async {
         let Ok(url) = env::var("POSTGRES_URL") else {
-            return eprintln!("SKIP courier on PostgreSQL: POSTGRES_URL is not set");
+            eprintln!("SKIP courier on PostgreSQL: POSTGRES_URL is not set");
+            return;
         };
         let server = Store::postgres(&url);
         let schema = format!("test_{:x}", fastrand::u64(..));
@@ -61,6 +72,7 @@ impl Store {
         Self { location: url.to_owned(), _folder: None }
     }
 
+    /// Runs SQL on a new connection, and returns the rows.
     pub(crate) async fn execute(&self, statement: &str) -> Vec<AnyRow> {
         install_default_drivers();
         let mut url = self.location.clone();
@@ -75,8 +87,11 @@ impl Store {
         rows
     }
 
+    /// Counts the rows of `source`, which is a table with an optional `WHERE` clause.
     pub(crate) async fn count(&self, source: &str) -> i64 {
-        self.execute(&format!("SELECT count(*) FROM {source}")).await.last().unwrap().get(0)
+        let rows = self.execute(&format!("SELECT count(*) FROM {source}")).await;
+        // On SQLite, the first row is the result of setting the busy timeout.
+        rows.last().unwrap().get(0)
     }
 
     /// Inserts `count` rows into a table. The expressions in `values` can use `n`, from 1 up.
@@ -116,11 +131,12 @@ impl Program {
         Self::start_with(&store.config(settings), &[])
     }
 
+    /// Starts the program with a complete configuration file and extra environment variables.
     pub(crate) fn start_with(config: &str, variables: &[(&str, &str)]) -> Self {
         let folder = tempfile::tempdir().unwrap();
         fs::write(folder.path().join("courier.toml"), config).unwrap();
         let log = File::options().create(true).append(true).open(folder.path().join("log"));
-        // Without the signal, exceeding the limit on file sizes is an error as on a full disk.
+        // With `SIGXFSZ` ignored, a write beyond the file size limit fails as on a full disk.
         let script = r#"trap '' XFSZ; exec "$0" courier.toml"#;
         let mut command = Command::new("sh");
         command.args(["-c", script, env!("CARGO_BIN_EXE_courier")]).current_dir(&folder);
@@ -142,7 +158,8 @@ impl Program {
     pub(crate) fn set_disk_full(&self, is_full: bool) {
         let limit = if is_full { "--fsize=0:" } else { "--fsize=unlimited:" };
         let pid = format!("--pid={}", self.process.id());
-        assert!(Command::new("prlimit").args([limit, &pid]).status().unwrap().success());
+        let status = Command::new("prlimit").args([limit, &pid]).status().unwrap();
+        assert!(status.success());
     }
 
     pub(crate) fn log(&self) -> String {
@@ -157,7 +174,7 @@ impl Program {
 
 impl Drop for Program {
     fn drop(&mut self) {
-        if std::thread::panicking() {
+        if thread::panicking() {
             eprintln!("courier's log:\n{}", self.log());
         }
     }
@@ -183,22 +200,25 @@ impl Api {
         CLIENT.request(method, self.url(path)).basic_auth("", Some(TOKEN))
     }
 
-    /// Returns the status, or zero if the connection failed.
+    /// Submits a message, and returns the HTTP status or [`NO_RESPONSE`].
     pub(crate) async fn try_send(&self, topic: &str, body: &str, headers: &[(&str, &str)]) -> u16 {
         let mut request = self.request(Method::POST, &format!("send/{topic}"));
         for (name, value) in headers {
             request = request.header(*name, *value);
         }
         let response = request.body(body.to_owned()).send().await;
-        response.map_or(0, |response| response.status().as_u16())
+        response.map_or(NO_RESPONSE, |response| response.status().as_u16())
     }
 
+    /// Submits a message, and checks that it is accepted.
     pub(crate) async fn send(&self, topic: &str, body: &str, headers: &[(&str, &str)]) {
         assert_eq!(self.try_send(topic, body, headers).await, 202);
     }
 
+    /// Sends the request that a button on the page would send. `button` is the request's path.
     pub(crate) async fn press(&self, button: &str) {
-        assert_eq!(self.request(Method::POST, button).send().await.unwrap().status(), 200);
+        let response = self.request(Method::POST, button).send().await.unwrap();
+        assert_eq!(response.status(), 200);
     }
 
     pub(crate) async fn get(&self, path: &str) -> String {
@@ -219,6 +239,7 @@ impl Api {
     }
 }
 
+/// A request that has arrived at a [`Hook`].
 pub(crate) struct Request {
     pub(crate) headers: HeaderMap,
     pub(crate) body: String,
@@ -247,32 +268,39 @@ impl Switch {
 }
 
 impl Hook {
+    /// Starts a hook that accepts every request.
     pub(crate) async fn working() -> Self {
         Self::new(|_| 200).await
     }
 
+    /// Starts a hook that responds with `status` until the switch is set to another one.
     pub(crate) async fn with_switch(status: u16) -> (Self, Switch) {
         let status = Arc::new(AtomicU16::new(status));
         let switch = Switch(Arc::clone(&status));
         (Self::new(move |_| status.load(SeqCst)).await, switch)
     }
 
-    /// Fails the first attempt of each message.
+    /// Starts a hook that fails the first attempt of each message.
     pub(crate) async fn failing_once() -> Self {
         let seen = Mutex::new(BTreeSet::new());
-        Self::new(move |request| if seen.lock().insert(request.body.clone()) { 400 } else { 200 })
-            .await
+        let respond = move |request: &Request| {
+            let is_first_attempt = seen.lock().insert(request.body.clone());
+            if is_first_attempt { 400 } else { 200 }
+        };
+        Self::new(respond).await
     }
 
+    /// Starts a hook that responds with the status that `respond` returns.
     pub(crate) async fn new(respond: impl Fn(&Request) -> u16 + Send + Sync + 'static) -> Self {
         Self::slow(Duration::ZERO, respond).await
     }
 
+    /// Like [`new`](Self::new), but delays each response. The test sees the request at once.
     pub(crate) async fn slow(
         delay: Duration,
         respond: impl Fn(&Request) -> u16 + Send + Sync + 'static,
     ) -> Self {
-        let (sender, delivered) = mpsc::channel(1_000_000);
+        let (sender, delivered) = mpsc::channel(HOOK_CAPACITY);
         let respond = Arc::new(respond);
         let handler = async move |headers: HeaderMap, body: String| {
             let request = Request { headers, body, arrived_at: Instant::now() };
@@ -296,20 +324,24 @@ impl Hook {
         format!("[[receiver]]\nname = '{name}'\nurl = '{}'\n{settings}\n", self.url)
     }
 
+    /// Waits for the next request that the hook accepts.
     pub(crate) async fn next(&mut self) -> Request {
         timeout(TIMEOUT, self.delivered.recv()).await.expect("no message arrived").unwrap()
     }
 
     /// Waits for `count` different bodies, and returns them in the order of their first arrival.
+    ///
+    /// Delivery is at least once, so duplicates are allowed, but they must have the same ID.
     pub(crate) async fn distinct(&mut self, count: usize) -> Vec<String> {
-        let mut ids = BTreeMap::new();
+        let mut id_by_body = BTreeMap::new();
         let mut bodies = Vec::new();
         while bodies.len() < count {
-            let mut request = self.next().await;
+            let request = self.next().await;
             let id = request.header("webhook-id").to_owned();
-            match ids.insert(request.body.clone(), id.clone()) {
-                Some(earlier) => assert_eq!(earlier, id, "a duplicate has a different ID"),
-                None => bodies.push(mem::take(&mut request.body)),
+            let earlier_id = id_by_body.insert(request.body.clone(), id.clone());
+            match earlier_id {
+                Some(earlier_id) => assert_eq!(earlier_id, id, "a duplicate has a different ID"),
+                None => bodies.push(request.body),
             }
         }
         bodies

@@ -10,11 +10,18 @@ use tokio::time::interval;
 
 use crate::harness::{Hook, Program, Store, on_each_store};
 
-const ORDERED: &str = "courier_outbox (topic, body, ordering_key)";
+const OUTBOX: &str = "courier_outbox (topic, body)";
+const OUTBOX_WITH_KEYS: &str = "courier_outbox (topic, body, ordering_key)";
+/// The metric that shows that the program has taken every row out of the outbox.
+const OUTBOX_IS_EMPTY: &str = "courier_outbox_messages 0";
+/// The number of healthy receivers in the latency measurement. Each has a topic of its own.
+const GOOD_RECEIVERS: usize = 1_000;
+const MEASURED_MESSAGES: usize = 150;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_dead_receiver_gets_few_requests_and_its_backlog_when_it_recovers() {
     on_each_store(async |store| {
+        // The receiver fails while this counter is above zero, so it also counts the requests.
         let failures_left = Arc::new(AtomicU64::new(u64::MAX));
         let left = Arc::clone(&failures_left);
         let mut dead = Hook::new(move |_| {
@@ -27,12 +34,16 @@ async fn a_dead_receiver_gets_few_requests_and_its_backlog_when_it_recovers() {
             + &good.receiver("good", "topics = ['order', 'courier.*']");
         let program = Program::start(store, &receivers);
         let start = Instant::now();
-        store.fill("courier_outbox (topic, body)", "'order', n", 60).await;
+        store.fill(OUTBOX, "'order', n", 60).await;
 
-        assert!(good.distinct(61).await.concat().contains("dead is down"));
+        // The good receiver gets the 60 messages and one alert.
+        let bodies = good.distinct(61).await;
+        assert!(bodies.concat().contains("dead is down"));
         program.api.wait_for("", "dead does not answer").await;
+
+        let left_at_recovery = failures_left.swap(0, SeqCst);
+        let requests = u64::MAX - left_at_recovery;
         // Up to five rounds of eight concurrent requests open the circuit. Then come the probes.
-        let requests = u64::MAX - failures_left.swap(0, SeqCst);
         assert!(requests < 50 + start.elapsed().as_secs(), "it got {requests} requests");
 
         dead.distinct(60).await;
@@ -47,7 +58,7 @@ async fn a_recovery_ends_the_delays_of_all_ordered_messages() {
     on_each_store(async |store| {
         let (mut hook, switch) = Hook::with_switch(500).await;
         let program = Program::start(store, &hook.receiver("shop", "retry_delays = [86400]"));
-        store.fill(ORDERED, "'order', n, n % 6", 12).await;
+        store.fill(OUTBOX_WITH_KEYS, "'order', n, n % 6", 12).await;
         let failures = r#"courier_attempts_total{receiver="shop",result="waiting"} 6"#;
         program.api.wait_for("metrics", failures).await;
 
@@ -68,8 +79,8 @@ async fn many_ordering_keys_of_limited_or_slow_receivers_do_not_delay_another_re
             + &slow.receiver("slow", "topics = ['slow']")
             + &fast.receiver("fast", "topics = ['fast']");
         let program = Program::start(store, &receivers);
-        store.fill(ORDERED, "'slow', n, n", 200).await;
-        program.api.wait_for("metrics", "courier_outbox_messages 0").await;
+        store.fill(OUTBOX_WITH_KEYS, "'slow', n, n", 200).await;
+        program.api.wait_for("metrics", OUTBOX_IS_EMPTY).await;
         program.api.send("fast", "1", &[]).await;
 
         // If the workers took these jobs in order, more than half would have to go first.
@@ -88,7 +99,7 @@ async fn the_page_shows_a_receiver_that_is_down_among_a_thousand() {
     }
     let store = Store::sqlite();
     let program = Program::start(&store, &receivers);
-    store.fill("courier_outbox (topic, body)", "'zoo', n", 5).await;
+    store.fill(OUTBOX, "'zoo', n", 5).await;
 
     let page = program.api.wait_for("", "zoo rejects every message").await;
     assert!(page.contains("<b>zoo</b>") && page.contains("and 981 more"), "{page}");
@@ -109,54 +120,68 @@ async fn four_bad_receivers_raise_the_p99_of_a_thousand_good_ones_by_at_most_a_f
     println!(
         "COUNT courier: p99 of five runs without the four {without:.1?}, with them {with:.1?}"
     );
-    assert!(with[2] <= without[2].mul_f64(1.2));
+    let median = with.len() / 2;
+    assert!(with[median] <= without[median].mul_f64(1.2));
 }
 
 /// Returns the 99th percentile of the time from sending a message to its arrival.
 async fn measure_p99(has_bad_receivers: bool) -> Duration {
-    const MESSAGES: usize = 150;
     let mut fast = Hook::working().await;
     let mut receivers = String::new();
-    for number in 0..1_000 {
+    for number in 0..GOOD_RECEIVERS {
         receivers += &fast.receiver(&format!("fast{number}"), &format!("topics = ['{number}']"));
     }
     if has_bad_receivers {
-        let dead = Hook::new(|_| 503).await;
-        let slow = Hook::slow(Duration::from_secs(5), |_| 200).await;
-        let ordered = Hook::slow(Duration::from_millis(500), |_| 200).await;
-        receivers += &dead.receiver("dead", "topics = ['many keys']");
-        receivers += &slow.receiver("slow", "topics = ['many keys']");
-        receivers +=
-            &Hook::working().await.receiver("limited", "topics = ['many keys']\nlimit = 1");
-        receivers += &ordered.receiver("ordered", "topics = ['one key']");
+        receivers += &start_bad_receivers().await;
     }
     let store = Store::sqlite();
     let program = Program::start(&store, &receivers);
     if has_bad_receivers {
-        store.fill(ORDERED, "'many keys', n, n", 200).await;
-        store.fill(ORDERED, "'one key', n, 'Anna'", 200).await;
-        program.api.wait_for("metrics", "courier_outbox_messages 0").await;
+        store.fill(OUTBOX_WITH_KEYS, "'many keys', n, n", 200).await;
+        store.fill(OUTBOX_WITH_KEYS, "'one key', n, 'Anna'", 200).await;
+        program.api.wait_for("metrics", OUTBOX_IS_EMPTY).await;
     }
     sleep(Duration::from_secs(1)).await;
 
+    let sent_at = send_at_steady_pace(&program).await;
+    let mut latencies = Vec::new();
+    for _ in 0..MEASURED_MESSAGES {
+        let request = fast.next().await;
+        let number: usize = request.body.parse().unwrap();
+        latencies.push(request.arrived_at - sent_at[number]);
+    }
+    latencies.sort_unstable();
+    latencies[(MEASURED_MESSAGES * 99).div_ceil(100) - 1]
+}
+
+/// Starts four receivers that each hold up their messages, and returns their configuration.
+async fn start_bad_receivers() -> String {
+    let dead = Hook::new(|_| 503).await;
+    let slow = Hook::slow(Duration::from_secs(5), |_| 200).await;
+    let ordered = Hook::slow(Duration::from_millis(500), |_| 200).await;
+    let limited = Hook::working().await;
+    [
+        dead.receiver("dead", "topics = ['many keys']"),
+        slow.receiver("slow", "topics = ['many keys']"),
+        limited.receiver("limited", "topics = ['many keys']\nlimit = 1"),
+        ordered.receiver("ordered", "topics = ['one key']"),
+    ]
+    .concat()
+}
+
+/// Sends numbered messages to random good receivers, and returns the time at which each was sent.
+async fn send_at_steady_pace(program: &Program) -> Vec<Instant> {
     let mut sent_at = Vec::new();
     let mut requests = JoinSet::new();
     // A debug build must keep up with this, or the test would measure the length of a queue.
     let mut pace = interval(Duration::from_millis(60));
-    for number in 0..MESSAGES {
+    for number in 0..MEASURED_MESSAGES {
         pace.tick().await;
         sent_at.push(Instant::now());
         let api = program.api.clone();
-        let topic = fastrand::usize(..1_000).to_string();
+        let topic = fastrand::usize(..GOOD_RECEIVERS).to_string();
         requests.spawn(async move { api.send(&topic, &number.to_string(), &[]).await });
     }
     requests.join_all().await;
-
-    let mut latencies = Vec::new();
-    for _ in 0..MESSAGES {
-        let request = fast.next().await;
-        latencies.push(request.arrived_at - sent_at[request.body.parse::<usize>().unwrap()]);
-    }
-    latencies.sort_unstable();
-    latencies[(MESSAGES * 99).div_ceil(100) - 1]
+    sent_at
 }

@@ -1,6 +1,8 @@
 //! Uploads and removes pictures while processes are killed and the disk fills up.
 //!
-//! Each round sends a few requests, and injects a fault while they are being processed.
+//! Each round sends a few requests, and injects a fault while they are being processed. The
+//! test records which requests were acknowledged. In the end, every acknowledged upload must have
+//! all its files, and every acknowledged removal must have left none.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
@@ -18,6 +20,8 @@ use crate::samples::{hash, noise};
 const UPLOADS_PER_ROUND: usize = 3;
 /// A restart repairs a picture that has lost its job, so the test must also check in between.
 const ROUNDS_PER_CHECK: usize = 20;
+/// The file that takes up all free space while the disk is full.
+const BALLAST: &str = "ballast";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Fault {
@@ -37,18 +41,22 @@ enum Expected {
     Either,
 }
 
+/// An upload or a removal that is in flight.
 struct Request {
     hash: String,
     if_successful: Expected,
     is_successful: JoinHandle<bool>,
 }
 
+/// The program, an extra worker, and a model of the pictures that the program should have.
 pub(crate) struct Chaos {
     pub(crate) program: Program,
     worker: Process,
+    /// How long to keep going. This is zero except in a long run, which sets `CHAOS_SECONDS`.
     duration: Duration,
     start: Instant,
     rounds: usize,
+    /// The expected state of each picture, by its hash.
     pictures: BTreeMap<String, Expected>,
     /// The pictures that were complete at the last check.
     removable: Vec<String>,
@@ -116,6 +124,7 @@ impl Chaos {
     pub(crate) async fn inject(&mut self, fault: Fault) {
         match fault {
             Fault::KillCoordinator => self.program.restart(),
+            // Replacing the old process kills it.
             Fault::KillWorker => self.worker = self.program.spawn_worker(),
             Fault::PauseWorker => {
                 self.worker.pause();
@@ -131,7 +140,7 @@ impl Chaos {
                 self.fill_disk();
                 self.outage().await;
                 self.program.kill();
-                let _ = fs::remove_file(self.program.path("ballast"));
+                let _ = fs::remove_file(self.program.path(BALLAST));
                 self.program.restart();
             }
         }
@@ -139,7 +148,7 @@ impl Chaos {
 
     /// Lets a fault last for a while. In a long run, it sometimes outlasts a lease.
     pub(crate) async fn outage(&self) {
-        let is_long = !self.duration.is_zero() && fastrand::u8(..8) == 0;
+        let is_long = self.is_long_run() && fastrand::u8(..8) == 0;
         let milliseconds = if is_long { 20_000 } else { fastrand::u64(..1_000) };
         sleep(Duration::from_millis(milliseconds)).await;
     }
@@ -162,7 +171,7 @@ impl Chaos {
             self.wait_until_idle().await;
         }
         // A long run is paced, so that it needs little CPU time.
-        if !self.duration.is_zero() {
+        if self.is_long_run() {
             sleep(Duration::from_secs(3)).await;
         }
     }
@@ -194,6 +203,11 @@ impl Chaos {
         );
     }
 
+    fn is_long_run(&self) -> bool {
+        !self.duration.is_zero()
+    }
+
+    /// Sends a request in the background. `end_round` collects the result.
     fn send(&mut self, hash: String, if_successful: Expected, request: RequestBuilder) {
         let is_successful = tokio::spawn(async move {
             request.send().await.is_ok_and(|response| response.status().is_success())
@@ -201,6 +215,7 @@ impl Chaos {
         self.requests.push(Request { hash, if_successful, is_successful });
     }
 
+    /// Waits until every picture is converted, and makes those pictures candidates for removal.
     async fn wait_until_idle(&mut self) {
         let deadline = Instant::now() + Duration::from_mins(3);
         loop {
@@ -219,10 +234,12 @@ impl Chaos {
         fastrand::shuffle(&mut self.removable);
     }
 
+    /// Really fills the disk, or simulates that with a file size limit of zero.
+    ///
     /// A full disk still lets SQLite reuse its log file. The limit fails those writes too.
     fn fill_disk(&mut self) {
         if small_disk().is_some() && fastrand::bool() {
-            let mut ballast = File::create(self.program.path("ballast")).unwrap();
+            let mut ballast = File::create(self.program.path(BALLAST)).unwrap();
             io::copy(&mut io::repeat(0), &mut ballast).unwrap_err();
         } else {
             self.program.limit_file_size("0");
@@ -230,7 +247,7 @@ impl Chaos {
     }
 
     fn free_disk(&mut self) {
-        let _ = fs::remove_file(self.program.path("ballast"));
+        let _ = fs::remove_file(self.program.path(BALLAST));
         self.program.limit_file_size("unlimited");
     }
 }

@@ -1,4 +1,4 @@
-//! `photos FOLDER`
+//! Tests `photos FOLDER`, which converts the pictures in a folder, writes an index page and exits.
 
 use std::fs;
 use std::os::unix::fs::symlink;

@@ -1,4 +1,8 @@
 //! Starts the program in a temporary folder, and talks to it as a client or as a worker.
+//!
+//! The program is a coordinator that accepts uploads, and hands conversion jobs to workers over
+//! HTTP. A test can start real workers, or play one with [`Program::take_job`] and
+//! [`Program::report`] to control exactly when a result arrives.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -53,6 +57,7 @@ impl Program {
         }
     }
 
+    /// Starts the program with this many local workers, and further lines of configuration.
     pub(crate) fn start(workers: usize, settings: &str) -> Self {
         let mut program = Self::prepare(workers, settings);
         program.restart();
@@ -64,7 +69,7 @@ impl Program {
         self.restart_with_stderr("&1");
     }
 
-    /// `stderr` is the target of a shell redirection.
+    /// Like [`restart`](Self::restart), with `stderr` as the target of a shell redirection.
     pub(crate) fn restart_with_stderr(&mut self, stderr: &str) {
         self.kill();
         let mut config = format!("listen = '127.0.0.1:{}'\ntoken = '{TOKEN}'\n", self.port);
@@ -79,11 +84,13 @@ impl Program {
         fs::write(self.path("photos.toml"), config + &self.settings).unwrap();
 
         let mut process = Process::spawn(&mut command);
+        // The program prints an example command once it is listening.
         process.word_after("curl -u");
         self.process = Some(process);
     }
 
     pub(crate) fn kill(&mut self) {
+        // Dropping a `Process` kills it.
         self.process = None;
     }
 
@@ -109,6 +116,7 @@ impl Program {
         self.folder.path().join(name)
     }
 
+    /// Returns a prefix that keeps this test's output apart from that of others in the bucket.
     pub(crate) fn s3_prefix(&self) -> String {
         self.folder.path().file_name().unwrap().display().to_string()
     }
@@ -145,6 +153,7 @@ impl Program {
         self.request(Method::PUT, "photo.jpg").header("prefer", "respond-async").body(picture)
     }
 
+    /// Uploads a picture, and checks that it is accepted.
     pub(crate) async fn upload(&self, picture: Vec<u8>) {
         let response = self.upload_request(picture).send().await.unwrap();
         assert_eq!(response.status(), StatusCode::ACCEPTED);
@@ -208,6 +217,7 @@ impl Program {
     }
 }
 
+/// Returns the environment variables that give access to the `minio` server at `endpoint`.
 pub(crate) fn s3_variables(endpoint: &str) -> [(&str, &str); 4] {
     [
         ("AWS_ENDPOINT", endpoint),
@@ -220,7 +230,8 @@ pub(crate) fn s3_variables(endpoint: &str) -> [(&str, &str); 4] {
 /// Returns the names of the files that a tag or a page links to.
 pub(crate) fn linked_files(html: &str) -> BTreeSet<String> {
     let is_in_name = |character: &char| character.is_ascii_alphanumeric() || *character == '.';
-    html.split("files/").skip(1).map(|rest| rest.chars().take_while(is_in_name).collect()).collect()
+    let after_prefixes = html.split("files/").skip(1);
+    after_prefixes.map(|rest| rest.chars().take_while(is_in_name).collect()).collect()
 }
 
 /// What a program has printed by the time it exits.

@@ -42,9 +42,21 @@ const HELPED_SCRIPT: &str = r#"
     taskset -c 1 "$0" work "$(head -n 1 output)" &
     wait $coordinator && kill $!"#;
 
+/// The speed and the memory use of one run.
 struct Measurement {
     pictures_per_second: f64,
     peak_mebibytes: u64,
+}
+
+struct Results {
+    pictures: usize,
+    cores: usize,
+    photos: Measurement,
+    vips: Measurement,
+    /// Pictures per second on one core.
+    alone: f64,
+    /// Pictures per second on one core, with a second process on another.
+    helped: f64,
 }
 
 #[test]
@@ -52,50 +64,64 @@ struct Measurement {
 fn pictures_per_second() {
     let count: usize = env::var("PHOTOS_COUNT").map_or(200, |count| count.parse().unwrap());
     let few = count.div_ceil(4);
-    let cores = thread::available_parallelism().unwrap();
+    let cores = thread::available_parallelism().unwrap().get();
     let temporary = tempfile::tempdir().unwrap();
     let root = temporary.path();
     create_pictures(root, count, few);
     fs::write(root.join("vips.sh"), VIPS_SCRIPT).unwrap();
 
-    let ours = measure(count, root, r#"exec "$0" all"#);
-    let each = format!("seq 0 {} | VIPS_CONCURRENCY=1 xargs -P {cores} -n 1 sh vips.sh", count - 1);
-    let theirs = measure(count, root, &each);
+    let photos = measure(count, root, r#"exec "$0" all"#);
+    let vips_on_all_cores =
+        format!("seq 0 {} | VIPS_CONCURRENCY=1 xargs -P {cores} -n 1 sh vips.sh", count - 1);
+    let vips = measure(count, root, &vips_on_all_cores);
     let alone = measure(few, root, r#"exec taskset -c 0 "$0" alone"#).pictures_per_second;
     let helped = measure(few, root, HELPED_SCRIPT).pictures_per_second;
 
-    let size = |folder, extension| kilobytes(&root.join(folder), extension) / count as u64;
-    let date = Command::new("date").args(["-u", "+%F"]).output().unwrap().stdout;
-    let text = format!(
-        "## photos\n\n\
-         {}, {cores} cores; {count} pictures of 12 megapixels, {} kB each, are each converted to \
-         11 files.\n\n\
-         | | photos | libvips |\n|---|---|---|\n\
-         | pictures per second | {:.2} | {:.2} |\n\
-         | memory of all processes | {} MiB | {} MiB |\n\
-         | JPEG per picture | {} kB | {} kB |\n\
-         | WebP | {} kB | {} kB |\n\
-         | AVIF | {} kB | {} kB |\n\n\
-         On one core it converts {alone:.2} pictures per second, and {helped:.2} with a second \
-         process on another core.\n\n",
-        String::from_utf8(date).unwrap().trim(),
-        size("all", "jpg"),
-        ours.pictures_per_second,
-        theirs.pictures_per_second,
-        ours.peak_mebibytes,
-        theirs.peak_mebibytes,
-        size("all/photos/files", "jpeg"),
-        size("vips", "jpg"),
-        size("all/photos/files", "webp"),
-        size("vips", "webp"),
-        size("all/photos/files", "avif"),
-        size("vips", "avif"),
-    );
+    let results = Results { pictures: count, cores, photos, vips, alone, helped };
+    let text = report(&results, root);
     println!("{text}");
     if env::var_os("PHOTOS_RECORD").is_some() {
         let record = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../benches/record/photos.md");
         fs::write(record, text).unwrap();
     }
+}
+
+/// Formats the results, and the average sizes of the files below `root`, as Markdown.
+fn report(results: &Results, root: &Path) -> String {
+    let Results { pictures, cores, photos, vips, alone, helped } = results;
+    let average_size =
+        |folder: &str, extension: &str| kilobytes(&root.join(folder), extension) / *pictures as u64;
+    let date = Command::new("date").args(["-u", "+%F"]).output().unwrap().stdout;
+    let date = String::from_utf8(date).unwrap();
+
+    let mut text = format!(
+        "## photos\n\n\
+         {}, {cores} cores; {pictures} pictures of 12 megapixels, {} kB each, are each converted \
+         to 11 files.\n\n\
+         | | photos | libvips |\n|---|---|---|\n",
+        date.trim(),
+        average_size("all", "jpg"),
+    );
+    text += &format!(
+        "| pictures per second | {:.2} | {:.2} |\n",
+        photos.pictures_per_second, vips.pictures_per_second
+    );
+    text += &format!(
+        "| memory of all processes | {} MiB | {} MiB |\n",
+        photos.peak_mebibytes, vips.peak_mebibytes
+    );
+    for (label, our_extension, their_extension) in
+        [("JPEG per picture", "jpeg", "jpg"), ("WebP", "webp", "webp"), ("AVIF", "avif", "avif")]
+    {
+        let ours = average_size("all/photos/files", our_extension);
+        let theirs = average_size("vips", their_extension);
+        text += &format!("| {label} | {ours} kB | {theirs} kB |\n");
+    }
+    text += &format!(
+        "\nOn one core it converts {alone:.2} pictures per second, and {helped:.2} with a second \
+         process on another core.\n\n"
+    );
+    text
 }
 
 /// Puts `count` pictures into the folder `all`, and a `few` of them into `alone` and `helped`.
@@ -135,7 +161,7 @@ fn photo(seed: u32) -> Vec<u8> {
     jpeg
 }
 
-/// Runs a shell script, in which `$0` is the program.
+/// Times a shell script, in which `$0` is the program, and samples its memory use while it runs.
 fn measure(pictures: usize, folder: &Path, script: &str) -> Measurement {
     let start = Instant::now();
     let mut peak_kibibytes = 0;
@@ -147,7 +173,7 @@ fn measure(pictures: usize, folder: &Path, script: &str) -> Measurement {
     }
     assert!(shell.wait().unwrap().success(), "{script}");
     let pictures_per_second = pictures as f64 / start.elapsed().as_secs_f64();
-    Measurement { pictures_per_second, peak_mebibytes: peak_kibibytes >> 10 }
+    Measurement { pictures_per_second, peak_mebibytes: peak_kibibytes / 1024 }
 }
 
 /// Returns the memory of a process and its descendants in KiB. Shared pages count once.
@@ -164,6 +190,7 @@ fn memory(pid: &str) -> u64 {
     total
 }
 
+/// Returns the total size of the files in a folder that have this extension.
 fn kilobytes(folder: &Path, extension: &str) -> u64 {
     let paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
     let matching = paths.filter(|path| path.extension().is_some_and(|found| found == extension));

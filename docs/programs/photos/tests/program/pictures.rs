@@ -1,9 +1,9 @@
-//! What becomes of good and bad pictures.
+//! Checks the files that a good picture is converted to, and that a bad one fails with a reason.
 
 use std::io::Write as _;
 use std::process::{Command, Stdio};
 
-use image::Rgb;
+use image::{Rgb, RgbImage};
 use reqwest::{Method, StatusCode};
 use serde_json::json;
 use test_support::wait_until;
@@ -11,22 +11,12 @@ use test_support::wait_until;
 use crate::harness::{PHOTOS, Program, TWO_SIZES, linked_files};
 use crate::samples::{HEIC, LOCATION, grey_with_profile, hash, noise, photo, png_bomb};
 
-fn find(content: &[u8], text: &str) -> Option<usize> {
-    content.windows(text.len()).position(|window| window == text.as_bytes())
-}
-
-/// There is no AVIF decoder here, but the size is in a box of its own.
-fn avif_size(avif: &[u8]) -> (u32, u32) {
-    let start = find(avif, "ispe").unwrap() + 8;
-    let number = |offset: usize| u32::from_be_bytes(*avif[start + offset..].first_chunk().unwrap());
-    (number(0), number(4))
-}
-
 #[tokio::test]
 async fn all_files_are_upright_and_have_no_metadata() {
     let program = Program::start(1, TWO_SIZES);
     assert!(find(&photo(0), LOCATION).is_some());
     let names = linked_files(&program.convert("photo.jpg", photo(0)).await);
+    // There are two sizes in three formats.
     assert_eq!(names.len(), 6);
     assert_eq!(names, program.files().await);
 
@@ -44,11 +34,10 @@ async fn all_files_are_upright_and_have_no_metadata() {
             avif_size(&content)
         } else {
             let image = image::load_from_memory(&content).unwrap().into_rgb8();
-            let Rgb([red_above, _, _]) = *image.get_pixel(50, 20);
-            let Rgb([_, _, blue_below]) = *image.get_pixel(50, 130);
-            assert!(red_above > 180 && blue_below > 180, "{name} is not upright");
+            assert!(is_upright(&image), "{name} is not upright");
             image.dimensions()
         };
+        // The photo is 160 pixels wide, and is not enlarged to the second width of 200.
         assert!([(100, 150), (160, 240)].contains(&size), "{name} has the size {size:?}");
     }
 }
@@ -60,6 +49,7 @@ async fn colours_are_converted_to_srgb() {
     let name = names.iter().find(|name| name.contains(".jpeg")).unwrap();
     let jpeg = program.get(&format!("files/{name}")).await.bytes().await.unwrap();
     let grey = image::load_from_memory(&jpeg).unwrap().into_luma8().get_pixel(8, 8)[0];
+    // The exact level is 146, but JPEG is lossy.
     assert!((142..=150).contains(&grey), "{grey}");
 }
 
@@ -153,4 +143,24 @@ fn a_thread_that_cannot_start_is_not_blamed_on_the_picture() {
     let output = child.wait_with_output().unwrap();
     assert_eq!(output.status.code(), Some(1));
     assert!(String::from_utf8_lossy(&output.stderr).contains("cannot start the encoder threads"));
+}
+
+/// Returns the position of `text` in a binary file.
+fn find(content: &[u8], text: &str) -> Option<usize> {
+    content.windows(text.len()).position(|window| window == text.as_bytes())
+}
+
+/// Returns whether a converted [`photo`] is red above and blue below.
+fn is_upright(image: &RgbImage) -> bool {
+    let Rgb([red_above, _, _]) = *image.get_pixel(50, 20);
+    let Rgb([_, _, blue_below]) = *image.get_pixel(50, 130);
+    red_above > 180 && blue_below > 180
+}
+
+/// Reads the width and the height from the `ispe` box, because there is no AVIF decoder here.
+fn avif_size(avif: &[u8]) -> (u32, u32) {
+    // The box's name is followed by its version and flags, the width and the height: 4 bytes each.
+    let start = find(avif, "ispe").unwrap();
+    let field = |offset: usize| u32::from_be_bytes(*avif[start + offset..].first_chunk().unwrap());
+    (field(8), field(12))
 }

@@ -158,15 +158,7 @@ async fn no_accepted_picture_is_lost_when_the_program_and_the_server_are_killed(
         }
         for kills_both in [false, true] {
             chaos.begin_round().await;
-            minio.kill();
-            chaos.outage().await;
-            if kills_both {
-                chaos.program.kill();
-            }
-            minio.restart().await;
-            if kills_both {
-                chaos.program.restart();
-            }
+            inject_server_outage(&mut chaos, &mut minio, kills_both).await;
             chaos.end_round().await;
         }
         cycles += 1;
@@ -177,4 +169,17 @@ async fn no_accepted_picture_is_lost_when_the_program_and_the_server_are_killed(
     }
     let kills = 2 * cycles;
     chaos.finish(&format!("{kills} kills each of MinIO and the coordinator")).await;
+}
+
+/// Kills the server for a while. With `kills_both`, the program is killed during the outage too.
+async fn inject_server_outage(chaos: &mut Chaos, minio: &mut Minio, kills_both: bool) {
+    minio.kill();
+    chaos.outage().await;
+    if kills_both {
+        chaos.program.kill();
+    }
+    minio.restart().await;
+    if kills_both {
+        chaos.program.restart();
+    }
 }

@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::net::TcpStream;
+use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
@@ -13,11 +14,6 @@ use crate::samples::noise;
 
 const README: &str = include_str!("../../README.md");
 const HELP: &str = include_str!("../../help.txt");
-
-/// Returns the README's code blocks in a language.
-fn code_blocks(language: &str) -> Vec<&'static str> {
-    README.split("```").filter_map(|block| block.strip_prefix(language)).collect()
-}
 
 #[tokio::test]
 async fn without_the_token_only_files_and_the_health_are_served() {
@@ -33,6 +29,7 @@ async fn without_the_token_only_files_and_the_health_are_served() {
     }
     assert_eq!(status(Method::PUT, "1.jpg").await, StatusCode::UNAUTHORIZED);
 
+    // The public path must not lead out of the folder of converted files, or to a hidden file.
     fs::write(program.path("photos/secret.jpeg"), "").unwrap();
     let absolute = program.path("photos/secret.jpeg").display().to_string().replace('/', "%2f");
     let too_long = format!("{}.jpeg", "0".repeat(300));
@@ -105,50 +102,88 @@ async fn the_command_line_has_help_a_version_and_clear_errors() {
 
 #[tokio::test]
 async fn the_documented_configurations_and_commands_work() {
-    let help_config = HELP.split("photos.toml is:").nth(1).unwrap().split("\nUpload").next();
-    let readme_commands = code_blocks("sh").concat();
-    for (config, commands) in
-        [(code_blocks("toml")[0], &*readme_commands), (help_config.unwrap(), HELP)]
-    {
-        let folder = tempfile::tempdir().unwrap();
-        for name in ["photo.jpg", "1.jpg", "2.jpg", "3.jpg"] {
-            fs::write(folder.path().join(name), noise()).unwrap();
-        }
-        // Without local workers, a tag proves that the command for another machine works too.
-        let config = config.replace("0.0.0.0", "127.0.0.1").replace(":8060", ":0");
-        let config = format!("workers = 0\n{}", config.replace("workers =", "# workers ="));
-        fs::write(folder.path().join("photos.toml"), &config).unwrap();
-        let mut command = Command::new(PHOTOS);
-        let (_program, port) =
-            Process::spawn_server(command.arg("photos.toml").current_dir(&folder));
+    check_example(code_blocks("toml")[0], &code_blocks("sh").concat()).await;
 
-        let token = config.split("token = \"").nth(1).unwrap().split('"').next().unwrap();
-        let start = |line: &str| {
-            let line = line.replace("first:8060", "127.0.0.1:8060").replace("8060", &port);
-            let line = line.replace(":TOKEN", ":$TOKEN").replace("=TOKEN", "=$TOKEN");
-            let script = format!("exec env {}", line.replace(" photos ", " \"$0\" "));
-            let mut shell = Command::new("sh");
-            Process::spawn(
-                shell.args(["-c", &script, PHOTOS]).env("TOKEN", token).current_dir(&folder),
-            )
-        };
-        let lines_with =
-            |word: &'static str| commands.lines().filter(move |line| line.contains(word));
-        let _worker = start(lines_with("photos work http").next().unwrap());
-        let mut responses = String::new();
-        for line in lines_with("curl -u") {
-            responses += &start(&format!("{line} --silent")).wait().await.join("\n");
-        }
-        assert_eq!(linked_files(&responses).len(), 3, "{responses}");
-        let expected = 3 * lines_with("respond-async").count();
-        assert_eq!(responses.matches("will be converted").count(), expected, "{responses}");
-    }
+    let from_config = HELP.split("photos.toml is:").nth(1).unwrap();
+    let help_config = from_config.split("\nUpload").next().unwrap();
+    check_example(help_config, HELP).await;
 }
 
 #[tokio::test]
 async fn the_shipped_nginx_configuration_passes_a_large_photo_and_a_slow_conversion() {
     let program = Program::start(0, "");
     let port = free_port();
+    let _nginx = start_nginx(&program, port).await;
+
+    let site = format!("http://127.0.0.1:{port}");
+    let upload = || program.client.put(format!("{site}/large.jpg"));
+    assert_eq!(upload().send().await.unwrap().status(), StatusCode::UNAUTHORIZED);
+
+    // An older browser sends only `Origin`, which must match the `Host` that nginx passes on.
+    let large = [noise(), vec![0; 5_000_000]].concat();
+    let request = upload().bearer_auth(TOKEN).header("origin", &site).body(large);
+    // The worker starts late, so that the response takes longer than the default timeout.
+    let (response, _worker) = tokio::join!(request.send(), async {
+        program.wait_for("", "Converting 1 picture").await;
+        sleep(Duration::from_millis(500)).await;
+        program.spawn_worker()
+    });
+    let response = response.unwrap();
+    assert_eq!(response.status(), StatusCode::OK);
+    for name in linked_files(&response.text().await.unwrap()) {
+        let file = program.client.get(format!("{site}/files/{name}")).send().await.unwrap();
+        assert_eq!(file.status(), StatusCode::OK);
+    }
+}
+
+/// Returns the README's code blocks in a language.
+fn code_blocks(language: &str) -> Vec<&'static str> {
+    README.split("```").filter_map(|block| block.strip_prefix(language)).collect()
+}
+
+/// Starts the program with a documented configuration, and runs the documented commands against it.
+async fn check_example(config: &str, commands: &str) {
+    let folder = tempfile::tempdir().unwrap();
+    for name in ["photo.jpg", "1.jpg", "2.jpg", "3.jpg"] {
+        fs::write(folder.path().join(name), noise()).unwrap();
+    }
+    // Without local workers, a tag proves that the command for another machine works too.
+    let config = config.replace("0.0.0.0", "127.0.0.1").replace(":8060", ":0");
+    let config = format!("workers = 0\n{}", config.replace("workers =", "# workers ="));
+    fs::write(folder.path().join("photos.toml"), &config).unwrap();
+    let mut command = Command::new(PHOTOS);
+    let (_program, port) = Process::spawn_server(command.arg("photos.toml").current_dir(&folder));
+
+    let from_token = config.split("token = \"").nth(1).unwrap();
+    let token = from_token.split('"').next().unwrap();
+    let start = |line: &str| spawn_documented_command(line, folder.path(), &port, token);
+    let lines_with = |word: &'static str| commands.lines().filter(move |line| line.contains(word));
+
+    let _worker = start(lines_with("photos work http").next().unwrap());
+    let mut responses = String::new();
+    for line in lines_with("curl -u") {
+        responses += &start(&format!("{line} --silent")).wait().await.join("\n");
+    }
+
+    // One upload waits for its tag, which links to three formats.
+    assert_eq!(linked_files(&responses).len(), 3, "{responses}");
+    // Each of the other commands uploads three pictures without waiting.
+    let expected = 3 * lines_with("respond-async").count();
+    assert_eq!(responses.matches("will be converted").count(), expected, "{responses}");
+}
+
+/// Runs a line from the documentation in a shell, with this test's port, token and executable.
+fn spawn_documented_command(line: &str, folder: &Path, port: &str, token: &str) -> Process {
+    let line = line.replace("first:8060", "127.0.0.1:8060").replace("8060", port);
+    let line = line.replace(":TOKEN", ":$TOKEN").replace("=TOKEN", "=$TOKEN");
+    let script = format!("exec env {}", line.replace(" photos ", " \"$0\" "));
+    let mut shell = Command::new("sh");
+    shell.args(["-c", &script, PHOTOS]).env("TOKEN", token).current_dir(folder);
+    Process::spawn(&mut shell)
+}
+
+/// Starts nginx on `port` with the shipped configuration, as a proxy in front of the program.
+async fn start_nginx(program: &Program, port: u16) -> Process {
     let site = include_str!("../../nginx.conf")
         .replace("127.0.0.1:8060", &format!("127.0.0.1:{}", program.port))
         .replace("listen 80;", &format!("listen 127.0.0.1:{port};"));
@@ -163,28 +198,10 @@ async fn the_shipped_nginx_configuration_passes_a_large_photo_and_a_slow_convers
         }}"
     );
     fs::write(program.path("nginx.conf"), config).unwrap();
-    let mut nginx = Command::new("/usr/sbin/nginx");
-    let _nginx = Process::spawn(
-        nginx.args(["-e", "stderr", "-c", "nginx.conf", "-p"]).arg(program.path("")),
-    );
+
+    let mut command = Command::new("/usr/sbin/nginx");
+    command.args(["-e", "stderr", "-c", "nginx.conf", "-p"]).arg(program.path(""));
+    let nginx = Process::spawn(&mut command);
     wait_until("nginx listens", async || TcpStream::connect(("127.0.0.1", port)).is_ok()).await;
-
-    let site = format!("http://127.0.0.1:{port}");
-    let upload = || program.client.put(format!("{site}/large.jpg"));
-    assert_eq!(upload().send().await.unwrap().status(), StatusCode::UNAUTHORIZED);
-
-    // An older browser sends only `Origin`, which must match the `Host` that nginx passes on.
-    let large = [noise(), vec![0; 5_000_000]].concat();
-    let request = upload().bearer_auth(TOKEN).header("origin", &site).body(large);
-    let (response, _worker) = tokio::join!(request.send(), async {
-        program.wait_for("", "Converting 1 picture").await;
-        sleep(Duration::from_millis(500)).await;
-        program.spawn_worker()
-    });
-    let response = response.unwrap();
-    assert_eq!(response.status(), StatusCode::OK);
-    for name in linked_files(&response.text().await.unwrap()) {
-        let file = program.client.get(format!("{site}/files/{name}")).send().await.unwrap();
-        assert_eq!(file.status(), StatusCode::OK);
-    }
+    nginx
 }

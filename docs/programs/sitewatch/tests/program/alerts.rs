@@ -1,20 +1,18 @@
-//! Every receiver hears of every incident and of its end.
+//! Every receiver is alerted when an incident begins and when it ends.
+//!
+//! Alerts wait in an outbox on disk until their receiver accepts them. These tests check that they
+//! arrive, in order, when receivers fail, the program is killed or the disk is full.
 
 use std::fs;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 
 use crate::harness::{FULL_DISK, Program, eventually, pause};
 use crate::servers::{Receiver, Site, read_request, serve};
 
+/// The metric that shows that the outbox is empty.
 const ALL_SENT: &str = "sitewatch_alerts_waiting 0";
-
-fn start(receiver: &Receiver) -> (Site, Program) {
-    let site = Site::start();
-    let program = Program::start(&(receiver.config() + &site.config("Shop")));
-    program.wait_for_state(0, "up");
-    (site, program)
-}
 
 #[test]
 fn alerts_arrive_in_order_after_a_crash_and_although_other_receivers_hang() {
@@ -72,6 +70,7 @@ fn an_outage_of_the_receiver_drops_nothing_and_late_alerts_say_so() {
     program.wait_for_state(0, "up");
     program.shift_clock(40 * 24 * 3600);
     let failures = || program.log().matches("cannot send an alert").count();
+    // At least one attempt must fail after the clock has jumped.
     let enough = 4.max(failures() + 1);
     assert!(eventually(|| failures() >= enough));
 
@@ -103,10 +102,9 @@ fn is_back_is_sent_although_a_full_disk_kept_the_incident_out_of_the_history() {
     let receiver = Receiver::start();
     let (site, mut program) = start(&receiver);
     program.stop("TERM");
-    // A limit on the size of files would allow small new ones, but a full disk would not.
-    let files = fs::read_dir(&program.folder).unwrap().flatten();
-    let outboxes = files.filter(|file| file.file_name().to_string_lossy().contains(".alerts."));
-    assert_eq!(outboxes.filter(|file| file.metadata().unwrap().len() > 60_000).count(), 2);
+    // A file size limit allows small new files, but a full disk does not. So check that the space
+    // for the outbox was reserved beforehand.
+    assert_eq!(count_reserved_outbox_copies(&program), 2);
 
     for signal in ["TERM", "KILL"] {
         site.set_status(503);
@@ -168,6 +166,7 @@ fn a_restart_ends_the_incidents_of_removed_sites_and_rechecks_rare_ones() {
     // Without the history, only the outbox knows that the shop was down.
     fs::remove_file(program.path("sitewatch.db")).unwrap();
     site.set_status(200);
+    // This schedule is due only on 29 February.
     program.configure(&(config + "cron = '0 0 29 2 *'"));
     program.restart();
     receiver.expect("Old is no longer monitored");
@@ -184,15 +183,16 @@ fn a_torn_write_of_the_outbox_falls_back_to_the_previous_copy() {
     program.stop("TERM");
 
     // The second write, which noted the delivery, went to copy 0.
-    let mut paths = fs::read_dir(&program.folder).unwrap().map(|file| file.unwrap().path());
-    let copy = paths.find(|path| path.extension().is_some_and(|end| end == "0")).unwrap();
+    let copy = outbox_copy_zero(&program);
     let text = fs::read_to_string(&copy).unwrap();
+    // Changing a letter makes the checksum wrong, as a torn write would.
     fs::write(&copy, text.replace("Shop", "Shoq")).unwrap();
     site.set_status(200);
     program.restart();
     receiver.expect("Shop is down");
     receiver.expect("Shop is back");
 
+    // A copy with a correct checksum and an unknown format version is an error instead.
     program.kill();
     let content = "2 99 {}";
     fs::write(&copy, format!("{:08x} {content}\n", crc32fast::hash(content.as_bytes()))).unwrap();
@@ -241,6 +241,7 @@ fn a_clock_jump_does_not_lengthen_an_outage() {
         program.shift_clock(shift);
         site.wait_for_requests(2);
         site.set_status(200);
+        // The outage is reported in seconds, and not in hours.
         receiver.expect(" s\"");
         program.wait_for_state(0, "up");
     }
@@ -284,4 +285,27 @@ fn a_test_message_reaches_each_service_in_its_format_and_a_failure_is_named() {
     let output = program.run(&["--test-alerts", "sites.toml"]);
     assert!(!output.status.success());
     assert!(String::from_utf8_lossy(&output.stdout).contains("HTTP 404 Not Found"));
+}
+
+/// Starts the program with one site named Shop, and waits until that is up.
+fn start(receiver: &Receiver) -> (Site, Program) {
+    let site = Site::start();
+    let program = Program::start(&(receiver.config() + &site.config("Shop")));
+    program.wait_for_state(0, "up");
+    (site, program)
+}
+
+/// Counts the copies of the outbox that have their disk space allocated already.
+fn count_reserved_outbox_copies(program: &Program) -> usize {
+    const MIN_RESERVED_BYTES: u64 = 60_000;
+
+    let files = fs::read_dir(&program.folder).unwrap().flatten();
+    let copies = files.filter(|file| file.file_name().to_string_lossy().contains(".alerts."));
+    copies.filter(|file| file.metadata().unwrap().len() > MIN_RESERVED_BYTES).count()
+}
+
+/// Returns the first of the two files that the outbox is written to in turn.
+fn outbox_copy_zero(program: &Program) -> PathBuf {
+    let mut paths = fs::read_dir(&program.folder).unwrap().map(|file| file.unwrap().path());
+    paths.find(|path| path.extension().is_some_and(|extension| extension == "0")).unwrap()
 }

@@ -5,50 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
-use rustls::pki_types::PrivateKeyDer;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
 
 use crate::harness::Program;
 use crate::servers::{Receiver, read_request, respond, serve};
 
 type Authority = CertifiedIssuer<'static, KeyPair>;
-
-fn authority(name: &str) -> Authority {
-    let mut params = CertificateParams::default();
-    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    params.distinguished_name.push(DnType::CommonName, name);
-    CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap()
-}
-
-/// Starts a site, and returns its URL. Without an authority, it signs for itself as OpenSSL does.
-fn start_site(host: &str, hours_left: i64, authority: Option<&Authority>) -> String {
-    let key = KeyPair::generate().unwrap();
-    let mut params = CertificateParams::new([host.to_owned()]).unwrap();
-    let expiry = test_support::unix_time().as_secs().strict_add_signed(hours_left * 3600);
-    params.not_after = rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(expiry);
-    let certificate = if let Some(authority) = authority {
-        params.signed_by(&key, authority)
-    } else {
-        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        params.self_signed(&key)
-    };
-
-    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-    let builder =
-        ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
-    let chain = vec![certificate.unwrap().der().clone()];
-    let key = PrivateKeyDer::try_from(key.serialize_der()).unwrap();
-    let config =
-        Arc::new(builder.unwrap().with_no_client_auth().with_single_cert(chain, key).unwrap());
-    let address = serve(move |stream| {
-        let mut stream =
-            StreamOwned::new(ServerConnection::new(Arc::clone(&config)).unwrap(), stream);
-        if read_request(&mut stream).is_some() {
-            respond(stream, 200, "Welcome");
-        }
-    });
-    format!("https://localhost:{}", address.port())
-}
 
 #[test]
 fn certificate_errors_are_plain_and_name_no_host() {
@@ -94,4 +57,53 @@ fn a_certificate_that_expires_soon_is_announced_once() {
     }
     receiver.expect("The certificate of Shop expires in 3 days");
     assert!(receiver.accepted.try_recv().is_err(), "it was announced again");
+}
+
+fn authority(name: &str) -> Authority {
+    let mut params = CertificateParams::default();
+    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    params.distinguished_name.push(DnType::CommonName, name);
+    CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap()
+}
+
+/// Starts a site on localhost with a certificate for `host`, and returns its URL.
+fn start_site(host: &str, hours_left: i64, authority: Option<&Authority>) -> String {
+    let key = KeyPair::generate().unwrap();
+    let certificate = issue_certificate(&key, host, hours_left, authority);
+    let config = Arc::new(server_config(certificate, &key));
+    let address = serve(move |stream| {
+        let connection = ServerConnection::new(Arc::clone(&config)).unwrap();
+        let mut stream = StreamOwned::new(connection, stream);
+        if read_request(&mut stream).is_some() {
+            respond(stream, 200, "Welcome");
+        }
+    });
+    format!("https://localhost:{}", address.port())
+}
+
+/// Without an authority, the certificate is self-signed and marked as a CA, as OpenSSL does it.
+fn issue_certificate(
+    key: &KeyPair,
+    host: &str,
+    hours_left: i64,
+    authority: Option<&Authority>,
+) -> CertificateDer<'static> {
+    let mut params = CertificateParams::new([host.to_owned()]).unwrap();
+    let expiry = test_support::unix_time().as_secs().strict_add_signed(hours_left * 3600);
+    params.not_after = rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(expiry);
+    let certificate = if let Some(authority) = authority {
+        params.signed_by(key, authority)
+    } else {
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        params.self_signed(key)
+    };
+    certificate.unwrap().der().clone()
+}
+
+fn server_config(certificate: CertificateDer<'static>, key: &KeyPair) -> ServerConfig {
+    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+    let builder = ServerConfig::builder_with_provider(provider);
+    let builder = builder.with_safe_default_protocol_versions().unwrap();
+    let key = PrivateKeyDer::try_from(key.serialize_der()).unwrap();
+    builder.with_no_client_auth().with_single_cert(vec![certificate], key).unwrap()
 }

@@ -1,18 +1,28 @@
 //! Takes sites down and up, while the program is killed, its disk fills up and its clock jumps.
+//!
+//! The test records every change of state that it causes. The receiver must be told exactly those
+//! changes, in order. Delivery is at least once, so an alert may be repeated.
 
 use std::fs::{self, File};
 use std::time::Instant;
 use std::{env, io};
 
-use test_support::ClockShift;
+use test_support::{ClockShift, chaos_duration};
 
 use crate::harness::{Database, Program, eventually, pause};
 use crate::servers::{Receiver, Site};
 
 const SITES: usize = 4;
+/// The number of consecutive failed checks after which a site counts as down.
 const FAILURES: usize = 2;
 const HEARTBEAT: &str = "0123456789abcdef";
+/// The file that takes up all free space while the disk is full.
+const FILLER: &str = "filler";
+/// No outage in this test lasts ten minutes, so a longer incident would include a clock jump.
+const MAX_INCIDENT_MILLISECONDS: i64 = 600_000;
+const HOUR: i64 = 3600;
 
+/// The program with its sites and its receiver, and a record of what has happened to them.
 struct Chaos {
     program: Program,
     receiver: Receiver,
@@ -24,13 +34,14 @@ struct Chaos {
     restarts: usize,
     full_disks: usize,
     clock_jumps: usize,
+    /// The number of alerts that repeated the previous one about their site.
     repetitions: usize,
 }
 
 #[test]
 #[ignore = "run by .ci/nightly sitewatch"]
 fn every_incident_and_its_end_is_reported_in_order_under_chaos() {
-    let duration = test_support::chaos_duration(60);
+    let duration = chaos_duration(60);
     let start = Instant::now();
     let mut chaos = Chaos::start();
     while start.elapsed() < duration {
@@ -42,25 +53,7 @@ fn every_incident_and_its_end_is_reported_in_order_under_chaos() {
         }
     }
     chaos.check_alerts();
-
-    let Chaos { mut program, expected, restarts, full_disks, clock_jumps, repetitions, .. } = chaos;
-    let _ = fs::remove_file(program.path("filler"));
-    program.wait_for("/health", "live, ready");
-    program.wait_for("/", "All sites are up");
-    program.stop("TERM");
-    let mut database = Database::open(&program.store_url());
-    assert_eq!(database.run("PRAGMA integrity_check"), ["ok"]);
-    for incident in database.records("%", "incident") {
-        assert!(incident["duration"].as_i64() < Some(600_000), "{incident}");
-    }
-    assert!(!program.log().contains("panicked"), "{}", program.log());
-    let alerts: usize = expected.iter().map(Vec::len).sum();
-    let write_failures = program.log().matches("cannot write the history").count();
-    assert!(write_failures > 0 || full_disks < 5, "the disk was never really full");
-    println!(
-        "COUNT sitewatch: {alerts} alerts in order ({repetitions} repeated), across {restarts} \
-         restarts, {full_disks} full disks and {clock_jumps} clock jumps"
-    );
+    chaos.finish();
 }
 
 impl Chaos {
@@ -109,7 +102,8 @@ impl Chaos {
         // One request may be from a killed process, and the last shows that the rest are recorded.
         let targets: Vec<usize> =
             self.sites.iter().map(|site| site.requests() + FAILURES + 2).collect();
-        let reached = || self.sites.iter().zip(&targets).all(|(site, n)| site.requests() >= *n);
+        let reached =
+            || self.sites.iter().zip(&targets).all(|(site, target)| site.requests() >= *target);
         assert!(eventually(reached), "the checks have stopped:\n{}", self.program.log());
         self.program.request("POST", &format!("/heartbeat/{HEARTBEAT}"));
     }
@@ -125,23 +119,27 @@ impl Chaos {
                 self.program.restart();
                 self.restarts += 1;
             }
-            4..6 => {
-                let was_full = fs::remove_file(self.program.path("filler")).is_ok();
-                if !was_full {
-                    let mut filler = File::create(self.program.path("filler")).unwrap();
-                    let error = io::copy(&mut io::repeat(0), &mut filler).unwrap_err();
-                    assert_eq!(error.kind(), io::ErrorKind::StorageFull);
-                    self.full_disks += 1;
-                }
-            }
+            4..6 => self.fill_or_free_disk(),
             6..8 => {
-                self.program.shift_clock(fastrand::i64(-400..400) * 3 * 3600);
+                self.program.shift_clock(fastrand::i64(-400..400) * 3 * HOUR);
                 self.clock_jumps += 1;
             }
             _ => self.receiver.set_status(if fastrand::bool() { 200 } else { 500 }),
         }
     }
 
+    fn fill_or_free_disk(&mut self) {
+        let path = self.program.path(FILLER);
+        let was_full = fs::remove_file(&path).is_ok();
+        if !was_full {
+            let mut filler = File::create(&path).unwrap();
+            let error = io::copy(&mut io::repeat(0), &mut filler).unwrap_err();
+            assert_eq!(error.kind(), io::ErrorKind::StorageFull);
+            self.full_disks += 1;
+        }
+    }
+
+    /// Lets all waiting alerts through, and compares them with the changes that really happened.
     fn check_alerts(&mut self) {
         self.receiver.set_status(200);
         self.program.wait_for("/metrics", "sitewatch_alerts_waiting 0");
@@ -158,5 +156,31 @@ impl Chaos {
             }
         }
         assert_eq!(self.told, self.expected, "{}", self.program.log());
+    }
+
+    /// Checks that the program recovers and that its history is intact, and prints the totals.
+    fn finish(&mut self) {
+        let _ = fs::remove_file(self.program.path(FILLER));
+        self.program.wait_for("/health", "live, ready");
+        self.program.wait_for("/", "All sites are up");
+        self.program.stop("TERM");
+
+        let mut database = Database::open(&self.program.store_url());
+        assert_eq!(database.run("PRAGMA integrity_check"), ["ok"]);
+        for incident in database.records("%", "incident") {
+            assert!(incident["duration"].as_i64() < Some(MAX_INCIDENT_MILLISECONDS), "{incident}");
+        }
+
+        let log = self.program.log();
+        assert!(!log.contains("panicked"), "{log}");
+        let has_failed_to_write = log.contains("cannot write the history");
+        assert!(has_failed_to_write || self.full_disks < 5, "the disk was never really full");
+
+        let alerts: usize = self.expected.iter().map(Vec::len).sum();
+        println!(
+            "COUNT sitewatch: {alerts} alerts in order ({} repeated), across {} restarts, {} full \
+             disks and {} clock jumps",
+            self.repetitions, self.restarts, self.full_disks, self.clock_jumps
+        );
     }
 }

@@ -1,4 +1,7 @@
 //! Starts the program in a temporary folder, and talks to it over HTTP.
+//!
+//! A [`Program`] can be killed and restarted, and have its clock shifted or its disk broken. A
+//! [`Database`] reads what it has stored. Everything here blocks, so the tests are plain functions.
 
 use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -17,13 +20,20 @@ use tokio::runtime::Runtime;
 pub(crate) const TIMEOUT: Duration = Duration::from_mins(2);
 /// A shell prefix under which no file can grow beyond 4 kB, as if the disk were full.
 pub(crate) const FULL_DISK: &str = "ulimit -S -f 8;";
+/// The time after which `timeout` kills a copy of the program that should have exited, in seconds.
+const RUN_TIMEOUT: &str = "100";
 
+/// Runs the queries of every [`Database`], because sqlx has no blocking API.
 static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| Runtime::new().unwrap());
 
+/// An installation of sitewatch, whose files and log outlive its restarts.
 pub(crate) struct Program {
+    /// `None` while the program is not running. Dropping the process kills it.
     process: Option<Process>,
     pub(crate) folder: TempDir,
+    /// If this is set before a start, the test controls the program's wall clock.
     pub(crate) clock: Option<ClockShift>,
+    /// The address that the program listens on, which changes with every start.
     pub(crate) address: String,
     stderr: NamedTempFile,
 }
@@ -50,6 +60,7 @@ impl Program {
         program
     }
 
+    /// Starts the program with a clock that [`shift_clock`](Self::shift_clock) can change.
     pub(crate) fn start_with_clock(config: &str) -> Self {
         let mut program = Self::prepare(config);
         program.clock = Some(ClockShift::new(0));
@@ -57,7 +68,9 @@ impl Program {
         program
     }
 
+    /// Replaces the configuration file, which the program reads at its next start.
     pub(crate) fn configure(&self, config: &str) {
+        // Unless the test says otherwise, alerts wait only briefly to be grouped with others.
         let group = if config.contains("group =") { "" } else { "group = 0.1" };
         let config = format!("listen = '127.0.0.1:0'\n{group}\n{config}");
         fs::write(self.path("sites.toml"), config).unwrap();
@@ -70,6 +83,7 @@ impl Program {
     /// Kills the program, and starts it after some shell commands.
     pub(crate) fn restart_after(&mut self, shell: &str) {
         self.kill();
+        // With `SIGXFSZ` ignored, a write beyond the file size limit fails as on a full disk.
         let script = format!("trap '' XFSZ; {shell} exec \"$0\" sites.toml");
         let mut command = Command::new("sh");
         command.args(["-c", &script, env!("CARGO_BIN_EXE_sitewatch")]).current_dir(&self.folder);
@@ -85,7 +99,7 @@ impl Program {
     /// Runs a second copy to its end, in the same folder.
     pub(crate) fn run(&self, arguments: &[&str]) -> Output {
         let mut command = Command::new("timeout");
-        command.args(["100", env!("CARGO_BIN_EXE_sitewatch")]).args(arguments);
+        command.args([RUN_TIMEOUT, env!("CARGO_BIN_EXE_sitewatch")]).args(arguments);
         command.current_dir(&self.folder).output().unwrap()
     }
 
@@ -113,6 +127,7 @@ impl Program {
         self.process.as_ref().unwrap()
     }
 
+    /// Sets how far the program's wall clock is ahead of the real one.
     pub(crate) fn shift_clock(&self, seconds: i64) {
         self.clock.as_ref().unwrap().set(seconds);
     }
@@ -121,7 +136,8 @@ impl Program {
     pub(crate) fn break_disk(&self, is_broken: bool) {
         let limit = if is_broken { "--fsize=0:" } else { "--fsize=unlimited:" };
         let id = self.process().id().to_string();
-        assert!(Command::new("prlimit").args(["--pid", &id, limit]).status().unwrap().success());
+        let status = Command::new("prlimit").args(["--pid", &id, limit]).status().unwrap();
+        assert!(status.success());
     }
 
     pub(crate) fn path(&self, name: &str) -> PathBuf {
@@ -172,16 +188,29 @@ impl Program {
         self.wait_for("/", &format!("id=\"s{index}\" class=\"{state}\""));
     }
 
+    /// Returns the CPU time that the program has used, in user mode and in the kernel.
     pub(crate) fn cpu_seconds(&self) -> f64 {
-        let stat = fs::read_to_string(format!("/proc/{}/stat", self.process().id())).unwrap();
-        let ticks = stat.split(' ').skip(13).take(2).map(|field| field.parse::<f64>().unwrap());
-        ticks.sum::<f64>() / 100.0
+        // These are the positions of `utime` and `stime`, which proc(5) describes.
+        const USER_TICKS: usize = 13;
+        const KERNEL_TICKS: usize = 14;
+        const TICKS_PER_SECOND: f64 = 100.0;
+
+        let stat = self.read_proc_file("stat");
+        let fields: Vec<&str> = stat.split(' ').collect();
+        let ticks = |index: usize| fields[index].parse::<f64>().unwrap();
+        (ticks(USER_TICKS) + ticks(KERNEL_TICKS)) / TICKS_PER_SECOND
     }
 
+    /// Returns the most physical memory that the program has used so far.
     pub(crate) fn peak_memory_mib(&self) -> u64 {
-        let status = fs::read_to_string(format!("/proc/{}/status", self.process().id())).unwrap();
+        let status = self.read_proc_file("status");
         let (_, rest) = status.split_once("VmHWM:").unwrap();
-        rest.split_whitespace().next().unwrap().parse::<u64>().unwrap() / 1024
+        let kibibytes: u64 = rest.split_whitespace().next().unwrap().parse().unwrap();
+        kibibytes / 1024
+    }
+
+    fn read_proc_file(&self, name: &str) -> String {
+        fs::read_to_string(format!("/proc/{}/{name}", self.process().id())).unwrap()
     }
 
     fn send(&self, method: &str, path: &str) -> BufReader<TcpStream> {
@@ -192,6 +221,7 @@ impl Program {
     }
 }
 
+/// A blocking connection to the program's store, on SQLite or PostgreSQL.
 pub(crate) struct Database(AnyConnection);
 
 impl Database {
@@ -204,7 +234,7 @@ impl Database {
         database
     }
 
-    /// Returns the first column of the result, if that is text.
+    /// Runs SQL, and returns the first column of the result if that is text.
     pub(crate) fn run(&mut self, sql: &str) -> Vec<String> {
         let rows = RUNTIME.block_on(sqlx::raw_sql(AssertSqlSafe(sql)).fetch_all(&mut self.0));
         rows.unwrap().iter().filter_map(|row| row.try_get(0).ok()).collect()

@@ -1,20 +1,11 @@
-//! Jobs that call the program.
+//! Tests heartbeats: a job calls the program regularly, and is down if it is silent for too long.
+//!
+//! The `value` of a stored check is the number of seconds since the last heartbeat.
 
 use crate::harness::{Database, Program, eventually, pause};
 use crate::servers::Receiver;
 
 const PATH: &str = "/heartbeat/0123456789abcdef";
-
-fn config(silence: u32) -> String {
-    format!(
-        "[[site]]\nname = 'Backup'\nheartbeat = '0123456789abcdef'\nsilence = {silence}\nevery = 0.2"
-    )
-}
-
-fn last_check(program: &Program) -> serde_json::Value {
-    let checks = Database::open(&program.store_url()).records("Backup%", "check");
-    checks.into_iter().max_by_key(|check| check["number"].as_i64()).unwrap_or_default()
-}
 
 #[test]
 fn silence_raises_the_alarm_and_only_the_secret_ends_it() {
@@ -36,6 +27,7 @@ fn restarts_do_not_postpone_the_alarm() {
     let mut program = Program::start(&config(1_000));
     program.wait_for_state(0, "up");
     program.stop("TERM");
+    // The stored checks now say that only half a second of the allowed silence is left.
     Database::open(&program.store_url()).run(
         "UPDATE sitewatch_history SET record = json_set(record, '$.check.value', 999.5)
          WHERE record LIKE '{\"check%'",
@@ -54,7 +46,8 @@ fn a_heartbeat_is_acknowledged_only_when_it_is_stored() {
     program.break_disk(false);
     assert!(eventually(|| program.request("POST", PATH).contains("200 OK")));
     program.kill();
-    let checks = Database::open(&program.store_url()).records("Backup%", "check");
+    let checks = stored_checks(&program);
+    // The silence was zero at the start, and again after the acknowledged heartbeat.
     assert!(checks.iter().filter(|check| check["value"] == 0.0).count() >= 2, "{checks:?}");
 }
 
@@ -68,8 +61,25 @@ fn a_pause_of_the_program_is_not_blamed_on_the_job() {
     program.process().resume();
     assert!(eventually(|| last_check(&program)["at"].as_i64() >= Some(resumed + 500)));
 
-    let mut checks = Database::open(&program.store_url()).records("Backup%", "check");
+    let mut checks = stored_checks(&program);
     checks.retain(|check| check["at"].as_i64() >= Some(resumed));
     let first = checks.iter().min_by_key(|check| check["number"].as_i64()).unwrap();
     assert!(first["problem"].is_null() && first["value"].as_f64() < Some(8.0), "{first}");
+}
+
+/// Returns the configuration of a job that may be silent for this many seconds.
+fn config(silence: u32) -> String {
+    format!(
+        "[[site]]\nname = 'Backup'\nheartbeat = '0123456789abcdef'\nsilence = {silence}\nevery = 0.2"
+    )
+}
+
+fn stored_checks(program: &Program) -> Vec<serde_json::Value> {
+    Database::open(&program.store_url()).records("Backup%", "check")
+}
+
+/// Returns the latest stored check, or `null` if there is none yet.
+fn last_check(program: &Program) -> serde_json::Value {
+    let checks = stored_checks(program);
+    checks.into_iter().max_by_key(|check| check["number"].as_i64()).unwrap_or_default()
 }

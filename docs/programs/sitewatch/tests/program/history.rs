@@ -1,7 +1,10 @@
-//! What is stored, and what happens when the store fails.
+//! Tests the stored history: it survives kills, has a bounded size, and a store that fails or hangs
+//! does not stop checks or alerts.
 
 use std::sync::atomic::{AtomicU16, Ordering::SeqCst};
 use std::{env, fs};
+
+use test_support::{ClockShift, unix_time};
 
 use crate::harness::{Database, Program, eventually};
 use crate::servers::{Receiver, Site, read_request, respond, serve, site_config};
@@ -30,43 +33,21 @@ fn postgres_may_hang_without_stopping_checks_or_alerts() {
     );
 }
 
-fn survives_a_hanging_store(mut program: Program, store: &str, url: &str, lock: &str) {
-    let site = Site::start();
-    let receiver = Receiver::start();
-    let name = format!("Shop {}", fastrand::u64(..));
-    program.configure(&format!("store = '{store}'\n{}{}", receiver.config(), site.config(&name)));
-    program.restart();
-    program.wait_for_state(0, "up");
-
-    let mut database = Database::open(url);
-    database.run(lock);
-    site.set_status(503);
-    receiver.expect("is down");
-    site.set_status(200);
-    receiver.expect("is back");
-    program.wait_for("/health", "the history cannot be written");
-    database.run("ROLLBACK");
-
-    program.wait_for("/", "was down for");
-    program.wait_for("/health", "live, ready");
-    program.restart();
-    assert!(program.get("/").contains("was down for"), "the incident was not written later");
-    assert_eq!(database.records(&name, "incident").len(), 1);
-}
-
 #[test]
 fn what_was_shown_survives_a_kill() {
     // Every response has another status, which identifies its check.
     let count = AtomicU16::new(0);
     let address = serve(move |stream| {
         read_request(&stream);
-        respond(stream, 500 + count.fetch_add(1, SeqCst) % 100, "");
+        let number = count.fetch_add(1, SeqCst);
+        respond(stream, 500 + number % 100, "");
     });
     let mut program = Program::prepare(&site_config("Shop", &format!("http://{address}")));
     for round in 0..8 {
         program.restart();
-        let status_of = |event: String| Some(event.split_once("<dd>HTTP ")?.1[..3].to_owned());
-        let shown = program.events().filter_map(status_of).nth(1 + round % 3).unwrap();
+        // The kill follows the second, third or fourth status that the page shows.
+        let skipped = 1 + round % 3;
+        let shown = program.events().filter_map(|event| shown_status(&event)).nth(skipped).unwrap();
         let has_timed_out = program.log().contains("cannot write the history");
         program.kill();
         let stored = Database::open(&program.store_url()).records("Shop", "check");
@@ -132,8 +113,8 @@ fn values_are_downsampled_drawn_and_replaced_after_a_year() {
     site.set_body("# HELP load x\nload{cpu=\"0\"} 1 1700000000\nload{cpu=\"1 }\"} 2\nload_5 99\n");
     let mut program = Program::prepare(&(site.config("Server") + "value = 'load'\nbelow = 50"));
     // Starting at noon keeps the end of an hour and of a day out of the test.
-    let noon = DAY / 2 - test_support::unix_time().as_secs().cast_signed() % DAY;
-    program.clock = Some(test_support::ClockShift::new(noon));
+    let noon = DAY / 2 - unix_time().as_secs().cast_signed() % DAY;
+    program.clock = Some(ClockShift::new(noon));
     program.restart();
     program.wait_for("/charts/0/checks", "latest: 2<");
     site.set_body("load 70\n");
@@ -145,17 +126,9 @@ fn values_are_downsampled_drawn_and_replaced_after_a_year() {
     program.wait_for("/charts/0/checks", "latest: 6<");
     program.stop("TERM");
     let mut database = Database::open(&program.store_url());
-    let checks = database.records("Server%", "check");
-    let values: Vec<f64> = checks.iter().map(|check| check["value"].as_f64().unwrap()).collect();
-    for kind in ["hour", "day"] {
-        let summary = &database.records("Server%", kind)[0]["values"];
-        assert_eq!([&summary["min"], &summary["max"]], [2.0, 70.0]);
-        if summary["count"].as_u64() <= Some(90) {
-            let mean = values.iter().sum::<f64>() / values.len() as f64;
-            assert!((summary["mean"].as_f64().unwrap() - mean).abs() < 1e-9, "{summary}");
-        }
-    }
+    assert_summaries_match_checks(&mut database);
 
+    // After 300 days the first day is only in the yearly chart, and after a year it is replaced.
     program.shift_clock(noon + 300 * DAY);
     program.restart();
     program.wait_for("/", "charts/0/year");
@@ -184,4 +157,55 @@ fn a_full_history_takes_less_than_150_kb_per_site() {
     let per_site = program.path("sitewatch.db").metadata().unwrap().len() / 20;
     println!("COUNT sitewatch: {per_site} bytes per site and year");
     assert!(per_site < 150_000, "{per_site} bytes");
+}
+
+/// Checks that alerts go on while the test holds a lock on the history, and that the incident is
+/// written afterwards.
+///
+/// The program knows the database as `store`. The test connects to `url`, and runs `lock` there.
+fn survives_a_hanging_store(mut program: Program, store: &str, url: &str, lock: &str) {
+    let site = Site::start();
+    let receiver = Receiver::start();
+    let name = format!("Shop {}", fastrand::u64(..));
+    program.configure(&format!("store = '{store}'\n{}{}", receiver.config(), site.config(&name)));
+    program.restart();
+    program.wait_for_state(0, "up");
+
+    let mut database = Database::open(url);
+    database.run(lock);
+    site.set_status(503);
+    receiver.expect("is down");
+    site.set_status(200);
+    receiver.expect("is back");
+    program.wait_for("/health", "the history cannot be written");
+    database.run("ROLLBACK");
+
+    program.wait_for("/", "was down for");
+    program.wait_for("/health", "live, ready");
+    program.restart();
+    assert!(program.get("/").contains("was down for"), "the incident was not written later");
+    assert_eq!(database.records(&name, "incident").len(), 1);
+}
+
+/// Returns the three digits of the HTTP status that an event reports as a site's problem.
+fn shown_status(event: &str) -> Option<String> {
+    let (_, rest) = event.split_once("<dd>HTTP ")?;
+    Some(rest[..3].to_owned())
+}
+
+/// Checks the hourly and the daily summary of the site Server, whose values ranged from 2 to 70.
+fn assert_summaries_match_checks(database: &mut Database) {
+    /// Beyond this number, the oldest checks are gone and their mean cannot be recomputed.
+    const STORED_CHECKS: u64 = 90;
+
+    let checks = database.records("Server%", "check");
+    let values: Vec<f64> = checks.iter().map(|check| check["value"].as_f64().unwrap()).collect();
+    for kind in ["hour", "day"] {
+        let summary = &database.records("Server%", kind)[0]["values"];
+        assert_eq!([&summary["min"], &summary["max"]], [2.0, 70.0]);
+        if summary["count"].as_u64() <= Some(STORED_CHECKS) {
+            let mean = values.iter().sum::<f64>() / values.len() as f64;
+            assert!((summary["mean"].as_f64().unwrap() - mean).abs() < 1e-9, "{summary}");
+        }
+    }
 }

@@ -23,11 +23,13 @@ use crate::harness::{Database, Program, pause};
 const SERVERS: usize = 1_000;
 const VIEWERS: usize = 1_000;
 const INTERVAL: Duration = Duration::from_secs(10);
+/// The test has two phases of this length: one without viewers of the page, and one with them.
 const PHASE: Duration = Duration::from_mins(1);
 
 /// The times at which each server was polled.
 type Polls = Arc<Mutex<Vec<Vec<Instant>>>>;
 
+/// What was measured during one phase.
 struct Figures {
     cpu_seconds: f64,
     memory_mib: u64,
@@ -43,13 +45,7 @@ fn a_thousand_servers_are_polled_every_ten_seconds() {
     let runtime = Runtime::new().unwrap();
     let polls = Arc::new(Mutex::new(vec![Vec::new(); SERVERS]));
     let address = runtime.block_on(async { start_servers(Arc::clone(&polls)) });
-    let mut config = String::new();
-    for number in 0..SERVERS {
-        let url = format!("http://{address}/{number}");
-        config +=
-            &format!("[[site]]\nname = '{number}'\nurl = '{url}'\nvalue = 'load'\nevery = 10\n");
-    }
-    let mut program = Program::start(&config);
+    let mut program = Program::start(&config(&address));
     // Each phase then begins and ends between two rounds of polls.
     pause(INTERVAL.as_millis() as u64 / 2);
 
@@ -61,7 +57,7 @@ fn a_thousand_servers_are_polled_every_ten_seconds() {
     let days = Database::open(&program.store_url()).records("%", "day");
     let stored: u64 = days.iter().filter_map(|day| day["values"]["count"].as_u64()).sum();
     let served: usize = polls.lock().iter().map(Vec::len).sum();
-    let report = report(&[&alone, &watched], bytes / VIEWERS as u64);
+    let report = report(&alone, &watched, bytes / VIEWERS as u64);
     println!("{report}COUNT sitewatch: {stored} of {served} values stored");
     assert_eq!(alone.missed + watched.missed, 0);
     assert_eq!(stored, served as u64);
@@ -71,6 +67,18 @@ fn a_thousand_servers_are_polled_every_ten_seconds() {
     }
 }
 
+fn config(address: &str) -> String {
+    let mut config = String::new();
+    for number in 0..SERVERS {
+        let url = format!("http://{address}/{number}");
+        config +=
+            &format!("[[site]]\nname = '{number}'\nurl = '{url}'\nvalue = 'load'\nevery = 10\n");
+    }
+    config
+}
+
+/// Starts one HTTP server that plays all the servers, and returns its address.
+///
 /// Each server answers with 100 lines, of which the last one is wanted.
 fn start_servers(polls: Polls) -> String {
     let others = "node_cpu_seconds_total{cpu=\"0\",mode=\"idle\"} 123456.78\n".repeat(99);
@@ -82,9 +90,8 @@ fn start_servers(polls: Polls) -> String {
     socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
     let listener = socket.listen(1_024).unwrap();
     let address = listener.local_addr().unwrap().to_string();
-    tokio::spawn(
-        axum::serve(listener, Router::new().route("/{number}", get(metrics))).into_future(),
-    );
+    let routes = Router::new().route("/{number}", get(metrics));
+    tokio::spawn(axum::serve(listener, routes).into_future());
     address
 }
 
@@ -110,10 +117,12 @@ async fn view(address: &str) -> u64 {
     viewers.join_all().await.into_iter().sum()
 }
 
+/// Runs a phase, and measures the program's resource use and the punctuality of its polls.
 fn measure(program: &Program, polls: &Polls, phase: impl FnOnce()) -> Figures {
     let start = Instant::now();
     let cpu_before = program.cpu_seconds();
     phase();
+
     let planned = PHASE.div_duration_f64(INTERVAL) as usize;
     let mut delays = Vec::new();
     let mut missed = 0;
@@ -133,9 +142,10 @@ fn measure(program: &Program, polls: &Polls, phase: impl FnOnce()) -> Figures {
     }
 }
 
-fn report(columns: &[&Figures; 2], bytes_per_viewer: u64) -> String {
+/// Formats the two phases as the columns of a Markdown table.
+fn report(alone: &Figures, watched: &Figures, bytes_per_viewer: u64) -> String {
     let row = |name: &str, cell: fn(&Figures) -> String| {
-        format!("| {name} | {} | {} |\n", cell(columns[0]), cell(columns[1]))
+        format!("| {name} | {} | {} |\n", cell(alone), cell(watched))
     };
     let date = chrono::Utc::now().format("%F");
     let cores = available_parallelism().unwrap();
@@ -150,8 +160,13 @@ fn report(columns: &[&Figures; 2], bytes_per_viewer: u64) -> String {
     text += &row("memory", |figures| format!("{} MiB", figures.memory_mib));
     text += &row("polls", |figures| format!("{}, {} missed", figures.polls, figures.missed));
     text += &row("delay of a poll", |Figures { delays, .. }| {
-        let at = |percent: usize| delays[(delays.len() - 1) * percent / 100].as_millis();
-        format!("median {} ms, p99 {} ms, max {} ms", at(50), at(99), at(100))
+        let percentile = |percent: usize| delays[(delays.len() - 1) * percent / 100].as_millis();
+        format!(
+            "median {} ms, p99 {} ms, max {} ms",
+            percentile(50),
+            percentile(99),
+            percentile(100)
+        )
     });
     text + &format!("| bytes per viewer | | {} KiB |\n\n", bytes_per_viewer / 1024)
 }

@@ -1,4 +1,6 @@
 //! Sites and receivers on loopback, whose behaviour a test controls.
+//!
+//! They speak just enough HTTP over blocking sockets, so a test can also send broken responses.
 
 use std::io::{BufRead as _, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -11,48 +13,7 @@ use parking_lot::Mutex;
 
 use crate::harness::{TIMEOUT, eventually};
 
-/// Handles each connection on a thread of its own.
-pub(crate) fn serve(handle: impl Fn(TcpStream) + Send + Sync + 'static) -> SocketAddr {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let address = listener.local_addr().unwrap();
-    let handle = Arc::new(handle);
-    thread::spawn(move || {
-        for stream in listener.incoming().flatten() {
-            let handle = Arc::clone(&handle);
-            thread::spawn(move || handle(stream));
-        }
-    });
-    address
-}
-
-/// Reads an HTTP request, and returns its body. Returns `None` if the request is incomplete.
-pub(crate) fn read_request(stream: impl Read) -> Option<String> {
-    let mut reader = BufReader::new(stream);
-    let mut length = 0;
-    loop {
-        let line = reader.by_ref().lines().next()?.ok()?;
-        if line.is_empty() {
-            break;
-        }
-        if let Some(number) = line.strip_prefix("content-length: ") {
-            length = number.parse().ok()?;
-        }
-    }
-    let mut body = vec![0; length];
-    reader.read_exact(&mut body).ok()?;
-    String::from_utf8(body).ok()
-}
-
-pub(crate) fn respond(mut stream: impl Write, status: u16, body: &str) {
-    let response = format!("HTTP/1.1 {status} X\r\nContent-Length: {}\r\n\r\n{body}", body.len());
-    let _ = stream.write_all(response.as_bytes());
-}
-
-/// Returns the configuration of a site that is checked ten times per second.
-pub(crate) fn site_config(name: &str, url: &str) -> String {
-    format!("[[site]]\nname = '{name}'\nurl = '{url}'\nevery = 0.1\n")
-}
-
+/// A website that counts its requests, and answers with the status and body that the test sets.
 pub(crate) struct Site {
     pub(crate) url: String,
     state: Arc<SiteState>,
@@ -114,6 +75,8 @@ impl Receiver {
         Self::with(|_, status| status)
     }
 
+    /// Starts a receiver with its own logic.
+    ///
     /// `decide` gets the body and the status that was set, and returns the status to answer with.
     pub(crate) fn with(decide: impl Fn(&str, u16) -> u16 + Send + Sync + 'static) -> Self {
         let (sender, accepted) = sync_channel(1_000);
@@ -150,4 +113,47 @@ impl Receiver {
         assert!(message.contains(text), "expected `{text}`, but got {message}");
         message
     }
+}
+
+/// Listens on a free port, and handles each connection on a thread of its own.
+pub(crate) fn serve(handle: impl Fn(TcpStream) + Send + Sync + 'static) -> SocketAddr {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap();
+    let handle = Arc::new(handle);
+    thread::spawn(move || {
+        for stream in listener.incoming().flatten() {
+            let handle = Arc::clone(&handle);
+            thread::spawn(move || handle(stream));
+        }
+    });
+    address
+}
+
+/// Reads an HTTP request, and returns its body. Returns `None` if the request is incomplete.
+pub(crate) fn read_request(stream: impl Read) -> Option<String> {
+    let mut reader = BufReader::new(stream);
+    let mut length = 0;
+    loop {
+        let line = reader.by_ref().lines().next()?.ok()?;
+        if line.is_empty() {
+            break;
+        }
+        if let Some(number) = line.strip_prefix("content-length: ") {
+            length = number.parse().ok()?;
+        }
+    }
+    let mut body = vec![0; length];
+    reader.read_exact(&mut body).ok()?;
+    String::from_utf8(body).ok()
+}
+
+/// Writes an HTTP response. Errors are ignored, because the program may have been killed.
+pub(crate) fn respond(mut stream: impl Write, status: u16, body: &str) {
+    let response = format!("HTTP/1.1 {status} X\r\nContent-Length: {}\r\n\r\n{body}", body.len());
+    let _ = stream.write_all(response.as_bytes());
+}
+
+/// Returns the configuration of a site that is checked ten times per second.
+pub(crate) fn site_config(name: &str, url: &str) -> String {
+    format!("[[site]]\nname = '{name}'\nurl = '{url}'\nevery = 0.1\n")
 }

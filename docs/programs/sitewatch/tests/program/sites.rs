@@ -1,39 +1,17 @@
-//! Sites and clients that behave badly.
+//! A site or a client that misbehaves must not exhaust the program's memory, CPU time or sockets.
 
-use std::io::{Read as _, Write as _};
+use std::io::{ErrorKind, Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::thread;
 
-use test_support::ClockShift;
+use test_support::{ClockShift, unix_time};
 
 use crate::harness::{Program, TIMEOUT, pause};
 use crate::servers::{Receiver, Site, read_request, respond, serve};
 
-/// Starts a site that sends `start`, and then `piece` again and again.
-fn endless(start: &'static str, piece: Vec<u8>, pause_ms: u64) -> SocketAddr {
-    serve(move |mut stream| {
-        read_request(&stream);
-        stream.set_nodelay(true).unwrap();
-        let _ = stream.write_all(start.as_bytes());
-        while stream.write_all(&piece).is_ok() {
-            pause(pause_ms);
-        }
-    })
-}
-
-/// Starts a site that serves its first connection for good, and refuses all others.
-fn accepts_once() -> SocketAddr {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let address = listener.local_addr().unwrap();
-    thread::spawn(move || {
-        let (stream, _) = listener.accept().unwrap();
-        drop(listener);
-        while read_request(&stream).is_some() {
-            respond(&stream, 200, "");
-        }
-    });
-    address
-}
+const SECONDS_PER_DAY: u64 = 24 * 3600;
+/// Noon, in seconds since midnight.
+const NOON: i64 = 12 * 3600;
 
 #[test]
 fn a_site_that_misbehaves_is_down_and_harms_no_other() {
@@ -41,14 +19,8 @@ fn a_site_that_misbehaves_is_down_and_harms_no_other() {
     let huge = endless(ok, vec![b'x'; 1 << 16], 0);
     let slow_body = endless(ok, vec![b'x'; 500], 50);
     let slow_head = endless("HTTP/1.1 200 OK\r\nMore: ", vec![b'x'], 50);
-    let redirects = serve(|mut stream| {
-        read_request(&stream);
-        let _ = stream.write_all(b"HTTP/1.1 302 Found\r\nLocation: /\r\nContent-Length: 0\r\n\r\n");
-    });
-    let not_tls = serve(|stream| {
-        let _ = (&stream).read(&mut [0; 4096]);
-        respond(stream, 400, "");
-    });
+    let redirects = redirects_to_itself();
+    let not_tls = answers_without_tls();
     let good = Site::start().url;
     let once = accepts_once();
     let bad_sites = [
@@ -103,6 +75,7 @@ fn clients_that_send_no_request_are_disconnected() {
     let site = Site::start();
     let mut program =
         Program::prepare(&format!("[[site]]\nname = 'Shop'\nurl = '{}'\nevery = 1", site.url));
+    // There will be more clients than the program has file descriptors.
     program.restart_after("ulimit -n 400;");
     let connect = || {
         let mut stream = TcpStream::connect(&program.address).unwrap();
@@ -115,7 +88,7 @@ fn clients_that_send_no_request_are_disconnected() {
     program.wait_for("/metrics", "{result=\"down\",site=\"Shop\"} 0");
     for mut client in clients {
         let error = client.read_to_end(&mut Vec::new()).err().map(|error| error.kind());
-        assert_ne!(error, Some(std::io::ErrorKind::WouldBlock), "the client is still connected");
+        assert_ne!(error, Some(ErrorKind::WouldBlock), "the client is still connected");
     }
     let _idle = connect();
     program.stop("INT");
@@ -131,8 +104,8 @@ fn a_rare_check_is_repeated_when_it_fails_and_after_a_restart() {
     program.clock = Some(ClockShift::new(0));
     // The program starts just before noon. On a slow machine it needs more of a lead.
     for lead in [2, 10, 60] {
-        let seconds_today = test_support::unix_time().as_secs() % (24 * 3600);
-        program.shift_clock(12 * 3600 - (seconds_today + lead).cast_signed());
+        let seconds_today = unix_time().as_secs() % SECONDS_PER_DAY;
+        program.shift_clock(NOON - (seconds_today + lead).cast_signed());
         program.restart_after("export TZ=UTC;");
         pause(1_000 * (lead + 1));
         if site.requests() > 0 {
@@ -146,4 +119,45 @@ fn a_rare_check_is_repeated_when_it_fails_and_after_a_restart() {
     site.set_status(200);
     program.restart();
     program.wait_for_state(0, "up");
+}
+
+/// Starts a site that sends `start`, and then `piece` again and again.
+fn endless(start: &'static str, piece: Vec<u8>, pause_ms: u64) -> SocketAddr {
+    serve(move |mut stream| {
+        read_request(&stream);
+        stream.set_nodelay(true).unwrap();
+        let _ = stream.write_all(start.as_bytes());
+        while stream.write_all(&piece).is_ok() {
+            pause(pause_ms);
+        }
+    })
+}
+
+/// Starts a site that keeps serving its first connection, and refuses all others.
+fn accepts_once() -> SocketAddr {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap();
+    thread::spawn(move || {
+        let (stream, _) = listener.accept().unwrap();
+        drop(listener);
+        while read_request(&stream).is_some() {
+            respond(&stream, 200, "");
+        }
+    });
+    address
+}
+
+fn redirects_to_itself() -> SocketAddr {
+    serve(|mut stream| {
+        read_request(&stream);
+        let _ = stream.write_all(b"HTTP/1.1 302 Found\r\nLocation: /\r\nContent-Length: 0\r\n\r\n");
+    })
+}
+
+/// Starts a site that answers a TLS handshake in plain HTTP.
+fn answers_without_tls() -> SocketAddr {
+    serve(|stream| {
+        let _ = (&stream).read(&mut [0; 4096]);
+        respond(stream, 400, "");
+    })
 }
