@@ -18,6 +18,11 @@ use tokio::time::timeout;
 
 use crate::Process;
 
+/// The sizes of the window, in pixels.
+const PHONE_WIDTH: u32 = 390;
+const DESKTOP_WIDTH: u32 = 1280;
+const PAGE_HEIGHT: u32 = 760;
+
 /// A script that lists the elements that extend beyond the right edge of the window.
 const TOO_WIDE: &str = "
     const limit = document.documentElement.clientWidth + 1;
@@ -28,7 +33,7 @@ const TOO_WIDE: &str = "
 
 /// Runs `test` at both widths, and then checks that the page fits into the window.
 pub async fn check_page(test: impl AsyncFn(&Client, u32)) {
-    at_both_widths(760, async |client, width| {
+    at_both_widths(PAGE_HEIGHT, async |client, width| {
         test(client, width).await;
         assert_eq!(client.execute("return innerWidth", vec![]).await.unwrap(), json!(width));
         let too_wide = client.execute(TOO_WIDE, vec![]).await.unwrap();
@@ -41,7 +46,7 @@ pub async fn check_page(test: impl AsyncFn(&Client, u32)) {
 pub async fn at_both_widths(height: u32, test: impl AsyncFn(&Client, u32)) {
     let mut driver = Process::spawn(Command::new("chromedriver").arg("--port=0"));
     let port = driver.word_after("successfully on port ");
-    for width in [390, 1280] {
+    for width in [PHONE_WIDTH, DESKTOP_WIDTH] {
         let profile = tempfile::tempdir().unwrap();
         let client = open_window(&port, profile.path(), width, height).await;
         let run = AssertUnwindSafe(test(&client, width)).catch_unwind();
@@ -79,8 +84,8 @@ async fn open_window(driver_port: &str, profile: &Path, width: u32, height: u32)
     if fs::metadata("/proc/self").unwrap().uid() == 0 {
         flags.push("--no-sandbox");
     }
-    let metrics =
-        json!({ "width": width, "height": height, "pixelRatio": 1, "touch": width < 600 });
+    let has_touch = width == PHONE_WIDTH;
+    let metrics = json!({ "width": width, "height": height, "pixelRatio": 1, "touch": has_touch });
     let options = json!({ "args": flags, "mobileEmulation": { "deviceMetrics": metrics } });
     let mut capabilities = serde_json::Map::new();
     capabilities.insert("goog:chromeOptions".to_owned(), options);

@@ -1,4 +1,7 @@
 //! Child processes that a test can kill, pause, and give a wrong clock.
+//!
+//! A thread copies the child's output into a channel, line by line, so that both blocking and async
+//! tests can read it with a timeout. The channel closes when the child exits.
 
 use std::io::{BufRead as _, BufReader};
 use std::process::{Child, Command, ExitStatus, Stdio};
@@ -11,6 +14,9 @@ use tokio::time::timeout;
 
 /// Sets reports apart from the output of the test harness.
 const REPORT_PREFIX: &str = "> ";
+const MAX_UNREAD_LINES: usize = 1_000;
+/// How long a test waits before it concludes that a process hangs.
+const HANG_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// Sends a line from a child process to the test that started it.
 pub fn report(line: &str) {
@@ -29,7 +35,7 @@ impl Process {
     pub fn spawn(command: &mut Command) -> Self {
         let mut child = command.stdout(Stdio::piped()).spawn().unwrap();
         let stdout = BufReader::new(child.stdout.take().unwrap());
-        let (sender, lines) = mpsc::channel(1_000);
+        let (sender, lines) = mpsc::channel(MAX_UNREAD_LINES);
         thread::spawn(move || {
             for line in stdout.lines().map_while(Result::ok) {
                 let _ = sender.try_send(line);
@@ -56,11 +62,14 @@ impl Process {
             .unwrap();
 
         let stdout = BufReader::new(child.stdout.take().unwrap());
-        let (sender, lines) = mpsc::channel(1_000);
+        let (sender, lines) = mpsc::channel(MAX_UNREAD_LINES);
         thread::spawn(move || {
             for line in stdout.lines().map_while(Result::ok) {
                 let Some(line) = line.strip_prefix(REPORT_PREFIX) else { continue };
-                let Ok(()) = sender.blocking_send(line.to_owned()) else { return };
+                let sent = sender.blocking_send(line.to_owned());
+                if sent.is_err() {
+                    return;
+                }
             }
         });
         Self { child, lines }
@@ -99,7 +108,7 @@ impl Process {
 
     /// Waits for the next line of output. Returns `None` once the process has exited.
     pub async fn next_line(&mut self) -> Option<String> {
-        timeout(Duration::from_mins(2), self.lines.recv()).await.expect("the process hangs")
+        timeout(HANG_TIMEOUT, self.lines.recv()).await.expect("the process hangs")
     }
 
     /// Skips lines until one starts with `prefix`, and returns the rest of that line.
@@ -165,11 +174,11 @@ impl Drop for Process {
     }
 }
 
-/// Calls `check` until it returns a value, for at most two minutes.
+/// Calls `check` until it returns a value, for at most [`HANG_TIMEOUT`].
 #[expect(clippy::disallowed_methods, reason = "the clock of another process cannot be paused")]
 fn poll<T>(mut check: impl FnMut() -> Option<T>) -> Option<T> {
     let start = Instant::now();
-    while start.elapsed() < Duration::from_mins(2) {
+    while start.elapsed() < HANG_TIMEOUT {
         if let Some(value) = check() {
             return Some(value);
         }
@@ -206,6 +215,7 @@ impl ClockShift {
 
     /// Changes the shift, which makes the clocks of running processes jump.
     pub fn set(&self, seconds: i64) {
+        // Renaming is atomic, so a process never reads a half-written number.
         let draft = format!("{}.new", self.file);
         fs::write(&draft, seconds.to_string()).unwrap();
         fs::rename(draft, &self.file).unwrap();

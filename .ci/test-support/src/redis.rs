@@ -73,6 +73,7 @@ impl Redis {
 
     fn spawn(folder: TempDir, root_certificate: Option<PathBuf>) -> Self {
         let port = free_port();
+        // `setpriv` makes the kernel kill the server if the test dies without stopping it.
         let mut command = Command::new("setpriv");
         command.args(["--pdeathsig", "KILL", "redis-server", "--bind", "127.0.0.1", "--save", ""]);
         command.args(["--repl-diskless-sync-delay", "0"]).current_dir(folder.path());
@@ -140,14 +141,24 @@ impl ReplicatedRedis {
     ///
     /// Returns whether the replica was promoted.
     pub async fn inject_fault(&mut self) -> bool {
-        let fault = fastrand::u32(..4);
-        match fault {
-            0 => self.switch_over().await,
-            1 => self.fail_over().await,
-            2 => self.hang_connections(),
-            _ => self.primary.crash_and_restart(),
+        match fastrand::u32(..4) {
+            0 => {
+                self.switch_over().await;
+                true
+            }
+            1 => {
+                self.fail_over().await;
+                true
+            }
+            2 => {
+                self.hang_connections();
+                false
+            }
+            _ => {
+                self.primary.crash_and_restart();
+                false
+            }
         }
-        fault < 2
     }
 
     /// Stops forwarding on all open connections, without closing them. New connections work.

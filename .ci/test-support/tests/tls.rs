@@ -11,81 +11,6 @@ use test_support::{MariaDb, Postgres, Redis};
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
-struct NewCrate {
-    folder: TempDir,
-}
-
-impl NewCrate {
-    /// Creates a program, with one `cargo add` for each of the `dependencies`.
-    fn new<'a>(dependencies: impl IntoIterator<Item = &'a str>, main: &str) -> Self {
-        let new = Self { folder: tempfile::tempdir().unwrap() };
-        succeed(new.cargo("init").args(["--name", "reader", "--vcs", "none"]));
-        for dependency in dependencies {
-            let arguments = dependency.split(' ').map(|word| word.replace("CLONE", ROOT));
-            succeed(new.cargo("add").args(arguments));
-        }
-        fs::write(new.folder.path().join("src/main.rs"), main).unwrap();
-        new
-    }
-
-    /// Requires the program to succeed if it trusts the certificate, and to fail otherwise.
-    fn assert_connects(&self, url: &str, root_certificate: &Path) {
-        succeed(self.cargo("run").arg(url).env("SSL_CERT_FILE", root_certificate));
-
-        let output = self.cargo("run").arg(url).output().unwrap();
-        let error = String::from_utf8_lossy(&output.stderr);
-        assert!(
-            !output.status.success() && error.to_lowercase().contains("certificate"),
-            "{error}"
-        );
-    }
-
-    fn cargo(&self, subcommand: &str) -> Command {
-        let mut cargo = Command::new(env!("CARGO"));
-        cargo.args([subcommand, "--quiet"]).current_dir(&self.folder);
-        cargo.env("CARGO_TARGET_DIR", env!("CARGO_TARGET_TMPDIR"));
-        cargo.env("CARGO_PROFILE_DEV_DEBUG", "false");
-        cargo
-    }
-}
-
-fn succeed(command: &mut Command) {
-    assert!(command.status().unwrap().success(), "{command:?} failed");
-}
-
-fn read(path: &str) -> String {
-    fs::read_to_string(Path::new(ROOT).join(path)).unwrap()
-}
-
-fn code_spans(markdown: &str) -> impl Iterator<Item = &str> {
-    markdown.split('`').skip(1).step_by(2)
-}
-
-/// Copies the `modules` of a recipe, and runs `code` with the `url` of a Redis server.
-async fn assert_redis_variant_connects(recipe: &str, modules: &[&str], code: &str) {
-    let page = read(&format!("patterns/{recipe}/README.md"));
-    let row = page.lines().find(|line| line.starts_with("| Dependencies")).unwrap();
-    let cell = row.split('|').find(|cell| cell.contains("`redis ")).unwrap();
-
-    let declarations: Vec<_> = modules.iter().map(|name| format!("pub mod {name};")).collect();
-    let main = format!(
-        "{} fn main() {{
-            let url = std::env::args().nth(1).unwrap();
-            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-            runtime.unwrap().block_on(async {{ {code} }});
-        }}",
-        declarations.concat()
-    );
-    let program = NewCrate::new(code_spans(cell), &main);
-    for name in modules {
-        let source = read(&format!("patterns/{recipe}/src/{name}.rs"));
-        fs::write(program.folder.path().join(format!("src/{name}.rs")), source).unwrap();
-    }
-
-    let redis = Redis::start_with_tls().await;
-    program.assert_connects(&redis.url(), &redis.root_certificate().unwrap());
-}
-
 /// The programs share one target folder, so the recipes take turns.
 #[tokio::test]
 #[ignore = "compiles the clients from scratch"]
@@ -101,6 +26,31 @@ async fn the_documented_dependencies_connect_with_tls() {
 
     assert_two_phase_commit_connects().await;
     assert_sql_recipes_connect().await;
+}
+
+/// Copies the `modules` of a recipe, and runs `code` with the `url` of a Redis server.
+async fn assert_redis_variant_connects(recipe: &str, modules: &[&str], code: &str) {
+    let page = read(&format!("patterns/{recipe}/README.md"));
+    let dependencies_row = page.lines().find(|line| line.starts_with("| Dependencies")).unwrap();
+    let redis_cell = dependencies_row.split('|').find(|cell| cell.contains("`redis ")).unwrap();
+
+    let declarations: Vec<_> = modules.iter().map(|name| format!("pub mod {name};")).collect();
+    let main = format!(
+        "{} fn main() {{
+            let url = std::env::args().nth(1).unwrap();
+            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+            runtime.unwrap().block_on(async {{ {code} }});
+        }}",
+        declarations.concat()
+    );
+    let program = NewCrate::new(code_spans(redis_cell), &main);
+    for name in modules {
+        let source = read(&format!("patterns/{recipe}/src/{name}.rs"));
+        program.write_source(&format!("{name}.rs"), &source);
+    }
+
+    let redis = Redis::start_with_tls().await;
+    program.assert_connects(&redis.url(), &redis.root_certificate().unwrap());
 }
 
 async fn assert_sql_recipes_connect() {
@@ -124,9 +74,8 @@ async fn assert_sql_recipes_connect() {
             lease::Lease::open(&url, \"report\", duration).await.unwrap();
         }";
     let program = NewCrate::new(dependencies, main);
-    let source = program.folder.path().join("src");
-    fs::write(source.join("lease.rs"), read("election/lease/src/database.rs")).unwrap();
-    fs::write(source.join("connection.rs"), read("patterns/job-queue/src/connection.rs")).unwrap();
+    program.write_source("lease.rs", &read("election/lease/src/database.rs"));
+    program.write_source("connection.rs", &read("patterns/job-queue/src/connection.rs"));
     program.assert_connects(&url, &root_certificate);
 }
 
@@ -150,5 +99,63 @@ async fn assert_two_phase_commit_connects() {
     let mariadb = MariaDb::start().await;
     let root_certificate = mariadb.require_tls().await;
     let url = format!("{}?root_cert_path={}", mariadb.url(), root_certificate.display());
-    succeed(program.cargo("run").arg(url));
+    assert_succeeds(program.cargo("run").arg(url));
+}
+
+/// A binary crate in a temporary folder, outside of this workspace.
+struct NewCrate {
+    folder: TempDir,
+}
+
+impl NewCrate {
+    /// Creates a program, with one `cargo add` for each of the `dependencies`.
+    fn new<'a>(dependencies: impl IntoIterator<Item = &'a str>, main: &str) -> Self {
+        let program = Self { folder: tempfile::tempdir().unwrap() };
+        assert_succeeds(program.cargo("init").args(["--name", "reader", "--vcs", "none"]));
+        for dependency in dependencies {
+            // The pages write `CLONE` for the path of the reader's clone of this repository.
+            let arguments = dependency.split(' ').map(|word| word.replace("CLONE", ROOT));
+            assert_succeeds(program.cargo("add").args(arguments));
+        }
+        program.write_source("main.rs", main);
+        program
+    }
+
+    fn write_source(&self, file: &str, code: &str) {
+        fs::write(self.folder.path().join("src").join(file), code).unwrap();
+    }
+
+    /// Requires the program to succeed if it trusts the certificate, and to fail otherwise.
+    fn assert_connects(&self, url: &str, root_certificate: &Path) {
+        assert_succeeds(self.cargo("run").arg(url).env("SSL_CERT_FILE", root_certificate));
+
+        let output = self.cargo("run").arg(url).output().unwrap();
+        let error = String::from_utf8_lossy(&output.stderr);
+        assert!(
+            !output.status.success() && error.to_lowercase().contains("certificate"),
+            "{error}"
+        );
+    }
+
+    fn cargo(&self, subcommand: &str) -> Command {
+        let mut cargo = Command::new(env!("CARGO"));
+        cargo.args([subcommand, "--quiet"]).current_dir(&self.folder);
+        cargo.env("CARGO_TARGET_DIR", env!("CARGO_TARGET_TMPDIR"));
+        cargo.env("CARGO_PROFILE_DEV_DEBUG", "false");
+        cargo
+    }
+}
+
+fn assert_succeeds(command: &mut Command) {
+    assert!(command.status().unwrap().success(), "{command:?} failed");
+}
+
+/// Reads a file of this repository.
+fn read(path: &str) -> String {
+    fs::read_to_string(Path::new(ROOT).join(path)).unwrap()
+}
+
+/// Returns the pieces of text that are between backticks.
+fn code_spans(markdown: &str) -> impl Iterator<Item = &str> {
+    markdown.split('`').skip(1).step_by(2)
 }

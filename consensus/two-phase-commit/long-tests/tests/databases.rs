@@ -125,6 +125,7 @@ impl<S: Server> Drop for Bank<S> {
     }
 }
 
+/// Returns the SQL that adds `amount` to the balance.
 fn add(amount: i64) -> String {
     format!("UPDATE account SET balance = balance + {amount}")
 }
@@ -366,6 +367,7 @@ impl Coordinator {
     }
 }
 
+/// Returns the operations that move `amount` from PostgreSQL to MariaDB.
 fn transfer(amount: i64) -> Operations {
     vec![(1, add(-amount)), (2, add(amount))]
 }
@@ -392,6 +394,8 @@ fn a_transfer_is_atomic_when_the_coordinator_is_killed() {
     }
 }
 
+/// Kills a coordinator `"before"` or `"after"` it logs the commit of a transfer of 30. Recovery
+/// must then leave the `expected` balances in PostgreSQL and MariaDB.
 fn crash_and_recover(variant: &str, moment: &str, expected: [i64; 2]) {
     let Some(ann) = Bank::<Client>::create() else { return };
     let Some(bob) = Bank::<Conn>::create() else { return };

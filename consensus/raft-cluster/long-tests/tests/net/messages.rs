@@ -1,8 +1,11 @@
 //! Encoding and decoding messages, including random and corrupted bytes.
+//!
+//! A node decodes whatever arrives on its port, so no input may make the decoder panic or allocate
+//! much more memory than the input's own size. The generators are seeded, so failures reproduce.
 
 use std::sync::Arc;
 
-use borsh::{from_slice, to_vec};
+use borsh::{BorshDeserialize, BorshSerialize, from_slice, to_vec};
 use raft_cluster::membership::Change;
 use raft_cluster::message::{Answer, AppendRequest, Ballot, VoteRequest};
 use raft_cluster::{Entry, Membership, Payload, Piece, Position, Reply, Request};
@@ -10,8 +13,66 @@ use simnet::Rng;
 
 use crate::is_deep;
 
+/// The encoded size of the smallest entry: a term, and the tag of an empty payload.
+const MIN_ENTRY_BYTES: usize = 9;
+
+#[test]
+fn messages_round_trip_and_truncated_ones_are_rejected() {
+    let mut rng = Rng::new(1);
+    for round in 0..5_000 {
+        let request = random_request(&mut rng);
+        let reply = random_reply(&mut rng);
+        let request_bytes = encode(&request);
+        let reply_bytes = encode(&reply);
+        // Decoding every prefix is slow, so only the first rounds do it.
+        if round < 500 {
+            assert_every_prefix_is_rejected::<Request>(&request_bytes);
+            assert_every_prefix_is_rejected::<Reply>(&reply_bytes);
+        }
+        assert_eq!(from_slice::<Request>(&request_bytes).unwrap(), request);
+        assert_eq!(from_slice::<Reply>(&reply_bytes).unwrap(), reply);
+    }
+}
+
+#[test]
+fn corrupted_input_causes_no_panic_and_no_large_allocation() {
+    let inputs = if is_deep() { 1_000_000 } else { 100_000 };
+    let mut rng = Rng::new(3);
+    let mut decoded = 0;
+    for input in 0..inputs {
+        let mut bytes = match input % 4 {
+            0 => random_bytes(&mut rng, 120),
+            _ => encode(&random_request(&mut rng)),
+        };
+        corrupt(&mut rng, &mut bytes);
+        let Ok(request) = from_slice::<Request>(&bytes) else { continue };
+        decoded += 1;
+
+        let allocated = allocated_bytes(&request);
+        let length = bytes.len();
+        assert!(allocated <= allocation_limit(length), "{allocated} for {length} bytes");
+    }
+    // Some changes only hit fields in which any value is valid.
+    assert!((inputs / 20..inputs * 3 / 4).contains(&decoded), "{decoded} inputs were decoded");
+}
+
+fn assert_every_prefix_is_rejected<T: BorshDeserialize>(bytes: &[u8]) {
+    for end in 0..bytes.len() {
+        assert!(from_slice::<T>(&bytes[..end]).is_err());
+    }
+}
+
+/// Returns how much memory a decoded request may take.
+///
+/// The worst input consists of the smallest entries. The vector that holds them doubles when it
+/// grows, and may start with space for a few.
+fn allocation_limit(input_bytes: usize) -> usize {
+    let memory_per_input_byte = size_of::<Entry>().div_ceil(MIN_ENTRY_BYTES);
+    2 * input_bytes * memory_per_input_byte + 8 * size_of::<Entry>()
+}
+
 /// Returns a random number that is usually small, like a length or an enum tag.
-fn number(rng: &mut Rng) -> u64 {
+fn random_number(rng: &mut Rng) -> u64 {
     match rng.below(4) {
         0 => rng.next(),
         1 => u64::MAX - rng.below(3),
@@ -19,15 +80,15 @@ fn number(rng: &mut Rng) -> u64 {
     }
 }
 
-fn position(rng: &mut Rng) -> Position {
-    Position { term: number(rng), index: number(rng) }
+fn random_position(rng: &mut Rng) -> Position {
+    Position { term: random_number(rng), index: random_number(rng) }
 }
 
 fn random_bytes(rng: &mut Rng, max_length: u64) -> Vec<u8> {
     (0..rng.below(max_length)).map(|_| rng.next() as u8).collect()
 }
 
-fn members(rng: &mut Rng) -> Arc<Membership> {
+fn random_members(rng: &mut Rng) -> Arc<Membership> {
     let members = Membership::new(1..=1 + rng.below(5));
     let members = members.simple(&[Change::Learner(7)]).unwrap();
     let changes = [Change::Learner(1), Change::Voter(8), Change::Remove(2)];
@@ -35,54 +96,60 @@ fn members(rng: &mut Rng) -> Arc<Membership> {
     Arc::new(if rng.chance(500) { joint } else { members })
 }
 
-fn entry(rng: &mut Rng) -> Entry {
+fn random_entry(rng: &mut Rng) -> Entry {
     let payload = match rng.below(4) {
         0 => Payload::Empty,
-        1 => Payload::Membership(members(rng)),
+        1 => Payload::Membership(random_members(rng)),
         _ => Payload::Command(random_bytes(rng, 80).into()),
     };
-    Entry { term: number(rng), payload }
+    Entry { term: random_number(rng), payload }
 }
 
-fn request(rng: &mut Rng) -> Request {
-    let term = number(rng);
+fn random_request(rng: &mut Rng) -> Request {
+    let term = random_number(rng);
     match rng.below(5) {
         0 => {
             let ballot = [Ballot::PreVote, Ballot::Real, Ballot::Handed][rng.below(3) as usize];
-            Request::Vote(VoteRequest { term, last: position(rng), ballot })
+            Request::Vote(VoteRequest { term, last: random_position(rng), ballot })
         }
         1 => Request::TimeoutNow { term },
         2 => {
-            let last = position(rng);
-            let members = members(rng);
+            let last = random_position(rng);
+            let members = random_members(rng);
             let bytes = random_bytes(rng, 200);
-            let piece = Piece { last, members, size: number(rng), offset: number(rng), bytes };
+            let piece = Piece {
+                last,
+                members,
+                size: random_number(rng),
+                offset: random_number(rng),
+                bytes,
+            };
             Request::InstallSnapshot { term, piece }
         }
         _ => {
-            let entries = (0..rng.below(6)).map(|_| entry(rng)).collect();
-            let previous = position(rng);
-            let commit = number(rng);
+            let entries = (0..rng.below(6)).map(|_| random_entry(rng)).collect();
+            let previous = random_position(rng);
+            let commit = random_number(rng);
             Request::Append(AppendRequest { term, previous, entries, commit })
         }
     }
 }
 
-fn reply(rng: &mut Rng) -> Reply {
+fn random_reply(rng: &mut Rng) -> Reply {
     let answer = match rng.below(4) {
         0 => Answer::Yes,
         1 => Answer::No,
-        2 => Answer::Differs(number(rng)),
-        _ => Answer::Have(number(rng)),
+        2 => Answer::Differs(random_number(rng)),
+        _ => Answer::Have(random_number(rng)),
     };
-    Reply { term: number(rng), answer }
+    Reply { term: random_number(rng), answer }
 }
 
-fn encode(message: &impl borsh::BorshSerialize) -> Vec<u8> {
+fn encode(message: &impl BorshSerialize) -> Vec<u8> {
     to_vec(message).unwrap()
 }
 
-/// Makes one to three random changes.
+/// Truncates, appends, inserts, deletes, overwrites or flips bytes, one to three times.
 fn corrupt(rng: &mut Rng, bytes: &mut Vec<u8>) {
     for _ in 0..=rng.below(3) {
         let offset = rng.below(bytes.len() as u64 + 1) as usize;
@@ -119,53 +186,4 @@ fn allocated_bytes(request: &Request) -> usize {
         Request::InstallSnapshot { piece, .. } => piece.bytes.capacity(),
         Request::Vote(_) | Request::TimeoutNow { .. } => 0,
     }
-}
-
-#[test]
-fn messages_round_trip_and_truncated_ones_are_rejected() {
-    let mut rng = Rng::new(1);
-    for round in 0..5_000 {
-        let request = request(&mut rng);
-        let reply = reply(&mut rng);
-        let request_bytes = encode(&request);
-        let reply_bytes = encode(&reply);
-        if round < 500 {
-            assert!(
-                (0..request_bytes.len())
-                    .all(|end| from_slice::<Request>(&request_bytes[..end]).is_err())
-            );
-            assert!(
-                (0..reply_bytes.len()).all(|end| from_slice::<Reply>(&reply_bytes[..end]).is_err())
-            );
-        }
-        assert_eq!(from_slice::<Request>(&request_bytes).unwrap(), request);
-        assert_eq!(from_slice::<Reply>(&reply_bytes).unwrap(), reply);
-    }
-}
-
-#[test]
-fn corrupted_input_causes_no_panic_and_no_large_allocation() {
-    let inputs = if is_deep() { 1_000_000 } else { 100_000 };
-    let mut rng = Rng::new(3);
-    let mut decoded = 0;
-    for input in 0..inputs {
-        let mut bytes = match input % 4 {
-            0 => random_bytes(&mut rng, 120),
-            _ => encode(&request(&mut rng)),
-        };
-        corrupt(&mut rng, &mut bytes);
-        if let Ok(request) = from_slice::<Request>(&bytes) {
-            decoded += 1;
-            // The smallest entry has nine bytes, and a vector doubles.
-            let limit = 2 * bytes.len() * size_of::<Entry>().div_ceil(9) + 8 * size_of::<Entry>();
-            assert!(
-                allocated_bytes(&request) <= limit,
-                "{} for {} bytes",
-                allocated_bytes(&request),
-                bytes.len()
-            );
-        }
-    }
-    // Some changes only hit fields in which any value is valid.
-    assert!((inputs / 20..inputs * 3 / 4).contains(&decoded), "{decoded} inputs were decoded");
 }

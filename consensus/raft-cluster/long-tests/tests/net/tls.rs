@@ -22,48 +22,17 @@ use tempfile::TempDir;
 use crate::TIMEOUT;
 use crate::authority::{Authority, Certified};
 use crate::peer::{CLUSTER, Peer, append, options, vote};
-use crate::raw::{KEEPALIVE, REPLY, Raw, frame, greeting, request};
+use crate::raw::{KEEPALIVE, REPLY, Raw, frame, greeting, request, valid_greeting};
 use crate::untrusted::assert_survives_random_bytes;
 
 /// The first byte of a TLS alert.
 const TLS_ALERT: u8 = 21;
-
-/// Returns the options of nodes 1 and 2, with their certificates.
-fn pair(authority: &Authority) -> [Options; 2] {
-    [1, 2].map(|id| with_tls(id, authority.tls(id)))
-}
-
-fn with_tls(node: NodeId, tls: Tls) -> Options {
-    Options { tls: Some(tls), ..options(node) }
-}
-
-fn der(own: &Certified) -> (Vec<CertificateDer<'static>>, PrivateKeyDer<'static>) {
-    let certificate = CertificateDer::from_pem_slice(own.certificate.as_bytes());
-    let key = PrivateKeyDer::from_pem_slice(own.key.as_bytes());
-    (vec![certificate.unwrap()], key.unwrap())
-}
-
-/// Connects to node 1 with a plain TLS client, optionally with a certificate.
-fn tls_client(
-    one: &Peer,
-    authority: &Authority,
-    own: Option<&Certified>,
-) -> Raw<StreamOwned<ClientConnection, TcpStream>> {
-    let mut roots = RootCertStore::empty();
-    let root = CertificateDer::from_pem_slice(authority.pem().as_bytes()).unwrap();
-    roots.add(root).unwrap();
-    let config = ClientConfig::builder_with_provider(Arc::new(default_provider()))
-        .with_safe_default_protocol_versions()
-        .unwrap()
-        .with_root_certificates(roots);
-    let config = match own.map(der) {
-        Some((chain, key)) => config.with_client_auth_cert(chain, key).unwrap(),
-        None => config.with_no_client_auth(),
-    };
-    let name = "node-1".try_into().unwrap();
-    let client = ClientConnection::new(Arc::new(config), name).unwrap();
-    Raw(StreamOwned::new(client, Raw::connect(one).0))
-}
+/// The start of a handshake record of 512 bytes that contains a client's first message.
+const PARTIAL_HELLO: &[u8] = b"\x16\x03\x01\x02\0\x01\0\x01\xfc\x03\x03";
+/// The header of a record with 256 bytes of application data.
+const DATA_RECORD_HEADER: &[u8] = b"\x17\x03\x03\x01\0";
+/// A record of application data that was not encrypted with the session's key.
+const FORGED_RECORD: &[u8] = b"\x17\x03\x03\0\x20thirty-two bytes that are no record";
 
 #[test]
 fn a_client_without_a_valid_certificate_receives_nothing() {
@@ -75,7 +44,7 @@ fn a_client_without_a_valid_certificate_receives_nothing() {
         (Some(authority.certify_until(9, 2020)), "CertificateExpired"),
     ] {
         let mut caller = tls_client(&one, &authority, own.as_ref());
-        caller.send(&[greeting(CLUSTER, 9, 90, 1), request(1)].concat());
+        caller.send(&[valid_greeting(), request(1)].concat());
         let closed = caller.expect_close();
         assert!(closed.received.is_empty(), "{:?}", closed.received);
         let error = closed.error.unwrap().to_string();
@@ -83,7 +52,7 @@ fn a_client_without_a_valid_certificate_receives_nothing() {
     }
     // A client that does not use TLS only receives an alert.
     let mut caller = Raw::connect(&one);
-    caller.send(&[greeting(CLUSTER, 9, 90, 1), request(1)].concat());
+    caller.send(&[valid_greeting(), request(1)].concat());
     caller.finish_sending();
     let received = caller.expect_close().received;
     assert!(received.first() == Some(&TLS_ALERT) && received.len() < 8, "{received:?}");
@@ -220,10 +189,9 @@ fn client_hello(authority: &Authority) -> Vec<u8> {
 #[test]
 fn random_bytes_do_not_affect_other_sessions() {
     let authority = Authority::new("ours");
-    let partial_hello = b"\x16\x03\x01\x02\0\x01\0\x01\xfc\x03\x03";
     assert_survives_random_bytes(
         pair(&authority),
-        &[b"", partial_hello, &client_hello(&authority), b"\x17\x03\x03\x01\0"],
+        &[b"", PARTIAL_HELLO, &client_hello(&authority), DATA_RECORD_HEADER],
     );
 }
 
@@ -234,7 +202,7 @@ fn an_invalid_record_closes_only_its_own_session() {
     let [one, two] = pair(&authority).map(Peer::new);
     two.connect(1, &one);
     let mut client = tls_client(&one, &authority, Some(&authority.certify(9)));
-    client.send(&greeting(CLUSTER, 9, 90, 1));
+    client.send(&valid_greeting());
     assert_eq!(client.read_greeting(), "this is node 1");
     for number in 1..20 {
         client.0.conn.refresh_traffic_keys().unwrap();
@@ -242,7 +210,7 @@ fn an_invalid_record_closes_only_its_own_session() {
         assert_eq!(client.read_frame(), (REPLY, number));
     }
     let mut socket = &client.0.sock;
-    socket.write_all(b"\x17\x03\x03\0\x20thirty-two bytes that are no record").unwrap();
+    socket.write_all(FORGED_RECORD).unwrap();
     client.expect_close();
     two.assert_can_reach(1);
     assert!(two.is_connected(1));
@@ -293,11 +261,16 @@ fn large_requests_in_both_directions_do_not_deadlock() {
     let [one, two] = pair(&Authority::new("ours")).map(Peer::new);
     one.connect(2, &two);
     two.connect(1, &one);
-    let bytes = [0, 1, 16_383, 16_384, 65_535, 65_536, 3 << 20, 20 << 20];
-    let pending = [(&one, 2), (&two, 1)]
-        .map(|(sender, other)| bytes.map(|bytes| sender.send(other, append(bytes))));
-    for pending in pending.as_flattened() {
-        assert!(pending.recv_timeout(TIMEOUT).unwrap().is_some());
+    // The sizes include those around 16 KiB, which is the limit of one TLS record.
+    let sizes = [0, 1, 16_383, 16_384, 65_535, 65_536, 3 << 20, 20 << 20];
+    let mut replies = Vec::new();
+    for (sender, receiver) in [(&one, 2), (&two, 1)] {
+        for size in sizes {
+            replies.push(sender.send(receiver, append(size)));
+        }
+    }
+    for reply in &replies {
+        assert!(reply.recv_timeout(TIMEOUT).unwrap().is_some());
     }
     assert_eq!(two.node.requests.lock().last(), Some(&(1, append(20 << 20))));
 }
@@ -308,15 +281,7 @@ fn replies_are_read_while_a_write_is_blocked() {
     let one = Peer::new(with_tls(1, authority.tls(1)));
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     one.wire.connect(2, listener.local_addr().unwrap().to_string());
-    let (chain, key) = der(&authority.certify(2));
-    let config = ServerConfig::builder_with_provider(Arc::new(default_provider()))
-        .with_safe_default_protocol_versions()
-        .unwrap()
-        .with_no_client_auth()
-        .with_single_cert(chain, key)
-        .unwrap();
-    let server = ServerConnection::new(Arc::new(config)).unwrap();
-    let mut peer = Raw(StreamOwned::new(server, listener.accept().unwrap().0));
+    let mut peer = tls_server(&listener, &authority.certify(2));
     assert_eq!(peer.read_greeting(), "this is node 1");
     peer.send(&greeting(CLUSTER, 2, 20, 1));
     one.wait_until_connected(2);
@@ -327,4 +292,59 @@ fn replies_are_read_while_a_write_is_blocked() {
     peer.send(&frame(REPLY, 1, &to_vec(&reply).unwrap()));
     assert!(first.recv_timeout(TIMEOUT).unwrap().is_some());
     assert!(one.is_connected(2) && long.iter().all(|pending| pending.try_recv().is_err()));
+}
+
+/// Returns the options of nodes 1 and 2, with their certificates.
+fn pair(authority: &Authority) -> [Options; 2] {
+    [1, 2].map(|id| with_tls(id, authority.tls(id)))
+}
+
+fn with_tls(node: NodeId, tls: Tls) -> Options {
+    Options { tls: Some(tls), ..options(node) }
+}
+
+/// Converts a certificate and its key to the types that rustls takes.
+fn to_der(own: &Certified) -> (Vec<CertificateDer<'static>>, PrivateKeyDer<'static>) {
+    let certificate = CertificateDer::from_pem_slice(own.certificate.as_bytes());
+    let key = PrivateKeyDer::from_pem_slice(own.key.as_bytes());
+    (vec![certificate.unwrap()], key.unwrap())
+}
+
+/// Connects to node 1 with a plain TLS client, optionally with a certificate.
+fn tls_client(
+    one: &Peer,
+    authority: &Authority,
+    own: Option<&Certified>,
+) -> Raw<StreamOwned<ClientConnection, TcpStream>> {
+    let mut roots = RootCertStore::empty();
+    let root = CertificateDer::from_pem_slice(authority.pem().as_bytes()).unwrap();
+    roots.add(root).unwrap();
+    let config = ClientConfig::builder_with_provider(Arc::new(default_provider()))
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_root_certificates(roots);
+    let config = match own.map(to_der) {
+        Some((chain, key)) => config.with_client_auth_cert(chain, key).unwrap(),
+        None => config.with_no_client_auth(),
+    };
+    let name = "node-1".try_into().unwrap();
+    let client = ClientConnection::new(Arc::new(config), name).unwrap();
+    Raw(StreamOwned::new(client, Raw::connect(one).0))
+}
+
+/// Accepts one connection with a plain TLS server, which asks for no client certificate.
+fn tls_server(
+    listener: &TcpListener,
+    own: &Certified,
+) -> Raw<StreamOwned<ServerConnection, TcpStream>> {
+    let (chain, key) = to_der(own);
+    let config = ServerConfig::builder_with_provider(Arc::new(default_provider()))
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_no_client_auth()
+        .with_single_cert(chain, key)
+        .unwrap();
+    let server = ServerConnection::new(Arc::new(config)).unwrap();
+    let (socket, _) = listener.accept().unwrap();
+    Raw(StreamOwned::new(server, socket))
 }

@@ -1,4 +1,7 @@
 //! Connections from or to something that is not a well-behaved node of this cluster.
+//!
+//! A node must refuse or close such a connection, say why, and keep serving its other peers. Most
+//! tests send hand-made bytes to node 1 through a [`Raw`] connection.
 
 use std::collections::VecDeque;
 use std::io::Write as _;
@@ -11,7 +14,10 @@ use raft_cluster::net::Options;
 use simnet::Rng;
 
 use crate::peer::{CLUSTER, Peer, append, options, vote};
-use crate::raw::{KEEPALIVE, REPLY, REQUEST, Raw, frame, greeting, request, with_header};
+use crate::raw::{
+    GREETING_HEADER_BYTES, KEEPALIVE, REPLY, REQUEST, Raw, frame, greeting, request,
+    valid_greeting, with_header,
+};
 use crate::{TIMEOUT, is_deep, pause};
 
 /// The timeout in the tests that wait for it to expire.
@@ -71,13 +77,14 @@ fn a_node_that_was_never_a_peer_may_change_its_disk() {
 #[test]
 fn an_invalid_greeting_is_refused_with_a_reason() {
     let one = Peer::new(options(1));
+    let body_with_extra_byte = [&valid_greeting()[GREETING_HEADER_BYTES..], &[0xff]].concat();
     for (bytes, reason) in [
         (with_header(2, &[7; 300]), "upgrade the older one"),
         (b"GET / HTTP/1.1\r\nHost: one\r\n\r\n".to_vec(), "not a Raft node"),
         (greeting(CLUSTER, 0, 90, 1), "0 is not a valid"),
         (with_header(1, &[1; 31]), "Unexpected length"),
         (with_header(1, &vec![0xff; 60_000]), "Unexpected length"),
-        (with_header(1, &[&greeting(CLUSTER, 9, 90, 1)[12..], &[0xff]].concat()), "Not all bytes"),
+        (with_header(1, &body_with_extra_byte), "Not all bytes"),
         (greeting(CLUSTER + 1, 9, 90, 1), "another cluster"),
         (greeting(CLUSTER, 9, 90, 2), "another node listens"),
         (greeting(CLUSTER, 1, 90, 1), "the same ID"),
@@ -96,29 +103,7 @@ fn an_invalid_greeting_is_refused_with_a_reason() {
 #[test]
 fn an_invalid_frame_closes_its_connection() {
     let one = Peer::new(Options { max_pending_bytes: 1000, ..options(1) });
-    let flipped = |offset: usize| {
-        let mut bytes = request(3);
-        bytes[offset] ^= 0x10;
-        bytes
-    };
-    let long = to_vec(&append(1_100)).unwrap();
-    let invalid_frames = [
-        frame(REQUEST, 3, &long),
-        [0xff; 8].to_vec(),
-        1_010_u32.to_le_bytes().repeat(2),
-        8_u32.to_le_bytes().repeat(5),
-        0_u32.to_le_bytes().repeat(5),
-        frame(REQUEST, 3, &[]),
-        frame(REQUEST, 3, &[9; 40]),
-        frame(6, 3, &[]),
-        // A reply, on a connection that carries requests.
-        frame(REPLY, 3, &[0]),
-        flipped(5),
-        flipped(8),
-        flipped(10),
-        flipped(30),
-    ];
-    for (round, bytes) in (1..).zip(invalid_frames) {
+    for (round, bytes) in (1..).zip(invalid_frames()) {
         let mut raw = Raw::greeted(&one);
         raw.send(&request(7));
         assert_eq!(raw.read_frame(), (REPLY, 7));
@@ -131,6 +116,37 @@ fn an_invalid_frame_closes_its_connection() {
     truncated.finish_sending();
     truncated.expect_close();
     one.wait_until_no_incoming();
+}
+
+/// Returns frames that a node with a limit of 1,000 pending bytes must reject.
+fn invalid_frames() -> Vec<Vec<u8>> {
+    let with_flipped_bit = |offset: usize| {
+        let mut bytes = request(3);
+        bytes[offset] ^= 0x10;
+        bytes
+    };
+    let large_request = to_vec(&append(1_100)).unwrap();
+    vec![
+        // One frame above the limit, and two headers that announce such a frame.
+        frame(REQUEST, 3, &large_request),
+        [0xff; 8].to_vec(),
+        1_010_u32.to_le_bytes().repeat(2),
+        // Lengths that leave no space for a kind and a number.
+        8_u32.to_le_bytes().repeat(5),
+        0_u32.to_le_bytes().repeat(5),
+        // Bodies that are not requests.
+        frame(REQUEST, 3, &[]),
+        frame(REQUEST, 3, &[9; 40]),
+        // An unknown kind.
+        frame(6, 3, &[]),
+        // A reply, on a connection that carries requests.
+        frame(REPLY, 3, &[0]),
+        // Corruption in the checksum, the kind, the number and the body.
+        with_flipped_bit(5),
+        with_flipped_bit(8),
+        with_flipped_bit(10),
+        with_flipped_bit(30),
+    ]
 }
 
 #[test]
@@ -146,8 +162,7 @@ fn a_dialed_peer_with_a_wrong_id_or_an_unsolicited_reply_is_dropped() {
     };
     let _wrong_id = accept_and_send(&greeting(CLUSTER, 8, 80, 1));
     one.wait_for_error(9, "this node refused: another node listens");
-    let _unsolicited =
-        accept_and_send(&[greeting(CLUSTER, 9, 90, 1), frame(REPLY, 3, &[0])].concat());
+    let _unsolicited = accept_and_send(&[valid_greeting(), frame(REPLY, 3, &[0])].concat());
     one.wait_for_error(9, "never sent");
 }
 
@@ -165,7 +180,7 @@ fn a_silent_connection_is_closed() {
 fn a_connection_that_trickles_its_greeting_is_closed() {
     let one = Peer::new(Options { timeout: SHORT_TIMEOUT, ..options(1) });
     let mut raw = Raw::connect(&one);
-    raw.send(&with_header(1, &vec![0; 60_000])[..12]);
+    raw.send(&with_header(1, &vec![0; 60_000])[..GREETING_HEADER_BYTES]);
     let start = Instant::now();
     while one.has_incoming() || start.elapsed() < SHORT_TIMEOUT / 2 {
         assert!(start.elapsed() < TIMEOUT, "the connection is still open");
@@ -193,10 +208,14 @@ fn a_dialed_peer_that_stays_silent_is_dropped() {
     one.wire.connect(8, silent.local_addr().unwrap().to_string());
     one.wait_for_error(8, "sent no greeting");
     // Some of the queued connections have already timed out, so answer several of them.
-    let _open = [(); 3].map(|()| {
+    let mut open_sockets = Vec::new();
+    for _ in 0..3 {
         let (mut socket, _) = silent.accept().unwrap();
-        socket.write_all(&greeting(CLUSTER, 8, 80, 1)).map(|()| socket)
-    });
+        let sent = socket.write_all(&greeting(CLUSTER, 8, 80, 1));
+        if sent.is_ok() {
+            open_sockets.push(socket);
+        }
+    }
     one.wait_until_connected(8);
     assert_eq!(one.call(8, vote(1)), None);
     one.wait_until_disconnected(8);
@@ -231,11 +250,12 @@ fn a_second_connection_from_a_node_replaces_the_first() {
 /// The bytes start at the beginning, after the magic number, after the greeting, or after a frame.
 #[test]
 fn random_bytes_do_not_affect_other_connections() {
-    let greeted = greeting(CLUSTER, 9, 90, 1);
+    let greeted = valid_greeting();
+    let magic_and_version = b"raftwire\x01\0";
     let after_frame = [&greeted[..], &request(1)].concat();
     assert_survives_random_bytes(
         [options(1), options(2)],
-        &[b"", b"raftwire\x01\0", &greeted, &after_frame],
+        &[b"", magic_and_version, &greeted, &after_frame],
     );
 }
 

@@ -44,7 +44,7 @@ impl Machine for Registers {
     }
 
     fn restore(&mut self, snapshot: &[u8]) {
-        let swaps = snapshot.chunks(9).map(Swap::from_bytes);
+        let swaps = snapshot.chunks(Swap::BYTES).map(Swap::from_bytes);
         self.0 = swaps.map(|swap| (swap.key, swap.value)).collect();
     }
 }

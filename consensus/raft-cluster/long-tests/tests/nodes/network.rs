@@ -227,6 +227,7 @@ impl TestNetwork {
     }
 }
 
+/// Discards a message. Dropping it notifies its sender, unless losses are silent.
 fn lose(state: &mut MutexGuard<'_, State>, message: Message) {
     if state.conditions.silent_loss && !state.is_stopped {
         state.black_hole.push(message);
@@ -251,18 +252,27 @@ impl State {
 }
 
 impl Message {
-    /// Estimates the size in a simple encoding.
+    /// Estimates the size in bytes, in a simple encoding.
     fn size(&self) -> u64 {
+        const SMALL_MESSAGE: u64 = 48;
+        const APPEND_HEADER: u64 = 64;
+        const SNAPSHOT_HEADER: u64 = 96;
+        const COMMAND_HEADER: u64 = 16;
+        const OTHER_ENTRY: u64 = 64;
+
+        let entry_size = |payload: &Payload| match payload {
+            Payload::Command(command) => COMMAND_HEADER + command.len() as u64,
+            Payload::Empty | Payload::Membership(_) => OTHER_ENTRY,
+        };
         match &self.body {
             Body::Request(Request::Append(append)) => {
-                let size = |payload: &Payload| match payload {
-                    Payload::Command(command) => 16 + command.len() as u64,
-                    Payload::Empty | Payload::Membership(_) => 64,
-                };
-                64 + append.entries.iter().map(|entry| size(&entry.payload)).sum::<u64>()
+                let entries = append.entries.iter().map(|entry| entry_size(&entry.payload));
+                APPEND_HEADER + entries.sum::<u64>()
             }
-            Body::Request(Request::InstallSnapshot { piece, .. }) => 96 + piece.bytes.len() as u64,
-            Body::Request(_) | Body::Reply(_) => 48,
+            Body::Request(Request::InstallSnapshot { piece, .. }) => {
+                SNAPSHOT_HEADER + piece.bytes.len() as u64
+            }
+            Body::Request(_) | Body::Reply(_) => SMALL_MESSAGE,
         }
     }
 }

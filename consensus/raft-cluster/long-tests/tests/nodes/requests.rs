@@ -144,8 +144,12 @@ struct Account {
 }
 
 impl Account {
+    const MAX_SESSIONS: usize = 1000;
+    /// The size of a payment in a snapshot: its key, its amount, and the answer that it got.
+    const PAYMENT_BYTES: usize = 2 + size_of::<u64>();
+
     fn new() -> Self {
-        Self { sessions: Sessions::new(1000), balance: 0 }
+        Self { sessions: Sessions::new(Self::MAX_SESSIONS), balance: 0 }
     }
 }
 
@@ -153,28 +157,33 @@ impl Machine for Account {
     type Answer = u64;
 
     fn apply(&mut self, _: Index, command: &[u8]) -> u64 {
+        let key = command[0];
+        let amount = command[1];
         let balance = &mut self.balance;
         let deposit = |amount: &u8| {
             *balance += u64::from(*amount);
             *balance
         };
-        *self.sessions.once(&command[0], command[1], deposit).unwrap()
+        *self.sessions.once(&key, amount, deposit).unwrap()
     }
 
     fn snapshot(&self) -> Vec<u8> {
-        let payments = self.sessions.answers().flat_map(|(key, amount, answer)| {
-            [&[*key, *amount][..], &answer.to_le_bytes()].concat()
-        });
-        self.balance.to_le_bytes().into_iter().chain(payments).collect()
+        let mut snapshot = self.balance.to_le_bytes().to_vec();
+        for (key, amount, answer) in self.sessions.answers() {
+            snapshot.extend([*key, *amount]);
+            snapshot.extend(answer.to_le_bytes());
+        }
+        snapshot
     }
 
     fn restore(&mut self, snapshot: &[u8]) {
-        let (balance, payments) = snapshot.split_at(8);
+        let (balance, payments) = snapshot.split_at(size_of::<u64>());
         self.balance = u64::from_le_bytes(balance.try_into().unwrap());
-        self.sessions = Sessions::new(1000);
-        for payment in payments.chunks(10) {
-            let answer = u64::from_le_bytes(payment[2..].try_into().unwrap());
-            self.sessions.remember(payment[0], payment[1], answer);
+        self.sessions = Sessions::new(Self::MAX_SESSIONS);
+        for payment in payments.chunks(Self::PAYMENT_BYTES) {
+            let (&[key, amount], answer) = payment.split_first_chunk::<2>().unwrap();
+            let answer = u64::from_le_bytes(answer.try_into().unwrap());
+            self.sessions.remember(key, amount, answer);
         }
     }
 }
@@ -210,13 +219,18 @@ fn sessions_apply_a_repeated_command_once() {
 }
 
 /// Records which thread applies which index.
-struct ThreadRecorder(Arc<Mutex<Vec<(ThreadId, Index)>>>);
+struct ThreadRecorder(Arc<Mutex<Vec<Applied>>>);
+
+struct Applied {
+    thread: ThreadId,
+    index: Index,
+}
 
 impl Machine for ThreadRecorder {
     type Answer = ();
 
     fn apply(&mut self, index: Index, _: &[u8]) {
-        self.0.lock().push((thread::current().id(), index));
+        self.0.lock().push(Applied { thread: thread::current().id(), index });
     }
 
     fn snapshot(&self) -> Vec<u8> {
@@ -244,5 +258,6 @@ fn a_single_thread_applies_all_commands_in_log_order() {
     });
     let seen = seen.lock();
     assert_eq!(seen.len(), 400);
-    assert!(seen.is_sorted_by(|earlier, later| earlier.0 == later.0 && earlier.1 < later.1));
+    assert!(seen.iter().all(|applied| applied.thread == seen[0].thread));
+    assert!(seen.is_sorted_by(|earlier, later| earlier.index < later.index));
 }

@@ -1,4 +1,8 @@
 //! The actions of the model.
+//!
+//! For each state, stateright asks a [`Scenario`] which actions are possible, and applies each of
+//! them to a copy of that state. Timeouts, crashes, retries and membership changes use up a
+//! [`Budget`], which keeps the number of states finite.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,7 +15,9 @@ use raft_cluster::{Config, HardState, NodeId, Stored};
 use stateright::{Model, Property};
 
 use crate::properties;
-use crate::state::{Budget, History, NOW, Node, RequestId, SentReply, SentRequest, State};
+use crate::state::{
+    Budget, HeldReply, History, NOW, Node, RequestId, SentReply, SentRequest, State,
+};
 use crate::{InitialDisk, Scenario};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -26,6 +32,86 @@ pub(crate) enum Action {
     Saved(NodeId),
     Crash(NodeId),
     Restart(NodeId),
+}
+
+impl Model for Scenario {
+    type State = State;
+    type Action = Action;
+
+    fn init_states(&self) -> Vec<State> {
+        let node = |index: usize| {
+            let disk = self.disks.get(index).map_or_else(Stored::default, |disk| disk.stored());
+            Arc::new(Node { core: None, disk, write: None, held: BTreeMap::new(), incarnation: 0 })
+        };
+        let budget = Budget {
+            timeouts: self.timeouts.to_vec(),
+            changes: u8::from(!self.change.is_empty()),
+            crashes: self.crashes,
+            retries: self.retries,
+        };
+        let mut state = State {
+            nodes: (0..self.nodes as usize).map(node).collect(),
+            requests: Arc::new(BTreeMap::new()),
+            replies: Arc::new(BTreeMap::new()),
+            history: Arc::new(History::default()),
+            budget,
+            slow_disks: false,
+        };
+        for id in 1..=self.nodes {
+            self.boot(&mut state, id);
+        }
+        if let Some(leader) = self.initial_leader {
+            settle(&mut state, leader);
+        }
+        state.slow_disks = self.slow_disks;
+        vec![state]
+    }
+
+    fn actions(&self, state: &State, actions: &mut Vec<Action>) {
+        for (id, node) in (1..).zip(&state.nodes) {
+            match &node.core {
+                None => actions.push(Action::Restart(id)),
+                Some(core) => self.actions_of(state, node, core, actions),
+            }
+        }
+        for (request_id, sent) in &*state.requests {
+            let receiver = state.node(sent.to);
+            // A second reply would wait for the same save as the first.
+            if receiver.core.is_some() && !receiver.held.contains_key(request_id) {
+                actions.push(Action::DeliverRequest(*request_id));
+            }
+        }
+        actions.extend(state.replies.keys().map(|key| Action::DeliverReply(*key)));
+    }
+
+    fn next_state(&self, last: &State, action: Action) -> Option<State> {
+        let mut state = last.clone();
+        match action {
+            Action::DeliverRequest(request_id) => deliver_request(&mut state, request_id),
+            Action::DeliverReply(key) => deliver_reply(&mut state, last.replies[&key]),
+            Action::TimeOut(id) => self.time_out(&mut state, id),
+            Action::Propose(id) => propose(&mut state, id),
+            Action::Change(id) => {
+                let is_accepted = self.change(&mut state, id);
+                return is_accepted.then_some(state);
+            }
+            Action::Retry(id, peer) => retry(&mut state, id, peer),
+            Action::Saved(id) => state.saved(id),
+            Action::Crash(id) => state.crash(id),
+            Action::Restart(id) => self.boot(&mut state, id),
+        }
+        Some(state)
+    }
+
+    fn within_boundary(&self, state: &State) -> bool {
+        state.cores().all(|(_, core)| {
+            core.term() <= self.max_term && core.log().last().index <= self.max_index
+        })
+    }
+
+    fn properties(&self) -> Vec<Property<Self>> {
+        properties::all(self)
+    }
 }
 
 impl Scenario {
@@ -129,8 +215,8 @@ fn deliver_pre_votes(state: &mut State) {
 fn deliver_request(state: &mut State, request_id: RequestId) {
     let SentRequest { from, to, request, .. } = state.requests[&request_id].clone();
     state.update_with_replies(to, |core, held| {
-        let Some(reply) = core.handle(NOW, from, request) else { return false };
-        held.insert(request_id, reply);
+        let Some((reply, save)) = core.handle(NOW, from, request) else { return false };
+        held.insert(request_id, HeldReply { reply, save });
         true
     });
 }
@@ -176,85 +262,5 @@ impl InitialDisk {
         let entries =
             log.iter().map(|term| Entry { term: *term, payload: Payload::Empty }).collect();
         Stored { hard_state: HardState { term, vote }, snapshot: None, entries }
-    }
-}
-
-impl Model for Scenario {
-    type State = State;
-    type Action = Action;
-
-    fn init_states(&self) -> Vec<State> {
-        let node = |index: usize| {
-            let disk = self.disks.get(index).map_or_else(Stored::default, |disk| disk.stored());
-            Arc::new(Node { core: None, disk, write: None, held: BTreeMap::new(), incarnation: 0 })
-        };
-        let budget = Budget {
-            timeouts: self.timeouts.to_vec(),
-            changes: u8::from(!self.change.is_empty()),
-            crashes: self.crashes,
-            retries: self.retries,
-        };
-        let mut state = State {
-            nodes: (0..self.nodes as usize).map(node).collect(),
-            requests: Arc::new(BTreeMap::new()),
-            replies: Arc::new(BTreeMap::new()),
-            history: Arc::new(History::default()),
-            budget,
-            slow_disks: false,
-        };
-        for id in 1..=self.nodes {
-            self.boot(&mut state, id);
-        }
-        if let Some(leader) = self.initial_leader {
-            settle(&mut state, leader);
-        }
-        state.slow_disks = self.slow_disks;
-        vec![state]
-    }
-
-    fn actions(&self, state: &State, actions: &mut Vec<Action>) {
-        for (id, node) in (1..).zip(&state.nodes) {
-            match &node.core {
-                None => actions.push(Action::Restart(id)),
-                Some(core) => self.actions_of(state, node, core, actions),
-            }
-        }
-        let deliverable = |(request_id, sent): (&RequestId, &SentRequest)| {
-            let to = state.node(sent.to);
-            // A second reply would wait for the same save as the first.
-            (to.core.is_some() && !to.held.contains_key(request_id))
-                .then_some(Action::DeliverRequest(*request_id))
-        };
-        actions.extend(state.requests.iter().filter_map(deliverable));
-        actions.extend(state.replies.keys().map(|key| Action::DeliverReply(*key)));
-    }
-
-    fn next_state(&self, last: &State, action: Action) -> Option<State> {
-        let mut state = last.clone();
-        match action {
-            Action::DeliverRequest(request_id) => deliver_request(&mut state, request_id),
-            Action::DeliverReply(key) => deliver_reply(&mut state, last.replies[&key]),
-            Action::TimeOut(id) => self.time_out(&mut state, id),
-            Action::Propose(id) => propose(&mut state, id),
-            Action::Change(id) => {
-                let is_accepted = self.change(&mut state, id);
-                return is_accepted.then_some(state);
-            }
-            Action::Retry(id, peer) => retry(&mut state, id, peer),
-            Action::Saved(id) => state.saved(id),
-            Action::Crash(id) => state.crash(id),
-            Action::Restart(id) => self.boot(&mut state, id),
-        }
-        Some(state)
-    }
-
-    fn within_boundary(&self, state: &State) -> bool {
-        state.cores().all(|(_, core)| {
-            core.term() <= self.max_term && core.log().last().index <= self.max_index
-        })
-    }
-
-    fn properties(&self) -> Vec<Property<Self>> {
-        properties::all(self)
     }
 }

@@ -1,8 +1,8 @@
 //! The safety properties, and the events that show that a model has reached the interesting cases.
 
-use raft_cluster::NodeId;
 use raft_cluster::message::{Answer, Ballot, Request};
 use raft_cluster::rules::Core;
+use raft_cluster::{Index, NodeId};
 use stateright::Property;
 
 use crate::Scenario;
@@ -20,19 +20,10 @@ pub(crate) fn all(scenario: &Scenario) -> Vec<Property<Scenario>> {
         Property::always("election safety", |_, state| one_leader_per_term(state)),
         Property::always("log matching", |_, state| logs_match(state)),
         Property::always("leader completeness", |_, state| leaders_are_complete(state)),
-        Property::always("state machine safety", |_, state: &State| {
-            state.cores().all(|(_, core)| agrees_with_committed_entries(state, core))
-        }),
-        Property::always("a leader's vote is durable", |_, state: &State| {
-            state.leaders().all(|(node, core)| {
-                let hard_state = node.disk.hard_state;
-                (hard_state.term, hard_state.vote) == (core.term(), Some(core.id()))
-            })
-        }),
-        Property::always("a majority stores each committed entry", |_, state: &State| {
-            (1..)
-                .zip(&state.history.committed)
-                .all(|(index, committed)| is_stored_by_majority(state, index, committed))
+        Property::always("state machine safety", |_, state| committed_entries_agree(state)),
+        Property::always("a leader's vote is durable", |_, state| leader_votes_are_durable(state)),
+        Property::always("a majority stores each committed entry", |_, state| {
+            committed_entries_are_durable(state)
         }),
         Property::always("no request is contradictory", |_, state: &State| {
             !state.history.was_contradicted
@@ -51,44 +42,68 @@ pub(crate) fn all(scenario: &Scenario) -> Vec<Property<Scenario>> {
     all
 }
 
-/// Election safety (section 5.2).
+/// Election safety (section 5.2): a term has at most one leader.
 fn one_leader_per_term(state: &State) -> bool {
-    let leaders = &state.history.leaders;
-    leaders.iter().zip(leaders.iter().skip(1)).all(|((one, ..), (other, ..))| one != other)
+    let terms = state.history.leaders.iter().map(|leader| leader.term);
+    terms.is_sorted_by(|earlier, later| earlier < later)
 }
 
-/// Log matching (section 5.3).
+/// Log matching (section 5.3): logs that have the same term at an index are identical up to there.
 fn logs_match(state: &State) -> bool {
-    let is_same = |one: &Core, other: &Core| {
-        let common = one.log().last().index.min(other.log().last().index);
-        let mut prefix = (1..=common)
-            .rev()
-            .skip_while(|&index| one.log().term(index) != other.log().term(index));
-        prefix.all(|index| one.log().entry(index) == other.log().entry(index))
-    };
-    state.cores().all(|(_, one)| state.cores().all(|(_, other)| is_same(one, other)))
+    state.cores().all(|(_, one)| state.cores().all(|(_, other)| two_logs_match(one, other)))
 }
 
-/// Leader completeness (section 5.4).
+fn two_logs_match(one: &Core, other: &Core) -> bool {
+    let common_length = one.log().last().index.min(other.log().last().index);
+    let has_same_term = |index: &Index| one.log().term(*index) == other.log().term(*index);
+    let Some(last_match) = (1..=common_length).rfind(has_same_term) else { return true };
+    (1..=last_match).all(|index| one.log().entry(index) == other.log().entry(index))
+}
+
+/// Leader completeness (section 5.4): a leader has every entry that an earlier term committed.
 fn leaders_are_complete(state: &State) -> bool {
-    let has = |core: &Core, index, committed: &Committed| {
-        core.term() <= committed.term || core.log().entry(index) == Some(&committed.entry)
-    };
-    let entries = || (1..).zip(&state.history.committed);
-    state.leaders().all(|(_, core)| entries().all(|(index, committed)| has(core, index, committed)))
+    state.leaders().all(|(_, leader)| {
+        committed_entries(state)
+            .filter(|(_, committed)| committed.term < leader.term())
+            .all(|(index, committed)| leader.log().entry(index) == Some(&committed.entry))
+    })
 }
 
-/// State machine safety (section 5.4.3).
-fn agrees_with_committed_entries(state: &State, core: &Core) -> bool {
-    let mut entries = (1..=core.commit()).zip(&state.history.committed);
-    entries.all(|(index, committed)| core.log().entry(index) == Some(&committed.entry))
+/// State machine safety (section 5.4.3): no two nodes commit different entries at one index.
+fn committed_entries_agree(state: &State) -> bool {
+    state.cores().all(|(_, core)| {
+        committed_entries(state)
+            .take_while(|(index, _)| *index <= core.commit())
+            .all(|(index, committed)| core.log().entry(index) == Some(&committed.entry))
+    })
 }
 
-fn is_stored_by_majority(state: &State, index: u64, committed: &Committed) -> bool {
-    let has = |node: &Node| node.disk.entries.get(index as usize - 1) == Some(&committed.entry);
-    committed.members.committed(|id: NodeId| u64::from(has(state.node(id)))) == 1
+/// A leader that had not stored its own vote could vote again in the same term after a crash.
+fn leader_votes_are_durable(state: &State) -> bool {
+    state.leaders().all(|(node, core)| {
+        let stored = node.disk.hard_state;
+        stored.term == core.term() && stored.vote == Some(core.id())
+    })
 }
 
+fn committed_entries_are_durable(state: &State) -> bool {
+    committed_entries(state)
+        .all(|(index, committed)| is_stored_by_majority(state, index, committed))
+}
+
+fn is_stored_by_majority(state: &State, index: Index, committed: &Committed) -> bool {
+    let has_stored =
+        |id: NodeId| state.node(id).disk.entries.get(index as usize - 1) == Some(&committed.entry);
+    // This computes the highest number that a majority has reached, so each node reports 1 or 0.
+    committed.members.committed(|id: NodeId| u64::from(has_stored(id))) == 1
+}
+
+/// Returns the entries that any node has regarded as committed, each with its index.
+fn committed_entries(state: &State) -> impl Iterator<Item = (Index, &Committed)> {
+    (1..).zip(&state.history.committed)
+}
+
+/// A node has denied a vote although it had not voted in that term, so the log was the reason.
 fn a_vote_was_denied(state: &State) -> bool {
     state.replies.values().any(|sent_reply| {
         let sent_request = &state.requests[&sent_reply.request_id];
@@ -102,9 +117,11 @@ fn a_vote_was_denied(state: &State) -> bool {
     })
 }
 
+/// A leader has moved on to a later term without a restart.
 fn a_leader_was_deposed(state: &State) -> bool {
-    state.history.leaders.iter().any(|&(term, id, incarnation)| {
-        let node = state.node(id);
-        node.incarnation == incarnation && node.core.as_ref().is_some_and(|core| core.term() > term)
+    state.history.leaders.iter().any(|leader| {
+        let node = state.node(leader.id);
+        let is_in_later_term = node.core.as_ref().is_some_and(|core| core.term() > leader.term);
+        node.incarnation == leader.incarnation && is_in_later_term
     })
 }

@@ -1,4 +1,7 @@
 //! The state of the model, and the steps that change it.
+//!
+//! The checker clones the state for every action. Its large parts are therefore in `Arc`s, and a
+//! step copies only those that it changes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher as _};
@@ -46,10 +49,17 @@ pub(crate) struct Node {
     pub(crate) disk: Stored,
     /// The write that is in progress.
     pub(crate) write: Option<Save>,
-    /// Replies, each with the number of the save that must be durable before it is sent.
-    pub(crate) held: BTreeMap<RequestId, (Reply, u64)>,
+    /// The replies that wait for the disk.
+    pub(crate) held: BTreeMap<RequestId, HeldReply>,
     /// Counts its starts. It ignores replies to the requests of earlier incarnations.
     pub(crate) incarnation: u64,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(crate) struct HeldReply {
+    pub(crate) reply: Reply,
+    /// The number of the save that must be durable before the reply is sent.
+    pub(crate) save: u64,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -71,14 +81,21 @@ pub(crate) struct SentReply {
 /// Facts about the whole execution, which no single node remembers.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(crate) struct History {
-    /// The term, ID and incarnation of every leader.
-    pub(crate) leaders: BTreeSet<(Term, NodeId, u64)>,
+    /// Every leader that there has been, ordered by term.
+    pub(crate) leaders: BTreeSet<Leader>,
     /// The entries that any node has regarded as committed.
     pub(crate) committed: Vec<Committed>,
     /// Whether any log has been truncated.
     pub(crate) was_truncated: bool,
     /// Whether a node has discarded a request that contradicted its own state.
     pub(crate) was_contradicted: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) struct Leader {
+    pub(crate) term: Term,
+    pub(crate) id: NodeId,
+    pub(crate) incarnation: u64,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -88,17 +105,6 @@ pub(crate) struct Committed {
     pub(crate) term: Term,
     /// The membership at that entry.
     pub(crate) members: Arc<Membership>,
-}
-
-fn hash(message: &impl Hash) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    message.hash(&mut hasher);
-    hasher.finish()
-}
-
-/// Returns the positions of all entries in the log.
-fn positions(core: &Core) -> Vec<Position> {
-    (1..=core.log().last().index).filter_map(|index| core.log().position(index)).collect()
 }
 
 impl State {
@@ -124,7 +130,7 @@ impl State {
     pub(crate) fn update_with_replies(
         &mut self,
         id: NodeId,
-        event: impl FnOnce(&mut Core, &mut BTreeMap<RequestId, (Reply, u64)>) -> bool,
+        event: impl FnOnce(&mut Core, &mut BTreeMap<RequestId, HeldReply>) -> bool,
     ) {
         let slow_disks = self.slow_disks;
         let node = self.node_mut(id);
@@ -155,9 +161,8 @@ impl State {
         let others = (1..=self.nodes.len() as NodeId).filter(|id| *id != from);
         let node = Arc::make_mut(&mut self.nodes[from as usize - 1]);
         let Some(core) = &mut node.core else { return };
-        for (request_id, (reply, _)) in
-            node.held.extract_if(.., |_, (_, save)| core.is_saved(*save))
-        {
+        let ready = node.held.extract_if(.., |_, held| core.is_saved(held.save));
+        for (request_id, HeldReply { reply, .. }) in ready {
             let sent = SentReply { request_id, reply };
             let key = hash(&sent);
             // The request is missing if it was an instant pre-vote.
@@ -177,37 +182,39 @@ impl State {
         }
     }
 
-    /// Removes the replies that their receiver would ignore at any later time, which saves many
-    /// states. Those are the replies to an earlier incarnation, term or role, unless they carry a
-    /// later term.
+    /// Removes the replies that can have no effect any more, which saves many states.
     fn drop_obsolete_replies(&mut self) {
-        let is_obsolete = |SentReply { request_id, reply }: &SentReply| {
-            let SentRequest { from, to, incarnation, context, .. } = &self.requests[request_id];
-            let node = self.node(*from);
-            let Some(core) = node.core.as_ref().filter(|_| node.incarnation == *incarnation) else {
-                return true;
-            };
-            let is_awaited = match context.asked {
-                message::Asked::Vote(Ballot::PreVote) => !core.is_leader(),
-                message::Asked::Vote(_) => core.role() == RoleName::Candidate,
-                message::Asked::Append { previous, length, .. } => {
-                    core.matched().get(to).is_some_and(|matched| previous + length >= *matched)
-                }
-                message::Asked::InstallSnapshot { .. } | message::Asked::TimeoutNow => {
-                    core.is_leader()
-                }
-            };
-            reply.term <= core.term() && (context.term < core.term() || !is_awaited)
-        };
         let obsolete: Vec<_> = self
             .replies
             .iter()
-            .filter(|(_, reply)| is_obsolete(reply))
+            .filter(|(_, sent)| self.is_obsolete(sent))
             .map(|(key, _)| *key)
             .collect();
         if !obsolete.is_empty() {
             Arc::make_mut(&mut self.replies).retain(|key, _| !obsolete.contains(key));
         }
+    }
+
+    /// Returns whether the receiver would ignore a reply at any later time. That is the case for a
+    /// reply to an earlier incarnation, and for one to an earlier term or role unless it carries a
+    /// later term.
+    fn is_obsolete(&self, sent: &SentReply) -> bool {
+        let SentRequest { from, to, incarnation, context, .. } = &self.requests[&sent.request_id];
+        let node = self.node(*from);
+        let Some(core) = &node.core else { return true };
+        if node.incarnation != *incarnation {
+            return true;
+        }
+
+        let is_awaited = match context.asked {
+            message::Asked::Vote(Ballot::PreVote) => !core.is_leader(),
+            message::Asked::Vote(_) => core.role() == RoleName::Candidate,
+            message::Asked::Append { previous, length, .. } => {
+                core.matched().get(to).is_some_and(|matched| previous + length >= *matched)
+            }
+            message::Asked::InstallSnapshot { .. } | message::Asked::TimeoutNow => core.is_leader(),
+        };
+        sent.reply.term <= core.term() && (context.term < core.term() || !is_awaited)
     }
 
     fn record_history(&mut self, id: NodeId, was_contradicted: bool, was_truncated: bool) {
@@ -217,7 +224,7 @@ impl State {
         history.was_truncated |= was_truncated;
         history.was_contradicted |= was_contradicted;
         if core.is_leader() {
-            history.leaders.insert((core.term(), id, node.incarnation));
+            history.leaders.insert(Leader { term: core.term(), id, incarnation: node.incarnation });
         }
         for index in history.committed.len() as u64 + 1..=core.commit() {
             let entry = core.log().entry(index).unwrap().clone();
@@ -274,4 +281,15 @@ impl Node {
             core.saved(NOW, seq);
         }
     }
+}
+
+fn hash(message: &impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    message.hash(&mut hasher);
+    hasher.finish()
+}
+
+/// Returns the positions of all entries in the log.
+fn positions(core: &Core) -> Vec<Position> {
+    (1..=core.log().last().index).filter_map(|index| core.log().position(index)).collect()
 }

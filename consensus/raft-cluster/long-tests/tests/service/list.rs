@@ -1,50 +1,19 @@
 //! The state machine of these tests: a list of all commands, so that a duplicate shows.
+//!
+//! A test can close a [`Gate`] to block the machine while it applies a command or takes a snapshot.
 
 use std::sync::Arc;
 
-use parking_lot::Mutex;
+use parking_lot::{Condvar, Mutex};
 use raft_cluster::{Frozen, Index, Machine};
 
-/// Makes a thread of the node wait while it is closed.
-#[derive(Clone, Default)]
-pub(crate) struct Gate(Arc<(Mutex<GateState>, parking_lot::Condvar)>);
-
-#[derive(Default)]
-struct GateState {
-    is_closed: bool,
-    waiting: usize,
-}
-
-impl Gate {
-    /// Keeps the gate closed until the result is dropped.
-    pub(crate) fn close(&self) -> impl Drop + use<> {
-        self.0.0.lock().is_closed = true;
-        scopeguard::guard(self.clone(), |gate| {
-            let (state, opened) = &*gate.0;
-            state.lock().is_closed = false;
-            opened.notify_all();
-        })
-    }
-
-    pub(crate) fn has_waiter(&self) -> bool {
-        self.0.0.lock().waiting > 0
-    }
-
-    fn pass(&self) {
-        let (state, opened) = &*self.0;
-        let mut state = state.lock();
-        state.waiting += 1;
-        while state.is_closed {
-            opened.wait(&mut state);
-        }
-        state.waiting -= 1;
-    }
-}
-
+/// The commands that have been applied, in order. The command `poison` makes it panic.
 #[derive(Clone, Default)]
 pub(crate) struct List {
     pub(crate) items: Vec<String>,
+    /// Every call to `apply` passes this gate.
     pub(crate) apply_gate: Gate,
+    /// Every call to `snapshot` passes this gate.
     pub(crate) snapshot_gate: Gate,
 }
 
@@ -71,5 +40,43 @@ impl Machine for List {
 
     fn restore(&mut self, snapshot: &[u8]) {
         self.items = borsh::from_slice(snapshot).unwrap();
+    }
+}
+
+/// Blocks the threads that pass it while it is closed. Clones refer to the same gate.
+#[derive(Clone, Default)]
+pub(crate) struct Gate {
+    state: Arc<Mutex<GateState>>,
+    opened: Arc<Condvar>,
+}
+
+#[derive(Default)]
+struct GateState {
+    is_closed: bool,
+    waiters: usize,
+}
+
+impl Gate {
+    /// Keeps the gate closed until the returned guard is dropped.
+    pub(crate) fn close(&self) -> impl Drop + use<> {
+        self.state.lock().is_closed = true;
+        scopeguard::guard(self.clone(), |gate| {
+            gate.state.lock().is_closed = false;
+            gate.opened.notify_all();
+        })
+    }
+
+    /// Returns whether a thread is blocked at the gate.
+    pub(crate) fn has_waiter(&self) -> bool {
+        self.state.lock().waiters > 0
+    }
+
+    fn pass(&self) {
+        let mut state = self.state.lock();
+        state.waiters += 1;
+        while state.is_closed {
+            self.opened.wait(&mut state);
+        }
+        state.waiters -= 1;
     }
 }

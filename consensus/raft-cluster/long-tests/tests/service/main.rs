@@ -18,10 +18,12 @@ const TIMEOUT: Duration = Duration::from_secs(40);
 /// How long a test watches for something that must not happen.
 const BRIEFLY: Duration = Duration::from_millis(300);
 
+/// Awaits a future, and panics if that takes longer than [`TIMEOUT`].
 async fn within<T>(future: impl Future<Output = T>) -> T {
     timeout(TIMEOUT, future).await.expect("it timed out")
 }
 
+/// Polls until the condition is true, and panics if that takes longer than [`TIMEOUT`].
 async fn until(what: &str, mut condition: impl FnMut() -> bool) {
     let mut ticks = interval(Duration::from_millis(5));
     let wait = async {

@@ -13,29 +13,47 @@ use crate::oracle::{Call, Oracle};
 use crate::process::Node;
 use crate::register::{Op, Swap};
 
+/// A message between a follower and the leader, on behalf of one of the follower's clients.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Forwarded {
+    /// Asks the leader to append a write, but only if it is still in this term.
     Propose { call: Call, term: Term, swap: Swap },
+    /// Asks the leader which index a read has to wait for.
     ReadIndex(Call),
+    /// The leader's answer to `ReadIndex`.
     ReadAt(Call, Index),
 }
 
+/// The forwarded requests that one node is involved in.
 #[derive(Default)]
 pub(crate) struct Forwarder {
+    /// The messages to send, each with its receiver.
     pub(crate) outgoing: Vec<(NodeId, Forwarded)>,
+    /// The forwarded writes whose outcome is not known yet.
     writes: Vec<Write>,
     /// For each read without an answer, the index that it must see at least.
     reads: BTreeMap<Call, Index>,
     /// Reads that wait until an index is applied.
-    ready: Vec<(Call, Index)>,
+    ready: Vec<ReadyRead>,
     /// On a leader, the reads of other nodes that wait for confirmation.
-    confirming: Vec<(Read, NodeId, Call)>,
+    confirming: Vec<RemoteRead>,
 }
 
 struct Write {
     call: Call,
     term: Term,
     swap: Swap,
+}
+
+struct ReadyRead {
+    call: Call,
+    index: Index,
+}
+
+struct RemoteRead {
+    read: Read,
+    from: NodeId,
+    call: Call,
 }
 
 impl Forwarder {
@@ -73,6 +91,7 @@ impl Forwarder {
 }
 
 impl Node {
+    /// Sends a write to the leader, unless one from the same term is still open.
     pub(crate) fn forward_write(&mut self, leader: NodeId, key: u8, time: Duration) {
         let term = self.core.term();
         if self.forwarder.writes.iter().any(|write| write.term == term) {
@@ -110,27 +129,30 @@ impl Node {
             }
             Forwarded::ReadIndex(call) => {
                 if let Ok(read) = self.core.read() {
-                    self.forwarder.confirming.push((read, from, call));
+                    self.forwarder.confirming.push(RemoteRead { read, from, call });
                 }
             }
             Forwarded::ReadAt(call, index) => {
                 if let Some(min_index) = self.forwarder.reads.remove(&call) {
                     assert!(index >= min_index, "a stale read at {index}, below {min_index}");
-                    self.forwarder.ready.push((call, index));
+                    self.forwarder.ready.push(ReadyRead { call, index });
                 }
             }
         }
     }
 
+    /// Sends the indexes of confirmed reads, and answers the reads whose index has been applied.
     pub(crate) fn answer_forwarded_reads(&mut self, time: Duration) {
         let Forwarder { confirming, outgoing, ready, .. } = &mut self.forwarder;
-        let is_decided = |(read, ..): &mut (Read, _, _)| self.core.confirms(read) != Some(false);
-        for (read, from, call) in confirming.extract_if(.., is_decided) {
+        let is_decided = |remote: &mut RemoteRead| self.core.confirms(&remote.read) != Some(false);
+        for RemoteRead { read, from, call } in confirming.extract_if(.., is_decided) {
             if self.core.confirms(&read) == Some(true) {
                 outgoing.push((from, Forwarded::ReadAt(call, read.index)));
             }
         }
-        for (call, _) in ready.extract_if(.., |(_, index)| *index <= self.machine.applied) {
+
+        let applied = self.machine.applied;
+        for ReadyRead { call, .. } in ready.extract_if(.., |read| read.index <= applied) {
             let mut oracle = self.oracle.borrow_mut();
             oracle.answer_read(time, call, &self.machine);
             oracle.counts.forwarded_reads += 1;

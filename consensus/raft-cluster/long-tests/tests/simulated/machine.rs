@@ -16,12 +16,6 @@ pub(crate) struct Machine {
     values: BTreeMap<u8, u64>,
 }
 
-pub(crate) fn hash(value: &(impl Hash + ?Sized)) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    value.hash(&mut hasher);
-    hasher.finish()
-}
-
 impl Machine {
     /// Returns the value of a register, which is initially 0.
     pub(crate) fn value(&self, key: u8) -> u64 {
@@ -41,29 +35,45 @@ impl Machine {
     /// Serializes the state. The salt makes each node's bytes different, as a hash map's order
     /// would, so that mixing the pieces of two snapshots is detected.
     pub(crate) fn to_bytes(&self, salt: u8) -> Vec<u8> {
-        let mut bytes = vec![salt];
-        bytes.extend(self.applied.to_le_bytes());
-        bytes.extend(self.hash.to_le_bytes());
-        for (key, value) in &self.values {
-            bytes.extend(Swap { key: *key, value: *value }.to_bytes());
+        let mut plain: Vec<u8> = Vec::new();
+        plain.extend(self.applied.to_le_bytes());
+        plain.extend(self.hash.to_le_bytes());
+        for (&key, &value) in &self.values {
+            plain.extend(Swap { key, value }.to_bytes());
         }
-        bytes.extend(hash(&bytes[1..]).to_le_bytes());
-        for byte in &mut bytes[1..] {
-            *byte ^= salt;
-        }
-        bytes
+        let checksum = hash(plain.as_slice());
+        plain.extend(checksum.to_le_bytes());
+
+        let mut snapshot = vec![salt];
+        snapshot.extend(xor(&plain, salt));
+        snapshot
     }
 
-    pub(crate) fn from_bytes(bytes: &[u8]) -> Self {
-        let plain: Vec<u8> = bytes[1..].iter().map(|byte| byte ^ bytes[0]).collect();
-        let (body, checksum) = plain.split_at(plain.len() - 8);
-        assert_eq!(read_u64(checksum), hash(body), "the snapshot is corrupted");
-        let values =
-            body[16..].chunks(9).map(Swap::from_bytes).map(|swap| (swap.key, swap.value)).collect();
-        Self { applied: read_u64(&body[..8]), hash: read_u64(&body[8..16]), values }
+    /// Reverses [`to_bytes`](Self::to_bytes), and panics if the checksum does not match.
+    pub(crate) fn from_bytes(snapshot: &[u8]) -> Self {
+        let (&salt, salted) = snapshot.split_first().unwrap();
+        let plain = xor(salted, salt);
+        let (body, checksum) = plain.split_last_chunk().unwrap();
+        assert_eq!(u64::from_le_bytes(*checksum), hash(body), "the snapshot is corrupted");
+
+        let (applied, rest) = body.split_first_chunk().unwrap();
+        let (entries_hash, registers) = rest.split_first_chunk().unwrap();
+        let swaps = registers.chunks(Swap::BYTES).map(Swap::from_bytes);
+        Self {
+            applied: Index::from_le_bytes(*applied),
+            hash: u64::from_le_bytes(*entries_hash),
+            values: swaps.map(|swap| (swap.key, swap.value)).collect(),
+        }
     }
 }
 
-fn read_u64(bytes: &[u8]) -> u64 {
-    u64::from_le_bytes(bytes.try_into().unwrap())
+pub(crate) fn hash(value: &(impl Hash + ?Sized)) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    hasher.finish()
+}
+
+/// Applies the salt. Applying it a second time removes it.
+fn xor(bytes: &[u8], salt: u8) -> Vec<u8> {
+    bytes.iter().map(|byte| byte ^ salt).collect()
 }

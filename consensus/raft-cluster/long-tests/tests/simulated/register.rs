@@ -20,6 +20,7 @@ pub(crate) enum Op {
     Read(u8),
 }
 
+/// The sequential specification of one register, which the history is checked against.
 struct Register;
 
 impl Model for Register {
@@ -41,6 +42,9 @@ impl Model for Register {
 }
 
 impl Swap {
+    /// The size of an encoded swap: its key, and then its value.
+    pub(crate) const BYTES: usize = size_of::<u8>() + size_of::<u64>();
+
     pub(crate) fn to_bytes(self) -> Vec<u8> {
         [&[self.key][..], &self.value.to_le_bytes()].concat()
     }
@@ -68,6 +72,7 @@ impl fmt::Display for Op {
     }
 }
 
+/// Checks each register on its own, which is enough because they are independent.
 pub(crate) fn assert_linearizable(operations: Vec<Operation<Op, u64>>) {
     for (key, part) in History::from(operations).by_key(Op::key) {
         match part.check(&Register, MAX_STEPS) {

@@ -14,17 +14,54 @@ use test_support::{
 };
 use two_phase_commit::log::DiskLog;
 use two_phase_commit::{
-    BoxError, CommitError, MariaDb, Operations, Participants, Postgres, channel, lock,
+    BoxError, CommitError, MariaDb, Operations, ParticipantId, Participants, Postgres, channel,
+    lock,
 };
 
 use super::pause;
 
 const VARIANTS: [&str; 2] = ["lock", "channel"];
+/// The participant IDs of the two databases.
+const POSTGRES: ParticipantId = 1;
+const MARIADB: ParticipantId = 2;
 const ACCOUNTS: u64 = 8;
 const VOTE_TIMEOUT: Duration = Duration::from_secs(3);
 
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a standby and pgbouncer"]
+async fn the_total_is_right_after_a_thousand_transactions_and_twenty_promotions() {
+    let mut system = System::start(Duration::from_millis(60)).await;
+    for _ in 0..20 {
+        system.wait_for_commits(25).await;
+        system.fail_over().await;
+    }
+    system.check().await;
+    assert!(system.committed.len() >= 1_000);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a standby and pgbouncer"]
+async fn every_transfer_is_atomic_under_random_faults() {
+    let mut system = System::start(Duration::from_millis(300)).await;
+    let mut faults = 0;
+
+    let end = Instant::now() + chaos_duration(60);
+    while Instant::now() < end {
+        system.inject_fault().await;
+        faults += 1;
+
+        // With a count of zero, the next fault hits during the recovery from this one.
+        system.wait_for_commits(10 * fastrand::usize(..4)).await;
+    }
+
+    system.check().await;
+    let failovers = system.failovers;
+    eprintln!("COUNT two-phase commit survived {faults} faults, including {failovers} failovers");
+}
+
+/// Runs one coordinator, which makes transfers until it is killed.
 #[test]
-#[ignore = "the tests below run this in separate processes"]
+#[ignore = "the tests above run this in separate processes"]
 fn coordinator() {
     let Ok(variant) = env::var("VARIANT") else { return };
     let log = DiskLog::open(env::var("LOG").unwrap()).unwrap();
@@ -50,7 +87,7 @@ fn coordinator() {
 fn connect() -> Result<Participants, BoxError> {
     let postgres = Postgres::open(&env::var("POSTGRES_URL")?)?;
     let mariadb = MariaDb::open(&env::var("MYSQL_URL")?)?;
-    Ok(vec![(1, Arc::new(postgres)), (2, Arc::new(mariadb))])
+    Ok(vec![(POSTGRES, Arc::new(postgres)), (MARIADB, Arc::new(mariadb))])
 }
 
 /// Reports `committed ID` or `aborted ID REASON` for each transfer.
@@ -60,7 +97,8 @@ fn run_clients(commit: impl Fn(Operations) -> Result<(), CommitError> + Sync) {
         loop {
             pause(interval.mul_f64(0.5 + fastrand::f64()));
             let id = fastrand::i64(0..);
-            match commit(vec![(1, book(id, -1)), (2, book(id, 1))]) {
+            let transfer = vec![(POSTGRES, booking_sql(id, -1)), (MARIADB, booking_sql(id, 1))];
+            match commit(transfer) {
                 Ok(()) => report(&format!("committed {id}")),
                 Err(CommitError::Aborted(reason)) => report(&format!("aborted {id} {reason:?}")),
                 Err(error) => panic!("{error}"),
@@ -73,7 +111,8 @@ fn run_clients(commit: impl Fn(Operations) -> Result<(), CommitError> + Sync) {
     });
 }
 
-fn book(id: i64, amount: i64) -> String {
+/// Returns the SQL for one side of a transfer: it changes a balance, and records the ID.
+fn booking_sql(id: i64, amount: i64) -> String {
     let account = id.unsigned_abs() % ACCOUNTS;
     format!(
         "UPDATE account SET balance = balance + {amount} WHERE number = {account}; \
@@ -81,7 +120,9 @@ fn book(id: i64, amount: i64) -> String {
     )
 }
 
+/// The servers and the coordinators, and the IDs of the transfers that those have reported.
 struct System {
+    /// One process for each of the [`VARIANTS`].
     coordinators: Vec<Process>,
     postgres: ReplicatedPostgres,
     pooler: PgBouncer,
@@ -91,6 +132,7 @@ struct System {
     interval: Duration,
     committed: BTreeSet<String>,
     aborted: BTreeSet<String>,
+    failovers: u32,
 }
 
 impl System {
@@ -118,6 +160,7 @@ impl System {
             interval,
             committed: BTreeSet::new(),
             aborted: BTreeSet::new(),
+            failovers: 0,
         };
         system.coordinators = VARIANTS.map(|variant| system.start_coordinator(variant)).into();
         system
@@ -160,9 +203,9 @@ impl System {
         let mut counts = [0; VARIANTS.len()];
         let start = Instant::now();
         wait_until("both coordinators make progress", async || {
-            for (index, count) in counts.iter_mut().enumerate() {
+            for (index, commits) in counts.iter_mut().enumerate() {
                 let lines = self.coordinators[index].take_lines();
-                *count += self.record(&lines);
+                *commits += self.record(&lines);
                 if start.elapsed() > Duration::from_secs(30) && !lines.is_empty() {
                     eprintln!("progress is slow, and {} reports {lines:?}", VARIANTS[index]);
                 }
@@ -177,6 +220,31 @@ impl System {
         self.postgres.kill_primary();
         sleep(Duration::from_millis(1_500)).await;
         self.postgres.promote_standby().await;
+        self.failovers += 1;
+    }
+
+    /// Fails over, crashes a server, or pauses or restarts a coordinator, at random.
+    async fn inject_fault(&mut self) {
+        let index = fastrand::usize(..VARIANTS.len());
+        match fastrand::u32(..12) {
+            0 => self.fail_over().await,
+            1 => {
+                // Writes pile up on the primary, and none of them reaches the standby.
+                self.postgres.standby.kill();
+                sleep(Duration::from_secs(2)).await;
+                self.fail_over().await;
+            }
+            2 => self.postgres.primary.crash_and_restart().await,
+            3 => self.postgres.standby.crash_and_restart().await,
+            4 => self.mariadb.crash_and_restart().await,
+            5 | 6 => self.pooler.crash_and_restart().await,
+            7 | 8 => {
+                self.coordinators[index].pause();
+                sleep(Duration::from_millis(fastrand::u64(..5_000))).await;
+                self.coordinators[index].resume();
+            }
+            _ => self.restart_coordinator(index).await,
+        }
     }
 
     /// Stops the transfers, lets recovery finish, and compares the databases with the reports.
@@ -209,59 +277,4 @@ impl System {
         let aborted = self.aborted.len();
         eprintln!("COUNT {paid} paid, {received} received, and {aborted} transfers aborted");
     }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs a standby and pgbouncer"]
-async fn the_total_is_right_after_a_thousand_transactions_and_twenty_promotions() {
-    let mut system = System::start(Duration::from_millis(60)).await;
-    for _ in 0..20 {
-        system.wait_for_commits(25).await;
-        system.fail_over().await;
-    }
-    system.check().await;
-    assert!(system.committed.len() >= 1_000);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs a standby and pgbouncer"]
-async fn every_transfer_is_atomic_under_random_faults() {
-    let mut system = System::start(Duration::from_millis(300)).await;
-    let mut faults = 0;
-    let mut failovers = 0;
-
-    let end = Instant::now() + chaos_duration(60);
-    while Instant::now() < end {
-        let index = fastrand::usize(..VARIANTS.len());
-        match fastrand::u32(..12) {
-            0 => {
-                system.fail_over().await;
-                failovers += 1;
-            }
-            1 => {
-                // Writes pile up on the primary, and none of them reaches the standby.
-                system.postgres.standby.kill();
-                sleep(Duration::from_secs(2)).await;
-                system.fail_over().await;
-                failovers += 1;
-            }
-            2 => system.postgres.primary.crash_and_restart().await,
-            3 => system.postgres.standby.crash_and_restart().await,
-            4 => system.mariadb.crash_and_restart().await,
-            5 | 6 => system.pooler.crash_and_restart().await,
-            7 | 8 => {
-                system.coordinators[index].pause();
-                sleep(Duration::from_millis(fastrand::u64(..5_000))).await;
-                system.coordinators[index].resume();
-            }
-            _ => system.restart_coordinator(index).await,
-        }
-        faults += 1;
-
-        // With a count of zero, the next fault hits during the recovery from this one.
-        system.wait_for_commits(10 * fastrand::usize(..4)).await;
-    }
-
-    system.check().await;
-    eprintln!("COUNT two-phase commit survived {faults} faults, including {failovers} failovers");
 }

@@ -1,9 +1,14 @@
 //! Two versions of a worker share a queue while processes and servers crash.
 //!
+//! The test pushes numbered jobs, and the workers report every moment at which they work on one.
+//! All processes share a clock, so the reports show whether a job was lost, had two workers at
+//! once, or overtook another job with the same ordering key.
+//!
 //! `CHAOS_SECONDS=1800` runs each test for half an hour.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::env;
+use std::ops::Range;
 use std::time::Duration;
 
 use job_queue::database::Priority::Normal;
@@ -19,12 +24,130 @@ use tokio::time::Instant;
 
 use super::{POLICY, SECOND};
 
+/// The version that each of the workers runs.
+const VERSIONS: [&str; 4] = ["old", "old", "new", "new"];
 const OLD: Policy = Policy { lease: Duration::from_secs(3), max_attempts: u32::MAX, ..POLICY };
 const NEW: Policy = Policy { lease: Duration::from_secs(6), ..OLD };
 
+#[tokio::test]
+#[ignore = "run by .ci/nightly sql-chaos"]
+async fn no_job_is_lost_under_chaos_on_sqlite() {
+    run_chaos_test(Deployment::sqlite()).await;
+}
+
+#[tokio::test]
+async fn no_job_is_lost_under_chaos_on_one_server() {
+    let Some(deployment) = Deployment::single("no_job_is_lost_under_chaos").await else { return };
+    run_chaos_test(deployment).await;
+}
+
+#[tokio::test]
+#[ignore = "needs a standby and pgbouncer, so `.ci/nightly sql-chaos` runs it"]
+async fn no_job_is_lost_under_chaos_with_failovers() {
+    run_chaos_test(Deployment::replicated().await).await;
+}
+
+/// Pushes jobs and injects faults for a while, lets the workers drain the queue, and checks them.
+async fn run_chaos_test(mut deployment: Deployment) {
+    let url = deployment.url();
+    let queue = JobQueue::<Value>::open(&url, "test", OLD).await.unwrap();
+    let mut workers: Vec<_> = (0..VERSIONS.len()).map(|index| start_worker(&url, index)).collect();
+    let mut jobs = Vec::new();
+    let mut faults = 0;
+
+    let end = Instant::now() + chaos_duration(5);
+    while Instant::now() < end {
+        let numbers = jobs.len()..jobs.len() + fastrand::usize(1..10);
+        jobs.resize_with(numbers.end, Job::default);
+        let target = fastrand::usize(..workers.len());
+        let ((), mut lines) = tokio::join!(
+            push_jobs(&queue, numbers),
+            inject_fault(&mut deployment, &mut workers, target),
+        );
+        faults += 1;
+
+        sleep(Duration::from_millis(fastrand::u64(..1_500))).await;
+        lines.extend(take_reports(&mut workers));
+        record(&mut jobs, lines);
+    }
+
+    drain_queue(&queue, &mut workers, &mut jobs).await;
+    assert_guarantees_held(&jobs);
+    let retried = jobs.iter().filter(|job| job.times.len() > 1).count();
+    let jobs = jobs.len();
+    eprintln!("COUNT {jobs} jobs survived {faults} faults on {deployment}, {retried} were retried");
+}
+
+/// Pushes a job for each number. An idempotency key makes it safe to retry a push that has failed.
+async fn push_jobs(queue: &JobQueue<Value>, numbers: Range<usize>) {
+    for number in numbers {
+        let options = Options {
+            priority: Normal,
+            delay: Duration::from_millis(fastrand::u64(..300)),
+            idempotency_key: Some(number.to_string()),
+            ordering_key: ordering_key(number),
+        };
+        let needs_new_version = number.is_multiple_of(4);
+        let body = if needs_new_version { json!([number]) } else { json!(number) };
+        let try_push = async || queue.push(options.clone(), body.clone()).await.is_ok();
+        wait_until("it is pushed", try_push).await;
+    }
+}
+
+/// Gives every third job one of seven ordering keys.
+fn ordering_key(number: usize) -> Option<String> {
+    number.is_multiple_of(3).then(|| (number % 7).to_string())
+}
+
+/// Disturbs the database, or restarts, pauses or resumes the worker with the index `target`.
+///
+/// Returns the unread reports of the worker if it was killed.
+async fn inject_fault(
+    deployment: &mut Deployment,
+    workers: &mut [Process],
+    target: usize,
+) -> Vec<String> {
+    // On SQLite, a worker that is paused during a transaction would block all others.
+    let can_pause = !matches!(deployment, Deployment::Sqlite(_));
+    match fastrand::u8(..20) {
+        0 => deployment.inject_fault().await,
+        1..6 => {
+            let unread = workers[target].kill().await;
+            workers[target] = start_worker(&deployment.url(), target);
+            return unread;
+        }
+        6..9 if can_pause => workers[target].pause(),
+        _ => workers[target].resume(),
+    }
+    Vec::new()
+}
+
+/// Lets the workers finish all jobs without further faults, and then stops them.
+async fn drain_queue(queue: &JobQueue<Value>, workers: &mut [Process], jobs: &mut [Job]) {
+    workers.iter().for_each(Process::resume);
+    wait_until("the queue is empty", async || {
+        // A worker blocks if its reports are not read.
+        record(jobs, take_reports(workers));
+        queue.stats().await.is_ok_and(|stats| stats == Stats::default())
+    })
+    .await;
+
+    for worker in workers {
+        record(jobs, worker.kill().await);
+    }
+}
+
+fn start_worker(url: &str, index: usize) -> Process {
+    Process::start("chaos::worker", &[("URL", url), ("VERSION", VERSIONS[index])])
+}
+
+fn take_reports(workers: &mut [Process]) -> Vec<String> {
+    workers.iter_mut().flat_map(Process::take_lines).collect()
+}
+
 /// The old version only knows jobs that are numbers. The new one also knows `[number]`.
 #[tokio::test]
-#[ignore = "the tests below run this in separate processes"]
+#[ignore = "the tests above run this in separate processes"]
 async fn worker() {
     if env::var("VERSION").unwrap() == "old" {
         work::<u32>(OLD).await;
@@ -33,12 +156,14 @@ async fn worker() {
     }
 }
 
+/// Runs two jobs at a time, and reports `working` or `done`, followed by `NUMBER ID ATTEMPT TIME`.
 async fn work<T: Serialize + DeserializeOwned>(policy: Policy) {
     let queue = open_with_retries(async |url| JobQueue::<T>::open(url, "test", policy).await).await;
 
     let run_jobs = async || loop {
         let job = queue.next().await.inspect_err(|error| report(&error.to_string())).unwrap();
-        let number: u32 = json!(*job).to_string().trim_matches(['[', ']']).parse().unwrap();
+        let body = json!(*job).to_string();
+        let number: u32 = body.trim_matches(['[', ']']).parse().unwrap();
         let name = format!("{number} {} {}", job.id(), job.attempt());
 
         // A few jobs take longer than the old version's lease.
@@ -53,6 +178,7 @@ async fn work<T: Serialize + DeserializeOwned>(policy: Policy) {
             Some(())
         };
         let has_lost_the_lease = work.await.is_none();
+        // One in twenty of the other attempts fails too.
         if has_lost_the_lease || fastrand::u8(..20) == 0 {
             job.fail("an injected failure");
             continue;
@@ -68,22 +194,26 @@ async fn work<T: Serialize + DeserializeOwned>(policy: Policy) {
 /// What the workers have reported about one job.
 #[derive(Debug, Default)]
 struct Job {
+    /// The IDs that the queue has given it. There must be exactly one.
     ids: BTreeSet<u64>,
     /// The times at which it was being worked on, by attempt.
     times: BTreeMap<u64, Vec<u64>>,
     successful_attempt: Option<u64>,
 }
 
+/// Adds the workers' reports to `jobs`, which is indexed by the jobs' numbers.
 fn record(jobs: &mut [Job], lines: Vec<String>) {
     for line in lines {
-        let [event, number, id, attempt, time] = line.split(' ').collect::<Vec<_>>()[..] else {
+        let words: Vec<_> = line.split(' ').collect();
+        let [event, number, id, attempt, time] = words[..] else {
             panic!("a worker has failed: {line}");
         };
-        let [number, id, attempt, time] =
-            [number, id, attempt, time].map(|word| word.parse().unwrap());
-        let job = &mut jobs[number as usize];
-        job.ids.insert(id);
+        let number: usize = number.parse().unwrap();
+        let attempt: u64 = attempt.parse().unwrap();
+        let time: u64 = time.parse().unwrap();
 
+        let job = &mut jobs[number];
+        job.ids.insert(id.parse().unwrap());
         if event == "done" {
             assert_eq!(job.successful_attempt, None, "{number} was done twice");
             job.successful_attempt = Some(attempt);
@@ -93,11 +223,8 @@ fn record(jobs: &mut [Job], lines: Vec<String>) {
     }
 }
 
-fn ordering_key(number: usize) -> Option<String> {
-    number.is_multiple_of(3).then(|| (number % 7).to_string())
-}
-
-fn check(jobs: &[Job]) {
+/// Checks that every job ran, with one worker at a time, and in the order of its ordering key.
+fn assert_guarantees_held(jobs: &[Job]) {
     let mut finished_at = BTreeMap::new();
     for (number, job) in jobs.iter().enumerate() {
         assert_eq!(job.ids.len(), 1, "job {number} was lost or duplicated: {job:?}");
@@ -105,103 +232,14 @@ fn check(jobs: &[Job]) {
         assert!(times.is_sorted(), "two workers had job {number} at once: {job:?}");
 
         if let Some(attempt) = &job.successful_attempt {
-            assert_eq!(
-                job.times.keys().last(),
-                Some(attempt),
-                "job {number} ran after it was done"
-            );
+            let last_attempt = job.times.keys().last();
+            assert_eq!(last_attempt, Some(attempt), "job {number} ran after it was done");
         }
         if let Some(key) = ordering_key(number) {
-            let previous = finished_at.insert(key, times[times.len() - 1]);
-            assert!(previous < Some(times[0]), "job {number} ran out of order");
+            let start = times[0];
+            let end = times[times.len() - 1];
+            let previous_end = finished_at.insert(key, end);
+            assert!(previous_end < Some(start), "job {number} ran out of order");
         }
     }
-}
-
-async fn run(mut deployment: Deployment) {
-    let url = deployment.url();
-    let queue = JobQueue::<Value>::open(&url, "test", OLD).await.unwrap();
-    let start_worker = |index: usize| {
-        let version = if index < 2 { "old" } else { "new" };
-        Process::start("chaos::worker", &[("URL", &url), ("VERSION", version)])
-    };
-    let mut workers = [0, 1, 2, 3].map(start_worker);
-    let mut jobs = Vec::new();
-    let mut faults = 0;
-
-    let end = Instant::now() + chaos_duration(5);
-    while Instant::now() < end {
-        let numbers = jobs.len()..jobs.len() + fastrand::usize(1..10);
-        jobs.resize_with(numbers.end, Job::default);
-        let push = async {
-            for number in numbers {
-                let options = Options {
-                    priority: Normal,
-                    delay: Duration::from_millis(fastrand::u64(..300)),
-                    idempotency_key: Some(number.to_string()),
-                    ordering_key: ordering_key(number),
-                };
-                let body = if number % 4 == 0 { json!([number]) } else { json!(number) };
-                wait_until("it is pushed", async || {
-                    queue.push(options.clone(), body.clone()).await.is_ok()
-                })
-                .await;
-            }
-        };
-
-        // On SQLite, a worker that is paused during a transaction would block all others.
-        let can_pause = !matches!(deployment, Deployment::Sqlite(_));
-        let index = fastrand::usize(..workers.len());
-        let mut lines = Vec::new();
-        let inject_fault = async {
-            match fastrand::u8(..20) {
-                0 => deployment.inject_fault().await,
-                1..6 => {
-                    lines = workers[index].kill().await;
-                    workers[index] = start_worker(index);
-                }
-                6..9 if can_pause => workers[index].pause(),
-                _ => workers[index].resume(),
-            }
-        };
-        tokio::join!(push, inject_fault);
-        faults += 1;
-
-        sleep(Duration::from_millis(fastrand::u64(..1_500))).await;
-        lines.extend(workers.iter_mut().flat_map(Process::take_lines));
-        record(&mut jobs, lines);
-    }
-
-    workers.iter().for_each(Process::resume);
-    wait_until("the queue is empty", async || {
-        record(&mut jobs, workers.iter_mut().flat_map(Process::take_lines).collect());
-        queue.stats().await.is_ok_and(|stats| stats == Stats::default())
-    })
-    .await;
-    for worker in &mut workers {
-        record(&mut jobs, worker.kill().await);
-    }
-
-    check(&jobs);
-    let retried = jobs.iter().filter(|job| job.times.len() > 1).count();
-    let jobs = jobs.len();
-    eprintln!("COUNT {jobs} jobs survived {faults} faults on {deployment}, {retried} were retried");
-}
-
-#[tokio::test]
-#[ignore = "run by .ci/nightly sql-chaos"]
-async fn no_job_is_lost_under_chaos_on_sqlite() {
-    run(Deployment::sqlite()).await;
-}
-
-#[tokio::test]
-async fn no_job_is_lost_under_chaos_on_one_server() {
-    let Some(deployment) = Deployment::single("no_job_is_lost_under_chaos").await else { return };
-    run(deployment).await;
-}
-
-#[tokio::test]
-#[ignore = "needs a standby and pgbouncer, so `.ci/nightly sql-chaos` runs it"]
-async fn no_job_is_lost_under_chaos_with_failovers() {
-    run(Deployment::replicated().await).await;
 }

@@ -1,4 +1,7 @@
 //! Workers and databases that crash, hang, are paused, or have a wrong clock.
+//!
+//! A worker that has to be killed or paused runs [`worker_process`] in a child process. It reports
+//! every step as a line of text, from which a [`History`] tells whether a job was lost or revived.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::env;
@@ -69,7 +72,8 @@ impl History {
     fn record(&mut self, lines: &[String]) {
         let number = |word: &str| word.parse::<u32>().unwrap();
         for line in lines {
-            match line.split(' ').collect::<Vec<_>>()[..] {
+            let words: Vec<_> = line.split(' ').collect();
+            match words[..] {
                 ["pushed", job] => {
                     self.pushed.insert(number(job));
                 }
@@ -103,26 +107,32 @@ impl History {
 #[tokio::test]
 #[ignore = "run by .ci/nightly sql-recipes"]
 async fn killing_workers_loses_no_job_and_revives_none() {
+    const KILLS: u32 = 60;
+    const JOBS_PER_WORKER: u32 = 5;
+
     for_each_backend("killing_workers", async |url| {
-        let mut history = History::default();
-        for round in 0..=60 {
-            let mut worker = start_worker(&[
+        let start_round = |round: u32| {
+            start_worker(&[
                 ("URL", &url),
                 ("LEASE_MS", "1000"),
-                ("PUSH_FROM", &(round * 5).to_string()),
-                ("PUSH_TO", &(round * 5 + 5).to_string()),
-            ]);
+                ("PUSH_FROM", &(round * JOBS_PER_WORKER).to_string()),
+                ("PUSH_TO", &((round + 1) * JOBS_PER_WORKER).to_string()),
+            ])
+        };
 
-            // Each worker is killed at a different step, except the last, which drains the queue.
-            if round < 60 {
-                for _ in 0..=round * 7 % 17 {
-                    history.record(worker.next_line().await.as_slice());
-                }
-                history.record(&worker.kill().await);
-            } else {
-                history.record(&worker.wait().await);
+        let mut history = History::default();
+        for round in 0..KILLS {
+            let mut worker = start_round(round);
+            // This kills the workers after each number of steps from 1 to 17, in a scrambled order.
+            let steps = 1 + round * 7 % 17;
+            for _ in 0..steps {
+                let line = worker.next_line().await;
+                history.record(line.as_slice());
             }
+            history.record(&worker.kill().await);
         }
+        // The last worker is left to drain the queue.
+        history.record(&start_round(KILLS).wait().await);
 
         history.assert_nothing_was_lost_or_revived();
         assert!(history.pushed.len() > 60, "too few jobs were pushed for a meaningful test");
@@ -225,16 +235,21 @@ async fn workers_whose_clocks_are_an_hour_off_share_the_jobs_normally() {
 
 #[tokio::test]
 async fn crashes_of_the_database_lose_no_job_and_fail_no_call() {
+    const PRODUCERS: u32 = 50;
+    const JOBS_PER_PRODUCER: u32 = 20;
+    const JOBS: usize = (PRODUCERS * JOBS_PER_PRODUCER) as usize;
+    const JOBS_PER_CRASH: usize = 200;
+
     let Some(mut postgres) = Postgres::start("crashes_of_the_database").await else { return };
     let queue = open(&postgres.url(), Policy { lease: 30 * SECOND, ..POLICY }).await;
 
-    let (sender, mut results) = mpsc::channel(1_000);
+    let (sender, mut results) = mpsc::channel(JOBS);
     let mut tasks = JoinSet::new();
-    for task in 0..50 {
+    for task in 0..PRODUCERS {
         let producer = queue.clone();
         tasks.spawn(async move {
-            for round in 0..20 {
-                producer.push(Normal, task * 20 + round).await.unwrap();
+            for round in 0..JOBS_PER_PRODUCER {
+                producer.push(Normal, task * JOBS_PER_PRODUCER + round).await.unwrap();
             }
         });
 
@@ -244,8 +259,8 @@ async fn crashes_of_the_database_lose_no_job_and_fail_no_call() {
             loop {
                 let job = queue.next().await.unwrap();
                 let body = *job;
-                let was_ours = job.done().await.unwrap();
-                sender.send(was_ours.then_some(body)).await.unwrap();
+                let held_the_lease = job.done().await.unwrap();
+                sender.send(held_the_lease.then_some(body)).await.unwrap();
             }
         });
     }
@@ -253,17 +268,17 @@ async fn crashes_of_the_database_lose_no_job_and_fail_no_call() {
     let mut done = BTreeSet::new();
     let mut runs = 0;
     let mut crashes = 0;
-    while done.len() < 1_000 {
+    while done.len() < JOBS {
         let result = timeout(120 * SECOND, results.recv()).await.expect("a job was lost");
         done.extend(result.unwrap());
         runs += 1;
 
-        if done.len() / 200 > crashes {
+        if done.len() / JOBS_PER_CRASH > crashes {
             postgres.crash_and_restart().await;
             crashes += 1;
         }
     }
-    eprintln!("COUNT 1000 jobs took {runs} runs during {crashes} crashes of the database");
+    eprintln!("COUNT {JOBS} jobs took {runs} runs during {crashes} crashes of the database");
 }
 
 #[tokio::test]

@@ -37,6 +37,7 @@ async fn lease_next(queue: &JobQueue<u32>) -> Lease<u32> {
     timeout(30 * SECOND, queue.next()).await.expect("a job should be ready").unwrap()
 }
 
+/// Takes the next job, marks it as done, and returns its body.
 async fn finish_next(queue: &JobQueue<u32>) -> u32 {
     let job = lease_next(queue).await;
     let body = *job;
@@ -44,6 +45,7 @@ async fn finish_next(queue: &JobQueue<u32>) -> u32 {
     body
 }
 
+/// Takes the next job and drops its lease, which counts as a failed attempt.
 async fn fail_next(queue: &JobQueue<u32>) {
     drop(lease_next(queue).await);
 }

@@ -8,6 +8,7 @@ use crate::cluster::{Cluster, ELECTION, Outcome};
 use crate::events::let_run;
 use crate::network::Conditions;
 
+/// Commands survive a restart of all nodes, of the leader, and of a follower.
 #[test]
 fn persist_1() {
     let mut cluster = Cluster::on_folders(3, |_| {});
@@ -90,6 +91,7 @@ fn vary_timing(round: u8) {
     }
 }
 
+/// Figure 8 of the Raft paper: one leader after another is killed just after it appends an entry.
 #[test]
 fn figure_8() {
     let mut cluster = Cluster::new(5);
@@ -175,6 +177,7 @@ fn unreliable_churn() {
     churn(Conditions::UNRELIABLE);
 }
 
+/// Three clients propose commands while nodes fail and recover. No acknowledged one may be lost.
 fn churn(conditions: Conditions) {
     let mut cluster = Cluster::new(5);
     cluster.network.set(conditions);
@@ -185,18 +188,23 @@ fn churn(conditions: Conditions) {
 /// Isolates, reconnects, kills and starts nodes for 20 rounds, and then ends all faults.
 fn inject_faults(cluster: &mut Cluster) {
     for round in 0..20_u64 {
-        let id = |salt: u64| (round * 7 + salt * 3) % 5 + 1;
+        // These constants spread the faults over the five nodes, in the same way in every run.
+        let pick_node = |salt: u64| (round * 7 + salt * 3) % 5 + 1;
+        let to_isolate = pick_node(1);
+        let to_recover = pick_node(2);
+        let to_kill = pick_node(3);
+
         if round % 5 == 1 {
-            cluster.isolate([id(1)]);
+            cluster.isolate([to_isolate]);
         }
         if round % 2 == 0 {
-            if !cluster.is_running(id(2)) {
-                cluster.start(id(2));
+            if !cluster.is_running(to_recover) {
+                cluster.start(to_recover);
             }
-            cluster.heal([id(2)]);
+            cluster.heal([to_recover]);
         }
         if round % 5 == 3 {
-            cluster.kill(id(3));
+            cluster.kill(to_kill);
         }
         // The labs also wait for 70% of an election timeout.
         let_run(ELECTION * 7 / 10);

@@ -50,7 +50,7 @@ fn snapshot_install_unreliable_crash() {
     run(Faults { crash: true, conditions: Conditions::UNRELIABLE, ..Faults::default() });
 }
 
-fn config(config: &mut Config) {
+fn frequent_snapshots(config: &mut Config) {
     config.snapshot_after = INTERVAL * ENTRY_BYTES;
     // A snapshot has 16 bytes, so it is sent in four pieces.
     config.chunk = 4;
@@ -60,14 +60,17 @@ fn command(round: u64) -> Vec<u8> {
     round.to_le_bytes().to_vec()
 }
 
+/// In each round, `faults` can make one node miss a batch of commands, so that it has to catch up.
 fn run(faults: Faults) {
-    let mut cluster = Cluster::on_folders(3, config);
+    let mut cluster = Cluster::on_folders(3, frequent_snapshots);
     cluster.network.set(faults.conditions);
     cluster.commit(command(0), 3);
     for round in 0..15 {
         let leader = cluster.leader();
         let next = cluster.after(leader, 1);
-        let (victim, sender) = if round % 3 == 1 { (leader, next) } else { (next, leader) };
+        let targets_leader = round % 3 == 1;
+        let victim = if targets_leader { leader } else { next };
+        let sender = if targets_leader { next } else { leader };
         if faults.isolate {
             cluster.isolate([victim]);
             cluster.commit(command(round), 2);
@@ -77,7 +80,7 @@ fn run(faults: Faults) {
             cluster.commit(command(round), 2);
         }
         let has_all_nodes = !faults.isolate && !faults.crash;
-        fill(&cluster, sender, round, if has_all_nodes { 3 } else { 2 });
+        fill_logs(&cluster, sender, round, if has_all_nodes { 3 } else { 2 });
         cluster.heal([victim]);
         if !cluster.is_running(victim) {
             cluster.start(victim);
@@ -88,7 +91,8 @@ fn run(faults: Faults) {
 }
 
 /// Proposes about enough commands for a snapshot, all at once, and checks that the logs stay short.
-fn fill(cluster: &Cluster, sender: u64, round: u64, nodes: usize) {
+fn fill_logs(cluster: &Cluster, sender: u64, round: u64, nodes: usize) {
+    // The number varies from round to round, between half an interval and one and a half.
     let sent = INTERVAL as u64 / 2 + round * 7 % INTERVAL as u64;
     let all: Vec<_> =
         (0..sent).map(|number| cluster.node(sender).submit(command(number))).collect();
@@ -99,9 +103,8 @@ fn fill(cluster: &Cluster, sender: u64, round: u64, nodes: usize) {
     cluster.commit(command(round), nodes);
     // Snapshots are written in the background.
     let is_compacted = |disk: &MemoryDisk| disk.stored.lock().entries.len() <= MAX_ENTRIES;
-    cluster
-        .events
-        .wait_until("the logs were compacted", || cluster.disks.values().all(is_compacted));
+    let all_are_compacted = || cluster.disks.values().all(is_compacted);
+    cluster.events.wait_until("the logs were compacted", all_are_compacted);
 }
 
 fn assert_snapshots_were_used(cluster: &Cluster, faults: Faults) {
@@ -116,10 +119,10 @@ fn assert_snapshots_were_used(cluster: &Cluster, faults: Faults) {
 /// All nodes crash at the same time, five times, and the log continues where it was.
 #[test]
 fn snapshot_all_crash() {
-    let mut cluster = Cluster::on_folders(3, config);
+    let mut cluster = Cluster::on_folders(3, frequent_snapshots);
     cluster.commit(command(0), 3);
     for round in 0..5 {
-        fill(&cluster, cluster.leader(), round, 3);
+        fill_logs(&cluster, cluster.leader(), round, 3);
         let before = cluster.commit(command(round), 3);
         cluster.restart_all();
         assert!(cluster.commit(command(round), 3) > before);
@@ -129,7 +132,7 @@ fn snapshot_all_crash() {
 /// Nodes that restart from a snapshot initialize their commit index from it.
 #[test]
 fn snapshot_init() {
-    let mut cluster = Cluster::on_folders(3, config);
+    let mut cluster = Cluster::on_folders(3, frequent_snapshots);
     for round in 0..=INTERVAL as u64 {
         cluster.commit(command(round), 3);
     }
