@@ -2,6 +2,8 @@
 //!
 //! This calls rustc directly, with the libraries that cargo built for the runner itself. Cargo would
 //! spend a good part of the second that a reader is willing to wait on checking the workspace.
+//!
+//! The judge is the exercise's `judge.rs`, a test that runs the reader's code under many schedules.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::{Path, PathBuf};
@@ -12,7 +14,7 @@ use std::{env, fs, io};
 
 use exercises::report::{Failure, REPORT_FILE, RUN_MARKER, Report};
 
-use crate::exercise::{Exercise, shown};
+use crate::exercise::{Exercise, display_path};
 use crate::process::{self, Cancel};
 
 /// How long a judge may run, unless `EXERCISES_TIMEOUT` gives another number of seconds.
@@ -29,6 +31,7 @@ const MAX_OUTPUT_LINES: usize = 20;
 /// Shuttle, on which the checker runs, prints lines that start like this for a failure.
 const CHECKER_LINES: [&str; 2] = ["test panicked ", "Test deadlocked, "];
 
+/// The result of checking the reader's file.
 #[derive(Debug)]
 pub(crate) enum Verdict {
     Passes {
@@ -47,6 +50,7 @@ pub(crate) enum Verdict {
     },
 }
 
+/// One of the errors that rustc reported.
 #[derive(Debug)]
 pub(crate) struct CompileError {
     /// The line, if the error is in the reader's file.
@@ -55,6 +59,7 @@ pub(crate) struct CompileError {
     pub(crate) text: String,
 }
 
+/// Checks exercises, and remembers which versions of their files have passed.
 #[derive(Clone, Debug)]
 pub(crate) struct Checker {
     /// This package's library, which is in the same directory as its dependencies.
@@ -66,6 +71,7 @@ pub(crate) struct Checker {
 }
 
 impl Checker {
+    /// Finds the library that exercises are linked with, and prepares the cache directory.
     pub(crate) fn new() -> io::Result<Self> {
         let program = env::current_exe()?;
         let (library_built, library) = newest_library(&program.with_file_name("deps"))
@@ -88,7 +94,10 @@ impl Checker {
         cancel: &Cancel,
     ) -> io::Result<Verdict> {
         static CHECKS: AtomicUsize = AtomicUsize::new(0);
-        let id = format!("{}-{}", std::process::id(), CHECKS.fetch_add(1, Ordering::SeqCst));
+
+        // Checks can overlap, within one runner and between several, so each has its own directory.
+        let check_number = CHECKS.fetch_add(1, Ordering::SeqCst);
+        let id = format!("{}-{check_number}", std::process::id());
         let directory = self.cache.join("work").join(id);
         fs::create_dir_all(&directory)?;
         fs::write(directory.join(exercise.file_name()), source)?;
@@ -126,16 +135,18 @@ impl Checker {
 
     /// Restores the broken program, and returns a message that says where the reader's version is.
     pub(crate) fn reset(&self, exercise: &Exercise) -> io::Result<String> {
-        let mut message = format!("{} is the broken program again.\n", shown(&exercise.path()));
+        let mut message =
+            format!("{} is the broken program again.\n", display_path(&exercise.path()));
         if exercise.read().is_ok_and(|source| source != exercise.original) {
             let backup = self.cache.join("before-reset").join(exercise.file_name());
             fs::copy(exercise.path(), &backup)?;
-            message += &format!("Your version is in {}.\n", shown(&backup));
+            message += &format!("Your version is in {}.\n", display_path(&backup));
         }
         fs::write(exercise.path(), &exercise.original)?;
         Ok(message)
     }
 
+    /// Returns the path of the empty file whose existence records that `source` has passed.
     fn pass_marker(&self, exercise: &Exercise, source: &str) -> PathBuf {
         let mut hasher = DefaultHasher::new();
         (source, &exercise.judge, self.library_built).hash(&mut hasher);
@@ -148,28 +159,31 @@ impl Checker {
         directory: &Path,
         cancel: &Cancel,
     ) -> io::Result<Verdict> {
-        let aborted = |reason: String, output| Ok(Verdict::Aborted { reason, output });
         let compiled = process::run(self.rustc(directory), COMPILER_TIMEOUT, cancel)?;
         let Some(status) = compiled.status else {
-            return aborted("The compiler did not finish.".to_owned(), String::new());
+            let reason = "The compiler did not finish.".to_owned();
+            return Ok(Verdict::Aborted { reason, output: String::new() });
         };
         if !status.success() {
             return Ok(Verdict::DoesNotCompile(compile_errors(exercise, &compiled.output)));
         }
+        self.run_judge(directory, cancel)
+    }
 
+    /// Runs the program that was compiled in `directory`, and reads the report that it leaves there.
+    fn run_judge(&self, directory: &Path, cancel: &Cancel) -> io::Result<Verdict> {
         let mut judge = Command::new(directory.join(format!("main{}", env::consts::EXE_SUFFIX)));
         judge.current_dir(directory);
         let judged = process::run(judge, self.timeout, cancel)?;
         let output = last_run(&judged.output);
         let Some(status) = judged.status else {
             let seconds = self.timeout.as_secs();
-            return aborted(
-                format!("It was stopped after {seconds} s. Does a loop never end?"),
-                output,
-            );
+            let reason = format!("It was stopped after {seconds} s. Does a loop never end?");
+            return Ok(Verdict::Aborted { reason, output });
         };
         let Ok(report) = fs::read(directory.join(REPORT_FILE)) else {
-            return aborted(format!("The program ended early ({status})."), output);
+            let reason = format!("The program ended early ({status}).");
+            return Ok(Verdict::Aborted { reason, output });
         };
         Ok(match borsh::from_slice(&report)? {
             Report::Passes { schedules } => Verdict::Passes { schedules },
@@ -188,6 +202,10 @@ impl Checker {
     }
 }
 
+/// Returns the `main.rs` that joins the reader's file with its judge.
+///
+/// It substitutes this package's library for `std` and `tokio`, so that code with ordinary imports
+/// runs on the checker's threads and locks.
 fn crate_root(exercise: &Exercise) -> String {
     let module = exercise.module();
     format!(
@@ -211,6 +229,7 @@ fn newest_library(directory: &Path) -> Option<(SystemTime, PathBuf)> {
     libraries.filter_map(|entry| Some((modified(&entry)?, entry.path()))).max()
 }
 
+/// Removes the work directories that are older than [`STALE_AGE`].
 fn remove_stale(directory: &Path) -> io::Result<()> {
     for entry in fs::read_dir(directory)?.flatten() {
         let age = modified(&entry).and_then(|time| time.elapsed().ok());
@@ -225,31 +244,38 @@ fn modified(entry: &fs::DirEntry) -> Option<SystemTime> {
     entry.metadata().ok()?.modified().ok()
 }
 
-/// Splits rustc's output into errors, and makes their paths point at the real files.
+/// Splits rustc's output into errors.
 fn compile_errors(exercise: &Exercise, output: &str) -> Vec<CompileError> {
-    let path = exercise.path();
-    let own_place = format!("--> {}:", exercise.file_name());
     let mut errors = Vec::new();
-    for text in output.split("\n\n").map(str::trim_end) {
-        if text.is_empty() || text.starts_with("error: aborting due to") {
+    for message in output.split("\n\n").map(str::trim_end) {
+        if message.is_empty() || message.starts_with("error: aborting due to") {
             break;
         }
-        let place = text.lines().nth(1).and_then(|line| line.trim().strip_prefix(&own_place));
-        let line = place.and_then(|place| place.split(':').next()?.parse().ok());
-        let mut text = text.replace(&own_place, &format!("--> {}:", shown(&path)));
-        text = text.replace("std::models::atomic", "std::sync::atomic"); // The checker's own path.
-        if line.is_none() && text.contains("--> judge.rs:") {
-            let judge = shown(&path.with_file_name("judge.rs"));
-            text = text.replace("--> judge.rs:", &format!("--> {judge}:"));
-            text += "\nThe judge uses the public items of your file, so keep their signatures.";
-        }
-        errors.push(CompileError { line, text });
+        errors.push(parse_error(exercise, message));
     }
     // Errors in the judge often only follow from those in the reader's file.
     if errors.iter().any(|error| error.line.is_some()) {
         errors.retain(|error| error.line.is_some());
     }
     errors
+}
+
+/// Finds the line of one error, and makes its paths point at the real files instead of the copies.
+fn parse_error(exercise: &Exercise, message: &str) -> CompileError {
+    // The second line of a message has the form `--> file:line:column`.
+    let file_prefix = format!("--> {}:", exercise.file_name());
+    let position = message.lines().nth(1).and_then(|line| line.trim().strip_prefix(&file_prefix));
+    let line = position.and_then(|position| position.split(':').next()?.parse().ok());
+
+    let path = exercise.path();
+    let mut text = message.replace(&file_prefix, &format!("--> {}:", display_path(&path)));
+    text = text.replace("std::models::atomic", "std::sync::atomic"); // The checker's own path.
+    if line.is_none() && text.contains("--> judge.rs:") {
+        let judge = display_path(&path.with_file_name("judge.rs"));
+        text = text.replace("--> judge.rs:", &format!("--> {judge}:"));
+        text += "\nThe judge uses the public items of your file, so keep their signatures.";
+    }
+    CompileError { line, text }
 }
 
 /// Returns the end of what was printed in a judge's last run, which is the one that failed.

@@ -1,4 +1,8 @@
 //! The runner: it compiles an exercise together with its judge, and shows the verdict.
+//!
+//! An [`exercise`] is a broken program, and its judge is a test that runs it under many schedules.
+//! [`check`] produces the verdict, which [`terminal`] formats as text and [`page`] as HTML. Without a
+//! command, [`watch`] repeats the check after every save.
 
 mod check;
 mod exercise;
@@ -30,12 +34,15 @@ Usage: cargo run -p exercises -- [COMMAND]
 NAME is the name or the number of an exercise.
 ";
 
+/// The exit status if the runner itself fails. Status 1 means that an exercise does not pass.
+const RUNNER_ERROR: u8 = 2;
+
 fn main() -> ExitCode {
     let arguments: Vec<String> = env::args().skip(1).collect();
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
     run(&arguments).unwrap_or_else(|error| {
         eprintln!("error: {error}");
-        ExitCode::from(2)
+        ExitCode::from(RUNNER_ERROR)
     })
 }
 
@@ -61,6 +68,7 @@ fn run(arguments: &[&str]) -> io::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
+/// Prints the verdict for an exercise, and succeeds only if it passes.
 fn check_once(exercise: &Exercise) -> io::Result<ExitCode> {
     let verdict = Checker::new()?.check(exercise, &exercise.read()?, &Cancel::default())?;
     let text = terminal::heading(exercise) + &terminal::verdict(exercise, &verdict);

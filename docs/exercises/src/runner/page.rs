@@ -1,10 +1,13 @@
-//! The HTML that shows an exercise. `page.js` fetches it, and steps through its trace.
+//! Formats exercises and verdicts as HTML. [`crate::terminal`] does the same in plain text.
+//!
+//! `page.js` fetches the result, and steps through its trace. All text that comes from the reader's
+//! file or from its output is escaped.
 
 use exercises::report::Failure;
 
 use crate::check::{CompileError, Verdict};
-use crate::exercise::{Exercise, paragraphs, shown, without_task};
-use crate::terminal::{EXERCISES_WITH_LEGEND, LEGEND, thread_index};
+use crate::exercise::{Exercise, display_path, paragraphs, without_task};
+use crate::terminal::{EXERCISES_WITH_LEGEND, LEGEND, color_index};
 
 /// Shows `source` next to its verdict, which is `None` during the check.
 pub(crate) fn view(
@@ -18,18 +21,6 @@ pub(crate) fn view(
         Some(Verdict::DoesNotCompile(errors)) => &errors[..],
         _ => &[],
     };
-    let mut help = String::new();
-    for (index, hint) in exercise.hints.iter().enumerate() {
-        let number = index + 1;
-        help += &details(&format!("{name}-hint-{number}"), &format!("Hint {number}"), &prose(hint));
-    }
-    let solution = format!("<pre>{}</pre>", escape(&without_task(&exercise.solution)));
-    help += &details(
-        &format!("{name}-solution"),
-        "Solution",
-        &(solution + &prose(&exercise.explanation)),
-    );
-    help += &details("list", "All exercises", list);
     format!(
         r#"<header><nav><span>Exercise {number}: {name}</span><a href="/open/next">Next exercise</a></nav>
         <h1>{title}</h1>{task}<p>Edit <code>{path}</code> in your editor. Every save is checked.</p></header>
@@ -37,22 +28,41 @@ pub(crate) fn view(
         <section id="verdict" aria-label="Verdict">{verdict}</section></div><footer>{help}</footer>"#,
         title = escape(&exercise.title),
         task = prose(&exercise.task()),
-        path = escape(&shown(&exercise.path())),
+        path = escape(&display_path(&exercise.path())),
         code = code(source, errors),
         verdict = verdict_section(exercise, verdict),
+        help = help_sections(exercise, list),
     )
 }
 
+/// Lists the exercises as links. `solved` has one entry for each of them.
 pub(crate) fn list(exercises: &[Exercise], solved: &[bool]) -> String {
     let mut items = String::new();
     for (Exercise { name, title, .. }, is_solved) in exercises.iter().zip(solved) {
         let state = if *is_solved { r#" <b class="good">solved</b>"# } else { "" };
-        items +=
-            &format!(r#"<li><a href="/open/{name}">{name}</a>: {}{state}</li>"#, escape(title));
+        let title = escape(title);
+        items += &format!(r#"<li><a href="/open/{name}">{name}</a>: {title}{state}</li>"#);
     }
     format!("<ol>{items}</ol>")
 }
 
+/// Returns a collapsed section for each hint, for the solution and for the list of exercises.
+fn help_sections(exercise: &Exercise, list: &str) -> String {
+    let name = &exercise.name;
+    let mut html = String::new();
+    for (index, hint) in exercise.hints.iter().enumerate() {
+        let number = index + 1;
+        html += &details(&format!("{name}-hint-{number}"), &format!("Hint {number}"), &prose(hint));
+    }
+
+    let code = escape(&without_task(&exercise.solution));
+    let solution = format!("<pre>{code}</pre>{}", prose(&exercise.explanation));
+    html += &details(&format!("{name}-solution"), "Solution", &solution);
+    html += &details("list", "All exercises", list);
+    html
+}
+
+/// Shows the reader's code with line numbers, and each compile error below its line.
 fn code(source: &str, errors: &[CompileError]) -> String {
     let mut html = String::new();
     // The task is already shown above.
@@ -99,13 +109,14 @@ fn verdict_section(exercise: &Exercise, verdict: Option<&Verdict>) -> String {
     }
 }
 
+/// Shows the steps that led to a failure. `page.js` finds a step's line by its `data-line`.
 fn trace(failure: &Failure) -> String {
     let mut steps = String::new();
     for step in &failure.steps {
         steps += &format!(
             r#"<li class="thread-{color} {kind}" data-thread="{thread}" data-line="{line}">
             <b>{thread}</b> <code>{code}</code> <em>{remark}</em></li>"#,
-            color = thread_index(failure, &step.thread),
+            color = color_index(failure, &step.thread),
             kind = if step.is_preemption { "preemption" } else { "" },
             thread = escape(&step.thread),
             line = step.line.map(|line| line.to_string()).unwrap_or_default(),
@@ -131,12 +142,18 @@ fn preformatted(text: &str) -> String {
     if text.is_empty() { String::new() } else { format!("<pre>{}</pre>", escape(text)) }
 }
 
+/// Converts the paragraphs and code spans of Markdown to HTML.
 fn prose(markdown: &str) -> String {
     let mut html = String::new();
     for paragraph in paragraphs(markdown) {
         html += "<p>";
         for (index, part) in escape(&paragraph).split('`').enumerate() {
-            html += &if index % 2 == 1 { format!("<code>{part}</code>") } else { part.to_owned() };
+            let is_between_backticks = index % 2 == 1;
+            if is_between_backticks {
+                html += &format!("<code>{part}</code>");
+            } else {
+                html += part;
+            }
         }
         html += "</p>";
     }

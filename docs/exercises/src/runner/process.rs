@@ -1,4 +1,7 @@
 //! Runs a program that may never end, and may print without end.
+//!
+//! A background thread reads the program's output and keeps only its tail. The caller waits for that
+//! thread in short intervals, and kills the program after a timeout or a cancellation.
 
 use std::io::{self, Read};
 use std::process::{Command, ExitStatus, Stdio};
@@ -8,8 +11,8 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// Earlier output than the last this many bytes may be dropped.
-const MAX_OUTPUT: usize = 64 * 1024;
+/// The number of bytes at the end of the output that are always kept.
+const TAIL_BYTES: usize = 64 * 1024;
 
 /// How often the deadline and the cancellation are checked.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -28,6 +31,7 @@ impl Cancel {
     }
 }
 
+/// How a program ended, and what it printed.
 #[derive(Debug)]
 pub(crate) struct Ended {
     /// This is `None` if the program was killed, because of the timeout or a cancellation.
@@ -36,6 +40,7 @@ pub(crate) struct Ended {
     pub(crate) output: String,
 }
 
+/// Runs `command` until it exits, `timeout` has passed or `cancel` is cancelled.
 pub(crate) fn run(mut command: Command, timeout: Duration, cancel: &Cancel) -> io::Result<Ended> {
     let (reader, writer) = io::pipe()?;
     command.stdin(Stdio::piped()).stdout(writer.try_clone()?).stderr(writer);
@@ -60,13 +65,14 @@ pub(crate) fn run(mut command: Command, timeout: Duration, cancel: &Cancel) -> i
     Ok(Ended { status: None, output: String::new() })
 }
 
+/// Reads to the end, and returns at most twice [`TAIL_BYTES`] of the latest output.
 fn read_tail(mut reader: impl Read) -> String {
     let mut tail = Vec::new();
     let mut buffer = [0; 4096];
     while let Ok(length @ 1..) = reader.read(&mut buffer) {
         tail.extend_from_slice(&buffer[..length]);
-        if tail.len() > 2 * MAX_OUTPUT {
-            tail.drain(..MAX_OUTPUT);
+        if tail.len() > 2 * TAIL_BYTES {
+            tail.drain(..TAIL_BYTES);
         }
     }
     String::from_utf8_lossy(&tail).into_owned()

@@ -9,16 +9,20 @@ use std::thread;
 use std::time::Duration;
 
 use crate::check::{Checker, Verdict};
-use crate::exercise::{self, Exercise};
+use crate::exercise::{self, Exercise, Stamp};
 use crate::process::Cancel;
 use crate::server::Server;
 use crate::{page, terminal};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(40);
 
+/// The number of events that can wait for the loop before their senders block.
+const EVENT_CAPACITY: usize = 16;
+
 const COMMANDS: &str =
     "Type a letter and Enter: h hint, n next, l list, s solution, r reset, q quit";
 
+/// A message from another thread to the loop.
 #[derive(Debug)]
 pub(crate) enum Event {
     /// The reader has typed this line.
@@ -29,12 +33,14 @@ pub(crate) enum Event {
     Checked(Cancel, io::Result<Verdict>),
 }
 
+/// The state of the loop: which exercise is open, and how to check and show it.
 struct Session<'a> {
     exercises: &'a [Exercise],
     current: &'a Exercise,
     /// The content of the current file when its last check started.
     source: String,
     hints_shown: usize,
+    /// Cancels the latest check.
     cancel: Cancel,
     checker: Checker,
     server: Server,
@@ -43,13 +49,14 @@ struct Session<'a> {
 
 /// Runs until the reader quits, and returns a last message.
 pub(crate) fn run(exercises: &[Exercise], first: Option<&Exercise>) -> io::Result<String> {
-    let mut stamps: Vec<_> = exercises.iter().map(Exercise::stamp).collect();
+    let mut watcher = SaveWatcher::new(exercises);
     let checker = Checker::new()?;
     let solved = checker.solved(exercises)?;
     let first_unsolved = solved.iter().position(|is_solved| !is_solved);
-    let current = first.unwrap_or(&exercises[first_unsolved.unwrap_or(exercises.len() - 1)]);
+    let default_index = first_unsolved.unwrap_or(exercises.len() - 1);
+    let current = first.unwrap_or(&exercises[default_index]);
 
-    let (events, inbox) = mpsc::sync_channel(16);
+    let (events, inbox) = mpsc::sync_channel(EVENT_CAPACITY);
     let server = Server::start(events.clone())?;
     read_commands(events.clone());
     let mut session = Session {
@@ -73,32 +80,15 @@ pub(crate) fn run(exercises: &[Exercise], first: Option<&Exercise>) -> io::Resul
             }
             Ok(Event::Checked(..)) | Err(_) => {}
         }
-        let mut saved = Vec::new();
-        for (exercise, stamp) in exercises.iter().zip(&mut stamps) {
-            let new_stamp = exercise.stamp();
-            if new_stamp.is_some() && new_stamp != *stamp {
-                *stamp = new_stamp;
-                saved.push(exercise);
-            }
-        }
-        let is_current = |exercise: &&Exercise| exercise.number == session.current.number;
-        if let Some(exercise) = saved.iter().copied().find(is_current).or(saved.first().copied()) {
+
+        // If several files were saved at once, stay with the current exercise if it is among them.
+        let saved = watcher.poll();
+        let saved_current = saved.iter().find(|exercise| exercise.number == session.current.number);
+        if let Some(&exercise) = saved_current.or(saved.first()) {
             session.open(exercise)?;
         }
     }
     Ok("Your work is in the files. Start again to continue with it.\n".to_owned())
-}
-
-fn read_commands(events: SyncSender<Event>) {
-    thread::spawn(move || {
-        for line in io::stdin().lines().map_while(Result::ok) {
-            _ = events.send(Event::Typed(line));
-        }
-        // Ctrl-D quits, but a runner that was started without any input keeps watching.
-        if io::stdin().is_terminal() {
-            _ = events.send(Event::Typed("quit".to_owned()));
-        }
-    });
 }
 
 impl<'a> Session<'a> {
@@ -115,14 +105,19 @@ impl<'a> Session<'a> {
             Ok(source) => self.source = source,
             Err(error) => {
                 self.source.clear();
-                return self
-                    .show(&Verdict::Aborted { reason: error.to_string(), output: String::new() });
+                let verdict = Verdict::Aborted { reason: error.to_string(), output: String::new() };
+                return self.show(&verdict);
             }
         }
         self.publish(None);
+        self.check_in_background();
+        write("Checking ...\n\n")
+    }
 
+    /// Checks the current source on another thread, which reports back with [`Event::Checked`].
+    fn check_in_background(&self) {
         let checker = self.checker.clone();
-        let exercise = exercise.clone();
+        let exercise = self.current.clone();
         let source = self.source.clone();
         let cancel = self.cancel.clone();
         let events = self.events.clone();
@@ -130,9 +125,9 @@ impl<'a> Session<'a> {
             let verdict = checker.check(&exercise, &source, &cancel);
             _ = events.send(Event::Checked(cancel, verdict));
         });
-        write("Checking ...\n\n")
     }
 
+    /// Shows a verdict both on the page and in the terminal.
     fn show(&self, verdict: &Verdict) -> io::Result<()> {
         self.publish(Some(verdict));
         let advice = match verdict {
@@ -143,12 +138,14 @@ impl<'a> Session<'a> {
         reply(&format!("{verdict}\n{advice} This is also shown at {}\n", self.server.url()))
     }
 
+    /// Updates the page. There is no verdict while a check is running.
     fn publish(&self, verdict: Option<&Verdict>) {
         let solved = self.exercises.iter().map(|exercise| self.checker.has_passed(exercise));
         let list = page::list(self.exercises, &solved.collect::<Vec<_>>());
         self.server.publish(page::view(self.current, &self.source, verdict, &list));
     }
 
+    /// Executes a line that the reader has typed. An empty line checks the file again.
     fn execute(&mut self, command: &str) -> io::Result<()> {
         match command {
             "" => self.open(self.current),
@@ -170,12 +167,17 @@ impl<'a> Session<'a> {
 
     /// Opens the exercise with this name. "next" is the next unsolved one.
     fn go_to(&mut self, name: &str) -> io::Result<()> {
-        if name != "next" {
-            return match exercise::find(self.exercises, name) {
-                Ok(exercise) => self.open(exercise),
-                Err(error) => reply(&format!("{error}\n")),
-            };
+        if name == "next" {
+            return self.open_next_unsolved();
         }
+        match exercise::find(self.exercises, name) {
+            Ok(exercise) => self.open(exercise),
+            Err(error) => reply(&format!("{error}\n")),
+        }
+    }
+
+    /// Opens the first unsolved exercise after the current one, and wraps around at the end.
+    fn open_next_unsolved(&mut self) -> io::Result<()> {
         let solved = self.checker.solved(self.exercises)?;
         let unsolved = self.exercises.iter().zip(solved).filter(|(_, is_solved)| !is_solved);
         let unsolved: Vec<_> = unsolved.map(|(exercise, _)| exercise).collect();
@@ -187,6 +189,45 @@ impl<'a> Session<'a> {
     }
 }
 
+/// Detects saves by comparing each file's stamp with the one that it had before.
+struct SaveWatcher<'a> {
+    exercises: &'a [Exercise],
+    stamps: Vec<Option<Stamp>>,
+}
+
+impl<'a> SaveWatcher<'a> {
+    fn new(exercises: &'a [Exercise]) -> Self {
+        Self { exercises, stamps: exercises.iter().map(Exercise::stamp).collect() }
+    }
+
+    /// Returns the exercises whose files were saved since the last call.
+    fn poll(&mut self) -> Vec<&'a Exercise> {
+        let mut saved = Vec::new();
+        for (exercise, stamp) in self.exercises.iter().zip(&mut self.stamps) {
+            let new_stamp = exercise.stamp();
+            if new_stamp.is_some() && new_stamp != *stamp {
+                *stamp = new_stamp;
+                saved.push(exercise);
+            }
+        }
+        saved
+    }
+}
+
+/// Starts a thread that sends each line of stdin to the loop.
+fn read_commands(events: SyncSender<Event>) {
+    thread::spawn(move || {
+        for line in io::stdin().lines().map_while(Result::ok) {
+            _ = events.send(Event::Typed(line));
+        }
+        // Ctrl-D quits, but a runner that was started without any input keeps watching.
+        if io::stdin().is_terminal() {
+            _ = events.send(Event::Typed("quit".to_owned()));
+        }
+    });
+}
+
+/// Prints `text`, followed by the list of commands.
 fn reply(text: &str) -> io::Result<()> {
     write(&format!("{}\n\n{COMMANDS}\n", text.trim_end()))
 }

@@ -1,4 +1,7 @@
 //! Runs the `exercises` program on copies of the exercises, as a reader would run it.
+//!
+//! [`proof`] tests the judges of all exercises, and [`watch`] tests the runner itself. This file has
+//! what they share: a [`Sandbox`] in which a test can edit files without touching the repository.
 
 mod proof;
 mod watch;
@@ -20,6 +23,7 @@ fn folders() -> Vec<String> {
     names
 }
 
+/// Reads a file of the repository. `folder` is relative to this package.
 fn read(folder: &str, file: &str) -> String {
     fs::read_to_string(Path::new(ROOT).join(folder).join(file)).unwrap()
 }
@@ -46,6 +50,7 @@ impl Sandbox {
         sandbox
     }
 
+    /// Returns the path of the file that the reader edits.
     fn path(&self, folder: &str) -> PathBuf {
         self.0.path().join(folder).join(file_name(folder))
     }
@@ -57,6 +62,7 @@ impl Sandbox {
         fs::rename(path.with_extension("new"), path).unwrap();
     }
 
+    /// Returns a command that starts the runner on the exercises of this sandbox.
     fn command(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_exercises"));
         command.args(arguments).env("EXERCISES_DIR", self.0.path());
@@ -64,18 +70,21 @@ impl Sandbox {
         command
     }
 
-    fn run(&self, arguments: &[&str]) -> Answer {
-        Answer::of(&mut self.command(arguments))
+    fn run(&self, arguments: &[&str]) -> Outcome {
+        Outcome::of(&mut self.command(arguments))
     }
 }
 
+/// How a run of the program ended.
 #[derive(Debug)]
-struct Answer {
+struct Outcome {
     status: Option<i32>,
+    /// Its stdout, followed by its stderr.
     text: String,
 }
 
-impl Answer {
+impl Outcome {
+    /// Runs `command` to its end.
     fn of(command: &mut Command) -> Self {
         let output = command.output().unwrap();
         let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();

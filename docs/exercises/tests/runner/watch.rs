@@ -1,4 +1,7 @@
-//! The commands, the interactive mode and the page.
+//! Tests the runner's commands, its interactive mode and its web page.
+//!
+//! Each test acts as a reader: it saves files in a sandbox, types commands, and waits for the lines
+//! that the runner should print in response.
 
 use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -8,150 +11,100 @@ use std::sync::mpsc::{self, Receiver};
 use std::thread;
 use std::time::Duration;
 
-use crate::{Answer, Sandbox, read};
+use crate::{Outcome, Sandbox, read};
 
-const FIRST: &str = "01-counter";
-const SECOND: &str = "02-seat-booking";
+const COUNTER: &str = "01-counter";
+const SEAT_BOOKING: &str = "02-seat-booking";
 
 const TIMEOUT: Duration = Duration::from_mins(2);
 
-/// Returns the first exercise with a statement added at the start of `add`.
-fn first_with(statement: &str) -> String {
-    read(FIRST, "original.rs").replace("let before", &format!("{statement} let before"))
-}
-
-struct Runner {
-    child: Child,
-    lines: Receiver<String>,
-}
-
-impl Runner {
-    fn start(sandbox: &Sandbox) -> Self {
-        let mut command = sandbox.command(&[]);
-        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
-        let stdout = BufReader::new(child.stdout.take().unwrap());
-        let (sender, lines) = mpsc::sync_channel(1000);
-        thread::spawn(move || {
-            stdout.lines().map_while(Result::ok).try_for_each(|line| sender.send(line))
-        });
-        Self { child, lines }
-    }
-
-    /// Skips output up to the next line that contains `text`, and returns that line.
-    #[track_caller]
-    fn expect(&self, text: &str) -> String {
-        let mut skipped = String::new();
-        while let Ok(line) = self.lines.recv_timeout(TIMEOUT) {
-            if line.contains(text) {
-                return line;
-            }
-            skipped += &format!("{line}\n");
-        }
-        panic!("`{text}` did not appear in:\n{skipped}");
-    }
-
-    fn enter(&mut self, command: &str) {
-        writeln!(self.child.stdin.as_mut().unwrap(), "{command}").unwrap();
-    }
-}
-
-impl Drop for Runner {
-    fn drop(&mut self) {
-        _ = self.child.kill();
-        _ = self.child.wait();
-    }
-}
+/// The number of lines that the runner can print before a test reads them.
+const BUFFERED_LINES: usize = 1000;
 
 #[test]
 fn a_reader_solves_an_exercise_and_continues_with_the_next_after_a_restart() {
-    let sandbox = Sandbox::new(&[FIRST, SECOND]);
+    let sandbox = Sandbox::new(&[COUNTER, SEAT_BOOKING]);
     let mut runner = Runner::start(&sandbox);
-    runner.expect("counter.rs:18  worker-1  let before = self.bytes.load(Ordering::SeqCst);");
-    runner.expect("worker-1  ---- preempted ----");
-    runner.expect("=> the total should be 25");
+    runner.wait_for("counter.rs:18  worker-1  let before = self.bytes.load(Ordering::SeqCst);");
+    runner.wait_for("worker-1  ---- preempted ----");
+    runner.wait_for("=> the total should be 25");
     for (command, reply) in [("h", "Hint 1 of 2"), ("h", "Hint 2 of 2"), ("s", "fetch_add")] {
         runner.enter(command);
-        runner.expect(reply);
+        runner.wait_for(reply);
     }
-    sandbox.save(FIRST, &read(FIRST, "solution.rs"));
-    runner.expect("passes under all");
+    sandbox.save(COUNTER, &read(COUNTER, "solution.rs"));
+    runner.wait_for("passes under all");
     runner.enter("n");
-    runner.expect("Exercise 2");
+    runner.wait_for("Exercise 2");
     runner.enter("q");
     assert!(runner.child.wait().unwrap().success());
 
-    assert!(Runner::start(&sandbox).expect("Exercise ").contains("seat-booking"));
+    let restarted = Runner::start(&sandbox);
+    assert!(restarted.wait_for("Exercise ").contains("seat-booking"));
 }
 
 #[test]
 fn only_the_content_of_a_file_says_whether_it_is_solved() {
-    let sandbox = Sandbox::new(&[FIRST, SECOND]);
-    let unique = format!("// {}\n", sandbox.path(FIRST).display()); // No verdict is cached for it.
-    sandbox.save(FIRST, &(read(FIRST, "solution.rs") + &unique));
-    sandbox.save(SECOND, &(read(SECOND, "original.rs") + &unique));
+    let sandbox = Sandbox::new(&[COUNTER, SEAT_BOOKING]);
+    let unique = format!("// {}\n", sandbox.path(COUNTER).display()); // No verdict is cached for it.
+    sandbox.save(COUNTER, &(read(COUNTER, "solution.rs") + &unique));
+    sandbox.save(SEAT_BOOKING, &(read(SEAT_BOOKING, "original.rs") + &unique));
     assert!(sandbox.run(&["list"]).text.contains("1 of 2 are solved"));
 
     assert!(sandbox.run(&["reset", "counter"]).text.contains("Your version is in"));
-    assert_eq!(fs::read_to_string(sandbox.path(FIRST)).unwrap(), read(FIRST, "original.rs"));
+    assert_eq!(fs::read_to_string(sandbox.path(COUNTER)).unwrap(), read(COUNTER, "original.rs"));
     assert!(sandbox.run(&["list"]).text.contains("0 of 2 are solved"));
 }
 
 #[test]
 fn a_save_replaces_a_check_that_never_ends() {
-    let sandbox = Sandbox::new(&[FIRST]);
+    let sandbox = Sandbox::new(&[COUNTER]);
     let runner = Runner::start(&sandbox);
-    runner.expect("=> ");
+    runner.wait_for("=> ");
     // The judge's timeout is longer than that of this test.
-    sandbox.save(FIRST, &first_with("loop {}"));
-    runner.expect("Checking");
-    sandbox.save(FIRST, &read(FIRST, "solution.rs"));
-    runner.expect("passes under all");
+    sandbox.save(COUNTER, &counter_with("loop {}"));
+    runner.wait_for("Checking");
+    sandbox.save(COUNTER, &read(COUNTER, "solution.rs"));
+    runner.wait_for("passes under all");
 }
 
 #[test]
 fn an_endless_loop_is_stopped_even_if_it_prints() {
-    let sandbox = Sandbox::new(&[FIRST]);
-    sandbox.save(FIRST, &first_with(r#"loop { println!("again"); }"#));
-    let answer = Answer::of(sandbox.command(&["check", "1"]).env("EXERCISES_TIMEOUT", "1"));
-    assert!(answer.status == Some(1) && answer.text.contains("stopped after 1 s"), "{answer:?}");
+    let sandbox = Sandbox::new(&[COUNTER]);
+    sandbox.save(COUNTER, &counter_with(r#"loop { println!("again"); }"#));
+    let outcome = Outcome::of(sandbox.command(&["check", "1"]).env("EXERCISES_TIMEOUT", "1"));
+    assert!(outcome.status == Some(1) && outcome.text.contains("stopped after 1 s"), "{outcome:?}");
 }
 
 #[test]
 fn exiting_early_does_not_count_as_passing() {
-    let sandbox = Sandbox::new(&[FIRST]);
-    sandbox.save(FIRST, &first_with("std::process::exit(0);"));
-    let answer = sandbox.run(&["check", "1"]);
-    assert!(answer.status == Some(1) && answer.text.contains("ended early"), "{answer:?}");
+    let sandbox = Sandbox::new(&[COUNTER]);
+    sandbox.save(COUNTER, &counter_with("std::process::exit(0);"));
+    let outcome = sandbox.run(&["check", "1"]);
+    assert!(outcome.status == Some(1) && outcome.text.contains("ended early"), "{outcome:?}");
 }
 
 #[test]
 fn only_the_output_of_the_failing_schedule_is_shown() {
-    let sandbox = Sandbox::new(&[FIRST]);
-    sandbox.save(FIRST, &first_with(r#"println!("adds {bytes}");"#));
-    let answer = sandbox.run(&["check", "1"]);
-    assert!(answer.text.contains("It printed:\nadds 20\nadds 5\n\n"), "{answer:?}");
+    let sandbox = Sandbox::new(&[COUNTER]);
+    sandbox.save(COUNTER, &counter_with(r#"println!("adds {bytes}");"#));
+    let outcome = sandbox.run(&["check", "1"]);
+    assert!(outcome.text.contains("It printed:\nadds 20\nadds 5\n\n"), "{outcome:?}");
 }
 
 #[test]
 fn the_page_shows_errors_at_their_lines_and_refuses_other_sites() {
-    let sandbox = Sandbox::new(&[FIRST, SECOND]);
-    sandbox.save(FIRST, &first_with(r#"let wrong: u8 = "<script>";"#));
+    let sandbox = Sandbox::new(&[COUNTER, SEAT_BOOKING]);
+    sandbox.save(COUNTER, &counter_with(r#"let wrong: u8 = "<script>";"#));
     let runner = Runner::start(&sandbox);
-    runner.expect("01-counter/counter.rs:18:");
-    let line = runner.expect("http://");
+    runner.wait_for("01-counter/counter.rs:18:");
+    let line = runner.wait_for("http://");
     let address = line.split("http://").nth(1).unwrap();
-    let request = |head: &str| {
-        let mut stream = TcpStream::connect(address).unwrap();
-        stream.set_read_timeout(Some(TIMEOUT)).unwrap();
-        stream.write_all(format!("{head}\r\n\r\n").as_bytes()).unwrap();
-        let mut response = String::new();
-        stream.read_to_string(&mut response).unwrap();
-        response
-    };
 
-    let view = request("GET /view HTTP/1.1\r\nHost: localhost");
+    let view = request(address, "GET /view HTTP/1.1\r\nHost: localhost");
     let after_line = view.split(r#"id="line-18""#).nth(1).unwrap();
-    assert!(after_line.split("line-19").next().unwrap().contains("mismatched types"), "{view}");
+    let before_next_line = after_line.split("line-19").next().unwrap();
+    assert!(before_next_line.contains("mismatched types"), "{view}");
     assert!(view.contains("&lt;script&gt;") && !view.contains("<script>"), "{view}");
 
     for (head, status) in [
@@ -163,8 +116,74 @@ fn the_page_shows_errors_at_their_lines_and_refuses_other_sites() {
         ("GET /open/reset HTTP/1.1\r\nHost: localhost", "303"),
         ("GET /open/next HTTP/1.1\r\nHost: localhost\r\nSec-Fetch-Site: same-origin", "303"),
     ] {
-        assert!(request(head).starts_with(&format!("HTTP/1.1 {status}")), "{head}");
+        let response = request(address, head);
+        assert!(response.starts_with(&format!("HTTP/1.1 {status}")), "{head}");
     }
-    runner.expect("there is no exercise `reset`");
-    runner.expect("Exercise 2");
+    runner.wait_for("there is no exercise `reset`");
+    runner.wait_for("Exercise 2");
+}
+
+/// Sends a request that consists of `head` and no body, and returns the whole response.
+fn request(address: &str, head: &str) -> String {
+    let mut stream = TcpStream::connect(address).unwrap();
+    stream.set_read_timeout(Some(TIMEOUT)).unwrap();
+    stream.write_all(format!("{head}\r\n\r\n").as_bytes()).unwrap();
+
+    let mut response = String::new();
+    stream.read_to_string(&mut response).unwrap();
+    response
+}
+
+/// Returns the first exercise with a statement added at the start of `add`.
+fn counter_with(statement: &str) -> String {
+    read(COUNTER, "original.rs").replace("let before", &format!("{statement} let before"))
+}
+
+/// The program in its interactive mode. Dropping it kills the process.
+struct Runner {
+    child: Child,
+    /// Its output, which a thread forwards so that a test can wait for it with a timeout.
+    lines: Receiver<String>,
+}
+
+impl Runner {
+    fn start(sandbox: &Sandbox) -> Self {
+        let mut command = sandbox.command(&[]);
+        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        let stdout = BufReader::new(child.stdout.take().unwrap());
+        let (sender, lines) = mpsc::sync_channel(BUFFERED_LINES);
+        thread::spawn(move || {
+            for line in stdout.lines().map_while(Result::ok) {
+                if sender.send(line).is_err() {
+                    break;
+                }
+            }
+        });
+        Self { child, lines }
+    }
+
+    /// Skips output up to the next line that contains `text`, and returns that line.
+    #[track_caller]
+    fn wait_for(&self, text: &str) -> String {
+        let mut skipped = String::new();
+        while let Ok(line) = self.lines.recv_timeout(TIMEOUT) {
+            if line.contains(text) {
+                return line;
+            }
+            skipped += &format!("{line}\n");
+        }
+        panic!("`{text}` did not appear in:\n{skipped}");
+    }
+
+    /// Types a command and presses Enter.
+    fn enter(&mut self, command: &str) {
+        writeln!(self.child.stdin.as_mut().unwrap(), "{command}").unwrap();
+    }
+}
+
+impl Drop for Runner {
+    fn drop(&mut self) {
+        _ = self.child.kill();
+        _ = self.child.wait();
+    }
 }

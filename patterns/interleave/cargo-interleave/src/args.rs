@@ -1,4 +1,8 @@
-//! The command line.
+//! Parses the command line.
+//!
+//! It mixes this program's own options with those of `cargo test` and of the test binaries. Only the
+//! first are interpreted here. The others are kept as they were typed, so that they can be passed on
+//! and repeated in the `replay` and `confirm` commands that a failing test prints.
 
 use std::time::Duration;
 
@@ -31,6 +35,7 @@ const OPTIONS_WITH_VALUE: &str = "--bench --bin --color --config --example --exc
 const TARGET_OPTIONS: &str =
     "--all-targets --bench --benches --bin --bins --example --examples --lib --test --tests";
 
+/// The parsed command line.
 pub(crate) struct Args {
     pub(crate) mode: Mode,
     /// How long each test is explored.
@@ -51,6 +56,7 @@ pub(crate) enum Mode {
 }
 
 impl Mode {
+    /// Returns the name of the test, if the mode runs a single one.
     pub(crate) fn only_test(&self) -> Option<&str> {
         match self {
             Self::Test => None,
@@ -60,6 +66,7 @@ impl Mode {
 }
 
 impl Args {
+    /// Parses the words that follow `cargo interleave`.
     pub(crate) fn parse(words: &[String]) -> Result<Self> {
         let mut args = Self {
             mode: Mode::Test,
@@ -93,31 +100,40 @@ impl Args {
                 _ => positional.push(word.to_owned()),
             }
         }
-        match positional.as_slice() {
-            [mode, filters @ ..] if mode == "test" => args.test_options.extend_from_slice(filters),
+        args.set_mode(&positional)?;
+        Ok(args)
+    }
+
+    /// Interprets the words that are not options: the name of the mode, and then its arguments.
+    fn set_mode(&mut self, positional: &[String]) -> Result<()> {
+        match positional {
+            [mode, filters @ ..] if mode == "test" => self.test_options.extend_from_slice(filters),
             [mode, test, schedule] if mode == "replay" => {
-                args.mode = Mode::Replay { test: test.clone(), schedule: schedule.clone() };
+                self.mode = Mode::Replay { test: test.clone(), schedule: schedule.clone() };
             }
             [mode, test, pauses @ ..] if mode == "confirm" => {
-                args.mode = Mode::Confirm { test: test.clone(), pauses: pauses.to_vec() };
+                self.mode = Mode::Confirm { test: test.clone(), pauses: pauses.to_vec() };
             }
             [mode, ..] if mode == "replay" || mode == "confirm" => {
                 bail!("`{mode}` takes the arguments that a failing test has printed\n\n{USAGE}");
             }
             _ => bail!("expected `test`, `replay` or `confirm`\n\n{USAGE}"),
         }
-        Ok(args)
+        Ok(())
     }
 
+    /// Returns whether this option for cargo was given.
     pub(crate) fn has(&self, name: &str) -> bool {
         self.cargo_options.iter().any(|option| option[0] == name)
     }
 
+    /// Returns the value of an option for cargo.
     pub(crate) fn value_of(&self, name: &str) -> Option<&str> {
         let option = self.cargo_options.iter().find(|option| option[0] == name)?;
         option.get(1).map(String::as_str)
     }
 
+    /// Returns whether an option such as `--lib` says which targets to test.
     pub(crate) fn selects_targets(&self) -> bool {
         TARGET_OPTIONS.split(' ').any(|option| self.has(option))
     }
@@ -147,7 +163,8 @@ fn parse_seconds(text: &str) -> Result<Duration> {
 
 /// Quotes a word for the shell if it needs that.
 pub(crate) fn quote(word: &str) -> String {
-    if word.chars().all(|c| c.is_alphanumeric() || "-_.,:/=@".contains(c)) {
+    let is_safe = |letter: char| letter.is_alphanumeric() || "-_.,:/=@".contains(letter);
+    if word.chars().all(is_safe) {
         word.to_owned()
     } else {
         format!("'{}'", word.replace('\'', r"'\''"))

@@ -45,21 +45,7 @@ pub(crate) fn prepare(
     workspace: &Workspace,
     pauses: &[String],
 ) -> Result<File> {
-    let mut positions = BTreeMap::<PathBuf, Vec<Position>>::new();
-    for pause in pauses {
-        let (file, position) =
-            parse_pause(pause).with_context(|| format!("`{pause}` is not FILE:LINE[:COLUMN]"))?;
-        let file = workspace.root.join(file).canonicalize();
-        let file = file.with_context(|| format!("cannot find `{pause}` in the workspace"))?;
-        ensure!(file.starts_with(&workspace.root), "`{pause}` is outside the workspace");
-        positions.entry(file).or_default().push(position);
-    }
-    let mut edited = BTreeMap::new();
-    for (file, positions) in positions {
-        let source = insert_sleeps(&fs::read_to_string(&file)?, &positions);
-        let source = source.with_context(|| format!("cannot add a sleep to {}", file.display()))?;
-        edited.insert(file, source);
-    }
+    let edited = edit_files(workspace, pauses)?;
 
     let directory = workspace.scratch.join("confirm");
     let lock = lock(&directory)?;
@@ -78,6 +64,28 @@ pub(crate) fn prepare(
     Ok(lock)
 }
 
+/// Returns the source with sleeps for each file that `pauses` names.
+fn edit_files(workspace: &Workspace, pauses: &[String]) -> Result<BTreeMap<PathBuf, String>> {
+    let mut positions = BTreeMap::<PathBuf, Vec<Position>>::new();
+    for pause in pauses {
+        let (file, position) =
+            parse_pause(pause).with_context(|| format!("`{pause}` is not FILE:LINE[:COLUMN]"))?;
+        let file = workspace.root.join(file).canonicalize();
+        let file = file.with_context(|| format!("cannot find `{pause}` in the workspace"))?;
+        ensure!(file.starts_with(&workspace.root), "`{pause}` is outside the workspace");
+        positions.entry(file).or_default().push(position);
+    }
+
+    let mut edited = BTreeMap::new();
+    for (file, positions) in positions {
+        let source = insert_sleeps(&fs::read_to_string(&file)?, &positions);
+        let source = source.with_context(|| format!("cannot add a sleep to {}", file.display()))?;
+        edited.insert(file, source);
+    }
+    Ok(edited)
+}
+
+/// Takes the lock on the mirror, and tells the user if that means waiting.
 fn lock(directory: &Path) -> io::Result<File> {
     fs::create_dir_all(directory)?;
     let file = File::create(directory.join("lock"))?;
@@ -164,6 +172,28 @@ pub(crate) fn mirror(from: &Path, to: &Path, edited: &BTreeMap<PathBuf, String>)
 
 /// Returns `source` with sleeps around each position. All lines keep their numbers.
 fn insert_sleeps(source: &str, positions: &[Position]) -> Result<String> {
+    let mut insertions = Vec::new();
+    for site in find_sites(source, positions)? {
+        match site {
+            Site::Before(start) => insertions.push((start, SLEEP.to_owned())),
+            Site::Around(start, end) => {
+                insertions.push((start, format!("{{ {SLEEP} ")));
+                insertions.push((end, " }".to_owned()));
+            }
+        }
+    }
+
+    // Insert from the end, so that the remaining offsets stay valid.
+    insertions.sort();
+    let mut source = source.to_owned();
+    for (offset, text) in insertions.iter().rev() {
+        source.insert_str(*offset, text);
+    }
+    Ok(source)
+}
+
+/// Parses `source`, and returns the places for sleeps that are closest to the positions.
+fn find_sites(source: &str, positions: &[Position]) -> Result<BTreeSet<Site>> {
     let file = syn::parse_file(source)?;
     let mut sites = BTreeSet::new();
     for position in positions {
@@ -176,23 +206,7 @@ fn insert_sleeps(source: &str, positions: &[Position]) -> Result<String> {
         ensure!(!finder.sites.is_empty(), "line {} is not in a function", position.line);
         sites.extend(finder.sites);
     }
-
-    let mut insertions = Vec::new();
-    for site in sites {
-        match site {
-            Site::Before(start) => insertions.push((start, SLEEP.to_owned())),
-            Site::Around(start, end) => {
-                insertions.push((start, format!("{{ {SLEEP} ")));
-                insertions.push((end, " }".to_owned()));
-            }
-        }
-    }
-    insertions.sort();
-    let mut source = source.to_owned();
-    for (offset, text) in insertions.iter().rev() {
-        source.insert_str(*offset, text);
-    }
-    Ok(source)
+    Ok(sites)
 }
 
 /// A place for a sleep, in byte offsets.

@@ -64,6 +64,7 @@ fn leave_status(status: u8) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
+/// A test binary, which cargo names `CRATE-HASH`.
 struct Binary {
     path: PathBuf,
     crate_name: String,
@@ -120,6 +121,7 @@ impl Binary {
         command
     }
 
+    /// Explores the schedules of one test in a new process, and returns what that process reports.
     fn explore(&self, name: &str, budget: Duration, run_timeout: Duration) -> Result<Report> {
         let mut command = self.command(name);
         command.env("INTERLEAVE_BUDGET", budget.as_secs_f64().to_string());
@@ -137,6 +139,7 @@ impl Binary {
     }
 }
 
+/// Runs a test under one schedule, and returns its exit status.
 fn replay(binary: &Binary, name: &str, schedule: &str) -> Result<u8> {
     if let Some(schedule) = schedule.strip_prefix(miri::SCHEDULE_PREFIX) {
         return replay(&Binary::new(&miri::binary(&binary.path))?, name, schedule);
@@ -151,6 +154,7 @@ fn replay(binary: &Binary, name: &str, schedule: &str) -> Result<u8> {
     Ok(status_byte(status))
 }
 
+/// Explores the selected tests of a binary, and ends with a summary.
 fn explore_all(binary: &Binary, args: &Args) -> Result<ExitCode> {
     let start = Instant::now();
     let selected = binary.list(&args.test_options)?.len();
@@ -161,9 +165,23 @@ fn explore_all(binary: &Binary, args: &Args) -> Result<ExitCode> {
     let count = plural(tests.len(), "test");
     println!("exploring {count} of {}, {} s each", binary.crate_name, args.budget.as_secs_f64());
 
-    let explorer = &Explorer::new(binary, args)?;
-    let width = tests.iter().map(String::len).max().unwrap_or(0).min(MAX_NAME_WIDTH);
+    let explorer = Explorer::new(binary, args)?;
     let mut summary = Summary::new(selected - tests.len());
+    explore_in_parallel(&explorer, &tests, args, &mut summary)?;
+
+    println!("{}, in {:.1} s\n", summary.describe(), start.elapsed().as_secs_f64());
+    Ok(if summary.failed == 0 { ExitCode::SUCCESS } else { ExitCode::from(FAILED) })
+}
+
+/// Lets worker threads explore the tests, while this thread counts and prints their results.
+fn explore_in_parallel(
+    explorer: &Explorer<'_>,
+    tests: &[String],
+    args: &Args,
+    summary: &mut Summary,
+) -> Result<()> {
+    let crate_name = &explorer.full.crate_name;
+    let width = tests.iter().map(String::len).max().unwrap_or(0).min(MAX_NAME_WIDTH);
     let queue = &Mutex::new(tests.iter());
     let next_test = || queue.lock().expect("taking a test does not panic").next();
     thread::scope(|scope| {
@@ -183,14 +201,12 @@ fn explore_all(binary: &Binary, args: &Args) -> Result<ExitCode> {
             if let Some(verdict) = report.verdict() {
                 println!("{name:width$}  {verdict}{note}");
             }
-            if let Some(details) = report.details(&format!("{}::{name}", binary.crate_name), args) {
+            if let Some(details) = report.details(&format!("{crate_name}::{name}"), args) {
                 println!("{details}");
             }
         }
-        anyhow::Ok(())
-    })?;
-    println!("{}, in {:.1} s\n", summary.describe(), start.elapsed().as_secs_f64());
-    Ok(if summary.failed == 0 { ExitCode::SUCCESS } else { ExitCode::from(FAILED) })
+        Ok(())
+    })
 }
 
 /// Returns how many tests to run at once, by the rules of `cargo test`.

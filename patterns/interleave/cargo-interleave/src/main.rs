@@ -59,16 +59,22 @@ fn main() -> ExitCode {
     })
 }
 
+/// Handles the command line that the user has typed.
 fn subcommand(words: &[String]) -> Result<ExitCode> {
-    let has = |names: &[&str]| words.iter().any(|word| names.contains(&word.as_str()));
-    if words.is_empty() || words[0] == "help" || has(&["--help", "-h"]) {
+    let has_flag = |names: &[&str]| words.iter().any(|word| names.contains(&word.as_str()));
+    if words.is_empty() || words[0] == "help" || has_flag(&["--help", "-h"]) {
         println!("{USAGE}");
         return Ok(ExitCode::SUCCESS);
     }
-    if has(&["--version", "-V"]) {
+    if has_flag(&["--version", "-V"]) {
         println!("cargo-interleave {}", env!("CARGO_PKG_VERSION"));
         return Ok(ExitCode::SUCCESS);
     }
+    run_cargo_test(words)
+}
+
+/// Runs `cargo test`, configured to call this program back for each crate and each test binary.
+fn run_cargo_test(words: &[String]) -> Result<ExitCode> {
     let args = Args::parse(words)?;
     let workspace = Workspace::locate(&args)?;
     let target = match args.value_of("--target") {
@@ -93,26 +99,44 @@ fn subcommand(words: &[String]) -> Result<ExitCode> {
         _mirror_lock = confirm::prepare(&mut cargo, &workspace, pauses)?;
     } else {
         Checker::build(&workspace.scratch, &target, &args)?.export(&mut cargo);
-        cargo.env("RUSTC_WRAPPER", &program);
-        // `cargo test` must never pick up an instrumented crate.
-        cargo.env("CARGO_TARGET_DIR", workspace.scratch.join("tests"));
-        cargo.env("CARGO_BUILD_BUILD_DIR", workspace.scratch.join("tests"));
-        // With an explicit target, rustc's arguments tell build scripts and macros from the rest.
-        cargo.env("CARGO_BUILD_TARGET", &target);
+        use_as_rustc_wrapper(&mut cargo, &program, &workspace, &target);
     }
     if args.mode.only_test().is_some() && !args.has("--quiet") && !args.has("-q") {
         cargo.arg("--quiet");
     }
 
     let status = cargo.status().context("cannot run cargo")?;
-    let statuses = fs::read(&status_file).unwrap_or_default();
+    final_exit_code(&args.mode, status, &status_file)
+}
+
+/// Makes `cargo` compile every crate through `program`, into a target directory of its own.
+fn use_as_rustc_wrapper(cargo: &mut Command, program: &Path, workspace: &Workspace, target: &str) {
+    cargo.env("RUSTC_WRAPPER", program);
+    // `cargo test` must never pick up an instrumented crate.
+    cargo.env("CARGO_TARGET_DIR", workspace.scratch.join("tests"));
+    cargo.env("CARGO_BUILD_BUILD_DIR", workspace.scratch.join("tests"));
+    // With an explicit target, rustc's arguments tell build scripts and macros from the rest.
+    cargo.env("CARGO_BUILD_TARGET", target);
+}
+
+/// Combines cargo's exit status with those that the harness left in the [`STATUS`] file, and removes
+/// that file.
+fn final_exit_code(
+    mode: &Mode,
+    cargo_status: process::ExitStatus,
+    status_file: &Path,
+) -> Result<ExitCode> {
+    let statuses = fs::read(status_file).unwrap_or_default();
     _ = fs::remove_file(status_file);
-    let Some(test) = args.mode.only_test().filter(|_| status.success()) else {
-        return Ok(exit_code(status));
-    };
-    // Several binaries can have a test with this name, and each adds one byte.
-    let worst = statuses.into_iter().max();
-    worst.map(ExitCode::from).with_context(|| format!("there is no test `{test}`"))
+
+    match mode.only_test() {
+        Some(test) if cargo_status.success() => {
+            // Several binaries can have a test with this name, and each adds one byte.
+            let worst = statuses.into_iter().max();
+            worst.map(ExitCode::from).with_context(|| format!("there is no test `{test}`"))
+        }
+        _ => Ok(exit_code(cargo_status)),
+    }
 }
 
 /// The workspace whose tests are run.
@@ -158,6 +182,7 @@ fn exit_code(status: process::ExitStatus) -> ExitCode {
     ExitCode::from(status_byte(status))
 }
 
+/// Returns the exit code of a process. One that was killed by a signal counts as a failed test.
 fn status_byte(status: process::ExitStatus) -> u8 {
     status.code().map_or(FAILED, |code| code as u8)
 }

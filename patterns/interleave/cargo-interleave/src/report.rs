@@ -1,4 +1,7 @@
 //! The result of one test, and how it is printed.
+//!
+//! Each test runs in its own process, which writes its result to stderr. [`Report`] parses that and
+//! formats it for the user, and [`Summary`] counts the reports of one test binary.
 
 use std::env;
 use std::path::Path;
@@ -9,13 +12,21 @@ use crate::args::Args;
 /// A result that rests on fewer random schedules than this says why there were so few.
 pub(crate) const FEW_SCHEDULES: u32 = 100;
 
+/// What the checker found out about one test.
 pub(crate) enum Report {
+    /// The test uses one thread, so there is nothing to explore.
     SingleThreaded,
+    /// The test uses one thread, on which it runs tokio's `current_thread` runtime.
     CurrentThread,
+    /// It passed under all schedules with up to this number of preemptions.
     Exhaustive { schedules: usize, preemptions: usize },
+    /// It passed under a random sample of its schedules.
     Random { schedules: usize, milliseconds: usize },
+    /// A single run takes longer than this.
     TooSlow { seconds: String },
+    /// It cannot be explored, for this reason.
     Skipped(String),
+    /// It failed under `schedule`. `pauses` are the places at which `confirm` should sleep.
     Failed { preemptions: usize, schedule: String, pauses: Vec<String>, trace: String },
 }
 
@@ -82,12 +93,12 @@ impl Report {
         for line in trace.lines() {
             text += &format!("  {line}\n");
         }
+
+        let replay = args.command_for(&["replay", test, schedule]);
+        text += &format!("\n  Run this schedule again:  {replay}");
+
         let mut confirm = vec!["confirm", test];
         confirm.extend(pauses.iter().map(String::as_str));
-        text += &format!(
-            "\n  Run this schedule again:  {}",
-            args.command_for(&["replay", test, schedule])
-        );
         text += &format!("\n  Try it on real threads:   {}\n", args.command_for(&confirm));
         if args.multi_thread {
             text += "  `confirm` ignores --multi-thread, so set flavor = \"multi_thread\" on the test first.\n";
@@ -103,6 +114,7 @@ fn relative_to_workspace(path: &str) -> Option<String> {
     Some(path.strip_prefix(root).ok()?.display().to_string())
 }
 
+/// The number of tests with each kind of result.
 #[derive(Default)]
 pub(crate) struct Summary {
     ok: usize,
@@ -128,6 +140,7 @@ impl Summary {
         }
     }
 
+    /// Returns a line such as "3 ok, 0 failed, 1 skipped".
     pub(crate) fn describe(&self) -> String {
         let mut text = format!("{} ok, {} failed", self.ok, self.failed);
         let others = [
@@ -145,9 +158,18 @@ impl Summary {
 
 /// Formats a count, as in "1 test" and "1,032 tests".
 pub(crate) fn plural(count: usize, noun: &str) -> String {
-    let mut digits = count.to_string();
-    for position in (1..digits.len()).rev().skip(2).step_by(3) {
-        digits.insert(position, ',');
+    let suffix = if count == 1 { "" } else { "s" };
+    format!("{} {noun}{suffix}", with_thousands_separators(count))
+}
+
+fn with_thousands_separators(number: usize) -> String {
+    const GROUP_SIZE: usize = 3;
+
+    let mut text = number.to_string();
+    let mut ungrouped_digits = text.len();
+    while ungrouped_digits > GROUP_SIZE {
+        ungrouped_digits -= GROUP_SIZE;
+        text.insert(ungrouped_digits, ',');
     }
-    format!("{digits} {noun}{}", if count == 1 { "" } else { "s" })
+    text
 }

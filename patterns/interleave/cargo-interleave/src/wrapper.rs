@@ -50,6 +50,16 @@ impl<'a> Unit<'a> {
         let name = value_of(args, "--crate-name")?;
         Some(Self { args, name, target: value_of(args, "--target")?, output: output_path(args)? })
     }
+
+    /// Returns whether rustc generates the standard test harness for this crate.
+    fn has_harness(&self) -> bool {
+        self.args.iter().any(|arg| arg == "--test")
+    }
+
+    /// Returns whether cargo passes `--cfg test`, as it does for a test with `harness = false`.
+    fn is_test(&self) -> bool {
+        self.args.windows(2).any(|pair| pair == ["--cfg", "test"])
+    }
 }
 
 /// Returns the path, without an extension, of the files that rustc writes for one of cargo's crates.
@@ -57,12 +67,15 @@ impl<'a> Unit<'a> {
 /// Cargo's queries have no `--out-dir`, and the compiler probes of build scripts have no `--json`.
 pub(crate) fn output_path(args: &[String]) -> Option<PathBuf> {
     let name = value_of(args, "--crate-name")?;
-    args.iter().find(|arg| arg.starts_with("--json="))?;
+    if !args.iter().any(|arg| arg.starts_with("--json=")) {
+        return None;
+    }
     let suffix = args.iter().find_map(|arg| arg.strip_prefix("extra-filename="));
     let suffix = suffix.unwrap_or_default(); // A cdylib has none.
     Some(Path::new(value_of(args, "--out-dir")?).join(format!("{name}{suffix}")))
 }
 
+/// Compiles a crate against the checker if possible, and otherwise with the unchanged arguments.
 fn compile_unit(rustc: &str, unit: &Unit<'_>, checker: &Checker) -> Result<ExitStatus> {
     // An uninstrumented crate can depend on an instrumented one, so it needs these paths too.
     let search_paths = checker.dependencies(unit.target);
@@ -74,9 +87,7 @@ fn compile_unit(rustc: &str, unit: &Unit<'_>, checker: &Checker) -> Result<ExitS
     if skip_file.exists() {
         fs::remove_file(&skip_file)?;
     }
-    let has_harness = unit.args.iter().any(|arg| arg == "--test");
-    let is_test = unit.args.windows(2).any(|pair| pair == ["--cfg", "test"]);
-    if is_test && !has_harness {
+    if unit.is_test() && !unit.has_harness() {
         fs::write(skip_file, "it has its own test harness")?;
         return Ok(plain.status()?);
     }
@@ -85,17 +96,17 @@ fn compile_unit(rustc: &str, unit: &Unit<'_>, checker: &Checker) -> Result<ExitS
     }
 
     let mut args = [instrument(unit, checker)?, search_paths.to_vec()].concat();
-    if unit.name == "tokio"
-        && env::var_os("CARGO_PRIMARY_PACKAGE").is_none()
-        && let Err(error) = tokio::add_hooks(&mut args, &unit.output.with_extension("src"))
-    {
-        eprintln!("warning: this version of tokio is not explored, because {error:#}");
-        return Ok(plain.status()?);
+    if unit.name == "tokio" && is_dependency() {
+        let mirror = unit.output.with_extension("src");
+        if let Err(error) = tokio::add_hooks(&mut args, &mirror) {
+            eprintln!("warning: this version of tokio is not explored, because {error:#}");
+            return Ok(plain.status()?);
+        }
     }
     let output = Command::new(rustc).args(&args).output()?;
     if output.status.success() {
         io::stderr().write_all(&output.stderr)?;
-        if has_harness {
+        if unit.has_harness() {
             miri::compile(rustc, &args, &unit.output)?;
         }
         return Ok(output.status);
@@ -106,13 +117,11 @@ fn compile_unit(rustc: &str, unit: &Unit<'_>, checker: &Checker) -> Result<ExitS
     if status.success() {
         let error = first_error(&output.stderr);
         let reason = format!("it does not compile with the checker: {error}");
-        if has_harness {
+        if unit.has_harness() {
             fs::write(skip_file, reason)?;
         } else {
-            eprintln!(
-                "warning: schedules inside `{}` are not explored, because {reason}",
-                unit.name
-            );
+            let name = unit.name;
+            eprintln!("warning: schedules inside `{name}` are not explored, because {reason}");
         }
     }
     Ok(status)
@@ -127,7 +136,12 @@ fn is_uninstrumented(name: &str) -> bool {
     let is_listed = UNINSTRUMENTED.split(' ').any(|listed| {
         name.strip_prefix(listed).is_some_and(|rest| rest.is_empty() || rest.starts_with('_'))
     });
-    is_listed && env::var_os("CARGO_PRIMARY_PACKAGE").is_none()
+    is_listed && is_dependency()
+}
+
+/// Returns whether the crate is only a dependency of the packages that the user has selected.
+fn is_dependency() -> bool {
+    env::var_os("CARGO_PRIMARY_PACKAGE").is_none()
 }
 
 /// Returns the arguments that compile the crate against the checker.
