@@ -35,6 +35,18 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(20);
 /// File descriptors that are left for the rest of the program.
 const RESERVED_FILES: usize = 300;
+/// The limit on open files that the server asks the operating system for.
+const WANTED_FILES: u64 = 1 << 16;
+/// This many connections are allowed even if the limit on open files is very low.
+const MIN_CONNECTIONS: usize = 100;
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
+
+/// Tells the page's script that no event stream is available, so it has to poll.
+const FULL_EVENT: &[u8] = b"event: full\ndata:\n\n";
+/// Tells the page's script that the program is shutting down.
+const STOPPED_EVENT: &[u8] = b"event: stopped\ndata:\n\n";
+/// An empty comment, which browsers ignore.
+const KEEP_ALIVE_EVENT: &[u8] = b":\n\n";
 
 /// A web server. Clones share its limit on event streams.
 #[derive(Clone, Debug)]
@@ -53,8 +65,8 @@ pub struct Connection {
 impl Server {
     /// Creates a server, and raises the process's limit on open files as far as is allowed.
     pub fn new(shutdown: &Shutdown) -> Self {
-        let files = rlimit::increase_nofile_limit(1 << 16).unwrap_or_default() as usize;
-        let max_connections = files.saturating_sub(RESERVED_FILES).max(100);
+        let files = rlimit::increase_nofile_limit(WANTED_FILES).unwrap_or_default() as usize;
+        let max_connections = files.saturating_sub(RESERVED_FILES).max(MIN_CONNECTIONS);
         let streams = Semaphore::new(max_connections / 2);
         Self { shutdown: shutdown.clone(), max_connections, streams }
     }
@@ -77,7 +89,7 @@ impl Server {
     {
         let Some(permit) = self.streams.try_acquire() else {
             let (page, _) = subscribe();
-            return event_stream([&page[..], b"event: full\ndata:\n\n"].concat().into());
+            return event_stream([&page[..], FULL_EVENT].concat().into());
         };
         connection.is_streaming.store(true, Relaxed);
         let viewer = Viewer { subscribe, changes: None, connection, _permit: permit };
@@ -85,7 +97,7 @@ impl Server {
             let event = viewer.next_event().await?;
             Some((event, viewer))
         });
-        let last = stream::iter([Bytes::from_static(b"event: stopped\ndata:\n\n")]);
+        let last = stream::iter([Bytes::from_static(STOPPED_EVENT)]);
         let events = events.take_until(self.shutdown.stopped()).chain(last);
         event_stream(Body::from_stream(events.map(Ok::<_, Infallible>)))
     }
@@ -108,12 +120,14 @@ pub async fn accept<Handle: Future<Output = ()> + Send + 'static>(
             Err(error) if error.kind() == ErrorKind::ConnectionAborted => continue,
             Err(_) => {
                 // The process is probably out of file descriptors, so wait for one to be closed.
-                let _ = timeout(Duration::from_millis(100), shutdown.stopped()).await;
+                let _ = timeout(ACCEPT_RETRY_DELAY, shutdown.stopped()).await;
                 continue;
             }
         };
 
+        // Reap the finished tasks, so that `tasks.len()` is the number of open connections.
         while tasks.try_join_next().is_some() {}
+        // Pruning scans the whole queue, so it waits until most of the entries are stale.
         if oldest_first.len() > 2 * tasks.len() + 100 {
             oldest_first.retain(|open| !open.task.is_finished());
         }
@@ -182,10 +196,11 @@ struct Viewer<Subscribe> {
 }
 
 impl<Subscribe: Fn() -> (Bytes, Subscriber<Bytes>)> Viewer<Subscribe> {
+    /// Returns the next change, or the whole page at the start and after a missed change.
     async fn next_event(&mut self) -> Option<Bytes> {
         if let Some(changes) = &mut self.changes {
             let Ok(received) = timeout(KEEP_ALIVE_INTERVAL, changes.recv()).await else {
-                return Some(Bytes::from_static(b":\n\n"));
+                return Some(Bytes::from_static(KEEP_ALIVE_EVENT));
             };
             let (missed, change) = received?;
             if missed == 0 {

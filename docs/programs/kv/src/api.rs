@@ -29,6 +29,8 @@ use crate::{lease, store, watch};
 /// The shortest and the longest lease, in seconds. A shorter one is extended, as in etcd.
 const MIN_TTL: i64 = 2;
 const MAX_TTL: i64 = 9_000_000_000;
+/// A client renews all its leases on one stream, so several must be in flight at once.
+const CONCURRENT_RENEWALS: usize = 64;
 
 pub(crate) type Reply<T> = Result<Response<T>, Status>;
 pub(crate) type Replies<T> = BoxStream<'static, Result<T, Status>>;
@@ -41,7 +43,8 @@ pub(crate) struct Api {
 #[async_trait]
 impl Kv for Api {
     async fn put(&self, request: Request<PutRequest>) -> Reply<PutResponse> {
-        let (header, result) = self.single(Op::RequestPut(request.into_inner())).await?;
+        let (header, result) =
+            self.run_as_transaction(Op::RequestPut(request.into_inner())).await?;
         let Some(OpResult::ResponsePut(put)) = result else { unreachable!("this was a put") };
         Ok(Response::new(PutResponse { header, ..put }))
     }
@@ -50,7 +53,8 @@ impl Kv for Api {
         &self,
         request: Request<DeleteRangeRequest>,
     ) -> Reply<DeleteRangeResponse> {
-        let (header, result) = self.single(Op::RequestDeleteRange(request.into_inner())).await?;
+        let (header, result) =
+            self.run_as_transaction(Op::RequestDeleteRange(request.into_inner())).await?;
         let Some(OpResult::ResponseDeleteRange(deleted)) = result else {
             unreachable!("this was a delete")
         };
@@ -165,7 +169,10 @@ impl Api {
     }
 
     /// Runs a put or a delete as a transaction with one operation.
-    async fn single(&self, op: Op) -> Result<(Option<ResponseHeader>, Option<OpResult>), Error> {
+    async fn run_as_transaction(
+        &self,
+        op: Op,
+    ) -> Result<(Option<ResponseHeader>, Option<OpResult>), Error> {
         let success = vec![RequestOp { op: Some(op) }];
         let mut response =
             self.transaction(TxnRequest { success, ..TxnRequest::default() }).await?;
@@ -189,8 +196,9 @@ impl Api {
         });
         let node = Arc::clone(&self.node);
         let interrupted = async move { node.stream_interrupted(requires_leader).await };
-        // A client renews all its leases on one stream, so several must be in flight at once.
-        let mut responses = renewals.buffered(64).boxed().take_until(interrupted.boxed());
+        let mut responses =
+            renewals.buffered(CONCURRENT_RENEWALS).boxed().take_until(interrupted.boxed());
+        // If the stream was interrupted, its last item is the error that says why.
         stream::poll_fn(move |context| {
             let next = ready!(responses.poll_next_unpin(context));
             Poll::Ready(next.or_else(|| responses.take_result().map(|error| Err(error.into()))))

@@ -25,6 +25,8 @@ use crate::store::Store;
 /// The number of backups that a node sends at once. Each keeps an old store alive.
 pub(crate) const MAX_BACKUPS: usize = 4;
 const CHUNK_BYTES: usize = 64 << 10;
+const ALIGNMENT_BYTES: usize = 512;
+const CHECKSUM_BYTES: usize = 32;
 /// A backup is abandoned if its client reads nothing for this long.
 const SEND_TIMEOUT: Duration = Duration::from_mins(1);
 
@@ -49,6 +51,17 @@ pub(crate) async fn send(node: &Node) -> Result<Replies<SnapshotResponse>, Error
     Ok(stream::poll_fn(move |context| chunks.poll_recv(context)).chain(failure).boxed())
 }
 
+/// Reads and checks a backup, and returns the snapshot with which a new cluster starts.
+pub(crate) fn read(file: &Path) -> anyhow::Result<Vec<u8>> {
+    let name = file.display();
+    let mut snapshot = fs::read(file).with_context(|| format!("cannot read {name}"))?;
+    let checksum = snapshot.split_off(snapshot.len().saturating_sub(CHECKSUM_BYTES));
+    ensure!(checksum == *Sha256::digest(&snapshot), "{name} is damaged or incomplete");
+    Store::decode(&snapshot).with_context(|| format!("cannot restore {name}"))?;
+    Ok(snapshot)
+}
+
+/// Encodes a backup, and passes it to `send` in chunks.
 fn write(store: &Store, mut send: impl FnMut(Vec<u8>) -> Result<(), Error>) -> Result<(), Error> {
     let mut checksum = Sha256::new();
     let mut chunk = Vec::new();
@@ -61,18 +74,9 @@ fn write(store: &Store, mut send: impl FnMut(Vec<u8>) -> Result<(), Error>) -> R
             send(take(&mut chunk))?;
         }
     }
-    chunk.resize(chunk.len() + length.next_multiple_of(512) - length, 0);
+    let padding = length.next_multiple_of(ALIGNMENT_BYTES) - length;
+    chunk.resize(chunk.len() + padding, 0);
     checksum.update(&chunk);
     chunk.extend_from_slice(&checksum.finalize());
     send(chunk)
-}
-
-/// Reads and checks a backup, and returns the snapshot with which a new cluster starts.
-pub(crate) fn read(file: &Path) -> anyhow::Result<Vec<u8>> {
-    let name = file.display();
-    let mut snapshot = fs::read(file).with_context(|| format!("cannot read {name}"))?;
-    let checksum = snapshot.split_off(snapshot.len().saturating_sub(32));
-    ensure!(checksum == *Sha256::digest(&snapshot), "{name} is damaged or incomplete");
-    Store::decode(&snapshot).with_context(|| format!("cannot restore {name}"))?;
-    Ok(snapshot)
 }

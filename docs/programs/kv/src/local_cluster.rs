@@ -30,6 +30,7 @@ struct Process {
     stdin: ChildStdin,
 }
 
+/// Runs the cluster until a signal arrives. Without `data`, it uses a temporary folder.
 pub(crate) async fn run(data: Option<PathBuf>) -> anyhow::Result<()> {
     let temporary = tempfile::Builder::new().prefix("kv-").tempdir()?;
     let hint = if data.is_some() { "" } else { " (deleted at exit; --data DIR keeps it)" };
@@ -83,6 +84,7 @@ impl Cluster {
     /// Starts a node, and waits until it accepts clients.
     async fn start(&self, index: usize) -> anyhow::Result<Process> {
         let id = (index + 1).to_string();
+        // The list reads `1=ADDRESS,2=ADDRESS,3=ADDRESS`, so every second field is an address.
         let listen = self.peers.split([',', '=']).nth(2 * index + 1);
         let listen = listen.context("the file `peers` is damaged")?;
         let mut child = Command::new(env::current_exe()?)

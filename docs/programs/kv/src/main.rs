@@ -1,4 +1,7 @@
 //! A replicated key-value store with etcd's v3 API.
+//!
+//! A request arrives at `server`, passes `admission`, and is handled in `api`. A write goes through
+//! `node` into the Raft log, from which every node applies it to its own `store`.
 
 mod admin;
 mod admission;

@@ -65,7 +65,8 @@ impl Machine for Replica {
     }
 
     fn snapshot(&self) -> Vec<u8> {
-        self.freeze()()
+        let encode = self.freeze();
+        encode()
     }
 
     /// Only the clone is made on the applying thread. The closure runs on another one.
@@ -160,6 +161,7 @@ impl Node {
         }
     }
 
+    /// Returns once the node has had no leader for `cut_off_after`.
     async fn cut_off(&self) {
         let mut leadership = self.raft.leadership();
         while leadership.wait_for(|now| now.leader.is_none()).await.is_ok() {

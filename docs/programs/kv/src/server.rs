@@ -34,10 +34,15 @@ use tokio_rustls::TlsAcceptor;
 const MAX_CONNECTIONS: usize = 800;
 /// HTTP/2 pings detect clients that have vanished, which releases their watches.
 const PING_INTERVAL: Duration = Duration::from_mins(1);
+const MAX_HTTP1_BUFFER_BYTES: usize = 64 << 10;
+/// `admission.rs` limits the streams. A low limit here would make clients wait without an error.
+const MAX_HTTP2_STREAMS: u32 = 10_000;
 
 /// Tracks whether a connection is serving requests. Each request has it as an extension.
 #[derive(Clone)]
-pub(crate) struct Activity(Arc<Mutex<Usage>>);
+pub(crate) struct Activity {
+    usage: Arc<Mutex<Usage>>,
+}
 
 struct Usage {
     requests: usize,
@@ -45,7 +50,9 @@ struct Usage {
 }
 
 /// Protects a connection from being replaced until it is dropped.
-pub(crate) struct Busy(Activity);
+pub(crate) struct Busy {
+    activity: Activity,
+}
 
 struct Connection {
     activity: Activity,
@@ -71,7 +78,7 @@ pub(crate) async fn serve(
             let _ = task.await;
         }
         let usage = Usage { requests: 0, last_used: Instant::now() };
-        let activity = Activity(Arc::new(Mutex::new(usage)));
+        let activity = Activity { usage: Arc::new(Mutex::new(usage)) };
         let connection =
             accept(socket, tls.clone(), router.clone(), activity.clone(), shutdown.stopped());
         let task = shutdown.spawn(client.to_string(), connection);
@@ -79,9 +86,10 @@ pub(crate) async fn serve(
     }
 }
 
+/// Returns the index of the connection that has been idle the longest, unless all are busy.
 fn longest_idle(connections: &[Connection]) -> Option<usize> {
     let idle = connections.iter().enumerate().filter_map(|(index, connection)| {
-        let usage = connection.activity.0.lock();
+        let usage = connection.activity.usage.lock();
         (usage.requests == 0).then_some((usage.last_used, index))
     });
     idle.min().map(|(_, index)| index)
@@ -115,9 +123,8 @@ async fn serve_http(
         router.call(request)
     });
     let mut builder = Builder::new(TokioExecutor::new());
-    builder.http1().max_buf_size(64 << 10);
-    // `admission.rs` limits the streams. A limit here would make clients wait without an error.
-    builder.http2().max_concurrent_streams(10_000);
+    builder.http1().max_buf_size(MAX_HTTP1_BUFFER_BYTES);
+    builder.http2().max_concurrent_streams(MAX_HTTP2_STREAMS);
     builder.http2().timer(TokioTimer::new()).keep_alive_interval(PING_INTERVAL);
     let mut connection = pin!(builder.serve_connection(TokioIo::new(stream), service));
     select! {
@@ -128,15 +135,16 @@ async fn serve_http(
 }
 
 impl Activity {
+    /// Counts a request as in progress until the returned guard is dropped.
     pub(crate) fn begin(&self) -> Busy {
-        self.0.lock().requests += 1;
-        Busy(self.clone())
+        self.usage.lock().requests += 1;
+        Busy { activity: self.clone() }
     }
 }
 
 impl Drop for Busy {
     fn drop(&mut self) {
-        let mut usage = self.0.0.lock();
+        let mut usage = self.activity.usage.lock();
         usage.requests -= 1;
         usage.last_used = Instant::now();
     }

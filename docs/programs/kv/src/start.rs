@@ -18,6 +18,7 @@ use tokio::net::TcpListener;
 use tokio::select;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::task::spawn_blocking;
+use tokio_rustls::TlsAcceptor;
 use tonic::service::Routes;
 use tracing_subscriber::filter::LevelFilter;
 
@@ -36,6 +37,9 @@ use crate::{backup, gateway, lease, server, watch};
 
 /// How long requests in progress may take to finish at shutdown.
 const GRACE_PERIOD: Duration = Duration::from_secs(6);
+// Admission does not read the bodies of gRPC streams, so their messages are limited separately.
+const MAX_WATCH_MESSAGE_BYTES: usize = 64 << 10;
+const MAX_LEASE_MESSAGE_BYTES: usize = 1 << 10;
 
 /// Runs until a signal arrives. It is an error if the node stops by itself.
 pub(crate) async fn run(options: Options) -> anyhow::Result<()> {
@@ -43,9 +47,7 @@ pub(crate) async fn run(options: Options) -> anyhow::Result<()> {
     tracing_subscriber::fmt().with_max_level(level).with_writer(io::stderr).with_ansi(false).init();
     // Everything that a typo can break comes before the first write to the folder.
     let user = options.user_file.as_deref().map(User::read).transpose()?;
-    let tls = options.client_tls_cert.as_ref().zip(options.client_tls_key.as_ref());
-    let tls = tls.map(|(cert, key)| server::tls(cert, key, options.client_tls_ca.as_deref()));
-    let tls = tls.transpose()?;
+    let tls = client_tls(&options)?;
     let listener = TcpListener::bind(options.client).await;
     let listener = listener.with_context(|| format!("cannot listen on {}", options.client))?;
     let scheme = if tls.is_some() { "https" } else { "http" };
@@ -91,6 +93,13 @@ pub(crate) async fn run(options: Options) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Returns `None` if clients are served without TLS.
+fn client_tls(options: &Options) -> anyhow::Result<Option<TlsAcceptor>> {
+    let Some(cert) = &options.client_tls_cert else { return Ok(None) };
+    let Some(key) = &options.client_tls_key else { return Ok(None) };
+    server::tls(cert, key, options.client_tls_ca.as_deref()).map(Some)
+}
+
 fn raft_options(options: &Options, metrics: &Metrics) -> anyhow::Result<service::Options> {
     let mut raft = service::Options::new(options.id, &options.data, options.listen);
     raft.founders = options.founders();
@@ -112,8 +121,12 @@ fn raft_options(options: &Options, metrics: &Metrics) -> anyhow::Result<service:
 fn router(node: &Arc<Node>) -> Router {
     let api = Api { node: Arc::clone(node) };
     let grpc = Routes::new(KvServer::new(api.clone()))
-        .add_service(WatchServer::new(api.clone()).max_decoding_message_size(64 << 10))
-        .add_service(LeaseServer::new(api.clone()).max_decoding_message_size(1 << 10))
+        .add_service(
+            WatchServer::new(api.clone()).max_decoding_message_size(MAX_WATCH_MESSAGE_BYTES),
+        )
+        .add_service(
+            LeaseServer::new(api.clone()).max_decoding_message_size(MAX_LEASE_MESSAGE_BYTES),
+        )
         .add_service(ClusterServer::new(api.clone()))
         .add_service(MaintenanceServer::new(api.clone()))
         .add_service(AuthServer::new(api.clone()));

@@ -19,6 +19,12 @@ use crate::words::Filter;
 
 const EXTENSION: &str = "block";
 const COMPRESSION_LEVEL: i32 = 1;
+/// The permissions of a block, whose lines may come from files that only root can read.
+const OWNER_ONLY: u32 = 0o600;
+/// The file system allocates space in multiples of this size.
+const ALLOCATION_UNIT: u64 = 4096;
+/// The most that is reserved for a section before reading it, since its length may be damaged.
+const MAX_PREALLOCATION: u64 = 4 << 20;
 
 /// What is kept in memory about a block.
 #[derive(Debug)]
@@ -30,25 +36,37 @@ pub(crate) struct Block {
     pub(crate) written: SystemTime,
 }
 
+/// A summary of the lines, with which a search can skip a block without opening its file.
 #[derive(Debug, BorshSerialize, BorshDeserialize)]
 pub(crate) struct Header {
     /// The source of all lines, or `None` if the block is shared by sources with few lines.
     pub(crate) owner: Option<Arc<str>>,
     pub(crate) count: u64,
+    /// The store numbers all lines in the order of their arrival.
     pub(crate) first_number: u64,
     pub(crate) last_number: u64,
+    /// Timestamps can be out of order, so these need not belong to the first and the last line.
     pub(crate) earliest: i64,
     pub(crate) latest: i64,
 }
 
-/// Lines compress better column by column. Numbers and times are differences from the line before.
+/// The lines of a block, stored column by column because similar values compress better together.
+///
+/// Numbers and times are stored as the difference from the previous line, which is usually small.
 #[derive(Default, BorshSerialize, BorshDeserialize)]
 struct Columns {
-    numbers: Vec<u64>,
-    times: Vec<i64>,
+    number_deltas: Vec<u64>,
+    time_deltas: Vec<i64>,
     levels: Vec<Level>,
     sources: Vec<Arc<str>>,
     texts: Vec<String>,
+}
+
+/// Precedes each section in the file.
+#[derive(BorshSerialize, BorshDeserialize)]
+struct SectionPrefix {
+    length: u64,
+    checksum: u32,
 }
 
 impl Block {
@@ -58,23 +76,13 @@ impl Block {
         owner: Option<Arc<str>>,
         lines: &[&Line],
     ) -> io::Result<Self> {
-        let times = || lines.iter().map(|line| line.entry.time);
-        let header = Header {
-            owner,
-            count: lines.len() as u64,
-            first_number: lines[0].number,
-            last_number: lines[lines.len() - 1].number,
-            earliest: times().min().unwrap_or_default(),
-            latest: times().max().unwrap_or_default(),
-        };
+        let header = Header::summarize(owner, lines);
         let columns = Columns::new(lines);
         let encoded = borsh::to_vec(&columns)?;
-        let sources = columns.sources.chunk_by(PartialEq::eq).map(|run| &*run[0]);
-        let texts = columns.texts.iter().map(String::as_str);
-        let filter = Filter::new(sources.chain(texts), encoded.len());
+        let filter = Filter::new(columns.searchable_texts(), encoded.len());
 
         let path = folder.join(format!("{}.{EXTENSION}", header.first_number));
-        let mut file = File::options().write(true).create_new(true).mode(0o600).open(&path)?;
+        let mut file = File::options().write(true).create_new(true).mode(OWNER_ONLY).open(&path)?;
         write_section(&mut file, &borsh::to_vec(&header)?)?;
         write_section(&mut file, &borsh::to_vec(&filter)?)?;
         write_section(&mut file, &zstd::bulk::compress(&encoded, COMPRESSION_LEVEL)?)?;
@@ -88,16 +96,7 @@ impl Block {
         for item in fs::read_dir(folder)? {
             let path = item?.path();
             let Some(first_number) = number_in_name(&path) else { continue };
-            // A block without a readable header might hold any time, so every search tries it
-            // and reports the damage.
-            let header = read_header(&path).unwrap_or(Header {
-                owner: None,
-                count: 0,
-                first_number,
-                last_number: first_number,
-                earliest: i64::MIN,
-                latest: i64::MAX,
-            });
+            let header = read_header(&path).unwrap_or_else(|_| Header::unreadable(first_number));
             blocks.push(Self::new(path, header)?);
         }
         blocks.sort_by_key(|block| block.header.first_number);
@@ -107,19 +106,48 @@ impl Block {
     /// Returns all lines, or none if the filter shows that none matches the query.
     pub(crate) fn read(&self, query: &Query) -> io::Result<Vec<Line>> {
         let mut file = File::open(&self.path)?;
-        read_section(&mut file)?; // the header
+        let _header = read_section(&mut file)?;
         let filter = borsh::from_slice(&read_section(&mut file)?)?;
         if !query.may_match(&filter) {
             return Ok(Vec::new());
         }
-        let encoded = zstd::decode_all(&*read_section(&mut file)?)?;
-        Ok(borsh::from_slice::<Columns>(&encoded)?.into_lines())
+        let compressed = read_section(&mut file)?;
+        let encoded = zstd::decode_all(compressed.as_slice())?;
+        let columns: Columns = borsh::from_slice(&encoded)?;
+        Ok(columns.into_lines())
     }
 
     fn new(path: PathBuf, header: Header) -> io::Result<Self> {
         let metadata = fs::metadata(&path)?;
-        let size = metadata.len().next_multiple_of(4096);
+        let size = metadata.len().next_multiple_of(ALLOCATION_UNIT);
         Ok(Self { path, header, size, written: metadata.modified()? })
+    }
+}
+
+impl Header {
+    fn summarize(owner: Option<Arc<str>>, lines: &[&Line]) -> Self {
+        let times = || lines.iter().map(|line| line.entry.time);
+        Self {
+            owner,
+            count: lines.len() as u64,
+            first_number: lines[0].number,
+            last_number: lines[lines.len() - 1].number,
+            earliest: times().min().unwrap_or_default(),
+            latest: times().max().unwrap_or_default(),
+        }
+    }
+
+    /// Replaces a damaged header. It covers all times, so that every search tries the block and
+    /// reports the damage.
+    fn unreadable(first_number: u64) -> Self {
+        Self {
+            owner: None,
+            count: 0,
+            first_number,
+            last_number: first_number,
+            earliest: i64::MIN,
+            latest: i64::MAX,
+        }
     }
 }
 
@@ -129,8 +157,8 @@ impl Columns {
         let mut previous_number = 0;
         let mut previous_time = 0;
         for Line { number, entry } in lines {
-            columns.numbers.push(number - previous_number);
-            columns.times.push(entry.time.wrapping_sub(previous_time));
+            columns.number_deltas.push(number - previous_number);
+            columns.time_deltas.push(entry.time.wrapping_sub(previous_time));
             columns.levels.push(entry.level);
             columns.sources.push(Arc::clone(&entry.source));
             columns.texts.push(entry.text.clone());
@@ -140,13 +168,20 @@ impl Columns {
         columns
     }
 
+    /// Returns the sources and the texts. Consecutive lines from one source yield it only once.
+    fn searchable_texts(&self) -> impl Iterator<Item = &str> {
+        let sources = self.sources.chunk_by(PartialEq::eq).map(|run| &*run[0]);
+        let texts = self.texts.iter().map(String::as_str);
+        sources.chain(texts)
+    }
+
     fn into_lines(self) -> Vec<Line> {
         let mut lines = Vec::with_capacity(self.texts.len());
         let mut number = 0;
         let mut time: i64 = 0;
         for (index, (source, text)) in self.sources.into_iter().zip(self.texts).enumerate() {
-            number += self.numbers[index];
-            time = time.wrapping_add(self.times[index]);
+            number += self.number_deltas[index];
+            time = time.wrapping_add(self.time_deltas[index]);
             let entry = Entry { time, level: self.levels[index], source, text };
             lines.push(Line { number, entry });
         }
@@ -154,6 +189,7 @@ impl Columns {
     }
 }
 
+/// Parses a file name such as `42.block`. Returns `None` if the file is not a block.
 fn number_in_name(path: &Path) -> Option<u64> {
     if path.extension()? != EXTENSION {
         return None;
@@ -162,18 +198,19 @@ fn number_in_name(path: &Path) -> Option<u64> {
 }
 
 fn read_header(path: &Path) -> io::Result<Header> {
-    borsh::from_slice(&read_section(&mut File::open(path)?)?)
+    let mut file = File::open(path)?;
+    borsh::from_slice(&read_section(&mut file)?)
 }
 
 fn write_section(file: &mut File, bytes: &[u8]) -> io::Result<()> {
-    file.write_all(&borsh::to_vec(&(bytes.len() as u64, crc32fast::hash(bytes)))?)?;
+    let prefix = SectionPrefix { length: bytes.len() as u64, checksum: crc32fast::hash(bytes) };
+    file.write_all(&borsh::to_vec(&prefix)?)?;
     file.write_all(bytes)
 }
 
 fn read_section(file: &mut File) -> io::Result<Vec<u8>> {
-    let (length, checksum): (u64, u32) = BorshDeserialize::deserialize_reader(file)?;
-    // A damaged length must not allocate more than a block can have.
-    let mut bytes = Vec::with_capacity(length.min(1 << 22) as usize);
+    let SectionPrefix { length, checksum } = SectionPrefix::deserialize_reader(file)?;
+    let mut bytes = Vec::with_capacity(length.min(MAX_PREALLOCATION) as usize);
     file.take(length).read_to_end(&mut bytes)?;
     if crc32fast::hash(&bytes) != checksum {
         return Err(io::Error::new(io::ErrorKind::InvalidData, "wrong checksum"));

@@ -11,6 +11,13 @@ use crate::timestamp;
 /// The maximum length of an entry in bytes. Longer ones are split.
 pub(crate) const MAX_LENGTH: usize = 64 << 10;
 
+/// A timestamp that is further in the future than this is replaced by the time of arrival.
+const MAX_CLOCK_SKEW_MILLIS: i64 = 60_000;
+/// Roughly how many bytes an entry takes besides its source and its text.
+const OVERHEAD: usize = 32;
+/// Starts an escape sequence of a terminal.
+const ESCAPE: char = '\x1b';
+
 const PYTHON_TRACE: &str = "Traceback (most recent call last)";
 const RUST_PANIC: &str = " panicked at ";
 /// The beginnings of unindented lines inside stack traces.
@@ -45,7 +52,8 @@ impl Entry {
         let stated = time.or_else(|| Some(timestamp::find(&text, now)?.time));
         // A sender with a wrong clock or time zone would otherwise bury all current lines.
         let arrival = now.timestamp_millis();
-        let time = stated.filter(|time| *time <= arrival + 60_000).unwrap_or(arrival);
+        let time =
+            stated.filter(|time| *time <= arrival + MAX_CLOCK_SKEW_MILLIS).unwrap_or(arrival);
         let level = Level::of_line(&text).unwrap_or(Level::Info);
         Self { time, level, source: Arc::clone(source), text }
     }
@@ -87,13 +95,13 @@ impl Entry {
 
     /// Roughly how many bytes the entry takes before compression.
     pub(crate) fn size(&self) -> usize {
-        self.source.len() + self.text.len() + 32
+        self.source.len() + self.text.len() + OVERHEAD
     }
 }
 
 /// Removes terminal escape sequences such as `ESC [ 31 m`.
 fn without_colours(line: &str) -> String {
-    let mut parts = line.split('\x1b');
+    let mut parts = line.split(ESCAPE);
     let mut text = parts.next().unwrap_or_default().to_owned();
     for part in parts {
         let after_numbers = part

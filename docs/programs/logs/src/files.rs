@@ -1,4 +1,7 @@
 //! Finds log files and reads them in turns, so that one that grows without end delays no other.
+//!
+//! The configured paths are scanned periodically. Open files are tracked by inode, so a file that
+//! log rotation renames is still read to its end. Each round reads a limited amount from each file.
 
 use std::collections::{HashMap, HashSet};
 use std::fs::{self, File, Metadata};
@@ -163,7 +166,11 @@ impl Output {
             }
             Ok(Turn::Idle) => {}
             Ok(Turn::Binary) => {
-                self.once(path, Level::Info, "is skipped: it is neither text nor a gzipped log");
+                self.report_once(
+                    path,
+                    Level::Info,
+                    "is skipped: it is neither text nor a gzipped log",
+                );
             }
             Err(error) => self.report_unless_gone(path, &error),
         }
@@ -178,10 +185,10 @@ impl Output {
     }
 
     fn report(&mut self, path: &Path, error: &io::Error) {
-        self.once(path, Level::Warn, &format!("cannot be read: {error}"));
+        self.report_once(path, Level::Warn, &format!("cannot be read: {error}"));
     }
 
-    fn once(&mut self, path: &Path, level: Level, problem: &str) {
+    fn report_once(&mut self, path: &Path, level: Level, problem: &str) {
         if !self.reported.contains(path) {
             self.reported.insert(path.to_owned());
             self.intake.report_blocking(level, &format!("{} {problem}", path.display()));

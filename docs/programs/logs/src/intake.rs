@@ -100,6 +100,7 @@ impl Intake {
     }
 }
 
+/// Stores each batch, and retries until that succeeds or the program stops.
 async fn write_batches(logs: Arc<Logs>, mut batches: Batches<Item>) {
     // An empty batch completes a recovery that had to wait for disk space.
     let is_recovered = logs.store.progress().is_some();
@@ -121,11 +122,15 @@ async fn write_batches(logs: Arc<Logs>, mut batches: Batches<Item>) {
         for stored in waiting.into_iter().flatten() {
             let _ = stored.send(());
         }
-        for level in Level::ALL {
-            let entries = batch.iter().flat_map(|chunk| &chunk.entries);
-            let count = entries.filter(|entry| entry.level == level).count();
-            logs.metrics.counter("lines_total", &[("level", level.name())]).add(count as u64);
-        }
+        count_lines(&logs.metrics, &batch);
         next = batches.next().await;
+    }
+}
+
+fn count_lines(metrics: &Metrics, batch: &[Chunk]) {
+    for level in Level::ALL {
+        let entries = batch.iter().flat_map(|chunk| &chunk.entries);
+        let count = entries.filter(|entry| entry.level == level).count();
+        metrics.counter("lines_total", &[("level", level.name())]).add(count as u64);
     }
 }

@@ -4,6 +4,10 @@ use borsh::{BorshDeserialize, BorshSerialize};
 
 use crate::words::field_values;
 
+/// A level is searched for in only this many bytes and words at the start of a line.
+const HEAD_BYTES: usize = 300;
+const HEAD_WORDS: usize = 12;
+
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, BorshSerialize, BorshDeserialize,
 )]
@@ -52,12 +56,12 @@ impl Level {
 
     /// The level that a line states, if it states one.
     pub(crate) fn of_line(text: &str) -> Option<Self> {
-        let head = &text[..text.floor_char_boundary(300)];
+        let head = &text[..text.floor_char_boundary(HEAD_BYTES)];
         from_http_status(text)
             .or_else(|| from_glog_prefix(head))
             .or_else(|| field_values(head, "level").find_map(Self::from_word))
             .or_else(|| field_values(head, "severity").find_map(Self::from_word))
-            .or_else(|| head.split_ascii_whitespace().take(12).find_map(from_marked_word))
+            .or_else(|| head.split_ascii_whitespace().take(HEAD_WORDS).find_map(from_marked_word))
     }
 }
 

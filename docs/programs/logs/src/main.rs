@@ -1,4 +1,7 @@
 //! Collects log lines from files, syslog, the journal and log shippers, stores them, and searches them.
+//!
+//! Every source sends its entries to `intake`, which writes them to the `store` in batches. `web`
+//! serves the page, and answers its queries with `search`.
 
 mod archive;
 mod block;

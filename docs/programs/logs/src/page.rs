@@ -22,7 +22,10 @@ const LEVEL_TABS: [(&str, &str); 3] =
 /// The fields of a JSON line that hold its message, and those that the row shows anyway.
 const MESSAGE_FIELDS: [&str; 4] = ["msg", "message", "event", "log"];
 const SHOWN_FIELDS: [&str; 5] = ["time", "ts", "timestamp", "@timestamp", "level"];
+/// A closed row shows at most this many characters of a plain line.
+const MAX_SUMMARY_LENGTH: usize = 500;
 
+/// Renders the whole page around `status` and `results`, which are already HTML.
 pub(crate) fn whole(query: &str, status: &str, results: &str, is_live: bool) -> String {
     let head = html! {
         title { @if !query.is_empty() { (query) " - " } "logs" }
@@ -77,10 +80,9 @@ pub(crate) fn error(error: &anyhow::Error) -> String {
 /// `last_number` tells the script where to resume after a lost connection.
 pub(crate) fn status(logs: &Logs, last_number: u64) -> String {
     let contents = logs.store.contents();
-    let digits = contents.line_count().to_string();
+    let line_count = contents.line_count();
     let megabytes = contents.size().div_ceil(1 << 20);
     drop(contents);
-    let groups: Vec<_> = digits.as_bytes().rchunks(3).rev().map(String::from_utf8_lossy).collect();
     let problem = logs.problem.lock().clone();
     let warnings = logs.warnings.load(Ordering::Relaxed);
     let markup = html! {
@@ -88,7 +90,7 @@ pub(crate) fn status(logs: &Logs, last_number: u64) -> String {
             @if let Some(problem) = &problem {
                 b { "Nothing new is stored. " } "Files will be read when this is fixed: " (problem)
             } @else {
-                (groups.join(",")) " lines, " (megabytes) " MB, times in UTC" (Local::now().format("%:z").to_string())
+                (with_thousands_separators(line_count)) " lines, " (megabytes) " MB, times in UTC" (Local::now().format("%:z").to_string())
             }
             @if warnings > 0 {
                 " " a href=(search_link("from=logs level=warn")) { (warnings) " missing" }
@@ -111,7 +113,7 @@ fn row(line: &Line) -> Markup {
     let Line { number, entry } = line;
     let time =
         DateTime::from_timestamp_millis(entry.time).unwrap_or_default().with_timezone(&Local);
-    let hue = 150 + crc32fast::hash(entry.source.as_bytes()) % 8 * 25;
+    let hue = source_hue(&entry.source);
     let summary = Summary::of_json(&entry.text).unwrap_or_else(|| Summary::of_text(&entry.text));
     html! {
         details id={ "n" (number) } class=(entry.level.name()) data-time=(entry.time) {
@@ -123,6 +125,20 @@ fn row(line: &Line) -> Markup {
             pre { (entry.text) }
         }
     }
+}
+
+/// Picks one of eight hues from green to pink, which avoids the colours of warnings and errors.
+fn source_hue(source: &str) -> u32 {
+    const GREEN: u32 = 150;
+    const DEGREES_APART: u32 = 25;
+    let choice = crc32fast::hash(source.as_bytes()) % 8;
+    GREEN + choice * DEGREES_APART
+}
+
+fn with_thousands_separators(number: u64) -> String {
+    let digits = number.to_string();
+    let groups: Vec<_> = digits.as_bytes().rchunks(3).rev().map(String::from_utf8_lossy).collect();
+    groups.join(",")
 }
 
 /// A file's name, a program's name, or `pod/container`.
@@ -161,7 +177,8 @@ impl Summary {
         let (first, rest) = text.split_once('\n').unwrap_or((text, ""));
         let leading = timestamp::find(first, Local::now()).filter(|found| found.span.start < 2);
         let message = &first[leading.map_or(0, |found| found.span.end)..];
-        let message = message.trim_start_matches([' ', ']', ':']).chars().take(500).collect();
+        let message =
+            message.trim_start_matches([' ', ']', ':']).chars().take(MAX_SUMMARY_LENGTH).collect();
         let extra = match rest.lines().count() {
             0 => String::new(),
             1 => "+1 line".to_owned(),

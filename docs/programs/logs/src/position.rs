@@ -12,7 +12,9 @@ use std::time::{Duration, Instant};
 
 use borsh::{BorshDeserialize, BorshSerialize};
 
+/// A file is recognized by this many bytes at its start.
 const HEAD_LENGTH: u64 = 1024;
+/// It must also match the checksum of this many bytes just before the position.
 const MARK_LENGTH: u64 = 256;
 /// How long a position is kept after its last file disappeared. A compressed copy may still come.
 const GRACE: Duration = Duration::from_mins(5);
@@ -190,8 +192,9 @@ impl Positions {
         if let Some(position) = matching.into_iter().max_by_key(rank) {
             return Ok(position.clone());
         }
+        let id = self.next_id;
         self.next_id += 1;
-        Ok(Position { id: self.next_id - 1, origin, offset: 0, head: Vec::new(), mark: 0 })
+        Ok(Position { id, origin, offset: 0, head: Vec::new(), mark: 0 })
     }
 
     pub(crate) fn insert(&mut self, position: Position) {

@@ -135,7 +135,7 @@ impl Store {
             }
             let record = Record::Batch { first_number, chunks: chunks.to_vec() };
             writer.in_doubt = Some(first_number);
-            force(&wal, &record)?;
+            write_durably(&wal, &record)?;
             writer.in_doubt = None;
             self.contents.write().apply(record);
         }
@@ -211,7 +211,7 @@ impl Store {
         let progress = contents.progress.clone();
         let checkpoint = Record::Checkpoint { last_number: contents.last_number, progress };
         drop(contents);
-        let sequence = force(wal, &checkpoint)?;
+        let sequence = write_durably(wal, &checkpoint)?;
 
         let mut contents = self.contents.write();
         contents.apply(checkpoint);
@@ -270,8 +270,12 @@ impl Contents {
             self.recent.push(Line { number: self.last_number, entry });
         }
         match chunk.update {
-            Some(Update::File(position)) => drop(self.progress.files.insert(position.id, position)),
-            Some(Update::ForgetFile(id)) => drop(self.progress.files.remove(&id)),
+            Some(Update::File(position)) => {
+                self.progress.files.insert(position.id, position);
+            }
+            Some(Update::ForgetFile(id)) => {
+                self.progress.files.remove(&id);
+            }
             Some(Update::Journal(time)) => self.progress.journal = Some(time),
             None => {}
         }
@@ -302,13 +306,14 @@ impl Chunk {
     }
 }
 
-fn force(wal: &Wal, record: &Record) -> anyhow::Result<u64> {
+/// Appends a record to the log and syncs it. Returns its sequence number.
+fn write_durably(wal: &Wal, record: &Record) -> anyhow::Result<u64> {
     Ok(wal.force(&[wal::Record::new(1, &borsh::to_vec(record)?)])?)
 }
 
 /// Groups lines into the blocks that they go to.
 fn by_owner(lines: &[Line]) -> HashMap<Option<Arc<str>>, Vec<&Line>> {
-    let runs = || lines.chunk_by(|a, b| a.entry.source == b.entry.source);
+    let runs = || lines.chunk_by(|line, next| line.entry.source == next.entry.source);
     let mut sizes: HashMap<&str, usize> = HashMap::new();
     for run in runs() {
         let size: usize = run.iter().map(|line| line.entry.size()).sum();

@@ -1,4 +1,8 @@
 //! Receives syslog over UDP and TCP.
+//!
+//! Each TCP connection is a task, and a busy store slows its sender down. UDP senders cannot be
+//! slowed down, so one thread only moves packets into a queue while another parses and stores them.
+//! Packets that the kernel drops nevertheless are counted and reported.
 
 use std::net::{SocketAddr, UdpSocket};
 use std::time::{Duration, Instant};
@@ -129,6 +133,7 @@ fn parse(line: &str) -> Message {
 /// Builds an entry from the fields of syslog or the journal.
 pub(crate) fn entry(host: &str, app: &str, priority: &str, text: &str, time: Option<i64>) -> Entry {
     let mut entry = Entry::new(&format!("host={host} app={app}").into(), text, time);
+    // The priority is 8 * facility + severity. Severities go from 0 (emergency) to 7 (debug).
     match priority.parse::<u8>().map(|priority| priority % 8) {
         Ok(0..=3) => entry.level = Level::Error,
         Ok(4) => entry.level = Level::Warn,

@@ -27,6 +27,10 @@ const DATES_WITHOUT_YEAR: [(&str, &str); 5] = [
 const JSON_KEYS: [&str; 5] = ["time", "ts", "timestamp", "t", "timereported"];
 /// A date further into the line is part of the message, unless it is in brackets.
 const MAX_COLUMN: usize = 40;
+/// A clock time is searched for in only this many bytes at the start of a line.
+const HEAD_BYTES: usize = 150;
+/// The years 2001 to 2096, in milliseconds since 1970.
+const PLAUSIBLE_MILLIS: Range<f64> = 1e12..4e12;
 
 pub(crate) struct Timestamp {
     /// Milliseconds since 1970.
@@ -35,6 +39,7 @@ pub(crate) struct Timestamp {
     pub(crate) span: Range<usize>,
 }
 
+/// Finds the timestamp in a line of text or JSON. `now` supplies the year if that is missing.
 pub(crate) fn find(line: &str, now: DateTime<Local>) -> Option<Timestamp> {
     if !line.starts_with('{') {
         return in_text(line, now);
@@ -53,16 +58,17 @@ pub(crate) fn local(time: NaiveDateTime) -> Option<i64> {
 fn epoch(value: &str) -> Option<i64> {
     let number: f64 = value.parse().ok()?;
     let mut candidates = [number * 1e3, number, number / 1e3, number / 1e6].into_iter();
-    candidates.find(|millis| (1e12..4e12).contains(millis)).map(|millis| millis as i64)
+    candidates.find(|millis| PLAUSIBLE_MILLIS.contains(millis)).map(|millis| millis as i64)
 }
 
 fn in_text(line: &str, now: DateTime<Local>) -> Option<Timestamp> {
-    let head = &line.as_bytes()[..line.len().min(150)];
+    let head = &line.as_bytes()[..line.len().min(HEAD_BYTES)];
     let windows = head.windows("17:57:46".len()).enumerate();
     let mut clocks = windows.filter(|(_, window)| window[2] == b':' && window[5] == b':');
     clocks.find_map(|(column, _)| around_clock(line, column, now))
 }
 
+/// Parses a clock time at `column`, together with the date before it and the zone after it.
 fn around_clock(line: &str, column: usize, now: DateTime<Local>) -> Option<Timestamp> {
     let (before, after) = line.split_at_checked(column)?;
     let (clock, rest) = clock(after)?;
@@ -100,9 +106,9 @@ fn zone(text: &str) -> Option<(TimeDelta, &str)> {
     let text = text.strip_prefix(' ').unwrap_or(text);
     let (hours, rest) = text.strip_prefix(['+', '-'])?.split_at_checked(2)?;
     let (minutes, rest) = rest.strip_prefix(':').unwrap_or(rest).split_at_checked(2)?;
-    let minutes =
-        60 * i64::from(hours.parse::<u8>().ok()?) + i64::from(minutes.parse::<u8>().ok()?);
-    let offset = TimeDelta::minutes(minutes);
+    let hours: u8 = hours.parse().ok()?;
+    let minutes: u8 = minutes.parse().ok()?;
+    let offset = TimeDelta::hours(hours.into()) + TimeDelta::minutes(minutes.into());
     Some((if text.starts_with('-') { -offset } else { offset }, rest))
 }
 

@@ -32,6 +32,12 @@ const PAGE_LINES: usize = 100;
 const TEXT_LINES: usize = 10_000;
 const CONCURRENT_SEARCHES: usize = 4;
 const UPDATE_INTERVAL: Duration = Duration::from_millis(200);
+/// Applies while lines arrive faster than a viewer could read them.
+const FLOOD_UPDATE_INTERVAL: Duration = Duration::from_secs(1);
+/// The pause after a round of updates is at least this many times as long as the round took.
+const PAUSE_PER_UPDATE_TIME: u32 = 9;
+/// The number of updates that a viewer may fall behind before it misses one.
+const MAX_BACKLOG: usize = 30;
 
 #[derive(Clone)]
 pub(crate) struct App {
@@ -49,6 +55,7 @@ struct Feed {
     updates: Hub<Bytes>,
 }
 
+/// What the viewers of a feed have already received.
 struct Sent {
     last_number: u64,
     status: String,
@@ -108,16 +115,17 @@ impl App {
     pub(crate) async fn update_feeds(self) {
         while !self.logs.shutdown.is_stopping() {
             let start = Instant::now();
+            // Each viewer holds a reference to its feed, so this drops the feeds without viewers.
             self.feeds.lock().retain(|_, feed| Arc::strong_count(feed) > 1);
             let feeds: Vec<Arc<Feed>> = self.feeds.lock().values().cloned().collect();
             let mut interval = UPDATE_INTERVAL;
             for feed in feeds {
                 let is_flooded = block_in_place(|| self.update(&feed));
                 if is_flooded {
-                    interval = 5 * UPDATE_INTERVAL; // nobody could read it any faster
+                    interval = FLOOD_UPDATE_INTERVAL;
                 }
             }
-            let pause = interval.max(9 * start.elapsed());
+            let pause = interval.max(PAUSE_PER_UPDATE_TIME * start.elapsed());
             let _ = timeout(pause, self.logs.shutdown.stopped()).await;
         }
     }
@@ -128,8 +136,8 @@ impl App {
         let found = self.arrived_after(&feed.query, sent.last_number);
         let status = page::status(&self.logs, found.last_number);
         if status != sent.status || !found.lines.is_empty() {
-            feed.updates
-                .publish(live_page::event(&(status.clone() + &page::results(&feed.query, &found))));
+            let results = page::results(&feed.query, &found);
+            feed.updates.publish(live_page::event(&format!("{status}{results}")));
         }
         *sent = Sent { last_number: found.last_number, status };
         found.has_more
@@ -227,7 +235,7 @@ async fn events(
         return (StatusCode::BAD_REQUEST, format!("{error}\n")).into_response();
     }
     let sent = Sent { last_number: app.logs.store.contents().last_number, status: String::new() };
-    let new = Feed { query: query.clone(), sent: Mutex::new(sent), updates: Hub::new(30) };
+    let new = Feed { query: query.clone(), sent: Mutex::new(sent), updates: Hub::new(MAX_BACKLOG) };
     let feed = Arc::clone(app.feeds.lock().entry(query).or_insert(Arc::new(new)));
     let server = app.server.clone();
     server.follow(connection, move || {
@@ -235,7 +243,8 @@ async fn events(
         let updates = feed.updates.subscribe();
         let found = block_in_place(|| app.arrived_after(&feed.query, after));
         let status = page::status(&app.logs, found.last_number);
-        (live_page::event(&(status + &page::results(&feed.query, &found))), updates)
+        let results = page::results(&feed.query, &found);
+        (live_page::event(&format!("{status}{results}")), updates)
     })
 }
 

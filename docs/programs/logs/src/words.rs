@@ -8,6 +8,11 @@ use borsh::{BorshDeserialize, BorshSerialize};
 /// The length of the longest word that a filter is asked about.
 const MAX_SUFFIX: usize = 100;
 
+const FNV_OFFSET_BASIS: u64 = 0xcbf2_9ce4_8422_2325;
+const FNV_PRIME: u64 = 0x0100_0000_01b3;
+/// 2^64 divided by the golden ratio. Multiplying by it spreads the bits of a hash.
+const GOLDEN_RATIO: u64 = 0x9e37_79b9_7f4a_7c15;
+
 /// The positions at which `phrase` starts a word of `text`, ignoring ASCII case.
 ///
 /// Unless `is_prefix` is set, the phrase must also end at the end of a word.
@@ -50,29 +55,16 @@ pub(crate) fn field_values<'a>(text: &'a str, key: &'a str) -> impl Iterator<Ite
     })
 }
 
-fn is_inside_word(text: &[u8], position: usize) -> bool {
-    position > 0
-        && text[position - 1].is_ascii_alphanumeric()
-        && text.get(position).is_some_and(u8::is_ascii_alphanumeric)
-}
-
-/// Requiring two lowercase letters keeps most of base64 out of the filter.
-fn starts_camel_case_part(text: &[u8], position: usize) -> bool {
-    matches!(text[position..], [b'A'..=b'Z', b'a'..=b'z', b'a'..=b'z', ..])
-}
-
-fn words(text: &str) -> impl Iterator<Item = &[u8]> {
-    text.as_bytes().split(|byte| !byte.is_ascii_alphanumeric()).filter(|word| !word.is_empty())
-}
-
 /// A Bloom filter of the words in a block. Its length is a power of two.
 #[derive(Debug, BorshSerialize, BorshDeserialize)]
-pub(crate) struct Filter(Vec<u8>);
+pub(crate) struct Filter {
+    bytes: Vec<u8>,
+}
 
 impl Filter {
     /// Builds the filter of `texts`, which have about `size` bytes in all.
     pub(crate) fn new<'a>(texts: impl Iterator<Item = &'a str>, size: usize) -> Self {
-        let mut filter = Self(vec![0; (size / 8).next_power_of_two()]);
+        let mut filter = Self { bytes: vec![0; (size / 8).next_power_of_two()] };
         for word in texts.flat_map(words) {
             filter.insert(word);
             // Only the parts near the end, so that a huge word does not take quadratic time.
@@ -89,37 +81,59 @@ impl Filter {
     /// Returns false only if some word of `phrase` is certainly not in the block.
     pub(crate) fn may_contain(&self, phrase: &str) -> bool {
         let indexed = words(phrase).filter(|word| word.len() <= MAX_SUFFIX);
-        indexed.flat_map(|word| self.bits(word)).all(|bit| self.0[bit / 8] & (1 << (bit % 8)) != 0)
+        indexed.flat_map(|word| self.bits(word)).all(|bit| self.is_set(bit))
+    }
+
+    fn is_set(&self, bit: usize) -> bool {
+        self.bytes[bit / 8] & (1 << (bit % 8)) != 0
     }
 
     fn insert(&mut self, word: &[u8]) {
         for bit in self.bits(word) {
-            self.0[bit / 8] |= 1 << (bit % 8);
+            self.bytes[bit / 8] |= 1 << (bit % 8);
         }
     }
 
     /// Folds the filter in half while under a third of its bits would be set. A search for an
     /// absent word then reads fewer than 4 % of the blocks.
     fn shrink(&mut self) {
-        while self.0.len() > 1 {
-            let (low, high) = self.0.split_at(self.0.len() / 2);
+        while self.bytes.len() > 1 {
+            let (low, high) = self.bytes.split_at(self.bytes.len() / 2);
             let folded: Vec<u8> = low.iter().zip(high).map(|(low, high)| low | high).collect();
-            let set: usize = folded.iter().map(|byte| byte.count_ones() as usize).sum();
-            if 3 * set > 8 * folded.len() {
+            let set_bits: usize = folded.iter().map(|byte| byte.count_ones() as usize).sum();
+            let total_bits = 8 * folded.len();
+            if 3 * set_bits > total_bits {
                 return;
             }
-            self.0 = folded;
+            self.bytes = folded;
         }
     }
 
+    /// Returns the three bits that represent a word, each taken from another third of its hash.
+    ///
     /// The hash is FNV-1a with a final mix. It is part of the file format.
     fn bits(&self, word: &[u8]) -> [usize; 3] {
-        let mut hash: u64 = 0xcbf2_9ce4_8422_2325;
+        let mut hash: u64 = FNV_OFFSET_BASIS;
         for byte in word {
-            hash = (hash ^ u64::from(byte.to_ascii_lowercase())).wrapping_mul(0x0100_0000_01b3);
+            hash = (hash ^ u64::from(byte.to_ascii_lowercase())).wrapping_mul(FNV_PRIME);
         }
-        hash = (hash ^ (hash >> 32)).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        let mask = 8 * self.0.len() - 1;
+        hash = (hash ^ (hash >> 32)).wrapping_mul(GOLDEN_RATIO);
+        let mask = 8 * self.bytes.len() - 1;
         [0, 21, 42].map(|shift| hash.rotate_right(shift) as usize & mask)
     }
+}
+
+fn is_inside_word(text: &[u8], position: usize) -> bool {
+    position > 0
+        && text[position - 1].is_ascii_alphanumeric()
+        && text.get(position).is_some_and(u8::is_ascii_alphanumeric)
+}
+
+/// Requiring two lowercase letters keeps most of base64 out of the filter.
+fn starts_camel_case_part(text: &[u8], position: usize) -> bool {
+    matches!(text[position..], [b'A'..=b'Z', b'a'..=b'z', b'a'..=b'z', ..])
+}
+
+fn words(text: &str) -> impl Iterator<Item = &[u8]> {
+    text.as_bytes().split(|byte| !byte.is_ascii_alphanumeric()).filter(|word| !word.is_empty())
 }

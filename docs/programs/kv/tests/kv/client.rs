@@ -1,4 +1,7 @@
 //! A blocking client of the JSON gateway, for kv and for etcd.
+//!
+//! The gateway offers each gRPC method as `POST /v3/PATH`. It sends one line of JSON per message,
+//! with keys and values in base64. The functions at the end convert to and from that encoding.
 
 use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -10,22 +13,30 @@ use serde_json::{Value, json};
 use crate::cluster::wait_for;
 
 // gRPC's status codes.
+pub(crate) const INVALID_ARGUMENT: i64 = 3;
 pub(crate) const DEADLINE_EXCEEDED: i64 = 4;
+pub(crate) const NOT_FOUND: i64 = 5;
 pub(crate) const RESOURCE_EXHAUSTED: i64 = 8;
+pub(crate) const FAILED_PRECONDITION: i64 = 9;
+pub(crate) const OUT_OF_RANGE: i64 = 11;
+pub(crate) const UNIMPLEMENTED: i64 = 12;
 pub(crate) const UNAVAILABLE: i64 = 14;
 
+/// A client of one node. It opens a new connection for every request.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Client {
     pub(crate) address: SocketAddr,
     pub(crate) timeout: Duration,
 }
 
+/// An error response, with gRPC's status code.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Failure {
     pub(crate) code: i64,
     pub(crate) message: String,
 }
 
+/// An HTTP response whose body has not been read yet.
 pub(crate) struct Response {
     pub(crate) status: u16,
     body: BufReader<TcpStream>,
@@ -37,22 +48,20 @@ impl Client {
     }
 
     /// Sends a request. With HTTP/1.0, the body of the response simply ends with the connection.
-    pub(crate) fn send(self, line: &str, headers: &str, body: &str) -> io::Result<Response> {
+    pub(crate) fn send(
+        self,
+        method_and_path: &str,
+        headers: &str,
+        body: &str,
+    ) -> io::Result<Response> {
         let mut socket = TcpStream::connect_timeout(&self.address, self.timeout)?;
         socket.set_read_timeout(Some(self.timeout))?;
         let length = body.len();
-        let request = format!("{line} HTTP/1.0\r\n{headers}Content-Length: {length}\r\n\r\n{body}");
+        let request = format!(
+            "{method_and_path} HTTP/1.0\r\n{headers}Content-Length: {length}\r\n\r\n{body}"
+        );
         socket.write_all(request.as_bytes())?;
-        let mut body = BufReader::new(socket);
-        let mut line = String::new();
-        body.read_line(&mut line)?;
-        let status = line.split(' ').nth(1).and_then(|status| status.parse().ok());
-        let status = status.ok_or(io::ErrorKind::UnexpectedEof)?;
-        while line.len() > "\r\n".len() {
-            line.clear();
-            body.read_line(&mut line)?;
-        }
-        Ok(Response { status, body })
+        Response::read_head(socket)
     }
 
     /// Starts a call whose response is a stream.
@@ -113,6 +122,20 @@ impl Client {
 }
 
 impl Response {
+    /// Reads the status line, and skips the headers.
+    fn read_head(socket: TcpStream) -> io::Result<Self> {
+        let mut body = BufReader::new(socket);
+        let mut line = String::new();
+        body.read_line(&mut line)?;
+        let status = line.split(' ').nth(1).and_then(|status| status.parse().ok());
+        let status = status.ok_or(io::ErrorKind::UnexpectedEof)?;
+        while line.len() > "\r\n".len() {
+            line.clear();
+            body.read_line(&mut line)?;
+        }
+        Ok(Self { status, body })
+    }
+
     /// Reads the response, or the next one of a stream.
     pub(crate) fn next(&mut self) -> Result<Value, Failure> {
         let mut line = String::new();
@@ -139,12 +162,14 @@ impl From<io::Error> for Failure {
     }
 }
 
+/// A request to put a value.
 pub(crate) fn put(key: &str, value: &str) -> Value {
     json!({ "key": encode(key), "value": encode(value) })
 }
 
 /// A request to watch all keys.
 pub(crate) fn watch_from(revision: i64) -> Value {
+    // In etcd's API, the range from a zero byte to a zero byte means all keys.
     let all = encode("\0");
     json!({ "create_request": { "key": all, "range_end": all, "start_revision": revision } })
 }

@@ -1,27 +1,15 @@
-//! Real clients over gRPC, wrong requests, and who may connect.
+//! Tests what clients see: etcdctl over gRPC, authentication, errors and metrics.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
 
-use serde_json::json;
+use serde_json::{Value, json};
 
-use crate::client::{encode, put};
+use crate::client::{
+    FAILED_PRECONDITION, INVALID_ARGUMENT, NOT_FOUND, OUT_OF_RANGE, UNIMPLEMENTED, encode, put,
+};
 use crate::cluster::{Cluster, FOUNDERS, PROGRAM, is_installed, others, until, wait_for};
-
-fn etcdctl(cluster: &Cluster, id: u16, arguments: &str) -> Command {
-    let mut command = Command::new("etcdctl");
-    command.arg(format!("--endpoints={}", cluster.client(id).address));
-    command.args(arguments.split(' ')).current_dir(&cluster.folder);
-    command
-}
-
-/// Returns what etcdctl printed to stdout if it succeeded, and to stderr otherwise.
-fn run(cluster: &Cluster, id: u16, arguments: &str) -> Result<String, String> {
-    let output = etcdctl(cluster, id, arguments).output().unwrap();
-    let text = |bytes| String::from_utf8(bytes).unwrap();
-    if output.status.success() { Ok(text(output.stdout)) } else { Err(text(output.stderr)) }
-}
 
 #[test]
 fn etcdctl_works_over_grpc() {
@@ -99,29 +87,33 @@ fn a_token_from_one_node_is_valid_at_the_others() {
 fn wrong_requests_get_the_errors_of_etcd() {
     let cluster = Cluster::start("");
     let reads = vec![json!({ "request_range": { "key": encode("a") } }); 129];
-    for (path, request, code, text) in [
-        ("kv/put", put("large", &"v".repeat(1536 << 10)), 3, "etcdserver: request is too large"),
-        (
-            "kv/txn",
-            json!({ "success": reads }),
-            3,
-            "etcdserver: too many operations in txn request",
-        ),
-        ("lease/grant", json!({ "TTL": i64::MAX }), 11, "etcdserver: too large lease TTL"),
-        ("cluster/member/remove", json!({ "ID": 9 }), 5, "etcdserver: member not found"),
-        ("cluster/member/add", json!({ "peerURLs": ["x"] }), 3, "member URLs are invalid"),
-        ("auth/authenticate", json!({}), 9, "etcdserver: authentication is not enabled"),
-        ("kv/put", json!({ "key": 1 }), 3, "invalid type"),
-        (
-            "maintenance/defragment",
-            json!({}),
-            12,
-            "kv does not implement /v3/maintenance/defragment",
-        ),
-    ] {
+    let assert_fails = |path: &str, request: Value, code: i64, text: &str| {
         let failure = cluster.client(1).retry(path, request).unwrap_err();
         assert!(failure.code == code && failure.message.contains(text), "{path}: {failure:?}");
-    }
+    };
+
+    let large_put = put("large", &"v".repeat(1536 << 10));
+    assert_fails("kv/put", large_put, INVALID_ARGUMENT, "etcdserver: request is too large");
+
+    let too_many = "etcdserver: too many operations in txn request";
+    assert_fails("kv/txn", json!({ "success": reads }), INVALID_ARGUMENT, too_many);
+
+    let endless_lease = json!({ "TTL": i64::MAX });
+    assert_fails("lease/grant", endless_lease, OUT_OF_RANGE, "etcdserver: too large lease TTL");
+
+    let unknown = json!({ "ID": 9 });
+    assert_fails("cluster/member/remove", unknown, NOT_FOUND, "etcdserver: member not found");
+
+    let bad_url = json!({ "peerURLs": ["x"] });
+    assert_fails("cluster/member/add", bad_url, INVALID_ARGUMENT, "member URLs are invalid");
+
+    let not_enabled = "etcdserver: authentication is not enabled";
+    assert_fails("auth/authenticate", json!({}), FAILED_PRECONDITION, not_enabled);
+
+    assert_fails("kv/put", json!({ "key": 1 }), INVALID_ARGUMENT, "invalid type");
+
+    let not_implemented = "kv does not implement /v3/maintenance/defragment";
+    assert_fails("maintenance/defragment", json!({}), UNIMPLEMENTED, not_implemented);
 }
 
 #[test]
@@ -161,6 +153,7 @@ fn the_metrics_describe_the_node() {
 #[test]
 fn a_wrong_command_line_gets_a_clear_error() {
     let folder = tempfile::tempdir().unwrap();
+    let defaults = [("--listen", "127.0.0.1:0"), ("--client", "127.0.0.1:0"), ("--data", "data")];
     for (flags, code, expected) in [
         ("--peers 1:127.0.0.1", 2, "ID=HOST:PORT"),
         ("--peers 1=127.0.0.1", 2, "ID=HOST:PORT"),
@@ -175,15 +168,27 @@ fn a_wrong_command_line_gets_a_clear_error() {
     ] {
         let mut command = Command::new(PROGRAM);
         command.args(["node", "--id=1"]).args(flags.split(' ')).current_dir(&folder);
-        for default in
-            [["--listen", "127.0.0.1:0"], ["--client", "127.0.0.1:0"], ["--data", "data"]]
-        {
-            if !flags.contains(default[0]) {
-                command.args(default);
+        for (flag, value) in defaults {
+            if !flags.contains(flag) {
+                command.args([flag, value]);
             }
         }
         let output = command.output().unwrap();
         let error = String::from_utf8(output.stderr).unwrap();
         assert!(output.status.code() == Some(code) && error.contains(expected), "{flags}: {error}");
     }
+}
+
+fn etcdctl(cluster: &Cluster, id: u16, arguments: &str) -> Command {
+    let mut command = Command::new("etcdctl");
+    command.arg(format!("--endpoints={}", cluster.client(id).address));
+    command.args(arguments.split(' ')).current_dir(&cluster.folder);
+    command
+}
+
+/// Returns what etcdctl printed to stdout if it succeeded, and to stderr otherwise.
+fn run(cluster: &Cluster, id: u16, arguments: &str) -> Result<String, String> {
+    let output = etcdctl(cluster, id, arguments).output().unwrap();
+    let text = |bytes| String::from_utf8(bytes).unwrap();
+    if output.status.success() { Ok(text(output.stdout)) } else { Err(text(output.stderr)) }
 }

@@ -1,4 +1,7 @@
 //! Starts and stops the processes of a cluster. Nodes are numbered from 1, like their IDs.
+//!
+//! Each cluster has a temporary folder and a loopback address of its own, so tests can run in
+//! parallel with fixed ports. The founders are the three nodes that a cluster starts with.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -18,6 +21,17 @@ use crate::faults::{Network, build_hanging_fsync};
 pub(crate) const PROGRAM: &str = env!("CARGO_BIN_EXE_kv");
 pub(crate) const FOUNDERS: [u16; 3] = [1, 2, 3];
 
+// A node's port is one of these plus its ID.
+const CLIENT_PORT_BASE: u16 = 11_000;
+const PEER_PORT_BASE: u16 = 12_000;
+const PROXY_PORT_BASE: u16 = 13_000;
+
+const WAIT_TIMEOUT: Duration = Duration::from_mins(2);
+const POLL_INTERVAL_MILLIS: u64 = 20;
+/// How much of each node's output is printed when a test fails.
+const LINES_ON_FAILURE: usize = 20;
+
+/// The processes and the files of a cluster. Dropping it kills all nodes.
 pub(crate) struct Cluster {
     pub(crate) folder: TempDir,
     pub(crate) ip: Ipv4Addr,
@@ -41,12 +55,14 @@ impl Cluster {
         Self::new(flags).found()
     }
 
+    /// Enables [`Self::network`] and [`Self::hang_disk`]. Call this before starting a node.
     pub(crate) fn with_faults(mut self) -> Self {
         build_hanging_fsync(self.folder.path());
         self.network = Some(Network::default());
         self
     }
 
+    /// Starts the founders, and waits until all of them have the key `first`.
     pub(crate) fn found(mut self) -> Self {
         self.start_nodes(&FOUNDERS);
         self.client(1).put("first", "1");
@@ -57,22 +73,27 @@ impl Cluster {
     }
 
     pub(crate) fn client(&self, id: u16) -> Client {
-        Client::new((self.ip, 11_000 + id).into())
+        Client::new((self.ip, CLIENT_PORT_BASE + id).into())
     }
 
     fn listen_address(&self, id: u16) -> SocketAddr {
-        (self.ip, 12_000 + id).into()
+        (self.ip, PEER_PORT_BASE + id).into()
     }
 
     /// Where the other nodes reach a node.
     pub(crate) fn peer_address(&self, id: u16) -> SocketAddr {
-        if self.network.is_some() { (self.ip, 13_000 + id).into() } else { self.listen_address(id) }
+        if self.network.is_some() {
+            (self.ip, PROXY_PORT_BASE + id).into()
+        } else {
+            self.listen_address(id)
+        }
     }
 
     pub(crate) fn network(&self) -> &Network {
         self.network.as_ref().expect("the cluster was built with faults")
     }
 
+    /// Returns the data folder of a node.
     pub(crate) fn data(&self, id: u16) -> PathBuf {
         self.folder.path().join(id.to_string())
     }
@@ -80,7 +101,8 @@ impl Cluster {
     pub(crate) fn start_nodes(&mut self, ids: &[u16]) {
         for id in ids {
             let child = self.command(*id).spawn().unwrap();
-            assert!(self.processes.insert(*id, child).is_none(), "node {id} was running");
+            let previous = self.processes.insert(*id, child);
+            assert!(previous.is_none(), "node {id} was running");
         }
     }
 
@@ -122,6 +144,7 @@ impl Cluster {
         self.processes[&id].id()
     }
 
+    /// Stops a node with SIGTERM, and asserts that it exits successfully.
     pub(crate) fn terminate(&mut self, id: u16) {
         signal(self.pid(id), "-TERM");
         assert!(self.wait(id).success(), "{}", self.output(id));
@@ -137,6 +160,7 @@ impl Cluster {
         self.processes.remove(&id).unwrap().wait().unwrap()
     }
 
+    /// Makes a node's `fsync` calls block, or lets them continue. See `hangs.c`.
     pub(crate) fn hang_disk(&self, id: u16, hangs: bool) {
         let file = self.data(id).with_extension("hangs");
         if hangs { fs::write(file, "").unwrap() } else { fs::remove_file(file).unwrap() }
@@ -147,6 +171,7 @@ impl Cluster {
         fs::read_to_string(self.data(id).with_extension("out")).unwrap()
     }
 
+    /// Waits until a running node says that it is the leader.
     pub(crate) fn leader(&self) -> u16 {
         wait_for("a leader", || {
             self.processes.keys().copied().find(|id| self.client(*id).is_leader())
@@ -170,9 +195,9 @@ impl Cluster {
     }
 
     pub(crate) fn remove_member(&self, id: u16, through: u16) {
-        if let Err(failure) =
-            self.client(through).retry("cluster/member/remove", json!({ "ID": id }))
-        {
+        let result = self.client(through).retry("cluster/member/remove", json!({ "ID": id }));
+        // An earlier attempt may have succeeded although it timed out.
+        if let Err(failure) = result {
             assert_eq!(failure.message, "etcdserver: member not found");
         }
     }
@@ -199,10 +224,14 @@ impl Drop for Cluster {
     fn drop(&mut self) {
         let running: Vec<_> = self.processes.keys().copied().collect();
         self.kill(&running);
-        for id in running.into_iter().filter(|_| thread::panicking()) {
+        if !thread::panicking() {
+            return;
+        }
+        for id in running {
             let output = self.output(id);
             let lines: Vec<_> = output.lines().collect();
-            eprintln!("node {id}:\n{}", lines[lines.len().saturating_sub(20)..].join("\n"));
+            let start = lines.len().saturating_sub(LINES_ON_FAILURE);
+            eprintln!("node {id}:\n{}", lines[start..].join("\n"));
         }
     }
 }
@@ -218,7 +247,8 @@ pub(crate) fn private_loopback() -> Ipv4Addr {
 }
 
 pub(crate) fn signal(pid: u32, signal: &str) {
-    assert!(Command::new("kill").args([signal, &pid.to_string()]).status().unwrap().success());
+    let status = Command::new("kill").args([signal, &pid.to_string()]).status().unwrap();
+    assert!(status.success());
 }
 
 /// Returns the resident memory of a process in MiB.
@@ -237,6 +267,7 @@ pub(crate) fn is_installed(program: &str) -> bool {
     found
 }
 
+/// Reads a number from an environment variable.
 pub(crate) fn setting(variable: &str) -> Option<u64> {
     std::env::var(variable).ok().map(|value| value.parse().expect(variable))
 }
@@ -246,17 +277,19 @@ pub(crate) fn pause(milliseconds: u64) {
     thread::sleep(Duration::from_millis(milliseconds));
 }
 
+/// Polls until `attempt` returns a value. Panics after a timeout, naming `what` was awaited.
 pub(crate) fn wait_for<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) -> T {
     let start = Instant::now();
     loop {
         if let Some(value) = attempt() {
             return value;
         }
-        assert!(start.elapsed() < Duration::from_mins(2), "timed out waiting for: {what}");
-        pause(20);
+        assert!(start.elapsed() < WAIT_TIMEOUT, "timed out waiting for: {what}");
+        pause(POLL_INTERVAL_MILLIS);
     }
 }
 
+/// Polls until the condition holds, like [`wait_for`].
 pub(crate) fn until(what: &str, mut condition: impl FnMut() -> bool) {
     wait_for(what, || condition().then_some(()));
 }

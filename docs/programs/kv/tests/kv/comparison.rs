@@ -15,11 +15,18 @@ use tokio::task::JoinSet;
 
 use crate::client::{Client, put};
 use crate::cluster::{Cluster, FOUNDERS, memory, setting, signal, wait_for};
-use crate::differential::Etcd;
+use crate::etcd::Etcd;
 
 const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../book/charts/kv.svg");
 const ROUNDS: usize = 5;
 const CLIENTS: u32 = 64;
+
+// The layout of the chart, in pixels.
+const FIRST_FIGURE_TOP: usize = 48;
+const FIGURE_HEIGHT: usize = 58;
+const ROW_HEIGHT: usize = 18;
+const BAR_HEIGHT: usize = 10;
+const MAX_BAR_WIDTH: f64 = 240.0;
 
 /// The title and the unit of each figure that `measure` returns.
 const FIGURES: [(&str, &str); 6] = [
@@ -30,6 +37,15 @@ const FIGURES: [(&str, &str); 6] = [
     ("Memory of the three nodes", " MiB"),
     ("From killing the leader to the next put", " ms"),
 ];
+
+/// The measurements of one round, in the order of [`FIGURES`].
+type Round = [f64; FIGURES.len()];
+
+/// The result of [`load`].
+struct Performance {
+    requests_per_second: f64,
+    p99_millis: f64,
+}
 
 #[test]
 #[ignore = "it measures, and needs a quiet machine and etcd"]
@@ -49,18 +65,19 @@ fn draw_the_comparison_with_etcd() {
         let members = [0, 1, 2].map(|index| {
             Etcd::start(cluster.folder.path(), clients[index].address, &peers, index, &flags)
         });
-        etcd.push(measure(&runtime, clients, members.each_ref().map(|member| member.0.id())));
+        etcd.push(measure(&runtime, clients, members.each_ref().map(Etcd::pid)));
     }
     eprintln!("{FIGURES:?}\nkv: {kv:.1?}\netcd: {etcd:.1?}");
     fs::write(CHART, draw(&kv, &etcd)).unwrap();
 }
 
-fn measure(runtime: &Runtime, clients: [Client; 3], pids: [u32; 3]) -> [f64; 6] {
+/// Measures a running cluster, and kills its leader at the end.
+fn measure(runtime: &Runtime, clients: [Client; 3], pids: [u32; 3]) -> Round {
     for client in clients {
         client.put("ready", "1");
     }
-    let (puts, put_p99) = runtime.block_on(load(clients, "Put"));
-    let (gets, get_p99) = runtime.block_on(load(clients, "Range"));
+    let puts = runtime.block_on(load(clients, "Put"));
+    let gets = runtime.block_on(load(clients, "Range"));
     let memory = pids.into_iter().map(memory).sum();
 
     let leader = wait_for("a leader", || clients.iter().position(|client| client.is_leader()));
@@ -69,12 +86,19 @@ fn measure(runtime: &Runtime, clients: [Client; 3], pids: [u32; 3]) -> [f64; 6] 
     signal(pids[leader], "-KILL");
     let killed = Instant::now();
     wait_for("a put", || survivor.call("kv/put", put("after", "1")).ok());
-    [puts, put_p99, gets, get_p99, memory, killed.elapsed().as_secs_f64() * 1e3]
+    let failover_millis = killed.elapsed().as_secs_f64() * 1e3;
+    [
+        puts.requests_per_second,
+        puts.p99_millis,
+        gets.requests_per_second,
+        gets.p99_millis,
+        memory,
+        failover_millis,
+    ]
 }
 
-/// Has the clients call one method for each of their keys, spread over the three nodes. Returns the
-/// requests per second and the p99 latency in milliseconds.
-async fn load(nodes: [Client; 3], method: &'static str) -> (f64, f64) {
+/// Has the clients call one method for each of their keys, spread over the three nodes.
+async fn load(nodes: [Client; 3], method: &'static str) -> Performance {
     let http = reqwest::Client::builder().http2_prior_knowledge().no_proxy().build().unwrap();
     let start = Instant::now();
     let mut tasks = JoinSet::new();
@@ -95,9 +119,10 @@ async fn load(nodes: [Client; 3], method: &'static str) -> (f64, f64) {
         });
     }
     let mut latencies = tasks.join_all().await.concat();
-    let per_second = latencies.len() as f64 / start.elapsed().as_secs_f64();
+    let requests_per_second = latencies.len() as f64 / start.elapsed().as_secs_f64();
     latencies.sort();
-    (per_second, latencies[latencies.len() * 99 / 100].as_secs_f64() * 1e3)
+    let p99 = latencies[latencies.len() * 99 / 100];
+    Performance { requests_per_second, p99_millis: p99.as_secs_f64() * 1e3 }
 }
 
 /// In both requests the key is field 1. The value of a put is field 2.
@@ -111,12 +136,67 @@ fn grpc_message(key: &str, with_value: bool) -> Vec<u8> {
     [&[0][..], &(message.len() as u32).to_be_bytes(), &message].concat()
 }
 
-fn draw(kv: &[[f64; 6]], etcd: &[[f64; 6]]) -> String {
-    let version = Command::new("etcd").arg("--version").output().unwrap().stdout;
-    let version = String::from_utf8(version).unwrap();
-    let version = version.split_whitespace().nth(2).unwrap();
+/// Draws a pair of bars for each figure, and returns the chart as SVG.
+fn draw(kv: &[Round], etcd: &[Round]) -> String {
+    let mut svg = chart_header();
+    for (index, (title, unit)) in FIGURES.into_iter().enumerate() {
+        let top = FIRST_FIGURE_TOP + FIGURE_HEIGHT * index;
+        svg += &format!(
+            "<text x=\"4\" y=\"{top}\" font-weight=\"bold\" class=\"cb-ink\">{title}</text>\n"
+        );
+        let bars = [
+            Bar { name: "kv", class: "cb-c1", value: median(kv, index) },
+            Bar { name: "etcd", class: "cb-muted", value: median(etcd, index) },
+        ];
+        let largest = bars[0].value.max(bars[1].value);
+        for (row, bar) in bars.iter().enumerate() {
+            svg += &bar.draw(top + ROW_HEIGHT * (row + 1), largest, unit);
+        }
+    }
+    svg + "</g>\n</svg>\n"
+}
+
+struct Bar {
+    name: &'static str,
+    /// The CSS class that sets the color.
+    class: &'static str,
+    value: f64,
+}
+
+impl Bar {
+    /// Draws the bar with its labels. A value of `largest` gets the full width.
+    fn draw(&self, baseline: usize, largest: f64, unit: &str) -> String {
+        let Self { name, class, value } = *self;
+        let top = baseline - BAR_HEIGHT;
+        let width = MAX_BAR_WIDTH * value / largest;
+        let decimals = usize::from(value < 100.0);
+        format!(
+            r#"<text x="4" y="{baseline}" class="cb-ink">{name}</text>
+<rect x="44" y="{top}" width="{width:.1}" height="{BAR_HEIGHT}" class="{class}"/>
+<text x="356" y="{baseline}" text-anchor="end" class="cb-ink">{value:.decimals$}{unit}</text>
+"#
+        )
+    }
+}
+
+fn median(rounds: &[Round], figure: usize) -> f64 {
+    let mut values: Vec<f64> = rounds.iter().map(|round| round[figure]).collect();
+    values.sort_by(f64::total_cmp);
+    values[values.len() / 2]
+}
+
+fn etcd_version() -> String {
+    let output = Command::new("etcd").arg("--version").output().unwrap();
+    // It starts like "etcd Version: 3.5.16".
+    let text = String::from_utf8(output.stdout).unwrap();
+    text.split_whitespace().nth(2).unwrap().to_owned()
+}
+
+/// Returns the start of the SVG, with the styles, the title and the footnotes.
+fn chart_header() -> String {
+    let version = etcd_version();
     let cores = std::thread::available_parallelism().unwrap();
-    let mut svg = format!(
+    format!(
         r#"<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 360 426" role="img">
 <title>kv and etcd {version}, three nodes each</title>
 <style>
@@ -129,31 +209,5 @@ svg {{ --ink: #1f2328; --soft: #59636e; --muted: #8c959f; --c1: #0969da }}
 <text x="4" y="402" class="cb-soft">{CLIENTS} clients, values of 256 bytes, all on {cores} cores.</text>
 <text x="4" y="418" class="cb-soft">Medians of {ROUNDS} alternating rounds.</text>
 "#
-    );
-    for (index, (title, unit)) in FIGURES.into_iter().enumerate() {
-        let top = 48 + 58 * index;
-        svg += &format!(
-            "<text x=\"4\" y=\"{top}\" font-weight=\"bold\" class=\"cb-ink\">{title}</text>\n"
-        );
-        let values = [kv, etcd].map(|rounds| {
-            let mut values: Vec<_> = rounds.iter().map(|round| round[index]).collect();
-            values.sort_by(f64::total_cmp);
-            values[values.len() / 2]
-        });
-        for (row, (name, class)) in [("kv", "cb-c1"), ("etcd", "cb-muted")].into_iter().enumerate()
-        {
-            let y = top + 18 * (row + 1);
-            let value = values[row];
-            let width = 240.0 * value / values[0].max(values[1]);
-            let decimals = usize::from(value < 100.0);
-            svg += &format!(
-                r#"<text x="4" y="{y}" class="cb-ink">{name}</text>
-<rect x="44" y="{}" width="{width:.1}" height="10" class="{class}"/>
-<text x="356" y="{y}" text-anchor="end" class="cb-ink">{value:.decimals$}{unit}</text>
-"#,
-                y - 10
-            );
-        }
-    }
-    svg + "</g>\n</svg>\n"
+    )
 }

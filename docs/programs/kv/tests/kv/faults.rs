@@ -1,4 +1,7 @@
 //! Faults outside a node: a network that is slow or cut, a disk that hangs, and a damaged log.
+//!
+//! Nodes reach each other through TCP proxies. A proxy simulates a partition by holding data back
+//! instead of closing the connection, so the nodes notice it only through their timeouts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read as _, Write as _};
@@ -12,6 +15,13 @@ use parking_lot::Mutex;
 
 use crate::cluster::pause;
 
+/// A connection starts with a greeting: a header of 12 bytes, the cluster's ID, and the caller's ID.
+const CALLER_ID_OFFSET: usize = 20;
+/// No node has this ID.
+const UNKNOWN_CALLER: u16 = 0;
+const SLOW_LINK_DELAY_MILLIS: u64 = 150;
+
+/// What is wrong with a node's network link.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) enum Link {
     /// The node can send, but receives nothing.
@@ -39,8 +49,10 @@ impl Network {
         self.faults.lock().clear();
     }
 
+    /// Starts to forward connections from `front` to `node`, unless that node already has a proxy.
     pub(crate) fn proxy(&self, id: u16, front: SocketAddr, node: SocketAddr) {
-        if !self.proxied.lock().insert(id) {
+        let is_new = self.proxied.lock().insert(id);
+        if !is_new {
             return;
         }
         let listener = TcpListener::bind(front).unwrap();
@@ -54,12 +66,9 @@ impl Network {
     }
 
     fn connect(&self, mut caller: &TcpStream, id: u16, node: SocketAddr) -> io::Result<()> {
-        // The caller's ID follows a header of 12 bytes and the cluster's ID in its greeting. With
-        // TLS it is hidden, and a fault affects only the connections that others open to a node.
-        let mut greeting = [0; 22];
+        let mut greeting = [0; CALLER_ID_OFFSET + size_of::<u16>()];
         caller.read_exact(&mut greeting)?;
-        let is_plain = greeting.starts_with(b"raft");
-        let caller_id = if is_plain { u16::from_le_bytes([greeting[20], greeting[21]]) } else { 0 };
+        let caller_id = parse_caller_id(&greeting);
         let mut callee = &TcpStream::connect(node)?;
         callee.write_all(&greeting)?;
         let relay = |from, to, sender, receiver| {
@@ -74,6 +83,7 @@ impl Network {
         Ok(())
     }
 
+    /// Copies data in one direction, and delays it according to the links of both nodes.
     fn relay(
         &self,
         mut from: &TcpStream,
@@ -91,7 +101,7 @@ impl Network {
                 pause(20);
             }
             if [link(sender), link(receiver)].contains(&Some(Link::Slow)) {
-                pause(150);
+                pause(SLOW_LINK_DELAY_MILLIS);
             }
             to.write_all(&buffer[..length])?;
         }
@@ -116,4 +126,12 @@ pub(crate) fn damage_log(data: &Path, key: &str) {
     let offset = bytes.windows(key.len()).position(|window| window == key.as_bytes()).unwrap();
     bytes[offset] ^= 1;
     fs::write(newest, bytes).unwrap();
+}
+
+/// With TLS the ID is hidden, so a fault affects only the connections that others open to a node.
+fn parse_caller_id(greeting: &[u8]) -> u16 {
+    if !greeting.starts_with(b"raft") {
+        return UNKNOWN_CALLER;
+    }
+    u16::from_le_bytes([greeting[CALLER_ID_OFFSET], greeting[CALLER_ID_OFFSET + 1]])
 }

@@ -10,13 +10,7 @@ use serde_json::json;
 use crate::client::{encode, number, put, watch_from};
 use crate::cluster::{Cluster, FOUNDERS, memory, until};
 
-/// Sends the beginning of a request. The node may already have closed the connection.
-fn begin(address: SocketAddr, bytes: &[u8]) -> Option<TcpStream> {
-    let mut socket = TcpStream::connect(address).ok()?;
-    socket.set_write_timeout(Some(Duration::from_secs(10))).ok()?;
-    let _ = socket.write_all(bytes);
-    Some(socket)
-}
+const MIB: usize = 1 << 20;
 
 #[test]
 fn idle_and_slow_connections_lock_no_client_out() {
@@ -30,7 +24,7 @@ fn idle_and_slow_connections_lock_no_client_out() {
         ["", "POST /v3/kv/put HT", "POST /v3/kv/put HTTP/1.1\r\nContent-Length: 9\r\n\r\n{"];
     let beginnings = beginnings.iter().cycle().take(2_000);
     let slow: Vec<_> =
-        beginnings.map_while(|text| begin(client.address, text.as_bytes())).collect();
+        beginnings.map_while(|text| send_start(client.address, text.as_bytes())).collect();
     assert!(slow.len() > 900, "this process could open only {} connections", slow.len());
     client.put("key", "1");
     // The watch has the oldest connection, but it is in use.
@@ -41,7 +35,7 @@ fn idle_and_slow_connections_lock_no_client_out() {
 fn an_endless_body_is_cut_off() {
     let cluster = Cluster::start("");
     let head = b"POST /v3/kv/put HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n";
-    let mut socket = begin(cluster.client(1).address, head).unwrap();
+    let mut socket = send_start(cluster.client(1).address, head).unwrap();
     let chunk = format!("10000\r\n{}\r\n", " ".repeat(1 << 16));
     assert!((0..1024).any(|_| socket.write_all(chunk.as_bytes()).is_err()), "it accepted 64 MiB");
 }
@@ -51,8 +45,9 @@ fn unfinished_bodies_share_one_memory_budget() {
     let cluster = Cluster::start("");
     let client = cluster.client(1);
     let head = "POST /v3/kv/put HTTP/1.1\r\nContent-Length: 3000000\r\n\r\n";
-    let unfinished = format!("{head}{}", " ".repeat(2 << 20));
-    let sockets: Vec<_> = (0..200).map(|_| begin(client.address, unfinished.as_bytes())).collect();
+    let unfinished = format!("{head}{}", " ".repeat(2 * MIB));
+    let sockets: Vec<_> =
+        (0..200).map(|_| send_start(client.address, unfinished.as_bytes())).collect();
     let used = memory(cluster.pid(1));
     assert!(used < 300.0, "{used} MiB for bodies of 400 MiB");
     drop(sockets);
@@ -64,10 +59,11 @@ fn unfinished_logins_do_not_use_up_the_budget_of_writes() {
     let cluster = Cluster::start("");
     let client = cluster.client(1);
     let head = "POST /v3/auth/authenticate HTTP/1.1\r\nContent-Length: 3000000\r\n\r\n";
-    let unfinished = format!("{head}{}", " ".repeat(1 << 20));
-    let _sockets: Vec<_> = (0..140).map(|_| begin(client.address, unfinished.as_bytes())).collect();
+    let unfinished = format!("{head}{}", " ".repeat(MIB));
+    let _sockets: Vec<_> =
+        (0..140).map(|_| send_start(client.address, unfinished.as_bytes())).collect();
     until("a put is not refused for lack of memory", || {
-        let result = client.call("kv/put", put("key", &"v".repeat(1 << 20)));
+        let result = client.call("kv/put", put("key", &"v".repeat(MIB)));
         assert!(!result.as_ref().is_err_and(|failure| failure.message.contains("too many")));
         result.is_ok()
     });
@@ -117,7 +113,7 @@ fn a_call_without_a_token_may_have_only_a_small_body() {
 fn a_full_store_refuses_puts_until_keys_are_deleted() {
     let cluster = Cluster::start("--quota 1");
     let client = cluster.client(1);
-    client.put("large", &"v".repeat(1 << 20));
+    client.put("large", &"v".repeat(MIB));
     let failure = client.retry("kv/put", put("more", "1")).unwrap_err();
     assert_eq!(failure.message, "etcdserver: mvcc: database space exceeded");
     client.retry("kv/deleterange", json!({ "key": encode("large") })).unwrap();
@@ -129,7 +125,7 @@ fn a_history_that_grows_too_large_is_compacted_automatically() {
     let mut cluster = Cluster::start("");
     // A put that keeps the value is a short command, but adds a large change to the history.
     let client = cluster.client(1);
-    client.put("key", &"v".repeat(1 << 20));
+    client.put("key", &"v".repeat(MIB));
     for _ in 0..150 {
         client.retry("kv/put", json!({ "key": encode("key"), "ignore_value": true })).unwrap();
     }
@@ -139,7 +135,7 @@ fn a_history_that_grows_too_large_is_compacted_automatically() {
     assert_eq!(failure.message, "etcdserver: mvcc: required revision has been compacted");
     cluster.kill(&FOUNDERS);
     cluster.start_nodes(&FOUNDERS);
-    assert_eq!(client.get("key").unwrap().len(), 1 << 20);
+    assert_eq!(client.get("key").unwrap().len(), MIB);
 }
 
 #[test]
@@ -152,10 +148,18 @@ fn random_bytes_on_either_port_do_no_harm() {
         for address in [cluster.client(1).address, cluster.peer_address(1)] {
             let mut noise = prefix.as_bytes().to_vec();
             noise.extend((0..rng.usize(..3_000)).map(|_| rng.u8(..)));
-            begin(address, &noise).unwrap();
+            send_start(address, &noise).unwrap();
         }
     }
     cluster.client(1).put("after", "1");
     cluster.terminate(1);
     assert!(!cluster.output(1).contains("panicked"), "{}", cluster.output(1));
+}
+
+/// Sends the beginning of a request. The node may already have closed the connection.
+fn send_start(address: SocketAddr, bytes: &[u8]) -> Option<TcpStream> {
+    let mut socket = TcpStream::connect(address).ok()?;
+    socket.set_write_timeout(Some(Duration::from_secs(10))).ok()?;
+    let _ = socket.write_all(bytes);
+    Some(socket)
 }

@@ -7,6 +7,7 @@ mod clients;
 mod cluster;
 mod comparison;
 mod differential;
+mod etcd;
 mod faults;
 mod leaders;
 mod leases;

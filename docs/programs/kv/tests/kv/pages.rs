@@ -8,12 +8,6 @@ use crate::cluster::{PROGRAM, is_installed, private_loopback, signal};
 
 const PAGE: &str = include_str!("../../../../book/src/run-a-cluster.md");
 
-/// Returns the page's code blocks in one language.
-fn blocks(language: &str) -> impl Iterator<Item = &str> {
-    let blocks = PAGE.split("```").skip(1).step_by(2);
-    blocks.filter_map(move |block| block.strip_prefix(language)?.strip_prefix('\n'))
-}
-
 #[test]
 fn the_commands_of_run_a_cluster_print_what_the_page_shows() {
     if !is_installed("etcdctl") {
@@ -40,19 +34,37 @@ fn the_commands_of_run_a_cluster_print_what_the_page_shows() {
 fn kv_without_arguments_starts_three_nodes_and_restarts_those_that_die() {
     let mut launcher = Command::new(PROGRAM).stdout(Stdio::piped()).spawn().unwrap();
     let lines = BufReader::new(launcher.stdout.take().unwrap()).lines();
-    // As in "Node 1 serves clients at http://127.0.0.1:2379, process 4711".
-    let mut started = lines.map(Result::unwrap).filter_map(|line| {
-        let (address, pid) = line.split_once("http://")?.1.split_once(", process ")?;
-        Some((Client::new(address.parse().unwrap()), pid.parse::<u32>().unwrap()))
-    });
+    let mut started = lines.map(Result::unwrap).filter_map(|line| StartedNode::parse(&line));
     let nodes: Vec<_> = started.by_ref().take(3).collect();
-    nodes[0].0.put("sky", "blue");
-    for (client, pid) in &nodes {
-        signal(*pid, "-KILL");
+    nodes[0].client.put("sky", "blue");
+    for node in &nodes {
+        signal(node.pid, "-KILL");
+        // Wait until the launcher has restarted it.
         started.next().unwrap();
-        assert_eq!(client.get("sky").unwrap(), "blue");
+        assert_eq!(node.client.get("sky").unwrap(), "blue");
     }
     signal(launcher.id(), "-TERM");
     assert!(launcher.wait().unwrap().success());
-    assert!(nodes.iter().all(|(client, _)| client.status().is_null()));
+    assert!(nodes.iter().all(|node| node.client.status().is_null()));
+}
+
+/// A node that the launcher has announced.
+struct StartedNode {
+    client: Client,
+    pid: u32,
+}
+
+impl StartedNode {
+    /// Parses a line like `Node 1 serves clients at http://127.0.0.1:2379, process 4711`.
+    fn parse(line: &str) -> Option<Self> {
+        let (_, rest) = line.split_once("http://")?;
+        let (address, pid) = rest.split_once(", process ")?;
+        Some(Self { client: Client::new(address.parse().unwrap()), pid: pid.parse().unwrap() })
+    }
+}
+
+/// Returns the page's code blocks in one language.
+fn blocks(language: &str) -> impl Iterator<Item = &str> {
+    let blocks = PAGE.split("```").skip(1).step_by(2);
+    blocks.filter_map(move |block| block.strip_prefix(language)?.strip_prefix('\n'))
 }

@@ -1,4 +1,7 @@
-//! Watches and their progress responses.
+//! Tests that a watch delivers every event in order, or says that it cannot.
+//!
+//! A progress response tells a client that it has all events up to a revision. The client resumes
+//! from there after a disconnect, so a progress response that comes too early loses events.
 
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::SeqCst;
@@ -7,37 +10,26 @@ use std::thread;
 use serde_json::{Value, json};
 
 use crate::chaos::SetOnDrop;
-use crate::client::{Response, encode, items, number, revision, watch_from};
+use crate::client::{Client, Response, encode, items, number, revision, watch_from};
 use crate::cluster::{Cluster, others, pause, until};
 use crate::faults::Link;
 
-fn revisions(response: &Value) -> impl Iterator<Item = i64> {
-    items(&response["events"]).iter().map(|event| number(&event["kv"]["mod_revision"]))
-}
-
-/// Reads events up to a revision, and returns their revisions.
-fn read_until(watch: &mut Response, last: i64) -> Vec<i64> {
-    let mut seen = Vec::new();
-    while seen.last() < Some(&last) {
-        seen.extend(revisions(&watch.next().unwrap()));
-    }
-    seen
-}
+/// The watch ID of a progress response that covers all watches of the stream.
+const ALL_WATCHES: i64 = -1;
 
 #[test]
 fn progress_never_overtakes_the_events_that_it_covers() {
     let cluster = Cluster::start("");
     let client = cluster.client(1);
     // These events need many responses, so the request for progress arrives in their midst.
-    let value = "v".repeat(100_000);
-    let last = (0..30).map(|_| client.put("key", &value)).max().unwrap();
+    let last = put_repeatedly(client, 30, &"v".repeat(100_000));
     let requests = [watch_from(2), watch_from(2), json!({ "progress_request": {} })];
     let mut watch = client.stream("watch", &requests).unwrap();
     let mut positions = [0, 0];
     loop {
         let response = watch.next().unwrap();
         let id = number(&response["watch_id"]);
-        if id == -1 {
+        if id == ALL_WATCHES {
             assert_eq!(revision(&response), last);
             assert_eq!(positions, [last, last]);
             return;
@@ -108,8 +100,7 @@ fn a_client_that_does_not_read_blocks_no_write_and_is_told_what_it_lost() {
     let client = cluster.client(1);
     let mut watch = client.stream("watch", &[watch_from(2)]).unwrap();
     // This is more than the socket buffers hold.
-    let value = "v".repeat(500_000);
-    let last = (0..40).map(|_| client.put("key", &value)).max().unwrap();
+    let last = put_repeatedly(client, 40, &"v".repeat(500_000));
     client.retry("kv/compaction", json!({ "revision": last })).unwrap();
     let mut seen = Vec::new();
     let canceled = loop {
@@ -149,4 +140,26 @@ fn watches_beyond_the_limit_are_refused() {
     assert_eq!(create()["cancel_reason"], "etcdserver: too many requests");
     drop(streams);
     until("closed streams release their watches", || create()["canceled"] != true);
+}
+
+/// Writes a value `count` times, and returns the last revision.
+fn put_repeatedly(client: Client, count: usize, value: &str) -> i64 {
+    let mut last = 0;
+    for _ in 0..count {
+        last = last.max(client.put("key", value));
+    }
+    last
+}
+
+fn revisions(response: &Value) -> impl Iterator<Item = i64> {
+    items(&response["events"]).iter().map(|event| number(&event["kv"]["mod_revision"]))
+}
+
+/// Reads events up to a revision, and returns their revisions.
+fn read_until(watch: &mut Response, last: i64) -> Vec<i64> {
+    let mut seen = Vec::new();
+    while seen.last() < Some(&last) {
+        seen.extend(revisions(&watch.next().unwrap()));
+    }
+    seen
 }

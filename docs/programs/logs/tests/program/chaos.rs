@@ -1,5 +1,8 @@
 //! Rotates logs in every usual way and sends `_bulk` requests, while the program is killed and
 //! its disk fills up.
+//!
+//! All lines are numbered. At the end, each line of a file must be stored exactly once. A document
+//! must be stored at least once, because a request whose response was lost is sent again.
 
 use std::io::Write as _;
 use std::path::Path;
@@ -13,10 +16,15 @@ use crate::harness::{
     truncate,
 };
 
+const DOCUMENTS_PER_REQUEST: usize = 10;
+
+/// A log file and how it is rotated.
 #[derive(Clone, Copy)]
 struct Log {
+    /// The word that starts each line.
     key: &'static str,
     file: &'static str,
+    /// Whether the file is copied and truncated instead of renamed.
     copies: bool,
     compresses: bool,
 }
@@ -43,8 +51,10 @@ fn every_line_is_stored_once_despite_rotations_kills_and_a_full_disk() {
     let mut kills = 0;
     while Instant::now() < deadline {
         // Longer runs also let the program live long enough to catch up.
-        pause(fastrand::u64(100..600 + duration.as_secs().min(120) * 50));
-        program.restart_after(if kills % 4 == 2 { FULL_DISK } else { "" });
+        let max_uptime_millis = 600 + duration.as_secs().min(120) * 50;
+        pause(fastrand::u64(100..max_uptime_millis));
+        let is_disk_full = kills % 4 == 2;
+        program.restart_after(if is_disk_full { FULL_DISK } else { "" });
         kills += 1;
     }
     program.restart();
@@ -62,10 +72,10 @@ fn every_line_is_stored_once_despite_rotations_kills_and_a_full_disk() {
 fn ship(address: &str, deadline: Instant) -> usize {
     let mut count = 0;
     while Instant::now() < deadline {
-        let body = documents("shipped", count..count + 10);
+        let body = documents("shipped", count..count + DOCUMENTS_PER_REQUEST);
         let send = || post(address, "/_bulk", AUTHORIZED, &body);
         assert!(eventually(|| send().is_ok_and(|response| response.body["errors"] == false)));
-        count += 10;
+        count += DOCUMENTS_PER_REQUEST;
         pause(100);
     }
     count
@@ -83,18 +93,23 @@ fn write(log: Log, path: &Path, duration: Duration) -> usize {
         count += more;
         if fastrand::u64(..mean_rounds_per_rotation) == 0 {
             rotations += 1;
-            let rotated = path.with_added_extension(rotations.to_string());
-            if log.copies {
-                fs::copy(path, &rotated).unwrap();
-                truncate(path);
-            } else {
-                fs::rename(path, &rotated).unwrap();
-            }
-            if log.compresses {
-                gzip(&rotated);
-            }
+            rotate(log, path, rotations);
         }
         pause(100);
     }
     count
+}
+
+/// Moves the contents of a log to `PATH.NUMBER`, or to `PATH.NUMBER.gz`.
+fn rotate(log: Log, path: &Path, number: u32) {
+    let rotated = path.with_added_extension(number.to_string());
+    if log.copies {
+        fs::copy(path, &rotated).unwrap();
+        truncate(path);
+    } else {
+        fs::rename(path, &rotated).unwrap();
+    }
+    if log.compresses {
+        gzip(&rotated);
+    }
 }

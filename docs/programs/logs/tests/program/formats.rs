@@ -2,16 +2,15 @@
 
 use std::fs;
 use std::io::{Read as _, Write as _};
-use std::net::{TcpListener, TcpStream};
+use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::process::Command;
 
 use chrono::{DateTime, FixedOffset, SubsecRound as _, TimeDelta, Utc};
 
-use crate::harness::{Program, eventually};
+use crate::harness::{Program, TIME_ZONE, eventually};
 
-fn now_in_programs_zone() -> DateTime<FixedOffset> {
-    Utc::now().with_timezone(&FixedOffset::east_opt(7200).unwrap())
-}
+/// Starts a terminal's colour codes, which the program must remove.
+const ESCAPE: char = '\x1b';
 
 #[test]
 fn timestamps_and_levels_are_recognized() {
@@ -39,7 +38,7 @@ fn timestamps_and_levels_are_recognized() {
     for (index, (format, level)) in formats.iter().enumerate() {
         let line = program.wait_for(&format!("format{index}.log"), "file=");
         let expected = format!(" {} {level} ", time.to_utc().format("%FT%T%.3fZ"));
-        assert!(line.contains(&expected) && !line.contains('\x1b'), "{format}: {line}");
+        assert!(line.contains(&expected) && !line.contains(ESCAPE), "{format}: {line}");
     }
 }
 
@@ -66,39 +65,23 @@ fn a_date_without_a_year_is_never_in_the_future() {
 #[ignore = "needs nginx, apache2, redis-server and etcd; `.ci/nightly logs` installs them"]
 fn the_logs_of_real_servers_keep_their_times() {
     let mut program = Program::prepare("");
-    let [nginx, apache, client, peer] = [(); 4].map(|()| {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        listener.local_addr().unwrap()
-    });
-    let nginx_config = format!(
-        "daemon off; master_process off; pid pid; error_log in/nginx-error.log; events {{}}
-         http {{ access_log in/nginx-access.log;
-                 server {{ listen {nginx}; location / {{ proxy_pass http://127.0.0.1:1; }} }} }}"
-    );
-    program.write("nginx.conf", nginx_config);
-    let apache_config = format!(
-        "LoadModule mpm_event_module /usr/lib/apache2/modules/mod_mpm_event.so\nServerName test\n\
-         Listen {apache}\nPidFile apache.pid\nErrorLog in/apache-error.log\n\
-         TransferLog in/apache-access.log\n"
-    );
-    program.write("apache.conf", apache_config);
+    let [nginx, apache, etcd_client, etcd_peer] = [(); 4].map(|()| free_address());
+    program.write("nginx.conf", nginx_config(nginx));
+    program.write("apache.conf", apache_config(apache));
     let script = format!(
         "timeout 4 nginx -p $PWD -c nginx.conf &
          timeout 4 apache2 -d $PWD -f apache.conf -DFOREGROUND &
          timeout 4 redis-server --port 0 --unixsocket redis.sock --logfile in/redis.log &
-         timeout 4 etcd --logger zap --log-outputs in/etcd.log --listen-peer-urls http://{peer} \
-             --listen-client-urls http://{client} --advertise-client-urls http://{client} &
+         timeout 4 etcd --logger zap --log-outputs in/etcd.log --listen-peer-urls http://{etcd_peer} \
+             --listen-client-urls http://{etcd_client} --advertise-client-urls http://{etcd_client} &
          wait"
     );
     let start = Utc::now().trunc_subsecs(0);
     let mut shell = Command::new("sh");
-    shell.args(["-c", &script]).current_dir(program.path("")).env("TZ", "EET-2");
+    shell.args(["-c", &script]).current_dir(program.path("")).env("TZ", TIME_ZONE);
     let mut servers = shell.spawn().unwrap();
     for address in [nginx, apache] {
-        assert!(eventually(|| TcpStream::connect(address).is_ok()));
-        let mut stream = TcpStream::connect(address).unwrap();
-        stream.write_all(b"GET / HTTP/1.0\r\n\r\n").unwrap();
-        stream.read_to_end(&mut Vec::new()).unwrap();
+        request_home_page(address);
     }
     servers.wait().unwrap();
     let end = Utc::now();
@@ -115,4 +98,39 @@ fn the_logs_of_real_servers_keep_their_times() {
         }
     }
     program.wait_for("nginx-access.log level=error", "\" 502 ");
+}
+
+fn now_in_programs_zone() -> DateTime<FixedOffset> {
+    let two_hours_east = FixedOffset::east_opt(2 * 60 * 60).unwrap();
+    Utc::now().with_timezone(&two_hours_east)
+}
+
+fn free_address() -> SocketAddr {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    listener.local_addr().unwrap()
+}
+
+/// Proxies to a closed port, so that a request also writes to the error log.
+fn nginx_config(address: SocketAddr) -> String {
+    format!(
+        "daemon off; master_process off; pid pid; error_log in/nginx-error.log; events {{}}
+         http {{ access_log in/nginx-access.log;
+                 server {{ listen {address}; location / {{ proxy_pass http://127.0.0.1:1; }} }} }}"
+    )
+}
+
+fn apache_config(address: SocketAddr) -> String {
+    format!(
+        "LoadModule mpm_event_module /usr/lib/apache2/modules/mod_mpm_event.so\nServerName test\n\
+         Listen {address}\nPidFile apache.pid\nErrorLog in/apache-error.log\n\
+         TransferLog in/apache-access.log\n"
+    )
+}
+
+/// Waits for a web server to start, and sends one request for it to log.
+fn request_home_page(address: SocketAddr) {
+    assert!(eventually(|| TcpStream::connect(address).is_ok()));
+    let mut stream = TcpStream::connect(address).unwrap();
+    stream.write_all(b"GET / HTTP/1.0\r\n\r\n").unwrap();
+    stream.read_to_end(&mut Vec::new()).unwrap();
 }

@@ -1,85 +1,114 @@
-//! Starts the program in a temporary folder, and asks it questions over HTTP.
+//! Runs the real program in a temporary folder, and observes it as a user would.
+//!
+//! A test writes log files into the folder of a [`Program`], and then searches for their lines over
+//! HTTP. The program reads files in the background, so the assertions poll until they hold. The
+//! folder outlives the process, which lets a test kill the program and check what it recovers.
 
-use std::fs::{self, File};
-use std::io::{self, BufReader, Read as _, Write as _};
-use std::net::TcpStream;
-use std::ops::Range;
-use std::path::{Path, PathBuf};
+mod files;
+mod http;
+mod lines;
+
+use std::io::{BufReader, Write as _};
+use std::net::{Ipv4Addr, TcpStream};
+use std::path::PathBuf;
 use std::process::{Command, ExitStatus, Stdio};
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{fs, thread};
 
-use flate2::{Compression, write::GzEncoder};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use serde_json::{Value, json};
 use tempfile::TempDir;
 use test_support::Process;
 
-const TIMEOUT: Duration = Duration::from_mins(2);
-pub(crate) const TOKEN: &str = "hunter2-hunter2-hunter2";
-pub(crate) const AUTHORIZED: &str = "Authorization: Bearer hunter2-hunter2-hunter2";
-/// A shell prefix under which no file can grow beyond 50 kB, as if the disk were full.
-pub(crate) const FULL_DISK: &str = "ulimit -S -f 100;";
+pub(crate) use self::files::{append, gzip, truncate};
+pub(crate) use self::http::post;
+pub(crate) use self::lines::{documents, filler, numbered};
 
-/// The program reads the folder `in` and the file `alone.log`. Its zone is UTC+2.
+/// The token that the program is configured with.
+pub(crate) const TOKEN: &str = "hunter2-hunter2-hunter2";
+/// The HTTP header that presents [`TOKEN`].
+pub(crate) const AUTHORIZED: &str = "Authorization: Bearer hunter2-hunter2-hunter2";
+/// A shell command after which no file can grow beyond 50 kB, as if the disk were full.
+pub(crate) const FULL_DISK: &str = "ulimit -S -f 100;";
+/// The program's time zone, UTC+2, in the notation of the `TZ` variable.
+pub(crate) const TIME_ZONE: &str = "EET-2";
+
+const HTTP_PORT: u16 = 8071;
+const TIMEOUT: Duration = Duration::from_mins(2);
+const POLL_INTERVAL_MILLIS: u64 = 50;
+
+/// An installation of the program that reads the folder `in` and the file `alone.log`.
+///
+/// Dropping it kills the process and deletes the files.
 pub(crate) struct Program {
+    /// `None` while the program is not running.
     process: Option<Process>,
     folder: TempDir,
-    /// It stays the same across restarts.
+    /// The address of the web server, which stays the same across restarts.
     pub(crate) address: String,
+    /// The address of the syslog listener, which changes with every restart.
     pub(crate) syslog: String,
 }
 
 impl Program {
-    /// Prepares the folder without starting the program. `settings` go into the configuration.
-    pub(crate) fn prepare(settings: &str) -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        fs::create_dir(folder.path().join("in")).unwrap();
-        fs::write(folder.path().join("in/first.log"), "it begins\n").unwrap();
-        // On a loopback address of its own, no other test can take the port during a restart.
-        let [a, b, c] = [(); 3].map(|()| fastrand::u8(1..255));
-        let address = format!("127.{a}.{b}.{c}:8071");
-        let config = format!(
-            "token = '{TOKEN}'\nlisten = '{address}'\nsyslog = '127.0.0.1:0'\n\
-             files = ['in', 'alone.log']\n{settings}"
-        );
-        fs::write(folder.path().join("logs.toml"), config).unwrap();
-        Self { process: None, folder, address, syslog: String::new() }
-    }
-
+    /// Starts the program with the default settings, and waits until it is reading files.
     pub(crate) fn start() -> Self {
         let mut program = Self::prepare("");
         program.restart();
         program
     }
 
-    /// Returns after the first scan, from which on new files are read in full.
+    /// Prepares the folder without starting the program. `settings` go into the configuration.
+    pub(crate) fn prepare(settings: &str) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        fs::create_dir(folder.path().join("in")).unwrap();
+        fs::write(folder.path().join("in/first.log"), "it begins\n").unwrap();
+
+        let address = format!("{}:{HTTP_PORT}", private_loopback());
+        let config = format!(
+            "token = '{TOKEN}'\n\
+             listen = '{address}'\n\
+             syslog = '127.0.0.1:0'\n\
+             files = ['in', 'alone.log']\n\
+             {settings}"
+        );
+        fs::write(folder.path().join("logs.toml"), config).unwrap();
+        Self { process: None, folder, address, syslog: String::new() }
+    }
+
+    /// Restarts the program and waits for its first scan, after which new files are read in full.
     pub(crate) fn restart(&mut self) {
         self.restart_after("");
         self.wait_for("begins", "it begins");
     }
 
-    /// Kills the program, and starts it after some shell commands.
-    pub(crate) fn restart_after(&mut self, shell: &str) {
+    /// Kills the program, and starts it in a shell that first runs the commands in `setup`.
+    pub(crate) fn restart_after(&mut self, setup: &str) {
         self.kill();
-        let mut process = Process::spawn(&mut self.command(shell));
-        self.syslog = format!("127.0.0.1:{}", process.word_after("syslog 127.0.0.1:"));
+        let mut process = Process::spawn(&mut self.command(setup));
+        let syslog_port = process.word_after("syslog 127.0.0.1:");
+        self.syslog = format!("127.0.0.1:{syslog_port}");
         self.process = Some(process);
     }
 
-    pub(crate) fn command(&self, shell: &str) -> Command {
-        let script = format!("trap '' XFSZ; {shell} exec {} logs.toml", env!("CARGO_BIN_EXE_logs"));
+    /// Builds a command that runs the shell commands in `setup` and then the program.
+    pub(crate) fn command(&self, setup: &str) -> Command {
+        let executable = env!("CARGO_BIN_EXE_logs");
+        // With SIGXFSZ ignored, a write beyond the file size limit fails instead of being fatal.
+        let script = format!("trap '' XFSZ; {setup} exec {executable} logs.toml");
         let mut command = Command::new("sh");
-        command.args(["-c", &script]).current_dir(self.folder.path()).env("TZ", "EET-2");
+        command.args(["-c", &script]);
+        command.current_dir(self.folder.path());
+        command.env("TZ", TIME_ZONE);
         command.stderr(Stdio::null());
         command
     }
 
+    /// Kills the program, if it is running, without letting it clean up.
     pub(crate) fn kill(&mut self) {
         self.process = None;
     }
 
-    /// Stops the program as systemd does.
+    /// Stops the program with SIGTERM, as systemd does, and waits for it to exit.
     pub(crate) fn terminate(&mut self) -> ExitStatus {
         self.process().signal("TERM");
         self.process.take().unwrap().exit_status()
@@ -89,40 +118,53 @@ impl Program {
         self.process.as_ref().expect("the program is running")
     }
 
-    /// Runs a shell command in which `$PID` is the program's process id.
-    pub(crate) fn shell(&self, script: &str) {
-        let mut command = Command::new("sh");
-        command.args(["-c", script]).env("PID", self.process().id().to_string());
-        assert!(command.status().unwrap().success(), "{script}");
+    /// Simulates a full disk: the running program cannot grow any file beyond `max_file_size`.
+    pub(crate) fn fill_disk(&self, max_file_size: u64) {
+        self.limit_file_size(&max_file_size.to_string());
     }
 
+    /// Undoes [`Self::fill_disk`] or [`FULL_DISK`].
+    pub(crate) fn free_disk(&self) {
+        self.limit_file_size("unlimited");
+    }
+
+    /// Returns the path of a file in the program's folder.
     pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.folder.path().join(name)
     }
 
+    /// Appends to a file in the program's folder, and creates it if necessary.
     pub(crate) fn write(&self, name: &str, text: impl AsRef<[u8]>) {
         append(&self.path(name)).write_all(text.as_ref()).unwrap();
     }
 
+    /// Logs so much [`filler`] that the store has to write its recent lines to blocks.
+    #[track_caller]
+    pub(crate) fn move_recent_lines_to_blocks(&self) {
+        self.write("in/filler.log", filler("filler", 7));
+        let last_line = "\"filler 1791\"";
+        self.wait_for(last_line, "filler");
+    }
+
+    /// Sends a GET request, and returns a reader of the raw response, including its headers.
     pub(crate) fn request(&self, path: &str, token: &str) -> BufReader<TcpStream> {
-        let mut stream = TcpStream::connect(&self.address).unwrap();
-        stream.set_read_timeout(Some(TIMEOUT)).unwrap();
-        write!(
-            stream,
-            "GET {path} HTTP/1.0\r\nHost: logs\r\nAuthorization: Bearer {token}\r\n\r\n"
-        )
-        .unwrap();
-        BufReader::new(stream)
+        http::start_get(&self.address, path, token)
     }
 
+    /// Sends an authorized GET request, and returns the body of the response.
     pub(crate) fn get(&self, path: &str) -> String {
-        let mut response = String::new();
-        self.request(path, TOKEN).read_to_string(&mut response).unwrap();
-        response.split_once("\r\n\r\n").unwrap().1.to_owned()
+        http::get(&self.address, path, TOKEN)
     }
 
+    /// Returns the first page of the lines that match a query, as plain text.
     pub(crate) fn search(&self, query: &str) -> String {
-        self.get(&text_path(query))
+        self.get(&search_path(query))
+    }
+
+    /// Waits until the health check reports that the program cannot do its work.
+    #[track_caller]
+    pub(crate) fn wait_until_not_ready(&self) {
+        assert!(eventually(|| self.get("/health").contains("not ready")));
     }
 
     /// Waits until the result of a search contains `expected`, and returns it.
@@ -137,24 +179,22 @@ impl Program {
         result
     }
 
-    /// The number after `key` in every stored line, sorted. This follows the pages of the result.
+    /// Returns the number after `key` in every stored line, in ascending order.
     pub(crate) fn numbers(&self, key: &str) -> Vec<usize> {
         let mut numbers = Vec::new();
-        let mut path = text_path(key);
+        let mut path = search_path(key);
         loop {
             let page = self.get(&path);
-            let after_key =
-                page.lines().filter_map(|line| Some(line.rsplit_once(&format!("{key} "))?.1));
-            numbers
-                .extend(after_key.filter_map(|rest| rest.split(' ').next()?.parse::<usize>().ok()));
+            numbers.extend(page.lines().filter_map(|line| lines::number_after(key, line)));
+            // If older lines match too, the page ends with the cursor of the next page.
             let Some((_, cursor)) = page.split_once("&before=") else { break };
-            path = format!("{}&before={}", text_path(key), cursor.trim());
+            path = format!("{}&before={}", search_path(key), cursor.trim());
         }
         numbers.sort_unstable();
         numbers
     }
 
-    /// Waits for the lines made by [`numbered`] or [`documents`].
+    /// Waits until the lines `0..count` of [`numbered`] or [`documents`] are all stored.
     #[track_caller]
     pub(crate) fn assert_each_at_least_once(&self, key: &str, count: usize) {
         let mut missing = None;
@@ -166,7 +206,7 @@ impl Program {
         assert_eq!(missing, None, "a line of {key} is missing");
     }
 
-    /// Waits for the lines made by [`numbered`], and checks that none is stored twice.
+    /// Waits for the lines `0..count` of [`numbered`], and checks that none is stored twice.
     #[track_caller]
     pub(crate) fn assert_each_once(&self, key: &str, count: usize) {
         self.assert_each_at_least_once(key, count);
@@ -177,31 +217,15 @@ impl Program {
         self.wait_for(&format!("\"finished {key}\""), "finished");
         assert_eq!(self.numbers(key).len(), count, "lines of {key} were stored twice");
     }
-}
 
-pub(crate) struct Response {
-    pub(crate) status: u16,
-    /// Null unless the body is JSON.
-    pub(crate) body: Value,
-}
-
-/// Fails if the program is not running, or closes the connection without an answer.
-pub(crate) fn post(address: &str, path: &str, headers: &str, body: &str) -> io::Result<Response> {
-    let length = body.len();
-    let request =
-        format!("POST {path} HTTP/1.0\r\n{headers}\r\nContent-Length: {length}\r\n\r\n{body}");
-    let mut stream = TcpStream::connect(address)?;
-    stream.set_read_timeout(Some(TIMEOUT))?;
-    stream.write_all(request.as_bytes())?;
-
-    let response = io::read_to_string(stream)?;
-    let (head, body) = response.split_once("\r\n\r\n").ok_or(io::ErrorKind::UnexpectedEof)?;
-    let status = head.split(' ').nth(1).unwrap().parse().unwrap();
-    Ok(Response { status, body: serde_json::from_str(body).unwrap_or_default() })
-}
-
-pub(crate) fn text_path(query: &str) -> String {
-    format!("/text?q={}", utf8_percent_encode(query, NON_ALPHANUMERIC))
+    fn limit_file_size(&self, limit: &str) {
+        let mut prlimit = Command::new("prlimit");
+        prlimit.args(["--pid", &self.process().id().to_string()]);
+        // The colon sets only the soft limit, which can be raised again.
+        prlimit.arg(format!("--fsize={limit}:"));
+        let status = prlimit.status().unwrap();
+        assert!(status.success(), "{prlimit:?}");
+    }
 }
 
 /// Polls until the condition holds. Returns false after a timeout.
@@ -211,7 +235,7 @@ pub(crate) fn eventually(mut condition: impl FnMut() -> bool) -> bool {
         if condition() {
             return true;
         }
-        pause(50);
+        pause(POLL_INTERVAL_MILLIS);
     }
     false
 }
@@ -221,44 +245,11 @@ pub(crate) fn pause(milliseconds: u64) {
     thread::sleep(Duration::from_millis(milliseconds));
 }
 
-pub(crate) fn numbered(key: &str, numbers: Range<usize>) -> String {
-    let lines: Vec<String> = numbers.map(|number| format!("{key} {number} is done\n")).collect();
-    lines.concat()
+/// Returns a random loopback address, so that no other test can take the port during a restart.
+fn private_loopback() -> Ipv4Addr {
+    Ipv4Addr::new(127, fastrand::u8(1..255), fastrand::u8(1..255), fastrand::u8(1..255))
 }
 
-/// The same lines as the body of a `_bulk` request.
-pub(crate) fn documents(key: &str, numbers: Range<usize>) -> String {
-    let mut body = String::new();
-    for line in numbered(key, numbers).lines() {
-        body += &format!("{}\n{}\n", json!({ "index": {} }), json!({ "message": line }));
-    }
-    body
-}
-
-/// Long random lines, which compress badly.
-pub(crate) fn filler(key: &str, megabytes: usize) -> String {
-    let mut text = String::new();
-    for number in 0..megabytes * 256 {
-        text += &format!("{key} {number} ");
-        text.extend((0..4096).map(|_| fastrand::alphanumeric()));
-        text.push('\n');
-    }
-    text
-}
-
-pub(crate) fn append(path: &Path) -> File {
-    File::options().create(true).append(true).open(path).unwrap()
-}
-
-pub(crate) fn truncate(path: &Path) {
-    File::options().write(true).open(path).unwrap().set_len(0).unwrap();
-}
-
-/// Replaces a file by `FILE.gz`, as gzip does.
-pub(crate) fn gzip(path: &Path) {
-    let archive = File::create(path.with_added_extension("gz")).unwrap();
-    let mut encoder = GzEncoder::new(archive, Compression::fast());
-    io::copy(&mut File::open(path).unwrap(), &mut encoder).unwrap();
-    encoder.finish().unwrap();
-    fs::remove_file(path).unwrap();
+fn search_path(query: &str) -> String {
+    format!("/text?q={}", utf8_percent_encode(query, NON_ALPHANUMERIC))
 }

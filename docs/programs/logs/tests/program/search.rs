@@ -4,7 +4,7 @@ use std::io::BufRead as _;
 
 use chrono::{TimeDelta, Utc};
 
-use crate::harness::{Program, TOKEN, filler, numbered};
+use crate::harness::{Program, TOKEN, numbered};
 
 #[test]
 fn words_and_fields_are_found_in_recent_lines_and_in_blocks() {
@@ -33,8 +33,7 @@ fn words_and_fields_are_found_in_recent_lines_and_in_blocks() {
     ];
     for is_in_block in [false, true] {
         if is_in_block {
-            program.write("in/filler.log", filler("filler", 7));
-            program.wait_for("\"filler 1791\"", "filler");
+            program.move_recent_lines_to_blocks();
         }
         for (query, expected) in cases {
             let result = program.search(&format!("app.log {query}"));
@@ -54,8 +53,7 @@ fn lines_are_in_time_order_across_sources_and_blocks() {
     let step = |number: usize| format!("2025-12-21T17:57:46.{number:03}Z step {number} of trace\n");
     program.write("in/even.log", (0..300).step_by(2).map(step).collect::<String>());
     program.wait_for("trace", "step 298 ");
-    program.write("in/filler.log", filler("filler", 7));
-    program.wait_for("\"filler 1791\"", "filler");
+    program.move_recent_lines_to_blocks();
     program.write("in/odd.log", (1..300).step_by(2).map(step).collect::<String>());
 
     let result = program.wait_for("trace", "step 299 ");

@@ -7,6 +7,7 @@ use std::os::unix::fs::PermissionsExt as _;
 
 use crate::harness::{Program, eventually, gzip, numbered};
 
+/// A message with a Java stack trace, whose lines must be stored as one entry.
 const TRACE: [&str; 3] =
     ["cannot send", "java.io.IOException: reset", "\tat shop.Mail.send(Mail.java:42)"];
 
@@ -26,11 +27,12 @@ fn the_first_start_skips_most_of_what_is_already_there() {
 
 #[test]
 fn binary_files_are_skipped_with_a_note_and_long_lines_are_split() {
+    const PNG_HEADER: &[u8] = b"\x89PNG\r\n\x1a\n\0\0\0\r";
     let program = Program::start();
-    let noise: Vec<u8> =
-        (0..100_000_u32).map(|n| (n.wrapping_mul(2_654_435_761) >> 13) as u8).collect();
-    program.write("in/picture", [b"\x89PNG\r\n\x1a\n\0\0\0\r", &noise[..]].concat());
+    let noise = noise(100_000);
+    program.write("in/picture", [PNG_HEADER, &noise[..]].concat());
     program.write("in/long.log", format!("{}\nlong ends\n", "word ".repeat(100_000)));
+    // Without zero bytes, the same noise counts as text.
     let garbage: Vec<u8> = noise.iter().map(|byte| *byte.max(&1)).collect();
     program.write("in/garbage.log", [&garbage[..], b"\nall is well\n"].concat());
 
@@ -98,32 +100,26 @@ fn syslog_joins_a_stack_trace_that_is_mixed_with_other_lines() {
 
 #[test]
 fn the_journal_resumes_after_a_kill_and_joins_stack_traces() {
-    // This stands in for journalctl, which needs a running systemd.
+    // This script replaces journalctl, which needs a running systemd.
     const SCRIPT: &str =
         "#!/bin/sh\necho \"$@\" >>arguments\nexec tail -n 3 -f --pid=$PPID journal\n";
+    const USE_SCRIPT: &str = "export PATH=$PWD:$PATH;";
     let mut program = Program::prepare("journal = true");
     program.write("journalctl", SCRIPT);
     fs::set_permissions(program.path("journalctl"), Permissions::from_mode(0o755)).unwrap();
-    let message = |micros: u64, message: serde_json::Value| {
-        let fields = serde_json::json!({
-            "__REALTIME_TIMESTAMP": micros.to_string(), "PRIORITY": "6", "_HOSTNAME": "db1",
-            "SYSLOG_IDENTIFIER": "my shop", "MESSAGE": message,
-        });
-        format!("{fields}\n")
-    };
     for (micros, line) in (1_766_339_866_123_454..).zip(TRACE) {
-        program.write("journal", message(micros, line.into()));
+        program.write("journal", journal_record(micros, &line.into()));
     }
-    program.restart_after("export PATH=$PWD:$PATH;");
+    program.restart_after(USE_SCRIPT);
     let expected =
         format!("2025-12-21T17:57:46.123Z error host=db1 app=my-shop {}\n", TRACE.join("\n"));
     program.wait_for("my-shop", &expected);
 
     program.kill();
     fs::remove_file(program.path("journal")).unwrap();
-    program.write("journal", message(1_766_339_866_123_456, TRACE[2].into()));
-    program.write("journal", message(1_766_339_866_123_457, b"ouch".to_vec().into()));
-    program.restart_after("export PATH=$PWD:$PATH;");
+    program.write("journal", journal_record(1_766_339_866_123_456, &TRACE[2].into()));
+    program.write("journal", journal_record(1_766_339_866_123_457, &b"ouch".to_vec().into()));
+    program.restart_after(USE_SCRIPT);
     let result = program.wait_for("my-shop", "app=my-shop ouch");
     assert_eq!(result.matches("Mail.java").count(), 1);
     let arguments = fs::read_to_string(program.path("arguments")).unwrap();
@@ -154,4 +150,22 @@ fn restarted_containers_and_new_pods_are_read() {
         program.write(&path, format!("2025-12-21T17:57:47.123Z stdout F writing to {file}\n"));
         program.wait_for("namespace=shop", &format!("writing to {file}"));
     }
+}
+
+/// Returns bytes that look random, but are the same in every run.
+fn noise(length: u32) -> Vec<u8> {
+    const KNUTH_HASH_MULTIPLIER: u32 = 2_654_435_761;
+    (0..length).map(|index| (index.wrapping_mul(KNUTH_HASH_MULTIPLIER) >> 13) as u8).collect()
+}
+
+/// Returns a line of `journalctl --output=json`. The message is a string or an array of bytes.
+fn journal_record(micros: u64, message: &serde_json::Value) -> String {
+    let fields = serde_json::json!({
+        "__REALTIME_TIMESTAMP": micros.to_string(),
+        "PRIORITY": "6",
+        "_HOSTNAME": "db1",
+        "SYSLOG_IDENTIFIER": "my shop",
+        "MESSAGE": message,
+    });
+    format!("{fields}\n")
 }

@@ -7,15 +7,6 @@ use std::process::Stdio;
 
 use crate::harness::{FULL_DISK, Program, eventually, filler, numbered};
 
-fn blocks(program: &Program) -> Vec<PathBuf> {
-    let paths = fs::read_dir(program.path("logs")).unwrap().map(|item| item.unwrap().path());
-    paths.filter(|path| path.extension().is_some_and(|extension| extension == "block")).collect()
-}
-
-fn size_of_blocks(program: &Program) -> u64 {
-    blocks(program).iter().filter_map(|path| Some(path.metadata().ok()?.len())).sum()
-}
-
 #[test]
 fn a_flood_neither_delays_nor_evicts_another_source() {
     let mut program = Program::prepare("keep = 5");
@@ -29,9 +20,9 @@ fn a_flood_neither_delays_nor_evicts_another_source() {
     program.write("in/calm.log", "and calm again\n");
     program.process().resume();
 
-    let number = |line: String| line.split(' ').next().unwrap().parse::<u64>().unwrap();
-    let last_of_flood = number(program.wait_for("\"flood 4095\"", "flood"));
-    assert!(number(program.wait_for("still", "still calm")) < last_of_flood - 3000);
+    let last_of_flood = line_number(&program.wait_for("\"flood 4095\"", "flood"));
+    let calm_line = line_number(&program.wait_for("still", "still calm"));
+    assert!(calm_line < last_of_flood - 3000);
     assert!(size_of_blocks(&program) <= 5 << 20);
     assert_eq!(program.search("\"flood 0\""), "");
     assert!(program.search("well").contains("all is well"));
@@ -42,16 +33,16 @@ fn a_full_disk_and_a_kill_lose_nothing() {
     let mut program = Program::start();
     program.write("in/app.log", numbered("app", 0..5_000));
     program.wait_for("app", "app 4999 ");
-    program.shell("prlimit --pid $PID --fsize=50000:");
+    program.fill_disk(50_000);
     program.write("in/app.log", numbered("app", 5_000..10_000));
     assert!(eventually(|| program.get("/").contains("Nothing new is stored")));
 
     // It starts although the disk is still full, and can be searched.
     program.restart_after(FULL_DISK);
-    assert!(eventually(|| program.get("/health").contains("not ready")));
+    program.wait_until_not_ready();
     assert!(program.search("app").contains("app 4999 "));
 
-    program.shell("prlimit --pid $PID --fsize=unlimited:");
+    program.free_disk();
     program.assert_each_once("app", 10_000);
     assert!(program.get("/health").contains("live, ready"));
 }
@@ -59,8 +50,7 @@ fn a_full_disk_and_a_kill_lose_nothing() {
 #[test]
 fn a_damaged_block_is_reported_and_the_others_are_still_searched() {
     let mut program = Program::start();
-    program.write("in/filler.log", filler("filler", 7));
-    program.wait_for("\"filler 1791\"", "filler");
+    program.move_recent_lines_to_blocks();
     let block =
         blocks(&program).into_iter().max_by_key(|path| path.metadata().unwrap().len()).unwrap();
     let intact = fs::read(&block).unwrap();
@@ -82,7 +72,8 @@ fn a_damaged_block_is_reported_and_the_others_are_still_searched() {
 fn only_the_owner_can_read_the_store() {
     let program = Program::start();
     let mode = fs::metadata(program.path("logs")).unwrap().permissions().mode();
-    assert_eq!(mode & 0o077, 0);
+    let group_and_others = 0o077;
+    assert_eq!(mode & group_and_others, 0);
 }
 
 #[test]
@@ -103,12 +94,30 @@ fn the_documented_configurations_are_accepted() {
     let help = include_str!("../../help.txt").split("logs.toml is:").nth(1).unwrap();
     for example in [readme.split("```").next().unwrap(), help.split("Search ").next().unwrap()] {
         let mut program = Program::prepare("");
-        let mut config = example.replace("0.0.0.0:5514", "127.0.0.1:0").replace("/var/log", "in");
-        config =
-            config.replace("journal = true", "journal = false").replace("listen =", "# listen =");
+        // Keep the example away from the machine's real ports, logs and journal.
+        let mut config = example
+            .replace("0.0.0.0:5514", "127.0.0.1:0")
+            .replace("/var/log", "in")
+            .replace("journal = true", "journal = false")
+            .replace("listen =", "# listen =");
         config += &format!("\nlisten = '{}'", program.address);
         fs::write(program.path("logs.toml"), config).unwrap();
         program.restart_after("");
         assert!(program.get("/health").contains("live, ready"));
     }
+}
+
+/// Returns the paths of the block files in the store.
+fn blocks(program: &Program) -> Vec<PathBuf> {
+    let paths = fs::read_dir(program.path("logs")).unwrap().map(|item| item.unwrap().path());
+    paths.filter(|path| path.extension().is_some_and(|extension| extension == "block")).collect()
+}
+
+fn size_of_blocks(program: &Program) -> u64 {
+    blocks(program).iter().filter_map(|path| Some(path.metadata().ok()?.len())).sum()
+}
+
+/// Returns the number that the store gave to the first line of a search result.
+fn line_number(result: &str) -> u64 {
+    result.split(' ').next().unwrap().parse().unwrap()
 }
