@@ -6,6 +6,7 @@ use benches::{Contender, Scenario};
 use criterion::Criterion;
 use tokio::runtime::Runtime;
 
+// The limits of a batch. Only the number of items is low enough to be reached.
 const ITEMS: usize = 1_000;
 const BYTES: usize = 1 << 20;
 const AGE: Duration = Duration::from_secs(1);
@@ -19,7 +20,7 @@ macro_rules! with_variant {
     ($variant:ident) => {
         async |load: Load| {
             let limits = batcher::$variant::Limits { items: ITEMS, bytes: BYTES, age: AGE };
-            let (batcher, mut batches) = batcher::$variant::batcher(limits, |_| 8);
+            let (batcher, mut batches) = batcher::$variant::batcher(limits, |_| size_of::<u64>());
             for batcher in vec![batcher; load.tasks] {
                 tokio::spawn(async move {
                     for item in 0..load.items_per_task {

@@ -11,6 +11,12 @@ use tokio::runtime::Builder;
 
 const HOUR: Duration = Duration::from_hours(1);
 
+/// How long the threads run for one sample.
+const SAMPLE_TIME: Duration = Duration::from_millis(20);
+
+/// The number of calls between two checks for the end of a sample.
+const BATCH_SIZE: u64 = 1_000;
+
 pub(crate) fn run(criterion: &mut Criterion) {
     closed(criterion);
     open(criterion);
@@ -27,6 +33,7 @@ fn open(criterion: &mut Criterion) {
     calls(criterion, "circuit-breaker/open", Err(()));
 }
 
+/// Compares the breakers in front of a service that always returns `result`.
 fn calls(criterion: &mut Criterion, name: &str, result: Result<(), ()>) {
     let mut scenario = Scenario::new(criterion, name);
     for threads in [1, 2] {
@@ -48,6 +55,7 @@ fn breaker(result: Result<(), ()>) -> impl AsyncFn() -> bool + Sync {
     async move || breaker.call(ready(result), Result::is_err).await == Ok(Ok(()))
 }
 
+/// Times threads that repeat `call`. It must return `succeeds` without waiting.
 fn contender<'a>(
     name: &'static str,
     threads: usize,
@@ -56,11 +64,11 @@ fn contender<'a>(
 ) -> Contender<'a> {
     let runtime = Builder::new_current_thread().enable_time().build().expect("a runtime");
     Contender::new(name, move |operations| {
-        let race = race(threads, Duration::from_millis(20), |caller| {
+        let race = race(threads, SAMPLE_TIME, |caller| {
             let _context = runtime.enter();
-            while caller.next_calls(1_000) {
+            while caller.next_calls(BATCH_SIZE) {
                 let calls = async {
-                    for _ in 0..1_000 {
+                    for _ in 0..BATCH_SIZE {
                         assert_eq!(call().await, succeeds);
                     }
                 };

@@ -41,6 +41,7 @@ fn computing(criterion: &mut Criterion) {
     Scenario::new(criterion, "fan-out/computing").compare(256, contenders);
 }
 
+/// Returns the contenders that run `items` futures, at most `limit` of them at a time.
 fn contenders(items: u64, limit: usize) -> Vec<Contender<'static>> {
     vec![
         contender("lock", items, move || async move {
@@ -115,8 +116,11 @@ async fn yield_once(item: u64) -> u64 {
     .await
 }
 
+/// Keeps the CPU busy for about ten microseconds, and returns `item` unchanged.
 fn compute(item: u64) -> u64 {
-    (0..6_000).fold(item, |value, step| black_box(value ^ step) ^ step)
+    const STEPS: u64 = 6_000;
+
+    (0..STEPS).fold(item, |value, step| black_box(value ^ step) ^ step)
 }
 
 #[cfg(feature = "competitors")]

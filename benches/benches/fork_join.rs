@@ -15,6 +15,10 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::timeout;
 
+/// Each request of the heartbeat scenario counts the primes below this number.
+const REQUEST_LIMIT: u32 = 30_000;
+const PRIMES_PER_REQUEST: usize = 3245;
+
 pub(crate) fn run(criterion: &mut Criterion) {
     primes(criterion);
     chunks(criterion);
@@ -82,7 +86,7 @@ fn chunks(criterion: &mut Criterion) {
 /// `fork-join/heartbeat` by requests: the time is the longest gap between the beats of a 1 ms
 /// heartbeat, while a burst of requests on the same runtime thread count primes.
 fn heartbeat(criterion: &mut Criterion) {
-    let job = || count_primes(0..black_box(30_000));
+    let job = || count_primes(0..black_box(REQUEST_LIMIT));
     let pool = CpuPool::new(cores(), cores()).unwrap();
     let mut scenario = Scenario::new(criterion, "fork-join/heartbeat");
     for requests in [4, 32] {
@@ -101,6 +105,7 @@ fn heartbeat(criterion: &mut Criterion) {
     }
 }
 
+/// Times repeated calls of `compute`, and checks their sum against the `expected` result.
 fn repeat<'a>(
     name: &'static str,
     expected: u64,
@@ -138,7 +143,7 @@ fn longest_gap<F: Future<Output = usize> + Send + 'static>(
             let counts = timeout(Duration::from_millis(1), &mut finished).await;
             longest = longest.max(last_beat.elapsed());
             if let Ok(counts) = counts {
-                assert_eq!(counts, vec![3245; requests]);
+                assert_eq!(counts, vec![PRIMES_PER_REQUEST; requests]);
                 return longest;
             }
         }

@@ -40,6 +40,7 @@ fn empty_jobs(criterion: &mut Criterion) {
 /// `keyed-queue/uneven` by keys: eight workers run jobs that wait 1 ms, except for four slow keys
 /// that wait 10 ms and hash to the same worker.
 fn uneven(criterion: &mut Criterion) {
+    // Every sixteenth key is slow, and `hashing` gives all of those to worker 0.
     let duration = |key| Duration::from_millis(if key % 16 == 0 { 10 } else { 1 });
     let workload = Workload::new(64, 128, duration);
     Scenario::new(criterion, "keyed-queue/uneven").compare(64, contenders(workload));
@@ -84,7 +85,7 @@ fn contenders(workload: Workload) -> Vec<Contender<'static>> {
     ]
 }
 
-/// `run` returns the number of jobs that it ran.
+/// Times `run`, which executes the whole workload and returns the number of jobs that it ran.
 fn contender<F: Future<Output = usize> + Send + 'static>(
     name: &'static str,
     workload: &Arc<Workload>,

@@ -11,6 +11,12 @@ use prometheus_client::metrics::{counter::Counter, family::Family, histogram::Hi
 
 const PATHS: [&str; 4] = ["/", "/users", "/orders", "/orders/items"];
 
+/// How long the threads run for one sample.
+const SAMPLE_TIME: Duration = Duration::from_millis(20);
+
+/// The number of calls between two checks for the end of a sample.
+const BATCH_SIZE: u64 = 100;
+
 pub(crate) fn run(criterion: &mut Criterion) {
     #[cfg(feature = "competitors")]
     install_recorder();
@@ -89,7 +95,7 @@ fn labels(criterion: &mut Criterion) {
 
 /// Returns a path that the compiler cannot predict.
 fn path(call: u64) -> &'static str {
-    black_box(PATHS[call as usize % 4])
+    black_box(PATHS[call as usize % PATHS.len()])
 }
 
 /// `metrics/observe` by threads: all threads record values in one histogram with 11 buckets.
@@ -102,13 +108,18 @@ fn observe(criterion: &mut Criterion) {
     let mut scenario = Scenario::new(criterion, "metrics/observe");
     for threads in [1, 2] {
         let contenders = vec![
-            contender("lock", threads, |call| lock.observe(call as f64 / 100.0)),
-            contender("channel", threads, |call| channel.observe(call as f64 / 100.0)),
+            contender("lock", threads, |call| lock.observe(seconds(call))),
+            contender("channel", threads, |call| channel.observe(seconds(call))),
             #[cfg(feature = "competitors")]
-            contender("prometheus-client", threads, |call| client.observe(call as f64 / 100.0)),
+            contender("prometheus-client", threads, |call| client.observe(seconds(call))),
         ];
         scenario.compare(threads, contenders);
     }
+}
+
+/// Spreads the calls of a batch over one second, so that they fall into different buckets.
+fn seconds(call: u64) -> f64 {
+    call as f64 / BATCH_SIZE as f64
 }
 
 /// `metrics/lines` by bytes: two threads update separate counters that are this far apart.
@@ -124,7 +135,7 @@ fn false_sharing(criterion: &mut Criterion) {
     for bytes in [8, 64, 128] {
         let threads_started = AtomicUsize::new(0);
         let time = |operations| {
-            let result = race(2, Duration::from_millis(20), |caller| {
+            let result = race(2, SAMPLE_TIME, |caller| {
                 let thread = threads_started.fetch_add(1, Relaxed) % 2;
                 let counter = &counters.0[thread * bytes / size_of::<AtomicU64>()];
                 count_in_batches(caller, |_| {
@@ -137,20 +148,21 @@ fn false_sharing(criterion: &mut Criterion) {
     }
 }
 
+/// Times threads that repeat `count`, which gets the index of the call within its batch.
 fn contender<'a>(
     name: &'static str,
     threads: usize,
     count: impl Fn(u64) + Sync + 'a,
 ) -> Contender<'a> {
     Contender::new(name, move |operations| {
-        race(threads, Duration::from_millis(20), |caller| count_in_batches(caller, &count))
-            .time_of(operations)
+        let result = race(threads, SAMPLE_TIME, |caller| count_in_batches(caller, &count));
+        result.time_of(operations)
     })
 }
 
 fn count_in_batches(caller: &mut Caller, count: impl Fn(u64)) {
-    while caller.next_calls(100) {
-        for call in 0..100 {
+    while caller.next_calls(BATCH_SIZE) {
+        for call in 0..BATCH_SIZE {
             count(call);
         }
     }

@@ -14,6 +14,14 @@ mod raft_rs;
 
 type Command = [u8; 64];
 
+const COMMAND: Command = [7; 64];
+
+/// After this time, a client tries the next node.
+const PROPOSAL_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// How long the clients run for one sample.
+const SAMPLE_TIME: Duration = Duration::from_millis(100);
+
 pub(crate) fn run(criterion: &mut Criterion) {
     agree(criterion);
 }
@@ -48,6 +56,7 @@ macro_rules! start_cluster {
                     peer.receive(message);
                 }
             };
+            // Nothing is saved and nothing is applied, so `drop` serves as both callbacks.
             let node = Node::start(id, &[0, 1, 2], Vec::new(), drop, send, drop);
             *cluster.nodes[id as usize].write() = Some(node);
         }
@@ -57,7 +66,7 @@ macro_rules! start_cluster {
             let id = likely_leader.load(Relaxed);
             let slot = cluster.nodes[id].read();
             let node = slot.as_ref().expect("the node is running");
-            let result = node.propose([7; 64], Duration::from_secs(1));
+            let result = node.propose(COMMAND, PROPOSAL_TIMEOUT);
             if result.is_ok() {
                 return;
             }
@@ -74,7 +83,7 @@ fn clients(count: usize, commit: impl Fn() + Sync) -> impl Fn(u64) -> Duration {
                 commit();
             }
         };
-        race(count, Duration::from_millis(100), client).time_of(commands)
+        race(count, SAMPLE_TIME, client).time_of(commands)
     }
 }
 

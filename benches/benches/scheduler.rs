@@ -50,6 +50,7 @@ fn runs(criterion: &mut Criterion) {
     Scenario::new(criterion, "scheduler/runs").compare(JOBS, contenders);
 }
 
+/// Counts the runs of all jobs, and wakes the benchmark once there have been enough.
 #[derive(Default)]
 struct Counter {
     runs_left: AtomicU64,
@@ -71,6 +72,7 @@ impl Counter {
     }
 }
 
+/// Times the runs of the jobs that `start_jobs` starts. Its result keeps them alive.
 fn time_per_run<'a, Jobs>(
     name: &'static str,
     start_jobs: impl Fn(&Arc<Counter>) -> Jobs + 'a,
@@ -119,6 +121,7 @@ async fn send_lateness(sender: mpsc::Sender<Duration>) {
     let _ = sender.send(lateness).await;
 }
 
+/// Reports the lateness that a job sends as if it were the time of an operation.
 fn lateness<'a, Jobs>(
     name: &'static str,
     start_job: impl AsyncFn(mpsc::Sender<Duration>) -> Jobs + 'a,

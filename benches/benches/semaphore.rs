@@ -12,6 +12,10 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::task::{LocalSet, yield_now};
 
 const TASKS: u64 = 64;
+const THREADS: usize = 4;
+
+/// The number of permits in the scenarios with tasks.
+const PERMITS: usize = 4;
 
 pub(crate) fn run(criterion: &mut Criterion) {
     free(criterion);
@@ -21,12 +25,12 @@ pub(crate) fn run(criterion: &mut Criterion) {
 
 /// `semaphore/free` by tasks: one task acquires an available permit and releases it.
 fn free(criterion: &mut Criterion) {
-    let lock = lock::Semaphore::new(4);
-    let channel = channel::Semaphore::new(4);
+    let lock = lock::Semaphore::new(PERMITS);
+    let channel = channel::Semaphore::new(PERMITS);
     #[cfg(feature = "competitors")]
-    let tokio = Arc::new(tokio::sync::Semaphore::new(4));
+    let tokio = Arc::new(tokio::sync::Semaphore::new(PERMITS));
     #[cfg(feature = "competitors")]
-    let async_lock = Arc::new(async_lock::Semaphore::new(4));
+    let async_lock = Arc::new(async_lock::Semaphore::new(PERMITS));
     let contenders = vec![
         one_task("lock", async || lock.acquire().await),
         one_task("channel", async || channel.acquire().await),
@@ -41,12 +45,12 @@ fn free(criterion: &mut Criterion) {
 /// `semaphore/tasks` by tasks: tasks on one thread share four permits and yield while they hold
 /// one; async-lock is not fair.
 fn tasks(criterion: &mut Criterion) {
-    let lock = lock::Semaphore::new(4);
-    let channel = channel::Semaphore::new(4);
+    let lock = lock::Semaphore::new(PERMITS);
+    let channel = channel::Semaphore::new(PERMITS);
     #[cfg(feature = "competitors")]
-    let tokio = Arc::new(tokio::sync::Semaphore::new(4));
+    let tokio = Arc::new(tokio::sync::Semaphore::new(PERMITS));
     #[cfg(feature = "competitors")]
-    let async_lock = Arc::new(async_lock::Semaphore::new(4));
+    let async_lock = Arc::new(async_lock::Semaphore::new(PERMITS));
     let contenders = vec![
         many_tasks("lock", async move || lock.acquire().await),
         many_tasks("channel", async move || channel.acquire().await),
@@ -76,13 +80,14 @@ fn threads(criterion: &mut Criterion) {
         #[cfg(feature = "competitors")]
         many_threads("async-lock", || async_lock.acquire_blocking()),
     ];
-    Scenario::new(criterion, "semaphore/threads").compare(4, contenders);
+    Scenario::new(criterion, "semaphore/threads").compare(THREADS, contenders);
 }
 
 fn runtime() -> Runtime {
     Builder::new_current_thread().build().expect("no I/O driver is started")
 }
 
+/// Times one task that acquires a permit and releases it at once.
 fn one_task<'a, P>(name: &'static str, acquire: impl AsyncFn() -> P + 'a) -> Contender<'a> {
     Contender::new(name, move |operations| {
         runtime().block_on(async {
@@ -95,13 +100,16 @@ fn one_task<'a, P>(name: &'static str, acquire: impl AsyncFn() -> P + 'a) -> Con
     })
 }
 
+/// Times [`TASKS`] tasks that yield while they hold a permit, so that the others have to wait.
 fn many_tasks<'a, P: 'static>(
     name: &'static str,
     acquire: impl AsyncFn() -> P + Clone + 'static,
 ) -> Contender<'a> {
-    let permits = [(); 4].map(|()| acquire().now_or_never().expect("four are free"));
+    // A semaphore that did not enforce its limit would win unfairly.
+    let permits = [(); PERMITS].map(|()| acquire().now_or_never().expect("four are free"));
     assert!(acquire().now_or_never().is_none(), "{name} admits a fifth caller");
     drop(permits);
+
     Contender::new(name, move |operations| {
         let tasks = LocalSet::new();
         let share = operations.div_ceil(TASKS);
@@ -121,11 +129,12 @@ fn many_tasks<'a, P: 'static>(
     })
 }
 
+/// Times [`THREADS`] threads that each acquire a permit and release it at once.
 fn many_threads<'a, P>(name: &'static str, acquire: impl Fn() -> P + Sync + 'a) -> Contender<'a> {
     Contender::new(name, move |operations| {
         // Long enough for the threads to contend, however few operations criterion asks for.
         let limit = Duration::from_micros(100 * operations.min(250));
-        let run = race(4, limit, |caller| {
+        let run = race(THREADS, limit, |caller| {
             while caller.next_call() {
                 drop(acquire());
             }

@@ -68,12 +68,14 @@ impl Drop for Directory {
     }
 }
 
+/// Returns the participants 1 and 2, each of which holds one account.
 fn banks(logs: [impl Log + 'static; 2]) -> Participants {
     let [one, two] =
         logs.map(|log| Embedded::open(log, Account { balance: 0 }).expect("a new log"));
     vec![(1, Arc::new(one)), (2, Arc::new(two))]
 }
 
+/// Moves one unit of money from participant 1 to participant 2.
 fn transfer() -> Operations {
     vec![(1, "-1".into()), (2, "1".into())]
 }
@@ -93,6 +95,7 @@ fn clients<E: Debug>(
     }
 }
 
+/// Compares the variants on the kind of log that `open` creates.
 fn compare<L: Log + 'static>(criterion: &mut Criterion, name: &str, open: impl Fn(&Path) -> L) {
     let mut scenario = Scenario::new(criterion, name);
     for count in [1, 64] {

@@ -26,20 +26,28 @@ pub fn compare(contenders: &[&Contender<'_>]) -> Vec<Measured> {
         }
     }
 
-    let summarize = |(contender, own): (&&Contender<'_>, &Vec<Sample>)| {
-        let rounds = own.iter().zip(&samples[0]);
-        let ratios: Vec<_> = rounds.map(|(own, first)| own.time / first.time).collect();
-        let times: Vec<_> = own.iter().map(|sample| sample.time).collect();
-        Measured {
-            name: contender.name.to_owned(),
-            time: median(&times),
-            ratio: Ratio::of(&ratios),
-            costs: costs(contender, own),
-        }
-    };
-    contenders.iter().zip(&samples).map(summarize).collect()
+    let mut results = Vec::new();
+    for (contender, own_samples) in contenders.iter().zip(&samples) {
+        results.push(summarize(contender, own_samples, &samples[0]));
+    }
+    results
 }
 
+/// Reduces a contender's rounds to one result. Each is divided by the same round of `baseline`.
+fn summarize(contender: &Contender<'_>, samples: &[Sample], baseline: &[Sample]) -> Measured {
+    let rounds = samples.iter().zip(baseline);
+    let ratios: Vec<_> = rounds.map(|(sample, baseline)| sample.time / baseline.time).collect();
+    let times: Vec<_> = samples.iter().map(|sample| sample.time).collect();
+    Measured {
+        name: contender.name.to_owned(),
+        time: median(&times),
+        ratio: Ratio::of(&ratios),
+        costs: costs(contender, samples),
+    }
+}
+
+/// Returns the costs besides time. Counting allocations and timing each call would distort the
+/// `samples`, so those two get extra rounds.
 fn costs(contender: &Contender<'_>, samples: &[Sample]) -> Costs {
     let usage = |field: fn(Usage) -> f64| {
         median_of(samples.iter().map(|sample| Some(field(sample.usage?) / sample.operations)))
@@ -64,6 +72,7 @@ fn costs(contender: &Contender<'_>, samples: &[Sample]) -> Costs {
     }
 }
 
+/// Returns the median, or `None` if any of the values is missing.
 fn median_of(values: impl Iterator<Item = Option<f64>>) -> Option<f64> {
     let values: Vec<_> = values.collect::<Option<_>>()?;
     Some(median(&values))

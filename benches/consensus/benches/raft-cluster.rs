@@ -1,9 +1,13 @@
 //! Three nodes in one process, compared with `TiKV`'s `raft` crate on the same write-ahead log.
+//!
+//! One client keeps a fixed number of commands in flight. The network is a function call and the
+//! state machine does nothing, so the time is that of the protocol and of its log.
 
 use std::collections::VecDeque;
+use std::fs;
+use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
-use std::{fs, path::PathBuf};
 
 use benches::{Contender, Scenario, settings};
 use criterion::{Criterion, criterion_group, criterion_main};
@@ -14,7 +18,48 @@ use wal::{Options, Record, Wal};
 #[path = "../peers/raft_rs.rs"]
 mod raft_rs;
 
-fn folder(parent: &str, name: &str, id: NodeId) -> PathBuf {
+/// The peer in `raft_rs` proposes the same bytes.
+const COMMAND: [u8; 64] = [7; 64];
+
+/// A folder whose files are kept in memory.
+const RAM_DISK: &str = "/dev/shm";
+
+/// `raft-cluster/memory` by commands: the number of commands in flight, with the logs in memory.
+fn memory(criterion: &mut Criterion) {
+    compare(criterion, "raft-cluster/memory", RAM_DISK);
+}
+
+/// `raft-cluster/durable` by commands: the number of commands in flight, each until the leader has
+/// applied it.
+fn durable(criterion: &mut Criterion) {
+    compare(criterion, "raft-cluster/durable", env!("CARGO_TARGET_TMPDIR"));
+}
+
+/// Measures both implementations, with their logs in folders below `parent`.
+fn compare(criterion: &mut Criterion, name: &str, parent: &str) {
+    let nodes = start_cluster(parent);
+    let mut scenario = Scenario::new(criterion, name);
+    let leader = nodes[0].get().unwrap();
+    let propose_to_raft_rs = raft_rs::start(|id| {
+        let folder = fresh_folder(parent, "raft-rs", id);
+        let (log, _) = Wal::open(folder, &Options::new(id), |_| ()).unwrap();
+        move |entries: &[u8]| {
+            log.force(&[Record::new(1, entries)]).unwrap();
+        }
+    });
+
+    for in_flight in [1, 64, 1_024] {
+        let ours =
+            pipelined(in_flight, || leader.submit(COMMAND), |command| command.wait().unwrap());
+        let theirs = pipelined(in_flight, &propose_to_raft_rs, |applied| applied.recv().unwrap());
+        let contenders =
+            vec![Contender::new("raft-cluster", ours), Contender::new("raft_rs", theirs)];
+        scenario.compare(in_flight, contenders);
+    }
+}
+
+/// Returns the path for a node's log, and removes what an earlier run has left there.
+fn fresh_folder(parent: &str, name: &str, id: NodeId) -> PathBuf {
     let folder = PathBuf::from(parent).join(format!("{name}-{id}"));
     let _ = fs::remove_dir_all(&folder);
     folder
@@ -42,6 +87,7 @@ fn pipelined<P>(
     }
 }
 
+/// A state machine that ignores its commands.
 struct NoState;
 
 impl Machine for NoState {
@@ -56,10 +102,10 @@ impl Machine for NoState {
     fn restore(&mut self, _: &[u8]) {}
 }
 
-/// The nodes run until the process ends.
+/// The nodes with the ids 1 to 3, each set once it has started. They run until the process ends.
 type Nodes = Arc<[OnceLock<Node<NoState>>; 3]>;
 
-/// Sending a request is a function call.
+/// A network on which sending a request is a function call.
 struct InProcess {
     from: NodeId,
     nodes: Nodes,
@@ -73,49 +119,23 @@ impl Network for InProcess {
     }
 }
 
-fn start(parent: &str) -> Nodes {
+/// Starts three nodes, and returns once node 1 is their leader.
+fn start_cluster(parent: &str) -> Nodes {
     let nodes = Nodes::default();
     for id in 1..=3 {
         let mut config = Config::new(id, 1..=3).unwrap();
         // Node 1 is elected and remains the leader, even on a busy machine.
         config.election *= if id == 1 { 4 } else { 20 };
-        let (disk, stored) = Folder::open(folder(parent, "raft-cluster", id), id).unwrap();
+        let folder = fresh_folder(parent, "raft-cluster", id);
+        let (disk, stored) = Folder::open(folder, id).unwrap();
         let network = Arc::new(InProcess { from: id, nodes: Arc::clone(&nodes) });
         let node = Node::start(config, stored, NoState, disk, network).unwrap();
         nodes[id as usize - 1].set(node).unwrap();
     }
     // Proposals fail until node 1 has been elected.
-    while nodes[0].get().unwrap().propose([7; 64]).is_err() {}
-    nodes
-}
-
-fn compare(criterion: &mut Criterion, name: &str, parent: &str) {
-    let nodes = start(parent);
-    let mut scenario = Scenario::new(criterion, name);
     let leader = nodes[0].get().unwrap();
-    let propose = raft_rs::start(|id| {
-        let folder = folder(parent, "raft-rs", id);
-        let (disk, _) = Wal::open(folder, &Options::new(id), |_| ()).unwrap();
-        move |entries: &[u8]| _ = disk.force(&[Record::new(1, entries)]).unwrap()
-    });
-    for commands in [1, 64, 1_024] {
-        let ours =
-            pipelined(commands, || leader.submit([7; 64]), |command| command.wait().unwrap());
-        let theirs = pipelined(commands, &propose, |applied| applied.recv().unwrap());
-        let all = vec![Contender::new("raft-cluster", ours), Contender::new("raft_rs", theirs)];
-        scenario.compare(commands, all);
-    }
-}
-
-/// `raft-cluster/memory` by commands: the number of commands in flight, with the logs in memory.
-fn memory(criterion: &mut Criterion) {
-    compare(criterion, "raft-cluster/memory", "/dev/shm");
-}
-
-/// `raft-cluster/durable` by commands: the number of commands in flight, each until the leader has
-/// applied it.
-fn durable(criterion: &mut Criterion) {
-    compare(criterion, "raft-cluster/durable", env!("CARGO_TARGET_TMPDIR"));
+    while leader.propose(COMMAND).is_err() {}
+    nodes
 }
 
 criterion_group! { name = benches; config = settings(); targets = memory, durable }

@@ -1,4 +1,7 @@
 //! Three nodes of `TiKV`'s `raft` crate, each on its own thread, connected by channels.
+//!
+//! The crate provides only the protocol, so this file adds the loop that drives it. The nodes have no
+//! timers: node 1 starts one election and then remains the leader.
 
 use std::collections::VecDeque;
 use std::{iter, thread};
@@ -6,6 +9,36 @@ use std::{iter, thread};
 use crossbeam_channel::{Receiver, Sender, bounded};
 use raft_rs::{Config, RawNode, eraftpb::Message, storage::MemStorage};
 
+/// The same command that the other contenders propose.
+const COMMAND: [u8; 64] = [7; 64];
+
+const MAX_MESSAGE_BYTES: u64 = 1 << 20;
+
+/// This is so large that nodes never block while they send to each other.
+const INBOX_CAPACITY: usize = 1 << 16;
+
+/// Starts the nodes, which run until the process ends. Returns a function that proposes a command,
+/// and whose result receives a message once that command has been applied.
+pub(crate) fn start<S: Fn(&[u8]) + Send + 'static>(
+    open_log: impl Fn(u64) -> S,
+) -> impl Fn() -> Receiver<()> {
+    let (inboxes, receivers): (Vec<_>, Vec<_>) = (0..3).map(|_| bounded(INBOX_CAPACITY)).unzip();
+    for (id, inbox) in (1..).zip(receivers) {
+        let save = open_log(id);
+        let inboxes = inboxes.clone();
+        thread::spawn(move || Node::new(id, save, inboxes).run(&inbox));
+    }
+    let propose = move || {
+        let (caller, applied) = bounded(1);
+        inboxes[0].send(Event::Propose(caller)).unwrap();
+        applied
+    };
+    // Proposals fail until node 1 has been elected.
+    while propose().recv().is_err() {}
+    propose
+}
+
+/// What a node receives in its inbox.
 enum Event {
     Message(Message),
     /// Proposes a command, and notifies the sender once it has been applied.
@@ -24,8 +57,12 @@ struct Node<S> {
 
 impl<S: Fn(&[u8])> Node<S> {
     fn new(id: u64, save: S, inboxes: Vec<Sender<Event>>) -> Self {
-        let config =
-            Config { id, batch_append: true, max_size_per_msg: 1 << 20, ..Config::default() };
+        let config = Config {
+            id,
+            batch_append: true,
+            max_size_per_msg: MAX_MESSAGE_BYTES,
+            ..Config::default()
+        };
         let store = MemStorage::new_with_conf_state((vec![1, 2, 3], vec![]));
         let mut raft = RawNode::with_default_logger(&config, store.clone()).unwrap();
         if id == 1 {
@@ -51,7 +88,7 @@ impl<S: Fn(&[u8])> Node<S> {
             Event::Message(message) => self.raft.step(message).unwrap(),
             Event::Propose(caller) => {
                 // This fails until the node has been elected.
-                let proposed = self.raft.propose(vec![], vec![7; 64]);
+                let proposed = self.raft.propose(vec![], COMMAND.to_vec());
                 if proposed.is_ok() {
                     self.waiting.push_back(caller);
                 }
@@ -79,8 +116,11 @@ impl<S: Fn(&[u8])> Node<S> {
         let mut light = self.raft.advance(ready);
         self.send(light.take_messages());
         committed.extend(light.take_committed_entries());
+
+        // A new leader commits an empty entry, for which no caller waits.
         let commands = committed.iter().filter(|entry| !entry.data.is_empty()).count();
-        for caller in self.waiting.drain(..commands.min(self.waiting.len())) {
+        let answered = commands.min(self.waiting.len());
+        for caller in self.waiting.drain(..answered) {
             caller.send(()).unwrap();
         }
         self.raft.advance_apply();
@@ -91,25 +131,4 @@ impl<S: Fn(&[u8])> Node<S> {
             self.inboxes[message.to as usize - 1].send(Event::Message(message)).unwrap();
         }
     }
-}
-
-/// Starts the nodes, which run until the process ends. Returns a function that proposes a command,
-/// and whose result receives a message once that command has been applied.
-pub(crate) fn start<S: Fn(&[u8]) + Send + 'static>(
-    open_log: impl Fn(u64) -> S,
-) -> impl Fn() -> Receiver<()> {
-    let (inboxes, receivers): (Vec<_>, Vec<_>) = (0..3).map(|_| bounded(1 << 16)).unzip();
-    for (id, inbox) in (1..).zip(receivers) {
-        let save = open_log(id);
-        let inboxes = inboxes.clone();
-        thread::spawn(move || Node::new(id, save, inboxes).run(&inbox));
-    }
-    let propose = move || {
-        let (caller, applied) = bounded(1);
-        inboxes[0].send(Event::Propose(caller)).unwrap();
-        applied
-    };
-    // Proposals fail until node 1 has been elected.
-    while propose().recv().is_err() {}
-    propose
 }

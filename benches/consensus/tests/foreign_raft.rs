@@ -13,7 +13,24 @@ mod quorum;
 #[path = "foreign_raft/registry.rs"]
 mod registry;
 
+/// The number of cases that are not skipped.
+const EXPECTED_CASES: usize = 182;
+
+#[test]
+fn every_foreign_case_has_the_same_outcome() {
+    let quorum_cases = replay("quorum", quorum::outcome);
+    let membership_cases = replay("confchange", membership::outcome);
+
+    let cases = quorum_cases + membership_cases;
+    assert_eq!(cases, EXPECTED_CASES, "some cases were not found");
+    // Unlike `eprintln!`, this is not captured by the test harness.
+    writeln!(std::io::stderr(), "COUNT foreign_raft_cases={cases}/{EXPECTED_CASES}")
+        .expect("stderr is open");
+}
+
 /// Runs every file in a folder with a fresh state, and returns the number of cases.
+///
+/// It panics if `run_case` returns a different text than the file expects.
 fn replay<S: Default>(folder: &str, run_case: fn(&mut S, TestCase) -> String) -> usize {
     let mut cases = 0;
     let folder = registry::folder_of("raft").join("src").join(folder).join("testdata");
@@ -30,11 +47,4 @@ fn replay<S: Default>(folder: &str, run_case: fn(&mut S, TestCase) -> String) ->
         is_skipped,
     );
     cases
-}
-
-#[test]
-fn every_foreign_case_has_the_same_outcome() {
-    let cases = replay("quorum", quorum::outcome) + replay("confchange", membership::outcome);
-    assert_eq!(cases, 182, "some cases were not found");
-    writeln!(std::io::stderr(), "COUNT foreign_raft_cases={cases}/182").expect("stderr is open");
 }

@@ -16,40 +16,47 @@ svg { --ink: #1f2328; --soft: #59636e; --muted: #8c959f; --grid: #d1d9e0; --c1: 
 </style>
 ";
 
-const ROW: f64 = 18.0;
+/// The space between the text and the left and right edges.
+const MARGIN: f64 = 4.0;
 
-/// The length of the longest bar, which lies between the names and the times.
-const BAR: f64 = 170.0;
+/// The space that the title takes at the top.
+const TITLE_HEIGHT: f64 = 26.0;
+
+const ROW_HEIGHT: f64 = 18.0;
+const SPACE_ABOVE_HEADING: f64 = 4.0;
+const SPACE_BELOW_BARS: f64 = 10.0;
+
+// The bars lie between the names and the times.
+const BAR_LEFT: f64 = 122.0;
+const BAR_HEIGHT: f64 = 10.0;
+const LONGEST_BAR: f64 = 170.0;
 
 /// Draws a bar for each contender in each row of the record. Other crates are gray.
 pub(crate) fn svg(recipe: &str, record: &Record, is_ours: impl Fn(&str) -> bool) -> String {
     let mut bars = String::new();
-    let mut y = 26.0;
+    let mut y = TITLE_HEIGHT;
     for (name, row) in record.rows() {
-        y += ROW + 4.0;
+        y += ROW_HEIGHT + SPACE_ABOVE_HEADING;
         let heading = format!("<tspan font-weight=\"bold\">{name}</tspan>");
-        bars += &text(4.0, y, "start", "cb-ink", &heading);
+        bars += &text(MARGIN, y, "start", "cb-ink", &heading);
 
         let slowest = row.iter().map(Measurement::time).fold(0.0, f64::max);
         for measurement in row {
-            y += ROW;
+            y += ROW_HEIGHT;
             let color = match measurement.contender.as_str() {
                 "channel" => "cb-c2",
                 contender if is_ours(contender) => "cb-c1",
                 _ => "cb-muted",
             };
-            bars += &text(4.0, y, "start", "cb-ink", &measurement.contender);
-            bars += &format!(
-                "<rect x=\"122\" y=\"{}\" width=\"{:.1}\" height=\"10\" class=\"{color}\"/>\n",
-                y - 10.0,
-                (measurement.time() / slowest * BAR).max(1.0),
-            );
-            bars += &text(WIDTH - 4.0, y, "end", "cb-ink", &format_time(measurement.time()));
+            bars += &text(MARGIN, y, "start", "cb-ink", &measurement.contender);
+            bars += &bar(y, measurement.time() / slowest, color);
+            bars += &text(WIDTH - MARGIN, y, "end", "cb-ink", &format_time(measurement.time()));
         }
     }
-    document(&format!("{recipe}: time per operation"), y + 10.0, &bars)
+    document(&format!("{recipe}: time per operation"), y + SPACE_BELOW_BARS, &bars)
 }
 
+/// Draws text with its baseline at `y`. `anchor` says which part of it is at `x`.
 pub(crate) fn text(x: f64, y: f64, anchor: &str, class: &str, content: &str) -> String {
     let position = format!("x=\"{x:.0}\" y=\"{y:.0}\" text-anchor=\"{anchor}\"");
     format!("<text {position} class=\"{class}\">{content}</text>\n")
@@ -64,4 +71,12 @@ pub(crate) fn document(title: &str, height: f64, elements: &str) -> String {
          <text x=\"4\" y=\"18\" font-size=\"14\" class=\"cb-ink\">{title}</text>\n\
          {elements}</g>\n</svg>\n"
     )
+}
+
+/// Draws a bar that is `fraction` as long as the longest one, but always long enough to be seen.
+fn bar(bottom: f64, fraction: f64, class: &str) -> String {
+    let top = bottom - BAR_HEIGHT;
+    let width = (fraction * LONGEST_BAR).max(1.0);
+    let size = format!("width=\"{width:.1}\" height=\"{BAR_HEIGHT}\"");
+    format!("<rect x=\"{BAR_LEFT}\" y=\"{top}\" {size} class=\"{class}\"/>\n")
 }

@@ -16,6 +16,7 @@ use crate::results::{Comparison, Measured, Verdict};
 
 pub(crate) const CHAPTER: &str = "docs/book/src/channel-or-lock.md";
 
+/// The version of the records' format.
 const FORMAT: u32 = 1;
 
 /// When and where a record was measured.
@@ -32,6 +33,7 @@ impl Origin {
     }
 }
 
+/// The content of one record.
 pub(crate) struct Comparisons {
     origin: Origin,
     pub(crate) rows: Vec<Comparison>,
@@ -122,6 +124,7 @@ fn why(page: &str) -> Option<String> {
 
 /// Says how often each variant wins and by how much, as in `**lock** 1.4x to 2.7x (3), neither (1)`.
 fn winners(rows: &[Comparison]) -> String {
+    // The second contender is the channel, and its ratio is relative to the lock.
     let ratios = rows.iter().map(|row| row.contenders[1].ratio);
     let mut parts = Vec::new();
     let mut undecided = rows.len();

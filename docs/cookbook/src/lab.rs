@@ -145,6 +145,7 @@ impl Action {
     }
 }
 
+/// A node together with its disk, which survives when the node is stopped.
 struct Machine {
     /// This is `None` while the node is stopped.
     node: Option<Node<u32>>,
@@ -185,14 +186,22 @@ fn link(one: NodeId, other: NodeId) -> [NodeId; 2] {
     [one.min(other), one.max(other)]
 }
 
+/// When a message arrives. Messages with the same time arrive in the order in which they were sent.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Arrival {
+    time: u32,
+    /// The message's index among the recording's packets.
+    packet: usize,
+}
+
+/// The simulated machines and the network between them.
 #[derive(Default)]
 struct Cluster {
     now: u32,
     rng: fastrand::Rng,
     machines: BTreeMap<NodeId, Machine>,
     cut_links: BTreeSet<[NodeId; 2]>,
-    /// The key is a message's time of arrival and its index in the recording.
-    in_flight: BTreeMap<(u32, usize), Message<u32>>,
+    in_flight: BTreeMap<Arrival, Message<u32>>,
     recording: Recording,
 }
 
@@ -237,20 +246,21 @@ impl Cluster {
         self.handle_output(id);
     }
 
+    /// Cuts a link, and loses the messages that are on it.
     fn cut(&mut self, cut: [NodeId; 2]) {
         self.cut_links.insert(cut);
         let lost =
             self.in_flight.extract_if(.., |_, message| link(message.from, message.to) == cut);
-        for ((_, index), _) in lost {
-            self.recording.packets[index].lost_at = Some(self.now);
+        for (arrival, _) in lost {
+            self.recording.packets[arrival.packet].lost_at = Some(self.now);
         }
     }
 
     fn deliver_messages(&mut self) {
         while let Some(first) = self.in_flight.first_entry()
-            && first.key().0 <= self.now
+            && first.key().time <= self.now
         {
-            let ((_, index), message) = first.remove_entry();
+            let (arrival, message) = first.remove_entry();
             let Message { from, to, term, .. } = message;
             let is_vote_request = matches!(message.body, Body::RequestVote { .. });
             let Some(node) = &mut self.machine(to).node else { continue };
@@ -260,7 +270,7 @@ impl Cluster {
             // A node refuses its vote silently, so the reason is deduced from its disk.
             let disk = &self.machines[&to].disk;
             if is_vote_request && disk.current_term == term {
-                self.recording.packets[index].refusal = match disk.voted_for {
+                self.recording.packets[arrival.packet].refusal = match disk.voted_for {
                     None => Some("newer log"),
                     Some(candidate) if candidate != from => Some("already voted"),
                     Some(_) => None,
@@ -282,7 +292,7 @@ impl Cluster {
 
     /// The nodes' clocks are staggered, so that they do not tick at the same moment.
     fn time_since_tick(&self, id: NodeId) -> u32 {
-        (self.now + TICK / 5 * id as u32) % TICK
+        (self.now + TICK / NODES.len() as u32 * id as u32) % TICK
     }
 
     /// Saves a node's changes to its disk, records its state, and sends its messages.
@@ -322,7 +332,8 @@ impl Cluster {
         if self.cut_links.contains(&link(from, to)) {
             lost_at = Some(u32::midpoint(sent, arrival));
         } else {
-            self.in_flight.insert((arrival, self.recording.packets.len()), message);
+            let packet = self.recording.packets.len();
+            self.in_flight.insert(Arrival { time: arrival, packet }, message);
         }
         let packet =
             Packet { sent, arrival, from, to, term, kind, command, lost_at, refusal: None };

@@ -30,6 +30,8 @@ use anyhow::{Context as _, bail, ensure};
 
 use crate::repository::root;
 
+const DEFAULT_PORT: u16 = 7878;
+
 const HELP: &str = "\
 The Concurrency Cookbook
 
@@ -60,7 +62,7 @@ fn main() -> ExitCode {
 fn run(arguments: &[&str]) -> anyhow::Result<()> {
     match arguments {
         ["--help" | "-h", ..] | [_, "--help" | "-h"] => print!("{HELP}"),
-        [] => serve::run(&root()?, 7878)?,
+        [] => serve::run(&root()?, DEFAULT_PORT)?,
         ["--port", port] => {
             let port = port.parse().with_context(|| format!("`{port}` is not a port"))?;
             serve::run(&root()?, port)?;
@@ -82,6 +84,7 @@ fn update_links() -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Writes the book into `folder`. It refuses a folder whose files it might overwrite by mistake.
 fn build(folder: &Path) -> anyhow::Result<()> {
     let is_empty = match fs::read_dir(folder) {
         Ok(entries) => entries.count() == 0,

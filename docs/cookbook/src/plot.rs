@@ -5,6 +5,231 @@ use crate::chart::{WIDTH, document, text};
 use crate::comparisons::Comparisons;
 use crate::results::{Comparison, TIE, Verdict, format_time};
 
+const GRID: &str = "class=\"cb-s-grid\" stroke-width=\"0.5\"";
+
+/// The height of a pattern's row in the overview, and of a row in a legend.
+const ROW: f64 = 17.0;
+
+const LEGEND_COLUMNS: usize = 3;
+const LEGEND_COLUMN_WIDTH: f64 = 116.0;
+
+/// The height of a sweep's plot area.
+const SWEEP_HEIGHT: f64 = 180.0;
+
+/// More labels than this would overlap below a sweep.
+const MAX_PARAMETER_LABELS: usize = 5;
+
+/// Draws a line for each pattern, with a dot for each of its scenarios.
+pub(crate) fn overview(variants: &Comparisons) -> String {
+    let axis = ratio_axis(&variants.rows, 114.0, WIDTH - 8.0);
+    let top = 66.0;
+    let bottom = top + ROW * variants.groups().count() as f64;
+
+    let mut svg = band(axis.at(1.0 / TIE), top, axis.at(TIE), bottom);
+    svg += &text(axis.at(1.0) - 8.0, 42.0, "end", "cb-c2", "&#8592; channel is faster");
+    svg += &text(axis.at(1.0) + 8.0, 42.0, "start", "cb-c1", "lock is faster &#8594;");
+    for (ratio, label) in axis.ticks() {
+        svg += &vertical_line(axis.at(ratio), top, bottom, GRID);
+        svg += &text(axis.at(ratio), top - 6.0, "middle", "cb-soft", &label);
+    }
+
+    let mut y = top + ROW / 2.0;
+    for rows in variants.groups() {
+        svg += &text(4.0, y + 4.0, "start", "cb-ink", &rows[0].group);
+        svg += &horizontal_line(axis.start, axis.end, y, GRID);
+        for row in rows {
+            svg += &dot(row, axis, y);
+        }
+        y += ROW;
+    }
+    let caption = "Each dot is a scenario. Grey dots have no winner.";
+    svg += &text(4.0, bottom + 16.0, "start", "cb-soft", caption);
+    document("Channel or lock, pattern by pattern", bottom + 24.0, &svg)
+}
+
+/// Draws one sweep of the study: each contender's time relative to the first, by parameter.
+pub(crate) fn sweep(rows: &[Comparison]) -> String {
+    let Comparison { group, scenario, contenders, .. } = &rows[0];
+    let plot = SweepPlot::new(rows);
+
+    let mut svg = plot.ratio_grid();
+    svg += &plot.parameter_grid();
+
+    // The marks are added last, so that no line covers them.
+    let mut marks = String::new();
+    for (index, contender) in contenders.iter().enumerate() {
+        let stroke = stroke(&contender.name, index == 0);
+        let ratios: Vec<_> = rows.iter().map(|row| row.contenders[index].ratio.median).collect();
+        svg += &legend_entry(index, &contender.name, &stroke);
+        svg += &plot.line(&ratios, &stroke);
+        if let Some(crossing) = crossing(&ratios) {
+            marks += &plot.mark(&crossing, &stroke);
+        }
+    }
+    document(&title(group, scenario), plot.bottom + 82.0, &(svg + &marks))
+}
+
+/// The plot area of a sweep. Parameters run from left to right, and ratios from bottom to top.
+struct SweepPlot<'a> {
+    rows: &'a [Comparison],
+    left: f64,
+    right: f64,
+    top: f64,
+    bottom: f64,
+    axis: Axis,
+}
+
+impl<'a> SweepPlot<'a> {
+    fn new(rows: &'a [Comparison]) -> Self {
+        let extra_legend_rows = (rows[0].contenders.len() - 1) / LEGEND_COLUMNS;
+        let top = 70.0 + ROW * extra_legend_rows as f64;
+        let bottom = top + SWEEP_HEIGHT;
+        let axis = ratio_axis(rows, bottom, top);
+        Self { rows, left: 50.0, right: WIDTH - 26.0, top, bottom, axis }
+    }
+
+    /// Returns the horizontal position for an index into the rows, which are equally spaced.
+    fn x(&self, index: f64) -> f64 {
+        let gaps = (self.rows.len() - 1).max(1);
+        self.left + (self.right - self.left) * index / gaps as f64
+    }
+
+    /// Draws the tie band, and a labeled line for each round ratio.
+    fn ratio_grid(&self) -> String {
+        let Self { left, right, top, bottom, axis, .. } = *self;
+        let mut svg = band(left, axis.at(TIE), right, axis.at(1.0 / TIE));
+        for (ratio, label) in axis.ticks() {
+            svg += &horizontal_line(left, right, axis.at(ratio), GRID);
+            svg += &text(left - 8.0, axis.at(ratio) + 4.0, "end", "cb-soft", &label);
+        }
+        svg += &text(4.0, top - 7.0, "start", "cb-soft", "&#8593; slower");
+        svg += &text(4.0, bottom + 13.0, "start", "cb-soft", "&#8595; faster");
+        svg
+    }
+
+    /// Draws a line for some of the parameters, labeled with its value and the baseline's time.
+    fn parameter_grid(&self) -> String {
+        let Self { rows, left, right, top, bottom, .. } = *self;
+        let parameter = match rows[0].by.as_str() {
+            "ns" => "length of the critical section".to_owned(),
+            "percent reads" => "share of reads".to_owned(),
+            callers => format!("number of {callers}"),
+        };
+        let baseline = format!("time per call of {}", rows[0].contenders[0].name);
+        let middle = left.midpoint(right);
+        let mut svg = text(middle, bottom + 60.0, "middle", "cb-ink", &parameter);
+        svg += &text(middle, bottom + 75.0, "middle", "cb-c1", &baseline);
+
+        let step = rows.len().div_ceil(MAX_PARAMETER_LABELS);
+        for (index, row) in rows.iter().enumerate().step_by(step) {
+            let x = self.x(index as f64);
+            svg += &vertical_line(x, top, bottom, GRID);
+            svg += &text(x, bottom + 28.0, "middle", "cb-ink", &format_parameter(row));
+            svg += &text(x, bottom + 43.0, "middle", "cb-c1", &format_time(row.contenders[0].time));
+        }
+        svg
+    }
+
+    /// Draws a contender's line through its ratio in each row.
+    fn line(&self, ratios: &[f64], stroke: &str) -> String {
+        let mut points = Vec::new();
+        for (index, &ratio) in ratios.iter().enumerate() {
+            points.push(format!("{:.1},{:.1}", self.x(index as f64), self.axis.at(ratio)));
+        }
+        format!("<polyline points=\"{}\" {stroke}/>\n", points.join(" "))
+    }
+
+    /// Draws a ring around a crossing, in the color of its line but without the dashes.
+    fn mark(&self, crossing: &Crossing, stroke: &str) -> String {
+        let x = self.x(crossing.position);
+        let y = self.axis.at(crossing.ratio);
+        let solid = stroke.replace("dasharray", "dashoffset");
+        format!("<circle cx=\"{x:.1}\" cy=\"{y:.1}\" r=\"4.5\" {solid}/>\n")
+    }
+}
+
+/// Draws one scenario of the overview, in the color of its winner and with a tooltip.
+fn dot(row: &Comparison, axis: Axis, y: f64) -> String {
+    let Comparison { scenario, by, parameter, contenders, .. } = row;
+    let ratio = contenders[1].ratio;
+    let class = match ratio.verdict() {
+        Verdict::Faster => "cb-c2",
+        Verdict::Slower => "cb-c1",
+        Verdict::Tie | Verdict::Unclear => "cb-soft",
+    };
+    format!(
+        "<circle cx=\"{:.1}\" cy=\"{y:.1}\" r=\"3.5\" class=\"{class}\" opacity=\"0.8\">\
+         <title>{scenario}, {by} = {parameter}: {}</title></circle>\n",
+        axis.at(ratio.median),
+        ratio.magnitude(),
+    )
+}
+
+/// Draws a sample of a contender's line next to its name.
+fn legend_entry(index: usize, name: &str, stroke: &str) -> String {
+    let x = 6.0 + LEGEND_COLUMN_WIDTH * (index % LEGEND_COLUMNS) as f64;
+    let y = 36.0 + ROW * (index / LEGEND_COLUMNS) as f64;
+    let sample = horizontal_line(x, x + 18.0, y, stroke);
+    sample + &text(x + 24.0, y + 4.0, "start", "cb-ink", name)
+}
+
+/// Returns the attributes of a contender's line.
+fn stroke(contender: &str, is_baseline: bool) -> String {
+    let (class, dashes) = match contender {
+        _ if is_baseline => ("cb-s-c1", "none"),
+        "RwLock" => ("cb-s-c1", "7 4"),
+        "tokio Mutex" | "AtomicU64" => ("cb-s-c1", "1 4"),
+        "std channel" | "owner" => ("cb-s-c2", "none"),
+        "crossbeam" | "owner, batching" => ("cb-s-c3", "none"),
+        "flume" => ("cb-s-c4", "none"),
+        _ => ("cb-s-ink", "none"),
+    };
+    format!(
+        "class=\"{class}\" stroke-dasharray=\"{dashes}\" stroke-width=\"2\" \
+         stroke-linecap=\"round\" stroke-linejoin=\"round\" fill=\"none\""
+    )
+}
+
+fn title(callers: &str, scenario: &str) -> String {
+    match scenario {
+        "reply" => format!("Time per call: {callers} that wait for a reply"),
+        "no-reply" => format!("Time per call: {callers} that need no reply"),
+        "one-sender" => "Time per call: one thread with work of its own".to_owned(),
+        "callers" => format!("Time per call: more and more {callers}"),
+        _ => format!("Time per call: {callers}, {}", scenario.replace('-', " ")),
+    }
+}
+
+fn format_parameter(row: &Comparison) -> String {
+    match (row.by.as_str(), row.parameter) {
+        ("ns", nanoseconds @ ..1_000) => format!("{nanoseconds} ns"),
+        ("ns", nanoseconds) => format!("{} us", nanoseconds / 1_000),
+        ("percent reads", percent) => format!("{percent}%"),
+        (_, count) => count.to_string(),
+    }
+}
+
+/// The point at which a contender's line crosses an edge of the tie band.
+struct Crossing {
+    /// An index into the ratios. Its fractional part says how far it is towards the next one.
+    position: f64,
+    ratio: f64,
+}
+
+/// Finds where a line becomes clearly faster for good, or else where it stops being clearly slower.
+///
+/// These are the edges of the tie band. Inside it, lines cross the baseline at random.
+fn crossing(ratios: &[f64]) -> Option<Crossing> {
+    let falls_below = |ratio: f64| {
+        let last_above = ratios.iter().rposition(|&other| other > ratio)?;
+        let before = ratios[last_above];
+        let after = *ratios.get(last_above + 1)?;
+        let fraction = (before / ratio).ln() / (before / after).ln();
+        (ratios[0] > ratio).then_some(Crossing { position: last_above as f64 + fraction, ratio })
+    };
+    falls_below(1.0 / TIE).or_else(|| falls_below(TIE))
+}
+
 /// Maps values to coordinates on a logarithmic axis.
 #[derive(Clone, Copy)]
 struct Axis {
@@ -56,163 +281,6 @@ fn vertical_line(x: f64, top: f64, bottom: f64, attributes: &str) -> String {
 fn band(left: f64, top: f64, right: f64, bottom: f64) -> String {
     let path = format!("M{left:.1} {top:.1}H{right:.1}V{bottom:.1}H{left:.1}z");
     format!("<path d=\"{path}\" class=\"cb-muted\" opacity=\"0.25\"/>\n")
-}
-
-const GRID: &str = "class=\"cb-s-grid\" stroke-width=\"0.5\"";
-
-/// Draws a line for each pattern, with a dot for each of its scenarios.
-pub(crate) fn overview(variants: &Comparisons) -> String {
-    const ROW: f64 = 17.0;
-    let axis = ratio_axis(&variants.rows, 114.0, WIDTH - 8.0);
-    let top = 66.0;
-    let bottom = top + ROW * variants.groups().count() as f64;
-
-    let mut svg = band(axis.at(1.0 / TIE), top, axis.at(TIE), bottom);
-    svg += &text(axis.at(1.0) - 8.0, 42.0, "end", "cb-c2", "&#8592; channel is faster");
-    svg += &text(axis.at(1.0) + 8.0, 42.0, "start", "cb-c1", "lock is faster &#8594;");
-    for (ratio, label) in axis.ticks() {
-        svg += &vertical_line(axis.at(ratio), top, bottom, GRID);
-        svg += &text(axis.at(ratio), top - 6.0, "middle", "cb-soft", &label);
-    }
-
-    let mut y = top + ROW / 2.0;
-    for rows in variants.groups() {
-        svg += &text(4.0, y + 4.0, "start", "cb-ink", &rows[0].group);
-        svg += &horizontal_line(axis.start, axis.end, y, GRID);
-        for Comparison { scenario, by, parameter, contenders, .. } in rows {
-            let ratio = contenders[1].ratio;
-            let class = match ratio.verdict() {
-                Verdict::Faster => "cb-c2",
-                Verdict::Slower => "cb-c1",
-                Verdict::Tie | Verdict::Unclear => "cb-soft",
-            };
-            svg += &format!(
-                "<circle cx=\"{:.1}\" cy=\"{y:.1}\" r=\"3.5\" class=\"{class}\" opacity=\"0.8\">\
-                 <title>{scenario}, {by} = {parameter}: {}</title></circle>\n",
-                axis.at(ratio.median),
-                ratio.magnitude(),
-            );
-        }
-        y += ROW;
-    }
-    let caption = "Each dot is a scenario. Grey dots have no winner.";
-    svg += &text(4.0, bottom + 16.0, "start", "cb-soft", caption);
-    document("Channel or lock, pattern by pattern", bottom + 24.0, &svg)
-}
-
-/// Returns the attributes of a contender's line.
-fn stroke(contender: &str, is_baseline: bool) -> String {
-    let (class, dashes) = match contender {
-        _ if is_baseline => ("cb-s-c1", "none"),
-        "RwLock" => ("cb-s-c1", "7 4"),
-        "tokio Mutex" | "AtomicU64" => ("cb-s-c1", "1 4"),
-        "std channel" | "owner" => ("cb-s-c2", "none"),
-        "crossbeam" | "owner, batching" => ("cb-s-c3", "none"),
-        "flume" => ("cb-s-c4", "none"),
-        _ => ("cb-s-ink", "none"),
-    };
-    format!(
-        "class=\"{class}\" stroke-dasharray=\"{dashes}\" stroke-width=\"2\" \
-         stroke-linecap=\"round\" stroke-linejoin=\"round\" fill=\"none\""
-    )
-}
-
-/// Draws one sweep of the study: each contender's time relative to the first, by parameter.
-pub(crate) fn sweep(rows: &[Comparison]) -> String {
-    let Comparison { group, scenario, by, contenders, .. } = &rows[0];
-    let baseline = &contenders[0].name;
-    let left = 50.0;
-    let right = WIDTH - 26.0;
-    let top = 70.0 + 17.0 * ((contenders.len() - 1) / 3) as f64;
-    let bottom = top + 180.0;
-    let axis = ratio_axis(rows, bottom, top);
-    // The parameters are equally spaced.
-    let x = |index: f64| left + (right - left) * index / (rows.len() - 1).max(1) as f64;
-
-    let mut svg = band(left, axis.at(TIE), right, axis.at(1.0 / TIE));
-    for (ratio, label) in axis.ticks() {
-        svg += &horizontal_line(left, right, axis.at(ratio), GRID);
-        svg += &text(left - 8.0, axis.at(ratio) + 4.0, "end", "cb-soft", &label);
-    }
-    svg += &text(4.0, top - 7.0, "start", "cb-soft", "&#8593; slower");
-    svg += &text(4.0, bottom + 13.0, "start", "cb-soft", "&#8595; faster");
-
-    let parameter = match by.as_str() {
-        "ns" => "length of the critical section".to_owned(),
-        "percent reads" => "share of reads".to_owned(),
-        callers => format!("number of {callers}"),
-    };
-    let middle = left.midpoint(right);
-    svg += &text(middle, bottom + 60.0, "middle", "cb-ink", &parameter);
-    svg += &text(middle, bottom + 75.0, "middle", "cb-c1", &format!("time per call of {baseline}"));
-
-    let step = rows.len().div_ceil(5);
-    for (index, row) in rows.iter().enumerate().step_by(step) {
-        let x = x(index as f64);
-        svg += &vertical_line(x, top, bottom, GRID);
-        svg += &text(x, bottom + 28.0, "middle", "cb-ink", &format_parameter(row));
-        svg += &text(x, bottom + 43.0, "middle", "cb-c1", &format_time(row.contenders[0].time));
-    }
-
-    let mut marks = String::new();
-    for (index, contender) in contenders.iter().enumerate() {
-        let stroke = stroke(&contender.name, index == 0);
-        let legend_x = 6.0 + 116.0 * (index % 3) as f64;
-        let legend_y = 36.0 + 17.0 * (index / 3) as f64;
-        svg += &horizontal_line(legend_x, legend_x + 18.0, legend_y, &stroke);
-        svg += &text(legend_x + 24.0, legend_y + 4.0, "start", "cb-ink", &contender.name);
-
-        let ratios: Vec<_> = rows.iter().map(|row| row.contenders[index].ratio.median).collect();
-        let point = |(index, &ratio)| format!("{:.1},{:.1}", x(index as f64), axis.at(ratio));
-        let points: Vec<_> = ratios.iter().enumerate().map(point).collect();
-        svg += &format!("<polyline points=\"{}\" {stroke}/>\n", points.join(" "));
-
-        if let Some(Crossing { position, ratio }) = crossing(&ratios) {
-            let center = format!("cx=\"{:.1}\" cy=\"{:.1}\"", x(position), axis.at(ratio));
-            let solid = stroke.replace("dasharray", "dashoffset");
-            marks += &format!("<circle {center} r=\"4.5\" {solid}/>\n");
-        }
-    }
-    document(&title(group, scenario), bottom + 82.0, &(svg + &marks))
-}
-
-fn title(callers: &str, scenario: &str) -> String {
-    match scenario {
-        "reply" => format!("Time per call: {callers} that wait for a reply"),
-        "no-reply" => format!("Time per call: {callers} that need no reply"),
-        "one-sender" => "Time per call: one thread with work of its own".to_owned(),
-        "callers" => format!("Time per call: more and more {callers}"),
-        _ => format!("Time per call: {callers}, {}", scenario.replace('-', " ")),
-    }
-}
-
-fn format_parameter(row: &Comparison) -> String {
-    match (row.by.as_str(), row.parameter) {
-        ("ns", nanoseconds @ ..1_000) => format!("{nanoseconds} ns"),
-        ("ns", nanoseconds) => format!("{} us", nanoseconds / 1_000),
-        ("percent reads", percent) => format!("{percent}%"),
-        (_, count) => count.to_string(),
-    }
-}
-
-struct Crossing {
-    /// An index into the ratios. Its fractional part says how far it is towards the next one.
-    position: f64,
-    ratio: f64,
-}
-
-/// Finds where a line becomes clearly faster for good, or else where it stops being clearly slower.
-///
-/// These are the edges of the tie band. Inside it, lines cross the baseline at random.
-fn crossing(ratios: &[f64]) -> Option<Crossing> {
-    let falls_below = |ratio: f64| {
-        let last_above = ratios.iter().rposition(|&other| other > ratio)?;
-        let before = ratios[last_above];
-        let after = *ratios.get(last_above + 1)?;
-        let fraction = (before / ratio).ln() / (before / after).ln();
-        (ratios[0] > ratio).then_some(Crossing { position: last_above as f64 + fraction, ratio })
-    };
-    falls_below(1.0 / TIE).or_else(|| falls_below(TIE))
 }
 
 #[cfg(test)]

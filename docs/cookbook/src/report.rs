@@ -107,19 +107,7 @@ impl Benchmark {
 fn measure(root: &Path, recipe: &str) -> anyhow::Result<()> {
     let benchmark = Benchmark::find(root, recipe)?;
 
-    let mut measurements: Vec<Measurement> = Vec::new();
-    for round in 0..ROUNDS {
-        eprintln!("{recipe}: round {} of {ROUNDS}", round + 1);
-        for new in run_round(root, &benchmark, recipe, round)? {
-            let earlier = measurements.iter_mut().find(|earlier| {
-                earlier.is_comparable_with(&new) && earlier.contender == new.contender
-            });
-            match earlier {
-                Some(earlier) => earlier.rounds.extend(new.rounds),
-                None => measurements.push(new),
-            }
-        }
-    }
+    let mut measurements = run_all_rounds(root, &benchmark, recipe)?;
 
     let scenarios = scenarios(&benchmark.source, recipe);
     measurements.retain(|measurement| {
@@ -141,6 +129,28 @@ fn measure(root: &Path, recipe: &str) -> anyhow::Result<()> {
     let versions = versions(root, &benchmark)?;
     let header = Header { date: today()?, machine: machine(), versions, scenarios };
     Record { header, measurements }.save(root, recipe)
+}
+
+/// Runs the benchmark [`ROUNDS`] times, and merges the rounds of each contender into one measurement.
+fn run_all_rounds(
+    root: &Path,
+    benchmark: &Benchmark,
+    recipe: &str,
+) -> anyhow::Result<Vec<Measurement>> {
+    let mut measurements: Vec<Measurement> = Vec::new();
+    for round in 0..ROUNDS {
+        eprintln!("{recipe}: round {} of {ROUNDS}", round + 1);
+        for new in run_round(root, benchmark, recipe, round)? {
+            let earlier = measurements.iter_mut().find(|earlier| {
+                earlier.is_comparable_with(&new) && earlier.contender == new.contender
+            });
+            match earlier {
+                Some(earlier) => earlier.rounds.extend(new.rounds),
+                None => measurements.push(new),
+            }
+        }
+    }
+    Ok(measurements)
 }
 
 /// Runs each contender once, in an order that depends on the round.
@@ -203,6 +213,7 @@ fn today() -> anyhow::Result<String> {
     output_of(Command::new("date").args(["-u", "+%F"]))
 }
 
+/// Describes this machine by its CPU model and its number of cores.
 fn machine() -> String {
     let cpu_info = fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
     let model = cpu_info.lines().find_map(|line| line.strip_prefix("model name")?.split_once(": "));

@@ -1,4 +1,7 @@
 //! Serves the book on loopback.
+//!
+//! The whole site is rendered into memory at the start, so no request can reach the file system. The
+//! only response that is computed is a run of the Raft simulator in [`crate::lab`].
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
@@ -25,6 +28,9 @@ use crate::{book, lab};
 /// This is more than a browser opens, and well below the usual limit on open files.
 const MAX_CONNECTIONS: usize = 64;
 
+/// How many further ports are tried if the requested one is in use.
+const FALLBACK_PORTS: u16 = 20;
+
 /// Builds the book and serves it until Ctrl-C.
 pub(crate) fn run(root: &Path, port: u16) -> anyhow::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
@@ -45,7 +51,7 @@ pub(crate) fn run(root: &Path, port: u16) -> anyhow::Result<()> {
 
 /// Listens on the first free port from `first` on.
 async fn listen(first: u16) -> anyhow::Result<TcpListener> {
-    for port in first..=first.saturating_add(20) {
+    for port in first..=first.saturating_add(FALLBACK_PORTS) {
         let result = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await;
         match result {
             Err(error) if error.kind() == ErrorKind::AddrInUse => {

@@ -1,7 +1,10 @@
-//! `simple`, `enter-joint` and `leave-joint`, with changes such as `v1 l2 r3`.
+//! Runs the cases about membership changes, and prints the results in the other crate's format.
+//!
+//! A case is one of the directives `simple`, `enter-joint` and `leave-joint`, with changes such as
+//! `v1 l2 r3`: make node 1 a voter, make node 2 a learner, and remove node 3. Each case starts from
+//! the membership that the previous one has left.
 
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 
 use datadriven::TestCase;
 use raft_cluster::membership::{Change, ChangeError, Membership, Nodes};
@@ -14,12 +17,14 @@ pub(crate) struct State {
     /// Whether the current joint change ends automatically. In raft-cluster it always does.
     auto_leave: bool,
     /// The case in which each node was added, which the expected output shows as its next index.
-    next: BTreeMap<NodeId, Index>,
+    added_in_case: BTreeMap<NodeId, Index>,
+    /// The number of cases that have run so far.
     cases: Index,
 }
 
+/// Runs one case, and returns the new membership or the error as text.
 pub(crate) fn outcome(state: &mut State, mut case: TestCase) -> String {
-    let changes: Vec<_> = case.input.split_whitespace().map(change).collect();
+    let changes: Vec<_> = case.input.split_whitespace().map(parse_change).collect();
     let old = &state.membership;
     let new = match case.directive.as_str() {
         "simple" => old.simple(&changes),
@@ -35,7 +40,7 @@ pub(crate) fn outcome(state: &mut State, mut case: TestCase) -> String {
         other => panic!("unknown directive {other}"),
     };
     let text = match new {
-        Ok(new) => state.describe(new),
+        Ok(new) => state.switch_to(new),
         Err(error) => format!("{}\n", foreign_message(error, &case.directive)),
     };
     state.cases += 1;
@@ -43,20 +48,22 @@ pub(crate) fn outcome(state: &mut State, mut case: TestCase) -> String {
 }
 
 impl State {
-    fn describe(&mut self, new: Membership) -> String {
+    /// Makes `new` the current membership, and describes it with one more line for each node.
+    fn switch_to(&mut self, new: Membership) -> String {
         let nodes = new.nodes();
-        self.next.retain(|id, _| nodes.contains(id));
+        self.added_in_case.retain(|id, _| nodes.contains(id));
         for id in nodes {
-            self.next.entry(id).or_insert(self.cases);
+            self.added_in_case.entry(id).or_insert(self.cases);
         }
+
         let mut text = describe(&new);
         if new.is_joint() && self.auto_leave {
             text.push_str(" autoleave");
         }
         text.push('\n');
-        for (id, next) in &self.next {
+        for (id, next) in &self.added_in_case {
             let learner = if new.learners.contains(id) { " learner" } else { "" };
-            let _ = writeln!(text, "{id}: StateProbe match=0 next={next}{learner}");
+            text += &format!("{id}: StateProbe match=0 next={next}{learner}\n");
         }
         self.membership = new;
         text
@@ -78,7 +85,8 @@ fn describe(members: &Membership) -> String {
     text
 }
 
-fn change(word: &str) -> Change {
+/// Parses a change such as `v1`.
+fn parse_change(word: &str) -> Change {
     let (kind, id) = word.split_at(1);
     let id = id.parse().expect("a number");
     match kind {

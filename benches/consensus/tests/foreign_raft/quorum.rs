@@ -1,7 +1,12 @@
-//! `committed cfg=(1,2) cfgj=(2,3) idx=(12,_,5)` and `vote cfg=(1,2) votes=(y,_)`.
+//! Runs the cases about quorums, and prints the results in the other crate's format.
+//!
+//! A case names the voters in `cfg`, and during a joint change the outgoing voters in `cfgj`. Then it
+//! gives one value for each distinct node, or `_` if the node has not answered:
+//!
+//! - `vote cfg=(1,2) votes=(y,_)` asks for the result of an election.
+//! - `committed cfg=(1,2) cfgj=(2,3) idx=(12,_,5)` asks which log index is committed.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write as _;
 
 use datadriven::TestCase;
 use raft_cluster::quorum::{Tally, committed, tally};
@@ -9,84 +14,103 @@ use raft_cluster::{Index, NodeId};
 
 type Nodes = BTreeSet<NodeId>;
 
+/// How the other crate prints the committed index of a group without voters.
+const INFINITY_SIGN: char = '\u{221e}';
+
+/// Runs one case, and returns its result as text. These cases share no state.
 pub(crate) fn outcome((): &mut (), mut case: TestCase) -> String {
-    let ids = list(&mut case, "cfg");
-    let others = list(&mut case, "cfgj");
-    let mut order: Vec<NodeId> = Vec::new();
-    for id in ids.iter().chain(&others).filter_map(|id| id.parse().ok()) {
-        if !order.contains(&id) {
-            order.push(id);
-        }
-    }
-    let voters: Nodes = ids.iter().map(|id| id.parse().expect("a number")).collect();
-    let outgoing: Nodes = others.iter().filter_map(|id| id.parse().ok()).collect();
+    let voter_ids = take_list(&mut case, "cfg");
+    let outgoing_ids = take_list(&mut case, "cfgj");
+    let voters: Nodes = voter_ids.iter().map(|id| id.parse().expect("a number")).collect();
+    let outgoing: Nodes = outgoing_ids.iter().filter_map(|id| id.parse().ok()).collect();
+    let nodes = distinct_nodes(&[voter_ids, outgoing_ids].concat());
+
     match case.directive.as_str() {
         "vote" => {
-            let given: BTreeMap<_, _> = order.into_iter().zip(list(&mut case, "votes")).collect();
-            votes(&voters, &outgoing, &given)
+            let votes = take_list(&mut case, "votes");
+            let votes: BTreeMap<_, _> = nodes.into_iter().zip(votes).collect();
+            describe_election(&voters, &outgoing, &votes)
         }
         "committed" => {
-            let given = order.into_iter().zip(list(&mut case, "idx"));
-            let known = given.filter_map(|(id, index)| Some((id, index.parse().ok()?))).collect();
-            indices(&voters, &outgoing, &known)
+            let indexes = nodes.into_iter().zip(take_list(&mut case, "idx"));
+            let known = indexes.filter_map(|(id, index)| Some((id, index.parse().ok()?))).collect();
+            describe_commit(&voters, &outgoing, &known)
         }
         other => panic!("unknown directive {other}"),
     }
 }
 
-fn list(case: &mut TestCase, key: &str) -> Vec<String> {
+/// Removes an argument such as `cfg=(1,2)` from the case. A missing one is an empty list.
+fn take_list(case: &mut TestCase, key: &str) -> Vec<String> {
     case.try_take_args(key).expect("a list").unwrap_or_default()
 }
 
-fn votes(voters: &Nodes, outgoing: &Nodes, given: &BTreeMap<NodeId, String>) -> String {
-    let vote = |id| match given.get(&id).map(String::as_str) {
+/// Returns the nodes in the order of their first mention, which is the order of their values.
+fn distinct_nodes(ids: &[String]) -> Vec<NodeId> {
+    let mut nodes: Vec<NodeId> = Vec::new();
+    for id in ids.iter().filter_map(|id| id.parse().ok()) {
+        if !nodes.contains(&id) {
+            nodes.push(id);
+        }
+    }
+    nodes
+}
+
+/// Returns the result of an election that needs a majority in both groups.
+fn describe_election(voters: &Nodes, outgoing: &Nodes, votes: &BTreeMap<NodeId, String>) -> String {
+    let vote_of = |id| match votes.get(&id).map(String::as_str) {
         Some("y") => Some(true),
         Some("n") => Some(false),
         _ => None,
     };
-    let one = tally(voters, vote);
-    let other = tally(outgoing, vote);
-    assert_eq!(one.and(other), other.and(one), "the order of the groups must not matter");
-    let word = match one.and(other) {
+    let among_voters = tally(voters, vote_of);
+    let among_outgoing = tally(outgoing, vote_of);
+    let result = among_voters.and(among_outgoing);
+    assert_eq!(result, among_outgoing.and(among_voters), "the order of the groups must not matter");
+
+    let name = match result {
         Tally::Won => "VoteWon",
         Tally::Lost => "VoteLost",
         Tally::Pending => "VotePending",
     };
-    format!("{word}\n")
+    format!("{name}\n")
 }
 
-fn indices(voters: &Nodes, outgoing: &Nodes, known: &BTreeMap<NodeId, Index>) -> String {
-    let stored = |id| known.get(&id).copied().unwrap_or(0);
-    let index = committed(voters, stored).min(committed(outgoing, stored));
-    let mut text = chart(&voters.union(outgoing).copied().collect(), known);
-    match index {
-        Index::MAX => text.push_str("\u{221e}\n"),
-        index => _ = writeln!(text, "{index}"),
+/// Returns a chart of the nodes' indexes, followed by the index that both groups have committed.
+fn describe_commit(voters: &Nodes, outgoing: &Nodes, known: &BTreeMap<NodeId, Index>) -> String {
+    let index_of = |id| known.get(&id).copied().unwrap_or(0);
+    let index = committed(voters, index_of).min(committed(outgoing, index_of));
+
+    let all_nodes: Nodes = voters.union(outgoing).copied().collect();
+    let chart = chart(&all_nodes, known);
+    if index == Index::MAX {
+        format!("{chart}{INFINITY_SIGN}\n")
+    } else {
+        format!("{chart}{index}\n")
     }
-    text
 }
 
-/// Draws the other crate's chart of the indexes. A node's bar shows how many nodes have a lower
-/// index.
+/// Draws the other crate's chart of the indexes. A `?` marks a node whose index is unknown.
 fn chart(nodes: &Nodes, known: &BTreeMap<NodeId, Index>) -> String {
-    let count = nodes.len();
-    if count == 0 {
+    if nodes.is_empty() {
         return "<empty majority quorum>".to_owned();
     }
-    let mut ranks: Vec<_> =
-        nodes.iter().map(|id| (known.get(id).copied().unwrap_or(0), *id)).collect();
-    ranks.sort_unstable();
-    let bar = |id: NodeId| {
-        let rank = ranks.iter().position(|(_, node)| *node == id).unwrap();
-        if rank > 0 && ranks[rank - 1].0 < ranks[rank].0 { rank } else { 0 }
-    };
-    let mut text = format!("{}    idx\n", " ".repeat(count));
+    let index_of = |id: &NodeId| known.get(id).copied().unwrap_or(0);
+    let width = nodes.len();
+
+    let mut text = format!("{}    idx\n", " ".repeat(width));
     for id in nodes {
-        let (sign, bar) = if known.contains_key(id) { (">", bar(*id)) } else { ("?", 0) };
-        let x = "x".repeat(bar);
-        let gap = " ".repeat(count - bar);
-        let index = known.get(id).copied().unwrap_or(0);
-        let _ = writeln!(text, "{x}{sign}{gap} {index:>5}    (id={id})");
+        let index = index_of(id);
+        // A bar shows how many nodes have a lower index. Among nodes with equal indexes, the other
+        // crate draws it only for the one with the lowest id.
+        let nodes_behind = nodes.iter().filter(|other| index_of(other) < index).count();
+        let repeats_index = nodes.iter().any(|other| other < id && index_of(other) == index);
+        let length = if repeats_index { 0 } else { nodes_behind };
+
+        let bar = "x".repeat(length);
+        let tip = if known.contains_key(id) { ">" } else { "?" };
+        let padding = " ".repeat(width - length);
+        text += &format!("{bar}{tip}{padding} {index:>5}    (id={id})\n");
     }
     text
 }

@@ -1,4 +1,7 @@
 //! The game "You are the scheduler".
+//!
+//! A player chooses which thread takes the next step, and tries to break a small program. The test
+//! plays a known solution for each level, and compares what the page shows with [`LEVELS`].
 
 use std::fs;
 
@@ -8,6 +11,7 @@ use crate::reader::Reader;
 
 const PAGE: &str = "docs/book/src/scheduler.html";
 
+/// How to solve a level, and what the page must show afterwards.
 struct Level {
     file: &'static str,
     /// The threads to run, in an order that solves the level.
@@ -82,13 +86,7 @@ pub(crate) async fn play_every_level(reader: &Reader<'_>) -> anyhow::Result<()> 
         check_code(reader, level.file).await?;
 
         play(reader, level.solution).await?;
-        reader.sees(".game-result h3", level.verdict).await?;
-        reader.sees(".game-result p", level.explanation).await?;
-        reader.find(".game-result a[href*='exercises.html#']").await?;
-        let notes = reader.texts(".game-steps b:not(:empty)").await?.join("|");
-        ensure!(notes == level.notes, "the steps of {} say {notes:?}", level.file);
-        let shared = reader.texts(".game-shared code").await?.concat();
-        ensure!(shared == level.shared, "{} ends with {shared:?}", level.file);
+        check_result(reader, level).await?;
         reader.find(&format!("{tab}.is-solved")).await?;
         reader.screenshot(level.file).await?;
     }
@@ -100,11 +98,25 @@ pub(crate) async fn play_every_level(reader: &Reader<'_>) -> anyhow::Result<()> 
     Ok(())
 }
 
+/// Lets each of `threads` take one step, in this order.
 async fn play(reader: &Reader<'_>, threads: &[u8]) -> anyhow::Result<()> {
     for (step, thread) in (1..).zip(threads) {
         reader.press(&format!("[data-thread='{thread}']:enabled")).await?;
         reader.find(&format!(".game-steps .t{thread}:nth-child({step})")).await?;
     }
+    Ok(())
+}
+
+/// Checks the verdict, the steps and the shared memory of a level that has just been solved.
+async fn check_result(reader: &Reader<'_>, level: &Level) -> anyhow::Result<()> {
+    reader.sees(".game-result h3", level.verdict).await?;
+    reader.sees(".game-result p", level.explanation).await?;
+    reader.find(".game-result a[href*='exercises.html#']").await?;
+
+    let notes = reader.texts(".game-steps b:not(:empty)").await?.join("|");
+    ensure!(notes == level.notes, "the steps of {} say {notes:?}", level.file);
+    let shared = reader.texts(".game-shared code").await?.concat();
+    ensure!(shared == level.shared, "{} ends with {shared:?}", level.file);
     Ok(())
 }
 

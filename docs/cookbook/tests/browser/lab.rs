@@ -1,4 +1,7 @@
 //! The page "Break Raft yourself".
+//!
+//! Its scenes are recorded runs of a Raft cluster. A reader solves a challenge by pausing a scene and
+//! interfering with it. The tests follow what happens in the page's list of events.
 
 use anyhow::ensure;
 use serde_json::json;
@@ -8,10 +11,12 @@ use crate::reader::Reader;
 
 const PAGE: &str = "docs/book/src/lab.html";
 const EVENTS: &str = ".lab-events";
-/// Heights for a swipe.
+
+// The heights of swipes that cut links, as fractions of the picture's size from its middle.
 const BELOW_NODE_1: f64 = -0.27;
 const ABOVE_NODES_3_AND_4: f64 = 0.07;
 
+/// Checks that each scene reaches its turning point, and that watching alone solves no challenge.
 pub(crate) async fn watch_every_scene(reader: &Reader<'_>) -> anyhow::Result<()> {
     reader.open(PAGE).await?;
     for (scene, turning_point, explanation) in [
@@ -32,6 +37,7 @@ pub(crate) async fn watch_every_scene(reader: &Reader<'_>) -> anyhow::Result<()>
     Ok(())
 }
 
+/// Solves all four challenges, and checks that they stay solved after a reload.
 pub(crate) async fn solve_challenges(reader: &Reader<'_>) -> anyhow::Result<()> {
     reader.open(PAGE).await?;
 
@@ -77,7 +83,7 @@ async fn choose_scene(reader: &Reader<'_>, scene: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// This also pauses the run.
+/// Moves the timeline to its end, which also pauses the run.
 async fn skip_to_end(reader: &Reader<'_>) -> anyhow::Result<()> {
     Ok(reader.find(".lab-timeline input").await?.send_keys(&Key::End).await?)
 }
@@ -98,6 +104,7 @@ async fn pause_at(reader: &Reader<'_>, scene: &str, event: &str) -> anyhow::Resu
     rewind_to(reader, event).await
 }
 
+/// Presses a node or a link, and waits for the event that this causes.
 async fn act(reader: &Reader<'_>, selector: &str, event: &str) -> anyhow::Result<()> {
     reader.press(selector).await?;
     reader.sees(EVENTS, event).await
@@ -106,7 +113,7 @@ async fn act(reader: &Reader<'_>, selector: &str, event: &str) -> anyhow::Result
 /// Swipes across the picture of the nodes, at a height relative to its middle and its size.
 async fn swipe(reader: &Reader<'_>, height: f64) -> anyhow::Result<()> {
     let picture = ".lab-stage svg";
-    let (_, _, _, size) = reader.find(picture).await?.rectangle().await?;
+    let (_x, _y, _width, size) = reader.find(picture).await?.rectangle().await?;
     reader.drag(picture, [-0.45, 0.45].map(|x| [x * size, height * size])).await
 }
 

@@ -32,6 +32,7 @@ const PROBLEMS: &str = r"
     return problems.slice(0, 3);
 ";
 
+/// Follows links between a card, a recipe and its source, and opens folders by their URLs.
 pub(crate) async fn navigate(reader: &Reader<'_>) -> anyhow::Result<()> {
     reader.open("").await?;
     for (link, heading) in [
@@ -87,13 +88,9 @@ async fn pages_in_sidebar(reader: &Reader<'_>) -> anyhow::Result<Vec<String>> {
     Ok(pages)
 }
 
+/// Opens each page, and reports everything that does not fit the screen.
 async fn check_pages(reader: &Reader<'_>, pages: &[String]) -> anyhow::Result<()> {
-    // The check must be able to fail.
-    let add_to_page =
-        "document.querySelector('main').insertAdjacentHTML('afterbegin', arguments[0])";
-    reader.run::<()>(add_to_page, json!("<hr style='width: 2000px'>")).await?;
-    let problems: Vec<String> = reader.run(PROBLEMS, json!(null)).await?;
-    ensure!(!problems.is_empty(), "a line of 2000 pixels was not noticed");
+    check_that_overflow_is_noticed(reader).await?;
 
     let mut problems = Vec::new();
     for page in pages {
@@ -107,5 +104,15 @@ async fn check_pages(reader: &Reader<'_>, pages: &[String]) -> anyhow::Result<()
         reader.screenshot(page).await?;
     }
     ensure!(problems.is_empty(), "these do not fit: {problems:#?}");
+    Ok(())
+}
+
+/// Makes the open page too wide, to prove that [`PROBLEMS`] is able to find something.
+async fn check_that_overflow_is_noticed(reader: &Reader<'_>) -> anyhow::Result<()> {
+    let add_to_page =
+        "document.querySelector('main').insertAdjacentHTML('afterbegin', arguments[0])";
+    reader.run::<()>(add_to_page, json!("<hr style='width: 2000px'>")).await?;
+    let problems: Vec<String> = reader.run(PROBLEMS, json!(null)).await?;
+    ensure!(!problems.is_empty(), "a line of 2000 pixels was not noticed");
     Ok(())
 }

@@ -1,4 +1,7 @@
 //! What a reader can do and see in one browser window.
+//!
+//! The tests are written in these terms and not in `WebDriver` commands. Methods that look for
+//! something wait until it appears, so a test does not depend on how fast a page loads.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -15,6 +18,10 @@ use test_support::browser::{Client, Element, Locator};
 const TIMEOUT: Duration = Duration::from_mins(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(30);
 
+/// A window that is narrower than this many pixels is used by touch.
+const PHONE_WIDTH_LIMIT: u32 = 600;
+
+/// A browser window that shows the book.
 pub(crate) struct Reader<'a> {
     pub(crate) client: &'a Client,
     /// The book's URL, without a final slash.
@@ -24,7 +31,7 @@ pub(crate) struct Reader<'a> {
 
 impl Reader<'_> {
     pub(crate) fn is_on_phone(&self) -> bool {
-        self.width < 600
+        self.width < PHONE_WIDTH_LIMIT
     }
 
     pub(crate) async fn open(&self, path: &str) -> anyhow::Result<()> {
@@ -101,6 +108,7 @@ impl Reader<'_> {
         Ok(())
     }
 
+    /// Saves a screenshot, if `COOKBOOK_SHOTS` names a folder for it.
     pub(crate) async fn screenshot(&self, name: &str) -> anyhow::Result<()> {
         if let Some(folder) = env::var_os("COOKBOOK_SHOTS").map(PathBuf::from) {
             fs::create_dir_all(&folder)?;

@@ -1,4 +1,7 @@
 //! The search dialog, and how well it ranks pages.
+//!
+//! Each line of `searches.tsv` has a query, a tab, and the names of pages that answer it. One of those
+//! pages must be among the first three results.
 
 use anyhow::{Context as _, ensure};
 use serde_json::json;
@@ -8,6 +11,10 @@ use crate::reader::Reader;
 
 const INPUT: &str = "#search input";
 
+/// Small batches stay within the browser's timeout for a script on a slow machine.
+const QUERIES_PER_SCRIPT: usize = 10;
+
+/// Searches with a typo, for a section, with an unknown word, and for something that is not there.
 pub(crate) async fn use_the_dialog(reader: &Reader<'_>) -> anyhow::Result<()> {
     reader.open("patterns/retry/README.html").await?;
     reader.press(".cb-open-search").await?;
@@ -47,6 +54,7 @@ const TOP_PAGES: &str = r"
     return found;
 ";
 
+/// Runs every search in `searches.tsv`, and reports all that miss their pages.
 pub(crate) async fn check_the_ranking(reader: &Reader<'_>) -> anyhow::Result<()> {
     if reader.is_on_phone() {
         return Ok(()); // The ranking is the same at any width.
@@ -58,8 +66,7 @@ pub(crate) async fn check_the_ranking(reader: &Reader<'_>) -> anyhow::Result<()>
     let searches: Option<Vec<_>> = lines.map(|line| line.split_once('\t')).collect();
     let script = format!("return (async () => {{ {TOP_PAGES} }})()");
     let mut misses = Vec::new();
-    // Small batches stay within the browser's timeout for a script on a slow machine.
-    for batch in searches.context("a line has no tab")?.chunks(10) {
+    for batch in searches.context("a line has no tab")?.chunks(QUERIES_PER_SCRIPT) {
         let queries: Vec<_> = batch.iter().map(|(query, _)| query).collect();
         let results: Vec<Vec<String>> = reader.run(&script, json!(queries)).await?;
         for ((query, expected), found) in batch.iter().zip(results) {
