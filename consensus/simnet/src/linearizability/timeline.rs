@@ -138,7 +138,7 @@ impl OperationSet {
         match bit {
             Bit::Answered(position) => self.toggle_answered(position),
             Bit::Unanswered(position) => {
-                self.unanswered[position / WORD_BITS] ^= 1 << (position % WORD_BITS)
+                self.unanswered[position / WORD_BITS] ^= 1 << (position % WORD_BITS);
             }
         }
     }
