@@ -147,9 +147,11 @@ fn icon(entries: &[Entry<'_>]) -> Markup {
 fn summary(entries: &[Entry<'_>]) -> Markup {
     let checks = entries.iter().filter_map(|entry| entry.history.last_check.as_ref());
     let last_check = checks.map(|check| check.at).max();
+    let is_unsure = entries.iter().any(|entry| last_check_failed(entry.history));
     let (class, heading) = match &down(entries)[..] {
         [] if entries.is_empty() => ("none", "No sites yet".to_owned()),
         [] if last_check.is_none() => ("none", "Waiting for the first checks".to_owned()),
+        [] if is_unsure => ("none", "A check has failed, and will be repeated".to_owned()),
         [] => ("good", "All sites are up".to_owned()),
         [entry] => ("bad", format!("{} is down", entry.site.name)),
         several => ("bad", format!("{} of {} sites are down", several.len(), entries.len())),
@@ -231,9 +233,14 @@ fn sites(entries: &[Entry<'_>]) -> Vec<Markup> {
 fn state(history: &History) -> (&'static str, &'static str) {
     match (history.open_incident(), &history.last_check) {
         (Some(_), _) => ("down", "Down"),
+        (None, Some(_)) if last_check_failed(history) => ("unsure", "Checking again"),
         (None, Some(_)) => ("up", "Up"),
         (None, None) => ("new", "Not checked yet"),
     }
+}
+
+fn last_check_failed(history: &History) -> bool {
+    history.last_check.as_ref().is_some_and(|check| check.problem.is_some())
 }
 
 fn card(entry: &Entry<'_>, is_open: bool) -> Markup {

@@ -10,6 +10,13 @@ fn the_empty_page_says_how_to_add_a_site() {
 }
 
 #[test]
+fn a_site_is_not_shown_as_up_while_its_failure_is_being_confirmed() {
+    let site = "[[site]]\nname = 'Shop'\nurl = 'tcp://127.0.0.1:1'\nfailures = 1000";
+    let page = Program::start(site).wait_for("/", "the connection was refused");
+    assert!(page.contains("Checking again") && !page.contains("All sites are up"), "{page}");
+}
+
+#[test]
 fn outages_with_one_cause_are_listed_together_and_any_site_can_be_found() {
     let site = Site::start();
     let mut config = String::new();
