@@ -5,10 +5,12 @@
 
 mod generator;
 
+use std::collections::HashSet;
+
 use serde_json::{Value, json};
 
 use self::generator::Generator;
-use crate::client::{Client, items, number, revision, watch_from};
+use crate::client::{Client, decode, items, number, revision, watch_from};
 use crate::cluster::{Cluster, FOUNDERS, is_installed, setting, until};
 use crate::etcd::Etcd;
 
@@ -80,7 +82,21 @@ fn events(client: Client, state: &Generator) -> Vec<Value> {
     while events.last().is_none_or(|last| number(&last["kv"]["mod_revision"]) < state.revision) {
         events.extend_from_slice(items(&watch.next().unwrap()["events"]));
     }
+    remove_prev_kv_of_second_changes(&mut events);
     events
+}
+
+/// Nested transactions can put a key and then delete it in one revision. As the previous value of the
+/// deletion, kv reports what was put, and etcd what the key had before the transaction.
+fn remove_prev_kv_of_second_changes(events: &mut [Value]) {
+    let mut changed = HashSet::new();
+    for event in events {
+        let change = (decode(&event["kv"]["key"]), number(&event["kv"]["mod_revision"]));
+        let is_first = changed.insert(change);
+        if !is_first {
+            event["prev_kv"] = Value::Null;
+        }
+    }
 }
 
 /// Removes what differs between any two clusters, and sorts what etcd keeps in hash maps.
