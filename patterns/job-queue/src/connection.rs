@@ -54,6 +54,30 @@ const FIND_UNSAFE_SETTING: &str = "
             'ALTER DATABASE name SET cookbook.allow_asynchronous_standby = on'
     END";
 
+/// SQLite's primary result codes for errors that may go away if the caller tries again.
+const TRANSIENT_SQLITE_CODES: [u32; 8] = [
+    5,  // SQLITE_BUSY: another connection has locked the database.
+    6,  // SQLITE_LOCKED: another statement has locked a table.
+    7,  // SQLITE_NOMEM: memory ran out.
+    9,  // SQLITE_INTERRUPT: the statement was interrupted.
+    10, // SQLITE_IOERR: the operating system reported an I/O error.
+    13, // SQLITE_FULL: the disk is full.
+    14, // SQLITE_CANTOPEN: a file could not be opened.
+    15, // SQLITE_PROTOCOL: the connection kept losing the race for a lock.
+];
+
+/// The classes of PostgreSQL errors that may go away if the caller tries again. The class is the
+/// first two characters of an error's SQLSTATE code.
+const TRANSIENT_SQLSTATE_CLASSES: [&str; 7] = [
+    "08", // Connection exception: the connection failed or was lost.
+    "25", // Invalid transaction state, such as a write on a read-only server.
+    "40", // Transaction rollback, such as after a deadlock.
+    "53", // Insufficient resources: disk space, memory or connections ran out.
+    "55", // Object not in prerequisite state, such as an unavailable lock.
+    "57", // Operator intervention, such as a statement timeout or a shutdown.
+    "58", // System error, such as an I/O error.
+];
+
 /// The table that a recipe keeps its data in.
 pub(super) struct Table {
     /// Statements refer to it as `{table}`, so it must be safe to use in SQL without quotes.
@@ -144,6 +168,9 @@ impl Database {
         Ok(transaction)
     }
 
+    /// Opens a new connection, on which the caller must still run `BEGIN`.
+    ///
+    /// It is already wrapped in a [`Transaction`] so that [`Transaction::query`] can be used.
     async fn connect(&self) -> Result<Transaction<'_>, Error> {
         let connection = with_timeout(self.timeout, AnyConnection::connect(&self.url)).await?;
         let mut transaction = Transaction { database: self, connection };
@@ -231,6 +258,7 @@ impl Transaction<'_> {
         Ok(())
     }
 
+    /// Runs `BEGIN`, and checks the server's role and the table's format in the same round trip.
     async fn begin(&mut self, access: Access) -> Result<(), Error> {
         let database = self.database;
         let mut statements = database.begin_statement(access);
@@ -240,6 +268,9 @@ impl Transaction<'_> {
         }
         let rows = self.query(&(statements + READ_VERSION), &[]).await?;
 
+        // The rows of all statements arrive in one list. The `is_standby` query returns a row only
+        // on a standby, and runs before `READ_VERSION`, so the first row's column name tells which
+        // of the two it came from.
         let Some(row) = rows.first() else { return database.check_version(None) };
         if row.try_column("is_standby").is_ok() {
             // It may be about to be promoted, but until then its data can be out of date.
@@ -256,7 +287,9 @@ impl Transaction<'_> {
         }
     }
 
-    /// Looks before it creates anything, because even `IF NOT EXISTS` needs the right to create.
+    /// Creates the table unless it exists, and then checks its format version.
+    ///
+    /// It looks for the table first, because even `IF NOT EXISTS` needs the permission to create.
     async fn create_table_if_missing(&mut self) -> Result<(), Error> {
         let table = &self.database.table;
         self.lock(CREATE_LOCK).await?;
@@ -308,7 +341,9 @@ impl fmt::Debug for Database {
 }
 
 /// Returns whether trying again is pointless, as with a missing permission or a violated
-/// constraint. Outages, failovers, locks and full disks pass.
+/// constraint.
+///
+/// Outages, failovers, lock conflicts and full disks are temporary, so it returns `false` for them.
 pub(super) fn is_permanent(error: &Error) -> bool {
     let Error::Database(error) = error else {
         return matches!(error, Error::Configuration(_) | Error::ColumnDecode { .. });
@@ -316,14 +351,11 @@ pub(super) fn is_permanent(error: &Error) -> bool {
     let code = error.code().unwrap_or_default();
 
     if error.try_downcast_ref::<sqlx::sqlite::SqliteError>().is_some() {
-        // The low byte is the primary code: busy, locked, out of memory, interrupted, I/O error,
-        // disk full, cannot open, or a lost race for a lock.
+        // SQLite reports an extended result code, whose low byte is the primary code.
         let primary_code = code.parse::<u32>().unwrap_or_default() & 0xff;
-        !matches!(primary_code, 5 | 6 | 7 | 9 | 10 | 13 | 14 | 15)
+        !TRANSIENT_SQLITE_CODES.contains(&primary_code)
     } else {
-        // These classes of SQLSTATE are connection failures, read-only servers, deadlocks, exhausted
-        // resources, unavailable locks, timeouts and shutdowns, and I/O errors.
-        !["08", "25", "40", "53", "55", "57", "58"].iter().any(|class| code.starts_with(class))
+        !TRANSIENT_SQLSTATE_CLASSES.iter().any(|class| code.starts_with(class))
     }
 }
 

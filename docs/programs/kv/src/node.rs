@@ -1,8 +1,9 @@
 //! Connects the store to Raft: writes become log entries, and reads wait until they are safe.
 //!
 //! One thread applies the committed commands to its own [`Store`], and publishes a clone after each
-//! of them on a `tokio::sync::watch` channel. That channel is all that the rest of the program
-//! shares with it: a read takes the latest clone, and a watch waits for the next.
+//! of them on a channel that keeps only the latest value (`tokio::sync::watch`). That channel is all
+//! that the rest of the program shares with the thread. A read takes the latest clone, and a client
+//! that has subscribed to changes of keys, which etcd calls a *watch*, waits for the next one.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -89,16 +90,25 @@ impl Machine for Replica {
 
 /// What all requests on this node share.
 pub(crate) struct Node {
+    /// This node's part of the Raft cluster, which applies committed commands to the [`Replica`].
     pub(crate) raft: Service<Replica>,
+    /// Receives a clone of the store whenever the [`Replica`] has changed it.
     pub(crate) stores: watch::Receiver<Arc<Store>>,
+    /// The URL at which clients reach this node, as shown in the list of members.
     pub(crate) client_url: String,
+    /// The only user who can log in, or `None` if clients need no authentication.
     pub(crate) user: Option<User>,
+    /// The size of the live data at which [`Self::check_quota`] starts to fail.
     pub(crate) quota_bytes: usize,
     /// A node that has had no leader for this long is probably cut off from the others.
     pub(crate) cut_off_after: Duration,
+    /// Limits the number of watches that clients have open. Each holds one permit.
     pub(crate) watches: Semaphore,
+    /// Limits the number of backups that are being sent. Each holds one permit.
     pub(crate) backups: Arc<Semaphore>,
+    /// The measurements that `/metrics` reports.
     pub(crate) metrics: Metrics,
+    /// Tells client connections and streams that the node is stopping.
     pub(crate) shutdown: Shutdown,
 }
 
@@ -111,6 +121,8 @@ impl Node {
         }
         match self.raft.propose(&command).await {
             Ok(answer) => answer,
+            // No leader accepted the command, so it is safe to send it again. `NotProposed` has the
+            // status code after which etcd's Go client retries a write, and `NoLeader` does not.
             Err(service::Error::NoLeader) => Err(Error::NotProposed),
             Err(error) => Err(error.into()),
         }
@@ -135,6 +147,8 @@ impl Node {
         Arc::clone(&self.stores.borrow())
     }
 
+    /// Fails with [`Error::NoSpace`] if the live data has reached this node's quota.
+    ///
     /// The quota is checked before a command is proposed and not when it is applied, because it is a
     /// setting of one node. Writes that are in flight can therefore exceed it a little.
     pub(crate) fn check_quota(&self) -> Result<(), Error> {

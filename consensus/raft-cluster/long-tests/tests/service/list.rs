@@ -1,4 +1,6 @@
-//! The state machine of these tests: a list of all commands, so that a duplicate shows.
+//! The state machine of these tests: a list of all the commands that have been applied.
+//!
+//! A command that is applied twice appears in the list twice, so tests can detect duplicates.
 //!
 //! A test can close a [`Gate`] to block the machine while it applies a command or takes a snapshot.
 
@@ -23,7 +25,7 @@ impl Machine for List {
 
     fn apply(&mut self, _: Index, command: &[u8]) -> usize {
         self.apply_gate.pass();
-        assert!(command != b"poison", "cannot digest that");
+        assert!(command != b"poison", "the test machine panics on the command `poison`");
         self.items.push(String::from_utf8_lossy(command).into_owned());
         self.items.len()
     }

@@ -18,7 +18,7 @@ async fn a_cluster_recovers_from_a_panicking_command_by_skipping_it() {
     assert_eq!(within(cluster.node(leader).propose(b"poison")).await, Err(Error::Unknown));
     let reason = within(cluster.node(leader).stopped()).await;
     let StopReason::ApplyPanicked { index, ref message } = reason else { panic!("{reason}") };
-    assert_eq!(message, "cannot digest that");
+    assert_eq!(message, "the test machine panics on the command `poison`");
 
     // A plain restart runs into the same command.
     cluster.stop(1..=3);
