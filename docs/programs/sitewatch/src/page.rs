@@ -240,7 +240,7 @@ fn state(history: &History) -> (&'static str, &'static str) {
 }
 
 fn last_check_failed(history: &History) -> bool {
-    history.last_check.as_ref().is_some_and(|check| check.problem.is_some())
+    history.last_check.as_ref().is_some_and(|check| check.outcome.problem.is_some())
 }
 
 fn card(entry: &Entry<'_>, is_open: bool) -> Markup {
