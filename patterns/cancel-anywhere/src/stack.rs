@@ -16,7 +16,7 @@ pub(crate) struct Line {
 impl Stack {
     pub(crate) fn capture() -> Self {
         let mut addresses = Vec::new();
-        backtrace::trace(|frame| {
+        walk_stack(|frame| {
             addresses.push(frame.ip() as usize);
             true
         });
@@ -37,6 +37,22 @@ impl Stack {
         lines.reverse();
         lines
     }
+}
+
+/// Like `backtrace::trace`, but does not wait for that crate's global lock.
+///
+/// Another test can hold the lock for seconds while it looks up source lines. A run on the real
+/// clock that was blocked for so long would fail with timeouts of its own.
+#[cfg(unix)]
+#[expect(unsafe_code, reason = "`backtrace` has no safe function without the lock")]
+fn walk_stack(visit: impl FnMut(&backtrace::Frame) -> bool) {
+    // SAFETY: On Unix this only calls the system's unwinder, which is thread safe.
+    unsafe { backtrace::trace_unsynchronized(visit) }
+}
+
+#[cfg(not(unix))]
+fn walk_stack(visit: impl FnMut(&backtrace::Frame) -> bool) {
+    backtrace::trace(visit);
 }
 
 /// Returns the awaits at which a poll ended, given the stacks at which it used its waker.

@@ -8,7 +8,7 @@ use std::future::{pending, poll_fn};
 use std::pin::pin;
 use std::process::Command;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, Barrier, Mutex};
+use std::sync::{Arc, Barrier, Mutex, mpsc};
 use std::task::{Poll, Waker};
 use std::time::Duration;
 use std::{env, panic, thread};
@@ -474,5 +474,28 @@ fn waiting_for_a_thread_is_not_a_hang_on_the_real_clock() {
             reply.send(())
         });
         cancel_anywhere(replied).await;
+    });
+}
+
+/// Looking up source lines for a report holds the lock of the `backtrace` crate, and can take
+/// seconds. A run of another test that waited for this lock would exceed its own timeouts.
+#[cfg(unix)]
+#[test]
+fn a_run_does_not_wait_while_another_test_writes_its_report() {
+    Checker::new().real_clock().timeout(60 * SECOND).holds(async || {
+        let (lock_taken, wait_for_lock) = mpsc::channel();
+        let (finished, wait_for_finish) = mpsc::channel();
+        let other_test = thread::spawn(move || {
+            backtrace::trace(|_| {
+                lock_taken.send(()).unwrap();
+                wait_for_finish.recv_timeout(10 * SECOND).expect("the run is blocked");
+                false
+            });
+        });
+        wait_for_lock.recv().unwrap();
+
+        cancel_anywhere(sleep(SECOND / 1000)).await;
+        finished.send(()).unwrap();
+        other_test.join().unwrap();
     });
 }
