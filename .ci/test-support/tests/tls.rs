@@ -34,7 +34,10 @@ async fn assert_redis_variant_connects(recipe: &str, modules: &[&str], code: &st
     let dependencies_row = page.lines().find(|line| line.starts_with("| Dependencies")).unwrap();
     let redis_cell = dependencies_row.split('|').find(|cell| cell.contains("`redis ")).unwrap();
 
-    let declarations: Vec<_> = modules.iter().map(|name| format!("pub mod {name};")).collect();
+    let mut declarations: Vec<_> = modules.iter().map(|name| format!("pub mod {name};")).collect();
+    // The page of pub-sub tells the reader to add this line to the root of the crate.
+    let imports = code_spans(&page).filter(|code| *code == "use broadcast_hub;");
+    declarations.extend(imports.map(str::to_owned));
     let main = format!(
         "{} fn main() {{
             let url = std::env::args().nth(1).unwrap();
