@@ -87,10 +87,11 @@ fn a_cancelled_read_of_the_event_log_affects_no_later_read() {
         log.append("order 1", 0, &["placed"]).await.unwrap();
 
         cancel_anywhere(log.read_stream("order 2")).await.transpose().unwrap();
-        assert_eq!(log.read_stream("order 1").await.unwrap().len(), 1);
+        let events = log.read_stream("order 1").await.unwrap();
+        assert_eq!(events.len(), 1);
 
         // No event follows the first one, so this call also waits for its timeout.
-        cancel_anywhere(log.read_after(1, RETRY_DELAY)).await.transpose().unwrap();
+        cancel_anywhere(log.read_after(events[0].position, RETRY_DELAY)).await.transpose().unwrap();
         assert_eq!(log.read_after(0, Duration::ZERO).await.unwrap().len(), 1);
     });
 }
