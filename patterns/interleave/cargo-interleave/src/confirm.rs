@@ -123,7 +123,13 @@ pub(crate) fn repeat(mut test: Command) -> Result<u8> {
         runs += 1;
         let Some(output) = watchdog::run(&mut test, TIMEOUT)? else {
             let seconds = TIMEOUT.as_secs();
-            println!("confirmed: on real threads, run {runs} did not end within {seconds} s\n");
+            if runs == 1 {
+                // No run has ended, so the test may simply be slow.
+                println!("unclear: on real threads, the first run did not end within {seconds} s.");
+                println!("That confirms a hang only if the test is faster under `cargo test`.\n");
+            } else {
+                println!("confirmed: on real threads, run {runs} did not end within {seconds} s\n");
+            }
             return Ok(FAILED);
         };
         if !output.status.success() {
