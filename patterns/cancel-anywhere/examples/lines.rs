@@ -1,5 +1,8 @@
 //! Checks two ways in which a chat server can read lines inside a `select!` loop.
 //!
+//! The checker cancels the read before each byte in turn. With `read_line` that loses the start of
+//! a line, and the program prints the trace. With `next_line` every run passes.
+//!
 //! `cargo run -p cancel-anywhere --example lines`
 
 use std::io;

@@ -1,5 +1,7 @@
 //! Searches for a failing run.
 //!
+//! A *stop* cancels or stalls a marked future at one point, and a *plan* lists the stops of one run.
+//!
 //! The first run stops nothing, and reports every stop that it could have made. Each of those
 //! becomes the plan of another run, which reports the stops that could follow, and so on up to the
 //! bound. The search is breadth first, so a failure has as few cancellations as possible.
@@ -133,11 +135,12 @@ impl Checker {
         let bound = if replay.is_some() { 0 } else { self.bound };
         let attempts = if self.paused { 1 } else { REAL_CLOCK_ATTEMPTS };
 
-        let mut plans = VecDeque::from([(replay.unwrap_or_default(), 1)]);
+        let mut queue =
+            VecDeque::from([QueuedRun { plan: replay.unwrap_or_default(), attempt: 1 }]);
         let mut known_plans = HashSet::new();
         let mut stops = HashSet::new();
         let mut runs = 0;
-        while let Some((plan, attempt)) = plans.pop_front() {
+        while let Some(QueuedRun { plan, attempt }) = queue.pop_front() {
             let record = run::execute(Arc::clone(&test), plan.clone(), self.paused, self.timeout);
             runs += 1;
             if record.problem.is_some() {
@@ -148,20 +151,21 @@ impl Checker {
             }
 
             // If the future finished instead of stopping, this run repeated an earlier one.
-            let followed_plan = record.events.len() == plan.0.len();
-            if followed_plan && plan.0.len() < bound {
+            let followed_plan = record.events.len() == plan.stops.len();
+            if followed_plan && plan.stops.len() < bound {
                 for next in record.offered.iter().filter_map(|&stop| plan.followed_by(stop)) {
                     let is_new = known_plans.insert(next.clone());
                     if is_new {
-                        plans.push_back((next, 1));
+                        queue.push_back(QueuedRun { plan: next, attempt: 1 });
                     }
                 }
             }
 
             // Many forced yields are offered where there is no await, so those are not repeated.
-            let repeats = plan.0.last().is_none_or(|stop| !followed_plan && stop.budget.is_none());
+            let repeats =
+                plan.stops.last().is_none_or(|stop| !followed_plan && stop.budget.is_none());
             if repeats && attempt < attempts {
-                plans.push_front((plan, attempt + 1));
+                queue.push_front(QueuedRun { plan, attempt: attempt + 1 });
             }
 
             for event in record.events {
@@ -180,6 +184,13 @@ impl Default for Checker {
     }
 }
 
+/// A run that the search has yet to make.
+struct QueuedRun {
+    plan: Plan,
+    /// Starts at 1. Only on the real clock is a plan tried more than once.
+    attempt: usize,
+}
+
 fn plan_to_replay() -> Option<Plan> {
     let text = env::var(REPLAY_VARIABLE).ok()?;
     let plan = Plan::parse(&text);
@@ -187,6 +198,7 @@ fn plan_to_replay() -> Option<Plan> {
     plan
 }
 
+/// Returns the innermost await of each stop, or `None` if none of them has a known source line.
 fn await_points(stops: &HashSet<Vec<Stack>>) -> Option<BTreeSet<String>> {
     let innermost = stops.iter().filter_map(|stacks| await_chain(stacks).pop());
     let points: BTreeSet<_> = innermost.map(|line| line.location).collect();

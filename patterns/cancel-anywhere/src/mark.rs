@@ -68,6 +68,7 @@ struct LastPoll {
     time: Instant,
 }
 
+/// Polls the future until it finishes, or until the run's plan stops it, which returns `None`.
 async fn drive<F: Future>(mut future: Pin<&mut F>, action: Action) -> Option<F::Output> {
     let run = Run::current().expect(
         "a marked future must run inside `holds` or `Checker::run`, and not on another thread",
@@ -99,6 +100,7 @@ async fn drive<F: Future>(mut future: Pin<&mut F>, action: Action) -> Option<F::
     None
 }
 
+/// Lets the rest of the test run until the moment of a stop, without polling the stopped future.
 async fn wait_for(moment: Moment, observer: &Observer) {
     match moment {
         Moment::BeforeFirstPoll | Moment::Pending => {}
@@ -135,6 +137,7 @@ fn offer_while_waiting(run: &Run, poll: LastPoll) {
     }
 }
 
+/// Polls the future once, and begins to stop it if the plan has a stop for this step.
 fn poll_step<F: Future>(
     run: &Run,
     step: usize,

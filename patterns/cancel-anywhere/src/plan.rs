@@ -1,4 +1,7 @@
 //! A plan says where one run stops its marked futures. Its text form is the replay code.
+//!
+//! A future is *marked* by wrapping it in `cancel_anywhere` or `stall_anywhere`, and to *stop* it is
+//! to cancel or stall it.
 
 use std::fmt;
 use std::time::Duration;
@@ -13,6 +16,7 @@ pub(crate) struct Stop {
     pub(crate) budget: Option<usize>,
 }
 
+/// When a stop takes effect, relative to the poll that its step names.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub(crate) enum Moment {
     BeforeFirstPoll,
@@ -28,13 +32,15 @@ pub(crate) enum Moment {
 
 /// The stops of one run, in ascending order of their steps.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
-pub(crate) struct Plan(pub(crate) Vec<Stop>);
+pub(crate) struct Plan {
+    pub(crate) stops: Vec<Stop>,
+}
 
 impl Plan {
     /// Returns this plan with one more stop, unless that is not after all the others.
     pub(crate) fn followed_by(&self, stop: Stop) -> Option<Self> {
-        let is_later = self.0.iter().all(|earlier| earlier.step < stop.step);
-        is_later.then(|| Self([self.0.as_slice(), &[stop]].concat()))
+        let is_later = self.stops.iter().all(|earlier| earlier.step < stop.step);
+        is_later.then(|| Self { stops: [self.stops.as_slice(), &[stop]].concat() })
     }
 
     /// Parses what `Display` writes, such as `2-pending-0,4-woken,7-10ms`.
@@ -42,10 +48,12 @@ impl Plan {
         if text == "none" {
             return Some(Self::default());
         }
-        text.split(',').map(parse_stop).collect::<Option<_>>().map(Self)
+        let stops = text.split(',').map(parse_stop).collect::<Option<_>>()?;
+        Some(Self { stops })
     }
 }
 
+/// Parses `STEP-MOMENT` or `STEP-MOMENT-BUDGET`.
 fn parse_stop(text: &str) -> Option<Stop> {
     let mut parts = text.splitn(3, '-');
     let step = parts.next()?.parse().ok()?;
@@ -62,10 +70,10 @@ fn parse_stop(text: &str) -> Option<Stop> {
 
 impl fmt::Display for Plan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.0.is_empty() {
+        if self.stops.is_empty() {
             return f.write_str("none");
         }
-        for (index, stop) in self.0.iter().enumerate() {
+        for (index, stop) in self.stops.iter().enumerate() {
             let separator = if index == 0 { "" } else { "," };
             write!(f, "{separator}{}-", stop.step)?;
             match stop.moment {

@@ -53,6 +53,7 @@ pub(crate) struct Record {
     pub(crate) problem: Option<Problem>,
 }
 
+/// A stop that a run has made, with the call stacks at which its future was waiting.
 #[derive(Clone)]
 pub(crate) struct Event {
     pub(crate) stop: Stop,
@@ -67,11 +68,17 @@ pub(crate) enum Action {
     Stall,
 }
 
+/// Why a run failed.
 #[derive(Clone)]
 pub(crate) enum Problem {
-    Panic { location: String, message: String },
+    Panic {
+        location: String,
+        message: String,
+    },
+    /// No task can run and no timer is set, so on a paused clock the test would hang forever.
     Idle,
     Timeout(Duration),
+    /// The run timed out, and did not end even within the grace period.
     BlockedThread(Duration),
 }
 
@@ -124,9 +131,10 @@ impl Run {
     }
 
     pub(crate) fn planned(&self, step: usize) -> Option<Stop> {
-        self.plan.0.iter().find(|stop| stop.step == step).copied()
+        self.plan.stops.iter().find(|stop| stop.step == step).copied()
     }
 
+    /// Records a stop that would have been possible, so that a later run can try it.
     pub(crate) fn offer(&self, stop: Stop) {
         self.update(|record| record.offered.push(stop));
     }
@@ -143,6 +151,7 @@ impl Run {
         });
     }
 
+    /// Polls the test on a new runtime until it finishes or the run fails.
     fn block_on(&self, test: &impl AsyncFn(), paused: bool) {
         let runtime = Builder::new_current_thread().enable_all().start_paused(paused).build();
         runtime.expect("cannot start a tokio runtime").block_on(async {

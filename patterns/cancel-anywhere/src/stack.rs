@@ -111,6 +111,7 @@ fn expression(source: &str, number: u32) -> String {
     text
 }
 
+/// Returns the path from the crate's folder onwards, if the file is one that cargo has downloaded.
 fn path_in_dependency(file: &str) -> Option<&str> {
     if let Some((_, in_registries)) = file.split_once("/registry/src/") {
         return in_registries.split_once('/').map(|(_registry, path)| path);

@@ -69,6 +69,7 @@ pub(crate) fn render(record: &Record) -> String {
     text
 }
 
+/// Returns the awaits in these stacks. If they have no source lines, adds a note that says why.
 fn chain_or_note(stacks: &[Stack], notes: &mut Vec<&str>) -> Vec<Line> {
     let chain = await_chain(stacks);
     if chain.is_empty() && !stacks.is_empty() {

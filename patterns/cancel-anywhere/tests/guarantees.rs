@@ -1,4 +1,9 @@
-//! What the checker guarantees, and the limits that its page admits.
+//! Tests what the checker guarantees, and the limits that its README lists.
+//!
+//! The checker runs an async test many times, and each time drops the future inside
+//! `cancel_anywhere` at another point. The tests here observe that in two ways: `outcomes` collects
+//! what the runs returned, and `failure_of` returns the report of a check that must fail. The clock
+//! is paused unless a test asks for the real one, so sleeping takes no time.
 
 #![expect(clippy::disallowed_methods, reason = "sleeping is what these futures do")]
 
@@ -11,7 +16,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Barrier, Mutex, mpsc};
 use std::task::{Poll, Waker};
 use std::time::Duration;
-use std::{env, panic, thread};
+use std::{env, mem, panic, thread};
 
 use cancel_anywhere::{ByteByByte, Checker, cancel_anywhere, holds, stall_anywhere};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -23,6 +28,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 const SECOND: Duration = Duration::from_secs(1);
 
+/// Checks a test that must fail, and returns the report with its trace.
 #[track_caller]
 fn failure_of(test: impl AsyncFn() + Send + Sync + 'static) -> String {
     Checker::new().run(test).unwrap_err().to_string()
@@ -33,7 +39,9 @@ fn assert_contains(text: &str, part: &str) {
     assert!(text.contains(part), "{part:?} is missing from:\n{text}");
 }
 
-/// Returns every value that the test returned in some run.
+/// Returns every value that the test returned in some run, sorted and without duplicates.
+///
+/// Each run cancels at most `bound` futures.
 fn outcomes<T: Ord + Send + 'static>(
     bound: usize,
     test: impl AsyncFn() -> T + Send + Sync + 'static,
@@ -44,10 +52,14 @@ fn outcomes<T: Ord + Send + 'static>(
         let outcome = test().await;
         shared.lock().unwrap().insert(outcome);
     });
-    std::mem::take(&mut *seen.lock().unwrap()).into_iter().collect()
+
+    let outcomes = mem::take(&mut *seen.lock().unwrap());
+    outcomes.into_iter().collect()
 }
 
-/// Returns the numbers of steps that a future had completed when it ended.
+/// Cancels a future that calls `step` three times, and returns how many steps each run completed.
+///
+/// `[0, 1, 2, 3]` means that the checker can stop it at every step, and `[0, 3]` at none of them.
 fn progress(step: impl AsyncFn() + Send + Sync + 'static) -> Vec<u32> {
     outcomes(1, async move || {
         let completed = Cell::new(0);
@@ -62,6 +74,7 @@ fn progress(step: impl AsyncFn() + Send + Sync + 'static) -> Vec<u32> {
     })
 }
 
+/// Calls its closure when it is dropped.
 struct OnDrop<F: FnMut()>(F);
 
 impl<F: FnMut()> Drop for OnDrop<F> {
@@ -83,15 +96,18 @@ fn a_future_is_dropped_at_every_await_that_waits() {
 
 #[test]
 fn a_future_is_dropped_at_every_ready_await_of_tokio() {
-    assert_eq!(progress(async || drop(tokio::sync::Mutex::new(()).lock().await)), [0, 1, 2, 3]);
+    let lock_a_free_mutex = async || drop(tokio::sync::Mutex::new(()).lock().await);
+    assert_eq!(progress(lock_a_free_mutex), [0, 1, 2, 3]);
 }
 
+/// The checker stops a ready await by using up tokio's cooperative budget, which these two ignore.
 #[test]
 fn ready_awaits_outside_of_the_budget_are_missed() {
     assert_eq!(progress(async || std::future::ready(()).await), [0, 3]);
     assert_eq!(progress(async || unconstrained(consume_budget()).await), [0, 3]);
 }
 
+/// A second task wakes the future, and `stage` records how far things had got when it was dropped.
 #[test]
 fn a_future_is_dropped_while_pending_when_woken_and_after_other_tasks_ran() {
     let stages = outcomes(1, async || {
@@ -118,6 +134,7 @@ fn a_future_is_dropped_while_pending_when_woken_and_after_other_tasks_ran() {
     assert_eq!(stages, ["finished", "not polled", "others ran", "pending", "woken"]);
 }
 
+/// The end of a wait is one timer tick, a millisecond, before the future is woken.
 #[test]
 fn a_future_is_dropped_at_the_start_and_at_the_end_of_a_wait() {
     let elapsed = outcomes(1, async || {
@@ -128,7 +145,8 @@ fn a_future_is_dropped_at_the_start_and_at_the_end_of_a_wait() {
     assert_eq!(elapsed, [Duration::ZERO, Duration::from_millis(999), SECOND]);
 }
 
-/// Many bugs in a queue of waiters need a cancellation before the waiter's turn has come.
+/// Many bugs in a queue of waiters need a cancellation before the waiter's turn has come. The
+/// spawned task plays the queue, in which another waiter arrives at once or after a second.
 #[test]
 fn a_waiter_is_dropped_after_another_has_queued_behind_it() {
     for arrival in [Duration::ZERO, SECOND] {
@@ -168,13 +186,16 @@ fn the_bound_limits_the_cancellations_in_one_run() {
     assert_eq!(outcomes(3, count_retries), [0, 1, 2, 3]);
 }
 
+/// Cancelling both futures fails too, but cancelling the second one is enough.
 #[test]
 fn a_trace_has_as_few_cancellations_as_possible() {
     let result = Checker::new().bound(3).run(async || {
         cancel_anywhere(yield_now()).await;
         cancel_anywhere(yield_now()).await.unwrap();
     });
-    assert_eq!(result.unwrap_err().to_string().matches("---- cancelled").count(), 1);
+
+    let trace = result.unwrap_err().to_string();
+    assert_eq!(trace.matches("---- cancelled").count(), 1);
 }
 
 #[test]
@@ -231,7 +252,7 @@ fn a_panic_in_the_destructor_of_a_cancelled_future_fails_the_check() {
         let work = async {
             let guard = OnDrop(|| panic!("in a destructor"));
             yield_now().await;
-            std::mem::forget(guard);
+            mem::forget(guard);
         };
         cancel_anywhere(work).await;
     });
@@ -252,11 +273,12 @@ fn a_failure_without_a_cancellation_says_so() {
     assert_contains(&trace, "---- hangs here ----");
 }
 
+/// The future returns `Pending` once without arranging a wakeup, and would be ready after that.
 #[test]
 fn a_lost_wakeup_is_a_hang_even_if_another_poll_would_finish() {
     let trace = failure_of(async || {
         let mut poll = Poll::Pending;
-        cancel_anywhere(poll_fn(|_| std::mem::replace(&mut poll, Poll::Ready(())))).await;
+        cancel_anywhere(poll_fn(|_| mem::replace(&mut poll, Poll::Ready(())))).await;
     });
     assert_contains(&trace, "hangs");
 }
@@ -268,7 +290,7 @@ fn a_future_that_wakes_the_waker_that_it_replaces_is_not_a_hang() {
         let mut stored = Waker::noop().clone();
         let never = poll_fn(|cx| {
             if !stored.will_wake(cx.waker()) {
-                std::mem::replace(&mut stored, cx.waker().clone()).wake();
+                mem::replace(&mut stored, cx.waker().clone()).wake();
             }
             Poll::<()>::Pending
         });
@@ -298,7 +320,7 @@ fn a_blocked_thread_times_out() {
     let release = Arc::new(Barrier::new(2));
     let shared = Arc::clone(&release);
     let result = Checker::new().timeout(SECOND / 10).run(async move || {
-        shared.wait();
+        shared.wait(); // Blocks until the check has ended.
     });
     release.wait();
     assert_contains(&result.unwrap_err().to_string(), "blocks its thread");
@@ -323,7 +345,7 @@ async fn a_check_can_be_started_from_async_code() {
 
 #[test]
 fn coverage_names_each_await_once() {
-    let first_line = line!() + 2;
+    let first_line = line!() + 2; // The line of the `sleep` below.
     let work = async || {
         sleep(SECOND).await;
         consume_budget().await;
@@ -369,7 +391,8 @@ fn a_trace_shows_the_start_of_an_expression_that_spans_lines() {
     assert_contains(&trace, "  cancel_anywhere(async {..}).await;\n");
 }
 
-/// Starts itself in a child process, with the variable that the failure printed.
+/// The check fails only with two particular cancellations. The test then runs the printed command,
+/// which starts this same test in a child process, and expects the same trace from its first run.
 #[test]
 fn the_printed_command_replays_only_the_failing_run() {
     let result = Checker::new().bound(2).run(async || {
@@ -382,22 +405,29 @@ fn the_printed_command_replays_only_the_failing_run() {
         cancel_anywhere(work).await;
         let start = Instant::now();
         cancel_anywhere(sleep(SECOND)).await;
-        assert!(!is_halfway || start.elapsed().subsec_millis() == 0);
+        let was_cancelled_mid_sleep = start.elapsed().subsec_millis() != 0;
+        assert!(!(is_halfway && was_cancelled_mid_sleep));
     });
     let failure = result.unwrap_err().to_string();
-    if env::var("CANCEL_ANYWHERE_REPLAY").is_ok() {
-        return println!("{failure}");
+
+    let is_child = env::var("CANCEL_ANYWHERE_REPLAY").is_ok();
+    if is_child {
+        println!("{failure}");
+        return;
     }
 
+    // The last line is `NAME=VALUE cargo test -p cancel-anywhere -- ARGUMENTS`.
     let (setting, command) = failure.lines().last().unwrap().split_once(' ').unwrap();
     let (name, value) = setting.split_once('=').unwrap();
     assert_eq!(value, "2-pending-0,5-999ms");
     let arguments = command.strip_prefix("cargo test -p cancel-anywhere -- ").unwrap();
-    let mut child = Command::new(env::current_exe().unwrap());
-    let output = child.env(name, value).args(arguments.split(' ')).arg("--nocapture").output();
 
-    let (_, trace) = failure.split_once('\n').unwrap();
-    let replayed = String::from_utf8(output.unwrap().stdout).unwrap();
+    let mut child = Command::new(env::current_exe().unwrap());
+    child.env(name, value).args(arguments.split(' ')).arg("--nocapture");
+    let output = child.output().unwrap();
+
+    let (_heading, trace) = failure.split_once('\n').unwrap();
+    let replayed = String::from_utf8(output.stdout).unwrap();
     assert_contains(&replayed, &format!("Run 1 failed:\n{trace}"));
 }
 
@@ -417,7 +447,8 @@ fn byte_by_byte_stops_between_any_two_bytes() {
     let written = outcomes(1, async || {
         let mut writer = ByteByByte(Vec::new());
         cancel_anywhere(writer.write_all(b"abc")).await;
-        String::from_utf8(writer.0).unwrap()
+        let ByteByByte(bytes) = writer;
+        String::from_utf8(bytes).unwrap()
     });
     assert_eq!(written, ["", "a", "ab", "abc"]);
 
@@ -429,6 +460,7 @@ fn byte_by_byte_stops_between_any_two_bytes() {
     assert_eq!(read, ["", "a", "ab", "abc"]);
 }
 
+/// A `read_exact` that is cancelled after the first byte loses it, so the retry runs out of input.
 #[test]
 fn a_bug_is_found_on_a_real_socket() {
     let result = Checker::new().real_clock().run(async || {
@@ -441,16 +473,24 @@ fn a_bug_is_found_on_a_real_socket() {
 
         let mut server = ByteByByte(server);
         let mut bytes = [0; 2];
-        while cancel_anywhere(server.read_exact(&mut bytes)).await.transpose().unwrap().is_none() {}
+        loop {
+            let Some(result) = cancel_anywhere(server.read_exact(&mut bytes)).await else {
+                continue;
+            };
+            result.unwrap();
+            break;
+        }
     });
     assert_contains(&result.unwrap_err().to_string(), "UnexpectedEof");
 }
 
+/// On the real clock the checker makes up to five attempts at a run, and only every fifth waits here.
 #[test]
 fn on_the_real_clock_an_await_that_only_sometimes_waits_is_found() {
     let runs = AtomicUsize::new(0);
     let result = Checker::new().real_clock().run(async move || {
-        let waits = runs.fetch_add(1, Relaxed) % 5 == 4;
+        let run = runs.fetch_add(1, Relaxed) + 1;
+        let waits = run.is_multiple_of(5);
         let mut is_halfway = false;
         let work = async {
             is_halfway = true;
@@ -486,10 +526,11 @@ fn a_run_does_not_wait_while_another_test_writes_its_report() {
         let (lock_taken, wait_for_lock) = mpsc::channel();
         let (finished, wait_for_finish) = mpsc::channel();
         let other_test = thread::spawn(move || {
+            // `trace` holds the lock while it calls the closure.
             backtrace::trace(|_| {
                 lock_taken.send(()).unwrap();
                 wait_for_finish.recv_timeout(10 * SECOND).expect("the run is blocked");
-                false
+                false // Stops after the first frame.
             });
         });
         wait_for_lock.recv().unwrap();

@@ -3,6 +3,7 @@
 //!
 //! `cargo run -p interleave-checker --example find_the_schedule`
 
+// From here on, `std::thread` and `std::sync` are the checker's, also inside `tickets.rs`.
 extern crate interleave as std;
 
 #[path = "find_the_schedule/tickets.rs"]
@@ -22,6 +23,7 @@ fn main() {
     println!("sell: passes all {schedules} schedules with up to three preemptions.");
 }
 
+/// Two threads buy one seat each. Panics if they get the same one.
 fn two_buyers(sell: fn(&Hall) -> Option<u32>) {
     let hall = Arc::new(Hall::new(2));
     let buyers = [1, 2].map(|_| {
@@ -32,6 +34,7 @@ fn two_buyers(sell: fn(&Hall) -> Option<u32>) {
             seat
         })
     });
+
     let [first, second] = buyers.map(|buyer| buyer.join().unwrap());
     assert!(first != second, "a seat is sold twice");
 }

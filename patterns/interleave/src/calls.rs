@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex};
 
 use shuttle::future::batch_semaphore::{BatchSemaphore, Fairness};
 
-use crate::check::{bound, check};
+use crate::check::{Extent, bound, check};
 use crate::models::calm::calm;
 use crate::models::panics::message_of;
 use crate::models::turns::{end_run, until_others_wait};
@@ -19,7 +19,11 @@ use crate::record::note;
 /// The result of a call that has not returned.
 const BLOCKED: &str = "blocks forever";
 
-/// The number of permits that a thread needs in order to end. It exceeds the number of calls.
+/// The number of threads that make calls.
+const THREADS: usize = 2;
+
+/// The number of permits that a thread needs in order to end. It exceeds the number of calls, so no
+/// thread ends, and drops its results, before the main thread has compared them.
 const PERMITS_TO_END: usize = 9;
 
 /// In a longer result, the text after the first brace is ignored.
@@ -62,25 +66,34 @@ pub fn in_turn<T: Send + Sync + 'static>(
 ) -> usize {
     let mut calls = Calls::new();
     list_calls(&mut calls);
-    let count = calls.len();
+    let lists = lists_of_one_or_two(calls.len());
     // These are leaked, because a run that ends with blocked threads never drops its references.
     let new = &*Box::leak(Box::new(new));
     let calls = &*Box::leak(Box::new(calls));
 
-    let singles = (0..count).map(|call| vec![call]);
-    let pairs = (0..count * count).map(|pair| vec![pair / count, pair % count]);
-    let lists: Vec<_> = singles.chain(pairs).collect();
     let mut schedules = 0;
     for (index, second) in lists.iter().enumerate() {
         for first in &lists[..=index] {
             let bound = bound(if first.len() + second.len() > 2 { 1 } else { 2 });
             let lists = [first.clone(), second.clone()];
             let test = &*Box::leak(Box::new(Test { new, calls, lists, allowed: Mutex::default() }));
-            check(0, false, Arc::new(|| test.run(Order::Sequential)));
-            schedules += check(bound, false, Arc::new(|| test.run(Order::Concurrent)));
+
+            // The first search collects the allowed results, and the second compares with them.
+            check(0, Extent::WithinBound, Arc::new(|| test.run(Order::Sequential)));
+            schedules +=
+                check(bound, Extent::WithinBound, Arc::new(|| test.run(Order::Concurrent)));
         }
     }
     schedules
+}
+
+/// Returns every list of one or two indices below `count`.
+fn lists_of_one_or_two(count: usize) -> Vec<Vec<usize>> {
+    let mut lists: Vec<_> = (0..count).map(|call| vec![call]).collect();
+    for first in 0..count {
+        lists.extend((0..count).map(|second| vec![first, second]));
+    }
+    lists
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -94,33 +107,28 @@ struct Test<T: 'static, N: 'static> {
     new: &'static N,
     calls: &'static Calls<T>,
     /// The indices of the calls that each thread makes.
-    lists: [Vec<usize>; 2],
+    lists: [Vec<usize>; THREADS],
     /// The results of all sequential orders.
     allowed: Mutex<BTreeSet<String>>,
 }
 
 impl<T: Send + Sync + 'static, N: Fn() -> T + Send + Sync + 'static> Test<T, N> {
+    /// The scenario: lets the threads make their calls, and then stores or checks the results.
     fn run(&'static self, order: Order) {
         // In sequential order, each call waits for a permit.
         let permits = Arc::new(BatchSemaphore::new(0, Fairness::Unfair));
-        let results = [(); 2].map(|()| Arc::new(Mutex::new(Vec::new())));
+        let results = [(); THREADS].map(|()| Arc::new(Mutex::new(Vec::new())));
         calm(|| {
             let value = Arc::new((self.new)());
             for (list, results) in self.lists.iter().zip(results.clone()) {
                 let value = Arc::clone(&value);
                 let permits = Arc::clone(&permits);
                 shuttle::thread::spawn(move || {
-                    let mut kept = Vec::new();
-                    for call in list {
-                        if order == Order::Sequential {
-                            permits.acquire_blocking(1).expect("it is never closed");
-                        }
-                        kept.push(self.call(*call, &value, &results));
-                    }
-                    permits.acquire_blocking(PERMITS_TO_END).expect("it is never closed");
+                    self.make_calls(list, order, &permits, &value, &results);
                 });
             }
         });
+
         if order == Order::Sequential {
             for _ in self.lists.iter().flatten() {
                 permits.release(1);
@@ -136,8 +144,29 @@ impl<T: Send + Sync + 'static, N: Fn() -> T + Send + Sync + 'static> Test<T, N> 
             Order::Sequential => _ = self.allowed.lock().unwrap().insert(results),
             Order::Concurrent => self.assert_allowed(&results),
         }
-        permits.release(2 * PERMITS_TO_END);
+
+        // A thread that is blocked in a call cannot end, and would be reported as a deadlock.
+        permits.release(THREADS * PERMITS_TO_END);
         if is_blocked { end_run() } else { calm(until_others_wait) }
+    }
+
+    /// The body of one thread. It keeps the values that its calls return until it may end.
+    fn make_calls(
+        &self,
+        list: &[usize],
+        order: Order,
+        permits: &BatchSemaphore,
+        value: &T,
+        results: &Mutex<Vec<String>>,
+    ) {
+        let mut kept = Vec::new();
+        for call in list {
+            if order == Order::Sequential {
+                permits.acquire_blocking(1).expect("it is never closed");
+            }
+            kept.push(self.call(*call, value, results));
+        }
+        permits.acquire_blocking(PERMITS_TO_END).expect("it is never closed");
     }
 
     fn assert_allowed(&self, results: &str) {
@@ -151,17 +180,22 @@ impl<T: Send + Sync + 'static, N: Fn() -> T + Send + Sync + 'static> Test<T, N> 
 
     /// Makes a call, appends its result to `results` as text, and returns the result itself.
     fn call<'a>(&self, call: usize, value: &'a T, results: &Mutex<Vec<String>>) -> impl Sized + 'a {
+        // This entry is replaced if the call returns.
         results.lock().unwrap().push(BLOCKED.to_owned());
         let (source, call) = &self.calls[call];
         let result = catch_unwind(AssertUnwindSafe(|| call(value)));
+
         let mut text = match &result {
             Ok(result) => format!("{result:?}"),
             Err(payload) => format!("a panic: {}", message_of(&**payload)),
         };
         // The fields of a long result, such as a guard, often show state that other threads change.
-        if let Some((start, _)) = text.split_once('{').filter(|_| text.len() > MAX_RESULT_LENGTH) {
+        if text.len() > MAX_RESULT_LENGTH
+            && let Some((start, _)) = text.split_once('{')
+        {
             text = format!("{start}{{..}}");
         }
+
         note(format_args!("{source} -> {text}"));
         *results.lock().unwrap().last_mut().expect("the call has an entry") = text;
         result

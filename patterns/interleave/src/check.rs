@@ -1,5 +1,8 @@
-//! The entry points for tests that are written for the checker. Their results do not depend on the
-//! speed of the machine.
+//! The entry points for tests that are written for the checker: [`holds`], [`try_holds`] and [`fails`].
+//!
+//! A scenario is a closure that starts threads and asserts something about them. It is run once per
+//! schedule, starting with the schedules that have the fewest preemptions. The limits are numbers of
+//! schedules and not times, so the results do not depend on the speed of the machine.
 
 use std::cell::Cell;
 use std::sync::Arc;
@@ -35,6 +38,15 @@ thread_local! {
     static SEARCHES: Cell<usize> = const { Cell::new(0) };
 }
 
+/// Which schedules a search tries.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Extent {
+    /// All schedules within the bound.
+    WithinBound,
+    /// Those, and then a random sample with more preemptions, unless the bound is zero.
+    WithRandomSample,
+}
+
 /// Checks that the scenario passes under every schedule with at most `bound` preemptions, and
 /// returns the number of these schedules.
 ///
@@ -47,7 +59,7 @@ thread_local! {
 /// million schedules, or more than `INTERLEAVE_SCHEDULES` if that variable is set.
 #[track_caller]
 pub fn holds(bound: usize, scenario: impl Fn() + Send + Sync + 'static) -> usize {
-    check(bound, bound > 0, Arc::new(scenario))
+    check(bound, Extent::WithRandomSample, Arc::new(scenario))
 }
 
 /// Searches as [`holds`] does, for a caller that shows a failure in its own way.
@@ -64,7 +76,7 @@ pub fn try_holds(
     bound: usize,
     scenario: impl Fn() + Send + Sync + 'static,
 ) -> Result<usize, Box<Schedule>> {
-    search(bound, bound > 0, Arc::new(scenario))
+    search(bound, Extent::WithRandomSample, Arc::new(scenario))
 }
 
 /// Returns a schedule under which the scenario fails, with the fewest possible preemptions.
@@ -74,7 +86,7 @@ pub fn try_holds(
 /// Panics if there is none with up to 4 preemptions, or among as many schedules as [`holds`] tries.
 #[track_caller]
 pub fn fails(scenario: impl Fn() + Send + Sync + 'static) -> Schedule {
-    match search(MAX_PREEMPTIONS, false, Arc::new(scenario)) {
+    match search(MAX_PREEMPTIONS, Extent::WithinBound, Arc::new(scenario)) {
         Err(schedule) => *schedule,
         Ok(passed) => panic!(
             "no failing schedule found: {passed} tried, with up to {MAX_PREEMPTIONS} preemptions. \
@@ -92,8 +104,8 @@ pub fn bound(usual: usize) -> usize {
 
 /// Does the work of [`holds`], with or without the random schedules.
 #[track_caller]
-pub(crate) fn check(bound: usize, add_random: bool, scenario: Scenario) -> usize {
-    match search(bound, add_random, scenario) {
+pub(crate) fn check(bound: usize, extent: Extent, scenario: Scenario) -> usize {
+    match search(bound, extent, scenario) {
         Ok(passed) => passed,
         Err(schedule) => panic!("{schedule}"),
     }
@@ -101,23 +113,49 @@ pub(crate) fn check(bound: usize, add_random: bool, scenario: Scenario) -> usize
 
 /// Returns the number of schedules within the bound, or one that fails.
 #[track_caller]
-fn search(bound: usize, add_random: bool, scenario: Scenario) -> Result<usize, Box<Schedule>> {
+fn search(bound: usize, extent: Extent, scenario: Scenario) -> Result<usize, Box<Schedule>> {
     SEARCHES.set(SEARCHES.get() + 1);
     let rules = Rules { is_adversarial: true, timeout: None };
     let executor = Executor { scenario, rules, isolate: None };
+
     // If the selected schedule passes, the code has changed since, and all schedules are tried.
-    if let Some(plan) = selected_plan()
-        && let Some(schedule) = Schedule::of(executor.run_plan(plan, Mode::Replaying), 1)
-    {
-        return Err(with_command(schedule));
+    if let Some(plan) = selected_plan() {
+        let run = executor.run_plan(plan, Mode::Replaying);
+        if let Some(schedule) = Schedule::of(run, 1) {
+            return Err(with_command(schedule));
+        }
     }
 
+    let systematic = search_within_bound(&executor, bound)?;
+    let passed = systematic.passed_up_to(bound);
+    if bound > 0 && passed == 1 && systematic.is_concurrent {
+        let test = thread::current().name().unwrap_or_default().to_owned();
+        environment::print(&format!("warning: {test} has several threads but only one schedule"));
+    }
+
+    if extent == Extent::WithRandomSample && bound > 0 && systematic.is_bounded {
+        let mut random = Random::new(bound, systematic.choices, systematic.preempts_unlock);
+        let failed = executor.run(&mut random, Limit::runs(RANDOM_SCHEDULES));
+        if let Some(run) = failed {
+            let run = shrink(&executor, run, Some(bound), Limit::runs(SHRINK_SCHEDULES));
+            return Err(confirm(&executor, run, passed + random.passed + 1));
+        }
+    }
+    Ok(passed)
+}
+
+/// Tries every schedule within the bound, and returns the finished search or a schedule that fails.
+#[track_caller]
+fn search_within_bound(executor: &Executor, bound: usize) -> Result<Systematic, Box<Schedule>> {
     let max_schedules = environment::number("INTERLEAVE_SCHEDULES", MAX_SCHEDULES);
-    let mut systematic = Systematic::new(bound, max_schedules, false);
-    let failed = run_with_progress(&executor, &mut systematic, max_schedules);
+    let preempts_unlock = false; // The search turns this on if it sees a `try_lock`.
+    let mut systematic = Systematic::new(bound, max_schedules, preempts_unlock);
+
+    let failed = run_with_progress(executor, &mut systematic, max_schedules);
+
     let passed = systematic.passed_up_to(bound);
     if let Some(run) = failed {
-        return Err(confirm(&executor, run, passed + 1));
+        return Err(confirm(executor, run, passed + 1));
     }
     if systematic.completed() != Some(bound) {
         let log = executor.run_plan(Plan::default(), Mode::Recording).log;
@@ -127,19 +165,7 @@ fn search(bound: usize, add_random: bool, scenario: Scenario) -> Result<usize, B
             source::busiest_line(&log).unwrap_or_default()
         );
     }
-    if bound > 0 && passed == 1 && systematic.is_concurrent {
-        let test = thread::current().name().unwrap_or_default().to_owned();
-        environment::print(&format!("warning: {test} has several threads but only one schedule"));
-    }
-
-    if add_random && systematic.is_bounded {
-        let mut random = Random::new(bound, systematic.choices, systematic.preempts_unlock);
-        if let Some(run) = executor.run(&mut random, Limit::runs(RANDOM_SCHEDULES)) {
-            let run = shrink(&executor, run, Some(bound), Limit::runs(SHRINK_SCHEDULES));
-            return Err(confirm(&executor, run, passed + random.passed + 1));
-        }
-    }
-    Ok(passed)
+    Ok(systematic)
 }
 
 /// Runs the search, and prints how far it has got every ten seconds.
@@ -153,7 +179,7 @@ fn run_with_progress(
     loop {
         let deadline = stopwatch::now().checked_add(Duration::from_secs(seconds as u64));
         let failed = executor.run(systematic, Limit { runs: max_schedules - passed, deadline });
-        passed = systematic.passed_up_to(usize::MAX);
+        passed = systematic.total_passed();
         let queued = systematic.queued();
         if failed.is_some() || queued == 0 || passed >= max_schedules {
             return failed;
@@ -162,6 +188,7 @@ fn run_with_progress(
     }
 }
 
+/// Repeats a failed run to record its trace. `index` counts the schedules tried, including this one.
 #[track_caller]
 fn confirm(executor: &Executor, run: Run, index: usize) -> Box<Schedule> {
     match diagnose(executor, run, index) {

@@ -4,6 +4,13 @@
 
 /// Takes a struct's name and fields, or `enum`, its name, and its variants with their fields. The
 /// fields of a tuple variant are written as `0: name`.
+///
+/// ```text
+/// encode!(Switch { from, nth, to });
+/// encode!(enum Ending { Passed, Failed { 0: message } });
+/// ```
+///
+/// A struct is encoded as its fields in the given order, and a variant as its name and its fields.
 macro_rules! encode {
     ($type:ident { $($field:ident),* $(,)? }) => {
         impl borsh::BorshSerialize for $type {
@@ -32,7 +39,8 @@ macro_rules! encode {
 
         impl borsh::BorshDeserialize for $type {
             fn deserialize_reader<R: std::io::Read>(reader: &mut R) -> std::io::Result<Self> {
-                match <String as borsh::BorshDeserialize>::deserialize_reader(reader)?.as_str() {
+                let variant: String = borsh::BorshDeserialize::deserialize_reader(reader)?;
+                match variant.as_str() {
                     $(stringify!($variant) => Ok(Self::$variant {
                         $($($field: borsh::BorshDeserialize::deserialize_reader(reader)?),*)?
                     }),)*

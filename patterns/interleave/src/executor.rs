@@ -1,7 +1,8 @@
 //! Runs a scenario under the schedules that a strategy asks for.
 //!
-//! The threads of a scenario are shuttle's coroutines. They take turns on one OS thread, and shuttle
-//! asks our [`Scheduler`] at every switch point which of them runs next.
+//! The threads of a scenario are coroutines of the `shuttle` crate, and take turns on one OS thread.
+//! Before each operation on a lock, channel or atomic, shuttle asks our [`Scheduler`] which of them
+//! runs next. Runs normally share a process. With [`Isolate`], each one gets a forked child.
 
 use std::cell::RefCell;
 use std::panic::{self, AssertUnwindSafe};
@@ -31,6 +32,7 @@ pub type Isolate = fn(&mut dyn FnMut() -> Vec<u8>) -> Result<Vec<u8>, String>;
 
 /// A source of schedules.
 pub(crate) trait Strategy: Default + Send + 'static {
+    /// Returns the next schedule to run, or `None` if there are no more.
     fn next(&mut self) -> Option<Request>;
 
     /// Receives the result of the last request, if the scenario passed.
@@ -55,6 +57,7 @@ impl Limit {
     }
 }
 
+/// A scenario, with the settings under which it is run.
 #[derive(Clone)]
 pub(crate) struct Executor {
     pub(crate) scenario: Scenario,
@@ -67,6 +70,7 @@ impl Executor {
     pub(crate) fn run<S: Strategy>(&self, strategy: &mut S, limit: Limit) -> Option<Run> {
         panics::install_hook();
         let Some(isolate) = self.isolate else { return self.run_in_process(strategy, limit) };
+
         for runs in 1.. {
             let run = self.run_isolated(isolate, &strategy.next()?);
             if run.ending != Ending::Passed {
@@ -91,6 +95,7 @@ impl Executor {
         failed.or(single.run).expect("the request was run")
     }
 
+    /// Runs one schedule in a child process. If the child dies, the run has failed.
     fn run_isolated(&self, isolate: Isolate, request: &Request) -> Run {
         let in_child = Self { isolate: None, ..self.clone() };
         let result = isolate(&mut || {
@@ -108,14 +113,11 @@ impl Executor {
         }
     }
 
+    /// Runs the strategy's schedules as one batch, until one fails or the limit is reached.
+    ///
+    /// The `source` module looks for this function's name to tell where a scenario's stack ends.
     fn run_in_process<S: Strategy>(&self, strategy: &mut S, limit: Limit) -> Option<Run> {
-        let mut config = shuttle::Config::new();
-        config.stack_size = models::thread::STACK_SIZE;
-        config.failure_persistence = FailurePersistence::None;
-        config.max_steps =
-            if self.rules.is_adversarial { MaxSteps::FailAfter(MAX_STEPS) } else { MaxSteps::None };
-        config.silence_warnings = true;
-
+        let config = self.shuttle_config();
         let scenario = Arc::clone(&self.scenario);
         let rules = self.rules;
         let run_all = || {
@@ -127,6 +129,8 @@ impl Executor {
                 scheduler: None,
                 failed: None,
             }));
+
+            // Shuttle reports a failed run by panicking.
             let result = panic::catch_unwind(AssertUnwindSafe(|| {
                 shuttle::Runner::new(SharedBatch(Rc::clone(&batch)), config).run(move || {
                     tasks::start_watchdog();
@@ -134,13 +138,25 @@ impl Executor {
                     models::thread::end_scenario();
                 })
             }));
+
             let mut batch = batch.borrow_mut();
             batch.finish_run(result.err().map(|payload| panics::message_of(&*payload)));
             *strategy = mem::take(&mut batch.strategy);
             batch.failed.take()
         };
+
         // A failed run leaves its coroutines behind in thread-locals, so each batch gets an OS thread.
         thread::scope(|scope| scope.spawn(run_all).join().expect("failures are caught"))
+    }
+
+    fn shuttle_config(&self) -> shuttle::Config {
+        let mut config = shuttle::Config::new();
+        config.stack_size = models::thread::STACK_SIZE;
+        config.failure_persistence = FailurePersistence::None;
+        config.max_steps =
+            if self.rules.is_adversarial { MaxSteps::FailAfter(MAX_STEPS) } else { MaxSteps::None };
+        config.silence_warnings = true;
+        config
     }
 }
 
@@ -173,6 +189,7 @@ struct Batch<S> {
 }
 
 impl<S: Strategy> Batch<S> {
+    /// Ends the run in progress, if any. `failure` is the message of the panic that ended it.
     fn finish_run(&mut self, failure: Option<String>) {
         let Some(scheduler) = self.scheduler.take() else { return };
         self.runs += 1;
@@ -196,11 +213,13 @@ impl<S: Strategy> shuttle::scheduler::Scheduler for SharedBatch<S> {
     fn new_execution(&mut self) -> Option<shuttle::scheduler::Schedule> {
         let mut batch = self.0.borrow_mut();
         batch.finish_run(None);
-        if batch.failed.is_some() || batch.runs > 0 && batch.limit.is_reached(batch.runs) {
+        if batch.failed.is_some() || (batch.runs > 0 && batch.limit.is_reached(batch.runs)) {
             return None;
         }
+
         let request = batch.strategy.next()?;
         batch.scheduler = Some(Scheduler::start(request, batch.rules));
+        // The seed does not matter, because our scheduler makes all choices.
         Some(shuttle::scheduler::Schedule::new(0))
     }
 

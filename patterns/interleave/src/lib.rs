@@ -1,6 +1,10 @@
 #![doc = include_str!("../README.md")]
 #![allow(clippy::test_attr_in_doctest, reason = "the page shows a test, and traces.rs runs it")]
 
+// This crate can take the place of `std`: it re-exports all of it, and shadows the concurrency
+// primitives with the replacements in `models`. `check` and `search` are the entry points, `executor`
+// runs a scenario, `scheduler` chooses its threads, and `schedule` and `trace` report a failure.
+
 mod calls;
 mod check;
 mod encode;
@@ -34,11 +38,12 @@ pub use shuttle::future::block_on;
 
 /// `std::hint`, with a `spin_loop` that lets other threads run.
 pub use shuttle::hint;
-/// As `std`, with threads and locks that the explorer can switch between:
-/// `extern crate interleave as std;` at the root of a test, and a file that it includes is explored as
-/// it stands.
+/// The rest of `std`, so that a test can say `extern crate interleave as std;` and explore the files
+/// that it includes without changing them.
 #[doc(no_inline)]
 pub use std::*;
+
+/// `std::sync`, with primitives at which the checker can switch threads.
 pub mod sync {
     pub use std::sync::{Arc, LockResult, PoisonError, TryLockError, TryLockResult, Weak};
 
@@ -50,7 +55,9 @@ pub mod sync {
     pub use crate::models::sync::WaitTimeoutResult;
     pub use crate::models::{atomic, mpsc};
 }
+
 pub use models::thread;
+
 /// `std::panic`, with functions that keep track of which thread is unwinding.
 pub mod panic {
     #[doc(no_inline)]
@@ -58,12 +65,14 @@ pub mod panic {
 
     pub use crate::models::panics::{catch_unwind, resume_unwind};
 }
+
+/// `std::time`, with an `Instant` that reads the simulated clock.
 pub mod time {
     pub use crate::models::clock::Instant;
     pub use std::time::*;
 }
 
-/// In the same way as `crossbeam_channel`, `flume` or `parking_lot`.
+/// These let a test import this crate as `crossbeam_channel`, `flume` or `parking_lot` too.
 #[doc(no_inline)]
 pub use models::{
     channels::*,

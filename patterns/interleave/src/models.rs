@@ -1,8 +1,11 @@
-//! Replacements for the primitives that shuttle lacks or models too loosely: threads, locks and
-//! channels with timeouts, a clock, `tokio::time`, and the APIs of `parking_lot`, crossbeam and flume.
+//! The checker's replacements for threads, locks, atomics, channels and the clock.
 //!
-//! The crate's page shows how a test puts them under the real names. Its contract tests compare them
-//! with the real ones, call by call.
+//! They cover what the `shuttle` crate, which runs the threads, lacks or models too loosely: timeouts,
+//! poisoning, `tokio::time`, and the APIs of `parking_lot`, crossbeam and flume. Their operations are
+//! switch points, at which the checker may run another thread.
+//!
+//! The [crate's documentation](crate) shows how a test imports them under the real names. The tests in
+//! `tests/contract` compare them with the real ones, call by call.
 #![allow(clippy::missing_errors_doc, reason = "the originals have the documentation")]
 
 pub mod atomic;

@@ -1,7 +1,8 @@
 //! A description of one schedule, from which it can be run again.
 //!
 //! In the default schedule a thread runs until it blocks, yields or ends. Any other schedule is
-//! described by the few places where it deviates from that.
+//! described by the few places where it deviates from that. These are switch points: operations on a
+//! lock, channel or atomic, before which another thread may run.
 
 use std::error::Error;
 use std::fmt;
@@ -9,6 +10,7 @@ use std::str::FromStr;
 
 use crate::encode::encode;
 
+/// A schedule, given either by its deviations from the default or by a random seed.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Plan {
     pub(crate) switches: Vec<Switch>,
@@ -45,6 +47,9 @@ encode!(Switch { from, nth, to });
 encode!(Seed { value, demotions, choices });
 
 /// Writes the schedule's ID, such as `0.3.1-1.2.0`.
+///
+/// Its parts are `u` for `preempts_unlock`, `r` followed by the three numbers of a seed, and the
+/// three numbers of each switch. An ID without parts is written as `default`.
 impl fmt::Display for Plan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut parts = Vec::new();
@@ -65,25 +70,27 @@ impl FromStr for Plan {
     type Err = InvalidId;
 
     fn from_str(id: &str) -> Result<Self, InvalidId> {
-        let three_numbers = |part: &str| {
-            let numbers: Option<Vec<_>> = part.split('.').map(|text| text.parse().ok()).collect();
-            let numbers = numbers.and_then(|numbers| <[usize; 3]>::try_from(numbers).ok());
-            numbers.ok_or_else(|| InvalidId(id.to_owned()))
-        };
+        let invalid = || InvalidId(id.to_owned());
         let mut plan = Self::default();
         for part in id.split('-').filter(|part| *part != "default") {
             if part == "u" {
                 plan.preempts_unlock = true;
             } else if let Some(seed) = part.strip_prefix('r') {
-                let [value, demotions, choices] = three_numbers(seed)?;
+                let [value, demotions, choices] = three_numbers(seed).ok_or_else(invalid)?;
                 plan.random = Some(Seed { value, demotions, choices });
             } else {
-                let [from, nth, to] = three_numbers(part)?;
+                let [from, nth, to] = three_numbers(part).ok_or_else(invalid)?;
                 plan.switches.push(Switch { from, nth, to });
             }
         }
         Ok(plan)
     }
+}
+
+/// Parses a text such as `0.3.1`.
+fn three_numbers(text: &str) -> Option<[usize; 3]> {
+    let numbers: Option<Vec<usize>> = text.split('.').map(|number| number.parse().ok()).collect();
+    numbers?.try_into().ok()
 }
 
 /// The error for a text that is not the [ID](crate::Schedule::id) of a schedule.

@@ -1,4 +1,8 @@
 //! The preludes of `std`, with the checker's `#[test]` and `thread_local!`.
+//!
+//! `cargo interleave` compiles the user's crates with this crate as their `std`. The compiler then
+//! imports the module for the crate's edition from here, so the two macros replace the real ones
+//! without any change to the user's code.
 
 macro_rules! preludes {
     ($($edition:ident)*) => {$(

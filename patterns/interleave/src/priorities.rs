@@ -21,11 +21,13 @@ impl Rng {
     }
 }
 
+/// The priorities of the threads in one random run. A choice is a step with several ready threads.
 #[derive(Debug)]
 pub(crate) struct Priorities {
     rng: Rng,
     /// A priority is negative once the thread has been demoted.
     by_thread: Vec<i64>,
+    /// The priority of the thread that was demoted last.
     lowest: i64,
     /// The numbers of the choices at which the running thread is demoted.
     demotions: Vec<usize>,
@@ -41,6 +43,7 @@ impl Priorities {
         Self { rng, by_thread: Vec::new(), lowest: 0, demotions }
     }
 
+    /// Returns a random number below `count`, for a step that chooses a value instead of a thread.
     pub(crate) fn choose_value(&mut self, count: usize) -> usize {
         self.rng.next() as usize % count
     }
@@ -54,15 +57,18 @@ impl Priorities {
         current: usize,
         is_yielding: bool,
     ) -> usize {
+        // Threads get their priorities when they first appear. The shift keeps them positive.
         let last = ready.iter().copied().fold(current, usize::max);
         while self.by_thread.len() <= last {
             let priority = self.rng.next() >> 1;
             self.by_thread.push(priority.cast_signed());
         }
+
         if is_yielding || self.demotions.contains(&choice) {
             self.lowest -= 1;
             self.by_thread[current] = self.lowest;
         }
+
         let highest = ready.iter().max_by_key(|thread| self.by_thread[**thread]);
         *highest.expect("a thread is ready")
     }

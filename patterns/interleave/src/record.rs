@@ -14,6 +14,7 @@ use crate::tasks;
 /// Return addresses, innermost first.
 pub(crate) type Stack = Vec<usize>;
 
+/// One action of a thread, with the backtrace that says where in the source it happened.
 #[derive(Clone, Debug)]
 pub(crate) struct Entry {
     pub(crate) thread: usize,
@@ -21,6 +22,7 @@ pub(crate) struct Entry {
     pub(crate) action: Action,
 }
 
+/// What a thread does. A switch point is an operation before which another thread may run.
 #[derive(Clone, Debug)]
 pub(crate) enum Action {
     /// The thread reaches a switch point, and `next` runs, which may be the same thread.
@@ -32,9 +34,12 @@ pub(crate) enum Action {
     Waits,
     /// The thread tries to acquire the lock at this address.
     WaitsForLock(usize),
+    /// The thread has acquired the lock at this address.
     Locks(usize),
+    /// The thread has released the lock at this address.
     Unlocks(usize),
     Preemption(Preemption),
+    /// A line from [`note!`](crate::note!).
     Note(String),
     /// The thread panics. The panic may still be caught.
     Panics(String),
@@ -52,9 +57,13 @@ pub(crate) enum State {
 /// The scheduling decisions that count as a preemption.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Preemption {
+    /// A thread is stopped although it could continue.
     Preempted,
+    /// A timeout expires although other threads could still run.
     TimeoutExpires,
+    /// A parked thread wakes although no thread has woken it.
     SpuriousWakeup,
+    /// A thread that has yielded runs again before all others have had a turn.
     OutOfTurn,
 }
 
@@ -90,8 +99,10 @@ encode!(
 pub(crate) enum Mode {
     /// It runs no scenario.
     Outside,
+    /// It runs a scenario without recording.
     #[default]
     Searching,
+    /// It repeats a schedule to record its log.
     Recording,
     /// It records a schedule that the user asked for, and prints its panics as usual.
     Replaying,
@@ -152,6 +163,7 @@ pub(crate) fn record(action: Action) {
 /// Records an action for the scheduler, which is called on the stack of the thread that stops.
 pub(crate) fn record_for(thread: usize, action: Action) {
     if is_recording() {
+        // A preemption is followed by a `Stops` entry, which needs the same stack.
         let stack = match action {
             _ if !panicking() => stack(),
             Action::Preemption(_) => LEFT_STACK.with_borrow(Stack::clone),
@@ -161,11 +173,12 @@ pub(crate) fn record_for(thread: usize, action: Action) {
     }
 }
 
+/// Captures the current stack. Its addresses are resolved to source lines only for a trace.
 pub(crate) fn stack() -> Stack {
     let mut stack = Stack::new();
     backtrace::trace(|frame| {
         stack.push(frame.ip().addr());
-        true
+        true // Continue with the next frame.
     });
     stack
 }

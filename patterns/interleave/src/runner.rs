@@ -26,6 +26,9 @@ use crate::search::{self, Config, Outcome, Scenario};
 use crate::{Schedule, stopwatch, tasks, threads_may_panic};
 use process::{in_child, report};
 
+/// The exit code of a replay that fails, which is that of a failed `cargo test`.
+const TEST_FAILED: i32 = 101;
+
 /// What a test can return.
 pub trait TestResult {
     /// Panics if this value means that the test failed.
@@ -77,14 +80,20 @@ pub fn run<T: TestResult + 'static>(test: fn() -> T, expected_panic: Option<&'st
         ..defaults
     };
     process::prepare(&config);
+
     // The checker allocates too, and cannot switch threads or be counted while it does.
-    if tasks::is_instrumented(|| drop(black_box(Box::new(0_u8)))) {
+    let allocator_is_instrumented = tasks::is_instrumented(|| drop(black_box(Box::new(0_u8))));
+    if allocator_is_instrumented {
         skip("its global allocator uses atomics or thread-locals");
     }
+
     search_in_one_process(&config, &scenario);
+
+    // That has returned instead of ending the process, so every run needs a child of its own.
     config.isolate = Some(in_child);
     let start = stopwatch::now();
-    report_outcome(&config, start, &search::explore(&config, &scenario));
+    let outcome = search::explore(&config, &scenario);
+    report_outcome(&config, start, &outcome);
 }
 
 /// Ends the test as skipped, because it does something that the checker cannot control.
@@ -92,8 +101,10 @@ pub fn skip(reason: &str) -> ! {
     report(&["skipped", reason])
 }
 
+/// Reads a number of seconds from an environment variable.
 fn seconds(variable: &str) -> Option<Duration> {
-    env::var(variable).ok()?.parse().ok().map(Duration::from_secs_f64)
+    let seconds = env::var(variable).ok()?.parse().ok()?;
+    Some(Duration::from_secs_f64(seconds))
 }
 
 fn assert_panics<T>(test: fn() -> T, expected: &str) {
@@ -102,8 +113,9 @@ fn assert_panics<T>(test: fn() -> T, expected: &str) {
     assert!(message.contains(expected), "the panic {message:?} does not contain {expected:?}");
 }
 
-/// Reports the test's result, unless it can only be found with a new process for every run.
+/// Reports the test's result and ends the process, or returns if every run needs a new process.
 fn search_in_one_process(config: &Config, scenario: &Scenario) {
+    // The child reports a success itself. Otherwise it returns the ID of a failing schedule, if any.
     let failing_id = in_child(&mut || match search::explore(config, scenario) {
         Outcome::Failed(schedule) => schedule.id().into_bytes(),
         Outcome::Nondeterministic(_) => Vec::new(),
@@ -113,6 +125,7 @@ fn search_in_one_process(config: &Config, scenario: &Scenario) {
     if id.is_empty() {
         return;
     }
+
     // The failure may be due to what earlier runs left behind, so it must also occur in a new process.
     _ = in_child(&mut || match search::replay(config, &id, scenario) {
         Ok(Some(schedule)) => report_failure(&schedule),
@@ -120,6 +133,7 @@ fn search_in_one_process(config: &Config, scenario: &Scenario) {
     });
 }
 
+/// Reports the outcome of a search that began at the stopwatch reading `start`.
 fn report_outcome(config: &Config, start: Duration, outcome: &Outcome) -> ! {
     match outcome {
         Outcome::SingleThreaded if tokio::could_switch_flavor() => report(&["current-thread"]),
@@ -140,12 +154,13 @@ fn report_outcome(config: &Config, start: Duration, outcome: &Outcome) -> ! {
     }
 }
 
+/// Reports a failure, with the places at which `cargo interleave confirm` should pause a thread.
 fn report_failure(schedule: &Schedule) -> ! {
     let mut fields = vec![
         "failed".to_owned(),
         schedule.preemptions().to_string(),
         schedule.id(),
-        schedule.trace_with_next_calls().replace('\0', "\\0"),
+        schedule.trace_with_next_calls().replace('\0', "\\0"), // NUL separates the fields.
     ];
     for point in schedule.preemption_points() {
         let pause = format!("{}:{}:{}", point.file.display(), point.line, point.column);
@@ -166,10 +181,11 @@ fn replay(id: &str, scenario: &Scenario) -> ! {
             resume_unwind(payload);
         }
     });
+
     match search::replay(&Config::default(), id, &scenario) {
         Ok(Some(schedule)) => {
             println!("\n{}", schedule.trace_with_next_calls());
-            std::process::exit(101)
+            std::process::exit(TEST_FAILED)
         }
         Ok(None) => {
             println!(

@@ -1,4 +1,7 @@
 //! A failing schedule: why it fails, how it is printed, and how it is compared with a stored trace.
+//!
+//! A search repeats the failing run with recording switched on, and makes a [`Schedule`] from its log.
+//! The log is turned into lines of source code only when a trace is asked for, because that is slow.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -10,6 +13,12 @@ use crate::record::{Action, Entry};
 use crate::scheduler::{Ending, Run};
 use crate::source::Sources;
 use crate::trace::{self, Event, Location, Step, text};
+
+/// How shuttle, which runs the threads, starts its message for a run with too many steps.
+const SHUTTLE_STEP_LIMIT: &str = "exceeded max_steps bound";
+
+/// How shuttle starts its message for a thread that locks a mutex twice.
+const SHUTTLE_SELF_DEADLOCK: &str = "deadlock! task ";
 
 /// A schedule under which a scenario fails.
 ///
@@ -44,7 +53,7 @@ enum Failure {
 }
 
 impl Schedule {
-    /// Returns the schedule of a recorded run, if that run failed.
+    /// Returns the schedule of a recorded run, if that run failed. See [`Self::index`] for `index`.
     pub(crate) fn of(run: Run, index: usize) -> Option<Self> {
         let Ending::Failed(message) = run.ending else { return None };
         let mut schedule = Self {
@@ -65,16 +74,17 @@ impl Schedule {
     fn classify(&mut self, deadlocked: Vec<usize>) {
         let is_fatal =
             |entry: &Entry| matches!(&entry.action, Action::Panics(text) if *text == self.message);
+
         if !deadlocked.is_empty() {
             let names: Vec<_> = deadlocked.iter().map(|thread| &*self.threads[*thread]).collect();
             self.message = format!("deadlock: {} blocked forever", names.join(", "));
             self.failure = Failure::Deadlock { blocked: deadlocked };
-        } else if self.message.starts_with("exceeded max_steps bound") {
+        } else if self.message.starts_with(SHUTTLE_STEP_LIMIT) {
             self.message =
                 format!("no end after {MAX_STEPS} steps: does a loop spin without yielding?");
         } else if let Some(position) = self.log.iter().rposition(is_fatal) {
             let thread = self.log[position].thread;
-            if self.message.starts_with("deadlock! task ") {
+            if self.message.starts_with(SHUTTLE_SELF_DEADLOCK) {
                 let name = &self.threads[thread];
                 self.message = format!("deadlock: {name} locks a mutex that it already holds");
                 self.failure = Failure::Deadlock { blocked: vec![thread] };
@@ -153,6 +163,7 @@ impl Schedule {
             _ => None,
         });
         let notes: Vec<_> = notes.collect();
+
         let panicked = match self.failure {
             Failure::Panic { thread } => Some(thread),
             _ => None,
@@ -164,7 +175,9 @@ impl Schedule {
         for (thread, note) in &notes {
             lines += &format!("{} {note}\n", label(*thread));
         }
+
         let message = text::one_line(&self.message);
+        // The failure goes at the end of the last note if that is the panicking thread's own.
         match panicked {
             Some(thread) if notes.last().is_some_and(|(last, _)| *last == thread) => {
                 format!("{}      <- {message}", lines.trim_end())
@@ -194,6 +207,7 @@ impl Schedule {
         if stored == found {
             return;
         }
+
         assert!(
             environment::number("INTERLEAVE_ACCEPT", 0) > 0,
             "the trace differs from the one stored in {}\n\nstored:\n{stored}\nfound:\n{found}\n\
@@ -240,19 +254,21 @@ impl fmt::Display for Schedule {
 
 /// Gives every thread a name that is one word. Threads that share a name, as in a pool, are numbered.
 fn thread_names(count: usize, given: &BTreeMap<usize, String>) -> Vec<String> {
-    let name = |thread: usize| match given.get(&thread) {
+    let base_name = |thread: usize| match given.get(&thread) {
         _ if thread == 0 => "main".to_owned(),
         Some(name) if !name.trim().is_empty() => name.replace(char::is_whitespace, "-"),
         _ => format!("T{thread}"),
     };
-    let names: Vec<String> = (0..count).map(name).collect();
-    let unique = |(thread, name): (usize, &String)| {
-        let count = |names: &[String]| names.iter().filter(|other| *other == name).count();
-        if count(&names) > 1 {
-            format!("{name}#{}", count(&names[..=thread]))
+    let names: Vec<String> = (0..count).map(base_name).collect();
+
+    let mut unique_names = Vec::new();
+    for (thread, name) in names.iter().enumerate() {
+        let occurrences = |names: &[String]| names.iter().filter(|other| *other == name).count();
+        if occurrences(&names) > 1 {
+            unique_names.push(format!("{name}#{}", occurrences(&names[..=thread])));
         } else {
-            name.clone()
+            unique_names.push(name.clone());
         }
-    };
-    names.iter().enumerate().map(unique).collect()
+    }
+    unique_names
 }

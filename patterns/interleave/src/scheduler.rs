@@ -1,4 +1,9 @@
 //! Chooses the next thread at every switch point of one run.
+//!
+//! A switch point is an operation, such as locking, before which another thread may run. The `shuttle`
+//! crate, whose tasks are the threads, calls [`Scheduler::next_task`] at each of them. One such call is
+//! a step. [`turns`] lists the candidates, and the scheduler picks the one that its [`Request`] asks
+//! for. The resulting [`Run`] lists the choices that were not taken, which the search tries later.
 
 use std::collections::BTreeMap;
 use std::mem;
@@ -17,6 +22,9 @@ use crate::tasks::{self, WATCHDOG};
 
 /// Reading the stopwatch at every step would slow the search down.
 const STEPS_PER_TIMEOUT_CHECK: usize = 1024;
+
+/// The multiplier of the 64-bit FNV hash.
+const FNV_PRIME: u64 = 0x0100_0000_01B3;
 
 /// The settings that all runs of a search share. [`Config`](crate::search::Config) explains them.
 #[derive(Clone, Copy, Debug)]
@@ -68,6 +76,7 @@ pub(crate) struct Run {
     pub(crate) is_concurrent: bool,
     /// A hash of the candidates at all steps.
     pub(crate) fingerprint: u64,
+    /// Whether the scenario is known to call `try_lock`. See [`Plan::preempts_unlock`].
     pub(crate) has_tried_lock: bool,
     pub(crate) branches: Vec<Branch>,
     /// Whether a branch was left out because it exceeds the bound.
@@ -79,10 +88,12 @@ pub(crate) struct Run {
     pub(crate) names: BTreeMap<usize, String>,
 }
 
+/// How a run has ended.
 #[derive(Debug, Default, PartialEq)]
 pub(crate) enum Ending {
     #[default]
     Passed,
+    /// The scenario panicked or deadlocked, with this message.
     Failed(String),
     TimedOut,
     /// The run did not repeat its prefix. The stack shows where that was noticed.
@@ -108,10 +119,12 @@ encode!(Run {
 });
 encode!(enum Ending { Passed, Failed { 0: message }, TimedOut, Diverged { 0: stack } });
 
+/// The state of a run in progress.
 #[derive(Debug)]
 pub(crate) struct Scheduler {
     request: Request,
     deadline: Option<Duration>,
+    /// This is set if the schedule is random.
     priorities: Option<Priorities>,
     step: usize,
     /// How many switch points each thread has reached.
@@ -130,6 +143,7 @@ impl Scheduler {
         let preempts_unlock = request.plan.preempts_unlock;
         models::reset(rules.is_adversarial, preempts_unlock);
         request.plan.switches.sort_unstable();
+
         Self {
             deadline: rules.timeout.and_then(|timeout| stopwatch::now().checked_add(timeout)),
             priorities: request.plan.random.map(Priorities::new),
@@ -171,8 +185,10 @@ impl Scheduler {
         current: Option<TaskId>,
         is_yielding: bool,
     ) -> Option<TaskId> {
-        let watchdog = TaskId::from(WATCHDOG);
         self.observe(tasks);
+
+        // The watchdog is an extra task that runs only to report a deadlock.
+        let watchdog = TaskId::from(WATCHDOG);
         if current == Some(watchdog) || turns::is_over() {
             return None;
         }
@@ -182,15 +198,21 @@ impl Scheduler {
         if !tasks::threads(tasks).any(|(_, task)| task.runnable()) {
             return Some(watchdog);
         }
+
         self.step += 1;
         if self.is_past_deadline() {
             self.run.ending = Ending::TimedOut;
             return None;
         }
+
         let current = current.map(tasks::number);
-        if let Some((count, current)) = turns::take_values().zip(current) {
+        let value_count = turns::take_value_count();
+        if let Some(count) = value_count
+            && let Some(current) = current
+        {
             return self.choose_value(count, current).map(tasks::id);
         }
+
         let mut candidates = mem::take(&mut self.candidates);
         turns::find_candidates(&mut candidates, tasks, current, is_yielding);
         if calm::is_calm() {
@@ -201,6 +223,7 @@ impl Scheduler {
         next.map(tasks::id)
     }
 
+    /// Makes a step that chooses the next thread. `current` is `None` in the first step of a run.
     fn choose_thread(
         &mut self,
         candidates: &Candidates,
@@ -208,9 +231,12 @@ impl Scheduler {
         current: Option<usize>,
     ) -> Option<usize> {
         let Some(current) = current else {
-            turns::resume(candidates.threads[0], false);
-            return Some(candidates.threads[0]);
+            let first = candidates.default_choice();
+            let is_preemption = false;
+            turns::resume(first, is_preemption);
+            return Some(first);
         };
+
         let next = self.choose(candidates, current)?;
         let is_preemption = candidates.is_preemption(next);
         if is_preemption {
@@ -223,17 +249,23 @@ impl Scheduler {
         Some(next)
     }
 
+    /// Updates what the run knows about its threads: their number, their names, and if they overlap.
     fn observe(&mut self, tasks: &[&Task]) {
-        self.run.is_concurrent |= tasks::threads(tasks).nth(1).is_some() && !calm::is_calm();
+        let has_several_threads = tasks::threads(tasks).nth(1).is_some();
+        self.run.is_concurrent |= has_several_threads && !calm::is_calm();
+
         // The tasks are sorted by their IDs.
         let last = tasks.last().map_or(0, |task| tasks::number(task.id()));
         if last >= self.run.threads {
             self.run.threads = last + 1;
             self.points.resize(self.run.threads, 0);
         }
+
         if record::is_recording() {
             for (thread, task) in tasks::threads(tasks) {
-                self.run.names.extend(task.name().map(|name| (thread, name)));
+                if let Some(name) = task.name() {
+                    self.run.names.insert(thread, name);
+                }
             }
         }
     }
@@ -261,6 +293,7 @@ impl Scheduler {
         self.run.fingerprint = extend_hash(self.run.fingerprint, &candidates.threads);
         let prefix = Prefix { steps: self.step, fingerprint: self.run.fingerprint };
         match self.request.prefix {
+            // The branches within the prefix have been reported by an earlier run.
             Some(expected) if self.step < expected.steps => {}
             Some(expected) if self.step == expected.steps => {
                 if prefix != expected {
@@ -271,33 +304,38 @@ impl Scheduler {
             _ => self.add_branches(candidates, prefix, from, nth),
         }
 
-        let default = candidates.threads[0];
-        let to = if let Some(priorities) = &mut self.priorities {
-            if candidates.are_values {
+        let to = match &mut self.priorities {
+            None => self.planned_choice(candidates, from, nth),
+            Some(priorities) if candidates.are_values => {
                 priorities.choose_value(candidates.threads.len())
-            } else {
-                priorities.choose(
-                    self.run.choices,
-                    candidates.ready(),
-                    from,
-                    candidates.is_yielding,
-                )
             }
-        } else {
-            let switches = &self.request.plan.switches;
-            let found = switches.binary_search_by_key(&(from, nth), |at| (at.from, at.nth));
-            let planned = found.ok().map(|index| switches[index].to);
-            planned.filter(|to| candidates.threads.contains(to)).unwrap_or(default)
+            Some(priorities) => priorities.choose(
+                self.run.choices,
+                candidates.ready(),
+                from,
+                candidates.is_yielding,
+            ),
         };
+
         if candidates.ready().len() > 1 {
             self.run.choices += 1;
         }
-        if to != default {
+        if to != candidates.default_choice() {
             self.run.plan.switches.push(Switch { from, nth, to });
         }
         Some(to)
     }
 
+    /// Returns the candidate that the plan names for this switch point, or else the default.
+    fn planned_choice(&self, candidates: &Candidates, from: usize, nth: usize) -> usize {
+        let switches = &self.request.plan.switches;
+        match switches.binary_search_by_key(&(from, nth), |switch| (switch.from, switch.nth)) {
+            Ok(index) if candidates.threads.contains(&switches[index].to) => switches[index].to,
+            _ => candidates.default_choice(),
+        }
+    }
+
+    /// Reports each candidate except the default as a branch, if it stays within the bound.
     fn add_branches(&mut self, candidates: &Candidates, prefix: Prefix, from: usize, nth: usize) {
         let Some(bound) = self.request.bound else { return };
         for &to in &candidates.threads[1..] {
@@ -314,10 +352,13 @@ impl Scheduler {
 
 /// Adds a list to a hash in the manner of FNV-1a. Std's hasher is too slow for every step.
 fn extend_hash(hash: u64, threads: &[usize]) -> u64 {
-    let add = |hash: u64, number: &usize| (hash ^ *number as u64).wrapping_mul(0x0100_0000_01B3);
-    threads.iter().fold(add(hash, &usize::MAX), add)
+    let add = |hash: u64, number: &usize| (hash ^ *number as u64).wrapping_mul(FNV_PRIME);
+    // No thread has this number, so it separates one list from the next.
+    let hash = add(hash, &usize::MAX);
+    threads.iter().fold(hash, add)
 }
 
+/// Logs a step for the trace. Steps inside `calm` are logged only as waits, which a trace omits.
 fn record_switch(tasks: &[&Task], current: usize, next: usize, is_preemption: bool) {
     if calm::is_calm() {
         record::record_for(current, Action::Waits);

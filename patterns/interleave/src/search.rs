@@ -1,5 +1,8 @@
 //! Explores a scenario of any size within a time budget. `cargo interleave` is built on this.
 //!
+//! Two strategies share the budget. The systematic one tries every schedule up to a number of
+//! preemptions, which is feasible for small scenarios. The random one samples larger ones.
+//!
 //! ```
 //! extern crate interleave as std;
 //! use interleave::search::{Config, Outcome, Scenario, explore};
@@ -51,8 +54,31 @@ const MIN_RANDOM_SCHEDULES: usize = 100;
 /// How many budgets those schedules may take, and how many shrinking a failure may take.
 const OVERTIME: f64 = 10.0;
 
-/// The maximum number of schedules that a systematic search queues, or that shrinking tries.
+/// With many threads, the first random phase ends after this fraction of the budget.
+const FIRST_RANDOM_PHASE_END: f64 = 0.5;
+
+/// The systematic phase ends after this fraction of the budget.
+const SYSTEMATIC_PHASE_END: f64 = 0.75;
+
+const WHOLE_BUDGET: f64 = 1.0;
+
+/// The number of runs for a phase that only its deadline ends.
+const UNLIMITED_RUNS: usize = usize::MAX;
+
+/// A generous estimate of how much faster a run is in a batch than on its own.
+const BATCH_SPEEDUP: f64 = 20.0;
+
+/// The queue of a systematic search has at least this capacity, however slow the scenario is.
+const MIN_QUEUE_CAPACITY: usize = 1_000;
+
+/// The timeout of a recorded run is this many times as long, because it takes a backtrace per step.
+const RECORDING_SLOWDOWN: u32 = 4;
+
+/// The maximum number of schedules that a systematic search queues.
 pub(crate) const MAX_SCHEDULES: usize = 1_000_000;
+
+/// The maximum number of schedules in each phase of shrinking a failure.
+const MAX_SHRINK_SCHEDULES: usize = 100_000;
 
 /// The settings of a search.
 #[derive(Clone, Debug)]
@@ -141,6 +167,8 @@ pub fn explore(config: &Config, scenario: &Scenario) -> Outcome {
     if first.threads == 1 && first.choices == 0 {
         return Outcome::SingleThreaded;
     }
+
+    // A second run of the same schedule shows if the scenario is deterministic, and how fast it is.
     let start = stopwatch::now();
     let second = executor.run_plan(Plan::default(), Mode::Searching);
     if second.ending == Ending::TimedOut {
@@ -150,20 +178,20 @@ pub fn explore(config: &Config, scenario: &Scenario) -> Outcome {
         return Outcome::Nondeterministic("its second run differs from its first".to_owned());
     }
 
-    // The factor is generous, because a single run is much slower than one in a batch.
-    let capacity = 20.0 * config.budget.div_duration_f64(stopwatch::since(start));
-    let capacity = (capacity as usize).clamp(1_000, MAX_SCHEDULES);
+    let runs_in_budget = BATCH_SPEEDUP * config.budget.div_duration_f64(stopwatch::since(start));
+    let capacity = (runs_in_budget as usize).clamp(MIN_QUEUE_CAPACITY, MAX_SCHEDULES);
+    let min_demotions = 0;
     let mut search = Search {
         config,
         executor: &executor,
         start,
         systematic: Systematic::new(config.preemptions, capacity, first.has_tried_lock),
-        random: Random::new(0, first.choices, first.has_tried_lock),
+        random: Random::new(min_demotions, first.choices, first.has_tried_lock),
     };
     match search.run(first.threads) {
         Ok(()) => search.summary(),
         Err(run) => {
-            let passed = search.systematic.passed_up_to(usize::MAX) + search.random.passed;
+            let passed = search.systematic.total_passed() + search.random.passed;
             diagnose(&executor, *run, passed + 1)
         }
     }
@@ -183,9 +211,11 @@ pub fn replay(
 ) -> Result<Option<Schedule>, InvalidId> {
     let mut executor = config.executor(scenario);
     executor.rules.timeout = None;
-    Ok(Schedule::of(executor.run_plan(id.parse()?, Mode::Replaying), 1))
+    let run = executor.run_plan(id.parse()?, Mode::Replaying);
+    Ok(Schedule::of(run, 1))
 }
 
+/// The state of [`explore`] after its first two runs.
 struct Search<'a> {
     config: &'a Config,
     executor: &'a Executor,
@@ -198,18 +228,21 @@ impl Search<'_> {
     /// Divides the budget between the two strategies. The error is a run that did not pass.
     fn run(&mut self, threads: usize) -> Result<(), Box<Run>> {
         // Each phase makes at least one run, which a slow scenario cannot afford.
-        if self.config.limit(self.start, 1.0, usize::MAX).is_reached(0) {
+        if self.config.limit(self.start, WHOLE_BUDGET, UNLIMITED_RUNS).is_reached(0) {
             return self.run_random(OVERTIME, MIN_RANDOM_SCHEDULES);
         }
         if threads > FEW_THREADS {
-            self.run_random(0.5, usize::MAX)?;
+            self.run_random(FIRST_RANDOM_PHASE_END, UNLIMITED_RUNS)?;
         }
-        let limit = self.config.limit(self.start, 0.75, usize::MAX);
-        if let Some(run) = self.executor.run(&mut self.systematic, limit) {
+
+        let limit = self.config.limit(self.start, SYSTEMATIC_PHASE_END, UNLIMITED_RUNS);
+        let failed = self.executor.run(&mut self.systematic, limit);
+        if let Some(run) = failed {
             return Err(Box::new(run));
         }
+
         if self.systematic.completed() != Some(self.config.preemptions) {
-            self.run_random(1.0, usize::MAX)?;
+            self.run_random(WHOLE_BUDGET, UNLIMITED_RUNS)?;
         } else if !self.systematic.is_bounded {
             return Ok(()); // There are no other schedules.
         }
@@ -219,16 +252,20 @@ impl Search<'_> {
         }
     }
 
+    /// Tries up to `runs` random schedules until `budgets` budgets are used up, and shrinks a failure.
     fn run_random(&mut self, budgets: f64, runs: usize) -> Result<(), Box<Run>> {
         let limit = self.config.limit(self.start, budgets, runs);
-        let Some(mut run) = self.executor.run(&mut self.random, limit) else { return Ok(()) };
+        let failed = self.executor.run(&mut self.random, limit);
+        let Some(mut run) = failed else { return Ok(()) };
+
         if matches!(run.ending, Ending::Failed(_)) {
-            let limit = self.config.limit(stopwatch::now(), OVERTIME, MAX_SCHEDULES / 10);
+            let limit = self.config.limit(stopwatch::now(), OVERTIME, MAX_SHRINK_SCHEDULES);
             run = shrink(self.executor, run, self.systematic.completed(), limit);
         }
         Err(Box::new(run))
     }
 
+    /// Returns the outcome of a search in which every run has passed.
     fn summary(&self) -> Outcome {
         match self.systematic.completed() {
             Some(preemptions) if preemptions >= MIN_PREEMPTIONS.min(self.config.preemptions) => {
@@ -252,10 +289,12 @@ pub(crate) fn diagnose(executor: &Executor, run: Run, index: usize) -> Outcome {
         }
         Ending::Failed(message) => message,
     };
-    // Taking a backtrace at every step makes the run much slower.
+
     let mut executor = executor.clone();
-    executor.rules.timeout = executor.rules.timeout.map(|timeout| timeout.saturating_mul(4));
+    executor.rules.timeout =
+        executor.rules.timeout.map(|timeout| timeout.saturating_mul(RECORDING_SLOWDOWN));
     let again = executor.run_plan(run.plan, Mode::Recording);
+
     match &again.ending {
         Ending::TimedOut => Outcome::TooSlow,
         Ending::Failed(second) if *second != message => Outcome::Nondeterministic(format!(

@@ -1,4 +1,9 @@
 //! Finds the line of the user's code that a stack belongs to, from debug information.
+//!
+//! The frames of a stack are visited from the innermost outwards. Those in std, dependencies and this
+//! crate say which operation is running, and the first one in the user's files says where. The text of
+//! that statement is then read from the file. This uses heuristics instead of a parser, because a wrong
+//! guess only makes a trace less readable.
 
 use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
@@ -90,6 +95,7 @@ impl Sources {
         Self { only: Some(file), ..Self::default() }
     }
 
+    /// Returns the user's line in a stack, or `None` if there is none that is worth showing.
     pub(crate) fn site(&mut self, stack: &Stack) -> Option<Site> {
         if let Some(site) = self.sites.get(stack) {
             return site.clone();
@@ -117,17 +123,17 @@ impl Sources {
                     }
                     continue;
                 }
+
                 has_reached_user = true;
                 location.code = statement(&location.file, location.line, location.column);
                 if location.code.contains("block_on(") && location.code.ends_with('{') {
                     return None; // The line says nothing about where the async block is.
                 }
-                let is_hidden = |call: &String| {
-                    RUNTIME_CALLS.contains(&&**call) && !location.code.contains(call)
-                };
-                if calls.last().is_some_and(is_hidden) {
+                if calls.last().is_some_and(|call| is_added_by_tokio_test(call, &location.code)) {
                     return None;
                 }
+
+                // The caller of a trivial line says more, unless the line drops a value.
                 let is_trivial = is_trivial(&location.code);
                 if !is_trivial || calls.last().is_some_and(|call| call == "drop") {
                     location.call = calls.last().cloned().unwrap_or_default();
@@ -144,6 +150,7 @@ impl Sources {
         None
     }
 
+    /// Returns whether a file counts as the user's code.
     fn is_visible(&self, file: &Path) -> bool {
         let path = file.to_string_lossy().replace('\\', "/");
         if path.is_empty() || FOREIGN.iter().any(|folder| path.contains(folder)) {
@@ -202,6 +209,11 @@ fn short_name(function: &str) -> String {
     name.unwrap_or_default().replace("drop_in_place", "drop")
 }
 
+/// Returns whether `call` sets up tokio's runtime, although the statement does not mention it.
+fn is_added_by_tokio_test(call: &str, statement: &str) -> bool {
+    RUNTIME_CALLS.contains(&call) && !statement.contains(call)
+}
+
 fn is_tokio_lock(file: &Path) -> bool {
     let is_lock = file.ends_with("src/sync/mutex.rs") || file.ends_with("src/sync/rwlock.rs");
     is_lock && file.to_string_lossy().contains("tokio")
@@ -211,7 +223,8 @@ fn is_tokio_lock(file: &Path) -> bool {
 fn is_trivial(code: &str) -> bool {
     let call = code.trim_end_matches(".unwrap()");
     let is_lock = [".lock()", ".read()", ".write()"].iter().any(|lock| call.ends_with(lock));
-    !code.contains(char::is_alphanumeric) || is_lock && !code.contains(' ')
+    let is_punctuation = !code.contains(char::is_alphanumeric);
+    is_punctuation || (is_lock && !code.contains(' '))
 }
 
 /// Returns the statement that contains a position, joined into one line and without comments.
@@ -219,8 +232,8 @@ fn statement(file: &Path, line: usize, column: usize) -> String {
     let source = fs::read_to_string(file).unwrap_or_default();
     let lines: Vec<&str> =
         source.lines().map(|line| line.split(" // ").next().unwrap_or_default()).collect();
-    let is_chained = |line: &str| line.trim_start().starts_with(['.', '?']);
 
+    // Inside a closure or async block that starts in this line, only its body is shown.
     let body = lines
         .get(line - 1)
         .and_then(|text| closure_body(text, column).max(async_body(text, column)));
@@ -228,6 +241,7 @@ fn statement(file: &Path, line: usize, column: usize) -> String {
         Some(_) => line - 1,
         None => lines.iter().take(line).rposition(|text| !is_chained(text)).unwrap_or(0),
     };
+
     let mut code = String::new();
     for (index, text) in lines.iter().enumerate().skip(first) {
         let is_complete = !has_open_parenthesis(&code) || code.ends_with('{');
@@ -240,14 +254,27 @@ fn statement(file: &Path, line: usize, column: usize) -> String {
         let start = if index == first { body.unwrap_or(0) } else { 0 };
         code += text[start..].trim();
     }
-    // A body ends at the first closing bracket that has no opening one.
-    let [opening, closing] = if body.is_some() { ["({", ")}"] } else { ["(", ")"] };
+
+    if body.is_some() {
+        up_to_unmatched_bracket(&code, "({", ")}").to_owned()
+    } else {
+        up_to_unmatched_bracket(&code, "(", ")").to_owned()
+    }
+}
+
+/// Returns whether a line continues the method chain of the line before it.
+fn is_chained(line: &str) -> bool {
+    line.trim_start().starts_with(['.', '?'])
+}
+
+/// Cuts the code off at the first of the `closing` brackets that has no `opening` one.
+fn up_to_unmatched_bracket<'a>(code: &'a str, opening: &str, closing: &str) -> &'a str {
     let mut depth = 0;
     for (index, character) in code.char_indices() {
         depth += i32::from(opening.contains(character));
         depth -= i32::from(closing.contains(character));
         if depth < 0 {
-            return code[..index].trim_end().to_owned();
+            return code[..index].trim_end();
         }
     }
     code
@@ -261,7 +288,9 @@ fn has_open_parenthesis(code: &str) -> bool {
 fn async_body(line: &str, column: usize) -> Option<usize> {
     let before = line.get(..column)?;
     let starts = ["async { ", "async move { "].map(|head| Some(before.rfind(head)? + head.len()));
-    starts.into_iter().flatten().max().filter(|body| !before[*body..].contains('}'))
+    let body = starts.into_iter().flatten().max()?;
+    let is_open = !before[body..].contains('}');
+    is_open.then_some(body)
 }
 
 /// Returns where the body of the innermost closure around a column starts in its line.
@@ -269,9 +298,10 @@ fn closure_body(line: &str, column: usize) -> Option<usize> {
     let before = line.get(..column)?;
     before.rmatch_indices("| ").find_map(|(second_bar, _)| {
         let first_bar = before[..second_bar].rfind('|')?;
+        // What precedes the first bar tells a closure from an `|` operator.
         let is_closure =
             ["(", "move ", "= ", ", "].iter().any(|text| before[..first_bar].ends_with(text));
-        let body = second_bar + 2;
+        let body = second_bar + "| ".len();
         let is_open = before[body..].matches('(').count() >= before[body..].matches(')').count();
         (is_closure && is_open).then_some(body)
     })

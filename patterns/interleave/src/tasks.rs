@@ -1,8 +1,9 @@
 //! Numbers the threads of a run, and notices when they are deadlocked.
 //!
-//! Each thread is one of shuttle's tasks. If shuttle finds that no task can run, it prints advice
+//! Each thread is a task of the `shuttle` crate. If shuttle finds that no task can run, it prints advice
 //! that makes no sense to our users. So every run has one more task, the watchdog, which can always
-//! run but is chosen only when no thread can. It is no thread, and has no number.
+//! run but is chosen only when no thread can. Thread numbers skip it: the main thread is task 0 and
+//! thread 0, the watchdog is task 1, and task 2 is thread 1.
 
 use std::cell::{Cell, RefCell};
 
@@ -12,6 +13,7 @@ use shuttle_engine::runtime::execution::ExecutionState;
 /// The watchdog's task ID. The main thread has 0, and starts it before any other thread.
 pub(crate) const WATCHDOG: usize = 1;
 
+/// The panic message for a primitive that is used while no scenario is running.
 const OUTSIDE: &str =
     "the checker's threads and locks work only in a scenario: put this code in `interleave::holds`";
 

@@ -1,7 +1,8 @@
-//! Scenarios that apply to many crates.
+//! Scenarios with which the tests of this package check the cancel safety of published crates.
 //!
-//! Every caller is a task of its own. Within one task, a wakeup for one caller would also poll the
-//! others, which hides lost wakeups.
+//! A scenario must run inside a `cancel_anywhere::Checker`, which repeats it once for every point at
+//! which a call can be dropped. Every caller is a task of its own. Within one task, a wakeup for one
+//! caller would also poll the others, which hides lost wakeups.
 
 use std::env;
 use std::rc::Rc;
@@ -23,8 +24,9 @@ pub async fn hold<T>(_guard: T) {
     work().await;
 }
 
-/// Three callers compete, and any of them may be cancelled. The others must finish, and so must a
-/// caller that comes afterwards.
+/// Runs `call` in three competing tasks, any of which may be cancelled, and returns `shared`.
+///
+/// The other tasks must finish, and so must a caller that comes afterwards.
 pub async fn compete<T: 'static>(shared: T, call: impl AsyncFn(&T) + Copy + 'static) -> T {
     let shared = Rc::new(shared);
     let callers = LocalSet::new();
@@ -39,7 +41,9 @@ pub async fn compete<T: 'static>(shared: T, call: impl AsyncFn(&T) + Copy + 'sta
     Rc::into_inner(shared).unwrap()
 }
 
-/// Three senders may be cancelled, and so may the receiver, which then tries again. Every message
+/// Sends three messages through a channel, each from a task of its own.
+///
+/// The senders may be cancelled, and so may the receiver, which then tries again. Every message
 /// whose `send` finished must arrive, and none may arrive twice.
 pub async fn exchange<S: Clone + 'static, R>(
     (sender, mut receiver): (S, R),
@@ -51,7 +55,8 @@ pub async fn exchange<S: Clone + 'static, R>(
         let mut sender = sender.clone();
         tasks.spawn_local(async move {
             work().await; // The receiver has to wait too.
-            cancel_anywhere(send(&mut sender, message)).await.map(|()| message)
+            let finished = cancel_anywhere(send(&mut sender, message)).await;
+            finished.map(|()| message)
         })
     });
     drop(sender);
@@ -75,6 +80,7 @@ pub async fn exchange<S: Clone + 'static, R>(
     }
 }
 
+/// Returns the URL of a database server from an environment variable, and panics if it is not set.
 pub fn server_url(variable: &str) -> String {
     env::var(variable).unwrap_or_else(|_| panic!("set {variable}, or use .ci/databases"))
 }

@@ -1,4 +1,10 @@
 //! Cleanup that follows an await does not run if the future is cancelled.
+//!
+//! `handle` counts the requests in flight, and never decrements the count if it is dropped while it
+//! responds. `handle_fixed` decrements it in a destructor.
+//!
+//! The book's chapter "Cancel safety" quotes this code. `assert_found` requires the check to fail
+//! with the trace that the chapter shows.
 
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::time::Duration;
@@ -30,6 +36,7 @@ async fn respond() {
     sleep(Duration::from_millis(5)).await;
 }
 
+/// Cancels `handle` at every await, and checks that the count is back at 0.
 fn check(handle: impl AsyncFn(&AtomicUsize) + Send + Sync + 'static) -> Result<Coverage, Failure> {
     Checker::new().run(async move || {
         let in_flight = AtomicUsize::new(0);

@@ -1,4 +1,11 @@
 //! A future that is no longer polled is handed a lock, and never releases it.
+//!
+//! `stall_anywhere` stops polling `first` at every await, as `select!` does when another branch wins.
+//! If `first` is queued for the mutex by then, the second increment waits behind it forever. The fix
+//! spawns `first`, so that the runtime keeps polling it.
+//!
+//! The book's chapter "Cancel safety" quotes this code. `assert_found` requires the check to fail
+//! with the trace that the chapter shows.
 
 use std::pin::pin;
 use std::sync::Arc;

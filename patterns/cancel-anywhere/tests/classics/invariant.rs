@@ -1,4 +1,10 @@
 //! A cancelled future unlocks a mutex while the data is half updated.
+//!
+//! `transfer` awaits between the withdrawal and the deposit. `transfer_fixed` takes both locks
+//! before it changes anything.
+//!
+//! The book's chapter "Cancel safety" quotes this code. `assert_found` requires the check to fail
+//! with the trace that the chapter shows.
 
 use cancel_anywhere::{Checker, Coverage, Failure, cancel_anywhere};
 use tokio::sync::Mutex;
@@ -25,6 +31,7 @@ impl Bank {
     }
 }
 
+/// Cancels `transfer` at every await, and checks that no money has disappeared.
 fn check(transfer: impl AsyncFn(&Bank, u32) + Send + Sync + 'static) -> Result<Coverage, Failure> {
     Checker::new().run(async move || {
         let bank = Bank { accounts: Mutex::new([50, 50]), audit: Mutex::default() };

@@ -1,4 +1,10 @@
 //! A cancelled `send` drops its message.
+//!
+//! `forward` owns a message while it waits for capacity in the output. `forward_fixed` reserves the
+//! capacity first, so it never awaits while it owns a message.
+//!
+//! The book's chapter "Cancel safety" quotes this code. `assert_found` requires the check to fail
+//! with the trace that the chapter shows.
 
 use cancel_anywhere::{Checker, Coverage, Failure, cancel_anywhere};
 use tokio::sync::mpsc::{self, Receiver, Sender};
@@ -17,6 +23,7 @@ async fn forward_fixed(input: &mut Receiver<u8>, output: &Sender<u8>) {
     }
 }
 
+/// Cancels `forward` at every await and calls it again, and checks that the message still arrives.
 fn check(
     forward: impl AsyncFn(&mut Receiver<u8>, &Sender<u8>) + Send + Sync + 'static,
 ) -> Result<Coverage, Failure> {
@@ -27,7 +34,9 @@ fn check(
         drop(source);
 
         while cancel_anywhere(forward(&mut input, &output)).await.is_none() {}
-        assert!(sink.try_recv() == Ok(7), "the message is lost");
+
+        let received = sink.try_recv();
+        assert!(received == Ok(7), "the message is lost");
     })
 }
 

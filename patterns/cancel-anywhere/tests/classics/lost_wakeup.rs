@@ -1,4 +1,10 @@
 //! A waiter is cancelled after it was chosen to be woken, so the next waiter is never woken.
+//!
+//! `Signal` skips a waiter that is already gone, but not one that is dropped between its wakeup and
+//! its next poll. `FixedSignal` uses `Notify`, which passes such a wakeup on.
+//!
+//! The book's chapter "Cancel safety" quotes this code. `assert_found` requires the check to fail
+//! with the trace that the chapter shows.
 
 use std::collections::VecDeque;
 use std::sync::Mutex;
@@ -46,6 +52,8 @@ impl FixedSignal {
     }
 }
 
+/// Two waiters share one wakeup. The first passes it on unless it is cancelled, and the second must
+/// finish either way. A lost wakeup shows as a hang.
 fn check<S: Default + 'static>(
     wait: impl AsyncFn(&S) + Send + Sync + 'static,
     wake_one: fn(&S),
@@ -62,7 +70,7 @@ fn check<S: Default + 'static>(
             wait(&signal).await;
         };
         let producer = async {
-            yield_now().await;
+            yield_now().await; // Both waiters queue up first.
             wake_one(&signal);
         };
         tokio::join!(biased; first, second, producer);

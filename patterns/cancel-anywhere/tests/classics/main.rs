@@ -20,9 +20,11 @@ use cancel_anywhere::{Coverage, Failure};
 
 const CHAPTER: &str = include_str!("../../../../docs/book/src/cancel-safety.md");
 
+/// Asserts that the check failed, and that the chapter shows exactly its trace.
 #[track_caller]
 fn assert_found(result: Result<Coverage, Failure>) {
     let failure = result.expect_err("the bug was missed").to_string();
+    // The first paragraph is a heading, and the second is the trace.
     let trace = failure.split("\n\n").nth(1).unwrap();
     let is_in_chapter = code_blocks("text").any(|block| block == trace);
     assert!(is_in_chapter, "cancel-safety.md does not have this trace:\n\n{trace}\n");
@@ -32,7 +34,8 @@ fn assert_found(result: Result<Coverage, Failure>) {
 fn the_code_in_the_chapter_is_the_code_that_is_tested() {
     let mut sources = String::new();
     for file in fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/classics")).unwrap() {
-        sources += &without_indentation(&fs::read_to_string(file.unwrap().path()).unwrap());
+        let source = fs::read_to_string(file.unwrap().path()).unwrap();
+        sources += &without_indentation(&source);
     }
 
     assert!(code_blocks("rust").count() >= 18, "each of the nine needs a bug and a fix");
@@ -41,6 +44,7 @@ fn the_code_in_the_chapter_is_the_code_that_is_tested() {
     }
 }
 
+/// Returns the contents of the chapter's fenced code blocks in this language.
 fn code_blocks(language: &str) -> impl Iterator<Item = &'static str> {
     let blocks = CHAPTER.split("```").skip(1).step_by(2);
     blocks.filter_map(move |block| Some(block.strip_prefix(language)?.trim_matches('\n')))

@@ -1,4 +1,10 @@
 //! A cancelled read loses the bytes that it has consumed.
+//!
+//! A frame is a length byte followed by that number of bytes. `read_frame` keeps a partial frame in
+//! its future, and `read_frame_fixed` keeps it in the connection, which outlives the future.
+//!
+//! The book's chapter "Cancel safety" quotes this code. `assert_found` requires the check to fail
+//! with the trace that the chapter shows.
 
 use cancel_anywhere::{ByteByByte, Checker, Coverage, Failure, cancel_anywhere};
 use tokio::io::AsyncReadExt;
@@ -29,6 +35,7 @@ impl Connection {
     }
 }
 
+/// Cancels `read_frame` between any two bytes and calls it again, and checks that the frame is whole.
 fn check(
     read_frame: impl AsyncFn(&mut Connection) -> Vec<u8> + Send + Sync + 'static,
 ) -> Result<Coverage, Failure> {

@@ -1,4 +1,10 @@
 //! The caller that loads a value for all the others is cancelled, and they wait forever.
+//!
+//! `Cache` never releases the claim of a cancelled caller. `FixedCache` uses `OnceCell`, which lets
+//! the next caller take over.
+//!
+//! The book's chapter "Cancel safety" quotes this code. `assert_found` requires the check to fail
+//! with the trace that the chapter shows.
 
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::time::Duration;
@@ -40,6 +46,7 @@ async fn load() -> u8 {
     7
 }
 
+/// Cancels a first `get` at every await, and checks that a second one still returns the value.
 fn check<C: Default>(
     get: impl AsyncFn(&C) -> u8 + Send + Sync + 'static,
 ) -> Result<Coverage, Failure> {

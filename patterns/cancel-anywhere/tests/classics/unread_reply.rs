@@ -1,4 +1,10 @@
 //! A cancelled request leaves its reply on a shared connection, where the next caller reads it.
+//!
+//! `request_fixed` takes the connection out of the client and puts it back only after a complete
+//! exchange, so a cancellation closes it.
+//!
+//! The book's chapter "Cancel safety" quotes this code. `assert_found` requires the check to fail
+//! with the trace that the chapter shows.
 
 use cancel_anywhere::{Checker, Coverage, Failure, cancel_anywhere};
 use tokio::io::{self, AsyncBufReadExt, AsyncWriteExt, BufReader, DuplexStream};
@@ -38,6 +44,7 @@ fn connect() -> Connection {
     BufReader::new(client)
 }
 
+/// Cancels Alice's request at every await, and checks that Bob then gets his own reply.
 fn check(
     request: impl AsyncFn(&mut Client, &str) -> String + Send + Sync + 'static,
 ) -> Result<Coverage, Failure> {

@@ -42,10 +42,15 @@ pub(crate) struct Args {
     pub(crate) budget: Duration,
     pub(crate) multi_thread: bool,
     pub(crate) target_dir: Option<String>,
-    /// Each option for cargo, with its value if it has one.
-    pub(crate) cargo_options: Vec<Vec<String>>,
+    cargo_options: Vec<CargoOption>,
     /// The filter and the options for the test binaries.
     pub(crate) test_options: Vec<String>,
+}
+
+/// An option that is passed on to cargo, such as `--lib` or `--package NAME`.
+struct CargoOption {
+    name: String,
+    value: Option<String>,
 }
 
 /// What to do. A `test` is named together with its crate, as in `my_crate::tests::my_test`.
@@ -79,10 +84,8 @@ impl Args {
         let mut positional = Vec::new();
         let mut words = words.iter().map(String::as_str);
         while let Some(word) = words.next() {
-            let (name, attached) = match word.split_once('=') {
-                Some((name, value)) if name.starts_with("--") => (name, Some(value)),
-                _ => (word, None),
-            };
+            let (name, attached) = split_attached_value(word);
+            // An option's value is attached to it, or else it is the next word.
             let mut value = || {
                 let value = attached.or_else(|| words.next());
                 value.map(str::to_owned).with_context(|| format!("`{name}` needs a value"))
@@ -94,9 +97,12 @@ impl Args {
                 "--multi-thread" => args.multi_thread = true,
                 "--target-dir" => args.target_dir = Some(value()?),
                 _ if OPTIONS_WITH_VALUE.split(' ').any(|option| option == name) => {
-                    args.cargo_options.push(vec![name.to_owned(), value()?]);
+                    let value = Some(value()?);
+                    args.cargo_options.push(CargoOption { name: name.to_owned(), value });
                 }
-                _ if name.starts_with('-') => args.cargo_options.push(vec![word.to_owned()]),
+                _ if name.starts_with('-') => {
+                    args.cargo_options.push(CargoOption { name: word.to_owned(), value: None });
+                }
                 _ => positional.push(word.to_owned()),
             }
         }
@@ -124,13 +130,23 @@ impl Args {
 
     /// Returns whether this option for cargo was given.
     pub(crate) fn has(&self, name: &str) -> bool {
-        self.cargo_options.iter().any(|option| option[0] == name)
+        self.cargo_options.iter().any(|option| option.name == name)
     }
 
     /// Returns the value of an option for cargo.
     pub(crate) fn value_of(&self, name: &str) -> Option<&str> {
-        let option = self.cargo_options.iter().find(|option| option[0] == name)?;
-        option.get(1).map(String::as_str)
+        let option = self.cargo_options.iter().find(|option| option.name == name)?;
+        option.value.as_deref()
+    }
+
+    /// Returns the options for cargo as the words of a command line.
+    pub(crate) fn cargo_words(&self) -> Vec<&str> {
+        let mut words = Vec::new();
+        for option in &self.cargo_options {
+            words.push(option.name.as_str());
+            words.extend(option.value.as_deref());
+        }
+        words
     }
 
     /// Returns whether an option such as `--lib` says which targets to test.
@@ -142,7 +158,7 @@ impl Args {
     pub(crate) fn command_for(&self, action: &[&str]) -> String {
         let mut words = vec!["cargo", "interleave"];
         words.extend(action);
-        let options = self.cargo_options.iter().flatten().map(String::as_str);
+        let options = self.cargo_words().into_iter();
         words.extend(options.filter(|option| *option != "--no-fail-fast"));
         if self.multi_thread {
             words.push("--multi-thread");
@@ -151,6 +167,14 @@ impl Args {
             words.extend(["--target-dir", directory]);
         }
         words.into_iter().map(quote).collect::<Vec<_>>().join(" ")
+    }
+}
+
+/// Splits `--name=value` into its name and its value. Any other word has no attached value.
+fn split_attached_value(word: &str) -> (&str, Option<&str>) {
+    match word.split_once('=') {
+        Some((name, value)) if name.starts_with("--") => (name, Some(value)),
+        _ => (word, None),
     }
 }
 

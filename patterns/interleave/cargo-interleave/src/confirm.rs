@@ -122,14 +122,7 @@ pub(crate) fn repeat(mut test: Command) -> Result<u8> {
     while start.elapsed() < TIMEOUT {
         runs += 1;
         let Some(output) = watchdog::run(&mut test, TIMEOUT)? else {
-            let seconds = TIMEOUT.as_secs();
-            if runs == 1 {
-                // No run has ended, so the test may simply be slow.
-                println!("unclear: on real threads, the first run did not end within {seconds} s.");
-                println!("That confirms a hang only if the test is faster under `cargo test`.\n");
-            } else {
-                println!("confirmed: on real threads, run {runs} did not end within {seconds} s\n");
-            }
+            report_hang(runs);
             return Ok(FAILED);
         };
         if !output.status.success() {
@@ -143,6 +136,18 @@ pub(crate) fn repeat(mut test: Command) -> Result<u8> {
     Ok(0)
 }
 
+/// Tells the user that the run with this number did not end within the timeout.
+fn report_hang(run: usize) {
+    let seconds = TIMEOUT.as_secs();
+    if run == 1 {
+        // No run has ended, so the test may simply be slow.
+        println!("unclear: on real threads, the first run did not end within {seconds} s.");
+        println!("That confirms a hang only if the test is faster under `cargo test`.\n");
+    } else {
+        println!("confirmed: on real threads, run {run} did not end within {seconds} s\n");
+    }
+}
+
 /// A line, and a column in it if one was given. Both start at 1.
 #[derive(Clone, Copy)]
 struct Position {
@@ -150,6 +155,25 @@ struct Position {
     column: Option<usize>,
 }
 
+impl Position {
+    /// Converts to the parser's form, whose columns start at 0. Without a column, this is the start of
+    /// the line's code.
+    fn in_source(self, source: &str) -> LineColumn {
+        let column = match self.column {
+            Some(column) => column.saturating_sub(1),
+            // A line that does not exist is in no function, whatever the column.
+            None => indentation(source, self.line).unwrap_or(0),
+        };
+        LineColumn { line: self.line, column }
+    }
+}
+
+fn indentation(source: &str, line_number: usize) -> Option<usize> {
+    let line = source.lines().nth(line_number.checked_sub(1)?)?;
+    Some(line.len() - line.trim_start().len())
+}
+
+/// Splits `FILE:LINE[:COLUMN]` into the file and the position.
 fn parse_pause(pause: &str) -> Option<(&str, Position)> {
     let mut parts = pause.split(':');
     let file = parts.next()?;
@@ -203,11 +227,7 @@ fn find_sites(source: &str, positions: &[Position]) -> Result<BTreeSet<Site>> {
     let file = syn::parse_file(source)?;
     let mut sites = BTreeSet::new();
     for position in positions {
-        let text = source.lines().nth(position.line.wrapping_sub(1)).unwrap_or_default();
-        let indent = text.len() - text.trim_start().len();
-        let column = position.column.map_or(indent, |column| column.saturating_sub(1));
-        let position = LineColumn { line: position.line, column };
-        let mut finder = Finder { position, sites: Vec::new() };
+        let mut finder = Finder { position: position.in_source(source), sites: Vec::new() };
         finder.visit_file(&file);
         ensure!(!finder.sites.is_empty(), "line {} is not in a function", position.line);
         sites.extend(finder.sites);

@@ -145,9 +145,11 @@ fn replay(binary: &Binary, name: &str, schedule: &str) -> Result<u8> {
         return replay(&Binary::new(&miri::binary(&binary.path))?, name, schedule);
     }
     let status = binary.command(name).env("INTERLEAVE_REPLAY", schedule).status()?;
+
     let path = quote(&binary.path.to_string_lossy());
+    let is_multi_thread = env::var(MULTI_THREAD).is_ok();
+    let flavor = if is_multi_thread { format!("{MULTI_THREAD}=1 ") } else { String::new() };
     println!("\nTo run this schedule in a debugger:");
-    let flavor = env::var(MULTI_THREAD).map(|_| format!("{MULTI_THREAD}=1 ")).unwrap_or_default();
     println!(
         "  {flavor}INTERLEAVE_REPLAY={schedule} rust-gdb --args {path} --exact {name} --nocapture\n"
     );
@@ -196,9 +198,10 @@ fn explore_in_parallel(
         }
         drop(sender);
         for (name, result) in results {
-            let Explored { report, note } = result?;
+            let Explored { report, is_small } = result?;
             summary.count(&report);
             if let Some(verdict) = report.verdict() {
+                let note = if is_small { ", compiled with cfg(miri)" } else { "" };
                 println!("{name:width$}  {verdict}{note}");
             }
             if let Some(details) = report.details(&format!("{crate_name}::{name}"), args) {
@@ -211,11 +214,19 @@ fn explore_in_parallel(
 
 /// Returns how many tests to run at once, by the rules of `cargo test`.
 fn test_threads(test_options: &[String]) -> usize {
-    let words = test_options.iter().flat_map(|arg| arg.split('='));
-    let option = words.skip_while(|word| *word != "--test-threads").nth(1).map(str::to_owned);
-    let requested = option.or_else(|| env::var("RUST_TEST_THREADS").ok());
-    let requested = requested.and_then(|number| number.parse().ok());
-    requested.or_else(|| thread::available_parallelism().ok()).map_or(1, NonZero::get)
+    let requested =
+        test_threads_option(test_options).or_else(|| env::var("RUST_TEST_THREADS").ok());
+    match requested.and_then(|number| number.parse::<NonZero<usize>>().ok()) {
+        Some(threads) => threads.get(),
+        None => thread::available_parallelism().map_or(1, NonZero::get),
+    }
+}
+
+/// Returns the `N` in `--test-threads N` or `--test-threads=N`.
+fn test_threads_option(test_options: &[String]) -> Option<String> {
+    let words: Vec<_> = test_options.iter().flat_map(|option| option.split('=')).collect();
+    let position = words.iter().position(|word| *word == "--test-threads")?;
+    words.get(position + 1).copied().map(str::to_owned)
 }
 
 /// Explores a test at its full size if possible, and otherwise at its size for [`miri`].
@@ -228,8 +239,8 @@ struct Explorer<'a> {
 
 struct Explored {
     report: Report,
-    /// Says which size was explored.
-    note: &'static str,
+    /// Whether the test was too slow at its full size, so that the report is about the smaller one.
+    is_small: bool,
 }
 
 impl<'a> Explorer<'a> {
@@ -243,15 +254,17 @@ impl<'a> Explorer<'a> {
     fn explore(&self, name: &str) -> Result<Explored> {
         let longest_run = MAX_BUDGETS * self.budget;
         let has_small = self.small_tests.iter().any(|test| test == name);
+        // If there is a smaller size, the full one must be fast enough to run many schedules.
         let run_timeout = if has_small { longest_run / FEW_SCHEDULES } else { longest_run };
         let report = self.full.explore(name, self.budget, run_timeout)?;
         if !has_small || !matches!(report, Report::TooSlow { .. }) {
-            return Ok(Explored { report, note: "" });
+            return Ok(Explored { report, is_small: false });
         }
+
         let mut report = self.small.explore(name, self.budget, longest_run)?;
         if let Report::Failed { schedule, .. } = &mut report {
             schedule.insert_str(0, miri::SCHEDULE_PREFIX);
         }
-        Ok(Explored { report, note: ", compiled with cfg(miri)" })
+        Ok(Explored { report, is_small: true })
     }
 }

@@ -85,7 +85,7 @@ fn run_cargo_test(words: &[String]) -> Result<ExitCode> {
     let status_file = workspace.scratch.join(format!("status-{}", process::id()));
 
     let mut cargo = tool("CARGO", "cargo");
-    cargo.arg("test").args(args.cargo_options.iter().flatten());
+    cargo.arg("test").args(args.cargo_words());
     cargo.arg(format!("--config=target.{target}.runner={}", json!([program, RUN_TESTS])));
     cargo.env(ARGS, json!(words).to_string()).env(STATUS, &status_file).env(ROOT, &workspace.root);
     if args.multi_thread {
@@ -94,6 +94,8 @@ fn run_cargo_test(words: &[String]) -> Result<ExitCode> {
     if !args.selects_targets() {
         cargo.arg("--tests"); // Doctests are compiled by rustdoc, which has no wrapper.
     }
+
+    // `confirm` must hold this lock until cargo has ended.
     let _mirror_lock;
     if let Mode::Confirm { pauses, .. } = &args.mode {
         _mirror_lock = confirm::prepare(&mut cargo, &workspace, pauses)?;

@@ -27,11 +27,10 @@ pub(crate) fn compile(rustc: &str, args: &[String], original: &Path) -> Result<(
     if binary(original).exists() {
         fs::remove_file(binary(original))?;
     }
-    let dependencies = fs::read_to_string(original.with_extension("d"))?;
-    let mut sources = dependencies.lines().filter_map(|line| line.strip_suffix(':'));
-    if !sources.any(|file| fs::read_to_string(file).is_ok_and(|text| text.contains("miri"))) {
+    if !mentions_miri(original)? {
         return Ok(());
     }
+
     let mut rustc = Command::new(rustc);
     for arg in args {
         let is_output = arg.starts_with("extra-filename=") || arg.starts_with("incremental=");
@@ -40,4 +39,12 @@ pub(crate) fn compile(rustc: &str, args: &[String], original: &Path) -> Result<(
     // Code that calls Miri's own functions does not link. Then there is no second binary.
     rustc.arg("--cfg=miri").output()?;
     Ok(())
+}
+
+/// Returns whether any source file of a test binary contains the word "miri".
+fn mentions_miri(test_binary: &Path) -> Result<bool> {
+    // Rustc's dependency file has a line `PATH:` for each source file.
+    let dependencies = fs::read_to_string(test_binary.with_extension("d"))?;
+    let mut sources = dependencies.lines().filter_map(|line| line.strip_suffix(':'));
+    Ok(sources.any(|file| fs::read_to_string(file).is_ok_and(|text| text.contains("miri"))))
 }

@@ -85,8 +85,9 @@ fn compile_unit(rustc: &str, unit: &Unit<'_>, checker: &Checker) -> Result<ExitS
 
     let skip_file = skip_file(&unit.output);
     if skip_file.exists() {
-        fs::remove_file(&skip_file)?;
+        fs::remove_file(&skip_file)?; // It is from an earlier build.
     }
+
     if unit.is_test() && !unit.has_harness() {
         fs::write(skip_file, "it has its own test harness")?;
         return Ok(plain.status()?);
@@ -103,6 +104,8 @@ fn compile_unit(rustc: &str, unit: &Unit<'_>, checker: &Checker) -> Result<ExitS
             return Ok(plain.status()?);
         }
     }
+
+    // Rustc's messages are held back, because they are only shown if this attempt succeeds.
     let output = Command::new(rustc).args(&args).output()?;
     if output.status.success() {
         io::stderr().write_all(&output.stderr)?;
@@ -115,16 +118,22 @@ fn compile_unit(rustc: &str, unit: &Unit<'_>, checker: &Checker) -> Result<ExitS
     // If this fails too, the user sees the errors that `cargo test` would show.
     let status = plain.status()?;
     if status.success() {
-        let error = first_error(&output.stderr);
-        let reason = format!("it does not compile with the checker: {error}");
-        if unit.has_harness() {
-            fs::write(skip_file, reason)?;
-        } else {
-            let name = unit.name;
-            eprintln!("warning: schedules inside `{name}` are not explored, because {reason}");
-        }
+        explain_fallback(unit, &output.stderr)?;
     }
     Ok(status)
+}
+
+/// Tells the user why a crate was compiled without the checker. `stderr` has rustc's errors with it.
+///
+/// For a test binary, the harness prints the reason later, in place of the tests' results.
+fn explain_fallback(unit: &Unit<'_>, stderr: &[u8]) -> Result<()> {
+    let reason = format!("it does not compile with the checker: {}", first_error(stderr));
+    if unit.has_harness() {
+        fs::write(skip_file(&unit.output), reason)?;
+    } else {
+        eprintln!("warning: schedules inside `{}` are not explored, because {reason}", unit.name);
+    }
+    Ok(())
 }
 
 /// Returns the file that, if it exists, says why the tests in `binary` cannot be explored.

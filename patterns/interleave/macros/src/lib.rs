@@ -1,4 +1,8 @@
 //! The `#[test]` attribute that `cargo interleave` substitutes for the built-in one.
+//!
+//! The command compiles the user's crate with the `interleave` library as its `std`, so the path
+//! `::std::runner` in the generated code means `interleave::runner`. The tokens are handled without
+//! `syn`, to keep the user's first build short.
 
 use proc_macro::{Delimiter, Group, TokenStream, TokenTree};
 
@@ -9,35 +13,46 @@ use proc_macro::{Delimiter, Group, TokenStream, TokenTree};
 /// #[should_panic]          // all other attributes stay here
 /// fn name() {
 ///     fn name() { .. }     // the original function
-///     ::std::runner::run(name, Some(""))
+///     ::std::runner::run(name, Some("")) // the expected panic message, or `None`
 /// }
 /// ```
 #[proc_macro_attribute]
 pub fn test(_arguments: TokenStream, item: TokenStream) -> TokenStream {
     let tokens = flatten(item);
     let mut output = parse("#[::std::runner::test]");
-    let is_fn =
-        |token: &TokenTree| matches!(token, TokenTree::Ident(word) if word.to_string() == "fn");
-    let Some(start) = tokens.iter().position(is_fn) else {
+    let Some(start) = tokens.iter().position(is_fn_keyword) else {
         output.extend(tokens); // The built-in attribute reports the error.
         return output;
     };
     let (attributes, function) = tokens.split_at(start);
+    let keyword = &function[0];
     let name = &function[1];
 
+    let mut body: TokenStream = function.iter().cloned().collect();
+    body.extend(runner_call(name, attributes));
+
+    output.extend(attributes.iter().cloned());
+    output.extend([keyword.clone(), name.clone()]);
+    output.extend(parse("()"));
+    output.extend([Group::new(Delimiter::Brace, body)]);
+    output
+}
+
+fn is_fn_keyword(token: &TokenTree) -> bool {
+    matches!(token, TokenTree::Ident(word) if word.to_string() == "fn")
+}
+
+/// Returns the call `::std::runner::run(name, expected_panic)`.
+fn runner_call(name: &TokenTree, attributes: &[TokenTree]) -> TokenStream {
     let mut arguments = TokenStream::from(name.clone());
     arguments.extend(match attributes.iter().find_map(expected_panic) {
         Some(message) => parse(&format!(", ::std::option::Option::Some({message})")),
         None => parse(", ::std::option::Option::None"),
     });
-    let mut body: TokenStream = function.iter().cloned().collect();
-    body.extend(parse("::std::runner::run"));
-    body.extend([Group::new(Delimiter::Parenthesis, arguments)]);
 
-    output.extend(attributes.iter().chain(&function[..2]).cloned());
-    output.extend(parse("()"));
-    output.extend([Group::new(Delimiter::Brace, body)]);
-    output
+    let mut call = parse("::std::runner::run");
+    call.extend([Group::new(Delimiter::Parenthesis, arguments)]);
+    call
 }
 
 /// If `token` is a `[should_panic]` attribute, returns the literal that the message must contain.
@@ -47,13 +62,16 @@ fn expected_panic(token: &TokenTree) -> Option<String> {
     if tokens.first()?.to_string() != "should_panic" {
         return None;
     }
+
     let last = match tokens.last()? {
+        // In `should_panic(expected = "text")`, the literal is the third token in the parentheses.
         TokenTree::Group(arguments) => flatten(arguments.stream()).get(2)?.clone(),
+        // This is the literal of `should_panic = "text"`, or the bare word `should_panic`.
         last => last.clone(),
     };
     Some(match last {
         TokenTree::Literal(message) => message.to_string(),
-        _ => r#""""#.to_owned(),
+        _ => r#""""#.to_owned(), // Every message contains the empty string.
     })
 }
 

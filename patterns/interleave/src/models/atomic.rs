@@ -1,4 +1,7 @@
-//! `std::sync::atomic`, with a switch point before every operation.
+//! The checker's replacement for `std::sync::atomic`.
+//!
+//! Every operation first calls `step()`, where the checker may run other threads.
+//! Items without documentation behave like their originals in std.
 //!
 //! The types wrap std's and have the same layout, which lock-free code often relies on. Only one
 //! thread runs at a time, so every operation is sequentially consistent, whatever its ordering.
@@ -95,13 +98,13 @@ macro_rules! atomic {
 
             pub fn try_update(
                 &self,
-                set: Ordering,
-                fetch: Ordering,
+                set_order: Ordering,
+                fetch_order: Ordering,
                 mut change: impl FnMut($value) -> Option<$value>,
             ) -> Result<$value, $value> {
-                let mut current = self.load(fetch);
+                let mut current = self.load(fetch_order);
                 while let Some(new) = change(current) {
-                    match self.compare_exchange(current, new, set, fetch) {
+                    match self.compare_exchange(current, new, set_order, fetch_order) {
                         Ok(old) => return Ok(old),
                         Err(actual) => current = actual,
                     }
@@ -111,20 +114,20 @@ macro_rules! atomic {
 
             pub fn fetch_update(
                 &self,
-                set: Ordering,
-                fetch: Ordering,
+                set_order: Ordering,
+                fetch_order: Ordering,
                 change: impl FnMut($value) -> Option<$value>,
             ) -> Result<$value, $value> {
-                self.try_update(set, fetch, change)
+                self.try_update(set_order, fetch_order, change)
             }
 
             pub fn update(
                 &self,
-                set: Ordering,
-                fetch: Ordering,
+                set_order: Ordering,
+                fetch_order: Ordering,
                 mut change: impl FnMut($value) -> $value,
             ) -> $value {
-                let (Ok(old) | Err(old)) = self.try_update(set, fetch, |old| Some(change(old)));
+                let (Ok(old) | Err(old)) = self.try_update(set_order, fetch_order, |old| Some(change(old)));
                 old
             }
         }
@@ -149,6 +152,7 @@ macro_rules! atomic {
     };
 }
 
+/// Defines atomic integer types, which also have arithmetic and bitwise methods.
 macro_rules! atomic_integers {
     ($($name:ident: $value:ty),*) => {$(
         atomic!($name, $value);
@@ -173,6 +177,7 @@ impl AtomicBool {
     }
 }
 
+/// Like `operations!`, for the methods of `AtomicPtr` that take a number and return a pointer.
 macro_rules! pointer_operations {
     ($($name:ident)*) => {$(
         pub fn $name(&self, value: usize, order: Ordering) -> *mut T {

@@ -1,4 +1,7 @@
 //! Parts of a scenario that are not explored.
+//!
+//! [`calm`] sets a flag. While it is set, the scheduler makes only its default choice and the trace
+//! leaves the steps out.
 
 use std::cell::Cell;
 
@@ -26,16 +29,19 @@ thread_local! {
 /// assert_eq!(interleave::holds(2, move || interleave::calm(race)), 1);
 /// ```
 pub fn calm<R>(setup: impl FnOnce() -> R) -> R {
-    let _restore = Restore(IS_CALM.replace(true));
+    let was_calm = IS_CALM.replace(true);
+    let _restore = Restore { was_calm };
     setup()
 }
 
 /// Restores the flag, even if the setup panics.
-struct Restore(bool);
+struct Restore {
+    was_calm: bool,
+}
 
 impl Drop for Restore {
     fn drop(&mut self) {
-        IS_CALM.set(self.0);
+        IS_CALM.set(self.was_calm);
     }
 }
 

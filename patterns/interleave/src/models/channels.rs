@@ -1,4 +1,7 @@
-//! Channels with the API of crossbeam and flume.
+//! The checker's replacement for the channels of crossbeam and flume.
+//!
+//! A channel is a queue behind a real mutex. Other threads may run before that mutex is locked but
+//! never while it is held, so each operation is atomic. The blocking methods run the async ones.
 //!
 //! Nothing can be sent through a channel with a capacity of zero. It can only be used to wait until
 //! all senders are gone.
@@ -20,10 +23,17 @@ use super::turns::switch_point;
 struct State<T> {
     values: VecDeque<T>,
     capacity: usize,
-    /// The numbers of receivers and of senders.
-    ends: [usize; 2],
+    senders: usize,
+    receivers: usize,
     /// The wakers to wake at the next change. Waking too many is harmless, because they check again.
     wakers: Vec<Waker>,
+}
+
+impl<T> State<T> {
+    /// Returns the number of senders if `sends` is true, or else the number of receivers.
+    fn ends(&mut self, sends: bool) -> &mut usize {
+        if sends { &mut self.senders } else { &mut self.receivers }
+    }
 }
 
 /// One end of a channel. Every operation on it is a single step.
@@ -37,7 +47,8 @@ pub type Receiver<T> = End<T, false>;
 
 /// Creates a channel that holds up to `capacity` messages.
 pub fn bounded<T>(capacity: usize) -> (Sender<T>, Receiver<T>) {
-    let state = State { values: VecDeque::new(), capacity, ends: [1, 1], wakers: Vec::new() };
+    let state =
+        State { values: VecDeque::new(), capacity, senders: 1, receivers: 1, wakers: Vec::new() };
     let state = Arc::new(Mutex::new(state));
     (End(Arc::clone(&state)), End(state))
 }
@@ -65,6 +76,7 @@ impl<T, const SENDS: bool> End<T, SENDS> {
         self.len() == 0
     }
 
+    /// Lets other threads run, and then locks the state.
     fn state(&self) -> MutexGuard<'_, State<T>> {
         switch_point();
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
@@ -102,8 +114,8 @@ impl<T> Sender<T> {
             match self.offer(value, Some(context.waker())) {
                 Ok(()) => Poll::Ready(Ok(())),
                 Err(TrySendError::Disconnected(value)) => Poll::Ready(Err(SendError(value))),
-                Err(TrySendError::Full(back)) => {
-                    waiting = Some(back);
+                Err(TrySendError::Full(value)) => {
+                    waiting = Some(value);
                     Poll::Pending
                 }
             }
@@ -114,7 +126,7 @@ impl<T> Sender<T> {
     /// Tries to send. If the channel is full, `waker` is woken at its next change.
     fn offer(&self, value: T, waker: Option<&Waker>) -> Result<(), TrySendError<T>> {
         let mut state = self.state();
-        if state.ends[0] == 0 {
+        if state.receivers == 0 {
             return Err(TrySendError::Disconnected(value));
         }
         assert!(state.capacity > 0, "the checker cannot send with a capacity of zero; use one");
@@ -165,14 +177,18 @@ impl<T> Receiver<T> {
     /// Fails if the timeout expires, or if the channel is empty and all senders are gone.
     pub fn recv_timeout(&self, timeout: Duration) -> Result<T, RecvTimeoutError> {
         let deadline = Instant::now().checked_add(timeout);
-        block_on(poll_fn(|context| match self.take(Some(context.waker())) {
-            Some(received) => Poll::Ready(received.map_err(|_| RecvTimeoutError::Disconnected)),
-            None if deadline
-                .is_some_and(|deadline| deadline.is_due_or(context.waker().clone())) =>
-            {
-                Poll::Ready(Err(RecvTimeoutError::Timeout))
+        block_on(poll_fn(|context| {
+            let received = self.take(Some(context.waker()));
+            if let Some(received) = received {
+                return Poll::Ready(received.map_err(|_| RecvTimeoutError::Disconnected));
             }
-            None => Poll::Pending,
+
+            let Some(deadline) = deadline else { return Poll::Pending };
+            if deadline.is_due() {
+                return Poll::Ready(Err(RecvTimeoutError::Timeout));
+            }
+            deadline.set_timer(context.waker().clone());
+            Poll::Pending
         }))
     }
 
@@ -186,11 +202,14 @@ impl<T> Receiver<T> {
         iter::from_fn(|| self.try_recv().ok())
     }
 
-    /// Returns `None` if the channel is empty, and then wakes `waker` at its next change.
+    /// Tries to receive. If that would block, returns `None` and wakes `waker` at the next change.
     fn take(&self, waker: Option<&Waker>) -> Option<Result<T, RecvError>> {
         let mut state = self.state();
-        let disconnected = (state.ends[1] == 0).then_some(Err(RecvError));
-        let received = state.values.pop_front().map(Ok).or(disconnected);
+        let received = match state.values.pop_front() {
+            Some(value) => Some(Ok(value)),
+            None if state.senders == 0 => Some(Err(RecvError)),
+            None => None,
+        };
         if received.is_some() {
             wake(state);
         } else {
@@ -228,7 +247,7 @@ impl<T> IntoIterator for Receiver<T> {
 
 impl<T, const SENDS: bool> Clone for End<T, SENDS> {
     fn clone(&self) -> Self {
-        self.state().ends[usize::from(SENDS)] += 1;
+        *self.state().ends(SENDS) += 1;
         Self(Arc::clone(&self.0))
     }
 }
@@ -237,7 +256,7 @@ impl<T, const SENDS: bool> Clone for End<T, SENDS> {
 impl<T, const SENDS: bool> Drop for End<T, SENDS> {
     fn drop(&mut self) {
         let mut state = self.state();
-        state.ends[usize::from(SENDS)] -= 1;
+        *state.ends(SENDS) -= 1;
         wake(state);
     }
 }

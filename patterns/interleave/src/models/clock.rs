@@ -1,4 +1,7 @@
 //! The simulated clock. It jumps to the next deadline when all threads are waiting.
+//!
+//! Computing takes no simulated time, so a sleep or a timeout costs nothing and behaves the same in
+//! every run. Times are stored as the `Duration` since an arbitrary origin.
 
 use std::cell::RefCell;
 use std::mem;
@@ -18,12 +21,18 @@ const START: Duration = Duration::from_secs(1 << 25);
 #[derive(Default)]
 struct Clock {
     now: Duration,
-    /// The wakers to wake, with their deadlines. All of those are in the future.
-    timers: Vec<(Duration, Waker)>,
+    /// All of their deadlines are in the future.
+    timers: Vec<Timer>,
     /// The step in which a waiting thread last advanced the clock.
     advanced_in: usize,
     is_paused: bool,
+    /// Counts the calls of [`Instant::now`], except under adversarial rules.
     readings: u64,
+}
+
+struct Timer {
+    deadline: Duration,
+    waker: Waker,
 }
 
 thread_local! {
@@ -40,11 +49,11 @@ pub fn advance(by: Duration) {
     let now = CLOCK.with_borrow(|clock| clock.now + by);
     let due: Vec<_> = CLOCK.with_borrow_mut(|clock| {
         clock.now = now;
-        clock.timers.extract_if(.., |(deadline, _)| *deadline <= now).collect()
+        clock.timers.extract_if(.., |timer| timer.deadline <= now).collect()
     });
     turns::expire(now);
-    for (_, waker) in due {
-        waker.wake();
+    for timer in due {
+        timer.waker.wake();
     }
 }
 
@@ -60,8 +69,8 @@ pub(super) fn is_paused() -> bool {
 
 /// Blocks until `is_done` returns true or the deadline has come, and returns whether it is done.
 ///
-/// Time passes when all other threads are waiting too. Under adversarial rules it can pass sooner,
-/// which counts as a preemption.
+/// Time passes when all other threads are waiting too. Under the adversarial rules of `holds` it can
+/// pass sooner, which counts as a preemption.
 pub(crate) fn wait_until(deadline: Instant, mut is_done: impl FnMut() -> bool) -> bool {
     let mut done = is_done();
     while !done && Instant::now() < deadline {
@@ -85,8 +94,9 @@ pub(super) fn advance_towards(limit: Instant) {
     if previous_step == step {
         return;
     }
+
     let by = CLOCK.with_borrow(|clock| {
-        let deadlines = clock.timers.iter().map(|(deadline, _)| *deadline);
+        let deadlines = clock.timers.iter().map(|timer| timer.deadline);
         let next = deadlines.chain(turns::next_deadline()).fold(limit.time, Duration::min);
         next.saturating_sub(clock.now)
     });
@@ -163,15 +173,16 @@ impl Instant {
         self.time.checked_sub(duration).map(|time| Self { time, ..*self })
     }
 
-    /// Returns whether this instant has come. If not, `waker` is woken when it does.
-    pub(super) fn is_due_or(self, waker: Waker) -> bool {
-        CLOCK.with_borrow_mut(|clock| {
-            let is_due = self.time <= clock.now;
-            if !is_due {
-                clock.timers.push((self.time, waker));
-            }
-            is_due
-        })
+    /// Returns whether this instant has come.
+    pub(super) fn is_due(self) -> bool {
+        CLOCK.with_borrow(|clock| self.time <= clock.now)
+    }
+
+    /// Wakes `waker` when this instant comes. Does nothing if it has already come.
+    pub(super) fn set_timer(self, waker: Waker) {
+        if !self.is_due() {
+            CLOCK.with_borrow_mut(|clock| clock.timers.push(Timer { deadline: self.time, waker }));
+        }
     }
 }
 

@@ -1,11 +1,13 @@
-//! `std::sync::Condvar`, with timeouts that use the simulated clock.
+//! The checker's replacement for `std::sync::Condvar`.
+//!
+//! A wait without a timeout uses the `Condvar` of the `shuttle` crate, which runs the threads. That one
+//! knows no time, so a thread with a timeout instead adds itself to a list and waits on the simulated
+//! clock. Notifying it removes it from the list.
 
 use std::mem;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{LockResult, PoisonError};
 use std::time::Duration;
-
-use shuttle::sync as checker;
 
 use super::clock::{Instant, wait_until};
 use super::locks::MutexGuard;
@@ -18,7 +20,7 @@ use crate::tasks;
 /// The checker's [`std::sync::Condvar`]. `notify_one` prefers a thread that waits without a timeout.
 #[derive(Debug, Default)]
 pub struct Condvar {
-    untimed: checker::Condvar,
+    untimed: shuttle::sync::Condvar,
     /// The number of threads that wait on `untimed` and have not been notified.
     untimed_count: AtomicUsize,
     /// The threads that wait with a timeout and have not been notified. This is std's mutex, which
@@ -31,7 +33,7 @@ impl Condvar {
     #[track_caller]
     pub const fn new() -> Self {
         let timed = std::sync::Mutex::new(Vec::new());
-        Self { untimed: checker::Condvar::new(), untimed_count: AtomicUsize::new(0), timed }
+        Self { untimed: shuttle::sync::Condvar::new(), untimed_count: AtomicUsize::new(0), timed }
     }
 
     /// Blocks until the thread is notified.
@@ -77,10 +79,12 @@ impl Condvar {
         let deadline = Instant::now() + timeout;
         let mutex = guard.mutex;
         let me = tasks::me();
+
         self.timed().push(me);
         guard.unlock();
         let was_woken = idle(|| wait_until(deadline, || !self.timed().contains(&me)));
         self.timed().retain(|thread| *thread != me);
+
         let result = WaitTimeoutResult(!was_woken);
         match mutex.lock() {
             Ok(guard) => Ok((guard, result)),
@@ -102,13 +106,13 @@ impl Condvar {
         let deadline = Instant::now() + timeout;
         loop {
             if !condition(&mut guard) {
-                return Ok((guard, WaitTimeoutResult(false)));
+                return Ok((guard, WaitTimeoutResult::NOT_TIMED_OUT));
             }
             let left = deadline.saturating_duration_since(Instant::now());
             if left.is_zero() {
-                return Ok((guard, WaitTimeoutResult(true)));
+                return Ok((guard, WaitTimeoutResult::TIMED_OUT));
             }
-            guard = self.wait_timeout(guard, left)?.0;
+            (guard, _) = self.wait_timeout(guard, left)?;
         }
     }
 
@@ -123,7 +127,8 @@ impl Condvar {
         if self.untimed_count.load(Relaxed) > 0 {
             self.untimed_count.fetch_sub(1, Relaxed);
         } else if !timed.is_empty() {
-            turns::wake(timed.remove(0));
+            let oldest = timed.remove(0);
+            turns::wake(oldest);
         }
     }
 
@@ -131,6 +136,9 @@ impl Condvar {
     pub fn notify_all(&self) {
         self.untimed.notify_all();
         self.untimed_count.store(0, Relaxed);
-        mem::take(&mut *self.timed()).into_iter().for_each(turns::wake);
+        let timed = mem::take(&mut *self.timed());
+        for thread in timed {
+            turns::wake(thread);
+        }
     }
 }

@@ -1,4 +1,6 @@
-//! The iterator that all kinds of channels share.
+//! The blocking iterator of the checker's crossbeam and flume channels.
+//!
+//! It is generic over [`Receives`], so that one type serves both an owned and a borrowed receiver.
 
 /// The receiving end of a channel.
 pub trait Receives {

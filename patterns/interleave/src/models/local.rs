@@ -1,4 +1,8 @@
-//! Thread-local storage. All threads of a scenario share one OS thread, so std's would be shared too.
+//! The checker's `thread_local!` and `LocalKey`.
+//!
+//! All threads of a scenario share one OS thread, so they would share std's thread-locals too. The
+//! `shuttle` crate, which runs the threads, keeps a value for each of them. This wraps its key, and adds
+//! the rest of std's API. Methods without documentation behave like their originals.
 
 use std::cell::{Cell, RefCell};
 use std::fmt;
@@ -23,12 +27,14 @@ macro_rules! thread_local {
 }
 
 /// The checker's [`std::thread::LocalKey`].
-pub struct LocalKey<T: 'static>(shuttle::thread::LocalKey<T>);
+pub struct LocalKey<T: 'static> {
+    inner: shuttle::thread::LocalKey<T>,
+}
 
 impl<T> LocalKey<T> {
     #[doc(hidden)]
     pub const fn new(init: fn() -> T) -> Self {
-        Self(shuttle::thread::LocalKey { init, _p: PhantomData })
+        Self { inner: shuttle::thread::LocalKey { init, _p: PhantomData } }
     }
 
     pub fn with<R>(&'static self, read: impl FnOnce(&T) -> R) -> R {
@@ -39,10 +45,11 @@ impl<T> LocalKey<T> {
         if cfg!(feature = "command") && tasks::is_outside() {
             // A global allocator runs before the test starts, and a panic in it would deadlock.
             // There is no thread to own the value yet, so it lasts only for this call.
-            return Ok(read(&(self.0.init)()));
+            let value = (self.inner.init)();
+            return Ok(read(&value));
         }
         tasks::assert_in_scenario();
-        self.0.try_with(read)
+        self.inner.try_with(read)
     }
 }
 

@@ -1,5 +1,8 @@
-//! `std::sync::Mutex`. It wraps shuttle's, so that only a panic of the thread that holds it poisons
-//! it, and so that there is a switch point after an unlock.
+//! The checker's replacement for `std::sync::Mutex`.
+//!
+//! It wraps the mutex of the `shuttle` crate, which runs the threads, and changes two things. Only a
+//! panic of the thread that holds the mutex poisons it. And there is a switch point, at which another
+//! thread may run, after an unlock.
 
 use std::cell::Cell;
 use std::fmt;
@@ -7,8 +10,6 @@ use std::ops::{Deref, DerefMut};
 use std::ptr;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{LockResult, PoisonError, TryLockError, TryLockResult};
-
-use shuttle::sync as checker;
 
 use super::calm::calm;
 use super::panics::panicking;
@@ -34,23 +35,24 @@ pub(crate) fn preempts_unlock() -> bool {
 #[derive(Default)]
 pub struct Mutex<T: ?Sized> {
     is_poisoned: AtomicBool,
-    inner: checker::Mutex<T>,
+    inner: shuttle::sync::Mutex<T>,
 }
 
 /// The checker's [`std::sync::MutexGuard`].
 #[must_use]
 pub struct MutexGuard<'a, T: ?Sized> {
     pub(super) mutex: &'a Mutex<T>,
+    /// As in std, a thread that was already unwinding when it locked does not poison the mutex.
     was_panicking: bool,
     /// This is `None` while the thread waits on a `Condvar`.
-    pub(super) guard: Option<checker::MutexGuard<'a, T>>,
+    pub(super) guard: Option<shuttle::sync::MutexGuard<'a, T>>,
 }
 
 impl<T> Mutex<T> {
     /// Creates an unlocked mutex.
     #[track_caller]
     pub const fn new(value: T) -> Self {
-        Self { is_poisoned: AtomicBool::new(false), inner: checker::Mutex::new(value) }
+        Self { is_poisoned: AtomicBool::new(false), inner: shuttle::sync::Mutex::new(value) }
     }
 
     /// Returns the value.
@@ -73,7 +75,8 @@ impl<T: ?Sized> Mutex<T> {
     pub fn lock(&self) -> LockResult<MutexGuard<'_, T>> {
         assert_in_scenario();
         record(Action::WaitsForLock(self.address()));
-        self.guard(self.inner.lock().unwrap_or_else(PoisonError::into_inner))
+        let guard = self.inner.lock().unwrap_or_else(PoisonError::into_inner);
+        self.guard(guard)
     }
 
     /// Locks the mutex without blocking.
@@ -91,9 +94,10 @@ impl<T: ?Sized> Mutex<T> {
         Ok(self.guard(guard)?)
     }
 
+    /// Wraps a guard that has just been acquired, and logs that for the trace.
     pub(super) fn guard<'a>(
         &'a self,
-        guard: checker::MutexGuard<'a, T>,
+        guard: shuttle::sync::MutexGuard<'a, T>,
     ) -> LockResult<MutexGuard<'a, T>> {
         record(Action::Locks(self.address()));
         let guard = MutexGuard { mutex: self, was_panicking: panicking(), guard: Some(guard) };
@@ -148,7 +152,7 @@ impl<T: ?Sized> MutexGuard<'_, T> {
             if preempts_unlock() {
                 drop(guard); // Shuttle has a switch point before it unlocks.
             } else {
-                calm(|| drop(guard));
+                calm(|| drop(guard)); // No thread is preempted inside `calm`.
             }
             record(Action::Unlocks(self.mutex.address()));
         }

@@ -1,4 +1,8 @@
-//! `std::sync::mpsc`. Each operation is one step, so a plain mutex guards a channel's state.
+//! The checker's replacement for `std::sync::mpsc`.
+//!
+//! Each operation first calls `step()`, where the checker may run other threads. After that it is not
+//! interrupted unless it blocks, so a real mutex can guard the channel's state.
+//! Items without documentation behave like their originals in std.
 
 use std::cell::Cell;
 use std::collections::VecDeque;
@@ -23,16 +27,16 @@ struct Channel<T> {
 struct State<T> {
     messages: VecDeque<T>,
     senders: usize,
-    receiver: Receiving,
+    receiver: ReceiverState,
     /// The number of senders that are blocked in `send`.
     sending: usize,
 }
 
 #[derive(Clone, Copy, PartialEq)]
-enum Receiving {
-    No,
-    /// A channel without capacity accepts one message in this state.
-    Yes,
+enum ReceiverState {
+    Idle,
+    /// It is in `recv`. A channel without capacity accepts one message in this state.
+    Receiving,
     Dropped,
 }
 
@@ -45,14 +49,15 @@ pub fn channel<T>() -> (Sender<T>, Receiver<T>) {
 /// Creates a channel that holds at most `capacity` messages.
 pub fn sync_channel<T>(capacity: usize) -> (SyncSender<T>, Receiver<T>) {
     let state =
-        State { messages: VecDeque::new(), senders: 1, receiver: Receiving::No, sending: 0 };
+        State { messages: VecDeque::new(), senders: 1, receiver: ReceiverState::Idle, sending: 0 };
     let channel = Arc::new(Channel {
         capacity,
         state: Mutex::new(state),
         blocked_senders: Waiters::new(),
         blocked_receiver: Waiters::new(),
     });
-    (SyncSender(Arc::clone(&channel)), Receiver { channel, not_sync: PhantomData })
+    let sender = SyncSender { channel: Arc::clone(&channel) };
+    (sender, Receiver { channel, not_sync: PhantomData })
 }
 
 impl<T> Channel<T> {
@@ -63,13 +68,15 @@ impl<T> Channel<T> {
     /// Moves the message out of `slot` if the channel accepts it. Returns `None` if it is full.
     fn push(&self, slot: &mut Option<T>) -> Option<Result<(), SendError<T>>> {
         let mut state = self.state();
-        if state.receiver == Receiving::Dropped {
+        if state.receiver == ReceiverState::Dropped {
             return slot.take().map(|message| Err(SendError(message)));
         }
-        let capacity = self.capacity.max(usize::from(state.receiver == Receiving::Yes));
+        let is_receiving = state.receiver == ReceiverState::Receiving;
+        let capacity = if is_receiving { self.capacity.max(1) } else { self.capacity };
         if state.messages.len() >= capacity {
             return None;
         }
+
         state.messages.extend(slot.take());
         drop(state);
         self.blocked_receiver.wake_all();
@@ -91,12 +98,12 @@ impl<T> Channel<T> {
 
     /// Blocks until there is a message or no sender. Returns `None` at the deadline.
     fn receive(&self, deadline: Option<Instant>) -> Option<Result<T, RecvError>> {
-        self.state().receiver = Receiving::Yes;
+        self.state().receiver = ReceiverState::Receiving;
         if self.capacity == 0 {
             self.blocked_senders.wake_all();
         }
         let received = idle(|| self.blocked_receiver.wait_until(deadline, || self.pop()));
-        self.state().receiver = Receiving::No;
+        self.state().receiver = ReceiverState::Idle;
         received
     }
 }
@@ -117,47 +124,51 @@ impl<T> Clone for Sender<T> {
 }
 
 /// The checker's [`std::sync::mpsc::SyncSender`].
-pub struct SyncSender<T>(Arc<Channel<T>>);
+pub struct SyncSender<T> {
+    channel: Arc<Channel<T>>,
+}
 
 impl<T> SyncSender<T> {
     pub fn send(&self, message: T) -> Result<(), SendError<T>> {
         step();
         let mut slot = Some(message);
-        self.0.state().sending += 1;
-        let result = self.0.blocked_senders.wait(|| self.0.push(&mut slot));
-        self.0.state().sending -= 1;
+        self.channel.state().sending += 1;
+        let result = self.channel.blocked_senders.wait(|| self.channel.push(&mut slot));
+        self.channel.state().sending -= 1;
         result
     }
 
     pub fn try_send(&self, message: T) -> Result<(), TrySendError<T>> {
         step();
         let mut slot = Some(message);
-        let result = self.0.push(&mut slot);
-        match slot {
-            Some(message) => Err(TrySendError::Full(message)),
-            None => Ok(result.unwrap_or(Ok(()))?),
+        let pushed = self.channel.push(&mut slot);
+        match pushed {
+            Some(result) => result.map_err(TrySendError::from),
+            None => {
+                Err(TrySendError::Full(slot.expect("a full channel does not take the message")))
+            }
         }
     }
 }
 
 impl<T> Clone for SyncSender<T> {
     fn clone(&self) -> Self {
-        self.0.state().senders += 1;
-        Self(Arc::clone(&self.0))
+        self.channel.state().senders += 1;
+        Self { channel: Arc::clone(&self.channel) }
     }
 }
 
 impl<T> Drop for SyncSender<T> {
     fn drop(&mut self) {
         // Other threads can only notice the end of the last sender.
-        if self.0.state().senders == 1 {
+        if self.channel.state().senders == 1 {
             step();
         }
-        let mut state = self.0.state();
+        let mut state = self.channel.state();
         state.senders -= 1;
         if state.senders == 0 {
             drop(state);
-            self.0.blocked_receiver.wake_all();
+            self.channel.blocked_receiver.wake_all();
         }
     }
 }
@@ -165,6 +176,7 @@ impl<T> Drop for SyncSender<T> {
 /// The checker's [`std::sync::mpsc::Receiver`].
 pub struct Receiver<T> {
     channel: Arc<Channel<T>>,
+    /// Std's receiver is not `Sync` either.
     not_sync: PhantomData<Cell<()>>,
 }
 
@@ -179,7 +191,8 @@ impl<T> Receiver<T> {
     pub fn recv_timeout(&self, timeout: Duration) -> Result<T, RecvTimeoutError> {
         step();
         let received = self.channel.receive(Instant::now().checked_add(timeout));
-        Ok(received.ok_or(RecvTimeoutError::Timeout)??)
+        let result = received.ok_or(RecvTimeoutError::Timeout)?;
+        result.map_err(RecvTimeoutError::from)
     }
 
     pub fn try_recv(&self) -> Result<T, TryRecvError> {
@@ -187,7 +200,8 @@ impl<T> Receiver<T> {
         // Without capacity, the message is still with its blocked sender.
         let must_fetch = self.channel.capacity == 0 && self.channel.state().sending > 0;
         let received = if must_fetch { self.channel.receive(None) } else { self.channel.pop() };
-        Ok(received.ok_or(TryRecvError::Empty)??)
+        let result = received.ok_or(TryRecvError::Empty)?;
+        result.map_err(TryRecvError::from)
     }
 
     pub fn iter(&self) -> Iter<'_, T> {
@@ -201,14 +215,16 @@ impl<T> Receiver<T> {
 
 impl<T> Drop for Receiver<T> {
     fn drop(&mut self) {
+        // Only a sender can notice the end of the receiver.
         if self.channel.state().senders > 0 {
             step();
         }
         let mut state = self.channel.state();
-        state.receiver = Receiving::Dropped;
+        state.receiver = ReceiverState::Dropped;
         let messages = mem::take(&mut state.messages);
         drop(state);
         self.channel.blocked_senders.wake_all();
+        // Their destructors may use the channel, so the state must be unlocked by now.
         drop(messages);
     }
 }

@@ -1,6 +1,11 @@
-//! `std::sync`'s types that initialize something once.
+//! The checker's replacements for `Once`, `OnceLock` and `LazyLock`.
 //!
-//! Like std's, a static of these types stays initialized until the process ends.
+//! The initializer may be preempted, and std's types would then block the one OS thread on which all
+//! threads of a scenario run. So callers wait in this file's `Once`, and std's types only store the value.
+//! `step()` is where the checker may run other threads.
+//!
+//! Items without documentation behave like their originals in std.
+//! As there, a static of these types stays initialized until the process ends.
 
 use std::fmt;
 use std::ops::{Deref, DerefMut};
@@ -36,7 +41,7 @@ impl OnceState {
 }
 
 /// Older crates still use this deprecated constant.
-#[allow(clippy::declare_interior_mutable_const)]
+#[allow(clippy::declare_interior_mutable_const, reason = "std declares it too")]
 pub const ONCE_INIT: Once = Once::new();
 
 const POISONED: &str = "Once instance has previously been poisoned";
@@ -59,11 +64,13 @@ impl Once {
         if *self.state() == State::Complete {
             return;
         }
+
         step();
         let before = self.wait_for(|state| state != State::Running);
         if before == State::Complete {
             return;
         }
+
         *self.state() = State::Running;
         let state = OnceState { is_poisoned: before == State::Poisoned };
         let result = catch_unwind(AssertUnwindSafe(|| init(&state)));
@@ -88,8 +95,12 @@ impl Once {
         self.wait_for(|state| state == State::Complete);
     }
 
+    /// Blocks until the state is a wanted one, and returns it.
     fn wait_for(&self, is_wanted: fn(State) -> bool) -> State {
-        self.waiters.wait(|| Some(*self.state()).filter(|state| is_wanted(*state)))
+        self.waiters.wait(|| {
+            let state = *self.state();
+            is_wanted(state).then_some(state)
+        })
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -130,6 +141,7 @@ impl<T> OnceLock<T> {
     pub fn set(&self, value: T) -> Result<(), T> {
         let mut value = Some(value);
         self.get_or_init(|| value.take().expect("this is called once"));
+        // The value is still here if the cell was already initialized.
         value.map_or(Ok(()), Err)
     }
 

@@ -1,4 +1,7 @@
 //! Tracks which thread of a scenario has panicked. They all share one OS thread, so std cannot tell.
+//!
+//! A panic hook notes the thread of each panic, and [`catch_unwind`] removes it again. The hook also
+//! keeps the panics of a search off the terminal, because a scenario may panic in thousands of runs.
 
 use std::any::Any;
 use std::cell::{Cell, RefCell};
@@ -49,13 +52,11 @@ pub fn panicking() -> bool {
 ///
 /// Returns the payload if `body` panics.
 pub fn catch_unwind<F: FnOnce() -> R + UnwindSafe, R>(body: F) -> std::thread::Result<R> {
-    panic::catch_unwind(body).inspect_err(|_| {
-        UNWINDING.with_borrow_mut(|threads| {
-            if let Some(index) = threads.iter().position(|thread| *thread == tasks::current()) {
-                threads.remove(index);
-            }
-        });
-    })
+    let result = panic::catch_unwind(body);
+    if result.is_err() {
+        stop_unwinding();
+    }
+    result
 }
 
 /// Starts to unwind as [`std::panic::resume_unwind`] does.
@@ -76,8 +77,8 @@ pub(super) fn reset() {
 
 /// Installs a panic hook that keeps the panics of a search off the terminal, and prints all others.
 ///
-/// In its first run shuttle installs a hook of its own, which reports every panic as a failure. So
-/// this triggers that first, and then replaces the hook.
+/// In its first run, the `shuttle` crate installs a hook that reports every panic as a failure. So this
+/// makes an empty run first, and then replaces that hook.
 pub(crate) fn install_hook() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
@@ -106,6 +107,15 @@ fn start_unwinding() {
     UNWINDING.with_borrow_mut(|threads| threads.push(tasks::current()));
 }
 
+fn stop_unwinding() {
+    UNWINDING.with_borrow_mut(|threads| {
+        if let Some(index) = threads.iter().position(|thread| *thread == tasks::current()) {
+            threads.remove(index);
+        }
+    });
+}
+
+/// Notes a panic in a scenario. It is called by the panic hook.
 fn remember(message: String) {
     start_unwinding();
     record::record(Action::Panics(message.clone()));

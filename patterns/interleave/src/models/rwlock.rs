@@ -1,4 +1,7 @@
-//! `std::sync::RwLock`.
+//! The checker's replacement for `std::sync::RwLock`.
+//!
+//! Threads block on a semaphore of the `shuttle` crate, where the checker can switch between them. A
+//! real `RwLock` inside only provides the guards, so that no unsafe code is needed.
 //!
 //! Waiters are served in order, so a waiting writer blocks later readers, as it does in std on Linux
 //! and in `parking_lot`. A thread may hold two read guards, and deadlocks if a writer arrives between
@@ -42,6 +45,7 @@ pub struct RwLockWriteGuard<'a, T: ?Sized> {
     _permits: Permits<'a>,
 }
 
+/// The permits that a guard holds. Dropping them unlocks.
 struct Permits<'a> {
     semaphore: &'a BatchSemaphore,
     count: usize,
@@ -147,11 +151,13 @@ impl<T: ?Sized> RwLock<T> {
 
     fn write_guard(&self) -> LockResult<RwLockWriteGuard<'_, T>> {
         let value = already_acquired(self.value.try_write());
+        // As in std, a thread that was already unwinding when it locked does not poison the lock.
         let poisons = (!panicking()).then_some(&self.is_poisoned);
         let guard = RwLockWriteGuard { value, _permits: self.own_permits(ALL_PERMITS, poisons) };
         check_poison(&self.is_poisoned, guard)
     }
 
+    /// Wraps permits that have just been acquired, and logs that for the trace.
     fn own_permits<'a>(&'a self, count: usize, poisons: Option<&'a AtomicBool>) -> Permits<'a> {
         record(Action::Locks(address(&self.permits)));
         Permits { semaphore: &self.permits, count, poisons }
@@ -160,7 +166,9 @@ impl<T: ?Sized> RwLock<T> {
 
 impl Drop for Permits<'_> {
     fn drop(&mut self) {
-        if let Some(is_poisoned) = self.poisons.filter(|_| panicking()) {
+        if let Some(is_poisoned) = self.poisons
+            && panicking()
+        {
             is_poisoned.store(true, Relaxed);
         }
         self.semaphore.release(self.count);
@@ -168,6 +176,7 @@ impl Drop for Permits<'_> {
     }
 }
 
+/// Identifies the lock in the log.
 fn address(semaphore: &BatchSemaphore) -> usize {
     ptr::from_ref(semaphore).addr()
 }

@@ -1,4 +1,8 @@
-//! `std::thread::scope`. Shuttle's has neither names nor panics that end only one thread.
+//! The checker's replacement for `std::thread::scope`.
+//!
+//! The `shuttle` crate, which runs the threads, has a scope too, but without thread names or panics that
+//! end only one thread. This one works like std's: it erases the lifetime of each closure, and does not
+//! return before all of them have ended. Methods without documentation behave like their originals.
 
 use std::marker::PhantomData;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -13,10 +17,13 @@ use super::waiters::Waiters;
 /// The checker's [`std::thread::Scope`].
 #[derive(Debug)]
 pub struct Scope<'scope, 'env: 'scope> {
+    /// The number of threads that have not ended.
     running: AtomicUsize,
     /// The number of threads that panicked and were not joined.
     panicked: AtomicUsize,
+    /// The thread that called [`scope`], while it waits for the others.
     owner: Waiters,
+    /// Keeps both lifetimes from shrinking or growing, as in std.
     invariant: PhantomData<(&'scope mut &'scope (), &'env mut &'env ())>,
 }
 
@@ -33,8 +40,11 @@ where
         owner: Waiters::new(),
         invariant: PhantomData,
     };
+
+    // The threads borrow from the caller, so they must end even if `body` panics.
     let result = catch_unwind(AssertUnwindSafe(|| body(&scope)));
     scope.owner.wait(|| (scope.running.load(Relaxed) == 0).then_some(()));
+
     let value = result.unwrap_or_else(|panic| resume_unwind(panic));
     assert!(scope.panicked.load(Relaxed) == 0, "a scoped thread panicked");
     value
@@ -69,17 +79,24 @@ impl Builder {
             let result = catch_panic(body);
             scope.panicked.fetch_add(usize::from(result.is_err()), Relaxed);
             *slot.lock().expect("nothing panics under this lock") = Some(result);
+            // The result may borrow from the scope, so it must not be dropped after the scope ends.
             drop(slot);
-            if scope.running.fetch_sub(1, Relaxed) == 1 {
+
+            let was_last = scope.running.fetch_sub(1, Relaxed) == 1;
+            if was_last {
                 scope.owner.wake_all();
             }
         });
         // SAFETY: `scope` does not return or unwind until `running` is zero. By then `run` has
         // dropped what it borrows, and it returns without letting another thread run.
         let run: Box<dyn FnOnce() + Send> = unsafe { mem::transmute(run) };
+
         scope.running.fetch_add(1, Relaxed);
-        let handle = self.spawn(run).inspect_err(|_| _ = scope.running.fetch_sub(1, Relaxed))?;
-        Ok(ScopedJoinHandle { handle, result, panicked: &scope.panicked })
+        let spawned = self.spawn(run);
+        if spawned.is_err() {
+            scope.running.fetch_sub(1, Relaxed);
+        }
+        Ok(ScopedJoinHandle { handle: spawned?, result, panicked: &scope.panicked })
     }
 }
 
@@ -95,6 +112,7 @@ impl<T> ScopedJoinHandle<'_, T> {
         self.handle.join()?;
         let result = self.result.lock().expect("nothing panics under this lock").take();
         let result = result.expect("the thread has ended");
+        // The caller now has the panic, so the scope does not report it.
         self.panicked.fetch_sub(usize::from(result.is_err()), Relaxed);
         result
     }

@@ -1,4 +1,6 @@
-//! Locks with the API of `parking_lot`.
+//! The checker's replacements for the locks and the `Condvar` of `parking_lot`.
+//!
+//! The locks wrap the checker's versions of std's locks, and ignore their poisoning.
 //!
 //! Unlike in `parking_lot`, a wait without a timeout may wake spuriously, which counts as a
 //! preemption. Code that waits in a loop is correct either way.
@@ -118,6 +120,9 @@ fn ignore_poison<G>(result: TryLockResult<G>) -> Option<G> {
 pub struct WaitTimeoutResult(pub(super) bool);
 
 impl WaitTimeoutResult {
+    pub(super) const TIMED_OUT: Self = Self(true);
+    pub(super) const NOT_TIMED_OUT: Self = Self(false);
+
     /// Returns whether the timeout expired before the thread was notified.
     pub fn timed_out(self) -> bool {
         self.0
@@ -131,6 +136,7 @@ pub struct Condvar {
     waiters: std::sync::Mutex<Vec<Waiter>>,
 }
 
+/// A thread that waits on a [`Condvar`], by the way in which it has to be woken.
 #[derive(Debug)]
 enum Waiter {
     Parked(Thread),
@@ -177,13 +183,15 @@ impl Condvar {
             // Other threads can still take the lock in between.
             self.wait_as(Waiter::Timed(id), guard, || ())
         } else if clock::is_paused() {
-            deadline.is_due_or(clock::unparker());
+            // Only `clock::advance` can make the timeout expire.
+            deadline.set_timer(clock::unparker());
             self.wait_as(Waiter::Parked(me), guard, park)
         } else {
             let block = || _ = idle(|| clock::wait_until(deadline, || !self.is_waiting(id)));
             self.wait_as(Waiter::Timed(id), guard, block)
         };
-        WaitTimeoutResult(!was_notified && deadline <= Instant::now())
+        let timed_out = !was_notified && deadline <= Instant::now();
+        WaitTimeoutResult(timed_out)
     }
 
     /// Blocks until the thread is notified or the timeout has expired.
@@ -196,7 +204,7 @@ impl Condvar {
             return self.wait_until(guard, deadline);
         }
         self.wait(guard);
-        WaitTimeoutResult(false)
+        WaitTimeoutResult::NOT_TIMED_OUT
     }
 
     /// Wakes the thread that has waited longest, and returns whether there was one.
@@ -214,7 +222,9 @@ impl Condvar {
     /// Wakes all waiting threads, and returns their number.
     pub fn notify_all(&self) -> usize {
         let waiters = mem::take(&mut *self.waiters());
-        waiters.iter().for_each(Waiter::wake);
+        for waiter in &waiters {
+            waiter.wake();
+        }
         waiters.len()
     }
 
@@ -236,6 +246,8 @@ impl Condvar {
         let id = waiter.id();
         self.waiters().push(waiter);
         MutexGuard::unlocked(guard, block);
+
+        // A notification removes the waiter from the list.
         let was_notified = !self.is_waiting(id);
         self.waiters().retain(|waiter| waiter.id() != id);
         was_notified

@@ -1,4 +1,8 @@
-//! `std::thread`, with timeouts that use the simulated [clock](super::clock).
+//! The checker's replacement for `std::thread`.
+//!
+//! The threads are coroutines of the `shuttle` crate. They all run on one OS thread, so the
+//! thread-locals in this file are shared by all threads of a run. Timeouts use the simulated
+//! [clock](super::clock).
 
 use std::cell::{Cell, RefCell};
 #[cfg(unix)]
@@ -59,15 +63,18 @@ pub(crate) fn end_scenario() {
 
 /// Counts the current thread as waiting for work while it calls `wait`.
 pub(super) fn idle<R>(wait: impl FnOnce() -> R) -> R {
-    struct End;
-    impl Drop for End {
+    /// Undoes the count, even if `wait` panics.
+    struct IdleGuard;
+
+    impl Drop for IdleGuard {
         fn drop(&mut self) {
             IDLE.set(IDLE.get() - 1);
         }
     }
+
     record(Action::Waits);
     IDLE.set(IDLE.get() + 1);
-    let _end = End;
+    let _guard = IdleGuard;
     wait()
 }
 
@@ -89,9 +96,11 @@ impl Thread {
     /// Makes the thread's current or next `park` return.
     pub fn unpark(&self) {
         self.0.unpark();
-        let task = tasks::number(self.id());
-        UNPARKED.with_borrow_mut(|unparked| unparked.push(task));
-        turns::wake(task);
+
+        // Shuttle does not know that a thread in `park_timeout` is parked.
+        let thread = tasks::number(self.id());
+        UNPARKED.with_borrow_mut(|unparked| unparked.push(thread));
+        turns::wake(thread);
     }
 }
 
@@ -103,13 +112,14 @@ pub fn current() -> Thread {
 /// Blocks until the thread is unparked, or wakes spuriously.
 pub fn park() {
     idle(shuttle::thread::park);
-    UNPARKED.with_borrow_mut(|unparked| unparked.retain(|task| *task != me()));
+    UNPARKED.with_borrow_mut(|unparked| unparked.retain(|thread| *thread != me()));
 }
 
 /// Blocks until the thread is unparked or the timeout has expired.
 pub fn park_timeout(time: Duration) {
     let is_unparked = || UNPARKED.with_borrow(|unparked| unparked.contains(&me()));
-    if idle(|| wait_until(Instant::now() + time, is_unparked)) {
+    let was_unparked = idle(|| wait_until(Instant::now() + time, is_unparked));
+    if was_unparked {
         park(); // Consumes the token without blocking.
     }
 }
@@ -222,15 +232,17 @@ impl Builder {
     {
         tasks::assert_in_scenario();
         let builder = self.configure()?;
+
         let has_ended = Arc::new(AtomicBool::new(false));
-        let ends = Arc::clone(&has_ended);
+        let end_flag = Arc::clone(&has_ended);
         let handle = builder.spawn(move || {
             let result = catch_panic(body);
-            ends.store(true, Relaxed);
+            end_flag.store(true, Relaxed);
             THREADS.set(THREADS.get() - 1);
             result
         })?;
         THREADS.set(THREADS.get() + 1);
+
         let thread = Thread(handle.thread().clone());
         Ok(JoinHandle { handle, thread, has_ended })
     }

@@ -1,7 +1,9 @@
-//! `tokio::time` with the [clock](super::clock) of the models, which here moves by itself: up to the
-//! next moment that somebody sleeps until, once all others have had a turn.
+//! The checker's replacement for `tokio::time`, on the simulated [clock](super::clock).
 //!
-//! At the root of a test, for a file that says `tokio::time`:
+//! A sleeping task does not block. It yields, so that the other tasks get a turn, and then advances
+//! the clock to the earliest deadline of any task. It repeats that until its own deadline has come.
+//!
+//! To explore a file that uses `tokio::time`, put these lines at the root of the test:
 //!
 //! ```
 //! extern crate self as tokio;
@@ -29,12 +31,15 @@ use shuttle::future::yield_now;
 pub use super::clock::Instant;
 use super::clock::advance_towards;
 
-/// Waits until then, or for ever if time does not go so far.
+/// Waits until the deadline. A deadline that has overflowed the clock never comes.
 pub async fn sleep_until(deadline: Instant) {
     if deadline >= Instant::NEVER {
         return pending().await;
     }
-    let mut is_due = deadline.is_due_or(Waker::noop().clone()); // it looks by itself
+
+    // The timer only keeps other tasks from skipping this deadline. The loop needs no wakeup.
+    deadline.set_timer(Waker::noop().clone());
+    let mut is_due = deadline.is_due();
     while !is_due {
         yield_now().await;
         advance_towards(deadline);
@@ -42,40 +47,41 @@ pub async fn sleep_until(deadline: Instant) {
     }
 }
 
-/// Waits for so long.
+/// Waits until `time` has passed.
 pub async fn sleep(time: Duration) {
     sleep_until(Instant::now() + time).await;
 }
 
-/// Waits for the future until then.
+/// Runs a future until it completes or the deadline has come.
 ///
 /// # Errors
 ///
-/// When the time was up first.
+/// Fails if the future does not complete in time.
 pub async fn timeout_at<F: Future>(
     deadline: Instant,
     future: F,
 ) -> Result<F::Output, error::Elapsed> {
-    let (mut future, mut limit) = (pin!(future), pin!(sleep_until(deadline)));
+    let mut future = pin!(future);
+    let mut timer = pin!(sleep_until(deadline));
     poll_fn(|context| match future.as_mut().poll(context) {
         Poll::Ready(output) => Poll::Ready(Ok(output)),
-        Poll::Pending => limit.as_mut().poll(context).map(|()| Err(error::Elapsed(()))),
+        Poll::Pending => timer.as_mut().poll(context).map(|()| Err(error::Elapsed(()))),
     })
     .await
 }
 
-/// Waits for the future for so long.
+/// Runs a future until it completes or `time` has passed.
 ///
 /// # Errors
 ///
-/// When the time was up first.
+/// Fails if the future does not complete in time.
 pub async fn timeout<F: Future>(time: Duration, future: F) -> Result<F::Output, error::Elapsed> {
     timeout_at(Instant::now() + time, future).await
 }
 
-/// As `tokio::time::error`.
+/// The error types, at the same path as in tokio.
 pub mod error {
-    /// The time was up.
+    /// The timeout expired before the future completed.
     #[derive(Debug, PartialEq, Eq)]
     pub struct Elapsed(pub(super) ());
 }

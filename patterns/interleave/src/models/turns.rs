@@ -1,7 +1,14 @@
 //! Decides which threads may run next, and which of these choices count as a preemption.
 //!
-//! Shuttle knows only runnable and blocked threads. A thread that waits with a timeout, or that lets
-//! the others run first, stays runnable for shuttle and is held back here until no other can run.
+//! A step is one decision of the scheduler, which calls [`find_candidates`] and then [`resume`].
+//! Continuing the current thread is free, and so is switching when it blocks or yields. Any other
+//! choice is a preemption.
+//!
+//! The `shuttle` crate, which runs the threads, knows only runnable and blocked ones. A thread that
+//! waits with a timeout, or that lets the others run first, stays runnable for shuttle and is held
+//! back here until no other can run.
+//!
+//! Adversarial rules, which `holds` uses, also allow spurious wakeups and early timeouts.
 
 use std::cell::RefCell;
 use std::time::Duration;
@@ -14,6 +21,13 @@ use crate::tasks;
 /// A waiter is released once other threads have been busy for this many microseconds, because they
 /// may be spinning until it does something. [`Turns::busy_time`] says what a step counts for.
 const MAX_BUSY_TIME: u128 = 100_000;
+
+/// Under adversarial rules, a waiter is released after this number of yields.
+const MAX_ADVERSARIAL_YIELDS: u128 = 8;
+
+/// Under the other rules, a yield and an ordinary step count as these numbers of microseconds.
+const YIELD_TIME: u128 = 50;
+const STEP_TIME: u128 = 1;
 
 /// Unless the rules are adversarial, a thread yields after this number of consecutive steps.
 const TIME_SLICE: usize = 500;
@@ -32,8 +46,11 @@ struct Waiter {
 /// The order in which waiters are resumed when no other thread can run.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Rank {
+    /// Its condition may have become true, so it checks that before any time passes.
     MustCheck,
+    /// It is in [`until_others_wait`].
     BeforeTimePasses,
+    /// It continues by advancing the clock to this time.
     Deadline(Duration),
 }
 
@@ -47,6 +64,7 @@ impl Waiter {
     }
 }
 
+/// The scheduling state of one thread.
 #[derive(Clone, Default)]
 struct Turn {
     /// The step in which the thread last ran. Steps are counted from 1.
@@ -59,6 +77,7 @@ struct Turn {
     is_protected: bool,
 }
 
+/// The scheduling state of one run.
 #[derive(Default)]
 struct Turns {
     is_adversarial: bool,
@@ -73,9 +92,10 @@ struct Turns {
     checking: Option<usize>,
     /// The number of steps since the last yield or change of thread.
     slice: usize,
+    /// Whether [`end_run`] was called.
     is_over: bool,
     /// The number of values among which this step chooses, if it comes from [`choose`].
-    values: Option<usize>,
+    value_count: Option<usize>,
     chosen_value: usize,
 }
 
@@ -89,7 +109,9 @@ pub(crate) struct Candidates {
     /// The first is the default. The free choices come before the preemptions, and the ready threads
     /// before those that need a spurious wakeup or an early timeout.
     pub(crate) threads: Vec<usize>,
+    /// How many of `threads` can be chosen without a preemption.
     free: usize,
+    /// How many of `threads` are ready.
     ready: usize,
     /// Whether the current thread could continue, but lets the others run first.
     pub(crate) is_yielding: bool,
@@ -109,6 +131,10 @@ impl Candidates {
         }
     }
 
+    pub(crate) fn default_choice(&self) -> usize {
+        self.threads[0]
+    }
+
     pub(crate) fn is_preemption(&self, thread: usize) -> bool {
         !self.threads[..self.free].contains(&thread)
     }
@@ -117,6 +143,7 @@ impl Candidates {
         &self.threads[..self.ready]
     }
 
+    /// Removes all candidates but the default.
     pub(crate) fn keep_default(&mut self) {
         self.threads.truncate(1);
         self.free = 1;
@@ -150,6 +177,7 @@ pub(crate) fn switch_point() {
     if std::thread::panicking() {
         record(Action::Waits); // The scheduler will not see this stack.
     }
+    // Shuttle does not sleep. Unlike its `yield_now`, this switches without counting as a yield.
     shuttle::thread::sleep(Duration::ZERO);
 }
 
@@ -160,21 +188,23 @@ pub(crate) fn set_preemptible(is_preemptible: bool) -> bool {
     let Some(thread) = tasks::current() else { return true };
     TURNS.with_borrow_mut(|turns| {
         let turn = &mut turns.threads[thread];
-        !std::mem::replace(&mut turn.is_protected, !is_preemptible)
+        let was_preemptible = !turn.is_protected;
+        turn.is_protected = !is_preemptible;
+        was_preemptible
     })
 }
 
 /// Returns a number below `count` that is part of the schedule. Any but 0 counts as a preemption.
 #[cfg(feature = "command")]
 pub(crate) fn choose(count: usize) -> usize {
-    TURNS.with_borrow_mut(|turns| turns.values = Some(count));
+    TURNS.with_borrow_mut(|turns| turns.value_count = Some(count));
     switch_point();
     TURNS.with_borrow(|turns| turns.chosen_value)
 }
 
 /// Returns the `count` of the call to `choose` that has caused this step, if there is one.
-pub(crate) fn take_values() -> Option<usize> {
-    TURNS.with_borrow_mut(|turns| turns.values.take())
+pub(crate) fn take_value_count() -> Option<usize> {
+    TURNS.with_borrow_mut(|turns| turns.value_count.take())
 }
 
 pub(crate) fn set_chosen_value(value: usize) {
@@ -206,7 +236,7 @@ pub(super) fn stop_checking() {
 /// Makes a thread that waits with a timeout ready, so that it checks its condition.
 pub(crate) fn wake(thread: usize) {
     TURNS.with_borrow_mut(|turns| {
-        if turns.waiter(thread).is_some_and(|waiter| waiter.deadline.is_some()) {
+        if turns.waits_with_timeout(thread) {
             turns.waiters.retain(|waiter| waiter.thread != thread);
             turns.threads[thread].only_checks = true;
         }
@@ -252,15 +282,7 @@ pub(crate) fn find_candidates(
     TURNS.with_borrow_mut(|turns| {
         turns.step += 1;
         turns.slice += 1;
-        turns.ready.clear();
-        for (thread, task) in tasks::threads(tasks) {
-            if thread >= turns.threads.len() {
-                turns.threads.resize(thread + 1, Turn::default());
-            }
-            if task.runnable() {
-                turns.ready.push(thread);
-            }
-        }
+        turns.collect_runnable(tasks);
 
         // Shuttle also reports a yield for a thread that parks.
         let can_continue = current.is_some_and(|current| turns.ready.contains(&current));
@@ -277,23 +299,24 @@ pub(crate) fn find_candidates(
         turns.add_free_choices(threads, current, *is_yielding);
         *free = threads.len();
         *ready = threads.len();
-        if current
-            .is_some_and(|current| *threads == [current] && turns.threads[current].is_protected)
-        {
+
+        let must_continue = current
+            .is_some_and(|current| *threads == [current] && turns.threads[current].is_protected);
+        if must_continue {
             return;
         }
+
+        // Choosing any other ready thread is a preemption.
         for thread in &turns.ready {
             if threads[..*free].binary_search(thread).is_err() {
                 threads.push(*thread);
             }
         }
         *ready = threads.len();
+
         if turns.is_adversarial {
-            let can_wake_early = |thread: &usize| {
-                !turns.ready.contains(thread)
-                    && turns.waiter(*thread).is_none_or(|waiter| waiter.deadline.is_some())
-            };
-            threads.extend(tasks::threads(tasks).map(|(thread, _)| thread).filter(can_wake_early));
+            let all = tasks::threads(tasks).map(|(thread, _)| thread);
+            threads.extend(all.filter(|thread| turns.can_wake_early(*thread)));
         }
     });
 }
@@ -301,11 +324,13 @@ pub(crate) fn find_candidates(
 /// Ends a step, with the thread that was chosen.
 pub(crate) fn resume(thread: usize, is_preemption: bool) {
     TURNS.with_borrow_mut(|turns| {
-        if turns.threads[thread].ran + 1 != turns.step {
+        let ran_in_previous_step = turns.threads[thread].ran + 1 == turns.step;
+        if !ran_in_previous_step {
             turns.slice = 0;
         }
         turns.threads[thread].ran = turns.step;
         turns.threads[thread].yielded = 0;
+
         if turns.waiter(thread).is_some() {
             turns.waiters.retain(|waiter| waiter.thread != thread);
             turns.checking = Some(thread);
@@ -333,10 +358,9 @@ pub(crate) fn explain_preemption(current: usize, next: usize) -> (usize, Preempt
     })
 }
 
+/// Returns the state of a thread, for the log.
 pub(crate) fn state(tasks: &[&Task], thread: usize) -> State {
-    let has_deadline =
-        |turns: &Turns| turns.waiter(thread).is_some_and(|waiter| waiter.deadline.is_some());
-    if TURNS.with_borrow(has_deadline) {
+    if TURNS.with_borrow(|turns| turns.waits_with_timeout(thread)) {
         State::WaitsWithTimeout
     } else if tasks.iter().any(|task| task.id() == tasks::id(thread) && task.runnable()) {
         State::Runnable
@@ -350,6 +374,29 @@ impl Turns {
         self.waiters.iter().find(|waiter| waiter.thread == thread)
     }
 
+    fn waits_with_timeout(&self, thread: usize) -> bool {
+        self.waiter(thread).is_some_and(|waiter| waiter.deadline.is_some())
+    }
+
+    /// Returns whether a spurious wakeup or an early timeout could resume a thread that is not ready.
+    fn can_wake_early(&self, thread: usize) -> bool {
+        !self.ready.contains(&thread)
+            && self.waiter(thread).is_none_or(|waiter| waiter.deadline.is_some())
+    }
+
+    /// Fills `ready` with the threads that shuttle can run, and adds the state of any new thread.
+    fn collect_runnable(&mut self, tasks: &[&Task]) {
+        self.ready.clear();
+        for (thread, task) in tasks::threads(tasks) {
+            if thread >= self.threads.len() {
+                self.threads.resize(thread + 1, Turn::default());
+            }
+            if task.runnable() {
+                self.ready.push(thread);
+            }
+        }
+    }
+
     fn make_waiters_stale(&mut self) {
         self.checking = None;
         for waiter in &mut self.waiters {
@@ -357,14 +404,14 @@ impl Turns {
         }
     }
 
-    /// Returns how long a step keeps the waiters waiting. Adversarial rules release them after eight
+    /// Returns how long a step keeps the waiters waiting. Adversarial rules release them after a few
     /// yields. Otherwise it takes much longer, because tests expect a sleep to outlast a lot of work.
     fn busy_time(&self, is_yielding: bool) -> u128 {
         match (self.is_adversarial, is_yielding) {
-            (true, true) => MAX_BUSY_TIME / 8,
+            (true, true) => MAX_BUSY_TIME / MAX_ADVERSARIAL_YIELDS,
             (true, false) => 0,
-            (false, true) => 50,
-            (false, false) => 1,
+            (false, true) => YIELD_TIME,
+            (false, false) => STEP_TIME,
         }
     }
 
@@ -407,6 +454,7 @@ impl Turns {
             }
             self.threads[current].yielded = self.step;
         }
+
         let is_its_turn = |thread: &usize| {
             let yielded = self.threads[*thread].yielded;
             let has_run = |other: &usize| other == thread || self.threads[*other].ran >= yielded;

@@ -1,4 +1,8 @@
-//! Blocking, for the models whose state is plain data that changes in one step.
+//! Blocking and waking for the checker's channels, barriers, `Once` and other simple primitives.
+//!
+//! Such a primitive keeps its state as plain data. An operation calls [`step`], changes the state, and
+//! wakes its [`Waiters`], which check their conditions again. No other thread runs between a check and
+//! the registration of the waker, so no wakeup is lost.
 
 use std::future::poll_fn;
 use std::mem;
@@ -33,6 +37,7 @@ impl Waiters {
         if let Some(result) = attempt() {
             return result;
         }
+
         record(Action::Waits);
         block_on(poll_fn(|context| {
             let result = attempt();
@@ -50,7 +55,8 @@ impl Waiters {
         mut attempt: impl FnMut() -> Option<T>,
     ) -> Option<T> {
         let Some(deadline) = deadline else { return Some(self.wait(attempt)) };
-        let waker = Waker::from(Arc::new(TimedWaiter(tasks::me())));
+
+        let waker = Waker::from(Arc::new(TimedWaiter { thread: tasks::me() }));
         let mut result = None;
         record(Action::Waits);
         wait_until(deadline, || {
@@ -73,11 +79,13 @@ impl Waiters {
     }
 }
 
-/// A thread that is in [`wait_until`].
-struct TimedWaiter(usize);
+/// Wakes a thread that is in [`wait_until`].
+struct TimedWaiter {
+    thread: usize,
+}
 
 impl Wake for TimedWaiter {
     fn wake(self: Arc<Self>) {
-        turns::wake(self.0);
+        turns::wake(self.thread);
     }
 }

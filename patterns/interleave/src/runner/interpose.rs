@@ -20,6 +20,12 @@ type Pointer = *mut c_void;
 /// What the system's clocks say at the start of a run: the first second of 2026.
 const START_TIME: Duration = Duration::from_hours(490_896);
 
+/// The multiplier of Knuth's linear congruential generator.
+const RANDOM_MULTIPLIER: u64 = 6_364_136_223_846_793_005;
+
+/// The bits of a futex call's second argument that select the operation. The others are flags.
+const FUTEX_OPERATION_MASK: u8 = 0x7f;
+
 thread_local! {
     static RANDOM_STATE: Cell<u64> = const { Cell::new(0) };
     /// The checker's clock at the start of the run.
@@ -32,6 +38,7 @@ pub(super) fn reset() {
     START.set(Some(Instant::now()));
 }
 
+/// Returns whether the caller is a thread of the test, and not the checker or the test harness.
 fn is_in_test() -> bool {
     START.get().is_some() && tasks::current().is_some()
 }
@@ -57,11 +64,12 @@ macro_rules! original {
 #[unsafe(no_mangle)]
 unsafe extern "C" fn getrandom(buffer: *mut u8, length: usize, _flags: c_uint) -> isize {
     for index in 0..length {
-        // Knuth's linear congruential generator, whose high bits are the best.
-        let state = RANDOM_STATE.get().wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+        let state = RANDOM_STATE.get().wrapping_mul(RANDOM_MULTIPLIER).wrapping_add(1);
         RANDOM_STATE.set(state);
+        // The high bits of this generator are the most random.
+        let highest_byte = state.to_be_bytes()[0];
         // SAFETY: the caller passes a buffer of this length.
-        unsafe { buffer.add(index).write((state >> 56) as u8) };
+        unsafe { buffer.add(index).write(highest_byte) };
     }
     length.cast_signed()
 }
@@ -72,6 +80,7 @@ unsafe extern "C" fn clock_gettime(clock: libc::clockid_t, time: *mut libc::time
     let Some(start) = START.get().filter(|_| is_in_test()) else {
         return original!(clock_gettime(clock: libc::clockid_t, time: *mut libc::timespec) -> c_int);
     };
+
     let now = START_TIME + start.elapsed();
     let now =
         libc::timespec { tv_sec: now.as_secs().cast_signed(), tv_nsec: now.subsec_nanos().into() };
@@ -97,11 +106,13 @@ unsafe extern "C" fn syscall(
         // SAFETY: the system call has the same preconditions.
         return unsafe { getrandom(first.cast(), second, 0) } as c_long;
     }
-    let operation = (second as u8 & 0x7f).into();
+
+    let operation = (second as u8 & FUTEX_OPERATION_MASK).into();
     let waits = matches!(operation, libc::FUTEX_WAIT | libc::FUTEX_WAIT_BITSET);
     if number == libc::SYS_futex && waits && is_in_test() {
         skip("it blocks in a library that is not instrumented");
     }
+
     original!(syscall(
         number: c_long, first: Pointer, second: usize, third: usize, fourth: usize, fifth: usize,
         sixth: usize

@@ -2,6 +2,10 @@
 //!
 //! The real crate blocks in the kernel and keeps its queues in a global table that grows between
 //! runs. Here each function is one step on one queue, and the locks themselves are the real code.
+//!
+//! `cargo interleave` substitutes this module for the crate, so the public items mirror the originals.
+//! A key is the address of a lock. `step()` lets other threads run first. The real crate calls the
+//! callbacks with its queue locked, so here they run in `calm`, where no thread is preempted.
 #![allow(unsafe_code, clippy::missing_safety_doc, reason = "the originals are unsafe functions")]
 
 use std::cell::{Cell, RefCell};
@@ -11,15 +15,18 @@ use crate::calm;
 use crate::models::clock::Instant;
 use crate::models::waiters::{Waiters, step};
 
+/// A value that a thread parks with, and that [`unpark_filter`] passes to its filter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ParkToken(pub usize);
 
+/// A value that the unparking thread passes to the threads that it wakes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct UnparkToken(pub usize);
 
 pub const DEFAULT_PARK_TOKEN: ParkToken = ParkToken(0);
 pub const DEFAULT_UNPARK_TOKEN: UnparkToken = UnparkToken(0);
 
+/// Why [`park`] has returned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ParkResult {
     Unparked(UnparkToken),
@@ -33,6 +40,7 @@ impl ParkResult {
     }
 }
 
+/// What an unpark operation has done.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct UnparkResult {
     pub unparked_threads: usize,
@@ -42,6 +50,7 @@ pub struct UnparkResult {
     pub be_fair: bool,
 }
 
+/// What [`unpark_filter`] does with a thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FilterOp {
     Unpark,
@@ -49,6 +58,7 @@ pub enum FilterOp {
     Stop,
 }
 
+/// What [`unpark_requeue`] does with the parked threads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RequeueOp {
     Abort,
@@ -62,7 +72,7 @@ pub enum RequeueOp {
 #[derive(Debug, Default)]
 pub struct SpinWait;
 
-#[allow(clippy::unused_self)]
+#[allow(clippy::unused_self, reason = "the originals take `self`")]
 impl SpinWait {
     pub const fn new() -> Self {
         Self
@@ -87,6 +97,7 @@ pub mod deadlock {
 struct Parked {
     key: Cell<usize>,
     park_token: ParkToken,
+    /// This is set when the thread is unparked.
     unpark_token: Cell<Option<UnparkToken>>,
     waiter: Waiters,
 }
@@ -101,6 +112,7 @@ pub(super) fn reset() {
     QUEUE.take();
 }
 
+/// Parks the current thread on `key` if `validate` returns true, until it is unparked or times out.
 pub unsafe fn park(
     key: usize,
     validate: impl FnOnce() -> bool,
@@ -110,9 +122,11 @@ pub unsafe fn park(
     deadline: Option<Instant>,
 ) -> ParkResult {
     step();
-    if !calm(validate) {
+    let is_valid = calm(validate);
+    if !is_valid {
         return ParkResult::Invalid;
     }
+
     let me = Rc::new(Parked {
         key: Cell::new(key),
         park_token,
@@ -121,15 +135,19 @@ pub unsafe fn park(
     });
     QUEUE.with_borrow_mut(|queue| queue.push(Rc::clone(&me)));
     before_sleep();
-    if let Some(token) = me.waiter.wait_until(deadline, || me.unpark_token.get()) {
+    let token = me.waiter.wait_until(deadline, || me.unpark_token.get());
+    if let Some(token) = token {
         return ParkResult::Unparked(token);
     }
+
     dequeue(&me);
     let key = me.key.get(); // It may have been requeued.
-    calm(|| timed_out(key, parked_on(key).is_empty()));
+    let was_last = parked_on(key).is_empty();
+    calm(|| timed_out(key, was_last));
     ParkResult::TimedOut
 }
 
+/// Unparks the thread that has been parked on `key` the longest.
 pub unsafe fn unpark_one(
     key: usize,
     callback: impl FnOnce(UnparkResult) -> UnparkToken,
@@ -139,11 +157,13 @@ pub unsafe fn unpark_one(
     unpark(key, &first, 0, callback)
 }
 
+/// Unparks all threads that are parked on `key`, and returns their number.
 pub unsafe fn unpark_all(key: usize, token: UnparkToken) -> usize {
     step();
     unpark(key, &parked_on(key), 0, |_| token).unparked_threads
 }
 
+/// Unparks the threads on `key` that `filter` selects.
 pub unsafe fn unpark_filter(
     key: usize,
     mut filter: impl FnMut(ParkToken) -> FilterOp,
@@ -161,6 +181,7 @@ pub unsafe fn unpark_filter(
     unpark(key, &chosen, 0, callback)
 }
 
+/// Unparks threads on the key `from`, or moves them to the key `to`, as `validate` decides.
 pub unsafe fn unpark_requeue(
     from: usize,
     to: usize,
@@ -178,6 +199,7 @@ pub unsafe fn unpark_requeue(
         RequeueOp::UnparkOne => (first, &[]),
         RequeueOp::RequeueOne => (&[], first),
     };
+
     for thread in requeued {
         dequeue(thread);
         thread.key.set(to);
@@ -193,13 +215,16 @@ fn unpark(
     requeued_threads: usize,
     callback: impl FnOnce(UnparkResult) -> UnparkToken,
 ) -> UnparkResult {
-    threads.iter().for_each(dequeue);
+    for thread in threads {
+        dequeue(thread);
+    }
     let result = UnparkResult {
         unparked_threads: threads.len(),
         requeued_threads,
         have_more_threads: !parked_on(key).is_empty(),
         be_fair: false,
     };
+
     let token = calm(|| callback(result));
     for thread in threads {
         thread.unpark_token.set(Some(token));

@@ -1,8 +1,12 @@
 //! Child processes, and the report that one of them sends to `cargo interleave`.
+//!
+//! Runs happen in forked children, so that each starts with the test's statics untouched. A child
+//! either returns bytes to its parent through a pipe, or reports the test's result on stderr and exits
+//! with a code that makes its parent exit too. A child that hangs causes the test to be skipped.
 #![allow(unsafe_code, reason = "std has no fork")]
 
 use std::fs::{self, File};
-use std::io::{self, PipeReader, Read as _, Write as _};
+use std::io::{self, PipeReader, PipeWriter, Read as _, Write as _};
 use std::os::fd::{AsFd as _, AsRawFd as _};
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::ExitStatus;
@@ -15,6 +19,12 @@ const REPORTED: i32 = 77;
 
 /// A child that has used no CPU time for this many milliseconds is blocked.
 const IDLE_MILLISECONDS: i32 = 500;
+
+/// A child is assumed to hang after the sum of these three. That is longer than any search that
+/// keeps reaching the scheduler takes, including shrinking.
+const TIMEOUT_BASE_SECONDS: u32 = 5;
+const TIMEOUT_IN_RUNS: u32 = 5;
+const TIMEOUT_IN_BUDGETS: u32 = 25;
 
 struct Settings {
     /// The original stderr.
@@ -30,14 +40,16 @@ pub(super) fn prepare(config: &Config) {
     let report = io::stderr().as_fd().try_clone_to_owned().expect("stderr can be duplicated");
     // SAFETY: both descriptors are open, and stay open.
     unsafe { libc::dup2(io::stdout().as_raw_fd(), io::stderr().as_raw_fd()) };
-    // This is longer than any search that reaches its scheduling points, including shrinking.
-    let timeout = 5 + (5 * config.run_timeout + 25 * config.budget).as_secs() as u32;
+
+    let longest_search = TIMEOUT_IN_RUNS * config.run_timeout + TIMEOUT_IN_BUDGETS * config.budget;
+    let timeout = TIMEOUT_BASE_SECONDS + longest_search.as_secs() as u32;
     SETTINGS.get_or_init(|| Settings { report: report.into(), timeout });
 }
 
 /// Discards everything that is written to stderr from now on.
 ///
-/// Opening a file for writing would skip the test. Std ignores that this descriptor rejects writes.
+/// `/dev/null` is opened for reading, because `interpose` skips a test that opens a file for writing.
+/// Writes to it then fail, which std ignores for stderr.
 pub(super) fn close_stderr() {
     if let Ok(null) = File::open("/dev/null") {
         // SAFETY: both descriptors are open.
@@ -66,32 +78,20 @@ pub(super) fn in_child(work: &mut dyn FnMut() -> Vec<u8>) -> Result<Vec<u8>, Str
     let child = unsafe { libc::fork() };
     assert!(child >= 0, "cannot fork: {}", io::Error::last_os_error());
     if child == 0 {
-        // SAFETY: `alarm` has no preconditions.
-        unsafe { libc::alarm(timeout) };
-        // The command may kill the parent, and the child must not outlive it.
-        // SAFETY: this option takes one signal number.
-        #[cfg(target_os = "linux")]
-        unsafe {
-            libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL as libc::c_ulong);
-        };
-        let mut result = work();
-        result.push(0); // Tells an empty result from a test that called `exit(0)`.
-        _ = writer.write_all(&result);
-        exit(0);
+        run_child(work, &mut writer, timeout);
     }
 
     drop(writer);
-    if blocks(child, &reader) {
+    let is_blocked = wait_unless_blocked(child, &reader);
+    if is_blocked {
         // SAFETY: `kill` has no preconditions. The child has not been waited for, so the ID is its own.
         unsafe { libc::kill(child, libc::SIGKILL) };
         super::skip("it blocks in a system call, as async-std and smol do to wait for I/O");
     }
     let mut result = Vec::new();
     reader.read_to_end(&mut result).expect("the pipe can be read");
-    let mut status = 0;
-    // SAFETY: `status` is valid for a write.
-    unsafe { libc::waitpid(child, &raw mut status, 0) };
-    let status = ExitStatus::from_raw(status);
+
+    let status = wait_for_exit(child);
     if status.code() == Some(REPORTED) {
         exit(REPORTED);
     }
@@ -100,28 +100,59 @@ pub(super) fn in_child(work: &mut dyn FnMut() -> Vec<u8>) -> Result<Vec<u8>, Str
             "it computes or blocks outside the checker for more than {timeout} s"
         ));
     }
-    match result.pop() {
+
+    let end_marker = result.pop();
+    match end_marker {
         Some(_) if status.success() => Ok(result),
         _ => Err(format!("the process ended ({status})")),
     }
+}
+
+/// Calls `work` in the child, sends its result to the parent and exits.
+fn run_child(work: &mut dyn FnMut() -> Vec<u8>, writer: &mut PipeWriter, timeout: u32) -> ! {
+    // SAFETY: `alarm` has no preconditions.
+    unsafe { libc::alarm(timeout) };
+    // The command may kill the parent, and the child must not outlive it.
+    // SAFETY: this option takes one signal number.
+    #[cfg(target_os = "linux")]
+    unsafe {
+        libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL as libc::c_ulong);
+    };
+
+    let mut result = work();
+    result.push(0); // This end marker tells an empty result from a test that called `exit(0)`.
+    _ = writer.write_all(&result);
+    exit(0)
+}
+
+fn wait_for_exit(child: libc::pid_t) -> ExitStatus {
+    let mut status = 0;
+    // SAFETY: `status` is valid for a write.
+    unsafe { libc::waitpid(child, &raw mut status, 0) };
+    ExitStatus::from_raw(status)
 }
 
 /// Waits until the child sends its result or ends, and returns true if it blocks instead.
 ///
 /// Crates such as rustix call the kernel without the C library, so `interpose` does not see them.
 /// But the checker never waits, so a child that sleeps and uses no CPU time is in such a call.
-fn blocks(child: libc::pid_t, reader: &PipeReader) -> bool {
+fn wait_unless_blocked(child: libc::pid_t, reader: &PipeReader) -> bool {
     let mut pipe = libc::pollfd { fd: reader.as_raw_fd(), events: libc::POLLIN, revents: 0 };
     let mut previous = None;
-    // SAFETY: the pointer is valid for one element.
-    while unsafe { libc::poll(&raw mut pipe, 1, IDLE_MILLISECONDS) } == 0 {
+    loop {
+        // SAFETY: the pointer is valid for one element.
+        let events = unsafe { libc::poll(&raw mut pipe, 1, IDLE_MILLISECONDS) };
+        if events != 0 {
+            return false;
+        }
+
+        // This file includes the CPU time, so it stays the same only if the child has not run.
         let statistics = fs::read(format!("/proc/{child}/stat")).ok();
         if statistics.is_some() && statistics == previous && all_threads_sleep(child) {
             return true;
         }
         previous = statistics;
     }
-    false
 }
 
 /// Tells a blocked process from one that a busy machine gives no CPU time.

@@ -1,4 +1,8 @@
 //! The functions that tokio calls under `cargo interleave`, which inserts the calls into its source.
+//!
+//! Tests run on the real tokio. These hooks keep its scheduler from being preempted, make task IDs and
+//! `select!` depend only on the schedule, and implement the option `--multi-thread`, which gives
+//! worker threads to a test that would run on the `current_thread` runtime.
 
 use std::cell::RefCell;
 use std::env;
@@ -13,9 +17,11 @@ use crate::priorities::Rng;
 /// The state of one run.
 #[derive(Default)]
 struct State {
+    /// The number of task IDs that have been handed out.
     tasks: u64,
     rng: Rng,
     has_built_runtime: bool,
+    /// Whether `--multi-thread` has changed the test's runtime.
     has_switched_flavor: bool,
 }
 
@@ -45,12 +51,14 @@ pub struct Section {
 ///
 /// Most steps of a run are in there. Preempting them would spend the budget on testing tokio.
 pub fn enter_scheduler() -> Section {
-    Section { is_task: false, was_preemptible: turns::set_preemptible(false) }
+    let was_preemptible = turns::set_preemptible(false);
+    Section { is_task: false, was_preemptible }
 }
 
 /// Starts to poll or to drop a task, which can be preempted.
 pub fn enter_task() -> Section {
-    Section { is_task: true, was_preemptible: turns::set_preemptible(true) }
+    let was_preemptible = turns::set_preemptible(true);
+    Section { is_task: true, was_preemptible }
 }
 
 impl Drop for Section {
@@ -70,6 +78,7 @@ pub fn first_branch(branches: u32) -> u32 {
     if branches < 2 {
         return 0;
     }
+
     let default = STATE.with_borrow_mut(|state| state.rng.next());
     let offset = turns::choose(branches as usize);
     let branch = (default.wrapping_add(offset as u64) % u64::from(branches)) as u32;
@@ -95,6 +104,7 @@ pub fn switch_to_multi_thread(can_switch: bool) -> bool {
         if !is_first || !can_switch {
             return false;
         }
+
         COULD_SWITCH_FLAVOR.store(true, Relaxed);
         state.has_switched_flavor = env::var_os("INTERLEAVE_MULTI_THREAD").is_some();
         state.has_switched_flavor

@@ -1,4 +1,7 @@
 //! Tries random schedules. The seeds are 0, 1, 2 and so on, so every search tries the same ones.
+//!
+//! This only hands out the seeds. The `priorities` module turns one into a schedule, by giving the
+//! threads random priorities and demoting the running thread to the lowest at a few random steps.
 
 use crate::executor::Strategy;
 use crate::plan::{Plan, Seed};
@@ -7,12 +10,15 @@ use crate::scheduler::{Request, Run};
 /// Successive runs cycle through this many different numbers of demotions.
 const DEPTHS: usize = 4;
 
+/// The strategy that never runs out of schedules.
 #[derive(Debug, Default)]
 pub(crate) struct Random {
     min_demotions: usize,
-    /// The largest number of choices in a run.
+    /// The most steps with several ready threads that a run has had. Demotions are spread over them.
     choices: usize,
+    /// See [`Plan::preempts_unlock`].
     preempts_unlock: bool,
+    /// The number of runs that have passed, which is also the next seed.
     pub(crate) passed: usize,
 }
 

@@ -1,4 +1,7 @@
 //! Turns a failing random schedule into one with as few preemptions as possible.
+//!
+//! A schedule is a list of switches, the places where it deviates from running each thread until it
+//! blocks. A random one has many that do not matter, and they make its trace hard to read.
 
 use super::systematic::Systematic;
 use crate::executor::{Executor, Limit};
@@ -16,16 +19,19 @@ pub(crate) fn shrink(
     limit: Limit,
 ) -> Run {
     let best = remove_switches(executor, failed, limit);
+
     let Some(bound) = best.preemptions.checked_sub(1) else { return best };
     if completed.is_some_and(|completed| completed >= bound) {
         return best;
     }
     let mut systematic = Systematic::new(bound, limit.runs, best.plan.preempts_unlock);
-    executor.run(&mut systematic, limit).filter(has_failed).unwrap_or(best)
+    let simpler = executor.run(&mut systematic, limit);
+    simpler.filter(has_failed).unwrap_or(best)
 }
 
 /// Tries to leave out each half of the switches, then each quarter, and so on (delta debugging).
 fn remove_switches(executor: &Executor, mut best: Run, limit: Limit) -> Run {
+    // Fewer preemptions are better. The number of switches breaks a tie.
     let size = |run: &Run| (run.preemptions, run.plan.switches.len());
     let mut runs = 0;
     let mut chunk = best.plan.switches.len().div_ceil(2);
@@ -37,6 +43,7 @@ fn remove_switches(executor: &Executor, mut best: Run, limit: Limit) -> Run {
                 return best;
             }
             runs += 1;
+
             let mut switches = best.plan.switches.clone();
             switches.drain(start..switches.len().min(start + chunk));
             let run = executor.run_plan(Plan { switches, ..best.plan }, Mode::Searching);
@@ -46,6 +53,8 @@ fn remove_switches(executor: &Executor, mut best: Run, limit: Limit) -> Run {
                 start += chunk;
             }
         }
+
+        // A chunk size that has helped is tried again.
         if size(&best) == size_before {
             chunk /= 2;
         }

@@ -1,5 +1,8 @@
 //! Tries every schedule up to a number of preemptions, those with the fewest first.
 //!
+//! A schedule is a list of switches, the places where it deviates from running each thread until it
+//! blocks. The search starts with the empty list.
+//!
 //! Each run reports the choices that it could have made after its last switch. Each of those is a
 //! new schedule with one more switch, so every schedule is reached exactly once.
 
@@ -8,18 +11,25 @@ use std::collections::BTreeSet;
 
 use crate::executor::Strategy;
 use crate::plan::{Plan, Switch};
-use crate::scheduler::{Prefix, Request, Run};
+use crate::scheduler::{Branch, Prefix, Request, Run};
 
-/// The order of the fields is the order of the search.
+/// A schedule that has yet to be run. The order of the fields is the order of the search.
 #[derive(Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Queued {
     preemptions: usize,
-    /// The switches with their steps. Schedules that deviate later come first, because their traces
-    /// are easier to read.
-    switches: Vec<(Reverse<usize>, Switch)>,
+    switches: Vec<SwitchAtStep>,
+    /// The steps that it shares with the run that found it.
     prefix: Option<Prefix>,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct SwitchAtStep {
+    /// Schedules that deviate later come first, because their traces are easier to read.
+    step: Reverse<usize>,
+    switch: Switch,
+}
+
+/// The strategy that tries all schedules with at most `bound` preemptions.
 #[derive(Debug, Default)]
 pub(crate) struct Systematic {
     bound: usize,
@@ -28,12 +38,15 @@ pub(crate) struct Systematic {
     queue: BTreeSet<Queued>,
     /// The fewest preemptions of a schedule that did not fit into the queue.
     dropped: Option<usize>,
+    /// The schedule that is being run.
     current: Queued,
     /// The number of schedules that have passed, indexed by their preemptions.
     passed: Vec<usize>,
+    /// See [`Plan::preempts_unlock`].
     pub(crate) preempts_unlock: bool,
     /// Whether there are schedules with more preemptions than the bound.
     pub(crate) is_bounded: bool,
+    /// Whether any run had several threads to choose from.
     pub(crate) is_concurrent: bool,
     /// The largest number of choices in a run.
     pub(crate) choices: usize,
@@ -50,6 +63,10 @@ impl Systematic {
         self.passed.iter().take(preemptions.saturating_add(1)).sum()
     }
 
+    pub(crate) fn total_passed(&self) -> usize {
+        self.passed.iter().sum()
+    }
+
     pub(crate) fn queued(&self) -> usize {
         self.queue.len()
     }
@@ -63,6 +80,23 @@ impl Systematic {
         }
     }
 
+    /// Queues the current schedule with one more switch. A full queue keeps the fewest preemptions.
+    fn enqueue(&mut self, branch: &Branch) {
+        let preemptions = branch.preemptions;
+        if self.queue.len() >= self.capacity {
+            let most_queued = self.queue.last().map_or(0, |last| last.preemptions);
+            self.drop_schedule(most_queued.max(preemptions));
+            if most_queued <= preemptions {
+                return;
+            }
+            self.queue.pop_last();
+        }
+
+        let added = SwitchAtStep { step: Reverse(branch.prefix.steps), switch: branch.switch };
+        let switches = [&self.current.switches[..], &[added]].concat();
+        self.queue.insert(Queued { preemptions, switches, prefix: Some(branch.prefix) });
+    }
+
     fn drop_schedule(&mut self, preemptions: usize) {
         self.dropped = Some(self.dropped.map_or(preemptions, |fewest| fewest.min(preemptions)));
     }
@@ -71,7 +105,7 @@ impl Systematic {
 impl Strategy for Systematic {
     fn next(&mut self) -> Option<Request> {
         self.current = self.queue.pop_first()?;
-        let switches = self.current.switches.iter().map(|(_, switch)| *switch).collect();
+        let switches = self.current.switches.iter().map(|planned| planned.switch).collect();
         Some(Request {
             plan: Plan { switches, random: None, preempts_unlock: self.preempts_unlock },
             prefix: self.current.prefix,
@@ -82,29 +116,19 @@ impl Strategy for Systematic {
 
     fn passed(&mut self, run: Run) {
         if run.has_tried_lock && !self.preempts_unlock {
-            // The earlier runs lacked the switch points that `try_lock` can observe.
-            *self = Self::new(self.bound, self.capacity, true);
+            // Start again: the earlier runs lacked the switch points that `try_lock` can observe.
+            *self = Self::new(self.bound, self.capacity, run.has_tried_lock);
             return;
         }
+
         self.is_bounded |= run.is_bounded;
         self.is_concurrent |= run.is_concurrent;
         self.choices = self.choices.max(run.choices);
         self.passed.resize(self.passed.len().max(run.preemptions + 1), 0);
         self.passed[run.preemptions] += 1;
 
-        for branch in run.branches {
-            let preemptions = branch.preemptions;
-            if self.queue.len() >= self.capacity {
-                let last = self.queue.last().map_or(0, |last| last.preemptions);
-                self.drop_schedule(last.max(preemptions));
-                if last <= preemptions {
-                    continue;
-                }
-                self.queue.pop_last();
-            }
-            let switch = (Reverse(branch.prefix.steps), branch.switch);
-            let switches = [&self.current.switches[..], &[switch]].concat();
-            self.queue.insert(Queued { preemptions, switches, prefix: Some(branch.prefix) });
+        for branch in &run.branches {
+            self.enqueue(branch);
         }
     }
 }

@@ -6,8 +6,11 @@
 use crate::record::Stack;
 use crate::source::Site;
 
+/// What is known about each task's use of async locks.
 #[derive(Debug)]
-pub(super) struct AsyncLocks(Vec<Task>);
+pub(super) struct AsyncLocks {
+    tasks: Vec<Task>,
+}
 
 #[derive(Clone, Debug, Default)]
 struct Task {
@@ -19,43 +22,51 @@ struct Task {
     call: Stack,
 }
 
+impl Task {
+    /// The request for which a task is queued has not been granted, so it does not count.
+    fn holds_lock(&self) -> bool {
+        self.requested > usize::from(self.is_queued)
+    }
+}
+
 impl AsyncLocks {
     pub(super) fn new(tasks: usize) -> Self {
-        Self(vec![Task::default(); tasks])
+        Self { tasks: vec![Task::default(); tasks] }
     }
 
     /// Takes note of an operation that a task performs.
     pub(super) fn observe(&mut self, task: usize, site: &Site, stack: &Stack) {
         let is_release = site.calls.iter().any(|call| call == "drop");
-        let state = &mut self.0[task];
+        let state = &mut self.tasks[task];
         let call = &stack[site.depth..];
         if site.is_async_lock && state.call != call {
             state.requested =
                 if is_release { state.requested.saturating_sub(1) } else { state.requested + 1 };
         }
         state.call = call.to_vec();
+
+        // The task is first assumed to be queued, so that its own request does not count as held.
         state.is_queued = site.is_async_lock && !is_release;
         if state.is_queued {
             let is_held = self.holders().next().is_some();
-            self.0[task].is_queued = is_held;
+            self.tasks[task].is_queued = is_held;
         }
     }
 
     /// Returns the task that holds the lock for which `task` is queued.
     pub(super) fn holder(&self, task: usize) -> Option<usize> {
-        if !self.0[task].is_queued {
+        if !self.tasks[task].is_queued {
             return None;
         }
         let others: Vec<usize> = self.holders().filter(|holder| *holder != task).collect();
         match others[..] {
-            [] => self.holders().next(),
+            [] => self.holders().next(), // The task may be waiting for its own lock.
             [other] => Some(other),
             _ => None,
         }
     }
 
     fn holders(&self) -> impl Iterator<Item = usize> {
-        (0..self.0.len())
-            .filter(|task| self.0[*task].requested > usize::from(self.0[*task].is_queued))
+        (0..self.tasks.len()).filter(|task| self.tasks[*task].holds_lock())
     }
 }

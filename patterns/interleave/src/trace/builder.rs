@@ -13,7 +13,9 @@ use super::step::{Event, Step, Wait};
 use crate::record::{Action, Entry, Preemption, Stack, State};
 use crate::source::{Location, Site, Sources};
 
+/// Receives the entries of a log in order, and builds the steps of the trace.
 pub(crate) struct Builder<'a> {
+    /// The names of the threads, by their numbers.
     names: &'a [String],
     sources: Sources,
     steps: Vec<Step>,
@@ -21,11 +23,13 @@ pub(crate) struct Builder<'a> {
     /// The threads that hold each lock, by the lock's address.
     holders: HashMap<usize, Vec<usize>>,
     async_locks: AsyncLocks,
+    /// Whether a second thread has been started.
     has_spawned: bool,
     /// The number of entries that have been added.
     entries: usize,
 }
 
+/// What the entries so far say about one thread.
 #[derive(Clone, Default)]
 struct Thread {
     /// Where the thread was last seen.
@@ -98,15 +102,18 @@ impl<'a> Builder<'a> {
         blocked.sort_by_key(|thread| self.threads[*thread].last_entry);
         let mut last_steps = Vec::new();
         for thread in blocked {
-            let (location, wait) = self.final_wait(thread);
-            last_steps.push(self.step(thread, location, Event::WaitsForever(wait)));
+            last_steps.push(self.deadlocked_step(thread));
         }
+
         // Avoid showing the same line twice in a row.
-        let is_repeated = |step: &mut Step| {
+        let is_repeated = |step: &Step| {
             matches!(step.event, Event::Runs | Event::Continues(_) | Event::Waits(_))
                 && last_steps.iter().any(|last| is_at(step, last.thread, last.location.as_ref()))
         };
-        while self.steps.pop_if(is_repeated).is_some() {}
+        while self.steps.last().is_some_and(is_repeated) {
+            self.steps.pop();
+        }
+
         self.steps.extend(last_steps);
         self.steps
     }
@@ -131,7 +138,8 @@ impl<'a> Builder<'a> {
     /// Returns the line at which a thread has stopped, unless the trace leaves that line out.
     fn visible_site(&mut self, thread: usize) -> Option<Site> {
         let site = self.sources.site(&self.threads[thread].stack)?;
-        (!site.is_end_of_block && !matches!(site.call(), "join" | "scope")).then_some(site)
+        let is_omitted = site.is_end_of_block || matches!(site.call(), "join" | "scope");
+        if is_omitted { None } else { Some(site) }
     }
 
     fn preempt(&mut self, thread: usize, preemption: Preemption, stack: &Stack) {
@@ -146,9 +154,11 @@ impl<'a> Builder<'a> {
         self.push(thread, site.map(|site| site.location), event);
     }
 
+    /// Adds the step that says what a thread waits for.
     fn block(&mut self, thread: usize, state: State) {
         let Some(site) = self.visible_site(thread) else { return };
         self.threads[thread].is_waiting = true;
+
         // A thread with a timeout is often resumed only to check whether it still has to wait.
         let has_only_checked = state == State::WaitsWithTimeout
             && self.steps.last().is_some_and(|last| {
@@ -162,31 +172,36 @@ impl<'a> Builder<'a> {
         }
     }
 
+    /// Adds the step for the operation at which a thread had stopped, now that it continues.
     fn resume(&mut self, thread: usize) {
         let stack = &self.threads[thread].stack;
         if let Some(site) = self.sources.site(stack) {
             self.async_locks.observe(thread, &site, stack);
         }
+
         let Some(site) = self.visible_site(thread) else { return };
         if !self.has_spawned && site.calls.iter().any(|call| call == "spawn") {
             // No other thread existed that could have interfered with the lines so far.
             self.has_spawned = true;
             self.steps.retain(|step| step.location.is_none());
         }
-        let event = if mem::take(&mut self.threads[thread].is_waiting) {
-            Some(if self.has_relocked(thread, &site) {
-                Event::Continues(None)
-            } else {
-                Event::WakesUp
-            })
-        } else {
+
+        let was_waiting = mem::take(&mut self.threads[thread].is_waiting);
+        let event = if !was_waiting {
             self.next_operation(thread, &site)
+        } else if self.has_relocked(thread, &site) {
+            Some(Event::Continues(None))
+        } else {
+            Some(Event::WakesUp)
         };
+
+        // The list of operations starts again with each new line, and with each repetition of a line.
         let state = &mut self.threads[thread];
         if event == Some(Event::Runs) || state.operations.contains(&state.stack) {
             state.operations.clear();
         }
         state.operations.push(state.stack.clone());
+
         if let Some(event) = event {
             self.push(thread, Some(site.location), event);
         }
@@ -196,9 +211,12 @@ impl<'a> Builder<'a> {
     fn has_relocked(&self, thread: usize, site: &Site) -> bool {
         let own_steps = self.steps.iter().rev().filter(|step| step.thread == thread);
         let mut events = own_steps.map(|step| &step.event).filter(|event| !event.is_preemption());
+        let last = events.next();
+        let second_last = events.next();
+
         site.call().starts_with("wait")
-            && matches!(events.next(), Some(Event::Waits(Wait::Lock(_))))
-            && events.next() == Some(&Event::WakesUp)
+            && matches!(last, Some(Event::Waits(Wait::Lock(_))))
+            && second_last == Some(&Event::WakesUp)
     }
 
     /// Returns the event for a thread's next operation, or `None` if its last step covers it.
@@ -206,27 +224,40 @@ impl<'a> Builder<'a> {
         let is_own_line = |step: &Step| {
             step.thread == thread && step.location.is_some() && !step.event.is_preemption()
         };
-        let previous = self.steps.iter().rposition(is_own_line);
-        let previous = previous.filter(|at| is_at(&self.steps[*at], thread, Some(&site.location)));
-        let Some(previous) = previous else { return Some(Event::Runs) };
-        if site.call() == "drop" || previous + 1 == self.steps.len() {
-            return None;
-        }
-
-        // The line runs a second time if it repeats an operation, or has a different caller.
-        let Thread { stack, operations, .. } = &self.threads[thread];
-        let callers = &stack[site.depth + 1..];
-        let last = operations.last().filter(|last| last.ends_with(callers));
-        let last = last.filter(|_| !operations.contains(stack));
-        let Some(last) = last.and_then(|last| self.sources.site(last)) else {
+        let Some(previous) = self.steps.iter().rposition(is_own_line) else {
             return Some(Event::Runs);
         };
-        let has_two_calls = last.call() != site.call() && ![last.call(), site.call()].contains(&"");
+        if !is_at(&self.steps[previous], thread, Some(&site.location)) {
+            return Some(Event::Runs);
+        }
+        let is_uninterrupted = previous + 1 == self.steps.len();
+        if is_uninterrupted || site.call() == "drop" {
+            return None;
+        }
+        let Some(last) = self.earlier_operation_in_line(thread, site) else {
+            return Some(Event::Runs);
+        };
+
+        // The line was interrupted. If its two parts call different functions, the trace names them.
+        let has_two_calls =
+            last.call() != site.call() && !last.call().is_empty() && !site.call().is_empty();
         let name = |site: &Site| has_two_calls.then(|| site.call().to_owned());
         if self.steps[previous].event == Event::Runs {
             self.steps[previous].event = Event::Starts(name(&last));
         }
         Some(Event::Continues(name(site)))
+    }
+
+    /// Returns the thread's last operation in the line of `site`, or `None` if the line is starting
+    /// again. It is if it repeats an operation, or has a different caller.
+    fn earlier_operation_in_line(&mut self, thread: usize, site: &Site) -> Option<Site> {
+        let Thread { stack, operations, .. } = &self.threads[thread];
+        let callers = &stack[site.depth + 1..];
+        let last = operations.last()?;
+        if operations.contains(stack) || !last.ends_with(callers) {
+            return None;
+        }
+        self.sources.site(last)
     }
 
     /// Works out what a thread that is blocked at `site` waits for.
@@ -237,6 +268,8 @@ impl<'a> Builder<'a> {
         if site.is_async_lock {
             return self.wait_for_lock(thread, self.async_locks.holder(thread).as_slice());
         }
+
+        // Other waits are not in the log, so they are recognized by the functions on the stack.
         let wait = site.calls.iter().find_map(|call| match call.as_str() {
             "lock" => Some(Wait::Lock(Vec::new())),
             "join" | "scope" => Some(Wait::Thread),
@@ -254,17 +287,19 @@ impl<'a> Builder<'a> {
         Wait::Lock(holders.iter().map(|holder| self.names[*holder].clone()).collect())
     }
 
-    /// Returns where a deadlocked thread waits, and what for.
-    fn final_wait(&mut self, thread: usize) -> (Option<Location>, Wait) {
+    /// Returns the step that says where a deadlocked thread waits, and what for.
+    fn deadlocked_step(&mut self, thread: usize) -> Step {
         let mut stack = self.threads[thread].stack.clone();
         while let Some(site) = self.sources.site(&stack) {
             if !site.is_end_of_block {
                 let wait = self.wait(thread, &site);
-                return (Some(site.location), wait);
+                return self.step(thread, Some(site.location), Event::WaitsForever(wait));
             }
             // The thread was last seen dropping a guard, so all that is known is the caller's line.
             stack.drain(..=site.depth);
         }
+
+        // A suspended task has no stack. The best guess is its last line, if that awaits something.
         let mut own_steps = self.steps.iter().rev().filter(|step| step.thread == thread);
         let last = own_steps.find_map(|step| step.location.clone());
         let last = last.filter(|location| location.code.contains(".await"));
@@ -273,10 +308,11 @@ impl<'a> Builder<'a> {
             None if last.is_some() => Wait::Future,
             None => Wait::Wakeup,
         };
-        (last, wait)
+        self.step(thread, last, Event::WaitsForever(wait))
     }
 }
 
+/// Returns whether the step belongs to this thread and this line. An unknown line never matches.
 fn is_at(step: &Step, thread: usize, location: Option<&Location>) -> bool {
     let locations = step.location.as_ref().zip(location);
     step.thread == thread && locations.is_some_and(|(own, other)| own.is_same_line(other))

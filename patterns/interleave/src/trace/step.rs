@@ -1,4 +1,6 @@
-//! The data of a trace.
+//! The data of a trace, which explains a failing schedule as a list of [`Step`]s.
+//!
+//! Each step names a thread, a line of the user's code, and the [`Event`] that happens there.
 
 use std::fmt;
 

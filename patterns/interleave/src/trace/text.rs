@@ -1,4 +1,10 @@
 //! Lays out a trace as text, with a column for each thread.
+//!
+//! ```text
+//! lib.rs:17  main let seat = *free.lock().unwrap().last()?;
+//!            main ---- preempted ----
+//! lib.rs:18      T1   free.lock().unwrap().pop();
+//! ```
 
 use std::collections::BTreeSet;
 
@@ -21,6 +27,7 @@ impl Columns {
         Self(threads.collect())
     }
 
+    /// Returns the spaces that move a line into the column of this thread.
     pub(crate) fn indent(&self, thread: usize) -> String {
         " ".repeat(COLUMN_WIDTH * self.0.range(..thread).count())
     }
@@ -46,7 +53,8 @@ pub(crate) fn render(
         };
         let label = columns.indent(step.thread) + &step.name;
         let label_width = label.len().next_multiple_of(COLUMN_WIDTH);
-        let mut body = body(step, index + 1 == rows.len());
+        let is_last = index + 1 == rows.len();
+        let mut body = body(step, is_last);
         if step.event == Event::Preempted
             && let Some(remark) = step.location.as_ref().and_then(&remark)
         {
@@ -57,6 +65,7 @@ pub(crate) fn render(
     text
 }
 
+/// Joins the lines of a message, such as that of `assert_eq!`, with commas.
 pub(crate) fn one_line(message: &str) -> String {
     message.lines().map(str::trim).collect::<Vec<_>>().join(", ")
 }
@@ -66,6 +75,7 @@ fn shown_location(step: &Step) -> Option<&Location> {
     step.location.as_ref().filter(|_| !step.event.is_preemption())
 }
 
+/// Returns the text after the thread's name: the code, and a comment that describes the event.
 fn body(step: &Step, is_last: bool) -> String {
     let remark = one_line(&step.event.to_string());
     match (shown_location(step), &step.event) {
@@ -88,9 +98,12 @@ fn shorten(steps: &[Step]) -> Vec<Option<&Step>> {
             || step.event.is_preemption()
             || matches!(step.event, Event::Panics(_) | Event::WaitsForever(_));
         if is_important {
-            is_kept[index.saturating_sub(CONTEXT)..steps.len().min(index + CONTEXT + 1)].fill(true);
+            let start = index.saturating_sub(CONTEXT);
+            let end = steps.len().min(index + CONTEXT + 1);
+            is_kept[start..end].fill(true);
         }
     }
+
     let rows = steps.iter().zip(is_kept).map(|(step, is_kept)| is_kept.then_some(step));
     let mut rows: Vec<_> = rows.collect();
     rows.dedup_by(|next, previous| next.is_none() && previous.is_none());

@@ -1,4 +1,11 @@
-//! The guarantees of the checker, and a comparison of its models with the real primitives.
+//! The guarantees of the checker itself. The submodules test `in_turn` and the models.
+//!
+//! `holds(bound, scenario)` checks that the scenario passes under every schedule with up to `bound`
+//! preemptions, and returns the number of schedules. `fails(scenario)` returns the failing schedule
+//! with the fewest preemptions.
+//!
+//! A test of printed output or of an environment variable runs itself again in a child process. Its
+//! `if is_child()` block is what the child does, and the rest checks the child's output.
 
 use std::panic::{self, AssertUnwindSafe};
 use std::process::Command;
@@ -14,12 +21,18 @@ use shuttle::thread;
 mod calls;
 mod models;
 mod standard;
-#[cfg(rustfmt)]
+#[cfg(rustfmt)] // `models` includes this file. The declaration only lets rustfmt find it.
 mod steps;
 
+/// A scenario that always passes. It has 7 schedules with up to two preemptions, and 10 in total.
 fn two_stores_each() {
     let cell = Arc::new(AtomicU32::new(0));
-    let store = |cell: &AtomicU32| (0..2).for_each(|value| cell.store(value, SeqCst));
+    let store = |cell: &AtomicU32| {
+        for value in 0..2 {
+            cell.store(value, SeqCst);
+        }
+    };
+
     let theirs = Arc::clone(&cell);
     let other = thread::spawn(move || store(&theirs));
     store(&cell);
@@ -45,26 +58,34 @@ fn each_schedule_within_the_bound_is_tried_once() {
     }
 }
 
-/// A canal gate opens and closes, and then the lock is flooded. For the failure, the boat has to see
-/// the open gate and enter only after the flooding.
+/// A keeper opens and closes a canal gate, and then floods the basin behind it. The boat fails only
+/// if it sees the open gate and enters after the flooding, which takes two preemptions.
 #[test]
 fn the_first_failure_has_the_fewest_preemptions() {
-    let boat = || {
-        let gate = Arc::new((AtomicBool::new(false), AtomicBool::new(false)));
-        let theirs = Arc::clone(&gate);
+    struct Canal {
+        is_open: AtomicBool,
+        is_flooded: AtomicBool,
+    }
+
+    let schedule = fails(|| {
+        let canal =
+            Arc::new(Canal { is_open: AtomicBool::new(false), is_flooded: AtomicBool::new(false) });
+        let theirs = Arc::clone(&canal);
         let keeper = thread::spawn(move || {
-            theirs.0.store(true, SeqCst);
-            theirs.0.store(false, SeqCst);
-            theirs.1.store(true, SeqCst);
+            theirs.is_open.store(true, SeqCst);
+            theirs.is_open.store(false, SeqCst);
+            theirs.is_flooded.store(true, SeqCst);
         });
         let boat = thread::spawn(move || {
-            let is_open = gate.0.load(SeqCst);
-            assert!(!is_open || !gate.1.load(SeqCst), "it enters a flooded lock");
+            if canal.is_open.load(SeqCst) {
+                assert!(!canal.is_flooded.load(SeqCst), "the boat enters a flooded basin");
+            }
         });
         keeper.join().unwrap();
         boat.join().unwrap();
-    };
-    assert_eq!(fails(boat).preemptions(), 2);
+    });
+
+    assert_eq!(schedule.preemptions(), 2);
 }
 
 #[test]
@@ -80,10 +101,14 @@ fn a_loop_ends_if_it_yields_and_is_reported_if_not() {
             other.join().unwrap();
         }
     };
+
     holds(2, spin(thread::yield_now));
-    assert!(fails(spin(|| ())).message().starts_with("no end after"));
+
+    let without_yield = fails(spin(|| ()));
+    assert!(without_yield.message().starts_with("no end after"));
 }
 
+/// A spurious wakeup counts as a preemption, so the scenario passes with a bound of zero.
 #[test]
 fn a_parked_thread_may_wake_spuriously() {
     let parks = || {
@@ -97,26 +122,29 @@ fn a_parked_thread_may_wake_spuriously() {
         parked.thread().unpark();
         parked.join().unwrap();
     };
+
     assert!(holds(0, parks) > 0);
     assert_eq!(fails(parks).message(), "it woke spuriously");
 }
 
+/// The first thread to get the lock panics, and the second then panics on the poisoned lock. The
+/// trace ends at the first panic, before its thread unwinds.
 #[test]
 fn the_first_uncaught_panic_is_the_failure() {
-    struct Loud;
-    impl Drop for Loud {
+    struct NotesUnwinding;
+    impl Drop for NotesUnwinding {
         fn drop(&mut self) {
             note!("unwinds");
         }
     }
-    holds(1, || assert!(panic::catch_unwind(|| panic!("caught")).is_err()));
+
     let schedule = fails(|| {
         let total = Arc::new(shuttle::sync::Mutex::new(0));
         let threads = [1, 2].map(|_| {
             let total = Arc::clone(&total);
             thread::spawn(move || {
                 let total = total.lock().expect("poisoned by the first");
-                let _loud = Loud;
+                let _notes_unwinding = NotesUnwinding;
                 note!("has the lock");
                 assert!(*total > 0, "the first");
             })
@@ -125,26 +153,41 @@ fn the_first_uncaught_panic_is_the_failure() {
             thread.join().unwrap();
         }
     });
+
     assert_eq!(schedule.message(), "the first");
     assert!(!schedule.to_string().contains("unwinds"), "{schedule}");
-    assert_eq!(fails(|| panic::panic_any(7)).message(), "a panic whose payload is not text");
 }
 
+#[test]
+fn a_caught_panic_is_not_a_failure() {
+    holds(1, || assert!(panic::catch_unwind(|| panic!("caught")).is_err()));
+}
+
+#[test]
+fn a_panic_without_a_message_is_a_failure() {
+    let schedule = fails(|| panic::panic_any(7));
+
+    assert_eq!(schedule.message(), "a panic whose payload is not text");
+}
+
+/// The scenario alternates between two and three threads from one run to the next.
 #[test]
 fn a_nondeterministic_scenario_is_rejected() {
     let runs = AtomicUsize::new(0);
     let message = panic_message(|| {
         holds(2, move || {
-            let threads = 2 + runs.fetch_add(1, SeqCst) % 2;
+            let run = runs.fetch_add(1, SeqCst);
+            let thread_count = 2 + run % 2;
             let yields = || {
                 thread::yield_now();
             };
-            let threads: Vec<_> = (0..threads).map(|_| thread::spawn(yields)).collect();
+            let threads: Vec<_> = (0..thread_count).map(|_| thread::spawn(yields)).collect();
             for thread in threads {
                 thread.join().unwrap();
             }
         });
     });
+
     assert!(message.contains("is not deterministic"), "{message}");
     assert!(message.contains("at main.rs:"), "it should say where the runs differ: {message}");
 }
@@ -152,15 +195,20 @@ fn a_nondeterministic_scenario_is_rejected() {
 #[test]
 fn code_inside_calm_is_not_explored() {
     assert_eq!(holds(2, || calm(two_stores_each)), 1);
+
+    // The code after a `calm` block is explored again, even if the block panicked.
     let panics = || calm(|| panic!("on purpose"));
     let schedules = holds(2, move || {
         calm(two_stores_each);
         assert!(panic::catch_unwind(panics).is_err());
         two_stores_each();
     });
+
     assert_eq!(schedules, holds(2, two_stores_each), "a panic should end `calm` too");
 }
 
+/// Real threads run searches at the same time, as parallel tests do. Each search must see its own
+/// notes and count its own schedules.
 #[test]
 fn parallel_searches_do_not_disturb_each_other() {
     std::thread::scope(|scope| {
@@ -188,8 +236,10 @@ fn holds_and_fails_explain_why_they_panic() {
             panic!("and ends");
         });
     });
+
     assert!(output.contains("schedule 1") && output.contains("// was here"), "{output}");
     assert!(output.contains("main panicked: and ends"), "{output}");
+
     let output = panic_message(|| drop(fails(two_stores_each)));
     assert!(output.contains("no failing schedule found: 10 tried"), "{output}");
 }
@@ -206,23 +256,28 @@ fn a_panic_outside_a_scenario_is_still_printed() {
         drop(fails(|| panic!("a quiet panic")));
         panic!("a loud panic");
     }
-    let output =
-        run_in_child("a_panic_outside_a_scenario_is_still_printed", CHILD, "1").unwrap_err();
+
+    let output = run_in_child("a_panic_outside_a_scenario_is_still_printed", &[]).unwrap_err();
+
     assert!(output.contains("a loud panic") && !output.contains("a quiet panic"), "{output}");
 }
 
+/// The checker runs its threads on shuttle, whose own deadlock report would only confuse the user.
 #[test]
 fn a_deadlock_does_not_mention_shuttle() {
     if is_child() {
         holds(0, thread::park);
     }
-    let output =
-        run_in_child("a_deadlock_does_not_mention_shuttle", "RUST_BACKTRACE", "0").unwrap_err();
+    let test = "a_deadlock_does_not_mention_shuttle";
+
+    let output = run_in_child(test, &[("RUST_BACKTRACE", "0")]).unwrap_err();
+
     assert!(output.contains("deadlock: main blocked forever"), "{output}");
-    let output = output.replace("a_deadlock_does_not_mention_shuttle", "");
-    assert!(!output.to_lowercase().contains("shuttle"), "{output}");
+    let without_test_name = output.replace(test, "");
+    assert!(!without_test_name.to_lowercase().contains("shuttle"), "{output}");
 }
 
+/// A second panic during unwinding aborts the process.
 #[test]
 fn an_abort_prints_the_panics_that_caused_it() {
     struct Panics;
@@ -237,7 +292,9 @@ fn an_abort_prints_the_panics_that_caused_it() {
             panic!("the first");
         }));
     }
-    let output = run_in_child("an_abort_prints_the_panics_that_caused_it", CHILD, "1").unwrap_err();
+
+    let output = run_in_child("an_abort_prints_the_panics_that_caused_it", &[]).unwrap_err();
+
     assert!(output.contains("The panics were: `the first`, then `the second`"), "{output}");
 }
 
@@ -245,27 +302,22 @@ fn an_abort_prints_the_panics_that_caused_it() {
 fn a_stored_trace_is_compared_and_rewritten_on_request() {
     let file = concat!(env!("CARGO_TARGET_TMPDIR"), "/schedule.txt");
     if is_child() {
-        return fails(|| panic!("new")).matches(file);
+        fails(|| panic!("new")).matches(file);
+        return;
     }
-    let run = |accept| {
-        run_in_child(
-            "a_stored_trace_is_compared_and_rewritten_on_request",
-            "INTERLEAVE_ACCEPT",
-            accept,
-        )
-    };
+    let test = "a_stored_trace_is_compared_and_rewritten_on_request";
     fs::write(file, "main panicked: old\n").unwrap();
-    let output = run("0").unwrap_err();
-    let parts = [
-        "main panicked: old",
-        "main panicked: new",
-        "INTERLEAVE_ACCEPT=1 cargo test -p interleave-checker",
-    ];
-    assert!(parts.iter().all(|part| output.contains(part)), "{output}");
-    run("1").unwrap();
+
+    let output = run_in_child(test, &[("INTERLEAVE_ACCEPT", "0")]).unwrap_err();
+    assert!(output.contains("main panicked: old"), "{output}");
+    assert!(output.contains("main panicked: new"), "{output}");
+    assert!(output.contains("INTERLEAVE_ACCEPT=1 cargo test -p interleave-checker"), "{output}");
+
+    run_in_child(test, &[("INTERLEAVE_ACCEPT", "1")]).unwrap();
     assert!(fs::read_to_string(file).unwrap().ends_with("main panicked: new\n"));
 }
 
+/// The child looks for a lost update and prints how many runs that took. A replay takes only one.
 #[test]
 fn the_printed_command_replays_the_failing_schedule() {
     let test = "the_printed_command_replays_the_failing_schedule";
@@ -283,21 +335,26 @@ fn the_printed_command_replays_the_failing_schedule() {
         });
         panic!("{} runs\n{schedule}", runs.load(SeqCst));
     }
-    let output = run_in_child(test, CHILD, "1").unwrap_err();
+
+    let output = run_in_child(test, &[]).unwrap_err();
     let command = output.lines().find_map(|line| line.strip_prefix("INTERLEAVE_SCHEDULE="));
     let schedule = command.and_then(|line| line.split(' ').next()).expect("the command is printed");
     assert!(!output.contains("\n1 runs"), "{output}");
-    let again = run_in_child(test, "INTERLEAVE_SCHEDULE", schedule).unwrap_err();
+
+    let again = run_in_child(test, &[("INTERLEAVE_SCHEDULE", schedule)]).unwrap_err();
     assert!(again.contains("\n1 runs") && again.contains("left: 1"), "{again}");
 }
 
 #[test]
 fn a_deep_run_raises_the_bound() {
     if is_child() {
-        return assert_eq!(bound(2), 3);
+        assert_eq!(bound(2), 3);
+        return;
     }
-    run_in_child("a_deep_run_raises_the_bound", "COOKBOOK_DEEP", "1").unwrap();
-    run_in_child("a_deep_run_raises_the_bound", "COOKBOOK_DEEP", "0").unwrap_err();
+    let test = "a_deep_run_raises_the_bound";
+
+    run_in_child(test, &[("COOKBOOK_DEEP", "1")]).unwrap();
+    run_in_child(test, &[("COOKBOOK_DEEP", "0")]).unwrap_err();
 }
 
 #[test]
@@ -306,35 +363,33 @@ fn a_long_search_prints_its_progress() {
         let schedules = holds(2, two_stores_each);
         panic!("{schedules} in total");
     }
-    let run = |seconds| {
-        run_in_child("a_long_search_prints_its_progress", "INTERLEAVE_PROGRESS_SECONDS", seconds)
-            .unwrap_err()
-    };
-    let [quiet, verbose] = ["1000", "0"].map(run);
+    let test = "a_long_search_prints_its_progress";
+
+    let quiet = run_in_child(test, &[("INTERLEAVE_PROGRESS_SECONDS", "1000")]).unwrap_err();
     assert!(quiet.contains("7 in total") && !quiet.contains("interleave: "), "{quiet}");
-    let progress = verbose.lines().filter(|line| line.starts_with("interleave: "));
-    assert!(progress.clone().count() > 3, "{verbose}");
-    assert!(
-        progress.clone().any(|line| line.starts_with("interleave: 2 schedules passed")),
-        "{verbose}"
-    );
+
+    let verbose = run_in_child(test, &[("INTERLEAVE_PROGRESS_SECONDS", "0")]).unwrap_err();
+    let progress: Vec<_> =
+        verbose.lines().filter_map(|line| line.strip_prefix("interleave: ")).collect();
+    assert!(progress.len() > 3, "{verbose}");
+    assert!(progress.iter().any(|line| line.starts_with("2 schedules passed")), "{verbose}");
 }
 
+/// The scenario's 7 schedules fit a limit of 8, but not of 5. The hint names the busiest line.
 #[test]
 fn a_large_scenario_ends_with_a_hint() {
     if is_child() {
         holds(2, two_stores_each);
         return;
     }
-    let run =
-        |limit| run_in_child("a_large_scenario_ends_with_a_hint", "INTERLEAVE_SCHEDULES", limit);
-    run("8").unwrap(); // The scenario has seven schedules.
-    let output = run("5").unwrap_err();
+    let test = "a_large_scenario_ends_with_a_hint";
+
+    run_in_child(test, &[("INTERLEAVE_SCHEDULES", "8")]).unwrap();
+
+    let output = run_in_child(test, &[("INTERLEAVE_SCHEDULES", "5")]).unwrap_err();
     assert!(output.contains("5 schedules passed, and there are more"), "{output}");
-    assert!(
-        output.contains(" steps are at main.rs:") && output.contains("cell.store(value"),
-        "{output}"
-    );
+    assert!(output.contains(" steps are at main.rs:"), "{output}");
+    assert!(output.contains("cell.store(value"), "{output}");
 }
 
 #[test]
@@ -349,21 +404,29 @@ fn a_timeout_that_expires_while_others_can_run_is_marked() {
         is_done.store(true, SeqCst);
         other.join().unwrap();
     });
+
     assert_eq!(schedule.message(), "too early");
     assert!(schedule.to_string().contains("T1   ---- timeout expires ----\n"), "{schedule}");
 }
 
+/// The environment variable that is set in a child process.
 const CHILD: &str = "INTERLEAVE_TEST_CHILD";
 
 fn is_child() -> bool {
     env::var_os(CHILD).is_some()
 }
 
-/// Runs one test of this file in a new process. If it fails, the error is what it printed.
-fn run_in_child(test: &str, variable: &str, value: &str) -> Result<(), String> {
-    let mut command = Command::new(env::current_exe().unwrap());
-    command.args([test, "--exact", "--nocapture"]).env(CHILD, "1").env(variable, value);
-    let output = command.output().unwrap();
+/// Runs one test of this file in a child process, with additional environment variables.
+///
+/// If the test fails, the error is what it printed.
+fn run_in_child(test: &str, variables: &[(&str, &str)]) -> Result<(), String> {
+    let output = Command::new(env::current_exe().unwrap())
+        .args([test, "--exact", "--nocapture"])
+        .env(CHILD, "1")
+        .envs(variables.iter().copied())
+        .output()
+        .unwrap();
+
     let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
     if output.status.success() { Ok(()) } else { Err(printed) }
 }

@@ -1,4 +1,11 @@
-//! Compares the models with the real primitives. `steps.rs` is compiled once against each.
+//! Compares the checker's models of `crossbeam_channel` and `parking_lot` with the real crates.
+//!
+//! The scenarios in `steps.rs` are included twice: `real` runs them on real threads, and `modelled`
+//! runs them under the checker.
+//!
+//! `holds(bound, scenario)` checks that the scenario passes under every schedule with up to `bound`
+//! preemptions, and returns the number of schedules. `fails(scenario)` returns the failing schedule
+//! with the fewest preemptions.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,9 +13,6 @@ use std::time::Duration;
 use interleave::models::sync::{Condvar, Mutex};
 use interleave::{fails, holds, threads_may_panic};
 use shuttle::thread;
-
-/// A timeout that is short enough for the real primitives.
-const SOON: Duration = Duration::from_millis(1);
 
 mod real {
     use crossbeam_channel as channels;
@@ -31,32 +35,39 @@ mod modelled {
 #[test]
 fn random_channel_calls_return_the_same_as_crossbeam() {
     for seed in 0..500 {
-        let expected = real::calls(seed);
-        holds(0, move || assert_eq!(modelled::calls(seed), expected, "seed {seed}"));
+        let expected = real::random_channel_calls(seed);
+        holds(0, move || {
+            let results = modelled::random_channel_calls(seed);
+            assert_eq!(results, expected, "seed {seed}");
+        });
     }
+}
+
+/// Runs a scenario of `steps.rs` once on real threads, and then under every schedule.
+macro_rules! check_both {
+    ($scenario:ident, preemptions = $bound:literal) => {{
+        real::$scenario();
+        let schedules = holds($bound, modelled::$scenario);
+        assert!(schedules > 10, "{schedules} schedules are too few for threads that interact");
+    }};
 }
 
 #[test]
 fn blocked_threads_are_woken_by_the_same_events() {
-    let same = |on_real: fn(), modelled: fn(), preemptions| {
-        on_real();
-        let schedules = holds(preemptions, modelled);
-        assert!(schedules > 10, "{schedules} schedules are too few for threads that interact");
-    };
-    same(real::values, modelled::values, 2);
-    same(real::last_ends, modelled::last_ends, 2);
-    same(real::channel_times_out, modelled::channel_times_out, 2);
-    same(real::one_is_woken, modelled::one_is_woken, 2);
-    same(real::all_are_woken, modelled::all_are_woken, 1);
-    same(real::condition_times_out, modelled::condition_times_out, 2);
+    check_both!(all_messages_arrive_before_the_disconnect, preemptions = 2);
+    check_both!(a_disconnect_wakes_a_blocked_thread, preemptions = 2);
+    check_both!(recv_timeout_ends_at_the_timeout_or_a_message, preemptions = 2);
+    check_both!(notify_one_wakes_a_waiter, preemptions = 2);
+    check_both!(notify_all_wakes_every_waiter, preemptions = 1);
+    check_both!(wait_for_times_out_and_locks_again, preemptions = 2);
 }
 
 #[test]
 fn a_lock_and_a_thread_survive_a_panic_like_the_real_ones() {
-    real::panics();
+    real::locks_and_threads_survive_panics();
     holds(2, || {
         threads_may_panic();
-        modelled::panics();
+        modelled::locks_and_threads_survive_panics();
     });
 }
 
@@ -66,40 +77,55 @@ fn an_rwlock_is_poisoned_by_a_writer_that_panics() {
         threads_may_panic();
         let lock = Arc::new(interleave::sync::RwLock::new(1));
         let theirs = Arc::clone(&lock);
-        let panics = interleave::thread::spawn(move || {
-            let _writes = theirs.write().unwrap();
+        let writer = interleave::thread::spawn(move || {
+            let _guard = theirs.write().unwrap();
             panic!("on purpose");
         });
         assert!(!lock.is_poisoned());
-        panics.join().unwrap_err();
-        assert!(lock.is_poisoned() && lock.read().is_err());
+
+        writer.join().unwrap_err();
+        assert!(lock.is_poisoned());
+        assert!(lock.read().is_err());
+
         lock.clear_poison();
-        assert!(!lock.is_poisoned() && *lock.read().unwrap() == 1);
+        assert!(!lock.is_poisoned());
+        assert_eq!(*lock.read().unwrap(), 1);
     });
 }
 
+/// The number can change only if `wait_for` releases the mutex, so the checker must find a failure.
 #[test]
 fn a_wait_with_an_expired_timeout_still_unlocks() {
+    struct Shared {
+        number: Mutex<u32>,
+        changed: Condvar,
+    }
+
     let schedule = fails(|| {
-        let shared = Arc::new((Mutex::new(0), Condvar::new()));
+        let shared = Arc::new(Shared { number: Mutex::new(0), changed: Condvar::new() });
         let theirs = Arc::clone(&shared);
-        let other = thread::spawn(move || *theirs.0.lock() += 1);
-        let mut number = shared.0.lock();
+        let other = thread::spawn(move || *theirs.number.lock() += 1);
+
+        let mut number = shared.number.lock();
         let before = *number;
-        shared.1.wait_for(&mut number, Duration::ZERO);
+        shared.changed.wait_for(&mut number, Duration::ZERO);
+
         assert!(*number == before, "the other thread had the lock");
         drop(number);
         other.join().unwrap();
     });
+
     assert_eq!(schedule.message(), "the other thread had the lock");
 }
 
-/// A real channel would hand the message to a waiting receiver. The model says that it cannot.
+/// A real channel would hand the message to a waiting receiver. The model does not support that,
+/// and panics instead of behaving differently.
 #[test]
 fn sending_with_a_capacity_of_zero_panics() {
     let schedule = fails(|| {
         let (sender, _receiver) = interleave::models::channels::bounded(0);
         let _ = sender.try_send(1);
     });
+
     assert!(schedule.message().contains("capacity of zero"), "{schedule}");
 }

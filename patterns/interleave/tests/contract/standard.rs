@@ -1,5 +1,7 @@
-//! The models of std's channels, `Once`, `Barrier` and scoped threads. Each scenario must hold with
-//! the real `std`, and under every schedule with the checker.
+//! Compares the checker's models of channels, `Once`, `Barrier` and scoped threads with `std`.
+//!
+//! The scenarios in `standard/scenarios.rs` are included twice: `real` runs them on real threads,
+//! and `modelled` runs them under the checker.
 
 use interleave::{fails, holds, threads_may_panic};
 
@@ -15,6 +17,8 @@ mod modelled {
     include!("standard/scenarios.rs");
 }
 
+/// Defines a test for each scenario, which runs it once with `std`, and then under every schedule
+/// with up to two preemptions.
 macro_rules! with_both {
     ($($name:ident)*) => {$(
         #[test]
@@ -39,14 +43,18 @@ with_both! {
     a_scope_reports_only_panics_that_were_not_joined
 }
 
+/// The scenario wrongly assumes that the channel is disconnected as soon as the last message has
+/// arrived. The checker must find the schedule in which it is not.
 #[test]
 fn a_thread_can_be_preempted_before_it_drops_its_sender() {
     let schedule = fails(|| {
         let (sender, receiver) = interleave::sync::mpsc::channel();
         interleave::thread::spawn(move || sender.send(1));
         receiver.recv().unwrap();
+
         let is_empty = receiver.try_recv() == Err(std::sync::mpsc::TryRecvError::Empty);
         assert!(!is_empty, "it is still connected");
     });
+
     assert_eq!(schedule.message(), "it is still connected");
 }

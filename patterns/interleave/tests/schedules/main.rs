@@ -1,6 +1,12 @@
-//! Well-known bugs, each with the schedule that exposes it, and the same code with the bug fixed.
+//! Well-known bugs with the schedules that expose them, and tests of the checker's primitives.
 //!
-//! The lines below put the checker's primitives under the real names, as any test would.
+//! `holds(bound, scenario)` checks that the scenario passes under every schedule with up to `bound`
+//! preemptions, and returns the number of schedules. `fails(scenario)` returns the failing schedule
+//! with the fewest preemptions. A lower limit on the number of schedules shows that the threads
+//! really were interleaved.
+//!
+//! The `extern crate` lines put the checker's primitives under the names of the real crates, so
+//! `std::thread` and `std::sync` below are simulated.
 
 extern crate interleave as core;
 extern crate interleave as flume;
@@ -57,6 +63,7 @@ fn a_lost_update() {
             note!("writes {}", seen + 1);
         });
     });
+
     assert_eq!(
         schedule.notes(),
         "    T1 reads 0
@@ -65,8 +72,14 @@ fn a_lost_update() {
     T1 writes 1
 main <- an update is lost"
     );
-    assert!(holds(3, || count(|counter| _ = counter.fetch_add(1, SeqCst))) > 10);
     schedule.matches("tests/schedules/a_lost_update.txt");
+
+    let fixed = |counter: &AtomicUsize| {
+        counter.fetch_add(1, SeqCst);
+    };
+
+    let schedules = holds(3, move || count(fixed));
+    assert!(schedules > 10);
 }
 
 /// A thread checks a flag, releases the lock, and only then waits for a notification.
@@ -75,13 +88,18 @@ main <- an update is lost"
 /// the check until the wait, as `wait_while` does.
 #[test]
 fn a_lost_wake_up() {
+    struct Flag {
+        is_set: Mutex<bool>,
+        changed: Condvar,
+    }
+
     fn signal(wait: fn(&Mutex<bool>, &Condvar)) {
-        let shared = Arc::new((Mutex::new(false), Condvar::new()));
+        let shared = Arc::new(Flag { is_set: Mutex::new(false), changed: Condvar::new() });
         let theirs = Arc::clone(&shared);
-        let waiter = thread::spawn(move || wait(&theirs.0, &theirs.1));
+        let waiter = thread::spawn(move || wait(&theirs.is_set, &theirs.changed));
         let notifier = thread::spawn(move || {
-            *shared.0.lock().unwrap() = true;
-            shared.1.notify_one();
+            *shared.is_set.lock().unwrap() = true;
+            shared.changed.notify_one();
             note!("has notified");
         });
         waiter.join().unwrap();
@@ -97,17 +115,21 @@ fn a_lost_wake_up() {
             }
         });
     });
+
     assert_eq!(
         schedule.notes(),
         "T1 sees false
     T2 has notified
 <- deadlock: main, T1 blocked forever"
     );
+    schedule.matches("tests/schedules/a_lost_wake_up.txt");
+
     let fixed = |flag: &Mutex<bool>, changed: &Condvar| {
         drop(changed.wait_while(flag.lock().unwrap(), |is_set| !*is_set));
     };
-    assert!(holds(3, move || signal(fixed)) > 10);
-    schedule.matches("tests/schedules/a_lost_wake_up.txt");
+
+    let schedules = holds(3, move || signal(fixed));
+    assert!(schedules > 10);
 }
 
 /// Two transfers between the same accounts, in opposite directions.
@@ -130,6 +152,7 @@ fn opposite_orders() {
         transfer(&accounts, 0, 1);
         other.join().unwrap();
     });
+
     assert_eq!(
         schedule.notes(),
         "main locks 0, wants 1
@@ -139,17 +162,23 @@ fn opposite_orders() {
     schedule.matches("tests/schedules/opposite_orders.txt");
 }
 
-/// `tickets.rs` imports `std::sync::Mutex`.
+/// `tickets.rs` knows nothing of the checker. Its `use std::sync::Mutex` gets the simulated mutex.
 #[test]
 fn a_file_is_explored_unchanged() {
     fn two_buyers(sell: fn(&Hall) -> Option<u32>) {
         let hall = Arc::new(Hall::new(2));
         let theirs = Arc::clone(&hall);
         let other = thread::spawn(move || sell(&theirs));
-        assert!(sell(&hall) != other.join().unwrap(), "a seat is sold twice");
+        let our_seat = sell(&hall);
+        let their_seat = other.join().unwrap();
+        assert!(our_seat != their_seat, "a seat is sold twice");
     }
-    assert_eq!(fails(|| two_buyers(Hall::sell_carelessly)).message(), "a seat is sold twice");
-    assert!(holds(3, || two_buyers(Hall::sell)) > 3);
+
+    let schedule = fails(|| two_buyers(Hall::sell_carelessly));
+    assert_eq!(schedule.message(), "a seat is sold twice");
+
+    let schedules = holds(3, || two_buyers(Hall::sell));
+    assert!(schedules > 3);
 }
 
 #[test]
@@ -163,6 +192,7 @@ fn a_spin_loop_lets_other_threads_run() {
         }
         other.join().unwrap();
     });
+
     assert!(schedules > 1);
 }
 
@@ -183,6 +213,7 @@ fn a_thread_local_belongs_to_its_thread() {
             thread.join().unwrap();
         }
     });
+
     assert!(schedules > 1);
 }
 
@@ -190,19 +221,25 @@ fn a_thread_local_belongs_to_its_thread() {
 fn a_condvar_of_parking_lot_is_explored() {
     use parking_lot::{Condvar, Mutex};
 
+    struct Flag {
+        is_set: Mutex<bool>,
+        changed: Condvar,
+    }
+
     let schedules = holds(2, || {
-        let shared = Arc::new((Mutex::new(false), Condvar::new()));
+        let shared = Arc::new(Flag { is_set: Mutex::new(false), changed: Condvar::new() });
         let theirs = Arc::clone(&shared);
         let waiting = thread::spawn(move || {
-            let mut is_set = theirs.0.lock();
+            let mut is_set = theirs.is_set.lock();
             while !*is_set {
-                theirs.1.wait(&mut is_set);
+                theirs.changed.wait(&mut is_set);
             }
         });
-        *shared.0.lock() = true;
-        shared.1.notify_one();
+        *shared.is_set.lock() = true;
+        shared.changed.notify_one();
         waiting.join().unwrap();
     });
+
     assert!(schedules > 3);
 }
 
@@ -220,9 +257,12 @@ fn a_channel_serves_threads_and_tasks() {
         assert_eq!(receiver.iter().collect::<Vec<_>>(), [3]);
         block_on(task).unwrap();
     });
+
     assert!(schedules > 10);
 }
 
+/// Without a preemption, each task wakes exactly at its deadline. With one, the clock can advance
+/// while a task is ready to run, so that it wakes late.
 #[test]
 fn sleepers_wake_in_order_unless_one_is_late() {
     let sleepers = || {
@@ -233,9 +273,10 @@ fn sleepers_wake_in_order_unless_one_is_late() {
                 start.elapsed().checked_sub(time).expect("no task wakes too early")
             })
         });
-        let late = sleepers.map(|sleeper| block_on(sleeper).unwrap());
-        assert!(late == [Duration::ZERO; 2], "one is late");
+        let delays = sleepers.map(|sleeper| block_on(sleeper).unwrap());
+        assert!(delays == [Duration::ZERO; 2], "one is late");
     };
+
     assert!(holds(0, sleepers) > 1);
     assert_eq!(fails(sleepers).message(), "one is late");
 }
@@ -254,17 +295,24 @@ fn the_earliest_timeout_expires_first() {
             );
         });
     });
-    // A reply may arrive before or after the timeout.
-    let answer = |time: Duration, is_in_time: bool| {
-        move || {
-            let (answer, answered) = flume::bounded(1);
-            let server = thread::spawn(move || _ = answer.send(()));
-            let answered = block_on(timeout(time, answered.recv_async()));
-            server.join().unwrap();
-            assert!(answered.is_ok() == is_in_time, "the other way");
-        }
-    };
-    assert_eq!(fails(answer(MS, true)).message(), "the other way");
-    assert_eq!(fails(answer(MS, false)).message(), "the other way");
-    holds(2, answer(Duration::MAX, true)); // This timeout never expires.
+}
+
+/// The checker finds both a schedule in which the reply is in time and one in which it is late.
+#[test]
+fn a_reply_may_arrive_before_or_after_a_timeout() {
+    fn reply_is_in_time(timeout: Duration) -> bool {
+        let (reply, replies) = flume::bounded(1);
+        let server = thread::spawn(move || _ = reply.send(()));
+        let result = block_on(tokio::time::timeout(timeout, replies.recv_async()));
+        server.join().unwrap();
+        result.is_ok()
+    }
+
+    let late = fails(|| assert!(reply_is_in_time(MS), "the reply is late"));
+    assert_eq!(late.message(), "the reply is late");
+
+    let in_time = fails(|| assert!(!reply_is_in_time(MS), "the reply is in time"));
+    assert_eq!(in_time.message(), "the reply is in time");
+
+    holds(2, || assert!(reply_is_in_time(Duration::MAX), "this timeout never expires"));
 }

@@ -1,4 +1,7 @@
-//! The search with a time budget, and the random schedules that follow `holds`.
+//! Tests of `explore`, the search with a time budget that `cargo interleave` uses, and of the
+//! random schedules that `holds` tries beyond its bound.
+//!
+//! `main.rs` makes `std` the checker's simulated version. The actual standard library is `real`.
 
 use std::panic::catch_unwind;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::SeqCst};
@@ -15,17 +18,30 @@ fn generous() -> Config {
     Config { budget: hour, run_timeout: hour, ..Config::default() }
 }
 
-/// Returns a scenario in which `threads` threads call `add_one` `times` times each.
-fn count(threads: u32, times: u32, add_one: fn(&AtomicU32)) -> Scenario {
-    Arc::new(move || {
-        let counter = AtomicU32::new(0);
-        thread::scope(|scope| {
-            for _ in 0..threads {
-                scope.spawn(|| (0..times).for_each(|_| add_one(&counter)));
-            }
-        });
-        assert!(counter.load(SeqCst) == threads * times, "an update is lost");
-    })
+/// Threads that each increment a shared counter several times.
+struct Counting {
+    threads: u32,
+    increments: u32,
+}
+
+impl Counting {
+    /// Returns a scenario that increments with `add_one`, and fails if an update is lost.
+    fn scenario(self, add_one: fn(&AtomicU32)) -> Scenario {
+        let Self { threads, increments } = self;
+        Arc::new(move || {
+            let counter = AtomicU32::new(0);
+            thread::scope(|scope| {
+                for _ in 0..threads {
+                    scope.spawn(|| {
+                        for _ in 0..increments {
+                            add_one(&counter);
+                        }
+                    });
+                }
+            });
+            assert!(counter.load(SeqCst) == threads * increments, "an update is lost");
+        })
+    }
 }
 
 fn atomically(counter: &AtomicU32) {
@@ -38,7 +54,7 @@ fn in_two_steps(counter: &AtomicU32) {
 
 #[test]
 fn a_small_scenario_is_explored_exhaustively() {
-    let scenario = count(2, 2, atomically);
+    let scenario = Counting { threads: 2, increments: 2 }.scenario(atomically);
     let outcome = explore(&generous(), &scenario);
     let Outcome::Exhaustive { schedules, preemptions: 3 } = outcome else { panic!("{outcome:?}") };
     assert_eq!(schedules, holds(3, move || scenario()));
@@ -47,18 +63,25 @@ fn a_small_scenario_is_explored_exhaustively() {
 #[test]
 fn a_large_scenario_is_reported_as_random() {
     let config = Config { budget: Duration::from_millis(50), ..generous() };
-    let outcome = explore(&config, &count(8, 10, atomically));
+    let scenario = Counting { threads: 8, increments: 10 }.scenario(atomically);
+
+    let outcome = explore(&config, &scenario);
+
     assert!(matches!(outcome, Outcome::Random { schedules: 1.. }), "{outcome:?}");
 }
 
 #[test]
 fn a_scenario_without_threads_is_reported_as_such() {
-    assert!(matches!(explore(&generous(), &count(0, 0, atomically)), Outcome::SingleThreaded));
+    let scenario = Counting { threads: 0, increments: 0 }.scenario(atomically);
+
+    let outcome = explore(&generous(), &scenario);
+    assert!(matches!(outcome, Outcome::SingleThreaded), "{outcome:?}");
 }
 
 #[test]
 fn a_random_failure_is_shrunk_and_can_be_replayed() {
-    let scenario = count(5, 5, in_two_steps);
+    let scenario = Counting { threads: 5, increments: 5 }.scenario(in_two_steps);
+
     let Outcome::Failed(schedule) = explore(&generous(), &scenario) else { panic!("it passed") };
     assert_eq!(schedule.preemptions(), 1, "{schedule}");
     let points = schedule.preemption_points();
@@ -66,40 +89,57 @@ fn a_random_failure_is_shrunk_and_can_be_replayed() {
 
     let replayed = replay(&generous(), &schedule.id(), &scenario).unwrap().unwrap();
     assert_eq!(replayed.steps(), schedule.steps());
+
+    // The default schedule passes, and "1.2" is not a valid ID.
     assert!(replay(&generous(), "default", &scenario).unwrap().is_none());
     assert!(replay(&generous(), "1.2", &scenario).is_err());
 }
 
+/// `cargo interleave` uses `isolate` to give each run its own process. Here it just calls the run.
 #[test]
 fn isolated_runs_give_the_same_results() {
-    let isolated = Config { isolate: Some(|run| Ok(run())), ..generous() };
-    let traces = [generous(), isolated].map(|config| {
-        let outcome = explore(&config, &count(2, 1, in_two_steps));
+    let scenario = Counting { threads: 2, increments: 1 }.scenario(in_two_steps);
+    let failing_trace = |config: &Config| {
+        let outcome = explore(config, &scenario);
         let Outcome::Failed(schedule) = outcome else { panic!("{outcome:?}") };
         schedule.trace()
-    });
-    assert_eq!(traces[0], traces[1]);
+    };
 
-    let dying = Config { isolate: Some(|_| Err("it was killed".to_owned())), ..generous() };
-    let outcome = explore(&dying, &count(2, 1, atomically));
+    let isolated = Config { isolate: Some(|run| Ok(run())), ..generous() };
+
+    assert_eq!(failing_trace(&generous()), failing_trace(&isolated));
+}
+
+#[test]
+fn an_isolated_run_that_is_killed_is_a_failure() {
+    let killed = Config { isolate: Some(|_| Err("it was killed".to_owned())), ..generous() };
+    let scenario = Counting { threads: 2, increments: 1 }.scenario(atomically);
+
+    let outcome = explore(&killed, &scenario);
+
     assert!(matches!(outcome, Outcome::Failed(schedule) if schedule.message() == "it was killed"));
 }
 
+/// The flag is a real atomic outside the scenario, so only the first run passes.
 #[test]
 fn state_that_survives_a_run_is_reported() {
     let has_run = real::sync::atomic::AtomicBool::new(false);
     let scenario: Scenario = Arc::new(move || {
         thread::spawn(|| ()).join().unwrap();
-        assert!(!has_run.swap(true, SeqCst));
+        let has_run_before = has_run.swap(true, SeqCst);
+        assert!(!has_run_before);
     });
-    assert!(matches!(explore(&generous(), &scenario), Outcome::Nondeterministic(_)));
+
+    let outcome = explore(&generous(), &scenario);
+    assert!(matches!(outcome, Outcome::Nondeterministic(_)), "{outcome:?}");
 }
 
 #[test]
 fn an_endless_run_times_out() {
     let config = Config { run_timeout: Duration::from_millis(10), ..generous() };
     let scenario: Scenario = Arc::new(|| while !AtomicBool::new(false).load(SeqCst) {});
-    assert!(matches!(explore(&config, &scenario), Outcome::TooSlow));
+    let outcome = explore(&config, &scenario);
+    assert!(matches!(outcome, Outcome::TooSlow), "{outcome:?}");
 }
 
 #[test]
@@ -109,30 +149,39 @@ fn only_adversarial_rules_let_a_timeout_expire_early() {
         thread::spawn(move || sender.send(()));
         receiver.recv_timeout(Duration::from_secs(1)).unwrap();
     });
-    assert!(matches!(explore(&generous(), &scenario), Outcome::Exhaustive { .. }));
+
+    let outcome = explore(&generous(), &scenario);
+    assert!(matches!(outcome, Outcome::Exhaustive { .. }), "{outcome:?}");
+
     let adversarial = Config { adversarial: true, ..generous() };
-    assert!(matches!(explore(&adversarial, &scenario), Outcome::Failed(_)));
+    let outcome = explore(&adversarial, &scenario);
+    assert!(matches!(outcome, Outcome::Failed(_)), "{outcome:?}");
 }
 
+/// The sender takes many steps without blocking. That must not make the timeout expire.
 #[test]
 fn a_long_timeout_outlasts_a_busy_thread() {
     let scenario: Scenario = Arc::new(|| {
         let (sender, receiver) = mpsc::channel();
         thread::spawn(move || {
             let counter = AtomicU32::new(0);
-            (0..150_000).for_each(|_| atomically(&counter));
+            for _ in 0..150_000 {
+                atomically(&counter);
+            }
             sender.send(())
         });
         receiver.recv_timeout(Duration::from_secs(30)).unwrap();
     });
+
     let outcome = explore(&Config { budget: Duration::ZERO, ..generous() }, &scenario);
     assert!(matches!(outcome, Outcome::Random { .. }), "{outcome:?}");
 }
 
+/// The `Drop` contains a switch point, so the main thread can end while another is inside it.
 #[test]
 fn a_test_may_end_while_threads_are_unwinding() {
-    struct Counts(Arc<AtomicU32>);
-    impl Drop for Counts {
+    struct CountsOnDrop(Arc<AtomicU32>);
+    impl Drop for CountsOnDrop {
         fn drop(&mut self) {
             atomically(&self.0);
         }
@@ -141,7 +190,7 @@ fn a_test_may_end_while_threads_are_unwinding() {
         interleave::threads_may_panic();
         let counter = Arc::new(AtomicU32::new(0));
         for _ in 0..2 {
-            let counts = Counts(Arc::clone(&counter));
+            let counts = CountsOnDrop(Arc::clone(&counter));
             thread::spawn(move || {
                 let _counts = counts;
                 panic!("on purpose");
@@ -149,10 +198,12 @@ fn a_test_may_end_while_threads_are_unwinding() {
         }
         atomically(&counter);
     });
+
     let outcome = explore(&generous(), &scenario);
     assert!(matches!(outcome, Outcome::Exhaustive { .. }), "{outcome:?}");
 }
 
+/// Neither thread ever yields, and no preemption is allowed. The run must still end.
 #[test]
 fn a_thread_that_spins_without_yielding_is_descheduled_and_left_behind() {
     let scenario: Scenario = Arc::new(|| {
@@ -165,6 +216,7 @@ fn a_thread_that_spins_without_yielding_is_descheduled_and_left_behind() {
         });
         while !has_started.load(SeqCst) {}
     });
+
     let outcome = explore(&Config { preemptions: 0, ..generous() }, &scenario);
     assert!(matches!(outcome, Outcome::Exhaustive { .. }), "{outcome:?}");
 }
@@ -181,7 +233,9 @@ fn holds_finds_a_bug_beyond_its_bound() {
         }
         assert!(reader.join().unwrap() != [1, 2], "it saw both stages");
     };
+
     assert_eq!(interleave::fails(scenario).preemptions(), 3);
+
     let payload = catch_unwind(|| holds(2, scenario)).unwrap_err();
     let message = payload.downcast::<String>().unwrap();
     assert!(message.contains("fails, with 3 preemptions"), "{message}");

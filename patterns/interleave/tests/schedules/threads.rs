@@ -1,4 +1,11 @@
-//! Threads, locks and time behave like the real ones.
+//! The checker's threads, locks and clock behave like the real ones.
+//!
+//! `main.rs` makes `std`, `core` and `parking_lot` the simulated versions.
+//!
+//! `holds(bound, scenario)` checks that the scenario passes under every schedule with up to `bound`
+//! preemptions, and returns the number of schedules. `fails(scenario)` returns the failing schedule
+//! with the fewest preemptions. A test with `fails` asserts something that real threads do not
+//! guarantee, to show that the checker finds the counterexample.
 
 use core::sync::atomic::{AtomicBool, AtomicU32, Ordering::SeqCst};
 use std::sync::mpsc::{RecvTimeoutError, channel};
@@ -10,10 +17,23 @@ use interleave::{fails, holds, threads_may_panic, until_others_wait};
 
 const SECOND: Duration = Duration::from_secs(1);
 
+/// A flag that threads can wait for.
+struct Flag {
+    is_set: Mutex<bool>,
+    changed: Condvar,
+}
+
+impl Flag {
+    fn shared() -> Arc<Self> {
+        Arc::new(Self { is_set: Mutex::new(false), changed: Condvar::new() })
+    }
+}
+
 #[test]
 fn a_panic_ends_only_its_thread_if_that_is_allowed() {
     let panics = || thread::spawn(|| panic!("on purpose")).join().is_err();
     assert_eq!(fails(move || assert!(panics())).message(), "on purpose");
+
     holds(2, move || {
         threads_may_panic();
         assert!(panics());
@@ -29,30 +49,40 @@ fn a_lock_outside_a_scenario_says_what_to_do() {
 /// One thread joins another while it is unwinding. The other must not appear to be panicking.
 #[test]
 fn a_mutex_is_poisoned_only_by_the_thread_that_holds_it() {
-    struct Joins(Option<thread::JoinHandle<()>>);
-    impl Drop for Joins {
+    struct Locks {
+        healthy: Mutex<u32>,
+        poisoned: Mutex<u32>,
+    }
+
+    struct JoinOnDrop(Option<thread::JoinHandle<()>>);
+    impl Drop for JoinOnDrop {
         fn drop(&mut self) {
             self.0.take().unwrap().join().unwrap();
         }
     }
+
     let schedules = holds(2, || {
         threads_may_panic();
-        let locks = Arc::new([Mutex::new(0), Mutex::new(0)]);
+        let locks = Arc::new(Locks { healthy: Mutex::new(0), poisoned: Mutex::new(0) });
         let theirs = Arc::clone(&locks);
-        let panics = thread::spawn(move || {
-            let healthy = Arc::clone(&theirs);
-            let _joins = Joins(Some(thread::spawn(move || {
-                let mut number = healthy[0].lock().unwrap();
+        let panicking = thread::spawn(move || {
+            let shared = Arc::clone(&theirs);
+            let bystander = thread::spawn(move || {
+                let mut number = shared.healthy.lock().unwrap();
                 thread::yield_now();
                 *number += 1;
                 assert!(!thread::panicking());
-            })));
-            let _guard = theirs[1].lock().unwrap();
+            });
+            let _join_on_drop = JoinOnDrop(Some(bystander));
+            let _guard = theirs.poisoned.lock().unwrap();
             panic!("on purpose");
         });
-        assert!(panics.join().is_err());
-        assert_eq!(locks.each_ref().map(Mutex::is_poisoned), [false, true]);
+
+        assert!(panicking.join().is_err());
+        assert!(!locks.healthy.is_poisoned());
+        assert!(locks.poisoned.is_poisoned());
     });
+
     assert!(schedules > 3);
 }
 
@@ -62,48 +92,62 @@ fn time_passes_when_all_threads_wait() {
         let start = Instant::now();
         thread::sleep(SECOND);
         assert_eq!(start.elapsed(), SECOND);
+
         thread::park_timeout(SECOND);
         assert_eq!(start.elapsed(), SECOND * 2);
+
         let (sender, receiver) = channel::<()>();
         assert_eq!(receiver.recv_timeout(SECOND), Err(RecvTimeoutError::Timeout));
         assert_eq!(start.elapsed(), SECOND * 3);
         drop(sender);
         assert_eq!(receiver.recv_timeout(SECOND), Err(RecvTimeoutError::Disconnected));
-        let (lock, condition) = (Mutex::new(()), Condvar::new());
-        assert!(condition.wait_timeout(lock.lock().unwrap(), SECOND).unwrap().1.timed_out());
+
+        let lock = Mutex::new(());
+        let condvar = Condvar::new();
+        let (guard, result) = condvar.wait_timeout(lock.lock().unwrap(), SECOND).unwrap();
+        drop(guard);
+        assert!(result.timed_out());
         assert_eq!(start.elapsed(), SECOND * 4);
     });
 }
 
 #[test]
 fn a_wait_with_a_timeout_ends_when_it_is_notified() {
-    let wakes = |in_time: fn(Arc<(Mutex<bool>, Condvar)>) -> bool| {
-        move || {
-            let shared = Arc::new((Mutex::new(false), Condvar::new()));
-            let theirs = Arc::clone(&shared);
-            let other = thread::spawn(move || in_time(theirs));
-            *shared.0.lock().unwrap() = true;
-            shared.1.notify_one();
-            other.thread().unpark();
-            assert!(other.join().unwrap(), "too late");
-        }
-    };
-    let condition = wakes(|shared| {
-        let is_set = shared.0.lock().unwrap();
-        !shared.1.wait_timeout_while(is_set, SECOND, |is_set| !*is_set).unwrap().1.timed_out()
-    });
-    let parked = wakes(|shared| {
+    /// Wakes a thread in `wait`, which returns whether it was woken before its timeout.
+    fn notify(wait: fn(&Flag) -> bool) {
+        let flag = Flag::shared();
+        let theirs = Arc::clone(&flag);
+        let waiter = thread::spawn(move || wait(&theirs));
+
+        *flag.is_set.lock().unwrap() = true;
+        flag.changed.notify_one();
+        waiter.thread().unpark();
+
+        let is_in_time = waiter.join().unwrap();
+        assert!(is_in_time, "too late");
+    }
+
+    fn wait_on_condvar(flag: &Flag) -> bool {
+        let is_set = flag.is_set.lock().unwrap();
+        let (_guard, result) =
+            flag.changed.wait_timeout_while(is_set, SECOND, |is_set| !*is_set).unwrap();
+        !result.timed_out()
+    }
+
+    fn wait_by_parking(flag: &Flag) -> bool {
         let start = Instant::now();
-        while !*shared.0.lock().unwrap() {
+        while !*flag.is_set.lock().unwrap() {
             thread::park_timeout(SECOND);
         }
         start.elapsed() < SECOND
-    });
-    holds(0, condition);
-    holds(0, parked);
+    }
+
+    holds(0, || notify(wait_on_condvar));
+    holds(0, || notify(wait_by_parking));
+
     // The notifier can also be preempted for longer than the timeout.
-    assert_eq!(fails(condition).message(), "too late");
-    assert_eq!(fails(parked).message(), "too late");
+    assert_eq!(fails(|| notify(wait_on_condvar)).message(), "too late");
+    assert_eq!(fails(|| notify(wait_by_parking)).message(), "too late");
 }
 
 #[test]
@@ -118,12 +162,18 @@ fn a_thread_that_waits_for_work_at_the_end_is_no_deadlock() {
         thread::spawn(move || receiver.recv());
         std::mem::forget(sender);
     });
+
     assert!(schedules > 1);
+}
+
+#[test]
+fn a_thread_that_waits_for_a_lock_at_the_end_is_a_deadlock() {
     let schedule = fails(|| {
         let lock = Arc::new(Mutex::new(()));
         std::mem::forget(lock.lock());
         thread::spawn(move || drop(lock.lock()));
     });
+
     assert!(schedule.message().starts_with("deadlock"), "{schedule}");
 }
 
@@ -137,10 +187,12 @@ fn the_atomics_of_core_are_explored() {
         other.join().unwrap();
         assert_eq!(number.load(SeqCst), 2);
     });
+
     assert_eq!(schedule.preemptions(), 1);
 }
 
-/// Dropping an `Arc` is not a switch point, so this needs the one after the unlock.
+/// The other thread drops its `Arc` only if it sees the flag. To run before the assertion, it needs
+/// a switch point after the main thread's unlock, because reading the count of an `Arc` is not one.
 #[test]
 fn a_thread_can_be_preempted_after_an_unlock() {
     let schedule = fails(|| {
@@ -151,10 +203,12 @@ fn a_thread_can_be_preempted_after_an_unlock() {
             (!is_set).then_some(theirs)
         });
         *shared.lock().unwrap() = true;
-        assert!(Arc::strong_count(&shared) == 2, "the other has gone");
+        assert!(Arc::strong_count(&shared) == 2, "the other thread has ended");
         other.join().unwrap();
     });
-    assert_eq!((schedule.message(), schedule.preemptions()), ("the other has gone", 1));
+
+    assert_eq!(schedule.message(), "the other thread has ended");
+    assert_eq!(schedule.preemptions(), 1);
 }
 
 /// This needs a switch point before the unlock, which the search adds once it sees a `try_lock`.
@@ -167,9 +221,11 @@ fn try_lock_may_find_the_mutex_locked() {
         assert!(lock.try_lock().is_ok(), "it is locked");
         other.join().unwrap();
     });
+
     assert_eq!(schedule.message(), "it is locked");
 }
 
+/// `until_others_wait` lets the other thread run until it parks between its two steps.
 #[test]
 fn until_others_wait_is_not_a_preemption() {
     let schedule = fails(|| {
@@ -190,37 +246,45 @@ fn until_others_wait_is_not_a_preemption() {
         other.thread().unpark();
         other.join().unwrap();
     });
-    assert_eq!((schedule.preemptions(), schedule.index()), (0, 1));
+
+    assert_eq!(schedule.preemptions(), 0);
+    assert_eq!(schedule.index(), 1, "the very first schedule should fail");
 }
 
-/// The clock used to jump to the sleeper's deadline before the other thread had noticed its wakeup.
+/// Two threads are woken while a third sleeps. The clock must not jump to the sleeper's deadline
+/// before the two have run.
 #[test]
 fn no_time_passes_while_a_woken_thread_has_not_run() {
     holds(0, || {
         let sleeper = thread::spawn(|| thread::sleep(SECOND));
-        let shared = Arc::new((Mutex::new(false), Condvar::new()));
+        let shared = Flag::shared();
         let theirs = Arc::clone(&shared);
         let notified = thread::spawn(move || {
-            let is_set = theirs.0.lock().unwrap();
-            drop(theirs.1.wait_timeout_while(is_set, SECOND * 60, |is_set| !*is_set));
+            let is_set = theirs.is_set.lock().unwrap();
+            drop(theirs.changed.wait_timeout_while(is_set, SECOND * 60, |is_set| !*is_set));
             Instant::now()
         });
+
         let (sender, receiver) = channel();
         let receiving = thread::spawn(move || {
             receiver.recv_timeout(SECOND * 60).unwrap();
             Instant::now()
         });
+
         let start = Instant::now();
         until_others_wait();
-        *shared.0.lock().unwrap() = true;
-        shared.1.notify_one();
+        *shared.is_set.lock().unwrap() = true;
+        shared.changed.notify_one();
         sender.send(()).unwrap();
+
         assert_eq!(notified.join().unwrap(), start);
         assert_eq!(receiving.join().unwrap(), start);
         sleeper.join().unwrap();
     });
 }
 
+/// The clock advances only when all threads are blocked, so this ends only if all three count as
+/// such.
 #[test]
 fn threads_that_poll_channels_do_not_keep_each_other_awake() {
     holds(0, || {
@@ -236,6 +300,8 @@ fn threads_that_poll_channels_do_not_keep_each_other_awake() {
     });
 }
 
+/// The checker advances the clock for a thread that spins. One that parks repeatedly must not be
+/// taken for such a thread, or the clock would jump to the sleeper's deadline.
 #[test]
 fn parking_does_not_count_as_spinning() {
     holds(0, || {
@@ -256,14 +322,19 @@ fn a_timeout_of_parking_lot_expires_by_itself_unless_the_clock_is_paused() {
     let wait = || {
         let start = Instant::now();
         let mutex = parking_lot::Mutex::new(());
-        assert!(parking_lot::Condvar::new().wait_for(&mut mutex.lock(), SECOND).timed_out());
+        let condvar = parking_lot::Condvar::new();
+        let result = condvar.wait_for(&mut mutex.lock(), SECOND);
+        assert!(result.timed_out());
         assert_eq!(start.elapsed(), SECOND);
     };
+
     holds(2, wait);
+
     let schedule = fails(move || {
         interleave::models::clock::pause();
         wait();
     });
+
     assert_eq!(schedule.message(), "deadlock: main blocked forever");
 }
 
@@ -272,8 +343,10 @@ fn try_read_fails_only_while_a_thread_writes() {
     holds(0, || {
         let lock = parking_lot::RwLock::new(1);
         let reader = lock.read();
-        assert!(lock.try_read().is_some() && lock.try_write().is_none());
+        assert!(lock.try_read().is_some());
+        assert!(lock.try_write().is_none());
         drop(reader);
+
         let _writer = lock.write();
         assert!(lock.try_read().is_none());
     });

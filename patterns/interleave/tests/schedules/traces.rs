@@ -1,8 +1,12 @@
-//! What a trace shows.
+//! Tests of the trace that the checker prints for a failing schedule.
+//!
+//! Each scenario has a deliberate bug, for which `fails` returns a schedule. `matches` compares its
+//! trace with a stored file, and rewrites the file if `INTERLEAVE_ACCEPT=1` is set. Traces quote
+//! source lines, so editing a scenario changes them. `main.rs` makes `std` the simulated version.
 
 use std::env;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::sync::mpsc::sync_channel;
@@ -37,6 +41,7 @@ fn a_locking_helper_is_shown_as_its_caller() {
         stock.take();
         other.join().unwrap();
     });
+
     schedule.matches("tests/schedules/a_helper.txt");
 }
 
@@ -56,9 +61,11 @@ fn a_task_is_shown_at_its_await() {
             assert_eq!(*total.lock().await, 2);
         });
     });
+
     schedule.matches("tests/schedules/a_task.txt");
 }
 
+/// The scenario deadlocks because `jobs` is never dropped, so neither loop ends.
 #[test]
 fn a_one_line_closure_is_shown_as_its_body() {
     let schedule = fails(|| {
@@ -68,13 +75,16 @@ fn a_one_line_closure_is_shown_as_its_body() {
         jobs.send(1).unwrap();
         assert_eq!(results.iter().count(), 1);
     });
+
     let trace = schedule.to_string();
     let lines = [
         "T1   reply.send(job).unwrap()",
         "T1   queue.iter().for_each(|job| reply.send(job).unwrap())  // waits forever for a message\n",
         "main assert_eq!(results.iter().count(), 1);  // waits forever for a message\n",
     ];
-    assert!(lines.iter().all(|line| trace.contains(line)), "{trace}");
+    for line in lines {
+        assert!(trace.contains(line), "{trace}");
+    }
 }
 
 #[test]
@@ -94,81 +104,108 @@ fn a_long_trace_is_shortened() {
         other.join().unwrap();
         assert_eq!(count.load(SeqCst), 100);
     });
+
     assert!(schedule.to_string().lines().count() < 45, "{schedule}");
     schedule.matches("tests/schedules/a_long_run.txt");
 }
 
-/// An empty crate, a faulty file as it stands, and the test from the page.
+/// Compiles the test from the README as a new user would, and checks that it prints the trace that
+/// the README shows.
 #[test]
-fn a_new_user_reads_the_faulty_lines() {
-    let page = include_str!("../../README.md");
-    let test = page.split("```rust\n").nth(2).and_then(|rest| rest.split("```").next()).unwrap();
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("new-user");
-    let faulty = "examples/find_the_schedule/tickets.rs";
-    fs::create_dir_all(folder.join(faulty).parent().unwrap()).unwrap();
-    fs::copy(faulty, folder.join(faulty)).unwrap();
-    fs::write(folder.join("test.rs"), test.replace("# fn main() {}", "")).unwrap();
+fn the_test_in_the_readme_prints_the_trace_in_the_readme() {
+    let readme = include_str!("../../README.md");
+    let test = last_code_block(readme, "rust").replace("# fn main() {}", "");
+    let expected_trace = last_code_block(readme, "text").trim();
 
-    // What cargo would do, without building everything anew.
-    let built = env::current_exe().unwrap().parent().unwrap().to_owned();
-    let libraries = fs::read_dir(&built).unwrap().map(|file| file.unwrap().path());
-    let library = libraries
-        .filter(|path| {
-            let name = path.file_name().unwrap().to_string_lossy();
-            name.starts_with("libinterleave-") && name.ends_with(".rlib")
-        })
-        .max_by_key(|path| path.metadata().unwrap().modified().unwrap())
-        .unwrap();
-    let compiled = Command::new("rustc")
-        .args(["--edition=2024", "--test", "-g", "-Adead_code", "test.rs", "-L"])
-        .arg(&built)
-        .arg(format!("--extern=interleave={}", library.display()))
-        .current_dir(&folder)
-        .output()
-        .unwrap();
-    assert!(compiled.status.success(), "{}", String::from_utf8_lossy(&compiled.stderr));
+    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("new-user");
+    let tickets = "examples/find_the_schedule/tickets.rs";
+    fs::create_dir_all(folder.join(tickets).parent().unwrap()).unwrap();
+    fs::copy(tickets, folder.join(tickets)).unwrap();
+    fs::write(folder.join("test.rs"), test).unwrap();
+    compile_test(&folder);
 
     let run = Command::new(folder.join("test")).current_dir(&folder).output().unwrap();
-    let said = String::from_utf8(run.stdout).unwrap();
-    let story = page.rsplit("```text\n").next().and_then(|rest| rest.split("```").next()).unwrap();
-    assert!(said.contains("tickets.rs:21"), "{said}");
-    assert!(said.contains(story.trim()), "the page shows another story than this:\n{said}");
+
+    let output = String::from_utf8(run.stdout).unwrap();
+    assert!(output.contains("tickets.rs:21"), "{output}");
+    assert!(output.contains(expected_trace), "the README shows a different trace:\n{output}");
+}
+
+fn last_code_block<'a>(markdown: &'a str, language: &str) -> &'a str {
+    let opening_fence = format!("```{language}\n");
+    let (_, rest) = markdown.rsplit_once(opening_fence.as_str()).unwrap();
+    let (code, _) = rest.split_once("```").unwrap();
+    code
+}
+
+/// Compiles `test.rs` in `folder`. It calls rustc directly, because cargo would rebuild the checker.
+fn compile_test(folder: &Path) {
+    let this_test = env::current_exe().unwrap();
+    let dependencies = this_test.parent().unwrap();
+    let checker = newest_checker_library(dependencies);
+
+    let rustc = Command::new("rustc")
+        .args(["--edition=2024", "--test", "-g", "-Adead_code", "test.rs", "-L"])
+        .arg(dependencies)
+        .arg(format!("--extern=interleave={}", checker.display()))
+        .current_dir(folder)
+        .output()
+        .unwrap();
+    assert!(rustc.status.success(), "{}", String::from_utf8_lossy(&rustc.stderr));
+}
+
+fn newest_checker_library(folder: &Path) -> PathBuf {
+    let files = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    let libraries = files.filter(|path| {
+        let name = path.file_name().unwrap().to_string_lossy();
+        name.starts_with("libinterleave-") && name.ends_with(".rlib")
+    });
+
+    libraries.max_by_key(|path| path.metadata().unwrap().modified().unwrap()).unwrap()
+}
+
+/// In the next two tests, a customer is woken although the shelf is still empty.
+struct Shelf {
+    loaves: Mutex<u32>,
+    restocked: Condvar,
 }
 
 #[test]
 fn a_condvar_blocks_and_wakes_in_two_steps_of_a_named_thread() {
     let schedule = fails(|| {
-        let shelf = Arc::new((Mutex::new(0), Condvar::new()));
+        let shelf = Arc::new(Shelf { loaves: Mutex::new(0), restocked: Condvar::new() });
         let shared = Arc::clone(&shelf);
         let customer = thread::Builder::new().name("customer".to_owned()).spawn(move || {
-            let loaves = shared.0.lock().unwrap();
-            let loaves = shared.1.wait(loaves).unwrap();
+            let loaves = shared.loaves.lock().unwrap();
+            let loaves = shared.restocked.wait(loaves).unwrap();
             assert!(*loaves > 0, "the shelf is empty");
         });
         until_others_wait();
-        shelf.1.notify_one();
+        shelf.restocked.notify_one();
         customer.unwrap().join().unwrap();
     });
+
     schedule.matches("tests/schedules/a_condvar.txt");
 }
 
 #[test]
 fn a_condvar_wakes_a_thread_once_even_if_the_mutex_is_still_locked() {
     let schedule = fails(|| {
-        let shelf = Arc::new((Mutex::new(0), Condvar::new()));
+        let shelf = Arc::new(Shelf { loaves: Mutex::new(0), restocked: Condvar::new() });
         let shared = Arc::clone(&shelf);
         let customer = thread::spawn(move || {
-            let loaves = shared.0.lock().unwrap();
-            let loaves = shared.1.wait(loaves).unwrap();
+            let loaves = shared.loaves.lock().unwrap();
+            let loaves = shared.restocked.wait(loaves).unwrap();
             assert!(*loaves > 0, "the shelf is empty");
         });
         until_others_wait();
-        let loaves = shelf.0.lock().unwrap();
-        shelf.1.notify_one();
+        let loaves = shelf.loaves.lock().unwrap();
+        shelf.restocked.notify_one();
         until_others_wait();
         drop(loaves);
         customer.join().unwrap();
     });
+
     let trace = schedule.trace();
     assert!(trace.contains("// waits for the lock"), "{trace}");
     assert_eq!(trace.matches("// wakes up").count(), 1, "{trace}");
@@ -183,6 +220,7 @@ fn threads_with_the_same_name_are_numbered() {
         }
         panic!("on purpose");
     });
+
     assert_eq!(schedule.threads(), ["main", "pool-worker#1", "pool-worker#2"]);
 }
 
@@ -196,9 +234,11 @@ fn a_line_that_is_preempted_in_the_middle_is_marked() {
         other.join().unwrap();
         assert_eq!(count.load(SeqCst), 2);
     });
+
     schedule.matches("tests/schedules/half_a_line.txt");
 }
 
+/// A writer that arrives between the two reads waits for the first, and blocks the second.
 #[test]
 fn threads_that_wait_for_an_rwlock_are_shown() {
     let schedule = fails(|| {
@@ -210,22 +250,25 @@ fn threads_that_wait_for_an_rwlock_are_shown() {
         drop((first, second));
         writer.join().unwrap();
     });
+
     schedule.matches("tests/schedules/a_nested_read.txt");
 }
 
 #[test]
-fn locking_a_mutex_twice_is_said_in_words() {
+fn locking_a_mutex_twice_has_its_own_message() {
     let schedule = fails(|| {
         let mutex = Mutex::new(0);
         let _first = mutex.lock().unwrap();
         let _second = mutex.lock().unwrap();
     });
+
     assert_eq!(schedule.message(), "deadlock: main locks a mutex that it already holds");
     let last = schedule.steps().pop().unwrap();
     assert_eq!(last.event, Event::WaitsForever(Wait::OwnLock));
     assert_eq!(last.location.unwrap().code, "let _second = mutex.lock().unwrap();");
 }
 
+/// The main task holds the lock while it awaits a task that needs it.
 #[test]
 fn an_async_deadlock_names_the_holder_of_the_lock() {
     let schedule = fails(|| {
@@ -238,5 +281,6 @@ fn an_async_deadlock_names_the_holder_of_the_lock() {
             *entry += 1;
         });
     });
+
     schedule.matches("tests/schedules/an_async_lock.txt");
 }

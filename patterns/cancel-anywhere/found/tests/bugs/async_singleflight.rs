@@ -6,6 +6,9 @@
 //! its own.
 //!
 //! This needs no cancellation, only an unlucky delay, so the check uses `stall_anywhere`.
+//!
+//! The tests assert that the bug is still there: `checker` finds it with cancel-anywhere, and
+//! `plain_tokio` reproduces it without.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -19,24 +22,27 @@ use tokio::time::{sleep, timeout};
 
 use crate::assert_found;
 
+/// Three callers arrive around the end of the first load, and up to two of them are delayed.
+/// Each load holds `loading`, so a `try_lock` that fails means that two loads overlap.
 #[test]
 fn checker() {
     let result = Checker::new().bound(2).run(async || {
         let group = Arc::new(DefaultGroup::<()>::new());
         let loading = Arc::new(Mutex::new(()));
         let mut callers = JoinSet::new();
-        for delay in [0, 6, 8] {
+        for arrival_ms in [0, 6, 8] {
             let group = Arc::clone(&group);
             let loading = Arc::clone(&loading);
             callers.spawn(async move {
-                sleep(delay * MS).await;
+                sleep(arrival_ms * MS).await;
                 let load = async {
                     let _loading = loading.try_lock().expect("two loads overlap");
                     sleep(5 * MS).await;
                     Ok(())
                 };
                 let mut call = pin!(group.work("key", load));
-                if stall_anywhere(&mut call).await.is_none() {
+                let finished = stall_anywhere(&mut call).await;
+                if finished.is_none() {
                     sleep(2 * MS).await;
                     call.await.unwrap();
                 }
@@ -47,6 +53,7 @@ fn checker() {
     assert_found(result, "two loads overlap");
 }
 
+/// Many callers load the same key over and over. A caller returns only when two loads overlap.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn plain_tokio() {
     let group = Arc::new(DefaultGroup::<()>::new());
@@ -62,7 +69,8 @@ async fn plain_tokio() {
                     yield_now().await;
                     Ok(())
                 };
-                if group.work("key", load).await.is_err() {
+                let result = group.work("key", load).await;
+                if result.is_err() {
                     return;
                 }
             }

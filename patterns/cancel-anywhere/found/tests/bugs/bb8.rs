@@ -3,6 +3,9 @@
 //! `PoolInner::get` records its start before it waits and its end after it. A guard that records
 //! the end when it is dropped would fix that. Only the statistic is wrong: the pool keeps working,
 //! and its own `connection_timeout` is counted correctly.
+//!
+//! The tests assert that the bug is still there: `checker` finds it with cancel-anywhere, and
+//! `plain_tokio` reproduces it without.
 
 use std::convert::Infallible;
 
@@ -13,6 +16,7 @@ use tokio::time::timeout;
 
 use crate::assert_found;
 
+/// Makes dummy connections. Opening and checking one takes a moment, so either can be cancelled.
 struct Manager;
 
 impl ManageConnection for Manager {
@@ -38,8 +42,10 @@ async fn pool() -> Pool<Manager> {
     Pool::builder().max_size(1).build(Manager).await.unwrap()
 }
 
+/// Lets callers that may be cancelled compete for one connection, until all of them have ended.
 async fn state_after_competing() -> bb8::State {
-    compete(pool().await, async |pool| hold(pool.get().await.unwrap()).await).await.state()
+    let pool = compete(pool().await, async |pool| hold(pool.get().await.unwrap()).await).await;
+    pool.state()
 }
 
 #[test]
@@ -60,9 +66,12 @@ fn no_connection_is_lost() {
 async fn plain_tokio() {
     let pool = pool().await;
     let connection = pool.get().await.unwrap();
+
     for _ in 0..5 {
-        assert!(timeout(MS, pool.get()).await.is_err());
+        let result = timeout(MS, pool.get()).await;
+        assert!(result.is_err(), "the only connection is in use");
     }
     drop(connection);
+
     assert_eq!(pool.state().statistics.pending_gets(), 5);
 }

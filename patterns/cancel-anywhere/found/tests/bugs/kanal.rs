@@ -1,6 +1,9 @@
 //! kanal 0.1.1: a cancelled `recv` loses a message. Its documentation says so.
 //!
 //! A sender writes the message directly into the future of a waiting receiver.
+//!
+//! The tests assert that the bug is still there: `checker` finds it with cancel-anywhere, and
+//! `plain_tokio` reproduces it without.
 
 use cancel_anywhere::Checker;
 use cancel_anywhere_found::exchange;
@@ -30,6 +33,7 @@ async fn plain_tokio() {
 
     sender.send("message").await.unwrap();
     task.abort();
-    assert!(task.await.is_err());
-    assert_eq!(receiver.try_recv(), Ok(None));
+
+    assert!(task.await.is_err(), "the task did not get the message");
+    assert_eq!(receiver.try_recv(), Ok(None), "and it is not in the channel either");
 }

@@ -4,6 +4,9 @@
 //! to take over. If that one is dropped before its next poll, its state is still `Waiting`, and its
 //! destructor wakes a successor only in the state `Core`. It should also do so whenever there is no
 //! core. The crate's documentation explicitly allows cancellation by dropping.
+//!
+//! The tests assert that the bug is still there: `checker` finds it with cancel-anywhere, and
+//! `plain_tokio` reproduces it without.
 
 use std::sync::Arc;
 
@@ -27,28 +30,35 @@ fn checker() {
     assert_found(result, "hangs here");
 }
 
+enum ThirdCaller {
+    KeepsWaiting,
+    IsCancelled,
+}
+
 /// The first caller gets its token, and may then cancel the third, which it has just woken.
-async fn second_caller_gets_a_token(cancels: bool) -> bool {
+async fn second_caller_gets_a_token(third: ThirdCaller) -> bool {
     let limiter = Arc::new(limiter());
     let (stop, stopped) = oneshot::channel();
+
     let first = Arc::clone(&limiter).acquire_owned(1);
     tokio::spawn(async move {
         first.await;
-        stop.send(cancels)
+        stop.send(third)
     });
     let second = tokio::spawn(Arc::clone(&limiter).acquire_owned(1));
     tokio::spawn(async move {
         tokio::select! {
             biased;
-            Ok(true) = stopped => {}
+            Ok(ThirdCaller::IsCancelled) = stopped => {}
             () = limiter.acquire_one() => {}
         }
     });
+
     timeout(3000 * MS, second).await.is_ok()
 }
 
 #[tokio::test]
 async fn plain_tokio() {
-    assert!(second_caller_gets_a_token(false).await);
-    assert!(!second_caller_gets_a_token(true).await);
+    assert!(second_caller_gets_a_token(ThirdCaller::KeepsWaiting).await);
+    assert!(!second_caller_gets_a_token(ThirdCaller::IsCancelled).await);
 }

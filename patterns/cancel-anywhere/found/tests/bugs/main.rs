@@ -17,6 +17,9 @@ mod sqlx_nested_commit;
 mod sqlx_statements;
 mod tokio_postgres;
 
+const REAL_CLOCK_RETRIES: usize = 50;
+
+/// Asserts that a cancellation made the check fail, with a trace that contains `symptom`.
 #[track_caller]
 fn assert_found(result: Result<Coverage, Failure>, symptom: &str) {
     let trace = result.expect_err("the bug is gone").to_string();
@@ -30,7 +33,7 @@ fn assert_found(result: Result<Coverage, Failure>, symptom: &str) {
 fn assert_found_on_real_clock(test: impl AsyncFn() + Copy + Send + Sync + 'static, symptom: &str) {
     let checker = Checker::new().real_clock().bound(1);
     let mut result = checker.run(test);
-    for _ in 0..50 {
+    for _ in 0..REAL_CLOCK_RETRIES {
         let Ok(coverage) = &result else { break };
         println!("Missed: {coverage}");
         result = checker.run(test);

@@ -4,6 +4,9 @@
 //! afterwards. A guard would fix that. The field is documented as "the total number of connections
 //! waited for", but a wait that succeeds does not add to it, so it is not a total either. Only the
 //! statistic is wrong.
+//!
+//! The tests assert that the bug is still there: `checker` finds it with cancel-anywhere, and
+//! `plain_tokio` reproduces it without.
 
 use std::convert::Infallible;
 
@@ -13,6 +16,7 @@ use mobc::Pool;
 
 use crate::assert_found;
 
+/// Makes dummy connections. Opening and checking one takes a moment, so either can be cancelled.
 struct Manager;
 
 #[mobc::async_trait]
@@ -31,9 +35,11 @@ impl mobc::Manager for Manager {
     }
 }
 
+/// Lets callers that may be cancelled compete for one connection, until all of them have ended.
 async fn state_after_competing() -> mobc::State {
     let pool = Pool::builder().max_open(1).get_timeout(None).build(Manager);
-    compete(pool, async |pool| hold(pool.get().await.unwrap()).await).await.state().await
+    let pool = compete(pool, async |pool| hold(pool.get().await.unwrap()).await).await;
+    pool.state().await
 }
 
 #[test]
@@ -49,7 +55,8 @@ fn checker() {
 fn no_connection_is_lost() {
     Checker::new().holds(async || {
         let state = state_after_competing().await;
-        assert_eq!((state.connections, state.in_use), (1, 0));
+        assert_eq!(state.connections, 1);
+        assert_eq!(state.in_use, 0);
     });
 }
 
@@ -57,9 +64,12 @@ fn no_connection_is_lost() {
 async fn plain_tokio() {
     let pool = Pool::builder().max_open(1).build(Manager);
     let connection = pool.get().await.unwrap();
+
     for _ in 0..5 {
-        assert!(pool.get_timeout(MS).await.is_err());
+        let result = pool.get_timeout(MS).await;
+        assert!(result.is_err(), "the only connection is in use");
     }
     drop(connection);
+
     assert_eq!(pool.state().await.wait_count, 5);
 }

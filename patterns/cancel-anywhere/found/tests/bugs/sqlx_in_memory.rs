@@ -3,6 +3,9 @@
 //! The pool closes a connection if `acquire` is cancelled while it tests that connection, and the
 //! database ends with its last connection. The documentation of `Pool::acquire` says so, and
 //! <https://github.com/transact-rs/sqlx/issues/1869> discusses it.
+//!
+//! The tests assert that the bug is still there: `checker` finds it with cancel-anywhere, and
+//! `plain_tokio` reproduces it without.
 
 use cancel_anywhere::cancel_anywhere;
 use cancel_anywhere_found::{MS, work};
@@ -38,12 +41,16 @@ fn checker() {
 #[tokio::test]
 async fn plain_tokio() {
     let pool = database().await;
+    // SQLite's thread may answer within the first poll, and then nothing is cancelled.
     for _ in 0..1000 {
         work().await;
         lose_select(read(&pool)).await;
         work().await;
-        if let Err(error) = read(&pool).await {
-            return assert!(error.to_string().contains("no such table"), "{error}");
+
+        let result = read(&pool).await;
+        if let Err(error) = result {
+            assert!(error.to_string().contains("no such table"), "{error}");
+            return;
         }
     }
     panic!("the database survived");

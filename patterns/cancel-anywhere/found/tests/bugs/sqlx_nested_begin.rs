@@ -4,6 +4,9 @@
 //! advance, and the `Rollback` in `PgTransactionManager::begin`. Each rolls back one level. Later
 //! statements then run outside of any transaction, and the outer `commit` returns `Ok`. Only the
 //! level that was started should be rolled back.
+//!
+//! The tests assert that the bug is still there: `checker` finds it with cancel-anywhere, and
+//! `plain_tokio` reproduces it without.
 
 use cancel_anywhere::cancel_anywhere;
 use cancel_anywhere_found::server_url;

@@ -3,6 +3,9 @@
 //! The server has released the savepoint, but `PgTransactionManager::commit` lowers its depth only
 //! after the reply. The dropped `Transaction` therefore rolls back to a savepoint that no longer
 //! exists, which aborts the outer transaction. Unlike a cancelled `begin`, this returns an error.
+//!
+//! The tests assert that the bug is still there: `checker` finds it with cancel-anywhere, and
+//! `plain_tokio` reproduces it without.
 
 use cancel_anywhere::cancel_anywhere;
 use sqlx::Connection;
@@ -10,6 +13,7 @@ use sqlx::Connection;
 use crate::sqlx_nested_begin::rows_committed_around;
 use crate::{assert_found_on_real_clock, lose_select};
 
+/// The server's error names the savepoint that no longer exists.
 const SYMPTOM: &str = "_sqlx_savepoint_1";
 
 #[test]
@@ -33,7 +37,8 @@ async fn plain_tokio() {
             lose_select(inner.commit()).await;
         });
         if let Err(error) = rows.await {
-            return assert!(error.to_string().contains(SYMPTOM), "{error}");
+            assert!(error.to_string().contains(SYMPTOM), "{error}");
+            return;
         }
     }
     panic!("the outer transaction never failed");

@@ -3,6 +3,9 @@
 //! A statement enters the connection's cache only after the server has replied to `Parse`. If the
 //! query is cancelled before that, nothing closes the statement until the connection ends. This
 //! can happen only while a query is not in the cache, so the leak is usually small.
+//!
+//! The tests assert that the bug is still there: `checker` finds it with cancel-anywhere, and
+//! `plain_tokio` reproduces it without.
 
 use cancel_anywhere::cancel_anywhere;
 use cancel_anywhere_found::server_url;
@@ -14,6 +17,7 @@ async fn connect() -> PgConnection {
     PgConnection::connect(&server_url("POSTGRES_URL")).await.unwrap()
 }
 
+/// Closes every statement that the connection knows of, and counts those that the server still has.
 async fn leaked_statements(mut connection: PgConnection) -> i64 {
     connection.clear_cached_statements().await.unwrap();
     let count = "SELECT count(*) FROM pg_prepared_statements WHERE statement = 'SELECT 1'";

@@ -3,6 +3,9 @@
 //! Dropping a `Statement` closes it, but `prepare` creates that value only after the server has
 //! replied. Every query that is given as a string is prepared, so each cancellation can leak one
 //! until the connection ends. <https://github.com/rust-postgres/rust-postgres/pull/1374> has a fix.
+//!
+//! The tests assert that the bug is still there: `checker` finds it with cancel-anywhere, and
+//! `plain_tokio` reproduces it without.
 
 use cancel_anywhere::{Checker, cancel_anywhere};
 use cancel_anywhere_found::server_url;
@@ -32,6 +35,7 @@ fn checker() {
     assert_found_on_real_clock(test, "a statement has leaked");
 }
 
+/// `query_typed` prepares no named statement, so it has none to leak.
 #[test]
 fn workaround() {
     Checker::new().real_clock().bound(1).holds(async || {

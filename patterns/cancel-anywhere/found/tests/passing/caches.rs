@@ -1,3 +1,8 @@
+//! Caches that stay correct when a caller is cancelled, even the one that loads a value for others.
+//!
+//! `holds` runs a test once for every point at which a marked call can be dropped, and fails if a
+//! run panics or hangs. `compete` makes a marked call in three tasks, and then an ordinary one.
+
 use std::convert::Infallible;
 use std::sync::{Arc, Mutex};
 
@@ -5,18 +10,25 @@ use cancel_anywhere::{cancel_anywhere, holds};
 use cancel_anywhere_found::{compete, work};
 use moka::future::Cache;
 
+const VALUE: u8 = 7;
+
 async fn load() -> u8 {
     work().await;
-    7
+    VALUE
 }
 
 #[test]
 fn moka_get_with() {
     holds(async || {
-        compete(Cache::new(10), async |cache| assert_eq!(cache.get_with(1, load()).await, 7)).await;
+        compete(Cache::new(10), async |cache| {
+            let value = cache.get_with(1, load()).await;
+            assert_eq!(value, VALUE);
+        })
+        .await;
     });
 }
 
+/// The listener is async, so `insert` and `invalidate` can be cancelled while they are calling it.
 #[test]
 fn moka_tells_its_listener_of_each_removed_value_once() {
     holds(async || {
@@ -49,7 +61,8 @@ fn quick_cache_get_or_insert() {
     holds(async || {
         compete(quick_cache::sync::Cache::<u8, u8>::new(10), async |cache| {
             let load = async { Ok::<_, Infallible>(load().await) };
-            assert_eq!(cache.get_or_insert_async(&1, load).await, Ok(7));
+            let result = cache.get_or_insert_async(&1, load).await;
+            assert_eq!(result, Ok(VALUE));
         })
         .await;
     });
@@ -59,7 +72,8 @@ fn quick_cache_get_or_insert() {
 fn async_singleflight_work() {
     holds(async || {
         compete(async_singleflight::DefaultGroup::<u8>::new(), async |group| {
-            assert_eq!(group.work("key", async { Ok(load().await) }).await, Ok(7));
+            let result = group.work("key", async { Ok(load().await) }).await;
+            assert_eq!(result, Ok(VALUE));
         })
         .await;
     });

@@ -1,3 +1,9 @@
+//! Channels that neither lose nor repeat a message when a sender or a receiver is cancelled.
+//!
+//! `holds` runs a test once for every point at which a marked call can be dropped, and fails if a
+//! run panics or hangs. `exchange` marks every send and receive, and checks what arrives.
+//! `compete` makes a marked call in three tasks, and then an ordinary one.
+
 use cancel_anywhere::holds;
 use cancel_anywhere_found::{compete, exchange, work};
 use futures_util::{SinkExt, StreamExt};
@@ -82,6 +88,7 @@ fn async_channel_with_several_receivers() {
     });
 }
 
+/// The same scenario as for `async_channel` above.
 #[test]
 fn flume_with_several_receivers() {
     holds(async || {

@@ -1,3 +1,9 @@
+//! Database clients whose connection stays usable after a cancelled call.
+//!
+//! The checker runs each test once for every point at which the call in `cancel_anywhere` can be
+//! dropped. The tests need servers at `REDIS_URL` and `POSTGRES_URL`, and therefore the real clock.
+//! PostgreSQL accepts a savepoint only inside a transaction, which reveals one that was left open.
+
 use cancel_anywhere::{Checker, cancel_anywhere};
 use cancel_anywhere_found::server_url;
 use sqlx::postgres::PgPoolOptions;
@@ -22,8 +28,6 @@ fn redis_gives_each_caller_its_own_reply() {
     });
 }
 
-// Both tests use that PostgreSQL accepts a savepoint only inside a transaction.
-
 #[test]
 fn tokio_postgres_leaves_no_transaction_open() {
     checker().holds(async || {
@@ -38,8 +42,10 @@ fn tokio_postgres_leaves_no_transaction_open() {
         })
         .await;
 
-        assert_eq!(client.query_one("SELECT 2", &[]).await.unwrap().get::<_, i32>(0), 2);
-        assert!(client.batch_execute("SAVEPOINT probe").await.is_err());
+        let two: i32 = client.query_one("SELECT 2", &[]).await.unwrap().get(0);
+        assert_eq!(two, 2);
+        let savepoint = client.batch_execute("SAVEPOINT probe").await;
+        assert!(savepoint.is_err(), "a transaction is still open");
     });
 }
 
@@ -58,6 +64,7 @@ fn sqlx_leaves_no_transaction_open() {
 
         let two: i32 = sqlx::query_scalar("SELECT 2").fetch_one(&pool).await.unwrap();
         assert_eq!(two, 2);
-        assert!(sqlx::raw_sql("SAVEPOINT probe").execute(&pool).await.is_err());
+        let savepoint = sqlx::raw_sql("SAVEPOINT probe").execute(&pool).await;
+        assert!(savepoint.is_err(), "a transaction is still open");
     });
 }

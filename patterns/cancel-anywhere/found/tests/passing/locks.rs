@@ -1,3 +1,9 @@
+//! Locks and similar primitives that keep serving other callers when one of them is cancelled.
+//!
+//! `holds` runs a test once for every point at which a marked call can be dropped, and fails if a
+//! run panics or hangs. `compete` makes a marked call in three tasks, and then an ordinary one.
+//! Most tests need no assertion, because a leaked lock or a lost wakeup makes a caller hang.
+
 use async_lock::RwLockUpgradableReadGuard;
 use cancel_anywhere::holds;
 use cancel_anywhere_found::{compete, hold, work};
@@ -19,8 +25,9 @@ fn tokio_semaphore() {
     holds(async || {
         let semaphore = compete(tokio::sync::Semaphore::new(3), async |semaphore| {
             hold(semaphore.acquire_many(2).await.unwrap()).await;
-        });
-        assert_eq!(semaphore.await.available_permits(), 3);
+        })
+        .await;
+        assert_eq!(semaphore.available_permits(), 3);
     });
 }
 
@@ -72,6 +79,7 @@ fn futures_util_mutex() {
 #[test]
 fn futures_util_shared() {
     holds(async || {
-        compete(work().shared(), async |shared| shared.clone().await).await.await;
+        let shared = compete(work().shared(), async |shared| shared.clone().await).await;
+        shared.await;
     });
 }

@@ -1,3 +1,8 @@
+//! WebSocket and HTTP clients whose connection stays usable after a cancelled call.
+//!
+//! The checker runs each test once for every point at which a call in `cancel_anywhere` can be
+//! dropped. The helpers `collect` and `compete` wrap their calls in it too.
+
 use std::convert::Infallible;
 
 use cancel_anywhere::{ByteByByte, Checker, cancel_anywhere, holds};
@@ -16,16 +21,21 @@ use tokio_tungstenite::tungstenite::protocol::Role;
 
 use crate::streams::collect;
 
+/// Tells h2 that no body follows the headers.
+const END_OF_STREAM: bool = true;
+
+/// A cancelled `send` delivers its message whole or not at all, and the next message is intact.
 #[test]
 fn tokio_tungstenite_send_and_next() {
     holds(async || {
-        let (near, far) = duplex(64);
+        let (server_end, client_end) = duplex(64);
         let mut server =
-            WebSocketStream::from_raw_socket(ByteByByte(near), Role::Server, None).await;
+            WebSocketStream::from_raw_socket(ByteByByte(server_end), Role::Server, None).await;
         cancel_anywhere(server.send("one".into())).await;
         server.send("two".into()).await.unwrap();
 
-        let client = WebSocketStream::from_raw_socket(ByteByByte(far), Role::Client, None).await;
+        let client =
+            WebSocketStream::from_raw_socket(ByteByByte(client_end), Role::Client, None).await;
         let texts = client.map(|message| message.unwrap().to_string());
         let before_two = collect(texts.take_while(|text| std::future::ready(text != "two"))).await;
         assert!(before_two.is_empty() || before_two == ["one"], "{before_two:?}");
@@ -36,16 +46,16 @@ fn tokio_tungstenite_send_and_next() {
 #[test]
 fn h2_requests() {
     holds(async || {
-        let (near, far) = duplex(1024);
-        tokio::spawn(serve_h2(far));
-        let (client, connection) = h2::client::handshake(near).await.unwrap();
+        let (client_end, server_end) = duplex(1024);
+        tokio::spawn(serve_h2(server_end));
+        let (client, connection) = h2::client::handshake(client_end).await.unwrap();
         tokio::spawn(connection);
         work().await; // The client learns the server's limit.
 
         compete(client, async |client| {
             let mut client = client.clone().ready().await.unwrap();
             let request = Request::get("http://server/").body(()).unwrap();
-            let (response, _) = client.send_request(request, true).unwrap();
+            let (response, _) = client.send_request(request, END_OF_STREAM).unwrap();
             assert!(response.await.unwrap().status().is_success());
         })
         .await;
@@ -59,7 +69,7 @@ async fn serve_h2(socket: DuplexStream) {
         tokio::spawn(async move {
             work().await;
             // This fails if the client has cancelled the request.
-            let _ = reply.send_response(Response::new(()), true);
+            let _ = reply.send_response(Response::new(()), END_OF_STREAM);
         });
     }
 }
@@ -83,6 +93,7 @@ fn hyper_client_gives_each_caller_its_own_response() {
     });
 }
 
+/// Answers each request with its path, so that a caller can tell whose response it got.
 async fn serve_paths(listener: TcpListener) {
     loop {
         let (socket, _) = listener.accept().await.unwrap();

@@ -1,3 +1,9 @@
+//! Stream adapters and codecs that lose no data when a call is cancelled and then made again.
+//!
+//! `holds` runs a test once for every point at which a marked call can be dropped, and fails if a
+//! run panics or hangs. `cancel_anywhere` marks a call, and returns `None` if it was dropped.
+//! `ByteByByte` lets that happen between any two bytes.
+
 use std::pin::pin;
 
 use async_compression::tokio::{bufread::GzipDecoder, write::GzipEncoder};
@@ -40,6 +46,7 @@ fn tokio_stream_chunks_timeout() {
     });
 }
 
+/// A cancelled `send` writes its line whole or not at all, and the next line is intact.
 #[test]
 fn tokio_util_codec() {
     holds(async || {
@@ -47,13 +54,14 @@ fn tokio_util_codec() {
         cancel_anywhere(writer.send("one")).await;
         writer.send("two").await.unwrap();
 
-        let bytes = writer.into_inner().0;
+        let ByteByByte(bytes) = writer.into_inner();
         let reader = FramedRead::new(ByteByByte(bytes.as_slice()), LinesCodec::new());
         let lines = collect(reader.map(Result::unwrap)).await;
         assert!(lines == ["one", "two"] || lines == ["two"], "{lines:?}");
     });
 }
 
+/// Every call but `flush` is repeated after a cancellation, and the text must survive the round trip.
 #[test]
 fn async_compression_gzip() {
     holds(async || {
@@ -62,12 +70,22 @@ fn async_compression_gzip() {
             while cancel_anywhere(encoder.write_all_buf(&mut part)).await.is_none() {}
             cancel_anywhere(encoder.flush()).await.transpose().unwrap();
         }
-        while cancel_anywhere(encoder.shutdown()).await.transpose().unwrap().is_none() {}
+        loop {
+            let Some(result) = cancel_anywhere(encoder.shutdown()).await else { continue };
+            result.unwrap();
+            break;
+        }
 
-        let bytes = encoder.into_inner().0;
+        let ByteByByte(bytes) = encoder.into_inner();
         let mut decoder = GzipDecoder::new(BufReader::new(ByteByByte(bytes.as_slice())));
         let mut text = Vec::new();
-        while cancel_anywhere(decoder.read_buf(&mut text)).await.transpose().unwrap() != Some(0) {}
+        loop {
+            let Some(result) = cancel_anywhere(decoder.read_buf(&mut text)).await else { continue };
+            let length = result.unwrap();
+            if length == 0 {
+                break;
+            }
+        }
         assert_eq!(text, b"onetwo");
     });
 }

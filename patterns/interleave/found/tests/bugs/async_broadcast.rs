@@ -1,9 +1,16 @@
+//! Lost wakeups in async-broadcast: three calls make it possible to send, but do not wake a sender
+//! that is already blocked.
+//!
+//! Each test expects the correct behavior, so `cargo interleave test` finds a schedule in which it
+//! panics or deadlocks.
+
 use std::thread;
 
 use async_broadcast::broadcast;
 
 use crate::let_others_block;
 
+/// The sender blocks because the only receiver is inactive.
 #[test]
 fn a_new_receiver_wakes_a_blocked_sender() {
     let (sender, receiver) = broadcast(1);

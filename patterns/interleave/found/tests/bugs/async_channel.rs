@@ -1,3 +1,8 @@
+//! A lost wakeup in async-channel.
+//!
+//! The test expects the correct behavior, so `cargo interleave test` finds a schedule in which it
+//! panics or deadlocks.
+
 use std::pin::pin;
 use std::thread;
 
@@ -5,7 +10,8 @@ use futures_executor::block_on;
 
 use crate::let_others_block;
 
-/// A completed `recv` future stays on the wait list until it is dropped.
+/// A `recv` future can stay on the channel's wait list after it has completed, until it is dropped.
+/// The wakeup for the second message then goes to that future, and the consumer stays blocked.
 #[test]
 fn a_completed_recv_does_not_take_the_next_wakeup() {
     let (sender, receiver) = async_channel::unbounded();

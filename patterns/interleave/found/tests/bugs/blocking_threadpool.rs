@@ -1,9 +1,16 @@
+//! Race conditions in the `join` of blocking-threadpool, inherited from threadpool.
+//!
+//! Each test expects the correct behavior, so `cargo interleave test` finds a schedule in which it
+//! panics or deadlocks.
+
 use std::sync::mpsc;
 use std::thread;
 
 use blocking_threadpool::ThreadPool;
 
-/// The other thread increments the generation late, which also releases the second `join`.
+/// `join` returns when the pool is idle or when a generation counter changes. A thread that leaves
+/// an earlier `join` can increment that counter late, which releases the main thread's `join`
+/// before the second job has run.
 #[test]
 fn join_waits_for_the_job_submitted_before_it() {
     let pool = ThreadPool::new(1);
@@ -20,7 +27,8 @@ fn join_waits_for_the_job_submitted_before_it() {
     other_joiner.join().unwrap();
 }
 
-/// The worker counts as idle before its panic is counted.
+/// A worker whose job panics marks itself as idle before it counts the panic, so `join` can return
+/// between the two steps.
 #[test]
 fn a_panic_is_counted_before_join_returns() {
     let pool = ThreadPool::new(1);

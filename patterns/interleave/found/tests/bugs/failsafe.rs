@@ -1,3 +1,8 @@
+//! A race condition between the callbacks of failsafe's circuit breaker.
+//!
+//! The test expects the correct behavior, so `cargo interleave test` finds a schedule in which it
+//! panics or deadlocks.
+
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::thread;
@@ -25,13 +30,16 @@ impl Instrument for Gauge {
     }
 }
 
-/// The callbacks run after the lock is released. The crate does not document an order.
+/// One call closes the breaker and another opens it again. The callbacks run after the lock is
+/// released, so they can arrive in the opposite order. The crate does not document an order.
 #[test]
 fn state_changes_are_reported_in_order() {
     let cooldown = Duration::from_secs(1);
     let policy = failure_policy::consecutive_failures(1, backoff::constant(cooldown));
     let gauge = Gauge::default();
     let breaker = Config::new().failure_policy(policy).instrument(gauge.clone()).build();
+
+    // Open the breaker, and wait until it permits calls again.
     let _ = breaker.call(|| Err::<(), ()>(()));
     thread::sleep(2 * cooldown);
 
@@ -39,5 +47,6 @@ fn state_changes_are_reported_in_order() {
         scope.spawn(|| breaker.call(|| Err::<(), ()>(())));
         let _ = breaker.call(|| Ok::<(), ()>(()));
     });
+
     assert_eq!(gauge.is_open.load(SeqCst), !breaker.is_call_permitted());
 }

@@ -1,3 +1,8 @@
+//! Bugs in flume's channels: four lost wakeups, and a `Selector` that performs two operations.
+//!
+//! Each test expects the correct behavior, so `cargo interleave test` finds a schedule in which it
+//! panics or deadlocks. A future that is polled by hand with `poll_once` stands for an async task.
+
 use std::thread;
 
 use flume::Selector;
@@ -21,10 +26,12 @@ fn recv_gets_the_message_that_a_cancelled_task_left() {
     assert_eq!(consumer.join().unwrap(), Ok(1));
 }
 
-/// The first message removes the selector from the wait list, and nothing adds it again.
+/// The selector is woken for the first message, but the main thread takes it. The wakeup has
+/// removed the selector from the wait list, so the second message does not wake it.
 #[test]
 fn a_selector_that_lost_one_message_gets_the_next() {
     let (sender, receiver) = flume::unbounded();
+
     thread::scope(|scope| {
         scope.spawn(|| Selector::new().recv(&receiver, Result::unwrap).wait());
         let_others_block();
@@ -43,6 +50,7 @@ fn a_selector_that_lost_one_message_gets_the_next() {
 fn two_messages_reach_two_tasks() {
     let (sender, receiver) = flume::unbounded();
     let receive = || block_on(receiver.recv_async()).unwrap();
+
     thread::scope(|scope| {
         scope.spawn(receive);
         let_others_block();
@@ -53,7 +61,8 @@ fn two_messages_reach_two_tasks() {
     });
 }
 
-/// Another thread takes the offered message while the selector completes its `recv`.
+/// The selector offers to send a request or to receive an event. The consumer can take the request
+/// while the selector is receiving the event, so both happen but only one is reported.
 #[test]
 fn a_selector_performs_only_the_operation_that_it_reports() {
     let (request_sender, requests) = flume::bounded(0);
@@ -61,6 +70,7 @@ fn a_selector_performs_only_the_operation_that_it_reports() {
     let selector = thread::spawn(move || {
         Selector::new().send(&request_sender, 7, |_| "sent").recv(&events, |_| "received").wait()
     });
+
     let consumer = thread::spawn(move || requests.recv());
     let _ = event_sender.send(1);
 
@@ -69,6 +79,7 @@ fn a_selector_performs_only_the_operation_that_it_reports() {
     assert_eq!(reported == "sent", request.is_ok(), "reported {reported:?}, delivered {request:?}");
 }
 
+/// `drain` empties the full channel, but leaves the producer blocked.
 #[test]
 fn drain_wakes_a_blocked_sender() {
     let (sender, receiver) = flume::bounded(1);

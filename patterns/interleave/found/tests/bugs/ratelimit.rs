@@ -1,3 +1,8 @@
+//! Race conditions in ratelimit, a token bucket, when its rate is changed during a refill.
+//!
+//! Each test expects the correct behavior, so `cargo interleave test` finds a schedule in which it
+//! panics or deadlocks.
+
 use std::thread;
 use std::time::Duration;
 
@@ -12,12 +17,13 @@ impl Clock for Elapsed {
     }
 }
 
-/// The limit is one per second before and after, but a refill can combine the old rate with the
-/// new period.
+/// The limit changes from 100 tokens per 100 seconds to 1 per second, which is the same rate. A
+/// concurrent refill can combine the old amount with the new period, and add 100 per second.
 #[test]
 fn set_rate_per_changes_rate_and_period_together() {
     let limiter = Ratelimiter::with_clock(100, Elapsed(Duration::from_secs(10)));
     limiter.set_period(Duration::from_secs(100));
+
     thread::scope(|scope| {
         scope.spawn(|| limiter.set_rate_per(1, Duration::from_secs(1)));
         assert!(limiter.try_wait_n(11).is_err(), "11 tokens were granted in 10 seconds");
@@ -28,10 +34,12 @@ fn set_rate_per_changes_rate_and_period_together() {
 #[test]
 fn disabling_the_limit_briefly_does_not_overfill_the_bucket() {
     let limiter = Ratelimiter::with_clock(1, Elapsed(Duration::from_secs(1_000)));
+
     thread::scope(|scope| {
         scope.spawn(|| limiter.try_wait());
         limiter.set_rate(0);
         limiter.set_rate(1);
     });
+
     assert!(limiter.available() <= limiter.max_tokens());
 }

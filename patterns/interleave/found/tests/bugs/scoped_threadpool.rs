@@ -1,3 +1,8 @@
+//! A deadlock in `scoped_threadpool` after a job has panicked.
+//!
+//! The test expects the correct behavior, so `cargo interleave test` finds a schedule in which it
+//! panics or deadlocks.
+
 use std::panic::{self, AssertUnwindSafe};
 
 use scoped_threadpool::Pool;
@@ -7,11 +12,13 @@ use scoped_threadpool::Pool;
 #[test]
 fn join_all_propagates_the_panic_of_a_job() {
     let mut pool = Pool::new(2);
+
     let outcome = panic::catch_unwind(AssertUnwindSafe(|| {
         pool.scoped(|scope| {
             scope.execute(|| panic!("the job failed"));
             scope.join_all();
         });
     }));
+
     assert!(outcome.is_err());
 }

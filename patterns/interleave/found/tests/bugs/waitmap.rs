@@ -1,3 +1,8 @@
+//! A lost wakeup in waitmap, a map in which tasks can wait for a key.
+//!
+//! The test expects the correct behavior, so `cargo interleave test` finds a schedule in which it
+//! panics or deadlocks. A future that is polled by hand with `poll_once` stands for an async task.
+
 use std::thread;
 
 use futures_executor::block_on;
@@ -5,7 +10,8 @@ use waitmap::WaitMap;
 
 use crate::{let_others_block, poll_once};
 
-/// The cancelled future removes the waker at its old index, which now belongs to another task.
+/// Dropping the cancelled future removes the waker at its old index, which by then belongs to the
+/// second waiter. The `insert` therefore does not wake that waiter.
 #[test]
 fn dropping_a_cancelled_wait_does_not_affect_a_later_one() {
     let map = WaitMap::<String, u32>::new();

@@ -1,10 +1,15 @@
+//! Bugs in workerpool. The two race conditions in `join` are inherited from threadpool.
+//!
+//! Each test expects the correct behavior, so `cargo interleave test` finds a schedule in which it
+//! panics or deadlocks.
+
 use std::sync::mpsc;
 use std::thread;
 
 use workerpool::Pool;
 use workerpool::thunk::{Thunk, ThunkWorker};
 
-/// The worker exits when it cannot send the result, and still counts as busy.
+/// The worker exits when it cannot send the result. It still counts as busy, so `join` hangs.
 #[test]
 fn a_worker_survives_a_dropped_result_receiver() {
     let pool = Pool::<ThunkWorker<u32>>::new(1);
@@ -14,7 +19,9 @@ fn a_worker_survives_a_dropped_result_receiver() {
     pool.join();
 }
 
-/// The other thread increments the generation late, which also releases the second `join`.
+/// `join` returns when the pool is idle or when a generation counter changes. A thread that leaves
+/// an earlier `join` can increment that counter late, which releases the main thread's `join`
+/// before the second job has run.
 #[test]
 fn join_waits_for_the_job_submitted_before_it() {
     let pool = Pool::<ThunkWorker<u32>>::new(1);
@@ -30,7 +37,8 @@ fn join_waits_for_the_job_submitted_before_it() {
     other_joiner.join().unwrap();
 }
 
-/// The worker counts as idle before its panic is counted.
+/// A worker whose job panics marks itself as idle before it counts the panic, so `join` can return
+/// between the two steps.
 #[test]
 fn a_panic_is_counted_before_join_returns() {
     let pool = Pool::<ThunkWorker<()>>::new(1);

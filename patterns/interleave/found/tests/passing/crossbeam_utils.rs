@@ -1,3 +1,8 @@
+//! Concurrent use of the `WaitGroup`, `Parker`, `ShardedLock` and `scope` of crossbeam-utils.
+//!
+//! `cargo interleave test` runs these tests under many thread schedules, and has found none that
+//! fails.
+
 use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
 use std::thread;
 use std::time::Duration;
@@ -8,6 +13,7 @@ use crossbeam_utils::sync::{Parker, ShardedLock, WaitGroup};
 fn a_wait_group_waits_for_all_clones() {
     let group = WaitGroup::new();
     let finished = &AtomicU32::new(0);
+
     thread::scope(|scope| {
         for _ in 0..2 {
             let member = group.clone();
@@ -21,11 +27,13 @@ fn a_wait_group_waits_for_all_clones() {
     });
 }
 
+/// A lost `unpark` would leave the main thread parked forever.
 #[test]
 fn no_unpark_is_lost() {
     let parker = Parker::new();
     let unparker = parker.unparker();
     let events = AtomicU32::new(0);
+
     thread::scope(|scope| {
         scope.spawn(|| {
             for _ in 0..2 {
@@ -43,6 +51,7 @@ fn no_unpark_is_lost() {
 #[test]
 fn a_sharded_lock_hides_a_write_in_progress() {
     let lock = ShardedLock::new(AtomicU32::new(0));
+
     thread::scope(|scope| {
         scope.spawn(|| {
             let value = lock.write().unwrap();

@@ -1,3 +1,8 @@
+//! Two threads that receive from one blocking channel of crossfire.
+//!
+//! `cargo interleave test` runs this test under many thread schedules, and has found none that
+//! fails.
+
 use std::thread;
 
 use crossfire::mpmc;

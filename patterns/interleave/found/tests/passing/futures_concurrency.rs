@@ -1,3 +1,9 @@
+//! The `join` and `race` of futures-concurrency, on futures that other threads wake. A lost wakeup
+//! would show as a deadlock.
+//!
+//! `cargo interleave test` runs these tests under many thread schedules, and has found none that
+//! fails.
+
 use std::thread;
 
 use futures_channel::oneshot;

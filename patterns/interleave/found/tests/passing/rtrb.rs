@@ -1,3 +1,8 @@
+//! A producer and a consumer on rtrb, a lock-free ring buffer.
+//!
+//! `cargo interleave test` runs these tests under many thread schedules, and has found none that
+//! fails.
+
 use std::thread;
 
 use rtrb::RingBuffer;

@@ -1,3 +1,8 @@
+//! Two callers that share a service through tower's `Buffer`.
+//!
+//! `cargo interleave test` runs this test under many thread schedules, and has found none that
+//! fails.
+
 use std::thread;
 
 use futures_executor::block_on;

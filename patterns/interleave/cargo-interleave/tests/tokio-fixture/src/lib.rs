@@ -1,4 +1,9 @@
-//! Tests on tokio's runtime. Under `cargo test`, those in `fails` pass nearly every time.
+//! Tests on tokio's runtime, on which `tests/command.rs` runs `cargo interleave test`.
+//!
+//! The command must find a failing schedule for the tests in `fails`, although they nearly always
+//! pass under `cargo test`, and none for those in `passes`. `command.rs` selects the tests by name,
+//! counts them, and quotes some of their lines.
+
 #![cfg(test)]
 
 use std::sync::Arc;
@@ -8,6 +13,7 @@ use tokio::sync::{Mutex, mpsc, oneshot};
 use tokio::task::{self, JoinSet};
 use tokio::time::{self, Instant};
 
+/// Has a race condition: it releases the lock between checking the balance and emptying it.
 async fn withdraw_carelessly(balance: Arc<Mutex<u32>>) -> bool {
     let is_covered = *balance.lock().await >= 100;
     if is_covered {
@@ -16,6 +22,7 @@ async fn withdraw_carelessly(balance: Arc<Mutex<u32>>) -> bool {
     is_covered
 }
 
+/// Empties the account if it holds 100, and returns whether it did.
 async fn withdraw(balance: Arc<Mutex<u32>>) -> bool {
     let mut balance = balance.lock().await;
     let is_covered = *balance >= 100;
@@ -25,6 +32,7 @@ async fn withdraw(balance: Arc<Mutex<u32>>) -> bool {
     is_covered
 }
 
+/// Withdraws the whole balance from two tasks, of which exactly one must succeed.
 async fn withdraw_twice<F>(withdraw: fn(Arc<Mutex<u32>>) -> F)
 where
     F: Future<Output = bool> + Send + 'static,
@@ -35,6 +43,7 @@ where
     assert_ne!(first.await.unwrap(), second.await.unwrap(), "the money is paid out twice");
 }
 
+/// Passes on the single-threaded runtime, and fails with `--multi-thread`.
 #[tokio::test]
 async fn a_race_that_needs_threads() {
     withdraw_twice(withdraw_carelessly).await;
@@ -55,12 +64,15 @@ mod fails {
             let _first = first.lock().await;
             let _second = second.lock().await;
         }
-        let [left, right] = [(); 2].map(|()| Arc::new(Mutex::new(())));
+
+        let left = Arc::new(Mutex::new(()));
+        let right = Arc::new(Mutex::new(()));
         let other = tokio::spawn(lock_both(Arc::clone(&left), Arc::clone(&right)));
         lock_both(right, left).await;
         other.await.unwrap();
     }
 
+    /// The task can be preempted after it has sent its message and before it ends.
     #[tokio::test(flavor = "multi_thread")]
     async fn if_a_task_is_assumed_to_have_finished() {
         let (sender, receiver) = oneshot::channel();
@@ -70,6 +82,7 @@ mod fails {
     }
 }
 
+/// Always fails. The report must blame the test's own panic, not the one that tokio has caught.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_panic_in_a_task_and_then_in_the_test() {
     tokio::spawn(async { panic!("on purpose") }).await.unwrap();
@@ -129,6 +142,7 @@ mod passes {
         }
     }
 
+    /// Ends only if `select!` eventually polls its second branch first.
     #[tokio::test]
     async fn if_select_is_fair() {
         loop {
@@ -139,6 +153,7 @@ mod passes {
         }
     }
 
+    /// On the single-threaded runtime, a new task runs exactly when the test yields.
     #[tokio::test]
     async fn by_the_task_order_of_current_thread() {
         let task = tokio::spawn(async {});
@@ -156,6 +171,7 @@ mod passes {
     }
 }
 
+/// The checker cannot simulate sockets, so the command skips this test.
 #[tokio::test]
 async fn skipped_for_a_socket() {
     tokio::net::UnixStream::pair().unwrap();
