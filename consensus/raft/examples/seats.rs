@@ -21,7 +21,7 @@ struct Booking {
     name: Name,
 }
 
-/// This map takes the place of a network.
+/// The running nodes. There is no real network: a node sends by calling `receive` on the recipient.
 static RUNNING: RwLock<BTreeMap<NodeId, Arc<Node<Booking, Name>>>> = RwLock::new(BTreeMap::new());
 
 fn main() {
@@ -40,6 +40,7 @@ fn main() {
     book(2, "Cleo");
 }
 
+/// Starts a node whose state machine records the owner of each seat.
 fn start(id: NodeId) {
     // A real `save` appends the change to a file and calls `sync_data`.
     let mut disk = Vec::new();
@@ -58,6 +59,7 @@ fn start(id: NodeId) {
     RUNNING.write().unwrap().insert(id, Arc::new(node));
 }
 
+/// The node that answered a booking, and who owns the seat according to it.
 struct Receipt {
     leader: NodeId,
     owner: Name,

@@ -12,9 +12,16 @@ use failure_detector::Detector;
 use replication::{Message, Node, NodeId};
 
 const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(50);
+/// A node that has been silent for this long is suspected of having failed.
+const FAILURE_TIMEOUT: Duration = Duration::from_secs(1);
+const INBOX_CAPACITY: usize = 1_000;
 
+/// What a node's thread receives.
 enum Input {
-    Message(NodeId, Message<String>),
+    Message {
+        from: NodeId,
+        message: Message<String>,
+    },
     /// Runs a closure on the node, on behalf of a client or an operator.
     Call(Call),
     Crash,
@@ -27,6 +34,7 @@ fn main() {
     let (alive, heartbeats) = sync_channel(10);
     let nodes = start_nodes(&alive);
 
+    // Node 1 becomes the primary of nodes 1 to 3, in epoch 1.
     call(&nodes[&1], |node| node.promote(1, 1..=3)).expect("the epoch is new");
     for number in 1..=100 {
         write(&nodes[&1], format!("limit = {number}"));
@@ -36,6 +44,7 @@ fn main() {
     nodes[&1].send(Input::Crash).expect("the node is running");
     wait_until_suspected(1, &heartbeats);
 
+    // Only the replica that is further ahead is certain to have every confirmed write.
     let progress = |id: &NodeId| call(&nodes[id], |node| node.progress());
     let primary = [2, 3].into_iter().max_by_key(progress).expect("there are two replicas");
     println!("Node 1 has failed, and node {primary} takes over");
@@ -50,11 +59,12 @@ fn main() {
     }
 }
 
+/// Starts nodes 1 to 3. Each sends its ID to `alive` once per heartbeat interval.
 fn start_nodes(alive: &SyncSender<NodeId>) -> Inboxes {
     let mut inboxes = Inboxes::new();
     let mut receivers = Vec::new();
     for id in 1..=3 {
-        let (sender, receiver) = sync_channel(1_000);
+        let (sender, receiver) = sync_channel(INBOX_CAPACITY);
         inboxes.insert(id, sender);
         receivers.push((id, receiver));
     }
@@ -67,6 +77,7 @@ fn start_nodes(alive: &SyncSender<NodeId>) -> Inboxes {
     inboxes
 }
 
+/// Handles a node's inputs and sends its messages, until it crashes.
 fn run_node(id: NodeId, inbox: &Receiver<Input>, peers: &Inboxes, alive: &SyncSender<NodeId>) {
     let mut node = Node::new(id);
     let mut next_heartbeat = Instant::now();
@@ -80,11 +91,12 @@ fn run_node(id: NodeId, inbox: &Receiver<Input>, peers: &Inboxes, alive: &SyncSe
         // Two nodes that block on each other's full inbox would deadlock. Dropping the message is
         // safe, because the next heartbeat makes up for it.
         for (to, message) in node.take_messages() {
-            let _ = peers[&to].try_send(Input::Message(id, message));
+            let _ = peers[&to].try_send(Input::Message { from: id, message });
         }
 
-        match inbox.recv_timeout(next_heartbeat.saturating_duration_since(Instant::now())) {
-            Ok(Input::Message(from, message)) => node.receive(from, message),
+        let until_heartbeat = next_heartbeat.saturating_duration_since(Instant::now());
+        match inbox.recv_timeout(until_heartbeat) {
+            Ok(Input::Message { from, message }) => node.receive(from, message),
             Ok(Input::Call(call)) => call(&mut node),
             Err(RecvTimeoutError::Timeout) => {}
             Ok(Input::Crash) | Err(RecvTimeoutError::Disconnected) => return,
@@ -116,7 +128,7 @@ fn write(primary: &SyncSender<Input>, setting: String) {
 /// Feeds heartbeats to a failure detector until it suspects `node`.
 fn wait_until_suspected(node: NodeId, heartbeats: &Receiver<NodeId>) {
     let start = Instant::now();
-    let mut detector = Detector::new(HEARTBEAT_INTERVAL * 20);
+    let mut detector = Detector::new(FAILURE_TIMEOUT);
     detector.heartbeat(node, Duration::ZERO);
     loop {
         if let Ok(id) = heartbeats.recv_timeout(HEARTBEAT_INTERVAL) {

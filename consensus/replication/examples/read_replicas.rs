@@ -14,17 +14,21 @@ const PRIMARY: u64 = 1;
 const NEAR: u64 = 2;
 const FAR: u64 = 3;
 const MS: Duration = Duration::from_millis(1);
+const SEED: u64 = 1;
 
 fn main() {
-    let mut world = World::new(1, 1..=3, |id, (): &()| Machine(Node::new(id as NodeId)));
+    let mut world =
+        World::new(SEED, 1..=3, |id, (): &()| Machine { node: Node::new(id as NodeId) });
     world.set_links(Link::with_delay(MS..=2 * MS));
     world.set_link(PRIMARY, FAR, Link::with_delay(80 * MS..=90 * MS));
     world.start_all();
+
+    // The primary starts epoch 1 and sets the price to 7, which has time to reach both replicas.
     call(&mut world, PRIMARY, |node| node.promote(1, 1..=3)).expect("the epoch is new");
     call(&mut world, PRIMARY, |node| node.write(7)).expect("the node is the primary");
     world.run_for(1_000 * MS);
 
-    println!("{:>5} ms: the client asks replica {NEAR} to set the price to 8", now(&world));
+    println!("{:>5} ms: the client asks replica {NEAR} to set the price to 8", now_ms(&world));
     call(&mut world, NEAR, |node| node.forward(8)).expect("the replica knows its primary");
     wait_until(&mut world, NEAR, |node| price(node) == 8);
     assert_eq!(read(&world, NEAR), 8);
@@ -37,24 +41,27 @@ fn main() {
     assert_eq!(read(&world, FAR), 8);
 }
 
+/// Each command in the log is a price, and the latest one counts.
 fn price(node: &Node<u32>) -> u32 {
     node.log().last().expect("a price has been written").command
 }
 
+/// Prints and returns the price that a replica has now.
 fn read(world: &World<Machine>, id: u64) -> u32 {
     let price = price(node(world, id));
-    println!("{:>5} ms: replica {id} says that the price is {price}", now(world));
+    println!("{:>5} ms: replica {id} says that the price is {price}", now_ms(world));
     price
 }
 
-fn now(world: &World<Machine>) -> u128 {
+fn now_ms(world: &World<Machine>) -> u128 {
     world.now().as_millis()
 }
 
 fn node(world: &World<Machine>, id: u64) -> &Node<u32> {
-    &world.node(id).expect("the node is running").0
+    &world.node(id).expect("the node is running").node
 }
 
+/// Runs the simulation until `condition` is true of a node.
 fn wait_until(world: &mut World<Machine>, id: u64, condition: impl Fn(&Node<u32>) -> bool) {
     while !condition(node(world, id)) {
         let has_progressed = world.step();
@@ -65,7 +72,7 @@ fn wait_until(world: &mut World<Machine>, id: u64, condition: impl Fn(&Node<u32>
 /// Calls a method on a node and sends the resulting messages.
 fn call<T>(world: &mut World<Machine>, id: u64, method: impl FnOnce(&mut Node<u32>) -> T) -> T {
     let result = world.call(id, |machine, _, out| {
-        let result = method(&mut machine.0);
+        let result = method(&mut machine.node);
         machine.send_messages(out);
         result
     });
@@ -73,11 +80,13 @@ fn call<T>(world: &mut World<Machine>, id: u64, method: impl FnOnce(&mut Node<u3
 }
 
 /// Connects a node to the simulator. This network loses nothing, so it needs no heartbeats.
-struct Machine(Node<u32>);
+struct Machine {
+    node: Node<u32>,
+}
 
 impl Machine {
     fn send_messages(&mut self, out: &mut Outbox<Self>) {
-        for (to, message) in self.0.take_messages() {
+        for (to, message) in self.node.take_messages() {
             out.send(to.into(), Packet(message));
         }
     }
@@ -85,6 +94,7 @@ impl Machine {
 
 impl Process for Machine {
     type Message = Packet;
+    // A node stores nothing on disk.
     type Write = Infallible;
     type Disk = ();
 
@@ -97,8 +107,8 @@ impl Process for Machine {
     }
 
     fn handle(&mut self, _now: Duration, input: Input<Packet>, out: &mut Outbox<Self>) {
-        if let Input::Message { from, message } = input {
-            self.0.receive(from as NodeId, message.0);
+        if let Input::Message { from, message: Packet(message) } = input {
+            self.node.receive(from as NodeId, message);
             self.send_messages(out);
         }
     }

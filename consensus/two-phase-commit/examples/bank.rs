@@ -16,6 +16,10 @@ use account::Account;
 use two_phase_commit::log::{DiskLog, Log};
 use two_phase_commit::{BoxError, Coordinator, Embedded, Participant, Record};
 
+/// The participant IDs of the two banks. Each holds one account, which starts with 100.
+const ANN: u64 = 1;
+const BOB: u64 = 2;
+
 fn main() -> Result<(), BoxError> {
     // The example runs itself as a child process, so that the crash is a real one.
     let arguments: Vec<String> = env::args().skip(1).collect();
@@ -36,16 +40,19 @@ fn main() -> Result<(), BoxError> {
     Ok(())
 }
 
+/// Starts to move 30 from Ann to Bob. The coordinator's log aborts the process halfway through.
 fn transfer_and_crash(directory: &Path, crash_after_write: bool) -> Result<(), BoxError> {
     let ann = open_bank(&directory.join("ann"))?;
     let bob = open_bank(&directory.join("bob"))?;
     let log = CrashingLog { log: DiskLog::open(directory.join("coordinator"))?, crash_after_write };
-    let coordinator = Coordinator::open(log, vec![(1, ann), (2, bob)])?;
+    let coordinator = Coordinator::open(log, vec![(ANN, ann), (BOB, bob)])?;
 
-    coordinator.commit(vec![(1, "-30".into()), (2, "30".into())], Duration::from_secs(10))?;
+    let transfer = vec![(ANN, "-30".into()), (BOB, "30".into())];
+    coordinator.commit(transfer, Duration::from_secs(10))?;
     Ok(())
 }
 
+/// Reopens all logs, waits until the transfer is decided, and returns Ann's and Bob's balances.
 fn recover(directory: &Path) -> Result<[i64; 2], BoxError> {
     let ann = open_bank(&directory.join("ann"))?;
     let bob = open_bank(&directory.join("bob"))?;
@@ -55,7 +62,7 @@ fn recover(directory: &Path) -> Result<[i64; 2], BoxError> {
 
     // Opening the coordinator starts recovery in the background.
     let log = DiskLog::open(directory.join("coordinator"))?;
-    let _coordinator = Coordinator::open(log, vec![(1, ann.clone()), (2, bob.clone())])?;
+    let _coordinator = Coordinator::open(log, vec![(ANN, ann.clone()), (BOB, bob.clone())])?;
     while !ann.in_doubt()?.is_empty() || !bob.in_doubt()?.is_empty() {
         thread::yield_now();
     }

@@ -38,7 +38,7 @@ pub trait Log: Send + Sync + fmt::Debug {
     }
 }
 
-/// A log that fails for good at its first error or panic.
+/// A log that fails permanently at its first error or panic.
 ///
 /// After either, it is unknown which records were stored. A later write must not succeed, because
 /// success would mean that all earlier records are durable too.

@@ -8,23 +8,27 @@ use std::process::{self, Command};
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::{env, thread};
 
-use wal::{OpenError, Options, Record, Wal};
+use wal::{Entry, OpenError, Options, Record, Wal};
 
 const LOG_ID: u64 = 0xba4c;
+/// The kind of a record whose body is three bytes: the payer's account, the payee's, and the amount.
 const TRANSFER: u8 = 1;
+const ACCOUNTS: u8 = 8;
+const INITIAL_BALANCE: i64 = 1_000;
 const CUSTOMERS: u8 = 16;
 const TRANSFERS_BEFORE_CRASH: u64 = 1_000;
 
 struct Bank {
     log: Wal,
-    balances: [i64; 8],
+    balances: [i64; ACCOUNTS as usize],
     recovered_transfers: u64,
 }
 
 fn main() -> Result<(), Box<dyn Error>> {
     // The program starts itself as a child process, with the log's directory as the argument.
     if let Some(directory) = env::args().nth(1) {
-        serve_until_crash(&recover(directory.as_ref())?.log);
+        let bank = recover(directory.as_ref())?;
+        serve_until_crash(&bank.log);
         return Ok(());
     }
 
@@ -43,9 +47,9 @@ fn main() -> Result<(), Box<dyn Error>> {
 
 /// Rebuilds the balances by replaying the log.
 fn recover(directory: &Path) -> Result<Bank, OpenError> {
-    let mut balances = [1000; 8];
+    let mut balances = [INITIAL_BALANCE; ACCOUNTS as usize];
     let (log, recovery) = Wal::open(directory, &Options::new(LOG_ID), |entry| {
-        if let (TRANSFER, &[from, to, amount]) = (entry.kind, entry.body) {
+        if let Entry { kind: TRANSFER, body: &[from, to, amount], .. } = entry {
             balances[usize::from(from)] -= i64::from(amount);
             balances[usize::from(to)] += i64::from(amount);
         }
@@ -60,7 +64,9 @@ fn serve_until_crash(log: &Wal) {
         for customer in 0..CUSTOMERS {
             scope.spawn(move || {
                 for amount in (0..100).cycle() {
-                    let transfer = [customer % 8, (customer + amount) % 8, amount];
+                    let from = customer % ACCOUNTS;
+                    let to = (customer + amount) % ACCOUNTS;
+                    let transfer = [from, to, amount];
                     log.force(&[Record::new(TRANSFER, &transfer)]).expect("the disk works");
                     println!("acknowledged");
 

@@ -10,6 +10,8 @@ use std::time::Duration;
 
 use bully::{Core, Node, NodeId, Token};
 
+const MAX_MESSAGE_DELAY: Duration = Duration::from_millis(10);
+
 /// This map takes the place of a network.
 static NODES: Mutex<BTreeMap<NodeId, Node>> = Mutex::new(BTreeMap::new());
 static NODE_5_IS_PARTITIONED: AtomicBool = AtomicBool::new(false);
@@ -71,7 +73,8 @@ fn start(id: NodeId) {
     // No node restarts in this example. A real node writes the epoch to its disk.
     let save = |_epoch| ready(());
 
-    let core = Core::new(id, 1..=5, Duration::from_millis(10), 0);
+    let saved_epoch = 0;
+    let core = Core::new(id, 1..=5, MAX_MESSAGE_DELAY, saved_epoch);
     let node = Node::start(core, send, save);
     NODES.lock().unwrap().insert(id, node);
 }

@@ -27,7 +27,23 @@ enum Detector {
     Phi(phi::Detector<NodeId>),
 }
 
-/// The sender or the observer.
+impl Detector {
+    fn heartbeat(&mut self, from: NodeId, now: Duration) -> bool {
+        match self {
+            Self::Fixed(detector) => detector.heartbeat(from, now),
+            Self::Phi(detector) => detector.heartbeat(from, now),
+        }
+    }
+
+    fn check(&mut self, now: Duration) -> Vec<NodeId> {
+        match self {
+            Self::Fixed(detector) => detector.check(now),
+            Self::Phi(detector) => detector.check(now),
+        }
+    }
+}
+
+/// A simulated node: either the sender of heartbeats, or the observer that runs the detector.
 struct Machine {
     id: NodeId,
     next_tick: Duration,
@@ -37,6 +53,7 @@ struct Machine {
 
 impl Process for Machine {
     type Message = &'static str;
+    // These nodes never write to their simulated disks.
     type Write = Infallible;
     type Disk = ();
 
@@ -55,18 +72,12 @@ impl Process for Machine {
                 self.next_tick = now + HEARTBEAT_INTERVAL;
             }
             Input::Timer => {
-                let suspects = match &mut self.detector {
-                    Detector::Fixed(detector) => detector.check(now),
-                    Detector::Phi(detector) => detector.check(now),
-                };
+                let suspects = self.detector.check(now);
                 self.suspicions += suspects.len();
                 self.next_tick = now + CHECK_INTERVAL;
             }
             Input::Message { from, .. } => {
-                match &mut self.detector {
-                    Detector::Fixed(detector) => detector.heartbeat(from, now),
-                    Detector::Phi(detector) => detector.heartbeat(from, now),
-                };
+                self.detector.heartbeat(from, now);
             }
             Input::Start | Input::Saved(_) => {}
         }
@@ -90,15 +101,19 @@ fn main() -> io::Result<()> {
         phi.push(measure(&format!("phi {threshold}"), &Detector::Phi(detector)));
     }
 
-    assert!(fixed[0].detection_ms < fixed[5].detection_ms);
-    assert!(fixed[0].false_alarms_per_hour > 100.0 && fixed[5].false_alarms_per_hour < 1.0);
+    let shortest_timeout = &fixed[0];
+    let longest_timeout = &fixed[fixed.len() - 1];
+    assert!(shortest_timeout.detection_ms < longest_timeout.detection_ms);
+    assert!(shortest_timeout.false_alarms_per_hour > 100.0);
+    assert!(longest_timeout.false_alarms_per_hour < 1.0);
+
     if let Some(file) = env::args().nth(1) {
         fs::write(file, chart(&fixed, &phi))?;
     }
     Ok(())
 }
 
-/// Averages over all runs, and prints the result.
+/// Simulates `RUNS` crashes with one detector setting, and prints and returns the averages.
 fn measure(name: &str, detector: &Detector) -> Measurement {
     let suspicions = |world: &World<Machine>| world.node(OBSERVER).unwrap().suspicions;
     let mut false_alarms = 0;
@@ -187,11 +202,13 @@ fn label(x: f64, y: f64, anchor: &str, color: &str, text: &str) -> String {
     format!("<text x=\"{x:.0}\" y=\"{y:.0}\" {style}>{text}</text>\n")
 }
 
+/// Converts a detection time to pixels from the left edge.
 fn x_position(millis: f64) -> f64 {
     44.0 + millis * 0.3
 }
 
-/// A logarithmic axis has no zero, so zero is drawn where 0.1 would be.
+/// Converts an alarm rate to pixels from the top edge. A logarithmic axis has no zero, so zero is
+/// drawn where 0.1 would be.
 fn y_position(alarms: f64) -> f64 {
     166.0 - alarms.max(0.1).log10() * 34.0
 }

@@ -31,6 +31,7 @@ async fn main() {
     ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
     for tick in 0..150 {
         ticks.tick().await;
+        // Node 2, a follower, crashes first. Then node 5, the leader, crashes and comes back.
         match tick {
             40 => crash(2),
             60 => crash(5),
@@ -50,15 +51,16 @@ async fn main() {
             events.push(format!("node {id} is suspected"));
         }
 
-        let token = leader.borrow_and_update();
-        if token.has_changed()
-            && let Some(token) = *token
+        let current_leader = leader.borrow_and_update();
+        if current_leader.has_changed()
+            && let Some(token) = *current_leader
         {
             events.push(format!("node {} leads", token.id));
         }
     }
 
     println!("{}", events.join("\n"));
+
     for expected in ["2 is suspected", "5 is suspected", "4 leads", "5 has recovered"] {
         assert!(events.contains(&format!("node {expected}")), "missing: node {expected}");
     }

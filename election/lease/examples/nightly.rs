@@ -26,12 +26,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
 
     let folder = tempfile::tempdir()?;
     let url = format!("sqlite:{}?mode=rwc", folder.path().join("app.db").display());
-    sqlx::any::install_default_drivers();
-    let mut database = AnyConnection::connect(&url).await?;
-    let schema = "CREATE TABLE reports (night BIGINT PRIMARY KEY, machine TEXT, token BIGINT)";
-    query(schema).execute(&mut database).await?;
-    let first_row = "INSERT INTO reports VALUES ($1, 'setup', 0)";
-    query(first_row).bind(tonight()).execute(&mut database).await?;
+    let mut database = create_database(&url).await?;
 
     let mut machines = BTreeMap::new();
     for name in ["alpha", "beta", "gamma"] {
@@ -43,8 +38,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let mut nights = interval(NIGHT);
     while !machines.is_empty() {
         nights.tick().await;
-        let veterans = "SELECT machine FROM reports GROUP BY machine HAVING count(*) >= 3";
-        let names: Vec<String> = query_scalar(veterans).fetch_all(&mut database).await?;
+        let machines_to_kill = "SELECT machine FROM reports GROUP BY machine HAVING count(*) >= 3";
+        let names: Vec<String> = query_scalar(machines_to_kill).fetch_all(&mut database).await?;
         for name in names {
             if let Some(mut process) = machines.remove(&name) {
                 process.kill()?;
@@ -53,8 +48,26 @@ async fn main() -> Result<(), Box<dyn Error>> {
         }
     }
 
+    print_reports(&mut database).await?;
+    Ok(())
+}
+
+async fn create_database(url: &str) -> sqlx::Result<AnyConnection> {
+    sqlx::any::install_default_drivers();
+    let mut database = AnyConnection::connect(url).await?;
+
+    let schema = "CREATE TABLE reports (night BIGINT PRIMARY KEY, machine TEXT, token BIGINT)";
+    query(schema).execute(&mut database).await?;
+
+    // This row tells the first leader which night to start after.
+    let first_row = "INSERT INTO reports VALUES ($1, 'setup', 0)";
+    query(first_row).bind(tonight()).execute(&mut database).await?;
+    Ok(database)
+}
+
+async fn print_reports(database: &mut AnyConnection) -> sqlx::Result<()> {
     let reports = "SELECT night, machine, token FROM reports WHERE token > 0 ORDER BY night";
-    for row in query(reports).fetch_all(&mut database).await? {
+    for row in query(reports).fetch_all(database).await? {
         let night: i64 = row.get("night");
         let machine: &str = row.get("machine");
         let token: i64 = row.get("token");
@@ -63,6 +76,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
+/// Competes for the lease, and writes the reports whenever this machine holds it.
 async fn run_machine(url: &str, name: &str) -> Result<(), Box<dyn Error>> {
     let lease = Lease::open(url, "nightly report", 3 * NIGHT).await?;
     let mut database = AnyConnection::connect(url).await?;
@@ -90,6 +104,7 @@ async fn write_reports(database: &mut AnyConnection, name: &str, token: i64) -> 
     }
 }
 
+/// Returns the number of the current night, counted from the Unix epoch.
 fn tonight() -> i64 {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     (now.as_millis() / NIGHT.as_millis()) as i64

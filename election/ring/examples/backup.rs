@@ -15,6 +15,8 @@ use tokio::net::UdpSocket;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+const MAX_MESSAGE_DELAY: Duration = Duration::from_millis(10);
+
 /// Dropping a machine stops it, like killing a process.
 struct Machine {
     leader: watch::Receiver<Option<Token>>,
@@ -46,6 +48,7 @@ async fn main() -> io::Result<()> {
     Ok(())
 }
 
+/// Starts a node, and a task that owns it and passes it the packets that arrive.
 fn start(id: NodeId, socket: UdpSocket, addresses: BTreeMap<NodeId, SocketAddr>) -> Machine {
     let socket = Arc::new(socket);
     let sending_socket = Arc::clone(&socket);
@@ -54,7 +57,9 @@ fn start(id: NodeId, socket: UdpSocket, addresses: BTreeMap<NodeId, SocketAddr>)
     };
     // No machine restarts in this example. A real one writes the epoch to its disk.
     let save = |_epoch| ready(());
-    let node = Node::start(Core::new(id, 1..=3, Duration::from_millis(10), 0), send, save);
+    let saved_epoch = 0;
+    let core = Core::new(id, 1..=3, MAX_MESSAGE_DELAY, saved_epoch);
+    let node = Node::start(core, send, save);
     let leader = node.leader();
 
     let mut task = JoinSet::new();

@@ -18,10 +18,15 @@ use std::io::{self, BufWriter, Write};
 use std::time::{Duration, Instant};
 use std::{env, process, thread};
 
-use flume::Receiver;
+use flume::{Receiver, Sender};
+use tokio::runtime::Runtime;
 use tokio::task::JoinSet;
 
 const FLUSH_INTERVAL: Duration = Duration::from_millis(50);
+const MAILBOX_CAPACITY: usize = 64;
+const BACKUP_FILES: usize = 1_000;
+const CLIENTS: usize = 10;
+const REQUESTS_PER_CLIENT: usize = 100;
 
 /// Writes lines until all senders are dropped, and flushes each one within `FLUSH_INTERVAL`.
 ///
@@ -43,40 +48,44 @@ fn run_actor(file: File, mailbox: Receiver<String>) -> io::Result<()> {
     Ok(())
 }
 
+/// Runs one task per client, each of which logs its requests.
+async fn serve_clients(log: &Sender<String>) {
+    let mut clients = JoinSet::new();
+    for client in 1..=CLIENTS {
+        let log = log.clone();
+        clients.spawn(async move {
+            for request in 1..=REQUESTS_PER_CLIENT {
+                let line = format!("served request {request} of client {client}");
+                log.send_async(line).await.expect("the log is writable");
+            }
+        });
+    }
+    clients.join_all().await;
+}
+
 fn main() -> Result<(), Box<dyn Error>> {
     let path = env::temp_dir().join(format!("actor-example-{}.log", process::id()));
     let file = File::create_new(&path)?;
-    let (log, mailbox) = flume::bounded(64);
+    let (log, mailbox) = flume::bounded(MAILBOX_CAPACITY);
     let actor = thread::spawn(move || run_actor(file, mailbox));
 
     let backup_log = log.clone();
     let backup = thread::spawn(move || {
-        for number in 1..=1000 {
+        for number in 1..=BACKUP_FILES {
             backup_log.send(format!("backed up file {number}")).expect("the log is writable");
         }
     });
 
-    tokio::runtime::Runtime::new()?.block_on(async {
-        let mut clients = JoinSet::new();
-        for client in 1..=10 {
-            let log = log.clone();
-            clients.spawn(async move {
-                for request in 1..=100 {
-                    let line = format!("served request {request} of client {client}");
-                    log.send_async(line).await.expect("the log is writable");
-                }
-            });
-        }
-        clients.join_all().await;
-    });
+    Runtime::new()?.block_on(serve_clients(&log));
     backup.join().expect("the backup panicked");
 
+    // Dropping the last sender makes the actor write the remaining lines and exit.
     drop(log);
     actor.join().expect("the actor panicked")?;
 
     let lines = fs::read_to_string(&path)?.lines().count();
     fs::remove_file(path)?;
     println!("{lines} lines from ten tasks and one thread");
-    assert_eq!(lines, 2000);
+    assert_eq!(lines, BACKUP_FILES + CLIENTS * REQUESTS_PER_CLIENT);
     Ok(())
 }

@@ -11,12 +11,19 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use actor::Actor;
+use actor::{Actor, Handle};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
+const CUSTOMERS: u32 = 20;
+const MAILBOX_CAPACITY: usize = 32;
+const SERVER_LATENCY: Duration = Duration::from_millis(10);
+const SHORT_TIMEOUT: Duration = Duration::from_millis(1);
+const LONG_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The actor. It sends a product's name as one line, and replies with the server's response.
 struct Connection {
     stream: BufReader<TcpStream>,
     requests: u32,
@@ -41,24 +48,12 @@ impl Actor for Connection {
 async fn main() -> Result<(), Box<dyn Error>> {
     let stream = TcpStream::connect(start_server().await?).await?;
     let connection = Connection { stream: BufReader::new(stream), requests: 0 };
-    let (prices, finished) = actor::spawn(connection, 32);
+    let (prices, finished) = actor::spawn(connection, MAILBOX_CAPACITY);
 
     let mut customers = JoinSet::new();
-    for number in 1..=20 {
-        let prices = prices.clone();
-        let limit = Duration::from_millis(if number % 2 == 0 { 1 } else { 10_000 });
-        customers.spawn(async move {
-            let product = format!("product {number}");
-            match timeout(limit, prices.call(product.clone())).await {
-                Ok(Ok(Ok(response))) => {
-                    assert!(response.starts_with(&format!("{product} costs")));
-                    println!("{response}");
-                }
-                Ok(Ok(Err(error))) => println!("{product}: {error}"),
-                Ok(Err(stopped)) => println!("{product}: {stopped}"),
-                Err(_) => println!("{product}: timed out"),
-            }
-        });
+    for number in 1..=CUSTOMERS {
+        let limit = if number % 2 == 0 { SHORT_TIMEOUT } else { LONG_TIMEOUT };
+        customers.spawn(print_price(prices.clone(), format!("product {number}"), limit));
     }
     customers.join_all().await;
 
@@ -68,6 +63,22 @@ async fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
+async fn print_price(prices: Handle<Connection>, product: String, limit: Duration) {
+    let Ok(reply) = timeout(limit, prices.call(product.clone())).await else {
+        println!("{product}: timed out");
+        return;
+    };
+
+    match reply {
+        Ok(Ok(response)) => {
+            assert!(response.starts_with(&format!("{product} costs")), "responses were mixed up");
+            println!("{response}");
+        }
+        Ok(Err(io_error)) => println!("{product}: {io_error}"),
+        Err(stopped) => println!("{product}: {stopped}"),
+    }
+}
+
 async fn start_server() -> io::Result<SocketAddr> {
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let address = listener.local_addr()?;
@@ -75,13 +86,14 @@ async fn start_server() -> io::Result<SocketAddr> {
     Ok(address)
 }
 
+/// Accepts one connection and answers each line with a made-up price.
 async fn serve(listener: TcpListener) -> io::Result<()> {
     let (stream, _) = listener.accept().await?;
     let (reader, mut writer) = stream.into_split();
     let mut requests = BufReader::new(reader).lines();
     while let Some(product) = requests.next_line().await? {
         #[expect(clippy::disallowed_methods, reason = "simulates a slow database")]
-        tokio::time::sleep(Duration::from_millis(10)).await;
+        tokio::time::sleep(SERVER_LATENCY).await;
         writer.write_all(format!("{product} costs {} cents\n", product.len()).as_bytes()).await?;
     }
     Ok(())

@@ -11,8 +11,10 @@ use std::time::Duration;
 
 use batcher::{Batcher, Limits, batcher};
 use rusqlite::Connection;
+use tokio::sync::mpsc::error::TrySendError;
 
 const LINES: i64 = 20_000;
+const RETRY_DELAY: Duration = Duration::from_millis(60);
 
 /// A logger that never makes the application wait.
 struct Logger {
@@ -23,20 +25,24 @@ struct Logger {
 
 impl Logger {
     fn log(&mut self, line: String) {
-        if self.try_log(line).is_none() {
+        let result = self.try_log(line);
+        if result.is_err() {
             self.dropped += 1;
         }
     }
 
-    fn try_log(&mut self, line: String) -> Option<()> {
+    /// Queues a line, after a notice about any lines that were dropped before it.
+    fn try_log(&mut self, line: String) -> Result<(), TrySendError<String>> {
         if self.dropped > 0 {
-            self.lines.try_add(format!("{} lines were dropped", self.dropped)).ok()?;
+            self.lines.try_add(format!("{} lines were dropped", self.dropped))?;
             self.dropped = 0;
         }
-        self.lines.try_add(line).ok()
+        self.lines.try_add(line)
     }
 }
 
+/// Logs all lines, in bursts of 100.
+///
 /// Returns the number of lines that were dropped at the very end, which the log cannot mention.
 fn run_application(mut logger: Logger) -> i64 {
     for order in 1..=LINES {
@@ -59,6 +65,7 @@ fn write(database: &mut Connection, lines: &[String]) -> rusqlite::Result<()> {
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
     let mut database = Connection::open_in_memory()?;
+    // Limiting the size of the database simulates a disk that fills up.
     database.execute_batch("CREATE TABLE log (line TEXT); PRAGMA max_page_count = 100")?;
 
     let limits = Limits { items: 500, bytes: 1 << 20, age: Duration::from_millis(100) };
@@ -69,7 +76,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
         // A failed write is rolled back, so the same batch can be written again.
         while let Err(error) = write(&mut database, &batch) {
             println!("write failed, will retry: {error}");
-            tokio::time::sleep(Duration::from_millis(60)).await;
+            tokio::time::sleep(RETRY_DELAY).await;
             // In the meantime an operator has freed some disk space.
             database.execute_batch("PRAGMA max_page_count = 100000")?;
         }

@@ -3,6 +3,7 @@
 //! `cargo run -p broadcast-hub --example chat` runs a demo. Add `-- serve` to chat in a browser.
 
 use std::error::Error;
+use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
@@ -16,6 +17,13 @@ use futures_util::{SinkExt, StreamExt};
 use tokio::{net::TcpSocket, signal::ctrl_c};
 use tokio_tungstenite::connect_async;
 
+/// How many messages a client can fall behind before it misses some.
+const HUB_CAPACITY: usize = 100;
+const MAX_MESSAGE_BYTES: usize = 10_000;
+const SEND_BUFFER_BYTES: u32 = 8 * 1024;
+const LISTEN_BACKLOG: u32 = 1024;
+const DEMO_MESSAGES: u32 = 1_000;
+
 type Chat = Arc<Hub<Utf8Bytes>>;
 
 pub(crate) fn router(chat: Chat) -> Router {
@@ -26,7 +34,7 @@ pub(crate) fn router(chat: Chat) -> Router {
 async fn join(State(chat): State<Chat>, upgrade: WebSocketUpgrade) -> Response {
     // Subscribe before responding, so that a client misses nothing once it is connected.
     let subscriber = chat.subscribe();
-    upgrade.max_message_size(10_000).on_upgrade(|socket| async {
+    upgrade.max_message_size(MAX_MESSAGE_BYTES).on_upgrade(|socket| async {
         // An error only means that this client is gone.
         let _ = relay(socket, subscriber, chat).await;
     })
@@ -63,23 +71,29 @@ async fn main() -> Result<(), Box<dyn Error>> {
         std::process::exit(2);
     }
 
-    let socket = TcpSocket::new_v4()?;
-    // By default the operating system would buffer megabytes for a slow client.
-    socket.set_send_buffer_size(8 * 1024)?;
-    socket.bind(([127, 0, 0, 1], 0).into())?;
-    let listener = socket.listen(1024)?;
-    let address = listener.local_addr()?;
-    let listener = listener.tap_io(|connection| {
-        let _ = connection.set_nodelay(true);
-    });
-    let chat = Arc::new(Hub::new(100));
-    tokio::spawn(async { axum::serve(listener, router(chat)).await });
-
+    let address = start_server()?;
     if arguments.is_empty() {
         return demo(address).await;
     }
     println!("Serving http://{address} until Ctrl-C");
     Ok(ctrl_c().await?)
+}
+
+/// Serves the chat on a free local port, and returns its address.
+fn start_server() -> io::Result<SocketAddr> {
+    let socket = TcpSocket::new_v4()?;
+    // By default the operating system would buffer megabytes for a slow client.
+    socket.set_send_buffer_size(SEND_BUFFER_BYTES)?;
+    socket.bind(([127, 0, 0, 1], 0).into())?;
+    let listener = socket.listen(LISTEN_BACKLOG)?;
+    let address = listener.local_addr()?;
+    let listener = listener.tap_io(|connection| {
+        let _ = connection.set_nodelay(true);
+    });
+
+    let chat = Arc::new(Hub::new(HUB_CAPACITY));
+    tokio::spawn(async { axum::serve(listener, router(chat)).await });
+    Ok(address)
 }
 
 /// Alice sends 1,000 messages. Bob reads them right away, and Eve only at the end.
@@ -89,7 +103,8 @@ async fn demo(address: SocketAddr) -> Result<(), Box<dyn Error>> {
     let (mut bob, _) = connect_async(&url).await?;
     let (mut eve, _) = connect_async(&url).await?;
 
-    for number in 1..=1_000 {
+    for number in 1..=DEMO_MESSAGES {
+        // The padding makes the messages overflow the buffers of Eve's socket.
         let text = format!("Alice: this is number {number} {}", ".".repeat(1_000));
         alice.send(text.as_str().into()).await?;
         for client in [&mut alice, &mut bob] {
@@ -100,7 +115,7 @@ async fn demo(address: SocketAddr) -> Result<(), Box<dyn Error>> {
 
     let mut received = 0;
     let mut missed = 0;
-    while received + missed < 1_000 {
+    while received + missed < DEMO_MESSAGES {
         let message = eve.next().await.ok_or("the server disconnected")??;
         match message.to_text()?.strip_prefix("Messages missed: ") {
             Some(count) => missed += count.parse::<u32>()?,

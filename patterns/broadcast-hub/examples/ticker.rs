@@ -19,6 +19,8 @@ use parking_lot::Mutex;
 use tokio::{net::TcpListener, signal::ctrl_c, time::interval};
 
 const HISTORY_LENGTH: usize = 1_000;
+/// How many prices a connected client can fall behind before it has to reconnect.
+const HUB_CAPACITY: usize = 100;
 
 #[derive(Clone, Copy)]
 struct Price {
@@ -26,6 +28,7 @@ struct Price {
     value: f64,
 }
 
+/// Publishes prices with consecutive IDs, starting at 1.
 pub(crate) struct Ticker {
     hub: Hub<Price>,
     /// Recent prices, for clients that reconnect. Publishing and subscribing both hold this lock,
@@ -35,7 +38,7 @@ pub(crate) struct Ticker {
 
 impl Ticker {
     pub(crate) fn new() -> Self {
-        Self { hub: Hub::new(100), history: Mutex::default() }
+        Self { hub: Hub::new(HUB_CAPACITY), history: Mutex::default() }
     }
 
     pub(crate) fn publish(&self, value: f64) {
@@ -61,6 +64,7 @@ pub(crate) fn router(ticker: Arc<Ticker>) -> Router {
     Router::new().route("/", get(page)).route("/prices", get(prices)).with_state(ticker)
 }
 
+/// Streams the prices after the `Last-Event-ID` that a browser sends when it reconnects.
 async fn prices(State(ticker): State<Arc<Ticker>>, headers: HeaderMap) -> impl IntoResponse {
     let last_id = headers.get("last-event-id").and_then(|id| id.to_str().ok()?.parse().ok());
     let (backlog, subscriber) = ticker.resume(last_id.unwrap_or(0));
@@ -70,10 +74,11 @@ async fn prices(State(ticker): State<Arc<Ticker>>, headers: HeaderMap) -> impl I
         // End the stream at a gap. The client reconnects and catches up from the history.
         (missed == 0).then_some((price, subscriber))
     });
-    Sse::new(stream::iter(backlog).chain(live).map(|price| {
+    let events = stream::iter(backlog).chain(live).map(|price| {
         let event = Event::default().id(price.id.to_string()).data(format!("{:.2}", price.value));
         Ok::<_, Infallible>(event)
-    }))
+    });
+    Sse::new(events)
 }
 
 #[tokio::main]
@@ -113,7 +118,8 @@ async fn demo(url: &str, ticker: &Ticker) -> Result<(), Box<dyn Error>> {
         }
 
         let request = client.get(format!("{url}/prices")).header("Last-Event-ID", last_id);
-        let ids = read_ids(&mut request.send().await?, 3).await?;
+        let mut response = request.send().await?;
+        let ids = read_ids(&mut response, 3).await?;
         println!("After price {last_id} the client receives {ids:?}.");
         assert_eq!(ids, [last_id + 1, last_id + 2, last_id + 3]);
     }
@@ -126,10 +132,12 @@ pub(crate) async fn read_ids(
     count: usize,
 ) -> reqwest::Result<Vec<u64>> {
     let mut text = String::new();
+    // An empty line ends each event.
     while text.matches("\n\n").count() < count {
         let Some(chunk) = response.chunk().await? else { break };
         text += &String::from_utf8_lossy(&chunk);
     }
+
     let ids = text.lines().filter_map(|line| line.strip_prefix("id: ")?.parse().ok());
     Ok(ids.take(count).collect())
 }

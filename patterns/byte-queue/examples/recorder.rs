@@ -14,9 +14,11 @@ use byte_queue::{Reader, Writer, byte_queue};
 
 const PACKETS: usize = 20_000;
 const MAX_PACKET_LEN: usize = 1_500;
+const QUEUE_CAPACITY: usize = 8 * 1024 * 1024;
+const IDLE_TIMEOUT: Duration = Duration::from_millis(300);
 
 fn main() -> io::Result<()> {
-    let (writer, reader) = byte_queue(8 << 20);
+    let (writer, reader) = byte_queue(QUEUE_CAPACITY);
     let socket = UdpSocket::bind("127.0.0.1:0")?;
     let address = socket.local_addr()?;
 
@@ -30,10 +32,11 @@ fn main() -> io::Result<()> {
     Ok(())
 }
 
-/// Receives packets into the queue until none has arrived for a while.
+/// Receives packets into the queue until none has arrived for `IDLE_TIMEOUT`.
 fn receive(socket: &UdpSocket, mut queue: Writer) -> io::Result<()> {
-    socket.set_read_timeout(Some(Duration::from_millis(300)))?;
+    socket.set_read_timeout(Some(IDLE_TIMEOUT))?;
     loop {
+        // A grant is space in the queue. Committing it sends the filled part to the reader.
         let mut grant = queue.grant(MAX_PACKET_LEN).map_err(io::Error::other)?;
         match socket.recv(grant.as_mut()) {
             Ok(len) => grant.commit(len).map_err(io::Error::other)?,

@@ -4,15 +4,22 @@
 //! `cargo run -p circuit-breaker --example flaky`
 
 use std::error::Error;
+use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::SeqCst};
 use std::time::Duration;
 
 use axum::http::StatusCode;
 use axum::{Router, routing::get};
-use circuit_breaker::{CircuitBreaker, Policy};
+use circuit_breaker::{CircuitBreaker, Policy, State};
 use reqwest::{Client, Response};
 use tokio::net::TcpListener;
+use tokio::sync::watch;
 use tokio::time::interval;
+
+const TICK: Duration = Duration::from_millis(10);
+const TICKS: u32 = 200;
+/// The ticks during which the server is down.
+const OUTAGE: Range<u32> = 50..150;
 
 static IS_DOWN: AtomicBool = AtomicBool::new(false);
 static CALLS_WHILE_DOWN: AtomicU32 = AtomicU32::new(0);
@@ -29,21 +36,15 @@ async fn main() -> Result<(), Box<dyn Error>> {
         call_timeout: Duration::from_secs(1),
         cooldown: Duration::from_millis(200),
     });
-    let mut changes = breaker.subscribe();
-    tokio::spawn(async move {
-        while changes.changed().await.is_ok() {
-            let state = *changes.borrow_and_update();
-            println!("{state:?}");
-        }
-    });
+    tokio::spawn(print_state_changes(breaker.subscribe()));
 
     let client = Client::builder().no_proxy().build()?;
-    let mut ticks = interval(Duration::from_millis(10));
+    let mut ticks = interval(TICK);
     let mut succeeded = 0;
     let mut rejected = 0;
-    for tick in 0..200 {
+    for tick in 0..TICKS {
         ticks.tick().await;
-        IS_DOWN.store((50..150).contains(&tick), SeqCst);
+        IS_DOWN.store(OUTAGE.contains(&tick), SeqCst);
         match breaker.call(client.get(&url).send(), is_failure).await {
             Ok(result) if is_failure(&result) => {}
             Ok(_) => succeeded += 1,
@@ -53,8 +54,17 @@ async fn main() -> Result<(), Box<dyn Error>> {
 
     let failed = CALLS_WHILE_DOWN.load(SeqCst);
     println!("{succeeded} calls succeeded, {rejected} were rejected, {failed} hit the outage");
-    assert!(succeeded > 50 && rejected > 50 && failed < 20);
+    assert!(succeeded > 50, "the circuit did not close after the outage");
+    assert!(rejected > 50, "the circuit did not stay open during the outage");
+    assert!(failed < 20, "too many calls reached the failing server");
     Ok(())
+}
+
+async fn print_state_changes(mut changes: watch::Receiver<State>) {
+    while changes.changed().await.is_ok() {
+        let state = *changes.borrow_and_update();
+        println!("{state:?}");
+    }
 }
 
 /// A 4xx response is the caller's mistake and says nothing about the server's health.

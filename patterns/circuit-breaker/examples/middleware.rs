@@ -24,9 +24,13 @@ use reqwest::Client;
 use semaphore::Semaphore;
 use tokio::net::TcpListener;
 
+const MAX_CONCURRENT_REQUESTS: usize = 2;
+/// Longer than the breaker's `call_timeout`, or the breaker would never count a hanging call.
+const SERVER_TIMEOUT: Duration = Duration::from_secs(5);
+
 fn app() -> Router {
     let metrics = Metrics::default();
-    let limit = Semaphore::new(2);
+    let limit = Semaphore::new(MAX_CONCURRENT_REQUESTS);
     let breaker = CircuitBreaker::new(Policy {
         failure_threshold: 3,
         call_timeout: Duration::from_secs(3),
@@ -74,8 +78,7 @@ async fn limit_concurrency(
 
 /// Cancels the request at the client's deadline, or at the server's own if that is earlier.
 async fn enforce_deadline(mut request: Request, next: Next) -> Result<Response, StatusCode> {
-    // Longer than the breaker's `call_timeout`, or the breaker would never count a hanging call.
-    let mut deadline = Deadline::after(Duration::from_secs(5));
+    let mut deadline = Deadline::after(SERVER_TIMEOUT);
     if let Some(header) = request.headers().get("grpc-timeout") {
         let requested = Deadline::from_header(header).map_err(|_| StatusCode::BAD_REQUEST)?;
         deadline = deadline.min(requested);
@@ -107,6 +110,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
 
     let client = Client::builder().no_proxy().build()?;
     let status_of = async |path: &str| {
+        // In the `grpc-timeout` format, "1S" is one second.
         let request = client.get(format!("{base}{path}")).header("grpc-timeout", "1S");
         let status = request.send().await?.status();
         println!("  GET {path}: {status}");

@@ -27,6 +27,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
+/// Writes one stream per order, with one event per step. The details of each order are made up.
 fn write_orders(log: &EventLog) -> Result<(), Box<dyn Error>> {
     for order in 0..ORDERS {
         let stream = format!("order {order}");
@@ -34,6 +35,7 @@ fn write_orders(log: &EventLog) -> Result<(), Box<dyn Error>> {
         let product = if order % 5 == 0 { "pears" } else { "apples" };
         let price = 1 + order % 9;
 
+        // An append names the number of events that it expects the stream to have.
         for (version, step) in (0..).zip(STEPS) {
             let body = format!("{step} {customer} {product} {price}");
             log.append(&stream, version, &[&body])?;
@@ -55,10 +57,13 @@ fn revenue_by_customer(log: &EventLog) -> BTreeMap<String, u32> {
 
 fn unshipped_orders(log: &EventLog) -> BTreeSet<String> {
     let mut orders = BTreeSet::new();
-    follow(log, |event| match words(event)[0] {
-        "paid" => _ = orders.insert(event.stream.clone()),
-        "shipped" => _ = orders.remove(&event.stream),
-        _ => {}
+    follow(log, |event| {
+        let step = words(event)[0];
+        if step == "paid" {
+            orders.insert(event.stream.clone());
+        } else if step == "shipped" {
+            orders.remove(&event.stream);
+        }
     });
     orders
 }

@@ -1,6 +1,10 @@
-//! Tests of the async variant, on SQLite and on the PostgreSQL server at `POSTGRES_URL`.
+//! Tests of the async event log, on SQLite and on the PostgreSQL server at `POSTGRES_URL`.
 //!
 //! Each task opens the log separately, so to the database it looks like a separate process.
+//!
+//! `append(stream, expected_version, bodies)` succeeds only if the stream has `expected_version`
+//! events so far. `read_after(position, timeout)` returns the events of all streams after that
+//! position, where 0 is the start of the log.
 
 use std::env;
 use std::time::{Duration, SystemTime};
@@ -9,6 +13,8 @@ use event_log::database::{AppendError, Event, EventLog};
 use sqlx::{AnyConnection, AssertSqlSafe, Connection as _, Error, PgConnection, raw_sql};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
+
+const EVENTS_PER_STREAM: i64 = 100;
 
 /// Runs a test with the URL of an empty database, once for each backend.
 async fn for_each_backend(name: &str, test: impl AsyncFn(String)) {
@@ -20,6 +26,7 @@ async fn for_each_backend(name: &str, test: impl AsyncFn(String)) {
     }
 }
 
+/// Recreates the schema `name` and returns a URL that uses it, or `None` if there is no server.
 async fn empty_postgres_schema(name: &str) -> Option<String> {
     let Ok(url) = env::var("POSTGRES_URL") else {
         eprintln!("SKIP {name} on PostgreSQL: POSTGRES_URL is not set");
@@ -45,9 +52,10 @@ async fn follow(url: String, count: usize) -> Vec<Event> {
     seen
 }
 
-async fn append_100_events(url: String, stream: &str) {
+/// Appends `EVENTS_PER_STREAM` events, two at a time.
+async fn fill_stream(url: String, stream: &str) {
     let log = EventLog::open(&url).await.unwrap();
-    for version in (0..100).step_by(2) {
+    for version in (0..EVENTS_PER_STREAM).step_by(2) {
         log.append(stream, version, &["started", "finished"]).await.unwrap();
     }
 }
@@ -56,22 +64,24 @@ async fn append_100_events(url: String, stream: &str) {
 async fn every_reader_sees_every_event_once_and_in_the_same_order() {
     for_each_backend("log_order", async |url| {
         let streams = ["a", "b", "c", "d"];
+        let total = streams.len() * EVENTS_PER_STREAM as usize;
+
         let mut readers = JoinSet::new();
         for _ in 0..3 {
-            readers.spawn(follow(url.clone(), 400));
+            readers.spawn(follow(url.clone(), total));
         }
         let mut writers = JoinSet::new();
         for stream in streams {
-            writers.spawn(append_100_events(url.clone(), stream));
+            writers.spawn(fill_stream(url.clone(), stream));
         }
         writers.join_all().await;
         let seen = readers.join_all().await;
 
-        assert!(seen[0] == seen[1] && seen[1] == seen[2]);
+        assert!(seen[0] == seen[1] && seen[1] == seen[2], "the readers saw different events");
         assert!(seen[0].is_sorted_by_key(|event| event.position));
         for stream in streams {
             let events = seen[0].iter().filter(|event| event.stream == stream);
-            assert!(events.map(|event| event.version).eq(1..=100));
+            assert!(events.map(|event| event.version).eq(1..=EVENTS_PER_STREAM));
         }
     })
     .await;
@@ -132,7 +142,8 @@ async fn a_paused_writer_blocks_the_others_only_until_it_is_disconnected() {
     let Some(url) = empty_postgres_schema("log_paused").await else { return };
     let log = EventLog::open(&url).await.unwrap();
 
-    // This is the state of a process that was paused in the middle of `append`.
+    // This is the state of a process that was paused in the middle of `append`: it holds the
+    // log's append lock (7881), and the server disconnects it after three idle seconds.
     let mut paused = PgConnection::connect(&url).await.unwrap();
     let take_lock = "
         SET idle_in_transaction_session_timeout = 3000;

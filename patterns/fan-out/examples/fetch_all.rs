@@ -16,13 +16,16 @@ use reqwest::{Client, Url};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 
+const CONCURRENCY: usize = 8;
+
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
     let urls: Vec<Url> = env::args().skip(1).map(|url| parse(&url)).collect::<Result<_, _>>()?;
     if urls.is_empty() {
         let client = Client::builder().timeout(Duration::from_secs(1)).no_proxy().build()?;
-        let failures = fetch_all(client, &start_server().await?).await;
-        assert_eq!(failures, 2);
+        let demo_urls = start_server().await?;
+        let failures = fetch_all(client, &demo_urls).await;
+        assert_eq!(failures, 2, "the missing page and the silent one");
         return Ok(());
     }
 
@@ -35,7 +38,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
 
 /// Prints the size of each page, and returns the number of pages that failed.
 async fn fetch_all(client: Client, urls: &[Url]) -> usize {
-    let mut results = as_completed(urls.to_vec(), 8, move |url| fetch(client.clone(), url));
+    let mut results =
+        as_completed(urls.to_vec(), CONCURRENCY, move |url| fetch(client.clone(), url));
 
     let mut failures = 0;
     while let Some((index, result)) = results.next().await {
@@ -51,6 +55,7 @@ async fn fetch_all(client: Client, urls: &[Url]) -> usize {
     failures
 }
 
+/// Downloads a page and returns its size in bytes.
 async fn fetch(client: Client, url: Url) -> reqwest::Result<usize> {
     let response = client.get(url).send().await?.error_for_status()?;
     // The body is read here, because a response holds its connection until then.
@@ -58,6 +63,7 @@ async fn fetch(client: Client, url: Url) -> reqwest::Result<usize> {
     Ok(body.len())
 }
 
+/// Returns the message of the innermost error, which says what actually went wrong.
 fn root_cause(error: &dyn Error) -> String {
     error.source().map_or_else(|| error.to_string(), root_cause)
 }
@@ -89,6 +95,7 @@ async fn start_server() -> Result<Vec<Url>, Box<dyn Error>> {
     Ok(urls)
 }
 
+/// Answers one HTTP request, with its path as the body.
 async fn respond(connection: TcpStream) -> io::Result<()> {
     let mut connection = BufReader::new(connection);
     let mut request_line = String::new();

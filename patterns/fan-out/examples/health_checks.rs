@@ -17,6 +17,10 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval};
 
+const CONCURRENCY: usize = 100;
+const PERIOD: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(5);
+
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
     let parse = |url: String| url.parse().map_err(|error| format!("{url}: {error}"));
@@ -25,8 +29,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
         return demo().await;
     }
 
-    let client = Client::builder().timeout(Duration::from_secs(5)).no_proxy().build()?;
-    let mut ticks = ticks_every(Duration::from_secs(30));
+    let client = Client::builder().timeout(TIMEOUT).no_proxy().build()?;
+    let mut ticks = ticks_every(PERIOD);
     loop {
         ticks.tick().await;
         check_all(&client, &services).await;
@@ -36,7 +40,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
 /// Prints and returns whether each service is healthy.
 async fn check_all(client: &Client, services: &[Url]) -> Vec<bool> {
     // With `joined` the checks run in this task, so they may borrow the client and the URLs.
-    let results = fan_out(services, 100, |service| is_healthy(client, service)).await;
+    let results = fan_out(services, CONCURRENCY, |service| is_healthy(client, service)).await;
+    // A result is an `Err` if its check panicked, which counts as unhealthy.
     let health: Vec<bool> = results.into_iter().map(|result| result.unwrap_or(false)).collect();
 
     for (service, &healthy) in services.iter().zip(&health) {

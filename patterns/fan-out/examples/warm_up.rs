@@ -7,6 +7,7 @@
 
 use std::env;
 use std::error::Error;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -61,6 +62,7 @@ async fn warm_up(database: &AnyPool, servers: &[String]) -> Result<usize, sqlx::
     Ok(failures)
 }
 
+/// Writes all pages to one Redis server.
 async fn fill(server: &str, pages: &[Page]) -> redis::RedisResult<()> {
     // The caller sets one timeout for the whole job, so the client's own are turned off.
     let config =
@@ -83,13 +85,7 @@ async fn demo() -> Result<(), Box<dyn Error>> {
     };
 
     let folder = tempfile::tempdir()?;
-    let url = format!("sqlite:{}?mode=rwc", folder.path().join("site.db").display());
-    let database = AnyPool::connect(&url).await?;
-    let create = "CREATE TABLE pages (path TEXT, body TEXT, views BIGINT)";
-    let insert = "WITH RECURSIVE n(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM n WHERE n < 2000)
-        INSERT INTO pages SELECT '/page/' || n, 'This is page ' || n, n FROM n";
-    query(create).execute(&database).await?;
-    query(insert).execute(&database).await?;
+    let database = create_demo_database(folder.path()).await?;
 
     // Ten databases of one Redis act as ten servers. One more is down, and one never responds.
     let mut servers: Vec<_> = (1..=10).map(|number| format!("{redis}/{number}")).collect();
@@ -100,6 +96,7 @@ async fn demo() -> Result<(), Box<dyn Error>> {
     let failures = warm_up(&database, &servers).await?;
     assert_eq!(failures, 2);
 
+    // Only the 1,000 most viewed pages, 1001 to 2000, should be in the cache.
     let client = redis::Client::open(format!("{redis}/10"))?;
     let mut cache = client.get_multiplexed_async_connection().await?;
     let paths = ["/page/2000", "/page/1001", "/page/1000"];
@@ -107,4 +104,17 @@ async fn demo() -> Result<(), Box<dyn Error>> {
         redis::cmd("MGET").arg(&paths).query_async(&mut cache).await?;
     assert_eq!(cached, [Some("This is page 2000".into()), Some("This is page 1001".into()), None]);
     Ok(())
+}
+
+/// Creates a database of 2,000 pages, in which page `n` has `n` views.
+async fn create_demo_database(folder: &Path) -> Result<AnyPool, sqlx::Error> {
+    let url = format!("sqlite:{}?mode=rwc", folder.join("site.db").display());
+    let database = AnyPool::connect(&url).await?;
+
+    let create = "CREATE TABLE pages (path TEXT, body TEXT, views BIGINT)";
+    let insert = "WITH RECURSIVE n(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM n WHERE n < 2000)
+        INSERT INTO pages SELECT '/page/' || n, 'This is page ' || n, n FROM n";
+    query(create).execute(&database).await?;
+    query(insert).execute(&database).await?;
+    Ok(database)
 }

@@ -13,9 +13,14 @@ use rayon::prelude::*;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
+/// Each search uses all threads, so there is no gain in running more than two at a time.
+const MAX_SEARCHES: usize = 2;
+
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn Error>> {
     let names: Arc<[String]> = (0..20_000).map(|number| format!("widget {number}")).collect();
+
+    // The queries are misspelled on purpose.
     let queries = (1..=8).map(|number| format!("wigdet {}", number * 1111));
 
     let mut searches = JoinSet::new();
@@ -27,8 +32,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
     }
     let expected = with_heartbeat("in the tasks", searches).await;
 
-    // Each search uses all threads, so there is no gain in running more than two at a time.
-    let pool = CpuPool::new(thread::available_parallelism()?.get(), 2)?;
+    let threads = thread::available_parallelism()?.get();
+    let pool = CpuPool::new(threads, MAX_SEARCHES)?;
     let mut searches = JoinSet::new();
     for query in queries {
         let names = Arc::clone(&names);
@@ -65,14 +70,18 @@ async fn with_heartbeat(label: &str, searches: JoinSet<Option<String>>) -> Vec<S
 
 /// Counts the insertions, deletions and substitutions of bytes that turn one text into the other.
 fn edit_distance(from: &str, to: &str) -> usize {
+    // `row[length]` is the distance from the bytes read so far to the first `length` bytes of `to`.
     let mut row: Vec<usize> = (0..=to.len()).collect();
     for from_byte in from.bytes() {
         let mut diagonal = row[0];
         row[0] += 1;
         for (column, to_byte) in to.bytes().enumerate() {
             let substitution = diagonal + usize::from(from_byte != to_byte);
+            let deletion = row[column + 1] + 1;
+            let insertion = row[column] + 1;
+
             diagonal = row[column + 1];
-            row[column + 1] = substitution.min(diagonal + 1).min(row[column] + 1);
+            row[column + 1] = substitution.min(deletion).min(insertion);
         }
     }
     row[to.len()]

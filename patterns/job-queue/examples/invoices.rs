@@ -1,5 +1,5 @@
 //! Sends a newsletter, 20 invoices and an urgent password reset. The first worker process crashes
-//! halfway through, and a second one finishes the work.
+//! partway through, and a second one finishes the work.
 //!
 //! Run it with `cargo run -p job-queue -F database --example invoices`. With a PostgreSQL URL in
 //! place of the SQLite file, the workers could be on different machines.
@@ -11,6 +11,8 @@ use std::{env, process};
 
 use job_queue::database::{self, JobQueue, Options, Policy, Priority, Stats};
 use tokio::time::timeout;
+
+const MAILS_BEFORE_CRASH: u32 = 7;
 
 const POLICY: Policy = Policy {
     // The job of a crashed worker comes back after this time.
@@ -69,7 +71,7 @@ async fn run_worker(url: &str, should_crash: bool) -> Result<(), Box<dyn Error>>
         let mail = mail?;
         // A crash before `done` sends the mail twice. The receiver can detect that by its ID.
         println!("sending {} (ID {}, attempt {})", *mail, mail.id(), mail.attempt());
-        if should_crash && sent == 7 {
+        if should_crash && sent == MAILS_BEFORE_CRASH {
             process::abort();
         }
 

@@ -9,6 +9,8 @@ use std::time::{Duration, Instant};
 use keyed_queue::{KeyedQueue, Limits, PushError};
 use tokio::task::JoinSet;
 
+const WORKERS: usize = 4;
+const CUSTOMERS: u32 = 20;
 const SLOW_CUSTOMER: &str = "customer-00";
 
 struct Delivery {
@@ -22,13 +24,23 @@ async fn main() {
     let start = Instant::now();
     let queue = KeyedQueue::new(Limits { total: 200, per_key: 10 });
     let mut workers = JoinSet::new();
-    for _ in 0..4 {
+    for _ in 0..WORKERS {
         workers.spawn(deliver_events(queue.clone()));
     }
 
-    // The flood comes first, so a plain queue would deliver all of it before anything else.
+    let rejected = push_events(&queue).await;
+    queue.close();
+
+    let deliveries = workers.join_all().await.into_iter().flatten().collect();
+    print_by_customer(deliveries, start);
+    println!("{rejected} events were rejected");
+}
+
+/// Pushes the events of all customers, and returns how many were rejected.
+async fn push_events(queue: &KeyedQueue<u32>) -> usize {
     let mut rejected = 0;
-    for customer in 0..20 {
+    // The flood comes first, so a plain queue would deliver all of it before anything else.
+    for customer in 0..CUSTOMERS {
         let customer = format!("customer-{customer:02}");
         let events = if customer == SLOW_CUSTOMER { 1000 } else { 5 };
         for event in 0..events {
@@ -36,13 +48,15 @@ async fn main() {
                 Ok(()) => {}
                 // A real service would answer "429 Too Many Requests".
                 Err(PushError::KeyFull(_)) => rejected += 1,
-                Err(PushError::Closed(_)) => unreachable!("the queue is closed below"),
+                Err(PushError::Closed(_)) => unreachable!("the queue is closed only afterwards"),
             }
         }
     }
-    queue.close();
+    rejected
+}
 
-    let mut deliveries: Vec<_> = workers.join_all().await.into_iter().flatten().collect();
+/// Prints when each customer had all its events, and checks that they arrived in order.
+fn print_by_customer(mut deliveries: Vec<Delivery>, start: Instant) {
     deliveries.sort_by_key(|delivery| delivery.time);
     let mut by_customer: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for delivery in &deliveries {
@@ -55,9 +69,9 @@ async fn main() {
         println!("{customer}: done after {:4} ms, events {events:?}", done.as_millis());
         assert!(events.is_sorted());
     }
-    println!("{rejected} events were rejected");
 }
 
+/// Runs one worker. Dropping `job` at the end of each iteration releases the customer's next event.
 async fn deliver_events(queue: KeyedQueue<u32>) -> Vec<Delivery> {
     let mut deliveries = Vec::new();
     while let Some(job) = queue.next().await {

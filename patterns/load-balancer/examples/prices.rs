@@ -3,6 +3,7 @@
 //! `cargo run -p load-balancer --example prices`
 
 use std::error::Error;
+use std::io;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::time::Duration;
 
@@ -14,20 +15,15 @@ use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
 const SERVERS: usize = 5;
+const CLIENTS: usize = 10;
+const REQUESTS_PER_CLIENT: usize = 100;
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 static LAST_SERVER_IS_DOWN: AtomicBool = AtomicBool::new(false);
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
-    let mut urls = Vec::new();
-    for number in 0..SERVERS {
-        let listener = TcpListener::bind("127.0.0.1:0").await?;
-        urls.push(format!("http://{}/", listener.local_addr()?));
-        let router = Router::new().route("/", get(async move || respond(number)));
-        tokio::spawn(async { axum::serve(listener, router).await });
-    }
-
+    let urls = start_servers().await?;
     let client = Client::builder().no_proxy().build()?;
     let check_client = client.clone();
     let balancer = LoadBalancer::new(urls, CHECK_INTERVAL, move |url| {
@@ -40,7 +36,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
 
     LAST_SERVER_IS_DOWN.store(true, SeqCst);
     let errors = run_clients("One server is down", &client, &balancer).await;
-    assert!(errors < 50);
+    assert!(errors < 50, "round robin would have sent 200 requests to the failed server");
 
     LAST_SERVER_IS_DOWN.store(false, SeqCst);
     #[expect(clippy::disallowed_methods, reason = "the next health check runs on a timer")]
@@ -50,10 +46,22 @@ async fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// Runs ten clients, prints how their calls were spread, and returns the number of errors.
+/// Starts the servers on free ports, and returns their URLs.
+async fn start_servers() -> io::Result<Vec<String>> {
+    let mut urls = Vec::new();
+    for number in 0..SERVERS {
+        let listener = TcpListener::bind("127.0.0.1:0").await?;
+        urls.push(format!("http://{}/", listener.local_addr()?));
+        let router = Router::new().route("/", get(async move || respond(number)));
+        tokio::spawn(async { axum::serve(listener, router).await });
+    }
+    Ok(urls)
+}
+
+/// Runs the clients, prints how their calls were spread, and returns the number of errors.
 async fn run_clients(title: &str, client: &Client, balancer: &LoadBalancer<String>) -> usize {
     let mut clients = JoinSet::new();
-    for _ in 0..10 {
+    for _ in 0..CLIENTS {
         clients.spawn(send_requests(client.clone(), balancer.clone()));
     }
 
@@ -74,7 +82,7 @@ async fn send_requests(
     balancer: LoadBalancer<String>,
 ) -> Vec<reqwest::Result<usize>> {
     let mut results = Vec::new();
-    for _ in 0..100 {
+    for _ in 0..REQUESTS_PER_CLIENT {
         let server = balancer.pick().expect("at most one server is down");
         let result = fetch(&client, &server).await;
         if result.is_err() {

@@ -38,6 +38,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
         .route("/", get(|| async { "hello" }))
         .route("/users/{id}", get(|| async { StatusCode::NOT_FOUND }))
         .layer(from_fn_with_state(metrics.clone(), record))
+        // This route is added after the middleware, so scrapes are not counted.
         .route("/metrics", get(async move || metrics.text()));
 
     let listener = TcpListener::bind("127.0.0.1:0").await?;
@@ -51,7 +52,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
         }
     }
 
-    let text = client.get(format!("{url}/metrics")).send().await?.text().await?;
+    let response = client.get(format!("{url}/metrics")).send().await?;
+    let text = response.text().await?;
     println!("{text}");
     assert!(text.contains(r#"requests_total{route="/users/{id}",status="404"} 100"#));
     Ok(())

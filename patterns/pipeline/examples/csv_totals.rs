@@ -13,6 +13,12 @@ use pipeline::stage;
 
 type Error = Box<dyn std::error::Error + Send + Sync>;
 
+const WORKERS: usize = 2;
+/// How many batches the stage may hold in addition to one per worker.
+const CAPACITY: usize = 4;
+/// Handing a single record to another thread would take longer than summing it.
+const RECORDS_PER_BATCH: usize = 1_000;
+
 /// Cents per region.
 type Totals = BTreeMap<String, u64>;
 
@@ -24,7 +30,7 @@ fn main() -> Result<(), Error> {
     let file_kib = file.metadata()?.len() / 1024;
 
     let mut totals = Totals::new();
-    for subtotals in stage(batches(file), 2, 4, sum_batch) {
+    for subtotals in stage(batches(file), WORKERS, CAPACITY, sum_batch) {
         for (region, cents) in subtotals? {
             *totals.entry(region).or_default() += cents;
         }
@@ -39,13 +45,12 @@ fn main() -> Result<(), Error> {
     Ok(())
 }
 
-/// Reads a thousand records at a time, because handing a single record to another thread would take
-/// longer than summing it.
+/// Reads the file lazily, one batch of records at a time.
 fn batches(file: File) -> impl Iterator<Item = Result<Vec<StringRecord>, Error>> {
     // Splitting the file into lines would be wrong, since a quoted field may contain a line break.
     let mut records = Reader::from_reader(file).into_records();
     iter::from_fn(move || {
-        let batch: csv::Result<Vec<_>> = records.by_ref().take(1_000).collect();
+        let batch: csv::Result<Vec<_>> = records.by_ref().take(RECORDS_PER_BATCH).collect();
         match batch {
             Ok(batch) if batch.is_empty() => None,
             Ok(batch) => Some(Ok(batch)),
@@ -63,6 +68,7 @@ fn sum_batch(sales: Vec<StringRecord>) -> Result<Totals, Error> {
     Ok(totals)
 }
 
+/// Writes 800,000 sales to a temporary file. Half of them have a line break in a quoted field.
 fn sample_file() -> Result<File, Error> {
     let mut file = tempfile::tempfile()?;
     file.write_all(b"region,item,cents\n")?;

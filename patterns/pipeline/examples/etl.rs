@@ -14,6 +14,9 @@ use sqlx::{AnyPool, AssertSqlSafe, query, query_as, query_scalar};
 use tokio::runtime::{Handle, Runtime};
 
 const MAX_ATTEMPTS: u32 = 10;
+const TRANSFORM_WORKERS: usize = 2;
+/// How many batches a stage may hold in addition to one per worker.
+const CAPACITY: usize = 4;
 
 struct Order {
     number: i64,
@@ -37,6 +40,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     }
 }
 
+/// Runs [`copy`] until it succeeds or has used up its attempts.
+///
 /// Calls `after_batch` with the source database each time a batch has been loaded.
 fn copy_with_retries(
     runtime: &Handle,
@@ -71,8 +76,10 @@ fn copy(
 
     let batches = extract(runtime.clone(), source.clone(), last_copied);
     // This stage does no work of its own. It reads batches ahead, on a separate thread.
-    let orders = stage(batches, 1, 4, Ok);
-    let sales = stage(orders, 2, 4, |orders| Ok(orders.iter().map(transform).collect()));
+    let orders = stage(batches, 1, CAPACITY, Ok);
+    let sales = stage(orders, TRANSFORM_WORKERS, CAPACITY, |orders| {
+        Ok(orders.iter().map(transform).collect())
+    });
     for batch in sales {
         runtime.block_on(load(&target, batch?))?;
         after_batch(&source);
@@ -87,6 +94,7 @@ async fn prepare(target: &AnyPool) -> sqlx::Result<i64> {
     query_scalar("SELECT coalesce(max(number), 0) FROM sales").fetch_one(target).await
 }
 
+/// Reads the orders after `last_number` in batches, in ascending order.
 fn extract(
     runtime: Handle,
     source: AnyPool,
@@ -121,6 +129,7 @@ fn transform(order: &Order) -> Result<Sale, String> {
     Ok(Sale { number: order.number, cents })
 }
 
+/// Inserts the valid sales of a batch, and reports the invalid ones.
 async fn load(target: &AnyPool, batch: Vec<Result<Sale, String>>) -> sqlx::Result<()> {
     let mut rows = Vec::new();
     for sale in batch {

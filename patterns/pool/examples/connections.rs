@@ -16,6 +16,8 @@ use tokio::time::sleep;
 
 type Connection = BufStream<TcpStream>;
 
+const POOL_SIZE: usize = 4;
+
 static CONNECTIONS_OPENED: AtomicUsize = AtomicUsize::new(0);
 
 #[tokio::main]
@@ -24,7 +26,8 @@ async fn main() -> io::Result<()> {
     let address = listener.local_addr()?;
     let server = tokio::spawn(serve(listener));
 
-    let pool = Pool::new(4, move || connect(address), check, |_error| true);
+    // Every I/O error counts as fatal, so a connection that fails is never reused.
+    let pool = Pool::new(POOL_SIZE, move || connect(address), check, |_error| true);
     send_requests(&pool).await;
 
     println!("restarting the server");
@@ -35,10 +38,11 @@ async fn main() -> io::Result<()> {
     tokio::spawn(serve(TcpListener::bind(address).await?));
 
     send_requests(&pool).await;
-    assert_eq!(CONNECTIONS_OPENED.load(Relaxed), 8);
+    assert_eq!(CONNECTIONS_OPENED.load(Relaxed), 2 * POOL_SIZE, "each was replaced once");
     Ok(())
 }
 
+/// Sends five requests from each of 30 tasks, and checks the responses.
 async fn send_requests(pool: &Pool<Connection, io::Error>) {
     let start = Instant::now();
     let mut tasks = JoinSet::new();

@@ -18,8 +18,12 @@ use tokio::net::TcpListener;
 use tokio::signal::ctrl_c;
 use tokio_tungstenite::connect_async;
 
+/// How many messages a client can fall behind before it misses some.
+const CAPACITY: usize = 100;
+
 type Chat = PubSub<String>;
 
+/// Accepts a WebSocket connection and subscribes it to the topic in its URL.
 async fn join(
     Path(topic): Path<String>,
     State(chat): State<Chat>,
@@ -65,7 +69,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let port = if keep_serving { 4001 } else { 0 };
     let listener = TcpListener::bind(("127.0.0.1", port)).await?;
     let url = format!("ws://{}", listener.local_addr()?);
-    let router = Router::new().route("/{*topic}", get(join)).with_state(Chat::new(100));
+    let router = Router::new().route("/{*topic}", get(join)).with_state(Chat::new(CAPACITY));
     tokio::spawn(async { axum::serve(listener, router).await });
 
     if !keep_serving {
@@ -75,6 +79,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     Ok(ctrl_c().await?)
 }
 
+/// Alice and Bob share a room, Carol is alone in another, and the moderator reads both.
 async fn demo(url: &str) -> Result<(), Box<dyn Error>> {
     let (mut moderator, _) = connect_async(format!("{url}/*")).await?;
     let (mut alice, _) = connect_async(format!("{url}/rust")).await?;

@@ -1,5 +1,9 @@
-//! Tests against the Redis server at `REDIS_URL`. Each `PubSub` has its own connections, so it
-//! behaves like a separate process.
+//! Tests of the Redis variant against the server at `REDIS_URL`. They are skipped if that variable
+//! is not set.
+//!
+//! Each `PubSub` has its own connections, so it behaves like a separate process. Its name is both a
+//! Redis channel and a key. The key holds the format version and the ID of the last message, as in
+//! `1 NUMBER@TIME`, and some tests overwrite it.
 
 use std::future::pending;
 use std::sync::Arc;
@@ -13,6 +17,8 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Mutex, Notify};
 use tokio::time::timeout;
 
+/// Large enough that no subscriber misses a message by being slow.
+const CAPACITY: usize = 100;
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// How long to wait for a message that may have been lost, before publishing another.
 const RETRY_INTERVAL: Duration = Duration::from_millis(10);
@@ -32,16 +38,22 @@ fn connect(url: &str) -> redis::Connection {
     redis::Client::open(url).unwrap().get_connection().unwrap()
 }
 
-/// Returns the number of missed messages and the body of the next one.
-async fn receive(subscriber: &mut Subscriber<u64>) -> (u64, u64) {
+#[derive(Debug, PartialEq)]
+struct Received {
+    /// The number of messages that were missed just before this one.
+    missed: u64,
+    body: u64,
+}
+
+async fn receive(subscriber: &mut Subscriber<u64>) -> Received {
     let received = timeout(TIMEOUT, subscriber.recv()).await.expect("no message arrived");
     let (missed, message) = received.expect("the subscription ended");
-    (missed, message.body)
+    Received { missed, body: message.body }
 }
 
 /// Returns the body of the next message, which must not follow a gap.
 async fn next(subscriber: &mut Subscriber<u64>) -> u64 {
-    let (missed, body) = receive(subscriber).await;
+    let Received { missed, body } = receive(subscriber).await;
     assert_eq!(missed, 0);
     body
 }
@@ -51,8 +63,8 @@ async fn processes_share_topics_and_report_lost_messages() {
     let Some(url) = redis_url() else { return };
     let _turn = SERVER.lock().await;
     let name = format!("test:{}", process::id());
-    let shop = PubSub::open(&url, &name, 100).await.unwrap();
-    let office = PubSub::open(&url, &name, 100).await.unwrap();
+    let shop = PubSub::open(&url, &name, CAPACITY).await.unwrap();
+    let office = PubSub::open(&url, &name, CAPACITY).await.unwrap();
     let mut admin = connect(&url);
 
     messages_reach_every_process(&shop, &office).await;
@@ -60,6 +72,7 @@ async fn processes_share_topics_and_report_lost_messages() {
     let mut subscriber = office.subscribe("*").unwrap();
     a_disconnect_is_reported(&shop, &mut subscriber, &mut admin).await;
 
+    // Dropping the `PubSub` ends its subscriptions.
     drop(office);
     while let Some((missed, _)) = timeout(TIMEOUT, subscriber.recv()).await.unwrap() {
         assert_eq!(missed, 0);
@@ -82,6 +95,8 @@ async fn messages_reach_every_process(shop: &PubSub<u64>, office: &PubSub<u64>) 
     }
 }
 
+/// Disconnects the listeners, and publishes 0, 1, 2 and so on until a message arrives again. That
+/// message's number is then the number of messages that were lost.
 async fn a_disconnect_is_reported(
     publisher: &PubSub<u64>,
     subscriber: &mut Subscriber<u64>,
@@ -109,7 +124,7 @@ async fn a_counter_that_is_set_back_is_reported_and_hides_no_message() {
     let Some(url) = redis_url() else { return };
     let _turn = SERVER.lock().await;
     let name = format!("test:set back:{}", process::id());
-    let shop = PubSub::open(&url, &name, 100).await.unwrap();
+    let shop = PubSub::open(&url, &name, CAPACITY).await.unwrap();
     let mut subscriber = shop.subscribe("*").unwrap();
     shop.publish("orders", 1).await.unwrap();
     assert_eq!(next(&mut subscriber).await, 1);
@@ -118,7 +133,7 @@ async fn a_counter_that_is_set_back_is_reported_and_hides_no_message() {
     for id in ["2@0", "1@0"] {
         connect(&url).set::<_, _, ()>(&name, format!("1 {id}")).unwrap();
         shop.publish("orders", 2).await.unwrap();
-        assert_eq!(receive(&mut subscriber).await, (1, 2));
+        assert_eq!(receive(&mut subscriber).await, Received { missed: 1, body: 2 });
     }
 }
 
@@ -127,20 +142,22 @@ async fn messages_that_cannot_be_decoded_are_counted() {
     let Some(url) = redis_url() else { return };
     let _turn = SERVER.lock().await;
     let name = format!("test:undecodable:{}", process::id());
-    let old = PubSub::<u64>::open(&url, &name, 100).await.unwrap();
-    let new = PubSub::<String>::open(&url, &name, 100).await.unwrap();
+    let old = PubSub::<u64>::open(&url, &name, CAPACITY).await.unwrap();
+    let new = PubSub::<String>::open(&url, &name, CAPACITY).await.unwrap();
     let mut orders = old.subscribe("orders").unwrap();
     let mut refunds = old.subscribe("refunds").unwrap();
 
+    // The old process cannot decode this body. Only the subscribers of its topic miss a message.
     new.publish("orders", "three".to_owned()).await.unwrap();
     old.publish("orders", 3).await.unwrap();
     old.publish("refunds", 4).await.unwrap();
-    assert_eq!(receive(&mut orders).await, (1, 3));
-    assert_eq!(receive(&mut refunds).await, (0, 4), "its topic was not affected");
+    assert_eq!(receive(&mut orders).await, Received { missed: 1, body: 3 });
+    assert_eq!(receive(&mut refunds).await, Received { missed: 0, body: 4 });
 
+    // Not even the topic of this message can be read, so every subscriber counts it as missed.
     connect(&url).publish::<_, _, ()>(&name, "2 in a later format").unwrap();
     old.publish("refunds", 5).await.unwrap();
-    assert_eq!(receive(&mut refunds).await, (1, 5));
+    assert_eq!(receive(&mut refunds).await, Received { missed: 1, body: 5 });
     assert_eq!(old.undecodable(), 2);
 }
 
@@ -149,11 +166,14 @@ async fn a_key_in_an_unknown_format_is_refused_and_left_alone() {
     let Some(url) = redis_url() else { return };
     let _turn = SERVER.lock().await;
     let name = format!("test:format:{}", process::id());
-    let running = PubSub::open(&url, &name, 100).await.unwrap();
+    let running = PubSub::open(&url, &name, CAPACITY).await.unwrap();
+
+    // A newer program has written the key in format version 2.
     connect(&url).set_ex::<_, _, ()>(&name, "2 1@0", 600).unwrap();
 
-    let on_open = PubSub::<u64>::open(&url, &name, 100).await.unwrap_err();
-    for error in [on_open, running.publish("orders", 1).await.unwrap_err()] {
+    let on_open = PubSub::<u64>::open(&url, &name, CAPACITY).await.unwrap_err();
+    let on_publish = running.publish("orders", 1).await.unwrap_err();
+    for error in [on_open, on_publish] {
         assert!(error.to_string().contains("format version 1"), "{error}");
     }
     assert_eq!(connect(&url).get::<_, String>(&name).unwrap(), "2 1@0");
@@ -163,21 +183,22 @@ async fn a_key_in_an_unknown_format_is_refused_and_left_alone() {
 async fn stalled_connections_are_replaced() {
     let Some(url) = redis_url() else { return };
     let _turn = SERVER.lock().await;
-    let (_scheme, rest) = url.split_once("://").unwrap();
-    let without_password = rest.rsplit('@').next().unwrap();
-    let server = without_password.split('/').next().unwrap();
 
+    let server = host_and_port(&url);
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let proxy_url = url.replace(server, &listener.local_addr().unwrap().to_string());
     let stall = Arc::new(Notify::new());
     tokio::spawn(run_proxy(listener, server.to_owned(), Arc::clone(&stall)));
 
     let name = format!("test:stalled:{}", process::id());
-    let shop = PubSub::open(&proxy_url, &name, 100).await.unwrap();
+    let shop = PubSub::open(&proxy_url, &name, CAPACITY).await.unwrap();
     let mut subscriber = shop.subscribe("*").unwrap();
-    stall.notify_waiters();
-    assert!(shop.publish("orders", 0).await.is_err());
 
+    stall.notify_waiters();
+    let while_stalled = shop.publish("orders", 0).await;
+    assert!(while_stalled.is_err());
+
+    // Publishing works again at once, but messages are lost until the listener has reconnected.
     let recover = async {
         loop {
             shop.publish("orders", 1).await.unwrap();
@@ -188,6 +209,13 @@ async fn stalled_connections_are_replaced() {
     };
     let (missed, _) = timeout(3 * TIMEOUT, recover).await.expect("the listener did not reconnect");
     assert!(missed > 0);
+}
+
+/// Returns the `host:port` part of a URL such as `redis://:password@host:port/database`.
+fn host_and_port(url: &str) -> &str {
+    let (_scheme, rest) = url.split_once("://").unwrap();
+    let without_password = rest.rsplit('@').next().unwrap();
+    without_password.split('/').next().unwrap()
 }
 
 /// Forwards connections to `server`. On `stall`, the open ones go silent without being closed.

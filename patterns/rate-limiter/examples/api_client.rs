@@ -15,6 +15,9 @@ use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
 const SECOND: Duration = Duration::from_secs(1);
+const REQUESTS: usize = 80;
+/// The number of requests per second that the server accepts.
+const SERVER_LIMIT: usize = 50;
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
@@ -24,21 +27,23 @@ async fn main() -> Result<(), Box<dyn Error>> {
     tokio::spawn(async { axum::serve(listener, app).await });
 
     let start = Instant::now();
-    let rejected = send_requests(&url, Some(RateLimiter::new(40, SECOND, 1))).await?;
-    println!("40 per second: {rejected} of 80 rejected, in {:.1?}", start.elapsed());
+    // A burst of 1 spaces the requests evenly.
+    let limiter = RateLimiter::new(40, SECOND, 1);
+    let rejected = send_requests(&url, Some(limiter)).await?;
+    println!("40 per second: {rejected} of {REQUESTS} rejected, in {:.1?}", start.elapsed());
     assert_eq!(rejected, 0);
 
     let rejected = send_requests(&url, None).await?;
-    println!("without a limit: {rejected} of 80 rejected");
-    assert!(rejected >= 30);
+    println!("without a limit: {rejected} of {REQUESTS} rejected");
+    assert!(rejected >= REQUESTS - SERVER_LIMIT);
     Ok(())
 }
 
-/// Sends 80 requests, and returns how many were rejected.
+/// Sends all requests, and returns how many were rejected.
 async fn send_requests(url: &str, limiter: Option<RateLimiter>) -> reqwest::Result<usize> {
     let client = Client::builder().no_proxy().build()?;
     let mut requests = JoinSet::new();
-    for _ in 0..80 {
+    for _ in 0..REQUESTS {
         if let Some(limiter) = &limiter {
             limiter.acquire().await;
         }
@@ -54,13 +59,13 @@ async fn send_requests(url: &str, limiter: Option<RateLimiter>) -> reqwest::Resu
     Ok(rejected)
 }
 
-/// Accepts a request unless 50 were accepted within the last second.
+/// Accepts a request unless `SERVER_LIMIT` were accepted within the last second.
 async fn respond() -> StatusCode {
     static ACCEPTED: Mutex<Vec<Instant>> = Mutex::new(Vec::new());
 
     let mut accepted = ACCEPTED.lock().unwrap();
     accepted.retain(|time| time.elapsed() < SECOND);
-    if accepted.len() == 50 {
+    if accepted.len() == SERVER_LIMIT {
         return StatusCode::TOO_MANY_REQUESTS;
     }
     accepted.push(Instant::now());

@@ -1,4 +1,8 @@
 //! Tests of the Redis variant against a real server. They are skipped unless `REDIS_URL` is set.
+//!
+//! `RateLimiter::open(url, name, tokens, period, burst)` earns `tokens` per `period` and saves up
+//! to `burst`. The key `name` holds `VERSION TOKENS COUNTED_AT FILL_TIME`, and some tests overwrite
+//! it. The server's clock cannot be paused, so times are checked with a wide margin.
 
 #![expect(clippy::disallowed_methods, reason = "the server's clock cannot be paused")]
 
@@ -40,6 +44,7 @@ fn unix_time() -> Duration {
     SystemTime::UNIX_EPOCH.elapsed().unwrap()
 }
 
+/// Returns the delay from a result that must be a `RateLimited` error.
 fn retry_after(result: Result<(), TryAcquireError>) -> Duration {
     match result {
         Err(TryAcquireError::RateLimited { retry_after }) => retry_after,
@@ -47,6 +52,8 @@ fn retry_after(result: Result<(), TryAcquireError>) -> Duration {
     }
 }
 
+/// Runs the test `child_process` in four copies of this executable. At 100 tokens per second, they
+/// should get 500 tokens in five seconds between them.
 #[test]
 fn four_processes_share_one_limit() {
     let Some(_) = redis_url() else { return };
@@ -61,11 +68,15 @@ fn four_processes_share_one_limit() {
         children.push(command.stdout(Stdio::piped()).spawn().unwrap());
     }
 
-    let counts: Vec<u32> = children.into_iter().map(tokens_taken_by).collect();
+    let mut counts = Vec::new();
+    for child in children {
+        counts.push(tokens_taken_by(child));
+    }
     let total: u32 = counts.iter().sum();
     assert!((490..=510).contains(&total), "{counts:?} should add up to about 500");
 }
 
+/// Waits for a child process, and returns the count that it printed.
 fn tokens_taken_by(child: Child) -> u32 {
     let output = String::from_utf8(child.wait_with_output().unwrap().stdout).unwrap();
     let count = output.lines().find_map(|line| line.strip_prefix("TAKEN ")).expect(&output);
@@ -110,6 +121,7 @@ async fn many_tokens_are_taken_all_at_once_or_not_at_all() {
     let limiter = RateLimiter::open(&url, &unique_name("many"), 7, HOUR * 7, 10).await.unwrap();
     limiter.for_key("whole burst").try_acquire_many(10).await.unwrap();
 
+    // Four tokens are left after this. A call for six is two hours short, and takes none of them.
     timeout(5 * SECOND, limiter.acquire_many(6)).await.unwrap().unwrap();
     let wait = retry_after(limiter.try_acquire_many(6).await);
     assert!(wait > HOUR && wait <= HOUR * 2, "{wait:?}");
@@ -156,7 +168,8 @@ async fn a_retry_after_the_given_delay_succeeds_although_others_were_waiting() {
         waiters.spawn(waiter);
     }
 
-    sleep(retry_after(limiter.try_acquire().await)).await;
+    let wait = retry_after(limiter.try_acquire().await);
+    sleep(wait).await;
     limiter.try_acquire().await.unwrap();
 }
 
@@ -171,6 +184,8 @@ async fn cancelled_waiters_do_not_delay_the_next() {
         timeout(SECOND / 100, limiter.acquire()).await.unwrap_err();
     }
 
+    // The next token is due after half a second. Had the cancelled calls reserved theirs, it would
+    // take more than five.
     limiter.acquire().await.unwrap();
     let elapsed = start.elapsed();
     assert!(elapsed > SECOND / 3 && elapsed < 2 * SECOND, "{elapsed:?}");
@@ -198,8 +213,11 @@ async fn two_limits_under_one_name_allow_at_most_the_higher_one() {
 
     let mut allowed = 0;
     for limiter in [&old, &old, &old, &new].repeat(20) {
-        allowed += u32::from(limiter.try_acquire().await.is_ok());
+        let result = limiter.try_acquire().await;
+        allowed += u32::from(result.is_ok());
     }
+
+    // The first four calls find a token. After that, the larger burst is the upper bound.
     assert!((4..=10).contains(&allowed), "{allowed} calls were allowed");
 }
 
@@ -213,7 +231,8 @@ async fn a_small_bucket_does_not_refill_a_huge_one_under_the_same_name() {
 
     huge.try_acquire_many(BURST).await.unwrap();
     small.acquire().await.unwrap();
-    assert!(retry_after(huge.try_acquire_many(BURST).await) > 24 * HOUR);
+    let wait = retry_after(huge.try_acquire_many(BURST).await);
+    assert!(wait > 24 * HOUR, "{wait:?}");
 
     // A key that has expired would be a full bucket too.
     let seconds_to_live: u64 = connect(&url).ttl(&name).unwrap();
@@ -225,10 +244,13 @@ async fn a_key_in_an_unknown_format_is_refused_and_left_alone() {
     let Some(url) = redis_url() else { return };
     let name = unique_name("format");
     let running = RateLimiter::open(&url, &name, 1, SECOND, 1).await.unwrap();
+
+    // A newer program has written the key in format version 2.
     connect(&url).set_ex::<_, _, ()>(&name, "2 1 0 0", 600).unwrap();
 
     let on_open = RateLimiter::open(&url, &name, 1, SECOND, 1).await.unwrap_err();
-    for error in [on_open, running.acquire().await.unwrap_err()] {
+    let on_acquire = running.acquire().await.unwrap_err();
+    for error in [on_open, on_acquire] {
         assert!(error.to_string().contains("format version 1"), "{error}");
     }
     assert_eq!(connect(&url).get::<_, String>(&name).unwrap(), "2 1 0 0");
@@ -248,13 +270,15 @@ async fn calls_fail_quickly_while_redis_hangs_and_succeed_afterwards() {
         assert!(matches!(result, Err(TryAcquireError::Unavailable(_))));
     }
 
+    // Queued callers must fail together, instead of each waiting for its own timeout.
     let mut waiters = JoinSet::new();
     for _ in 0..100 {
         let limiter = limiter.clone();
         waiters.spawn(async move { limiter.acquire().await });
     }
-    let results = timeout(10 * SECOND, waiters.join_all()).await;
-    assert!(results.expect("the waiters time out one by one").iter().all(Result::is_err));
+    let finished = timeout(10 * SECOND, waiters.join_all()).await;
+    let results = finished.expect("the waiters time out one by one");
+    assert!(results.iter().all(Result::is_err));
 
     set_healthy.send_replace(true);
     let recovery = async { while limiter.acquire().await.is_err() {} };

@@ -19,6 +19,7 @@ use tokio::signal::ctrl_c;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
+/// Replies to `{"add": [2, 3]}` with the sum, and to `{"wait": 1}` after that many seconds.
 async fn handle(request: Value) -> Value {
     if let Some(numbers) = request["add"].as_array() {
         json!(numbers.iter().filter_map(Value::as_i64).sum::<i64>())
@@ -56,6 +57,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     Ok(ctrl_c().await?)
 }
 
+/// Shows that a slow request does not delay the others on its connection.
 async fn demo(address: SocketAddr) -> Result<(), Box<dyn Error>> {
     let client = Client::new(TcpStream::connect(address).await?);
 

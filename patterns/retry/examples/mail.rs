@@ -49,6 +49,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
+/// Sends an email with retries, and prints the outcome.
 async fn deliver(mailer: Mailer, retry: Retry, email: Message) -> Outcome {
     let mut attempts = 0;
     let send = || {
@@ -70,6 +71,7 @@ async fn deliver(mailer: Mailer, retry: Retry, email: Message) -> Outcome {
     }
 }
 
+/// Retries every error except a permanent one, which SMTP reports with a 5xx code.
 fn classify(result: &Result<Response, smtp::Error>) -> Next {
     match result {
         Err(error) if !error.is_permanent() => Next::Retry,
@@ -100,6 +102,7 @@ async fn start_server() -> io::Result<u16> {
     Ok(port)
 }
 
+/// Speaks just enough SMTP to accept or reject an email. A line with a single dot ends its body.
 async fn serve(mut connection: TcpStream) -> io::Result<()> {
     let (reader, mut writer) = connection.split();
     let mut lines = BufReader::new(reader).lines();

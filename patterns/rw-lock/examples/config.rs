@@ -26,12 +26,15 @@ fn main() -> Result<(), String> {
             });
         }
 
-        let result = (1..=50).try_for_each(|version| reload(&routes, &config(version)));
+        // The readers must be stopped even if a reload fails, or the scope would never end.
+        let result = reload_many_times(&routes);
         stop.store(true, Ordering::Relaxed);
         result
     })?;
 
-    if let Err(error) = reload(&routes, "/images") {
+    // This configuration is invalid, because its line names no backend.
+    let result = reload(&routes, "/images");
+    if let Err(error) = result {
         println!("rejected a reload: {error}");
     }
     routes.read(|routes| println!("current routes: {routes:?}"));
@@ -41,6 +44,13 @@ fn main() -> Result<(), String> {
 /// Looks up two routes. Both lookups happen in one read, so they see the same version.
 fn serve_request(routes: &Routes) {
     assert_eq!(routes["/"], routes["/images"]);
+}
+
+fn reload_many_times(routes: &RwLock<Routes>) -> Result<(), String> {
+    for version in 1..=50 {
+        reload(routes, &config(version))?;
+    }
+    Ok(())
 }
 
 fn reload(routes: &RwLock<Routes>, config: &str) -> Result<(), String> {

@@ -12,6 +12,9 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
+const PAGES: u32 = 24;
+const MAX_CONCURRENT_DOWNLOADS: usize = 4;
+
 static ACTIVE_REQUESTS: AtomicUsize = AtomicUsize::new(0);
 static PEAK_REQUESTS: AtomicUsize = AtomicUsize::new(0);
 
@@ -19,9 +22,9 @@ static PEAK_REQUESTS: AtomicUsize = AtomicUsize::new(0);
 async fn main() -> io::Result<()> {
     let address = start_server().await?;
 
-    let limit = Semaphore::new(4);
+    let limit = Semaphore::new(MAX_CONCURRENT_DOWNLOADS);
     let mut downloads = JoinSet::new();
-    for page in 1..=24 {
+    for page in 1..=PAGES {
         // Acquiring before spawning limits the number of tasks as well.
         let permit = limit.acquire().await;
         downloads.spawn(async move {
@@ -37,8 +40,8 @@ async fn main() -> io::Result<()> {
     }
 
     let peak = PEAK_REQUESTS.load(SeqCst);
-    println!("24 downloads, {bytes} bytes, at most {peak} at once");
-    assert!(peak <= 4);
+    println!("{PAGES} downloads, {bytes} bytes, at most {peak} at once");
+    assert!(peak <= MAX_CONCURRENT_DOWNLOADS);
     Ok(())
 }
 
@@ -62,6 +65,7 @@ async fn start_server() -> io::Result<SocketAddr> {
     Ok(address)
 }
 
+/// Answers one request, and records the highest number of requests in progress at once.
 async fn serve(mut stream: TcpStream) -> io::Result<()> {
     let active = ACTIVE_REQUESTS.fetch_add(1, SeqCst) + 1;
     PEAK_REQUESTS.fetch_max(active, SeqCst);

@@ -58,6 +58,7 @@ async fn events(
     Sse::new(stream::pending().take_until(shutdown.stopped()))
 }
 
+/// Opens the event stream, and then makes the slow request that triggers the shutdown.
 async fn run_clients(url: String) -> reqwest::Result<()> {
     let client = reqwest::Client::builder().no_proxy().build()?;
     let events = client.get(format!("{url}/events")).send().await?;

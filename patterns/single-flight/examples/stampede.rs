@@ -59,14 +59,16 @@ impl Shop {
 
 #[tokio::main]
 async fn main() {
-    let queries = count_queries(|shop, product| async move { shop.cached_or_load(product).await });
-    println!("cache alone:        {:3} queries", queries.await);
+    let queries =
+        count_queries(|shop, product| async move { shop.cached_or_load(product).await }).await;
+    println!("cache alone:        {queries:3} queries");
 
     let queries = count_queries(|shop, product| async move { shop.price(product).await }).await;
     println!("with single-flight: {queries:3} queries");
     assert_eq!(queries, 3);
 }
 
+/// Sends all requests at once to a new shop, and returns the number of database queries.
 async fn count_queries<F>(handle_request: impl Fn(Arc<Shop>, &'static str) -> F) -> usize
 where
     F: Future<Output = Price> + Send + 'static,

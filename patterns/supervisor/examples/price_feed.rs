@@ -15,6 +15,9 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 
+/// The last price that `serve` sends.
+const LAST_PRICE: u32 = 106;
+
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
     let shutdown = Shutdown::new();
@@ -35,7 +38,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
         async move { shutdown.run(follow_prices(server, prices)).await }
     });
 
-    latest_price.wait_for(|&price| price == 106).await?;
+    latest_price.wait_for(|&price| price == LAST_PRICE).await?;
     let unfinished = shutdown.finish(Duration::from_secs(1)).await;
     assert!(unfinished.is_empty(), "still running: {unfinished:?}");
     Ok(())

@@ -19,6 +19,8 @@ use tokio::task::JoinSet;
 
 const BLOCK_SIZE: usize = 4096;
 const BLOCKS: u8 = 200;
+const WORKERS: usize = 3;
+const QUEUE_CAPACITY: usize = 8;
 
 struct Request {
     block: u8,
@@ -53,12 +55,13 @@ async fn read_block(queue: &Sender<Request>, block: u8) -> io::Result<Vec<u8>> {
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn Error>> {
+    // Every block is filled with its own number, so a caller can check what it gets.
     let data = NamedTempFile::new()?;
     let contents: Vec<u8> = (0..BLOCKS).flat_map(|block| [block; BLOCK_SIZE]).collect();
     fs::write(&data, contents)?;
 
-    let (queue, requests) = flume::bounded(8);
-    for _ in 0..3 {
+    let (queue, requests) = flume::bounded(QUEUE_CAPACITY);
+    for _ in 0..WORKERS {
         let file = File::open(&data)?;
         let requests = requests.clone();
         thread::spawn(move || run_worker(file, &requests));
@@ -74,7 +77,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
         });
     }
     callers.join_all().await;
-    println!("{BLOCKS} tasks got their blocks from 3 workers");
+    println!("{BLOCKS} tasks got their blocks from {WORKERS} workers");
 
     let error = read_block(&queue, BLOCKS).await.expect_err("the file ends before this block");
     println!("block {BLOCKS}: {error}");

@@ -12,6 +12,8 @@ use std::{env, thread};
 
 use worker_pool::Pool;
 
+const QUEUE_CAPACITY: usize = 100;
+
 fn main() -> io::Result<()> {
     let arguments: Vec<PathBuf> = env::args_os().skip(1).map(PathBuf::from).collect();
     match arguments.as_slice() {
@@ -30,7 +32,7 @@ fn main() -> io::Result<()> {
 
 fn print_checksums(root: &Path) -> io::Result<()> {
     let cpus = thread::available_parallelism()?.get();
-    let pool = Pool::with_name("checksum", cpus, 100)?;
+    let pool = Pool::with_name("checksum", cpus, QUEUE_CAPACITY)?;
 
     let mut handles = BTreeMap::new();
     let mut folders = vec![root.to_owned()];
@@ -42,7 +44,7 @@ fn print_checksums(root: &Path) -> io::Result<()> {
                 folders.push(entry.path());
             } else if file_type.is_file() {
                 let path = entry.path();
-                // This blocks while 100 files are queued, so the walk cannot run far ahead.
+                // This blocks while the queue is full, so the walk cannot run far ahead.
                 let handle = pool.submit(move || checksum(&path));
                 handles.insert(entry.path(), handle);
             }

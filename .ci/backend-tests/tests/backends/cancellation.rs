@@ -1,4 +1,8 @@
-//! Cancel safety. Each test runs once for every point at which its marked call can be dropped.
+//! Tests the cancel safety of the event log, pub-sub and the rate limiter on real servers.
+//!
+//! Each test runs once for every point at which the call in `cancel_anywhere` can be dropped, which
+//! then returns `None`. `.transpose().unwrap()` accepts that, but not a call that finished with an
+//! error. `holds_on_each_backend` repeats all this for every SQL database.
 
 use std::time::Duration;
 
@@ -14,6 +18,10 @@ use test_support::{Redis, sleep};
 use super::RETRY_DELAY;
 
 const HOUR: Duration = Duration::from_hours(1);
+/// The number of messages that a subscriber can fall behind.
+const CAPACITY: usize = 10;
+/// The number of tokens in a full bucket. It refills by one an hour, so never during a test.
+const BURST: u32 = 5;
 
 /// Checks a test on a Redis server of its own, which is emptied before every run.
 fn holds_on_redis(test: impl AsyncFn(&str) + Send + Sync + 'static) {
@@ -44,7 +52,8 @@ async fn wait_until_all_other_connections_are_closed(url: &str) {
     let mut connection = connect(url).await;
     loop {
         let list = redis::cmd("CLIENT").arg("LIST").query_async::<String>(&mut connection).await;
-        if list.unwrap().lines().count() == 1 {
+        let connections = list.unwrap().lines().count();
+        if connections == 1 {
             return;
         }
         sleep(RETRY_DELAY).await;
@@ -99,7 +108,7 @@ fn a_cancelled_read_of_the_event_log_affects_no_later_read() {
 #[test]
 fn a_cancelled_open_of_a_pub_sub_closes_its_connections() {
     holds_on_redis(async |url| {
-        cancel_anywhere(PubSub::<u32>::open(url, "shop", 10)).await.transpose().unwrap();
+        cancel_anywhere(PubSub::<u32>::open(url, "shop", CAPACITY)).await.transpose().unwrap();
         wait_until_all_other_connections_are_closed(url).await;
     });
 }
@@ -107,7 +116,7 @@ fn a_cancelled_open_of_a_pub_sub_closes_its_connections() {
 #[test]
 fn a_cancelled_publish_delivers_its_message_at_most_once_and_leaves_no_gap() {
     holds_on_redis(async |url| {
-        let pub_sub = PubSub::open(url, "shop", 10).await.unwrap();
+        let pub_sub = PubSub::open(url, "shop", CAPACITY).await.unwrap();
         let mut subscriber = pub_sub.subscribe("orders").unwrap();
         let published = cancel_anywhere(pub_sub.publish("orders", 1)).await.transpose().unwrap();
         pub_sub.publish("orders", 2).await.unwrap();
@@ -125,7 +134,7 @@ fn a_cancelled_publish_delivers_its_message_at_most_once_and_leaves_no_gap() {
 #[test]
 fn a_cancelled_recv_loses_no_message_from_redis() {
     holds_on_redis(async |url| {
-        let pub_sub = PubSub::open(url, "shop", 10).await.unwrap();
+        let pub_sub = PubSub::open(url, "shop", CAPACITY).await.unwrap();
         let mut subscriber = pub_sub.subscribe("orders").unwrap();
         let publisher = pub_sub.clone();
         tokio::spawn(async move { publisher.publish("orders", 7).await.unwrap() });
@@ -145,23 +154,27 @@ fn a_cancelled_open_of_a_rate_limiter_changes_nothing() {
     holds_on_redis(async |url| {
         cancel_anywhere(RateLimiter::open(url, "api", 1, HOUR, 1)).await.transpose().unwrap();
 
-        let keys = redis::cmd("DBSIZE").query_async::<u32>(&mut connect(url).await).await;
+        let mut connection = connect(url).await;
+        let keys = redis::cmd("DBSIZE").query_async::<u32>(&mut connection).await;
         assert_eq!(keys.unwrap(), 0);
     });
 }
 
-/// Cancels a call that takes `count` of 5 tokens, and counts those that are left.
+/// Cancels a call that asks for `count` tokens, and checks that it took all of them or none.
 async fn takes_all_tokens_or_none(url: &str, count: u32, call: impl AsyncFnOnce(&RateLimiter)) {
-    let limiter = RateLimiter::open(url, "api", 1, HOUR, 5).await.unwrap();
+    let limiter = RateLimiter::open(url, "api", 1, HOUR, BURST).await.unwrap();
     let finished = cancel_anywhere(call(&limiter)).await;
 
-    // The first call needs the cancelled caller's turn, and the others the tokens it had reserved.
+    // Count what is left. `acquire` hangs if the cancelled call still has its place in the queue.
     limiter.acquire().await.unwrap();
     let mut left = 1;
     while limiter.try_acquire().await.is_ok() {
         left += 1;
     }
-    assert!(left == 5 - count || (left == 5 && finished.is_none()), "{left} tokens were left");
+
+    let took_all = left == BURST - count;
+    let took_none = left == BURST && finished.is_none();
+    assert!(took_all || took_none, "{left} tokens were left");
 }
 
 #[test]

@@ -2,6 +2,9 @@
 //!
 //! Processes are killed and paused at random, and the server crashes. `CHAOS_SECONDS=1800` runs
 //! each test for half an hour. The tests in `cancellation` drop futures instead.
+//!
+//! Each of those processes is this test binary again, running one ignored test. It prints a line
+//! for everything that it has done, and the chaos test checks these lines at the end.
 
 mod cancellation;
 mod event_log;
@@ -14,9 +17,13 @@ use test_support::{Process, sleep};
 
 const SECOND: Duration = Duration::from_secs(1);
 const RETRY_DELAY: Duration = Duration::from_millis(20);
+/// How long a chaos test may run past its planned end to collect enough results.
+const MAX_OVERTIME: Duration = Duration::from_mins(2);
 
-async fn sleep_up_to(millis: u64) {
-    sleep(Duration::from_millis(fastrand::u64(..millis))).await;
+/// Sleeps for a random number of milliseconds below `limit`.
+async fn sleep_up_to(limit: Duration) {
+    let millis = fastrand::u64(..limit.as_millis() as u64);
+    sleep(Duration::from_millis(millis)).await;
 }
 
 /// Processes that all run the same ignored test. One that is killed is replaced.
@@ -50,6 +57,7 @@ impl Group {
         match fastrand::u32(..4) {
             0 => {
                 member.lines.extend(member.process.kill().await);
+                // The replacement can continue from the last line of its predecessor.
                 let last_line = member.lines.last().map_or("", String::as_str);
                 let variables = [("URL", self.url.as_str()), ("LAST_LINE", last_line)];
                 member.process = Process::start(self.test, &variables);

@@ -1,4 +1,10 @@
-//! Four processes share a rate limit in Redis. Two of them are a version with a lower limit.
+//! Tests the rate limiter on a Redis primary with a replica, while processes and servers fail.
+//!
+//! In the chaos test, four processes share one limit, and two of them are a newer version that has
+//! lowered it. Each runs one of the ignored tests in this file, and reports the time of every call
+//! that it was allowed. Together they must never exceed the higher limit.
+
+use std::ops::Range;
 
 use rate_limiter::redis::RateLimiter;
 use test_support::{
@@ -6,10 +12,11 @@ use test_support::{
 };
 use tokio::time::Instant;
 
-use super::{Group, RETRY_DELAY, SECOND, sleep_up_to};
+use super::{Group, MAX_OVERTIME, RETRY_DELAY, SECOND, sleep_up_to};
 
 const CALLS_PER_SECOND: u32 = 20;
 const BURST: u32 = 20;
+const PROCESSES: u32 = 4;
 
 #[tokio::test]
 #[ignore = "the test below runs this in separate processes"]
@@ -48,7 +55,15 @@ async fn calls_resume_when_the_primary_becomes_a_replica() {
     assert_eq!(error.code(), Some("READONLY"));
 }
 
-/// A fault of Redis can refill the bucket, so each round counts the calls between two of them.
+/// Counts the calls that were reported with a time in this range of milliseconds.
+fn count_calls(versions: &[Group], period: Range<u128>) -> u32 {
+    let lines = versions.iter().flat_map(Group::all_lines);
+    let times = lines.map(|line| line.parse::<u128>().unwrap());
+    times.filter(|time| period.contains(time)).count() as u32
+}
+
+/// A fault of Redis can refill the bucket, so the test runs in rounds. Each round kills and pauses
+/// only callers, checks the number of their calls, and ends with one fault of Redis.
 #[tokio::test(flavor = "multi_thread")]
 async fn four_processes_keep_one_limit() {
     let mut redis = ReplicatedRedis::start().await;
@@ -61,13 +76,13 @@ async fn four_processes_keep_one_limit() {
     let duration = chaos_duration(8);
     let end = Instant::now() + duration;
     while Instant::now() < end || total_calls == 0 {
-        assert!(end.elapsed() < 120 * SECOND, "no call has passed");
+        assert!(end.elapsed() < MAX_OVERTIME, "no call has passed");
         // This gives the callers time to connect.
         sleep(2 * SECOND).await;
 
         let round_start = unix_time().as_millis();
         for _ in 0..fastrand::u32(5..20) {
-            sleep_up_to(2_000).await;
+            sleep_up_to(2 * SECOND).await;
             versions.iter_mut().for_each(Group::collect_lines);
             versions[fastrand::usize(..2)].inject_fault().await;
             faults += 1;
@@ -82,12 +97,13 @@ async fn four_processes_keep_one_limit() {
         sleep(SECOND / 2).await;
         versions.iter_mut().for_each(Group::collect_lines);
 
-        let lines = versions.iter().flat_map(Group::all_lines);
-        let times = lines.map(|line| line.parse::<u128>().unwrap());
-        let calls = times.filter(|time| (round_start..round_end).contains(time)).count() as u32;
+        let calls = count_calls(&versions, round_start..round_end);
         let allowed = (round_end - round_start) as u32 * CALLS_PER_SECOND / 1_000;
         // A call is reported a moment after it was admitted, so allow one more for each process.
-        assert!(calls <= allowed + BURST + 4, "{calls} calls passed, but the limit is {allowed}");
+        assert!(
+            calls <= allowed + BURST + PROCESSES,
+            "{calls} calls passed, but the limit is {allowed}"
+        );
         total_calls += calls;
         total_allowed += allowed;
 

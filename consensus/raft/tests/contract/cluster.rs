@@ -1,4 +1,6 @@
-//! A helper that runs three nodes on real threads, connected by function calls.
+//! A test helper that runs three Raft nodes on real threads, connected by function calls.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, RwLock};
@@ -15,10 +17,12 @@ pub(super) const ALL: [NodeId; 3] = [1, 2, 3];
 /// Each node's state machine records its commands and returns their sum.
 type Adder = Node<u32, u32>;
 
+/// Nodes that can be stopped and restarted. Their disks outlive them.
 #[derive(Default)]
 pub(super) struct Cluster {
     running: Arc<RwLock<BTreeMap<NodeId, Arc<Adder>>>>,
     disks: [Arc<Mutex<Vec<StateChange<u32>>>>; 3],
+    /// The commands that each node has applied since it last started.
     applied: [Arc<Mutex<Vec<u32>>>; 3],
 }
 
@@ -29,6 +33,7 @@ pub(super) struct Added {
 }
 
 impl Cluster {
+    /// Starts all nodes with empty disks. They have not elected a leader yet.
     pub(super) fn new() -> Self {
         let cluster = Self::default();
         for id in ALL {
@@ -37,8 +42,9 @@ impl Cluster {
         cluster
     }
 
+    /// Starts a node from what is on its disk.
     pub(super) fn start(&self, id: NodeId) {
-        let disk = Arc::clone(&self.disks[id as usize - 1]);
+        let disk = Arc::clone(&self.disks[index_of(id)]);
         let saved = disk.lock().unwrap().clone();
         let save = move |change| disk.lock().unwrap().push(change);
 
@@ -49,7 +55,7 @@ impl Cluster {
             }
         };
 
-        let applied = Arc::clone(&self.applied[id as usize - 1]);
+        let applied = Arc::clone(&self.applied[index_of(id)]);
         applied.lock().unwrap().clear();
         let mut sum = 0_u32;
         let apply = move |number| {
@@ -62,9 +68,11 @@ impl Cluster {
         self.running.write().unwrap().insert(id, Arc::new(node));
     }
 
+    /// Stops a node if it is running, and waits until it no longer writes to its disk.
     pub(super) fn stop(&self, id: NodeId) {
         // The node may send until it has stopped, so it must be dropped outside the lock.
         let Some(node) = self.running.write().unwrap().remove(&id) else { return };
+        // Only dropping the last reference stops the node, and a client may still hold another.
         wait_until(|| Arc::strong_count(&node) == 1);
     }
 
@@ -91,7 +99,7 @@ impl Cluster {
 
     /// Waits until a node has applied `last`, and returns all the commands that it has applied.
     pub(super) fn applied_through(&self, id: NodeId, last: u32) -> Vec<u32> {
-        let applied = &self.applied[id as usize - 1];
+        let applied = &self.applied[index_of(id)];
         wait_until(|| applied.lock().unwrap().last() == Some(&last));
         applied.lock().unwrap().clone()
     }
@@ -105,6 +113,12 @@ impl Drop for Cluster {
     }
 }
 
+/// Node IDs start at 1, and array indexes at 0.
+fn index_of(id: NodeId) -> usize {
+    id as usize - 1
+}
+
+/// Polls `condition` until it is true, and panics after [`TIMEOUT`].
 pub(super) fn wait_until(mut condition: impl FnMut() -> bool) {
     let start = Instant::now();
     while !condition() {

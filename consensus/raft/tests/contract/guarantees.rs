@@ -1,4 +1,10 @@
-//! One test per guarantee of a running node. A callback that a test does not need is `drop`.
+//! One test per guarantee of a running Raft node.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
+//!
+//! Some tests use a `Cluster` of three nodes, whose commands are numbers and whose state machine
+//! returns their sum. The others start one node and play its peers. The last three arguments of
+//! `Node::start` are the callbacks `save`, `send` and `apply`, and `drop` replaces an unused one.
 
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::sync::{Arc, OnceLock};
@@ -16,22 +22,27 @@ use crate::server::{START, append, request_vote};
 
 #[test]
 fn every_node_applies_the_same_commands_in_the_same_order() {
+    const CLIENTS: u32 = 4;
+    const COMMANDS_PER_CLIENT: u32 = 25;
+    const LAST_COMMAND: u32 = 999;
     let cluster = &Cluster::new();
+
     thread::scope(|scope| {
-        for client in 0..4 {
+        for client in 0..CLIENTS {
             scope.spawn(move || {
-                for number in 0..25 {
-                    cluster.add(client * 100 + number);
+                for number in 0..COMMANDS_PER_CLIENT {
+                    let unique_command = client * 100 + number;
+                    cluster.add(unique_command);
                 }
             });
         }
     });
-    cluster.add(999);
+    cluster.add(LAST_COMMAND);
 
-    let applied = cluster.applied_through(1, 999);
-    assert_eq!(applied.len(), 101);
-    assert_eq!(cluster.applied_through(2, 999), applied);
-    assert_eq!(cluster.applied_through(3, 999), applied);
+    let applied = cluster.applied_through(1, LAST_COMMAND);
+    assert_eq!(applied.len() as u32, CLIENTS * COMMANDS_PER_CLIENT + 1);
+    assert_eq!(cluster.applied_through(2, LAST_COMMAND), applied);
+    assert_eq!(cluster.applied_through(3, LAST_COMMAND), applied);
 }
 
 #[test]
@@ -40,8 +51,11 @@ fn a_follower_names_the_leader() {
     // This retries because the follower may not have heard from the leader yet.
     wait_until(|| {
         let leader = cluster.add(1).leader;
-        let follower = cluster.node(leader % 3 + 1).unwrap();
-        follower.propose(1, TIMEOUT) == Err(ProposeError::NotLeader { leader: Some(leader) })
+        let next_id = leader % 3 + 1;
+        let follower = cluster.node(next_id).unwrap();
+
+        let result = follower.propose(1, TIMEOUT);
+        result == Err(ProposeError::NotLeader { leader: Some(leader) })
     });
 }
 
@@ -51,7 +65,8 @@ fn a_committed_command_survives_the_loss_of_the_leader() {
     let old_leader = cluster.add(1).leader;
 
     cluster.stop(old_leader);
-    assert_eq!(cluster.add(10).sum, 11);
+    let sum = cluster.add(10).sum;
+    assert_eq!(sum, 1 + 10);
 
     cluster.start(old_leader);
     assert_eq!(cluster.applied_through(old_leader, 10), [1, 10], "it catches up");
@@ -68,7 +83,9 @@ fn a_committed_command_survives_a_restart_of_all_nodes() {
     for id in ALL {
         cluster.start(id);
     }
-    assert_eq!(cluster.add(10).sum, 11);
+
+    let sum = cluster.add(10).sum;
+    assert_eq!(sum, 1 + 10);
 }
 
 #[test]
@@ -87,7 +104,7 @@ fn without_a_majority_the_outcome_is_unknown() {
         cluster.start(id);
     }
     let sum = cluster.add(100).sum;
-    assert!(sum == 101 || sum == 111, "the command is applied at most once");
+    assert!(sum == 1 + 100 || sum == 1 + 10 + 100, "the 10 is applied at most once");
 }
 
 #[test]
@@ -97,7 +114,7 @@ fn a_command_that_another_leader_overwrites_is_reported_as_not_applied() {
     let node = Node::start(1, &[1, 2], Vec::new(), drop, send, drop);
     let receive = |term, body| node.receive(Message { from: 2, to: 1, term, body });
 
-    // The test plays node 2, which votes for node 1.
+    // The test plays node 2, which votes for node 1 until that sends its first heartbeat as leader.
     let term = loop {
         let message: Message<u32> = sent.recv_timeout(TIMEOUT).unwrap();
         match message.body {
@@ -108,6 +125,7 @@ fn a_command_that_another_leader_overwrites_is_reported_as_not_applied() {
     };
 
     thread::scope(|scope| {
+        // Node 1 appends the command at index 1 and sends it, but node 2 never acknowledges it.
         let caller = scope.spawn(|| node.propose(1, TIMEOUT));
         wait_until(|| {
             let body = sent.recv_timeout(TIMEOUT).unwrap().body;
@@ -127,14 +145,16 @@ fn a_stream_of_messages_does_not_stop_the_election_timer() {
 
     // Each rejection triggers another stale message, so the node is never idle.
     let (report_election, election) = bounded(1);
-    let started = Arc::new(OnceLock::new());
+    let election_started = Arc::new(OnceLock::new());
     let send = move |message: Message<u32>| {
         if matches!(message.body, Body::RequestVote { .. }) {
-            started.get_or_init(|| report_election.send(()));
-        } else if started.get().is_none() {
+            election_started.get_or_init(|| report_election.send(()));
+        } else if election_started.get().is_none() {
             NODE.wait().receive(stale_message());
         }
     };
+
+    // The node starts in term 1, so it rejects every message from term 0.
     let saved =
         StateChange { current_term: 1, voted_for: None, kept_entries: 0, new_entries: vec![] };
     let node = NODE.get_or_init(|| Node::start(1, &[1, 2], vec![saved], drop, send, drop));
@@ -143,6 +163,8 @@ fn a_stream_of_messages_does_not_stop_the_election_timer() {
     assert_eq!(election.recv_timeout(TIMEOUT), Ok(()));
 }
 
+/// Two nodes are flooded with requests in each other's name, so both reply to a busy peer. The
+/// scenario runs on its own thread, so that a deadlock fails the test instead of hanging it.
 #[test]
 fn overloaded_nodes_do_not_deadlock() {
     let (done, finished) = bounded(1);
@@ -167,6 +189,8 @@ fn overloaded_nodes_do_not_deadlock() {
 #[test]
 fn a_single_node_is_its_own_majority() {
     let node = Node::start(1, &[1], Vec::new(), drop, drop, |number: u32| number + 1);
+
+    // Proposals are refused until the node has elected itself.
     wait_until(|| node.propose(1, TIMEOUT) == Ok(2));
 }
 
@@ -183,6 +207,7 @@ fn no_message_is_sent_before_its_term_is_saved() {
     };
     let node = Node::start(1, &ALL, Vec::new(), save, send, drop);
 
+    // Each request raises the node's term. Steps of 10 stay ahead of the node's own elections.
     for round in 1..=100 {
         node.receive(Message { from: 2, to: 1, term: round * 10, body: request_vote(START) });
         assert_eq!(was_saved.recv_timeout(TIMEOUT), Ok(true));
@@ -203,8 +228,10 @@ fn a_node_stops_if_save_panics() {
     // The node tries to save when it starts its first election.
     save_started.recv_timeout(TIMEOUT).unwrap();
     node.receive(Message { from: 2, to: 1, term: 9, body: request_vote(START) });
-    assert_eq!(node.propose(1, Duration::from_millis(10)), Err(ProposeError::Unknown));
+    let result = node.propose(1, Duration::from_millis(10));
+    assert_eq!(result, Err(ProposeError::Unknown));
 
+    // The node has sent nothing: neither its own request for votes, nor a reply to node 2.
     drop(node);
     assert_eq!(sent.recv_timeout(TIMEOUT), Err(RecvTimeoutError::Disconnected));
 }
@@ -212,6 +239,8 @@ fn a_node_stops_if_save_panics() {
 #[test]
 fn a_node_stops_if_apply_panics() {
     let node = Node::start(1, &[1, 2], Vec::new(), drop, drop, |_: u32| panic!("a bug"));
+
+    // Node 2, the leader, sends an entry that is already committed, so the node applies it.
     node.receive(Message { from: 2, to: 1, term: 100, body: append(START, &[100], 1) });
 
     // A running node would answer `NotLeader`.
@@ -227,5 +256,6 @@ fn a_dropped_node_has_released_its_disk() {
     };
 
     drop(Node::start(1, &ALL, Vec::new(), save, drop, drop));
-    assert_eq!(Arc::strong_count(&disk), 1);
+
+    assert_eq!(Arc::strong_count(&disk), 1, "a thread of the node still holds `save`");
 }

@@ -1,4 +1,7 @@
 //! Guarantees that only the lock variant gives, because it has a thread for each activity.
+//!
+//! Each test starts one Raft node and plays its peers. The last three arguments of `Node::start`
+//! are the callbacks `save`, `send` and `apply`, and `drop` replaces an unused one.
 
 use std::thread;
 use std::time::Duration;
@@ -16,7 +19,9 @@ fn a_message_is_handled_on_the_thread_that_delivers_it() {
     let save = move |_| _ = report.try_send(thread::current().id());
     let node = Node::start(1, &[1, 2, 3], Vec::new(), save, drop, drop);
 
+    // Granting a vote makes the node call `save`.
     node.receive(Message { from: 2, to: 1, term: 1, body: request_vote(START) });
+
     assert_eq!(saving_thread.try_recv(), Ok(thread::current().id()));
 }
 
@@ -54,9 +59,12 @@ fn a_slow_command_does_not_block_the_node() {
         let _ = blocked.recv();
     };
     let node = Node::start(1, &[1, 2], Vec::new(), drop, drop, apply);
+
+    // Node 2, the leader, sends an entry that is already committed, so the node applies it.
     node.receive(Message { from: 2, to: 1, term: 100, body: append(START, &[100], 1) });
     apply_started.recv_timeout(TIMEOUT).unwrap();
 
+    // The node still answers. Asking from another thread turns a hang into a test failure.
     let (report_result, result) = bounded(1);
     thread::spawn(move || report_result.send(node.propose(1, Duration::ZERO)));
     assert!(matches!(result.recv_timeout(TIMEOUT), Ok(Err(ProposeError::NotLeader { .. }))));

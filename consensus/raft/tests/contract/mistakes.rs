@@ -1,4 +1,7 @@
 //! Well-known bugs in Raft implementations. Each test passes by showing the wrong outcome.
+//!
+//! There are no threads and no network: a test delivers a message by calling a handler of
+//! `NaiveNode`. Each test's comment names one bug and its fix.
 
 use std::mem;
 
@@ -6,6 +9,7 @@ use raft::figure2::{Body, EntryId};
 
 use crate::server::{Server, append, request_vote};
 
+/// The number of ticks without a message after which a node starts an election.
 const ELECTION_TIMEOUT: u32 = 3;
 
 /// A Raft node as it is often written at first, with all the bugs below.
@@ -60,7 +64,7 @@ impl NaiveNode {
         self.commit_index = leader_commit.min(self.log.len());
     }
 
-    /// Returns whether the node sends a heartbeat.
+    /// Advances time by one tick, and returns whether the node sends a heartbeat.
     fn tick(&mut self) -> bool {
         self.ticks_until_election -= 1;
         if self.ticks_until_election == 0 {
@@ -110,7 +114,8 @@ fn two_votes_of_four_elect_two_leaders() {
 fn a_late_vote_elects_a_leader_in_the_wrong_term() {
     let mut node = NaiveNode::new(3);
     node.start_election();
-    assert!(node.on_request_vote(2));
+    let is_granted = node.on_request_vote(2);
+    assert!(is_granted);
 
     node.on_vote_granted();
     assert!(node.is_leader && node.current_term == 2);
@@ -136,7 +141,7 @@ fn a_single_heartbeat_does_not_prevent_an_election() {
     let mut follower = NaiveNode::new(3);
     let mut leader = win_with_one_vote(3, &mut follower);
 
-    for _ in 0..5 {
+    for _ in 0..ELECTION_TIMEOUT + 2 {
         // This keeps the leader from deposing itself, which is a separate bug.
         leader.ticks_until_election = ELECTION_TIMEOUT;
         let sends_heartbeat = leader.tick();
@@ -181,6 +186,7 @@ fn a_leader_that_ignores_replies_never_commits() {
 #[test]
 fn resetting_the_timer_on_every_message_prevents_elections() {
     let mut node = NaiveNode::new(3);
+    // A request arrives every two ticks, which is just before the timer would expire.
     for term in 1..1_000 {
         node.on_request_vote(term);
         node.tick();
@@ -204,17 +210,24 @@ fn a_follower_commits_an_entry_that_the_leader_does_not_have() {
 /// 5 still wins and overwrites it. So a leader must not commit an old entry by counting replicas.
 #[test]
 fn an_entry_on_a_majority_is_overwritten() {
-    // The log of node 5 has entries from terms 1 and 3.
+    const CLUSTER_SIZE: u64 = 5;
+    const CANDIDATE: u64 = 5;
+    const TERM: u64 = 5;
+
+    // A log is written as the terms of its entries. The candidate's log is `[1, 3]`.
     let request = request_vote(EntryId { term: 3, index: 2 });
 
     for id in 1..=3 {
-        // An entry from the current term, 4, would have protected the old one.
-        let mut protected = Server::new(id, 5, &[1, 2, 4]);
-        assert_eq!(protected.receive(5, 5, request.clone()), []);
+        // An entry from the term of the last leader, 4, would have protected the old one.
+        let mut protected = Server::new(id, CLUSTER_SIZE, &[1, 2, 4]);
+        let replies = protected.receive(CANDIDATE, TERM, request.clone());
+        assert_eq!(replies, []);
 
-        let mut server = Server::new(id, 5, &[1, 2]);
-        assert_eq!(server.receive(5, 5, request.clone()), [Body::VoteGranted]);
-        server.receive(5, 5, append(EntryId { term: 1, index: 1 }, &[3], 0));
+        let mut server = Server::new(id, CLUSTER_SIZE, &[1, 2]);
+        let replies = server.receive(CANDIDATE, TERM, request.clone());
+        assert_eq!(replies, [Body::VoteGranted]);
+
+        server.receive(CANDIDATE, TERM, append(EntryId { term: 1, index: 1 }, &[3], 0));
         assert_eq!(server.saved_log(), [1, 3]);
     }
 }

@@ -1,4 +1,12 @@
-//! One test for each rule of Figure 2, on a single node without threads.
+//! One test for each rule in Figure 2 of the Raft paper, without threads or a network.
+//!
+//! The tests deliver each message by hand, and write a log as the terms of its entries:
+//!
+//! - `Server::new(id, cluster_size, log)` creates a follower in the term of its last entry.
+//! - `server.receive(from, term, body)` delivers a message and returns the replies. A node that
+//!   refuses a vote does not reply.
+//! - `request_vote(last_entry)`, `append(previous_entry, entries, leader_commit)` and
+//!   `accepted(match_index)` build the bodies. `START` is the position before the first entry.
 
 use raft::figure2::{Body, EntryId};
 
@@ -7,10 +15,13 @@ use crate::server::{START, Server, accepted, append, request_vote};
 #[test]
 fn a_node_votes_once_per_term_even_across_a_restart() {
     let mut server = Server::new(1, 3, &[]);
-    assert_eq!(server.receive(2, 1, request_vote(START)), [Body::VoteGranted]);
+    let replies = server.receive(2, 1, request_vote(START));
+    assert_eq!(replies, [Body::VoteGranted]);
 
     server.restart();
-    assert_eq!(server.receive(3, 1, request_vote(START)), []);
+    let replies = server.receive(3, 1, request_vote(START));
+    assert_eq!(replies, [], "it has already voted for node 2");
+
     let repeated = server.receive(2, 1, request_vote(START));
     assert_eq!(repeated, [Body::VoteGranted], "the first reply may have been lost");
 }
@@ -21,17 +32,26 @@ fn a_candidate_has_voted_for_itself() {
     let term = server.start_election();
 
     server.restart();
-    assert_eq!(server.receive(2, term, request_vote(START)), []);
+    let replies = server.receive(2, term, request_vote(START));
+
+    assert_eq!(replies, []);
 }
 
 #[test]
 fn a_candidate_whose_log_is_less_up_to_date_gets_no_vote() {
     let mut server = Server::new(1, 3, &[1, 2]);
-    assert_eq!(server.receive(2, 3, request_vote(EntryId { term: 1, index: 9 })), []);
-    assert_eq!(server.receive(2, 3, request_vote(EntryId { term: 2, index: 1 })), []);
+
+    let longer_but_older = EntryId { term: 1, index: 9 };
+    let replies = server.receive(2, 3, request_vote(longer_but_older));
+    assert_eq!(replies, []);
+
+    let shorter = EntryId { term: 2, index: 1 };
+    let replies = server.receive(2, 3, request_vote(shorter));
+    assert_eq!(replies, []);
 
     let same_log = EntryId { term: 2, index: 2 };
-    assert_eq!(server.receive(2, 3, request_vote(same_log)), [Body::VoteGranted]);
+    let replies = server.receive(2, 3, request_vote(same_log));
+    assert_eq!(replies, [Body::VoteGranted]);
 }
 
 #[test]
@@ -40,9 +60,11 @@ fn half_of_the_votes_is_not_a_majority() {
     let term = server.start_election();
 
     server.receive(2, term, Body::VoteGranted);
-    assert!(!server.is_leader());
+    assert!(!server.is_leader(), "with its own vote, it has two of four");
+
     server.receive(2, term, Body::VoteGranted);
     assert!(!server.is_leader(), "a duplicated vote counts once");
+
     server.receive(9, term, Body::VoteGranted);
     assert!(!server.is_leader(), "a vote from outside the cluster does not count");
 
@@ -54,12 +76,15 @@ fn half_of_the_votes_is_not_a_majority() {
 fn a_late_vote_is_ignored() {
     let mut server = Server::new(1, 3, &[]);
     let term = server.start_election();
-    assert_eq!(server.start_election(), term + 1);
+    let second_term = server.start_election();
+    assert_eq!(second_term, term + 1);
 
     server.receive(2, term, Body::VoteGranted);
     assert!(!server.is_leader(), "the vote is from an earlier term");
 
-    assert_eq!(server.receive(3, term + 2, request_vote(START)), [Body::VoteGranted]);
+    // A request from a later term turns the candidate into a follower.
+    let replies = server.receive(3, term + 2, request_vote(START));
+    assert_eq!(replies, [Body::VoteGranted]);
     server.receive(2, term + 2, Body::VoteGranted);
     assert!(!server.is_leader(), "a follower does not count votes");
 }
@@ -68,8 +93,11 @@ fn a_late_vote_is_ignored() {
 fn a_candidate_follows_the_winner_of_its_term() {
     let mut server = Server::new(1, 3, &[]);
     let term = server.start_election();
-    assert_eq!(server.receive(2, term, append(START, &[], 0)), [accepted(0)]);
 
+    let replies = server.receive(2, term, append(START, &[], 0));
+    assert_eq!(replies, [accepted(0)]);
+
+    // This vote would have completed its majority.
     server.receive(3, term, Body::VoteGranted);
     assert_eq!(server.node.leader(), Some(2));
     assert_eq!(server.node.propose(1), None);
@@ -92,8 +120,10 @@ fn heartbeats_keep_a_follower_from_starting_an_election() {
     let mut server = Server::new(1, 3, &[]);
     for _ in 0..100 {
         server.receive(2, 1, append(START, &[], 0));
+        // The shortest election timeout is 10 ticks.
         for _ in 0..9 {
-            assert_eq!(server.tick(), []);
+            let sent = server.tick();
+            assert_eq!(sent, []);
         }
     }
 }
@@ -105,7 +135,8 @@ fn a_refused_vote_does_not_reset_the_election_timer() {
     let ticks_left = server.node.ticks_until_election();
 
     for term in 2..20 {
-        assert_eq!(server.receive(2, term, request_vote(START)), []);
+        let replies = server.receive(2, term, request_vote(START));
+        assert_eq!(replies, [], "the candidate's log is empty");
         assert_eq!(server.node.ticks_until_election(), ticks_left);
     }
 }
@@ -113,8 +144,11 @@ fn a_refused_vote_does_not_reset_the_election_timer() {
 #[test]
 fn a_stale_leader_is_rejected_and_steps_down() {
     let rejection = Body::Rejected { next_index: 2 };
+
+    // The follower is in term 5, and the request is from term 4.
     let mut follower = Server::new(1, 3, &[5]);
-    assert_eq!(follower.receive(2, 4, append(START, &[4], 1)), vec![rejection.clone()]);
+    let replies = follower.receive(2, 4, append(START, &[4], 1));
+    assert_eq!(replies, vec![rejection.clone()]);
     assert_eq!(follower.saved_log(), [5]);
     assert_eq!(follower.node.commit_index(), 0);
 
@@ -132,9 +166,14 @@ fn two_nodes_do_not_keep_rejecting_each_other() {
     let mut first = Server::new(1, 3, &[2]);
     let mut second = Server::new(2, 3, &[3]);
 
-    assert_eq!(first.receive(2, 1, accepted(0)), vec![rejection.clone()]);
-    assert_eq!(second.receive(1, 2, rejection.clone()), vec![rejection.clone()]);
-    assert_eq!(first.receive(2, 3, rejection), []);
+    let replies = first.receive(2, 1, accepted(0));
+    assert_eq!(replies, vec![rejection.clone()], "term 1 is older than term 2");
+
+    let replies = second.receive(1, 2, rejection.clone());
+    assert_eq!(replies, vec![rejection.clone()], "term 2 is older than term 3");
+
+    let replies = first.receive(2, 3, rejection);
+    assert_eq!(replies, []);
 }
 
 /// The leader cannot tell this rejection from one that answers its latest `AppendEntries`.
@@ -142,6 +181,8 @@ fn two_nodes_do_not_keep_rejecting_each_other() {
 fn the_rejection_of_a_stale_message_only_makes_a_leader_send_entries_again() {
     let mut leader = Server::new(1, 3, &[1]);
     let term = leader.win_election([3]);
+
+    // The follower learns of the leader's term, and then rejects a message from the term before.
     let mut follower = Server::new(2, 3, &[]);
     follower.receive(1, term, request_vote(START));
     let rejection = follower.receive(1, term - 1, Body::VoteGranted).remove(0);
@@ -153,9 +194,13 @@ fn the_rejection_of_a_stale_message_only_makes_a_leader_send_entries_again() {
     follower.receive(1, term, all_entries.clone());
     leader.receive(2, term, accepted(2));
 
-    assert_eq!(leader.receive(2, term, rejection), []);
-    assert_eq!(leader.tick().remove(0).body, all_entries);
-    assert_eq!(follower.receive(1, term, all_entries), [accepted(2)]);
+    let replies = leader.receive(2, term, rejection);
+    assert_eq!(replies, []);
+    let heartbeat = leader.tick().remove(0);
+    assert_eq!(heartbeat.body, all_entries);
+
+    let replies = follower.receive(1, term, all_entries);
+    assert_eq!(replies, [accepted(2)]);
     assert_eq!(follower.saved_log(), [1, term]);
 }
 
@@ -169,12 +214,15 @@ fn a_leader_commits_an_entry_once_a_majority_has_it() {
         for copies in 1..=size {
             let is_committed = server.node.commit_index() == 1;
             assert_eq!(is_committed, 2 * copies > size, "{copies} of {size} have the entry");
-            server.receive(copies + 1, term, accepted(1));
+
+            let next_follower = copies + 1;
+            server.receive(next_follower, term, accepted(1));
         }
     }
 }
 
-/// This is Figure 8 from the leader's point of view.
+/// This is Figure 8 of the paper from the leader's point of view. Such an entry can still be
+/// overwritten, however many nodes have it.
 #[test]
 fn an_entry_from_an_earlier_term_is_not_committed_by_counting_replicas() {
     let mut server = Server::new(1, 5, &[1, 2]);
@@ -195,6 +243,8 @@ fn an_entry_from_an_earlier_term_is_not_committed_by_counting_replicas() {
 fn a_follower_commits_only_entries_that_match_the_leader() {
     let first = EntryId { term: 1, index: 1 };
     let mut server = Server::new(1, 3, &[1, 1]);
+
+    // The leader has committed two entries, but this heartbeat confirms only the first.
     server.receive(2, 2, append(first, &[], 2));
     assert_eq!(server.node.commit_index(), 1, "the leader's second entry may be different");
 
@@ -209,6 +259,8 @@ fn a_follower_commits_only_entries_that_match_the_leader() {
 #[test]
 fn each_committed_entry_is_applied_once() {
     let mut server = Server::new(1, 3, &[]);
+
+    // Only two of the three entries are committed. Every command in these tests is 0.
     server.receive(2, 2, append(START, &[1, 2, 2], 2));
 
     assert_eq!(server.node.next_to_apply(), Some((EntryId { term: 1, index: 1 }, 0)));
@@ -221,7 +273,9 @@ fn a_delayed_request_does_not_truncate_the_log() {
     let mut server = Server::new(1, 3, &[]);
     server.receive(2, 1, append(START, &[1, 1, 1], 0));
 
-    assert_eq!(server.receive(2, 1, append(START, &[1], 0)), [accepted(1)]);
+    let replies = server.receive(2, 1, append(START, &[1], 0));
+
+    assert_eq!(replies, [accepted(1)]);
     assert_eq!(server.saved_log(), [1, 1, 1]);
 }
 
@@ -232,9 +286,11 @@ fn a_delayed_reply_does_not_lower_match_index() {
     server.node.propose(1).unwrap();
     server.node.propose(2).unwrap();
 
+    // The replies of node 2 arrive in the wrong order. It must still count towards the majority.
     server.receive(2, term, accepted(2));
     server.receive(2, term, accepted(1));
     server.receive(3, term, accepted(2));
+
     assert_eq!(server.node.commit_index(), 2);
 }
 
@@ -244,6 +300,7 @@ fn a_conflicting_log_is_repaired_with_one_round_trip_per_term() {
     let mut follower = Server::new(2, 3, &[1, 1, 2, 2, 2, 3, 3, 3]);
     let term = leader.win_election([3]);
 
+    // The first request is rejected, which skips all entries of term 2. The second is accepted.
     for _ in 0..2 {
         let request = leader.tick().into_iter().find(|message| message.to == 2).unwrap();
         for reply in follower.receive(1, term, request.body) {
@@ -252,9 +309,11 @@ fn a_conflicting_log_is_repaired_with_one_round_trip_per_term() {
     }
     assert_eq!(follower.saved_log(), leader.saved_log());
 
+    // The repaired log survives a restart.
     follower.restart();
     let heartbeat = append(EntryId { term: 4, index: 5 }, &[], 0);
-    assert_eq!(follower.receive(1, term, heartbeat), [accepted(5)]);
+    let replies = follower.receive(1, term, heartbeat);
+    assert_eq!(replies, [accepted(5)]);
 }
 
 #[test]
@@ -268,8 +327,10 @@ fn an_entry_is_sent_again_only_after_a_rejection() {
 
     let mut server = Server::new(1, 2, &[]);
     let term = server.win_election([2]);
+
     server.node.propose(1).unwrap();
-    assert_eq!(server.flush().len(), 1);
+    let sent = server.flush();
+    assert_eq!(sent.len(), 1);
     assert_eq!(entries_in_next_heartbeat(&mut server), 0);
 
     server.receive(2, term, Body::Rejected { next_index: 1 });

@@ -1,4 +1,7 @@
-//! A helper that lets a test drive one `figure2::Node` by hand.
+//! A helper that lets a test drive one Raft state machine (`figure2::Node`) by hand.
+//!
+//! The test delivers each message and each tick, and gets back what the node sends in response.
+//! Commands do not matter to these tests, so a log is written as the terms of its entries.
 
 use fastrand::Rng;
 use raft::figure2::{Body, Entry, EntryId, Index, Message, Node, NodeId, Role, StateChange, Term};
@@ -25,6 +28,7 @@ impl Server {
         Self { node, id, cluster, disk }
     }
 
+    /// Simulates a crash: the node keeps only what is on its disk.
     pub(crate) fn restart(&mut self) {
         self.node = Node::new(self.id, &self.cluster, self.disk.clone(), Rng::with_seed(self.id));
     }
@@ -36,6 +40,7 @@ impl Server {
         output.messages
     }
 
+    /// Advances time by one heartbeat interval, and returns the outgoing messages.
     pub(crate) fn tick(&mut self) -> Vec<Message<u32>> {
         self.node.tick();
         self.flush()

@@ -1,5 +1,8 @@
 //! Runs whole clusters on a simulated network that loses, duplicates and delays messages, with
 //! partitions, crashes and slow disks.
+//!
+//! Each seed gives one reproducible run. Raft's safety properties are checked after every event,
+//! and once the faults end, the cluster must commit new entries again.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
@@ -9,6 +12,7 @@ use fastrand::Rng;
 use raft::figure2::{Body, Entry, Message, Node, NodeId, StateChange, Term};
 use simnet::{Chaos, Fault, Input, Outbox, Process, World, seeds};
 
+/// The heartbeat interval.
 const TICK: Duration = Duration::from_millis(15);
 
 /// Drives a node in the simulator, and proposes random commands.
@@ -16,6 +20,7 @@ struct Machine {
     node: Node<u64>,
     rng: Rng,
     next_tick: Duration,
+    /// The simulator numbers disk writes, and finishes them in order.
     last_started_write: u64,
     last_finished_write: u64,
     held_back: VecDeque<HeldBack>,
@@ -53,16 +58,31 @@ impl Process for Machine {
             Input::Start => {}
             Input::Message { message: Traced(message), .. } => self.node.receive(message),
             Input::Saved(write) => self.last_finished_write = write,
-            Input::Timer => {
-                self.next_tick = now + TICK;
-                self.node.tick();
-                let has_command = self.rng.u32(..4) == 0;
-                if has_command {
-                    self.node.propose(self.rng.u64(..));
-                }
-            }
+            Input::Timer => self.tick(now),
         }
+        self.save_output(out);
+        self.send_saved_messages(out);
+    }
 
+    fn deadline(&self) -> Option<Duration> {
+        Some(self.next_tick)
+    }
+}
+
+impl Machine {
+    /// Advances the node's timers, and on one tick in four proposes a command.
+    fn tick(&mut self, now: Duration) {
+        self.next_tick = now + TICK;
+        self.node.tick();
+
+        let has_command = self.rng.u32(..4) == 0;
+        if has_command {
+            self.node.propose(self.rng.u64(..));
+        }
+    }
+
+    /// Starts to write the node's changed state, and holds back the messages that depend on it.
+    fn save_output(&mut self, out: &mut Outbox<Self>) {
         let output = self.node.take_output();
         if let Some(change) = output.change {
             self.last_started_write = out.save(Traced(change));
@@ -70,7 +90,10 @@ impl Process for Machine {
         for message in output.messages {
             self.held_back.push_back(HeldBack { write: self.last_started_write, message });
         }
+    }
 
+    /// Sends the messages whose write has finished.
+    fn send_saved_messages(&mut self, out: &mut Outbox<Self>) {
         let ready = self.held_back.partition_point(|held| held.write <= self.last_finished_write);
         for HeldBack { message, .. } in self.held_back.drain(..ready) {
             if matches!(message.body, Body::AppendEntries { .. }) {
@@ -78,10 +101,6 @@ impl Process for Machine {
             }
             out.send(message.to, Traced(message));
         }
-    }
-
-    fn deadline(&self) -> Option<Duration> {
-        Some(self.next_tick)
     }
 }
 
@@ -111,29 +130,43 @@ impl History {
     }
 }
 
+/// Starts a cluster of two to five nodes, depending on the seed.
+fn start_cluster(seed: u64) -> World<Machine> {
+    let size = 2 + seed % 4;
+    let cluster: Vec<_> = (1..=size).collect();
+    let mut rng = Rng::with_seed(seed);
+    let mut world = World::new(seed, cluster.clone(), move |id, disk: &Vec<_>| Machine {
+        node: Node::new(id, &cluster, disk.clone(), rng.fork()),
+        rng: rng.fork(),
+        next_tick: TICK,
+        last_started_write: 0,
+        last_finished_write: 0,
+        held_back: VecDeque::new(),
+        leader_term: None,
+    });
+    world.start_all();
+    world
+}
+
+fn choose_faults(seed: u64) -> Chaos {
+    let mut chaos = Chaos::default();
+    // Listing a fault again makes it more likely. Leaders need quiet periods, so heal often.
+    chaos.faults.extend([Fault::Crash, Fault::Heal, Fault::Heal]);
+
+    // Half of the runs of each cluster size have longer pauses between faults.
+    if (seed / 4).is_multiple_of(2) {
+        chaos.interval = TICK * 4..=TICK * 40;
+    }
+    chaos
+}
+
 #[test]
 fn each_term_has_one_leader_and_committed_entries_never_change() {
     seeds(1_000, |seed| {
-        let cluster: Vec<_> = (1..=2 + seed % 4).collect();
-        let mut rng = Rng::with_seed(seed);
-        let mut world = World::new(seed, cluster.clone(), move |id, disk: &Vec<_>| Machine {
-            node: Node::new(id, &cluster, disk.clone(), rng.fork()),
-            rng: rng.fork(),
-            next_tick: TICK,
-            last_started_write: 0,
-            last_finished_write: 0,
-            held_back: VecDeque::new(),
-            leader_term: None,
-        });
-        world.start_all();
-
-        let mut chaos = Chaos::default();
-        // Leaders need quiet periods, so heal more often, and in half of the runs fail less often.
-        chaos.faults.extend([Fault::Crash, Fault::Heal, Fault::Heal]);
-        if (seed / 4).is_multiple_of(2) {
-            chaos.interval = TICK * 4..=TICK * 40;
-        }
+        let mut world = start_cluster(seed);
+        let chaos = choose_faults(seed);
         let mut history = History::default();
+
         chaos.run(&mut world, Duration::from_secs(10), |world| history.check(world));
         assert!(!world.counts().is_fault_free(), "no fault was injected");
 

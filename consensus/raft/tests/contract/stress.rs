@@ -1,4 +1,9 @@
-//! Random operations on real threads. `STRESS_SECONDS=180` makes the run longer.
+//! A stress test on real threads: clients propose commands while Raft nodes restart at random.
+//!
+//! Afterwards all nodes must have applied the same commands, and those must agree with what the
+//! clients were told. `STRESS_SECONDS=180` makes the run longer.
+//!
+//! `main.rs` compiles this file once per variant, together with the `Cluster` of that variant.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -16,6 +21,7 @@ const LAST: u32 = u32::MAX;
 
 const CLIENTS: u32 = 3;
 const COMMANDS_PER_CLIENT: u32 = 200;
+const RESTARTS_PER_ROUND: u32 = 2;
 
 #[test]
 fn random_operations_never_lose_or_repeat_a_command() {
@@ -23,6 +29,7 @@ fn random_operations_never_lose_or_repeat_a_command() {
     let end = Instant::now() + Duration::from_secs_f64(seconds);
 
     while Instant::now() < end {
+        // The round runs on its own thread, so that a deadlock fails the test instead of hanging it.
         let (done, finished) = bounded(1);
         thread::spawn(move || {
             run_round();
@@ -32,6 +39,7 @@ fn random_operations_never_lose_or_repeat_a_command() {
     }
 }
 
+/// What a client was told about one of its commands.
 struct Outcome {
     command: u32,
     result: Result<u32, ProposeError>,
@@ -48,8 +56,8 @@ fn run_round() {
         for client in 0..CLIENTS {
             clients.push(scope.spawn(move || run_client(cluster, client)));
         }
-        for _ in 0..2 {
-            let id = fastrand::u64(1..=3);
+        for _ in 0..RESTARTS_PER_ROUND {
+            let id = random_node();
             cluster.stop(id);
             cluster.start(id);
         }
@@ -75,7 +83,7 @@ fn run_round() {
     }
 }
 
-/// Retries after any error, so the marker may be applied more than once.
+/// Tries each node until one commits the marker. An error is retried, so it may be applied twice.
 fn commit_marker(cluster: &Cluster, marker: u32) {
     for id in ALL.into_iter().cycle() {
         let result = cluster.node(id).unwrap().propose(marker, Duration::from_secs(1));
@@ -93,13 +101,21 @@ fn client_commands(cluster: &Cluster, id: NodeId) -> Vec<u32> {
     commands
 }
 
+/// Proposes each of the client's commands once, to a node that may or may not be the leader.
 fn run_client(cluster: &Cluster, client: u32) -> Vec<Outcome> {
     let mut outcomes = Vec::new();
     for number in 1..=COMMANDS_PER_CLIENT {
         let command = client * COMMANDS_PER_CLIENT + number;
-        let Some(node) = cluster.node(fastrand::u64(1..=3)) else { continue };
+        let Some(node) = cluster.node(random_node()) else { continue };
+
+        // The timeouts are so short that some of them expire while the command is replicated.
         let timeout = Duration::from_micros(fastrand::u64(..2_000));
-        outcomes.push(Outcome { command, result: node.propose(command, timeout) });
+        let result = node.propose(command, timeout);
+        outcomes.push(Outcome { command, result });
     }
     outcomes
+}
+
+fn random_node() -> NodeId {
+    fastrand::u64(1..=3)
 }

@@ -1,3 +1,9 @@
+//! Checks that a Raft node's threads neither lose a wakeup nor deadlock when the node is dropped.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
+//! The last three arguments of `Node::start` are the callbacks `save`, `send` and `apply`, and
+//! `drop` replaces an unused one.
+//!
 //! `holds(n, scenario)` runs a scenario under every schedule with up to `n` preemptions. It
 //! returns the number of schedules, which each test checks to be sure that it explored something.
 
@@ -37,7 +43,10 @@ fn a_committed_command_is_applied() {
 fn a_node_can_be_dropped_at_any_moment() {
     let schedules = holds(2, || {
         let node = Node::start(1, &[1], Vec::new(), drop, drop, |_: u32| ());
-        assert!(node.propose(7, Duration::from_secs(1)).is_err(), "it is not the leader yet");
+        let result = node.propose(7, Duration::from_secs(1));
+        assert!(result.is_err(), "it is not the leader yet");
+
+        // This joins the node's threads. The checker reports a deadlock if one of them never exits.
         drop(node);
     });
     assert!(schedules > 5);

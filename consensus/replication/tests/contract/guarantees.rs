@@ -1,4 +1,8 @@
-//! One test per guarantee. The tests deliver messages by hand, so they control what gets lost.
+//! One test per guarantee of primary-replica replication.
+//!
+//! There are no threads. The tests deliver messages by hand, so they control what gets lost. A
+//! failover is a call to `promote(epoch, nodes)` on the new primary, and `ack_count(position)` is
+//! the number of replicas that have acknowledged the log up to that position, counting from 1.
 
 use std::collections::BTreeMap;
 
@@ -6,6 +10,12 @@ use replication::{Message, NoPrimary, Node, NodeId, NotPrimary, StaleEpoch};
 
 struct Cluster {
     nodes: BTreeMap<NodeId, Node<&'static str>>,
+}
+
+struct Envelope {
+    from: NodeId,
+    to: NodeId,
+    message: Message<&'static str>,
 }
 
 impl Cluster {
@@ -45,12 +55,12 @@ impl Cluster {
         let mut in_flight = Vec::new();
         for (from, node) in &mut self.nodes {
             for (to, message) in node.take_messages() {
-                in_flight.push((*from, to, message));
+                in_flight.push(Envelope { from: *from, to, message });
             }
         }
 
         let sent = in_flight.len();
-        for (from, to, message) in in_flight {
+        for Envelope { from, to, message } in in_flight {
             if !isolated.contains(&from) && !isolated.contains(&to) {
                 self.node(to).receive(from, message);
             }
@@ -112,14 +122,17 @@ fn forwarded_writes_are_applied_once_despite_duplicates_and_reordering() {
     cluster.node(2).forward("a").unwrap();
     cluster.node(2).forward("b").unwrap();
     let messages = cluster.node(2).take_messages();
-    for position in [1, 0, 1, 0] {
-        cluster.node(1).receive(2, messages[position].1.clone());
+    let [(_, forward_a), (_, forward_b)] = &messages[..] else { panic!("expected two messages") };
+
+    for message in [forward_b, forward_a, forward_b, forward_a] {
+        cluster.node(1).receive(2, message.clone());
     }
     assert_eq!(cluster.commands(1), ["b", "a"]);
 
-    // In a new epoch the primary has forgotten which writes it has seen.
+    // In a new epoch the primary has forgotten which writes it has seen, so it must ignore all
+    // writes that were forwarded in an earlier one.
     cluster.node(1).promote(2, 1..=3).unwrap();
-    cluster.node(1).receive(2, messages[0].1.clone());
+    cluster.node(1).receive(2, forward_a.clone());
     assert_eq!(cluster.commands(1), ["b", "a"]);
 }
 
@@ -130,6 +143,7 @@ fn writes_are_forwarded_only_to_the_latest_primary() {
     let mut cluster = Cluster::new();
     cluster.node(2).promote(2, 1..=3).unwrap();
     cluster.deliver_except(&[1]);
+
     // Node 1 learns of the new epoch from a replica, which does not say who the primary is.
     cluster.node(1).heartbeat();
     cluster.deliver_except(&[2]);
@@ -143,10 +157,14 @@ fn writes_are_forwarded_only_to_the_latest_primary() {
 #[test]
 fn a_promotion_needs_a_new_epoch() {
     let mut cluster = Cluster::new();
-    assert_eq!(cluster.node(2).promote(1, 1..=3), Err(StaleEpoch));
+
+    let result = cluster.node(2).promote(1, 1..=3);
+
+    assert_eq!(result, Err(StaleEpoch));
     assert!(!cluster.node(2).is_primary());
 }
 
+/// Node 3 has a write from the old primary but misses the failover, so it lacks the client's write.
 #[test]
 fn progress_tells_a_client_which_replicas_have_its_write() {
     let mut cluster = Cluster::new();
@@ -232,6 +250,8 @@ fn a_replica_discards_what_the_new_primary_lacks_even_before_the_next_write() {
     assert!(cluster.commands(2).is_empty());
 }
 
+/// Nodes 1 and 2 each accept a write as the primary, and neither write is replicated. Node 1 is then
+/// promoted again and replicates its older write, which the next failover must keep.
 #[test]
 fn an_acknowledged_write_outranks_a_later_one_that_was_never_replicated() {
     let mut cluster = Cluster::new();
@@ -268,6 +288,7 @@ fn late_acknowledgements_change_nothing() {
 
 #[test]
 fn a_dead_replica_is_sent_only_heartbeats() {
+    // Node 2 never replies.
     let mut primary = Node::new(1);
     primary.promote(1, 1..=2).unwrap();
     for _ in 0..1_000 {
@@ -297,22 +318,29 @@ fn a_healthy_replica_is_sent_each_entry_once() {
 
 #[test]
 fn a_long_divergent_log_is_repaired_in_few_rounds_despite_lost_messages() {
+    const DIVERGENT_WRITES: usize = 10_000;
+    // Each rejection doubles the step back, so the number of rounds is logarithmic.
+    const ROUNDS: usize = 19;
+    const HOPS_PER_ROUND: usize = 5;
+
     let mut cluster = Cluster::new();
     cluster.node(1).write("a").unwrap();
     cluster.deliver_all();
+
+    // Node 1 has not heard of the failover, so both nodes accept writes.
     cluster.node(2).promote(2, 1..=3).unwrap();
-    for _ in 0..10_000 {
+    for _ in 0..DIVERGENT_WRITES {
         cluster.node(1).write("lost").unwrap();
         cluster.node(2).write("b").unwrap();
     }
 
     // Each round is cut short, so the search must resume where it left off.
-    for _ in 0..19 {
+    for _ in 0..ROUNDS {
         cluster.lose_all_messages();
         cluster.node(2).heartbeat();
-        for _ in 0..5 {
+        for _ in 0..HOPS_PER_ROUND {
             cluster.deliver_one_hop(&[]);
         }
     }
-    assert_eq!(cluster.node(2).ack_count(10_001), 2);
+    assert_eq!(cluster.node(2).ack_count(1 + DIVERGENT_WRITES), 2);
 }

@@ -1,4 +1,7 @@
 //! Well-known wrong ways to replicate. Each test passes by showing the damage.
+//!
+//! `fails` searches the thread schedules for one in which its scenario panics. The test compares
+//! that schedule's `note!` lines, and its full trace, with the expected ones.
 
 use std::sync::mpsc::{SyncSender, sync_channel};
 

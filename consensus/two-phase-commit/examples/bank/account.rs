@@ -1,4 +1,7 @@
 //! A bank account as a [`Resource`]. An operation is the number of cents to add, such as "-30".
+//!
+//! Preparing a withdrawal reserves the money, so that committing it later cannot fail. The `bank`
+//! example and the tests both use this file.
 
 use two_phase_commit::{BoxError, Resource};
 

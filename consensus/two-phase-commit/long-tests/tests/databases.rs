@@ -2,6 +2,10 @@
 //!
 //! `.ci/databases cargo test -p two-phase-commit-long-tests` starts PostgreSQL and MariaDB. Without
 //! `POSTGRES_URL` and `MYSQL_URL`, the tests print SKIP and pass.
+//!
+//! Each test creates its own database, a `Bank`. The functions that are generic over `Server` call
+//! one participant directly, and `test_on_both_servers!` turns each of them into two tests. The last
+//! test runs a real coordinator in a child process that crashes.
 
 use std::env;
 use std::marker::PhantomData;
@@ -28,7 +32,9 @@ trait Server: Session {
     /// A statement that would make later operations fail if its effect outlived the transaction.
     const MAKE_SESSION_READ_ONLY: &'static str;
 
+    /// Opens a plain connection, for the test's own queries.
     fn connect(url: &str) -> Self;
+    /// Opens the participant under test.
     fn open(url: &str) -> Result<Database<Self>, BoxError>;
     fn kill_connections(&mut self, database: &str);
 }
@@ -103,6 +109,7 @@ impl<S: Server> Bank<S> {
         Some(Self { server_url, name, url, server: PhantomData })
     }
 
+    /// Opens a new participant with its own connections, as a restarted program would.
     fn participant(&self) -> Database<S> {
         S::open(&self.url).unwrap()
     }
@@ -165,6 +172,7 @@ fn a_prepared_transaction_survives_lost_connections<S: Server>(bank: &Bank<S>) {
         assert_eq!(participant.in_doubt().unwrap(), []);
     }
 
+    // Dropping the participant closes its connections too.
     bank.participant().prepare(tx(3), &add(-30)).unwrap();
     let restarted = bank.participant();
     assert_eq!(restarted.in_doubt().unwrap(), [tx(3)]);
@@ -213,6 +221,7 @@ fn a_wrongly_forced_outcome_is_reported_until_it_is_corrected<S: Server>(bank: &
         assert_eq!(participant.in_doubt().unwrap(), [tx(1)]);
     }
 
+    // The operator repairs the data by hand, and then forces the right outcome.
     S::connect(&bank.url).run(&add(-30)).unwrap();
     participant.force_outcome(tx(1), Outcome::Committed).unwrap();
     participant.decide(tx(1), Outcome::Committed).unwrap();
@@ -286,8 +295,9 @@ fn mariadb_votes_no_after_a_write_that_cannot_be_rolled_back() {
     }
 }
 
-/// MariaDB gets into this state only through a rare race, so an ordinary transaction stands in for
-/// the hidden one.
+/// After a rare race, MariaDB hides a prepared transaction from its list without committing it. The
+/// participant detects that by probing a row lock which every prepared transaction holds. The race
+/// cannot be forced, so an ordinary transaction holds the lock here.
 #[test]
 fn mariadb_does_not_acknowledge_a_transaction_that_is_unlisted_but_holds_its_locks() {
     let Some(bank) = Bank::<Conn>::create() else { return };
@@ -355,7 +365,8 @@ impl Coordinator {
         ];
         match variant {
             "lock" => Self::Lock(lock::Coordinator::open(log, participants).unwrap()),
-            _ => Self::Channel(channel::Coordinator::open(log, participants).unwrap()),
+            "channel" => Self::Channel(channel::Coordinator::open(log, participants).unwrap()),
+            _ => panic!("there is no variant {variant}"),
         }
     }
 
@@ -401,6 +412,7 @@ fn crash_and_recover(variant: &str, moment: &str, expected: [i64; 2]) {
     let Some(bob) = Bank::<Conn>::create() else { return };
     let directory = tempfile::tempdir().unwrap();
 
+    // The child crashes after both databases have prepared the transfer.
     let arguments = [variant, moment, directory.path().to_str().unwrap(), &ann.url, &bob.url];
     let child = Command::new(env::current_exe().unwrap())
         .args(["--exact", "crashing_child"])
@@ -421,11 +433,13 @@ fn crash_and_recover(variant: &str, moment: &str, expected: [i64; 2]) {
     wait_until(|| in_doubt().len() <= 2);
     assert_eq!(in_doubt(), left_by_crash);
 
+    // A coordinator with the child's log finishes the transfer.
     let log = DiskLog::open(directory.path()).unwrap();
     let recovered = Coordinator::open(variant, log, &ann.url, &bob.url);
     wait_until(|| in_doubt().is_empty());
     assert_eq!([ann.balance(), bob.balance()], expected, "{variant}, crash {moment} the write");
 
+    // It also commits and aborts new transfers as usual.
     recovered.commit(transfer(1)).unwrap();
     let overdraft = recovered.commit(transfer(1000));
     assert!(matches!(overdraft, Err(CommitError::Aborted(_))), "{overdraft:?}");

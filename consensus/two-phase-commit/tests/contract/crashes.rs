@@ -1,4 +1,8 @@
-//! The protocol on simulated machines, with a crash at every step and with random faults.
+//! Two-phase commit on simulated machines, with a crash at every step and with random faults.
+//!
+//! One coordinator moves money between three banks, each of which starts with 100. A crashed
+//! machine keeps only its disk. Once the faults end, every transfer must have happened at all of
+//! its banks or at none.
 //!
 //! This file is also an example of how to drive `protocol.rs` over a network.
 
@@ -14,6 +18,7 @@ use crate::account::Account;
 
 const COORDINATOR: NodeId = 0;
 const BANKS: [NodeId; 3] = [1, 2, 3];
+const ALL_NODES: [NodeId; 4] = [0, 1, 2, 3];
 const MS: Duration = Duration::from_millis(1);
 /// This is both the timeout for votes and the interval between retries.
 const TICK: Duration = Duration::from_millis(50);
@@ -33,6 +38,7 @@ impl fmt::Display for Message {
     }
 }
 
+/// One simulated machine.
 struct Node {
     role: Role,
     next_tick: Duration,
@@ -77,9 +83,16 @@ impl Process for Node {
     }
 }
 
+/// One bank's part of a transfer.
+struct Change {
+    bank: NodeId,
+    amount: i64,
+}
+
 struct Coordinator {
     protocol: CoordinatorState,
     next_tx: TxId,
+    /// No transaction may begin before the `Opened` record is on disk, or a restart could reuse IDs.
     epoch_is_durable: bool,
     vote_deadlines: BTreeMap<TxId, Duration>,
     /// The transactions whose commit record is being written, by the number of the write.
@@ -90,7 +103,8 @@ struct Coordinator {
 
 impl Coordinator {
     fn recover(disk: &[Record]) -> Self {
-        let protocol = CoordinatorState::recover(disk.to_vec(), 7).unwrap();
+        let id_for_empty_log = 7;
+        let protocol = CoordinatorState::recover(disk.to_vec(), id_for_empty_log).unwrap();
         Self {
             next_tx: protocol.first_tx(),
             protocol,
@@ -101,7 +115,7 @@ impl Coordinator {
         }
     }
 
-    fn begin(&mut self, changes: &[(NodeId, i64)], now: Duration, out: &mut Outbox<Node>) {
+    fn begin(&mut self, changes: &[Change], now: Duration, out: &mut Outbox<Node>) {
         if !self.epoch_is_durable {
             return;
         }
@@ -109,9 +123,9 @@ impl Coordinator {
         self.next_tx.number += 1;
 
         self.vote_deadlines.insert(tx, now + TICK);
-        self.protocol.begin(tx, changes.iter().map(|(id, _)| *id).collect());
-        for (id, change) in changes {
-            out.send(*id, Message::Prepare(tx, change.to_string()));
+        self.protocol.begin(tx, changes.iter().map(|change| change.bank).collect());
+        for change in changes {
+            out.send(change.bank, Message::Prepare(tx, change.amount.to_string()));
         }
     }
 
@@ -124,6 +138,7 @@ impl Coordinator {
             Input::Timer => self.tick(now, out),
             Input::Message { from, message } => self.receive(from, message, out),
             Input::Saved(write) => {
+                // Writes finish in order, and the `Opened` record is the first.
                 self.epoch_is_durable = true;
                 if let Some(tx) = self.logging.remove(&write) {
                     let participants = self.protocol.on_commit_logged(tx);
@@ -134,6 +149,7 @@ impl Coordinator {
         }
     }
 
+    /// Aborts the transactions whose votes are overdue, and resends unacknowledged commits.
     fn tick(&mut self, now: Duration, out: &mut Outbox<Node>) {
         let expired: Vec<_> =
             self.vote_deadlines.extract_if(.., |_, deadline| *deadline <= now).collect();
@@ -201,6 +217,7 @@ impl Bank {
     fn handle(&mut self, input: Input<Message>, out: &mut Outbox<Node>) {
         match input {
             Input::Start | Input::Timer => {
+                // Repeating its vote is how a bank asks the coordinator for the outcome.
                 for tx in self.protocol.in_doubt() {
                     self.reply_when_durable(Message::Yes(tx));
                 }
@@ -239,9 +256,10 @@ impl Bank {
     }
 }
 
+/// Starts all machines, and gives the coordinator time to log its epoch.
 fn start_world(seed: u64) -> World<Node> {
-    let mut world = World::new(seed, 0..=3, |id, disk: &Vec<Record>| Node::boot(id, disk));
-    for id in 0..=3 {
+    let mut world = World::new(seed, ALL_NODES, |id, disk: &Vec<Record>| Node::boot(id, disk));
+    for id in ALL_NODES {
         world.set_disk(id, MS..=3 * MS);
         world.start(id);
     }
@@ -249,7 +267,8 @@ fn start_world(seed: u64) -> World<Node> {
     world
 }
 
-fn begin(world: &mut World<Node>, changes: &[(NodeId, i64)]) {
+/// Starts a transaction, unless the coordinator is down or still recovering.
+fn begin(world: &mut World<Node>, changes: &[Change]) {
     world.call(COORDINATOR, |node, now, out| {
         if let Role::Coordinator(coordinator) = &mut node.role {
             coordinator.begin(changes, now, out);
@@ -287,6 +306,7 @@ fn final_balances(world: &mut World<Node>) -> [i64; 3] {
     })
 }
 
+/// A crash and immediate restart of a node, just before the given step of the simulation.
 #[derive(Clone, Copy, Debug)]
 struct Crash {
     step: usize,
@@ -302,11 +322,16 @@ struct Run {
 /// told the wrong outcome.
 fn run_transfer(seed: u64, crashes: &[Crash]) -> Run {
     let mut world = start_world(seed);
-    begin(&mut world, &[(1, -20), (2, 10), (3, 10)]);
+    let changes = [
+        Change { bank: 1, amount: -20 },
+        Change { bank: 2, amount: 10 },
+        Change { bank: 3, amount: 10 },
+    ];
+    begin(&mut world, &changes);
 
     let end = world.now() + TICK;
     let mut steps = 0;
-    let mut told = BTreeSet::new();
+    let mut reported_outcomes = BTreeSet::new();
     while world.now() < end {
         for crash in crashes.iter().filter(|crash| crash.step == steps) {
             world.crash(crash.node);
@@ -314,7 +339,7 @@ fn run_transfer(seed: u64, crashes: &[Crash]) -> Run {
         }
         world.step();
         steps += 1;
-        told.extend(reported(&world));
+        reported_outcomes.extend(reported(&world));
     }
 
     let outcome = match final_balances(&mut world) {
@@ -322,8 +347,8 @@ fn run_transfer(seed: u64, crashes: &[Crash]) -> Run {
         [100, 100, 100] => Outcome::Aborted,
         balances => panic!("seed {seed}, {crashes:?}: the balances are {balances:?}"),
     };
-    for told in told {
-        assert_eq!(told, outcome, "seed {seed}, {crashes:?}");
+    for reported_outcome in reported_outcomes {
+        assert_eq!(reported_outcome, outcome, "seed {seed}, {crashes:?}");
     }
     Run { steps, outcome }
 }
@@ -337,8 +362,9 @@ fn a_transfer_is_atomic_under_every_pair_of_crashes() {
 
         let mut crashes = Vec::new();
         for step in 0..without_crashes.steps {
-            crashes.extend((0..=3).map(|node| Crash { step, node }));
+            crashes.extend(ALL_NODES.map(|node| Crash { step, node }));
         }
+
         for (index, first) in crashes.iter().enumerate() {
             for second in &crashes[index..] {
                 let run = run_transfer(seed, &[*first, *second]);
@@ -355,14 +381,14 @@ fn no_money_is_lost_under_random_faults() {
     seeds(200, |seed| {
         let mut world = start_world(seed);
         let slow = Link::with_delay(MS..=60 * MS);
-        let lossy = Link::with_delay(MS..=9 * MS).loss(300);
+        let lost_per_thousand = 300;
+        let lossy = Link::with_delay(MS..=9 * MS).loss(lost_per_thousand);
         let faults = Chaos { links: vec![Link::default(), slow, lossy], ..Chaos::default() };
 
-        for round in 0..60 {
-            // This cycles through all six ordered pairs of banks.
-            let from = 1 + round % 3;
-            let to = 1 + (round + 1 + round / 3 % 2) % 3;
-            begin(&mut world, &[(from, -7), (to, 7)]);
+        let pairs_of_banks = [(1, 2), (2, 3), (3, 1), (1, 3), (2, 1), (3, 2)];
+        for (from, to) in pairs_of_banks.into_iter().cycle().take(60) {
+            let changes = [Change { bank: from, amount: -7 }, Change { bank: to, amount: 7 }];
+            begin(&mut world, &changes);
 
             let end = world.now() + 30 * MS;
             faults.run(&mut world, end, |_| ());

@@ -1,4 +1,9 @@
 //! What a running coordinator guarantees. `recovery.rs` covers restarts.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
+//!
+//! Each bank starts with a balance of 100. A transaction is a list of participant IDs, each with
+//! the amount to add there, and `transfer(amount)` moves money from participant 1 to participant 2.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
@@ -49,7 +54,8 @@ struct UnreplicatedBank {
 impl Participant for UnreplicatedBank {
     fn prepare(&self, tx: TxId, operation: &str) -> Result<(), BoxError> {
         self.bank.prepare(tx, operation)?;
-        // By the second time, the coordinator has had a retry interval to handle the first.
+        // Once the transaction is listed a second time, the coordinator has had a whole retry
+        // interval in which to mistake the first listing for a vote.
         for _ in 0..2 {
             self.was_listed.recv_timeout(TIMEOUT)?;
         }
@@ -107,7 +113,8 @@ fn the_log_forgets_transactions_that_have_ended() {
 fn a_lost_commit_is_sent_again() {
     let one = new_bank();
     let two = new_bank();
-    let coordinator = open(vec![(1, LossyBank::new(&one, 1)), (2, two.clone())]);
+    let decisions_to_lose = 1;
+    let coordinator = open(vec![(1, LossyBank::new(&one, decisions_to_lose)), (2, two.clone())]);
 
     coordinator.commit(transfer(70), TIMEOUT).unwrap();
     assert_eq!(final_balances([&one, &two]), [30, 170]);
@@ -116,12 +123,13 @@ fn a_lost_commit_is_sent_again() {
 #[test]
 fn a_lost_abort_is_sent_again() {
     let two = new_bank();
-    let lossy = LossyBank::new(&two, 2);
+    let decisions_to_lose = 2;
+    let lossy = LossyBank::new(&two, decisions_to_lose);
     let coordinator = open(vec![(1, new_bank()), (2, lossy.clone())]);
 
     // Participant 2 is asked first, so that it has prepared when the abort reaches it.
     coordinator.commit(vec![(2, "101".into()), (1, "-101".into())], TIMEOUT).unwrap_err();
-    wait_until(|| lossy.decisions_to_lose.load(SeqCst) < 2);
+    wait_until(|| lossy.decisions_to_lose.load(SeqCst) < decisions_to_lose);
     assert_eq!(final_balances([&two]), [100]);
 }
 
@@ -165,6 +173,7 @@ fn a_transaction_aborts_at_once_if_a_participant_is_overloaded() {
     let (slow, _allow_vote) = slow_participant();
     let coordinator = open(vec![(1, bank.clone()), (3, slow)]);
 
+    // Participant 3 never votes, so each transaction times out and leaves requests in its queue.
     let mut timeouts = 0;
     loop {
         let reason = abort_reason(coordinator.commit(vec![(3, String::new())], Duration::ZERO));
@@ -179,6 +188,8 @@ fn a_transaction_aborts_at_once_if_a_participant_is_overloaded() {
     // Participant 1 receives this prepare request before participant 3 turns out to be overloaded.
     let result = coordinator.commit(vec![(1, "-10".into()), (3, String::new())], TIMEOUT);
     assert_eq!(abort_reason(result), "participant 3 is overloaded");
+
+    // The withdrawal was aborted at participant 1, which still accepts other transactions.
     coordinator.commit(vec![(1, "1".into())], TIMEOUT).unwrap();
     assert_eq!(final_balances([&bank]), [101]);
 }
@@ -224,20 +235,24 @@ fn a_participant_that_panics_votes_no() {
 fn a_coordinator_does_not_decide_the_transactions_of_another() {
     let one = new_bank();
     let two = new_bank();
+
+    // The first coordinator commits `tx`, but its decision does not reach bank 1.
     let cut_off = LossyBank::new(&one, usize::MAX);
     let first = open(vec![(1, cut_off.clone()), (2, two.clone())]);
     first.commit(transfer(70), TIMEOUT).unwrap();
     let tx = one.in_doubt().unwrap()[0];
 
-    // The second coordinator receives a vote for `tx`. Any reply would precede its own commits.
+    // The second coordinator learns that `tx` is in doubt, and must not presume that it aborted.
+    // If it did, the bank would handle that abort before these two transfers have finished.
     let connected = LossyBank::new(&one, 0);
     let second = open(vec![(1, connected.clone()), (2, two.clone())]);
-    wait_until(|| connected.was_asked_for_votes.load(SeqCst));
+    wait_until(|| connected.was_asked_for_in_doubt.load(SeqCst));
     for _ in 0..2 {
         second.commit(transfer(5), TIMEOUT).unwrap();
     }
     assert!(one.in_doubt().unwrap().contains(&tx));
 
+    // Once the first coordinator reaches bank 1 again, all three transfers are complete.
     cut_off.decisions_to_lose.store(0, SeqCst);
     assert_eq!(final_balances([&one, &two]), [20, 180]);
 }

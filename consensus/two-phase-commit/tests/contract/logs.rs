@@ -1,4 +1,8 @@
-//! Logs keep their format, stay short, and never drop a record that recovery needs.
+//! Tests that the logs of coordinators and participants keep their format, stay short, and never
+//! drop a record that recovery needs.
+//!
+//! A log is shortened only once per 10,000 records or transactions, which is why several tests
+//! write tens of thousands. A bank starts with a balance of 100, and an operation is an amount.
 
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::{slice, thread};
@@ -32,6 +36,7 @@ fn the_text_of_records_is_stable() {
 #[test]
 fn a_log_in_an_unknown_format_is_refused() {
     let directory = tempfile::tempdir().unwrap();
+    // A `DiskLog` stores its format version as the ID of its write-ahead log.
     let version_2 = wal::Options::new(2);
     drop(wal::Wal::open(&directory, &version_2, |_| ()).unwrap());
 
@@ -39,7 +44,8 @@ fn a_log_in_an_unknown_format_is_refused() {
     assert!(error.contains("has format version 2"), "{error}");
 }
 
-/// Logs 45,000 commits across three restarts, ends all but one, and returns what remains.
+/// Logs about 45,000 commits across three restarts, and an end record for each except the one
+/// numbered `open`. Returns what remains of those 90,000 records.
 fn records_left_with_one_open_commit(open: u64) -> Vec<Record> {
     let directory = tempfile::tempdir().unwrap();
     let open_log = || DiskLog::open(&directory).unwrap();
@@ -76,29 +82,35 @@ fn truncation_drops_ended_transactions_but_keeps_the_epoch() {
 
 #[test]
 fn a_checkpoint_keeps_the_balance_and_the_transactions_in_doubt() {
+    const RESTARTS: u64 = 9;
+    const DEPOSITS_PER_RESTART: u64 = 3_000;
+
+    // One transaction stays prepared, and an operator aborts another. Both count as in doubt.
     let log = MemoryLog::default();
     let bank = open_bank(log.clone());
     bank.prepare(tx(0), "-30").unwrap();
     bank.prepare(tx(1), "-20").unwrap();
     bank.force_outcome(tx(1), Outcome::Aborted).unwrap();
 
-    for restart in 1..10 {
+    for restart in 1..=RESTARTS {
         let bank = open_bank(log.clone());
         assert_eq!(bank.in_doubt().unwrap(), [tx(0), tx(1)]);
 
-        for number in 0..3_000 {
-            let deposit = tx(restart * 3_000 + number);
+        for number in 0..DEPOSITS_PER_RESTART {
+            let deposit = tx(restart * DEPOSITS_PER_RESTART + number);
             bank.prepare(deposit, "1").unwrap();
             bank.decide(deposit, Outcome::Committed).unwrap();
             bank.sync().unwrap();
         }
-        assert!(log.records().unwrap().len() < 11_000);
+        assert!(log.records().unwrap().len() < 11_000, "no checkpoint has shortened the log");
     }
 
     let bank = open_bank(log);
     bank.decide(tx(0), Outcome::Committed).unwrap();
     bank.decide(tx(1), Outcome::Committed).expect_err("an operator forced an abort");
-    assert_eq!(bank.read(|account| account.balance), 100 + 27_000 - 30);
+
+    let deposited = i64::try_from(RESTARTS * DEPOSITS_PER_RESTART).unwrap();
+    assert_eq!(bank.read(|account| account.balance), 100 + deposited - 30);
     assert_eq!(bank.read(|account| account.reserved), 0);
 }
 
@@ -119,7 +131,8 @@ fn a_snapshot_replaces_the_earlier_records_on_disk() {
     }
     drop(log);
 
-    assert_eq!(DiskLog::open(&directory).unwrap().records().unwrap(), records[1..]);
+    let recovered = DiskLog::open(&directory).unwrap().records().unwrap();
+    assert_eq!(recovered, records[1..]);
 }
 
 /// A log in which forcing a commit record blocks until a second thread does the same.
@@ -142,6 +155,7 @@ impl Log for RendezvousLog {
     }
 }
 
+/// If the coordinator forced one record at a time, the first client would time out in the log.
 #[test]
 fn clients_of_the_lock_variant_force_their_commit_records_concurrently() {
     let log = RendezvousLog::default();

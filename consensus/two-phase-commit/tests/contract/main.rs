@@ -1,7 +1,7 @@
 //! Tests of the guarantees of two-phase commit.
 //!
-//! Every variant must pass the same tests, so each test file is compiled once per variant and
-//! imports that variant as `super::variant`. (`#[path = "."]` finds the files in this folder.)
+//! Every variant must pass the same tests, so their test files are compiled once per variant and
+//! import that variant as `super::variant`. (`#[path = "."]` finds the files in this folder.)
 
 #![expect(clippy::duplicate_mod, reason = "the same tests run against every variant")]
 

@@ -1,5 +1,6 @@
-//! Well-known wrong coordinators. Each test passes by showing the damage.
+//! Well-known bugs in two-phase commit coordinators. Each test passes by showing the damage.
 
+/// A participant with one account.
 #[derive(Default)]
 struct Bank {
     balance: i64,
@@ -20,6 +21,7 @@ impl Bank {
     }
 }
 
+/// A naive coordinator, which moves `amount` from the first bank to the second.
 fn transfer(banks: &mut [Bank; 2], amount: i64) -> Result<(), &'static str> {
     for (bank, change) in banks.iter_mut().zip([-amount, amount]) {
         let vote = bank.prepare(change);

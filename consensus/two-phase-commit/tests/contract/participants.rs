@@ -1,4 +1,7 @@
 //! An embedded participant must not report a sync as successful after a panic has lost records.
+//!
+//! An `Embedded` participant buffers its records until `sync` writes them to its log. The
+//! coordinator counts a vote or an acknowledgement only once `sync` has succeeded.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -9,10 +12,10 @@ use crate::support::{PanickingLog, open_bank};
 
 const TX: TxId = TxId { coordinator: 1, epoch: 1, number: 1 };
 
-/// Treats a panic as a failure, as the coordinator does.
-fn syncs(participant: &impl Participant) -> bool {
+/// Calls `sync`, and turns a panic into an error, as the coordinator does.
+fn try_sync(participant: &impl Participant) -> Result<(), BoxError> {
     let result = catch_unwind(AssertUnwindSafe(|| participant.sync()));
-    matches!(result, Ok(Ok(())))
+    result.unwrap_or_else(|_| Err("it panicked".into()))
 }
 
 #[test]
@@ -20,12 +23,12 @@ fn a_commit_is_not_acknowledged_after_the_log_panicked_on_it() {
     let is_decision = |record: &Record| matches!(record, Record::Decided(..));
     let bank = open_bank(PanickingLog::new(&MemoryLog::default(), is_decision));
     bank.prepare(TX, "1").unwrap();
-    assert!(syncs(&*bank));
+    try_sync(&*bank).unwrap();
 
     // The coordinator repeats the commit until a sync succeeds, and then forgets the transaction.
     for _ in 0..2 {
         bank.decide(TX, Outcome::Committed).unwrap();
-        assert!(!syncs(&*bank));
+        try_sync(&*bank).expect_err("the decision is not in the log");
     }
 }
 
@@ -55,6 +58,7 @@ fn a_snapshot_that_panics_loses_no_records() {
     for number in 0..10_000 {
         participant.prepare(TxId { number, ..TX }, "").unwrap();
     }
-    assert!(!syncs(&participant));
-    assert!(!syncs(&participant), "the records are still not in the log");
+
+    try_sync(&participant).expect_err("the checkpoint takes a snapshot, which panics");
+    try_sync(&participant).expect_err("the records are still not in the log");
 }

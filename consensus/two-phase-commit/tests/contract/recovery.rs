@@ -1,4 +1,10 @@
 //! What happens when a log fails, and when a coordinator or a participant restarts.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
+//!
+//! Clones of a `MemoryLog` share their records, so opening a clone simulates a restart. Each bank
+//! starts with a balance of 100. A transaction is a list of participant IDs, each with the amount
+//! to add there, and `transfer(amount)` moves money from participant 1 to participant 2.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
@@ -10,7 +16,7 @@ use super::variant::Coordinator;
 use crate::account::Account;
 use crate::support::{
     Bank, Fail, FailingLog, LossyBank, PanickingLog, TIMEOUT, abort_reason, final_balances,
-    new_bank, open_bank, participants, transfer, wait_until,
+    new_bank, open_bank, participants, transfer, wait_until, wait_until_settled,
 };
 
 const TX: TxId = TxId { coordinator: 1, epoch: 1, number: 1 };
@@ -20,7 +26,9 @@ fn fail_while_deciding(one: &Bank, two: &Bank, moment: Fail) -> MemoryLog {
     let log = MemoryLog::default();
     let failing = FailingLog::new(&log, moment);
     let coordinator = Coordinator::open(failing, participants(one, two)).unwrap();
-    assert_eq!(coordinator.commit(transfer(70), TIMEOUT), Err(CommitError::LogFailed));
+
+    let result = coordinator.commit(transfer(70), TIMEOUT);
+    assert_eq!(result, Err(CommitError::LogFailed));
 
     let next = coordinator.commit(transfer(1), TIMEOUT);
     assert_eq!(next, Err(CommitError::LogFailed), "no transaction may begin after the failure");
@@ -34,6 +42,7 @@ fn recovery_commits_a_transaction_only_if_its_commit_record_was_written() {
         let [one, two] = bank_logs.clone().map(open_bank);
         let log = fail_while_deciding(&one, &two, moment);
 
+        // The banks restart too, and must remember their votes.
         let [one, two] = bank_logs.map(open_bank);
         assert_eq!(one.in_doubt().unwrap().len(), 1);
         assert_eq!(two.in_doubt().unwrap().len(), 1);
@@ -49,10 +58,11 @@ fn recovery_ends_a_transaction_that_every_participant_had_already_committed() {
     let commit_record = Record::Committed(TX, [1].into());
     log.append(&commit_record);
 
-    // Recovery resends the commit before it asks for votes, and the bank replies in order.
+    // Recovery resends the commit before it asks what is in doubt, and the bank replies in order.
+    // So by the time the next transaction commits, the old one has been acknowledged.
     let bank = LossyBank::new(&new_bank(), 0);
     let coordinator = Coordinator::open(log.clone(), vec![(1, bank.clone())]).unwrap();
-    wait_until(|| bank.was_asked_for_votes.load(SeqCst));
+    wait_until(|| bank.was_asked_for_in_doubt.load(SeqCst));
     coordinator.commit(vec![(1, "1".into())], TIMEOUT).unwrap();
 
     assert!(!log.records().unwrap().contains(&commit_record));
@@ -68,7 +78,8 @@ fn a_commit_whose_end_record_was_lost_is_not_applied_twice() {
     coordinator.commit(transfer(70), TIMEOUT).unwrap();
 
     // The banks acknowledge the transfer before they vote again, so its end record comes first.
-    assert_eq!(coordinator.commit(transfer(1), TIMEOUT), Err(CommitError::LogFailed));
+    let result = coordinator.commit(transfer(1), TIMEOUT);
+    assert_eq!(result, Err(CommitError::LogFailed));
     drop(coordinator);
 
     let coordinator = Coordinator::open(log, participants(&one, &two)).unwrap();
@@ -77,15 +88,17 @@ fn a_commit_whose_end_record_was_lost_is_not_applied_twice() {
 }
 
 #[test]
-fn a_log_that_panics_has_failed_for_good() {
+fn a_log_that_panics_has_failed_permanently() {
     let one = new_bank();
     let two = new_bank();
     let log = MemoryLog::default();
     let panicking = PanickingLog::new(&log, |record| matches!(record, Record::Committed(..)));
     let coordinator = Coordinator::open(panicking, participants(&one, &two)).unwrap();
 
+    // The log panics only the first time, but the coordinator must not trust it again.
     for _ in 0..2 {
-        assert_eq!(coordinator.commit(transfer(1), TIMEOUT), Err(CommitError::LogFailed));
+        let result = coordinator.commit(transfer(1), TIMEOUT);
+        assert_eq!(result, Err(CommitError::LogFailed));
     }
     drop(coordinator);
 
@@ -103,11 +116,13 @@ fn logs_on_disk_can_be_reopened_as_soon_as_their_owner_is_dropped() {
         let two = open_bank(open_log("two"));
         assert_eq!(final_balances([&one, &two]), [balance, 200 - balance]);
 
+        // Opening a log fails while it is still open elsewhere.
         drop(Coordinator::open(open_log("coordinator"), vec![]).unwrap());
         let log = open_log("coordinator");
         let coordinator = Coordinator::open(log, participants(&one, &two)).unwrap();
         coordinator.commit(transfer(10), TIMEOUT).unwrap();
-        final_balances([&one, &two]);
+        wait_until_settled(&one);
+        wait_until_settled(&two);
 
         // The banks' logs stay open until the coordinator's threads have let go of the banks.
         drop(coordinator);
@@ -148,20 +163,22 @@ fn a_wrongly_forced_outcome_stays_in_doubt_until_it_is_corrected() {
         let two = new_bank();
         let log = fail_while_deciding(&one, &two, moment);
 
+        // An operator guesses the outcome, and gets it wrong at bank 1.
         let tx = one.in_doubt().unwrap()[0];
         one.force_outcome(tx, wrong).unwrap();
         two.force_outcome(tx, right).unwrap();
         assert_eq!(one.read(|account| account.reserved), 0, "forcing frees the reservation");
 
+        // Recovery confirms the outcome at bank 2. Bank 1 keeps working, but reports the conflict.
         let coordinator = Coordinator::open(log, participants(&one, &two)).unwrap();
-        final_balances([&two]);
+        wait_until_settled(&two);
         coordinator.commit(vec![(1, "0".into())], TIMEOUT).unwrap();
         assert!(one.in_doubt().unwrap().contains(&tx));
         let error = one.decide(tx, right).unwrap_err().to_string();
         assert!(error.contains("repair the data"), "{error}");
 
         one.force_outcome(tx, right).unwrap();
-        final_balances([&one]);
+        wait_until_settled(&one);
         one.force_outcome(tx, right).expect_err("it is not in doubt");
     }
 }

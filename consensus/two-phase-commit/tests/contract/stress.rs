@@ -1,4 +1,9 @@
-//! Random operations on real threads. `STRESS_SECONDS=180` makes the run longer.
+//! A stress test on real threads: clients make random transfers between three banks.
+//!
+//! After the coordinator restarts, the balances must reflect exactly the transfers that clients
+//! were told had committed. `STRESS_SECONDS=180` makes the run longer.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -11,6 +16,9 @@ use super::variant::Coordinator;
 use crate::support::{TIMEOUT, final_balances, new_bank, wait_until};
 
 const CLIENTS: usize = 4;
+const TRANSFERS_PER_CLIENT: usize = 50;
+/// The balance with which `new_bank` starts.
+const INITIAL_BALANCE: i64 = 100;
 
 #[test]
 fn random_operations_leave_exactly_the_committed_transfers() {
@@ -27,13 +35,15 @@ fn random_operations_leave_exactly_the_committed_transfers() {
         let expected = run_clients(coordinator);
 
         // The coordinator was dropped with votes still under way, so recovery has work to do.
+        // It starts only when the old coordinator's threads have let go of the banks.
         wait_until(|| banks.iter().all(|bank| Arc::strong_count(bank) == 1));
         let _recovered = Coordinator::open(log, participants()).unwrap();
         assert_eq!(final_balances(banks.each_ref()), expected);
     }
 }
 
-/// Returns the balances that the banks must have, according to what the clients were told.
+/// Runs the clients and then drops the coordinator. Returns the balances that the banks must have,
+/// according to what the clients were told.
 fn run_clients(coordinator: Coordinator) -> [i64; 3] {
     let coordinator = Arc::new(coordinator);
     let (done, finished) = crossbeam_channel::bounded(CLIENTS);
@@ -48,7 +58,7 @@ fn run_clients(coordinator: Coordinator) -> [i64; 3] {
     }
     drop(done);
 
-    let mut balances = [100; 3];
+    let mut balances = [INITIAL_BALANCE; 3];
     for _ in 0..CLIENTS {
         let changes = finished.recv_timeout(TIMEOUT).expect("a client panicked or hangs");
         for (balance, change) in balances.iter_mut().zip(changes) {
@@ -61,10 +71,11 @@ fn run_clients(coordinator: Coordinator) -> [i64; 3] {
 /// Returns how much the committed transfers changed each balance.
 fn run_transfers(coordinator: &Coordinator) -> [i64; 3] {
     let mut changes = [0; 3];
-    for _ in 0..50 {
+    for _ in 0..TRANSFERS_PER_CLIENT {
         let from = fastrand::usize(0..3);
         let to = (from + fastrand::usize(1..3)) % 3;
-        // Large amounts cause no votes, and short timeouts race with the last vote.
+
+        // Large amounts make a bank vote no, and short timeouts race with the last vote.
         let amount = fastrand::i64(1..80);
         let timeout = match fastrand::u8(0..2) {
             0 => Duration::from_micros(fastrand::u64(0..200)),

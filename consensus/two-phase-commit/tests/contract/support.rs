@@ -1,4 +1,7 @@
-//! Helpers, and participants and logs that misbehave on purpose.
+//! Shared helpers for the tests of two-phase commit.
+//!
+//! The usual participant is a [`Bank`] with one account, and an operation is the amount to add to
+//! it. The participants and logs at the end of this file misbehave on purpose.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
@@ -37,6 +40,7 @@ pub(crate) fn transfer(amount: i64) -> Operations {
     vec![(1, (-amount).to_string()), (2, amount.to_string())]
 }
 
+/// Returns why a transaction was aborted, and panics if it was not.
 #[track_caller]
 pub(crate) fn abort_reason(result: Result<(), CommitError>) -> String {
     match result {
@@ -45,6 +49,7 @@ pub(crate) fn abort_reason(result: Result<(), CommitError>) -> String {
     }
 }
 
+/// Polls `condition` until it is true, and panics after [`TIMEOUT`].
 #[track_caller]
 pub(crate) fn wait_until(condition: impl Fn() -> bool) {
     let start = Instant::now();
@@ -54,11 +59,16 @@ pub(crate) fn wait_until(condition: impl Fn() -> bool) {
     }
 }
 
-/// Waits until nothing is in doubt or reserved, and returns the balances.
+/// Waits until nothing is in doubt or reserved at a bank.
+pub(crate) fn wait_until_settled(bank: &Bank) {
+    wait_until(|| bank.in_doubt().unwrap().is_empty());
+    wait_until(|| bank.read(|account| account.reserved) == 0);
+}
+
+/// Waits until every bank has settled, and returns the balances.
 pub(crate) fn final_balances<const N: usize>(banks: [&Bank; N]) -> [i64; N] {
     for bank in banks {
-        wait_until(|| bank.in_doubt().unwrap().is_empty());
-        wait_until(|| bank.read(|account| account.reserved) == 0);
+        wait_until_settled(bank);
     }
     banks.map(|bank| bank.read(|account| account.balance))
 }
@@ -67,8 +77,10 @@ pub(crate) fn final_balances<const N: usize>(banks: [&Bank; N]) -> [i64; N] {
 #[derive(Debug)]
 pub(crate) struct LossyBank {
     bank: Bank,
+    /// The number of calls to `decide` that will still fail without reaching the bank.
     pub(crate) decisions_to_lose: AtomicUsize,
-    pub(crate) was_asked_for_votes: AtomicBool,
+    /// Whether the coordinator has called `in_doubt`.
+    pub(crate) was_asked_for_in_doubt: AtomicBool,
 }
 
 impl LossyBank {
@@ -76,7 +88,7 @@ impl LossyBank {
         Arc::new(Self {
             bank: Arc::clone(bank),
             decisions_to_lose: AtomicUsize::new(decisions_to_lose),
-            was_asked_for_votes: AtomicBool::new(false),
+            was_asked_for_in_doubt: AtomicBool::new(false),
         })
     }
 }
@@ -87,15 +99,16 @@ impl Participant for LossyBank {
     }
 
     fn decide(&self, tx: TxId, outcome: Outcome) -> Result<(), BoxError> {
-        let counted = self.decisions_to_lose.fetch_update(SeqCst, SeqCst, |n| n.checked_sub(1));
-        if counted.is_ok() {
+        let count_down = |left: usize| left.checked_sub(1);
+        let is_lost = self.decisions_to_lose.fetch_update(SeqCst, SeqCst, count_down).is_ok();
+        if is_lost {
             return Err("the message was lost".into());
         }
         self.bank.decide(tx, outcome)
     }
 
     fn in_doubt(&self) -> Result<Vec<TxId>, BoxError> {
-        self.was_asked_for_votes.store(true, SeqCst);
+        self.was_asked_for_in_doubt.store(true, SeqCst);
         self.bank.in_doubt()
     }
 
@@ -198,8 +211,8 @@ impl Log for PanickingLog {
 
     fn force(&self, records: &[Record]) -> Result<(), BoxError> {
         if records.iter().any(self.panics_at) {
-            let has_panicked = self.has_panicked.swap(true, SeqCst);
-            assert!(has_panicked, "on purpose");
+            let panicked_before = self.has_panicked.swap(true, SeqCst);
+            assert!(panicked_before, "the log panics on purpose, but only the first time");
         }
         self.log.force(records)
     }

@@ -1,3 +1,8 @@
+//! Checks the races between a coordinator's clients, its threads, its timeout and its log.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
+//! Participant 1 is a bank with a balance of 100, and an operation is the amount to add to it.
+//!
 //! `holds(n, scenario)` runs a scenario under every schedule with up to `n` preemptions. It
 //! returns the number of schedules, which the tests check to be sure that they explored something.
 //! Code inside `calm` runs under one schedule only, which keeps setup out of the search.
@@ -23,6 +28,7 @@ fn new_bank() -> Bank {
     Arc::new(Embedded::open(MemoryLog::default(), Account::new(100)).unwrap())
 }
 
+/// Waits until the bank has applied every outcome, and returns its balance.
 fn final_balance(bank: &Bank) -> i64 {
     while !bank.in_doubt().unwrap().is_empty() {
         thread::yield_now();
@@ -85,7 +91,13 @@ fn each_client_gets_the_result_of_its_own_transaction() {
 #[derive(Debug)]
 struct FailingLog {
     about_to_fail: Sender<()>,
-    panics: bool,
+    failure: Failure,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Failure {
+    Error,
+    Panic,
 }
 
 impl Log for FailingLog {
@@ -99,16 +111,19 @@ impl Log for FailingLog {
         }
         self.about_to_fail.send(())?;
         thread::yield_now();
-        assert!(!self.panics, "on purpose");
-        Err("the disk failed".into())
+        match self.failure {
+            Failure::Error => Err("the disk failed".into()),
+            Failure::Panic => panic!("on purpose"),
+        }
     }
 }
 
 #[test]
 fn the_log_is_closed_by_the_time_the_coordinator_is_dropped() {
     let schedules = holds(1, || {
+        // Nothing commits, so this log never fails. Its channel only shows when it is dropped.
         let (about_to_fail, receiver) = bounded(1);
-        let log = FailingLog { about_to_fail, panics: false };
+        let log = FailingLog { about_to_fail, failure: Failure::Error };
         let coordinator = calm(|| Coordinator::open(log, vec![(1, new_bank())]).unwrap());
         thread::yield_now();
 
@@ -120,9 +135,9 @@ fn the_log_is_closed_by_the_time_the_coordinator_is_dropped() {
 
 #[test]
 fn a_client_that_arrives_while_the_log_is_failing_or_panicking_gets_an_error() {
-    fn scenario(panics: bool) {
+    fn scenario(failure: Failure) {
         let (about_to_fail, failing) = bounded(1);
-        let log = FailingLog { about_to_fail, panics };
+        let log = FailingLog { about_to_fail, failure };
         let coordinator = Arc::new(Coordinator::open(log, vec![(1, new_bank())]).unwrap());
 
         let shared = Arc::clone(&coordinator);
@@ -137,6 +152,6 @@ fn a_client_that_arrives_while_the_log_is_failing_or_panicking_gets_an_error() {
     }
 
     // One schedule is enough, because the log's message forces the order that matters.
-    holds(0, || calm(|| scenario(false)));
-    holds(0, || calm(|| scenario(true)));
+    holds(0, || calm(|| scenario(Failure::Error)));
+    holds(0, || calm(|| scenario(Failure::Panic)));
 }

@@ -77,6 +77,7 @@ fn concurrent_syncs_write_the_records_of_a_participant_in_order() {
         bank.sync().unwrap();
         other.join().unwrap();
 
+        // If the decision came before the prepare record in the log, replaying would ignore it.
         assert_eq!(open_bank().read(|account| account.balance), 91);
     });
     assert!(schedules > 5, "{schedules}");

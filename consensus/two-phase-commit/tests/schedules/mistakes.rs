@@ -1,4 +1,7 @@
 //! A well-known wrong coordinator, and the schedule under which it hangs.
+//!
+//! `main.rs` replaces `std` with the `interleave` checker. `fails` searches the thread schedules for
+//! one that deadlocks, and the test compares its `note!` lines and its trace with the expected ones.
 
 use std::sync::mpsc::sync_channel;
 use std::sync::{Arc, Mutex};

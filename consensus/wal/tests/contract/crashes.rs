@@ -1,15 +1,26 @@
-//! Injects a power loss or an error at every system call, and corrupts files at random.
+//! Runs the log on a simulated disk, injects a power loss or an error at every system call, and
+//! corrupts files at random.
+//!
+//! A `Model` records what was appended and what was acknowledged. After a fault, the tests reopen
+//! the log on the states that the disk could be left in, and compare its records with the model.
 
 use std::error::Error;
 use std::io::ErrorKind;
 
 use crate::memory::disk::{Disk, Fault};
 use crate::memory::error::{AppendError, OpenError};
-use crate::memory::format::{Batch, Entry, Header, Record, StoredBatch};
+use crate::memory::format::{Batch, Entry, Header, Record, SECTOR, StoredBatch};
 use crate::memory::wal::Wal;
 
-/// The kind of the carried records. Other kinds tell apart the records before and after a recovery.
+// The kinds of records. They differ so that a stale record cannot pass for a later one.
+const ORDINARY: u8 = 1;
+const AFTER_CRASH: u8 = 2;
+const AFTER_ERROR: u8 = 3;
+/// Votes are carried records: the latest one is kept even when its segment is deleted.
 const VOTE: u8 = 200;
+
+/// Crashing the recovery as well is slow, so it is done for only one crash in this many.
+const CRASHES_PER_NESTED_CRASH: usize = 23;
 
 /// What the log is expected to contain.
 #[derive(Clone, Default)]
@@ -42,6 +53,7 @@ impl Model {
     fn append(&mut self, log: &Wal, kind: u8, lengths: &[usize]) -> Result<(), AppendError> {
         let first = self.records.len();
         for (index, &length) in (first..).zip(lengths) {
+            // The pattern differs between records, so that a misplaced one is noticed.
             let body = (0..length).map(|offset| (offset * 7 + index) as u8).collect();
             self.records.push(OwnedRecord { kind, body });
         }
@@ -49,6 +61,7 @@ impl Model {
         log.append_lazy(&records)
     }
 
+    /// Appends one record of each length, and waits until they are acknowledged.
     fn force(&mut self, log: &Wal, kind: u8, lengths: &[usize]) -> Result<(), AppendError> {
         self.append(log, kind, lengths)?;
         let last = log.force(&[])?;
@@ -58,22 +71,27 @@ impl Model {
     }
 
     /// Writes forced, lazy and carried records, creates and deletes segments, and shuts down.
+    ///
+    /// The lengths are arbitrary. They make batches of one to four sectors, in segments of eight.
     fn run_workload(&mut self, log: Wal) -> Result<(), Box<dyn Error>> {
         self.force(&log, VOTE, &[20])?;
-        self.force(&log, 1, &[280, 290, 10, 20])?;
-        self.append(&log, 1, &[30, 40])?;
-        self.force(&log, 1, &[200, 280, 280])?;
+        self.force(&log, ORDINARY, &[280, 290, 10, 20])?;
+        self.append(&log, ORDINARY, &[30, 40])?;
+        self.force(&log, ORDINARY, &[200, 280, 280])?;
         self.force(&log, VOTE, &[30])?;
-        self.force(&log, 1, &[600, 280, 5])?;
-        self.append(&log, 1, &[0])?;
+        self.force(&log, ORDINARY, &[600, 280, 5])?;
+        self.append(&log, ORDINARY, &[0])?;
+
         self.released = self.records.len() - 5;
         log.release(self.released as u64)?;
-        self.force(&log, 1, &[280, 280, 280, 280, 280])?;
+        self.force(&log, ORDINARY, &[280, 280, 280, 280, 280])?;
         self.force(&log, VOTE, &[10])?;
-        self.force(&log, 1, &[1500])?;
+        self.force(&log, ORDINARY, &[1500])?;
+
         self.released = self.records.len() - 1;
         log.release(self.released as u64)?;
-        self.append(&log, 1, &[100])?;
+        self.append(&log, ORDINARY, &[100])?;
+
         log.shutdown()?;
         self.acknowledged = self.records.len();
         Ok(())
@@ -113,10 +131,11 @@ impl Model {
         let mut model = self.clone();
         let log = model.open(disk).unwrap_or_else(|error| panic!("{error}"));
 
-        // With the length of the first lost record, any stale data after it would line up again.
+        // The new record is as long as the first lost one. If recovery has left stale data behind
+        // it, that data lines up again and is replayed.
         let first_lost = self.records.get(model.records.len());
         let length = first_lost.map_or(3, |record| record.body.len());
-        model.force(&log, 2, &[length]).unwrap();
+        model.force(&log, AFTER_CRASH, &[length]).unwrap();
         let disk = disk.after_crash(|_| false);
         drop(log);
 
@@ -135,7 +154,7 @@ impl Model {
     fn check_crashes_during_recovery(&self, disk: &Disk) {
         for call in 0.. {
             let disk = disk.after_restart();
-            disk.inject(Fault::PowerLoss(call));
+            disk.inject(Fault::PowerLoss { at_call: call });
             let opened = disk.open(|_| ());
             if opened.is_ok() {
                 // The recovery finished before it reached that call.
@@ -155,6 +174,7 @@ fn workload_calls() -> Vec<&'static str> {
     disk.calls()
 }
 
+/// Runs the workload until the fault stops it, and returns the disk and what it should contain.
 fn run_workload_with(fault: Fault) -> (Disk, Model) {
     let disk = Disk::default();
     let mut model = Model::default();
@@ -170,23 +190,23 @@ fn run_workload_with(fault: Fault) -> (Disk, Model) {
 fn every_acknowledged_record_survives_a_power_loss_at_any_system_call() {
     let mut crashes = 0;
     for call in 0..workload_calls().len() {
-        let (disk, model) = run_workload_with(Fault::PowerLoss(call));
+        let (disk, model) = run_workload_with(Fault::PowerLoss { at_call: call });
         for crashed in disk.possible_crashes() {
             crashes += 1;
-            // Doing this for every crash would take too long.
-            if crashes % 23 == 0 {
+            if crashes % CRASHES_PER_NESTED_CRASH == 0 {
                 model.check_crashes_during_recovery(&crashed);
             }
             model.check_recovery(&crashed);
         }
     }
-    assert!(crashes > 800, "{crashes}");
+    assert!(crashes > 800, "only {crashes} crashes were tried");
 }
 
 #[test]
 fn every_acknowledged_record_survives_an_error_in_any_system_call() {
     for (index, call) in workload_calls().into_iter().enumerate() {
-        let (disk, mut model) = run_workload_with(Fault::Error(index, ErrorKind::StorageFull));
+        let fault = Fault::Error { at_call: index, kind: ErrorKind::StorageFull };
+        let (disk, mut model) = run_workload_with(fault);
 
         // The program restarts without a reboot, so it may replay records that are only in the page
         // cache. It may act on them, so they must survive a power loss from then on.
@@ -194,21 +214,23 @@ fn every_acknowledged_record_survives_an_error_in_any_system_call() {
         let log = model.open(&disk).unwrap_or_else(|error| panic!("{call}: {error}"));
         model.check_all_crashes(&disk);
 
-        model.force(&log, 3, &[3]).unwrap();
+        model.force(&log, AFTER_ERROR, &[3]).unwrap();
         model.check_all_crashes(&disk);
     }
 }
 
 #[test]
 fn a_failed_log_rejects_all_calls_and_unlocks_its_directory() {
+    // A commit makes two system calls: a write and then a sync.
     for (fault, expected) in [
-        (Fault::Error(0, ErrorKind::Other), "cannot write a file"),
-        (Fault::Error(1, ErrorKind::Other), "cannot sync a file"),
-        (Fault::Panic(1), "the thread that wrote to the disk panicked"),
+        (Fault::Error { at_call: 0, kind: ErrorKind::Other }, "cannot write a file"),
+        (Fault::Error { at_call: 1, kind: ErrorKind::Other }, "cannot sync a file"),
+        (Fault::Panic { at_call: 1 }, "the thread that wrote to the disk panicked"),
     ] {
         let disk = Disk::default();
         let (log, _) = disk.open(|_| ()).unwrap();
         disk.inject(fault);
+
         let records = [Record::new(1, b"lost")];
         let message = log.force(&records).unwrap_err().to_string();
         assert!(message.starts_with(expected), "{message}");
@@ -230,18 +252,18 @@ fn a_failed_log_rejects_all_calls_and_unlocks_its_directory() {
 fn corrupt(bytes: &mut Vec<u8>, rng: &mut fastrand::Rng) {
     for _ in 0..rng.usize(1..4) {
         let offset = rng.usize(..=bytes.len());
-        let sector = offset / 512 * 512;
+        let sector = offset / SECTOR * SECTOR;
         match rng.u8(..6) {
             0 => bytes.truncate(offset),
             1 => bytes.resize(offset + rng.usize(..2000), rng.u8(..)),
             2 => {
-                let end = bytes.len().min(sector + 512);
+                let end = bytes.len().min(sector + SECTOR);
                 bytes[sector..end].fill(0);
             }
-            3 if bytes.len() >= 512 => {
-                let last_start = bytes.len() - 512;
+            3 if bytes.len() >= SECTOR => {
+                let last_start = bytes.len() - SECTOR;
                 let source = rng.usize(..=last_start);
-                bytes.copy_within(source..source + 512, sector.min(last_start));
+                bytes.copy_within(source..source + SECTOR, sector.min(last_start));
             }
             _ => {
                 for byte in bytes[offset..].iter_mut().take(rng.usize(..16)) {
@@ -259,7 +281,7 @@ fn corruption_never_causes_a_panic_or_a_wrong_record() {
     let log = model.open(&disk).unwrap();
     model.force(&log, VOTE, &[20]).unwrap();
     for lengths in [&[280, 280, 100, 900][..], &[700, 700, 10], &[280, 280, 980], &[10, 20]] {
-        model.force(&log, 1, lengths).unwrap();
+        model.force(&log, ORDINARY, lengths).unwrap();
     }
     let names = disk.file_names();
     assert_eq!(names.len(), 4, "three segments, and the file `newest`");
@@ -273,7 +295,9 @@ fn corruption_never_causes_a_panic_or_a_wrong_record() {
         let opened = disk.open(|entry| model.assert_was_appended(entry));
         rejected += usize::from(opened.is_err());
     }
-    assert!((5_000..19_900).contains(&rejected), "{rejected}");
+
+    // Damage to unused space is harmless, so both outcomes must have occurred often.
+    assert!((5_000..19_900).contains(&rejected), "{rejected} logs were rejected");
 }
 
 #[test]
@@ -281,17 +305,23 @@ fn after_a_clean_shutdown_every_flipped_bit_is_reported() {
     let disk = Disk::default();
     let mut model = Model::default();
     let log = model.open(&disk).unwrap();
-    model.force(&log, 1, &[80, 190]).unwrap();
-    model.append(&log, 1, &[300]).unwrap();
+    model.force(&log, ORDINARY, &[80, 190]).unwrap();
+    model.append(&log, ORDINARY, &[300]).unwrap();
     log.shutdown().unwrap();
 
-    // The header, the empty batch of carried records, and two batches.
-    for offset in (0..48).chain(512..544).chain(1024..1338).chain(1536..1874) {
+    // One bit is flipped in each byte that is in use. The rest of each sector is padding.
+    let header = 0..48;
+    let carried_batch = 512..544;
+    let forced_batch = 1024..1338;
+    let lazy_batch = 1536..1874;
+    for offset in header.chain(carried_batch).chain(forced_batch).chain(lazy_batch) {
         let corrupted = disk.after_restart();
-        corrupted.edit("00000000000000000001.wal", |bytes| bytes[offset] ^= 4);
+        corrupted.edit("00000000000000000001.wal", |bytes| bytes[offset] ^= 0b100);
         let opened = corrupted.open(|_| ());
         assert!(opened.is_err(), "a flipped bit in byte {offset} went unnoticed");
     }
+
+    // Without a flipped bit, the same log opens cleanly.
     let (_, recovery) = disk.open(|_| ()).unwrap();
     assert_eq!(recovery.torn_write, None);
 }
@@ -301,7 +331,7 @@ fn a_batch_is_only_valid_where_it_was_written() {
     let header = Header { log_id: 1, number: 1, first_sequence: 1, file_size: 4096 };
     let mut batch = Batch::default();
     batch.push(&Record::new(1, b"body"));
-    let bytes = batch.encode(&header, 1024, 1);
+    let bytes = batch.encode(&header, 1024, header.first_sequence);
     let is_valid = |header, offset| {
         let segment = [&vec![0; offset], bytes].concat();
         StoredBatch::decode(&segment, &header, offset).is_some()

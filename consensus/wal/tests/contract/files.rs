@@ -1,4 +1,17 @@
-//! Tests on real files.
+//! Tests of the write-ahead log on real files: what it replays, what it deletes, and what damage it
+//! reports.
+//!
+//! A log is a directory of numbered segment files, plus the files `newest` and `lock`. Many tests
+//! damage a `sample` log, whose segments have this layout:
+//!
+//! | Offset | Contents |
+//! |---|---|
+//! | 0 | the header |
+//! | 512 | the batch of carried records, which outlive deleted segments |
+//! | 1024, 2048, 3072 | one batch each, with one record |
+//!
+//! The fourth and last segment has only two records. They are followed by the *seal*, an empty batch
+//! that a clean shutdown writes.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -72,6 +85,7 @@ fn recover_sample(directory: &Path) -> Recovery {
     recovery
 }
 
+/// Returns the name and the contents of every file.
 fn files(directory: &Path) -> BTreeMap<String, Vec<u8>> {
     let mut files = BTreeMap::new();
     for entry in fs::read_dir(directory).unwrap() {
@@ -81,6 +95,7 @@ fn files(directory: &Path) -> BTreeMap<String, Vec<u8>> {
     files
 }
 
+/// Checks that opening fails with a message that contains `expected`, and changes no file.
 fn assert_rejected(directory: &Path, expected: &str) {
     let before = files(directory);
     let message = open(directory, &OPTIONS, |_| ()).unwrap_err().to_string();
@@ -98,39 +113,57 @@ fn overwrite(directory: &Path, segment: u64, offset: usize, new: &[u8]) {
 /// That callers share fsyncs depends on timing, so the schedule tests check it instead.
 #[test]
 fn the_records_of_concurrent_callers_are_replayed_in_order() {
+    #[derive(Debug, PartialEq)]
+    struct Replayed {
+        sequence: u64,
+        kind: u8,
+        body: Vec<u8>,
+    }
+
+    const WRITERS: u8 = 16;
+    const CALLS_PER_WRITER: u8 = 50;
+    let total_records = 2 * u64::from(WRITERS) * u64::from(CALLS_PER_WRITER);
+
     let parent = tempdir().unwrap();
     let directory = parent.path().join("does not").join("exist yet");
     let (log, _) = open(&directory, &Options::new(1), |_| ()).unwrap();
+
+    // Each call appends two records, whose kind is the index of the writer.
     thread::scope(|scope| {
-        for writer in 0..16_u8 {
+        for writer in 0..WRITERS {
             let log = &log;
             scope.spawn(move || {
-                for count in 0..50 {
+                for count in 0..CALLS_PER_WRITER {
                     let body = [count];
                     log.force(&[Record::new(writer, &body), Record::new(writer, b"next")]).unwrap();
                 }
             });
         }
     });
-    assert_eq!(log.counts().durable, 1600);
+    assert_eq!(log.counts().durable, total_records);
     drop(log);
 
     let mut entries = Vec::new();
-    let replay = |entry: Entry<'_>| entries.push((entry.sequence, entry.kind, entry.body.to_vec()));
+    let replay = |entry: Entry<'_>| {
+        let Entry { sequence, kind, body } = entry;
+        entries.push(Replayed { sequence, kind, body: body.to_vec() });
+    };
     let (log, recovery) = open(&directory, &Options::new(1), replay).unwrap();
-    assert_eq!(recovery, Recovery { last: 1600, torn_write: None });
+    assert_eq!(recovery, Recovery { last: total_records, torn_write: None });
 
-    // The two records of each call are adjacent.
-    let mut counts = [0; 16];
+    // The two records of each call are adjacent, and each writer's calls are in order.
+    let mut counts = [0; WRITERS as usize];
     for (pair, sequence) in entries.chunks(2).zip((1..).step_by(2)) {
-        let (_, writer, _) = pair[0];
-        let count = &mut counts[usize::from(writer)];
-        assert_eq!(pair[0], (sequence, writer, vec![*count]));
-        assert_eq!(pair[1], (sequence + 1, writer, b"next".to_vec()));
+        let kind = pair[0].kind;
+        let count = &mut counts[usize::from(kind)];
+        assert_eq!(pair[0], Replayed { sequence, kind, body: vec![*count] });
+        assert_eq!(pair[1], Replayed { sequence: sequence + 1, kind, body: b"next".to_vec() });
         *count += 1;
     }
-    assert_eq!(counts, [50; 16]);
-    assert_eq!(log.force(&[Record::new(0, b"")]).unwrap(), 1601);
+    assert_eq!(counts, [CALLS_PER_WRITER; WRITERS as usize]);
+
+    let next = log.force(&[Record::new(0, b"")]).unwrap();
+    assert_eq!(next, total_records + 1, "the numbering continues after a restart");
 }
 
 #[test]
@@ -140,9 +173,12 @@ fn a_lazy_record_becomes_durable_with_the_next_force_or_on_drop() {
     assert_eq!(log.counts().durable, 0);
     assert_eq!(log.counts().syncs, 0);
 
-    assert_eq!(log.force(&[Record::new(2, b"forced")]).unwrap(), 2);
+    let last = log.force(&[Record::new(2, b"forced")]).unwrap();
+    assert_eq!(last, 2);
+
     log.append_lazy(&[Record::new(1, b"lazy")]).unwrap();
-    assert_eq!(log.force(&[]).unwrap(), 3);
+    let last = log.force(&[]).unwrap();
+    assert_eq!(last, 3);
     assert_eq!(log.counts().durable, 3);
     assert_eq!(log.counts().syncs, 2);
 
@@ -154,6 +190,8 @@ fn a_lazy_record_becomes_durable_with_the_next_force_or_on_drop() {
 #[test]
 fn lazy_records_do_not_accumulate_in_memory() {
     let (_directory, log) = create(&Options::new(1));
+
+    // These records have 1 MiB each, and the log commits once more than 4 MiB are waiting.
     for _ in 0..10 {
         log.append_lazy(&[Record::new(1, &vec![0; 1 << 20])]).unwrap();
     }
@@ -165,25 +203,32 @@ fn release_deletes_segments_but_keeps_the_latest_carried_record_of_each_kind() {
     let (directory, log) = create(&OPTIONS);
     let directory = directory.path();
     let filler = [Record::new(9, &[0; 900])];
+
+    // Records 1 to 3 are carried, and the third replaces the first. Records 4 to 13 are filler.
     log.force(&[Record::carried(1, b"old"), Record::carried(2, b"other")]).unwrap();
     log.force(&[Record::carried(1, b"vote")]).unwrap();
     force_repeatedly(&log, 10, &filler);
+
     log.release(0).unwrap();
-    assert!(directory.join(segment_name(1)).exists());
+    assert!(directory.join(segment_name(1)).exists(), "no record has been released yet");
 
     let file_count = files(directory).len();
     log.release(u64::MAX).unwrap();
     assert_eq!(files(directory).len(), file_count - 1, "each commit deletes one segment");
+
+    // These calls release nothing more, but each of them is a commit.
     for _ in 0..file_count {
         log.release(0).unwrap();
     }
     assert_eq!(files(directory).len(), 3, "one segment, `newest` and `lock`");
+
+    // `u64::MAX` has released only the records that existed then, so these must be kept.
     force_repeatedly(&log, 10, &filler);
     drop(log);
 
     let mut replayed = Vec::new();
     open(directory, &OPTIONS, |entry| replayed.push((entry.sequence, entry.kind))).unwrap();
-    assert_eq!(replayed[..2], [(2, 2), (3, 1)]);
+    assert_eq!(replayed[..2], [(2, 2), (3, 1)], "records 2 and 3 are the latest of their kinds");
     let after_release = replayed.iter().filter(|(sequence, _)| *sequence > 13).count();
     assert_eq!(after_release, 10);
 }
@@ -193,6 +238,7 @@ fn segments_double_in_size_up_to_the_limit() {
     let (directory, log) = create(&Options { segment_bytes: 200_000, ..OPTIONS });
     force_repeatedly(&log, 20, &[Record::new(1, &[1; 3000]); 10]);
 
+    // The limit is rounded up to a whole number of 512-byte sectors.
     let size = |number| fs::metadata(directory.path().join(segment_name(number))).unwrap().len();
     assert_eq!([1, 2, 3, 4].map(size), [1 << 16, 1 << 17, 200_192, 200_192]);
 }
@@ -201,20 +247,32 @@ fn segments_double_in_size_up_to_the_limit() {
 fn a_large_carried_record_does_not_force_a_new_segment_per_commit() {
     let (directory, log) = create(&Options { max_record: 5000, ..OPTIONS });
     log.force(&[Record::carried(1, &[0; 5000])]).unwrap();
+
+    // The carried record is larger than a usual segment, and is copied into every new one.
     force_repeatedly(&log, 12, &[Record::new(2, b"")]);
-    assert!(files(directory.path()).len() < 8);
+
+    let file_count = files(directory.path()).len();
+    assert!(file_count < 8, "12 commits left {file_count} files");
 }
 
 #[test]
 fn corrupted_durable_data_is_reported_and_left_unchanged() {
-    for (segment, corrupted, reported) in [
-        (1, 520, 512),
-        (2, 2700, 2048),
-        (2, 3100, 3072),
-        (3, 40, 0),
-        (4, 1100, 1024),
-        (4, 2100, 2048),
-    ] {
+    /// The error reports the offset of the header or batch that contains the corrupted byte.
+    struct Case {
+        segment: u64,
+        corrupted: usize,
+        reported: usize,
+    }
+
+    let cases = [
+        Case { segment: 1, corrupted: 520, reported: 512 },
+        Case { segment: 2, corrupted: 2700, reported: 2048 },
+        Case { segment: 2, corrupted: 3100, reported: 3072 },
+        Case { segment: 3, corrupted: 40, reported: 0 },
+        Case { segment: 4, corrupted: 1100, reported: 1024 },
+        Case { segment: 4, corrupted: 2100, reported: 2048 },
+    ];
+    for Case { segment, corrupted, reported } in cases {
         let directory = sample();
         overwrite(directory.path(), segment, corrupted, b"?");
         let expected = format!("{} is damaged at byte {reported}:", segment_name(segment));
@@ -227,9 +285,12 @@ fn a_truncated_or_zeroed_segment_is_rejected() {
     let directory = sample();
     let path = directory.path().join(segment_name(4));
     let original = fs::read(&path).unwrap();
-    for (bytes, expected) in
-        [(&original[..2048], "size does not match"), (&[0; 4096], "no header"), (&[], "no header")]
-    {
+
+    let truncated = &original[..2048];
+    let zeroed: &[u8] = &[0; 4096];
+    let empty: &[u8] = &[];
+    let cases = [(truncated, "size does not match"), (zeroed, "no header"), (empty, "no header")];
+    for (bytes, expected) in cases {
         fs::write(&path, bytes).unwrap();
         assert_rejected(directory.path(), expected);
     }
@@ -256,6 +317,7 @@ fn a_segment_under_the_wrong_name_is_rejected() {
 #[test]
 fn the_format_version_is_optional_in_the_file_newest() {
     let directory = sample();
+    // This leaves only the number of the newest segment in the file.
     fs::write(directory.path().join("newest"), 4_u64.to_le_bytes()).unwrap();
     recover_sample(directory.path());
 }
@@ -283,17 +345,20 @@ fn a_torn_write_is_removed_and_reported_once() {
     assert_eq!(recover_sample(directory.path()).torn_write, None);
 }
 
-/// No later batch proves that the last one was durable. But a crash leaves sectors unwritten, and
-/// does not flip bits.
+/// Without the seal, nothing proves that the last batch was durable. But a crash only leaves sectors
+/// unwritten and does not change bytes, so the two kinds of damage can still be told apart.
 #[test]
 fn a_corrupted_last_batch_counts_as_torn_only_if_a_sector_is_all_zeros() {
     let directory = sample();
     let directory = directory.path();
+
+    // Remove the seal, and change one byte of the last batch.
     overwrite(directory, 4, SAMPLE_END, &[0; 512]);
     overwrite(directory, 4, SAMPLE_END - 500, b"?");
     let expected = format!("{} is damaged at byte {}", segment_name(4), SAMPLE_END - 1024);
     assert_rejected(directory, &expected);
 
+    // Now the second sector of that batch looks as if it was never written.
     overwrite(directory, 4, SAMPLE_END - 512, &[0; 512]);
     assert!(recover(directory).torn_write.is_some());
 }
@@ -318,6 +383,7 @@ fn a_file_with_an_unknown_format_version_is_rejected() {
         let directory = sample();
         let path = directory.path().join(&file);
         let mut bytes = fs::read(&path).unwrap();
+        // Both files store the version in bytes 8 to 11.
         assert_eq!(bytes[8..12], 1_u32.to_le_bytes());
 
         bytes[8] = 9;
@@ -344,7 +410,8 @@ fn one_oversized_record_rejects_the_whole_call() {
     assert!(matches!(error, AppendError::TooLarge { bytes: 3001, limit: 3000 }), "{error}");
 
     // The limit applies to each record. Together they may be larger than a segment.
-    assert_eq!(log.force(&[Record::new(0, &[0; 3000]); 5]).unwrap(), 5);
+    let last = log.force(&[Record::new(0, &[0; 3000]); 5]).unwrap();
+    assert_eq!(last, 5, "the rejected call has appended nothing");
     drop(log);
     assert_eq!(recover(directory.path()).last, 5);
 }

@@ -1,4 +1,8 @@
 //! Kills a real process while it writes to the log.
+//!
+//! The test starts itself as a child process, whose threads print a line for each record that the
+//! log has acknowledged. After the kill, the reopened log must contain all of those records. A
+//! record's kind is the index of its writer, and its body starts with its number.
 
 use std::env;
 use std::io::{BufRead as _, BufReader, Write as _, stdout};
@@ -10,6 +14,8 @@ use wal::{Options, Record, Wal};
 /// Passes the log's directory to the child process.
 const DIRECTORY_VARIABLE: &str = "COOKBOOK_WAL_CHILD";
 const WRITERS: usize = 4;
+/// Makes the records large enough to fill several segments.
+const PADDING: [u8; 200] = [7; 200];
 
 /// The number of records per writer. Each writer numbers its records consecutively, from 0.
 type RecordCounts = [u64; WRITERS];
@@ -23,7 +29,8 @@ fn open(directory: &str) -> (Wal, RecordCounts) {
         assert_eq!(entry.body[..8], count.to_le_bytes(), "writer {}", entry.kind);
         *count += 1;
     });
-    (opened.unwrap().0, counts)
+    let (log, _) = opened.unwrap();
+    (log, counts)
 }
 
 /// Prints the writer and the number of each record that has been acknowledged.
@@ -34,17 +41,19 @@ fn write_until_killed(directory: &str) {
         for (writer, count) in counts.into_iter().enumerate() {
             scope.spawn(move || {
                 for number in count.. {
-                    let body = [&number.to_le_bytes()[..], &[7; 200]].concat();
+                    let body = [&number.to_le_bytes()[..], &PADDING].concat();
                     log.force(&[Record::new(writer as u8, &body)]).unwrap();
-                    // A single write, so that the kill cannot leave half a line.
-                    stdout().lock().write_all(format!("{writer} {number}\n").as_bytes()).unwrap();
+
+                    // This is a single write, so that the kill cannot leave half a line.
+                    let line = format!("{writer} {number}\n");
+                    stdout().lock().write_all(line.as_bytes()).unwrap();
                 }
             });
         }
     });
 }
 
-/// Returns `None` for the lines that the test harness prints.
+/// Returns the writer and the record's number, or `None` for a line that the test harness printed.
 fn parse_line(line: &str) -> Option<(usize, u64)> {
     let (writer, number) = line.split_once(' ')?;
     Some((writer.parse().ok()?, number.parse().ok()?))
@@ -85,7 +94,10 @@ fn a_killed_process_loses_no_acknowledged_record() {
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path().to_str().unwrap();
     for round in 0..30 {
-        let acknowledged = run_and_kill(directory, 1 + round * 37 % 150);
+        // This scatters the kills between the 1st and the 150th record of a round.
+        let kill_after = 1 + round * 37 % 150;
+        let acknowledged = run_and_kill(directory, kill_after);
+
         let (_, recovered) = open(directory);
         for (acknowledged, recovered) in acknowledged.into_iter().zip(recovered) {
             assert!(recovered >= acknowledged, "{recovered} of {acknowledged} were recovered");

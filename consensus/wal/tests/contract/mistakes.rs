@@ -1,4 +1,7 @@
 //! Common mistakes in hand-written logs, shown on the simulated disk.
+//!
+//! Each test passes by showing the damage. `disk.after_crash(survives)` returns the disk after a
+//! power loss, and `survives` selects which of the unsynced changes reached it.
 
 use std::io::ErrorKind;
 
@@ -20,7 +23,9 @@ fn create_log(disk: &Disk) -> File {
 fn retrying_a_failed_fsync_loses_the_record() {
     let disk = Disk::default();
     let mut file = create_log(&disk);
-    disk.inject(Fault::Error(1, ErrorKind::Other));
+
+    // Call 0 is the write, and call 1 is the first sync.
+    disk.inject(Fault::Error { at_call: 1, kind: ErrorKind::Other });
     file.write_at(b"paid", 0).unwrap();
     file.sync().unwrap_err();
     file.sync().unwrap();
@@ -35,6 +40,7 @@ fn retrying_a_failed_fsync_loses_the_record() {
 fn a_length_prefix_does_not_detect_a_torn_write() {
     let disk = Disk::default();
     let mut file = create_log(&disk);
+    // The record spans two sectors of 512 bytes, and only the first of them will survive.
     let record = [&600_u32.to_le_bytes()[..], &[7; 600]].concat();
     file.write_at(&record, 0).unwrap();
 

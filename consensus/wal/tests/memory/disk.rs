@@ -2,6 +2,10 @@
 //!
 //! Each unsynced sector and each unsynced change to the directory may or may not survive a crash,
 //! independently of the others.
+//!
+//! A test creates a [`Disk`], opens a log on it, injects a [`Fault`], and then asks for the states
+//! that a crash could leave. The log itself sees only [`Directory`] and [`File`], which have the
+//! same methods as their real counterparts.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,6 +22,8 @@ use super::wal::Wal;
 
 /// With more unsynced changes than this, only some of their subsets are tried.
 const MAX_EXHAUSTIVE_CHANGES: usize = 9;
+const PSEUDORANDOM_SUBSETS: usize = 32;
+const LOG_ID: u64 = 7;
 
 /// A handle to a disk. Clones refer to the same disk.
 #[derive(Clone, Default)]
@@ -49,17 +55,21 @@ struct NameChange {
 struct Contents {
     /// What a read returns.
     cached: Vec<u8>,
+    /// What is certain to survive a power loss.
     durable: Vec<u8>,
+    /// The sectors that have been written since the last sync.
     dirty_sectors: BTreeSet<usize>,
 }
 
-/// A fault at the system call with the given index.
+/// A fault at the system call with the index `at_call`, counted from the last [`Disk::inject`].
 #[derive(Clone, Copy)]
 pub(crate) enum Fault {
     /// The power fails during this call, so all later calls fail too.
-    PowerLoss(usize),
-    Error(usize, ErrorKind),
-    Panic(usize),
+    PowerLoss { at_call: usize },
+    /// Only this call fails.
+    Error { at_call: usize, kind: ErrorKind },
+    /// This call panics.
+    Panic { at_call: usize },
 }
 
 thread_local! {
@@ -71,11 +81,12 @@ impl Disk {
     /// Opens a log with segments that hold only a few records.
     pub(crate) fn open(&self, replay: impl FnMut(Entry<'_>)) -> Result<(Wal, Recovery), OpenError> {
         CURRENT_DISK.set(self.clone());
-        Wal::open("log", &Options { segment_bytes: 4096, ..Options::new(7) }, replay)
+        Wal::open("log", &Options { segment_bytes: 4096, ..Options::new(LOG_ID) }, replay)
     }
 
+    /// Gives a test direct access to the files, without a log.
     pub(crate) fn directory(&self) -> Directory {
-        Directory(self.clone())
+        Directory { disk: self.clone() }
     }
 
     /// Schedules a fault. The next system call has index 0.
@@ -128,6 +139,7 @@ impl Disk {
     pub(crate) fn possible_crashes(&self) -> Vec<Self> {
         let changes = self.state().unsynced_changes();
         if changes <= MAX_EXHAUSTIVE_CHANGES {
+            // Each bit of a number says whether the change with that index survives.
             let subsets = 0..1 << changes;
             return subsets.map(|bits| self.after_crash(|index| bits >> index & 1 == 1)).collect();
         }
@@ -139,7 +151,8 @@ impl Disk {
             disks.push(self.after_crash(|index| index == pivot));
             disks.push(self.after_crash(|index| index != pivot));
         }
-        for seed in 0..32_usize {
+        for seed in 0..PSEUDORANDOM_SUBSETS {
+            // A multiplicative hash decides which changes survive, so every run tries the same sets.
             let hash = |index: usize| (seed * 31 + index).wrapping_mul(0x9e37_79b9) >> 13;
             disks.push(self.after_crash(|index| hash(index) & 1 == 1));
         }
@@ -161,14 +174,14 @@ impl Disk {
         let index = state.calls.len();
         state.calls.push(call);
         let kind = match state.fault {
-            Some(Fault::PowerLoss(first)) if first <= index => {
+            Some(Fault::PowerLoss { at_call }) if at_call <= index => {
                 // The interrupted call may take effect, but nothing becomes durable.
-                if first == index && !call.starts_with("sync") {
+                if at_call == index && !call.starts_with("sync") {
                     action(&mut state);
                 }
                 ErrorKind::Other
             }
-            Some(Fault::Error(failing, kind)) if failing == index => {
+            Some(Fault::Error { at_call, kind }) if at_call == index => {
                 // As on Linux, a failed fsync marks the data as clean and leaves it in the cache.
                 if call == "sync" {
                     for file in &mut state.files {
@@ -177,7 +190,7 @@ impl Disk {
                 }
                 kind
             }
-            Some(Fault::Panic(failing)) if failing == index => panic!("an injected panic"),
+            Some(Fault::Panic { at_call }) if at_call == index => panic!("an injected panic"),
             _ => return Ok(action(&mut state)),
         };
         Err(Failed::new(call, Path::new(path), kind.into()))
@@ -196,6 +209,7 @@ impl State {
         self.unsynced_names.len() + sectors
     }
 
+    /// Keeps the unsynced changes that `survives` selects. Names are numbered first, then sectors.
     fn crash(&mut self, survives: impl Fn(usize) -> bool) {
         let mut index = 0;
         for change in mem::take(&mut self.unsynced_names) {
@@ -236,10 +250,14 @@ impl Contents {
     }
 }
 
-pub(crate) struct Directory(Disk);
+/// The only directory of a disk.
+pub(crate) struct Directory {
+    disk: Disk,
+}
 
 pub(crate) struct File {
     disk: Disk,
+    /// The file's index in [`State::files`].
     index: usize,
 }
 
@@ -251,34 +269,34 @@ impl Directory {
         if was_locked {
             return Err(OpenError::InUse(path.to_owned()));
         }
-        Ok(Self(disk))
+        Ok(Self { disk })
     }
 
     pub(crate) fn list(&self) -> Result<Vec<String>, Failed> {
-        self.0.call("list", "log", |state| state.names.keys().cloned().collect())
+        self.disk.call("list", "log", |state| state.names.keys().cloned().collect())
     }
 
     pub(crate) fn read(&self, name: &str) -> Result<Vec<u8>, Failed> {
-        self.0.call("read", name, |state| state.files[state.names[name]].cached.clone())
+        self.disk.call("read", name, |state| state.files[state.names[name]].cached.clone())
     }
 
     pub(crate) fn create(&self, name: &str) -> Result<File, Failed> {
-        let index = self.0.call("create", name, |state| {
+        let index = self.disk.call("create", name, |state| {
             let index = state.files.len();
             state.files.push(Contents::default());
             state.set_name(name, Some(index));
             index
         })?;
-        Ok(File { disk: self.0.clone(), index })
+        Ok(File { disk: self.disk.clone(), index })
     }
 
     pub(crate) fn open_file(&self, name: &str) -> Result<File, Failed> {
-        let index = self.0.call("open file", name, |state| state.names[name])?;
-        Ok(File { disk: self.0.clone(), index })
+        let index = self.disk.call("open file", name, |state| state.names[name])?;
+        Ok(File { disk: self.disk.clone(), index })
     }
 
     pub(crate) fn rename(&self, from: &str, to: &str) -> Result<(), Failed> {
-        self.0.call("rename", to, |state| {
+        self.disk.call("rename", to, |state| {
             let file = state.names[from];
             state.set_name(from, None);
             state.set_name(to, Some(file));
@@ -286,11 +304,11 @@ impl Directory {
     }
 
     pub(crate) fn remove(&self, name: &str) -> Result<(), Failed> {
-        self.0.call("remove", name, |state| state.set_name(name, None))
+        self.disk.call("remove", name, |state| state.set_name(name, None))
     }
 
     pub(crate) fn sync(&self) -> Result<(), Failed> {
-        self.0.call("sync directory", "log", |state| {
+        self.disk.call("sync directory", "log", |state| {
             state.unsynced_names.clear();
             state.durable_names.clone_from(&state.names);
         })
@@ -299,7 +317,7 @@ impl Directory {
 
 impl Drop for Directory {
     fn drop(&mut self) {
-        self.0.state().is_locked = false;
+        self.disk.state().is_locked = false;
     }
 }
 

@@ -1,4 +1,8 @@
 //! The crate's source files, compiled again on top of a simulated disk.
+//!
+//! They reach the file system only through `super::disk`, which here is the `disk.rs` in this
+//! folder. The `contract` and `schedules` tests both include this module.
+
 #![allow(dead_code, unreachable_pub, reason = "these items are public or used in the real crate")]
 
 pub(crate) mod disk;

@@ -2,6 +2,9 @@
 //! naive group commit fails.
 //!
 //! The two `extern crate` lines replace the threads and locks in the source files with interleave's.
+//! `holds(n, scenario)` tries every schedule with up to `n` preemptions and returns their number,
+//! which each test checks to be sure that it explored something. `fails` returns a schedule in which
+//! its scenario panics.
 
 extern crate interleave as parking_lot;
 extern crate interleave as std;
@@ -21,6 +24,7 @@ use memory::format::Record;
 
 #[test]
 fn acknowledged_records_are_durable_and_callers_share_fsyncs() {
+    // This atomic is from `core`, so the checker ignores it and it keeps counting across schedules.
     static SCHEDULES_WITH_SHARED_FSYNC: AtomicUsize = AtomicUsize::new(0);
     let schedules = holds(2, || {
         let disk = Disk::default();
@@ -29,11 +33,14 @@ fn acknowledged_records_are_durable_and_callers_share_fsyncs() {
             log.force(&[Record::new(1, body)]).unwrap();
             assert!(disk.is_durable(body), "the record was acknowledged too early");
         };
+
         thread::scope(|scope| {
             scope.spawn(|| force(b"first"));
             scope.spawn(|| force(b"second"));
             force(b"third");
         });
+
+        // Three callers with fewer than three syncs must have shared one.
         if log.counts().syncs < 3 {
             SCHEDULES_WITH_SHARED_FSYNC.fetch_add(1, Relaxed);
         }
@@ -58,11 +65,16 @@ fn concurrent_forces_and_a_release_all_return() {
 
 #[test]
 fn a_commit_that_fails_or_panics_wakes_all_waiters() {
-    for fault in [Fault::Error(0, ErrorKind::Other), Fault::Panic(1)] {
+    // A commit makes two system calls: a write and then a sync.
+    let write_fails = Fault::Error { at_call: 0, kind: ErrorKind::Other };
+    let sync_panics = Fault::Panic { at_call: 1 };
+
+    for fault in [write_fails, sync_panics] {
         let schedules = holds(2, move || {
             let disk = Disk::default();
             let (log, _) = disk.open(|_| ()).unwrap();
             disk.inject(fault);
+
             thread::scope(|scope| {
                 for _ in 0..2 {
                     scope.spawn(|| log.force(&[Record::new(1, b"")]).unwrap_err());
@@ -81,6 +93,7 @@ struct NaiveLog {
     sync_finished: Condvar,
 }
 
+/// Records are numbered from 1. `written` and `durable` are the last record in each state.
 #[derive(Default)]
 struct State {
     written: u64,
@@ -88,20 +101,25 @@ struct State {
     is_syncing: bool,
 }
 
+/// Writes a record and returns its number once it is believed to be durable. `fsync` is given the
+/// last record that it covers.
 fn force(log: &NaiveLog, fsync: impl Fn(u64)) -> u64 {
     let mut state = log.state.lock().unwrap();
     state.written += 1;
     let record = state.written;
     note!("writes {record}");
+
     while state.durable < record {
         if state.is_syncing {
             state = log.sync_finished.wait(state).unwrap();
             continue;
         }
+
         state.is_syncing = true;
         let written = state.written;
         drop(state);
         fsync(written);
+
         state = log.state.lock().unwrap();
         state.durable = state.written; // The bug: this should be `written`.
         state.is_syncing = false;
@@ -115,7 +133,8 @@ fn force(log: &NaiveLog, fsync: impl Fn(u64)) -> u64 {
 #[test]
 fn a_record_written_during_the_fsync_is_acknowledged_too_early() {
     let schedule = fails(|| {
-        let (log, on_disk) = (NaiveLog::default(), AtomicU64::new(0));
+        let log = NaiveLog::default();
+        let on_disk = AtomicU64::new(0);
         let write = || {
             let record = force(&log, |written| {
                 note!("syncs up to {written}");

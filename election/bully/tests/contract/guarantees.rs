@@ -1,4 +1,12 @@
-//! One test per guarantee of a running node, on tokio's paused clock. `ring` runs this file too.
+//! Tests of a running election `Node`: failover, saving epochs, overload and stopping.
+//!
+//! A node is started with two callbacks: `send` passes a message to the network, and `save` writes
+//! an epoch to disk. The tests replace both, and run on tokio's paused clock, which jumps ahead
+//! whenever all tasks are waiting.
+//!
+//! The `bully` and `ring` crates both compile this file. Each one's `main.rs` provides the crate
+//! under test as `crate::algorithm`, one of its variants as `super::variant`, and
+//! `RECOVERY_DELAYS`, the number of message delays within which a leader is guaranteed.
 
 use std::collections::BTreeMap;
 use std::future::ready;
@@ -15,7 +23,7 @@ use crate::algorithm::{Core, Message, NodeId, Token};
 const MAX_DELAY: Duration = Duration::from_millis(10);
 /// No wait in these tests takes this long unless it would never end.
 const TIMEOUT: Duration = Duration::from_secs(10);
-const ALL: [NodeId; 5] = [2, 5, 1, 4, 3];
+const NODE_IDS: [NodeId; 5] = [2, 5, 1, 4, 3];
 
 /// Nodes that are connected by function calls, and their saved epochs.
 #[derive(Default)]
@@ -40,7 +48,7 @@ impl Cluster {
             ready(())
         };
 
-        let node = Node::start(Core::new(id, ALL, MAX_DELAY, saved_epoch), send, save);
+        let node = Node::start(Core::new(id, NODE_IDS, MAX_DELAY, saved_epoch), send, save);
         self.nodes.lock().unwrap().insert(id, node);
     }
 
@@ -62,7 +70,7 @@ impl Cluster {
     }
 }
 
-/// Node 2 of two, which last saved epoch 6.
+/// Node 2 of two. It last saved epoch 6, so it first tries to lead in epoch 7.
 fn highest_node() -> Core {
     Core::new(2, [1, 2], MAX_DELAY, 6)
 }
@@ -79,14 +87,15 @@ async fn wait_for_leader(node: &Node) -> Option<Token> {
     *token.unwrap()
 }
 
-async fn next<T>(receiver: &mut mpsc::Receiver<T>) -> Option<T> {
+/// Returns the next message, or `None` if the channel is closed. Panics after `TIMEOUT`.
+async fn recv_or_panic<T>(receiver: &mut mpsc::Receiver<T>) -> Option<T> {
     timeout(TIMEOUT, receiver.recv()).await.expect("nothing was received")
 }
 
 #[tokio::test(start_paused = true)]
 async fn the_next_highest_node_takes_over_when_the_leader_stops() {
     let cluster = Cluster::default();
-    for id in ALL {
+    for id in NODE_IDS {
         cluster.start(id);
     }
     let mut previous = cluster.agree_on(5).await;
@@ -112,12 +121,14 @@ async fn a_node_leads_only_once_its_epoch_is_saved() {
         async move { drop(finished.wait_for(|&saved| saved >= epoch).await) }
     };
     let node = Node::start(highest_node(), |_, _| (), save);
-    assert_eq!(next(&mut started_saves).await, Some(7));
+
+    assert_eq!(recv_or_panic(&mut started_saves).await, Some(7));
     assert_eq!(wait_for_leader(&node).await, None);
 
+    // The node learns of a greater token during the save, so it has to save another epoch first.
     node.token_rejected(Token { epoch: 41, id: 1 });
     finish_save.send_replace(7);
-    assert_eq!(next(&mut started_saves).await, Some(42));
+    assert_eq!(recv_or_panic(&mut started_saves).await, Some(42));
     assert_eq!(wait_for_leader(&node).await, None);
 
     finish_save.send_replace(42);
@@ -128,19 +139,21 @@ async fn a_node_leads_only_once_its_epoch_is_saved() {
 #[tokio::test(start_paused = true)]
 async fn a_node_reacts_without_waiting_for_its_next_deadline() {
     async fn time_until_next_send(sent: &mut mpsc::Receiver<Message>) -> Duration {
-        // The node has not run since the event, so these messages are older.
+        // The node has not run since the event, so discard what is queued: it was sent earlier.
         for _ in 0..sent.len() {
             sent.try_recv().unwrap();
         }
         let start = Instant::now();
-        next(sent).await;
+        recv_or_panic(sent).await;
         start.elapsed()
     }
 
     let (network, mut sent) = mpsc::channel(1_000);
-    let send = move |_, message| _ = network.try_send(message);
+    let send = move |_, message| {
+        let _ = network.try_send(message);
+    };
     let node = Node::start(middle_node(), send, |_| ready(()));
-    let request = next(&mut sent).await.unwrap();
+    let request = recv_or_panic(&mut sent).await.unwrap();
     wait_for_leader(&node).await.unwrap();
 
     node.receive(1, request);
@@ -171,13 +184,14 @@ async fn a_flooded_node_keeps_its_deadlines_and_yields_to_other_tasks() {
 
 #[tokio::test(start_paused = true)]
 async fn a_dropped_node_reports_no_leader_and_drops_its_callbacks() {
+    // The callback owns the sender, so the channel closes when the node drops the callback.
     let (held_by_send, mut closed) = mpsc::channel::<()>(1);
     let node = Node::start(highest_node(), move |_, _| _ = &held_by_send, |_| ready(()));
     let leader = node.leader();
     wait_for_leader(&node).await.unwrap();
 
     drop(node);
-    assert_eq!(next(&mut closed).await, None);
+    assert_eq!(recv_or_panic(&mut closed).await, None);
     assert_eq!(*leader.borrow(), None);
 }
 
@@ -195,27 +209,31 @@ async fn a_subscriber_can_wait_until_a_dropped_node_has_stopped() {
 
 #[tokio::test(start_paused = true)]
 async fn a_node_stops_leading_if_save_panics() {
+    // The callback owns the sender, so the channel closes when the node drops the callback.
     let (held_by_send, mut closed) = mpsc::channel::<()>(1);
     let save = |epoch| async move { assert!(epoch < 8, "the disk is full") };
     let node = Node::start(highest_node(), move |_, _| _ = &held_by_send, save);
     let token = wait_for_leader(&node).await.unwrap();
 
+    // The node leads in epoch 7. A greater token makes it save epoch 8, which panics.
     node.token_rejected(Token { id: 9, ..token });
-    assert_eq!(next(&mut closed).await, None);
+    assert_eq!(recv_or_panic(&mut closed).await, None);
     assert_eq!(*node.leader().borrow(), None);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_stalled_node_drops_messages_instead_of_queueing_them_all() {
     let (network, mut sent) = mpsc::channel(5_000);
-    let send = move |_, message| _ = network.try_send(message);
+    let send = move |_, message| {
+        let _ = network.try_send(message);
+    };
     let (finish_save, finished) = watch::channel(false);
     let save = move |_| {
         let mut finished = finished.clone();
         async move { drop(finished.wait_for(|&is_saved| is_saved).await) }
     };
     let node = Node::start(middle_node(), send, save);
-    let request = next(&mut sent).await.unwrap();
+    let request = recv_or_panic(&mut sent).await.unwrap();
     assert_eq!(wait_for_leader(&node).await, None, "it is stuck in `save`");
 
     for _ in 0..100_000 {
@@ -223,5 +241,7 @@ async fn a_stalled_node_drops_messages_instead_of_queueing_them_all() {
     }
     finish_save.send_replace(true);
     wait_for_leader(&node).await.unwrap();
+
+    // Each variant buffers at most about a thousand messages.
     assert!(sent.len() < 2_000, "{} answers were queued", sent.len());
 }

@@ -28,9 +28,10 @@ mod lock {
     mod guarantees;
 }
 
-/// The page guarantees a leader within this many message delays after the last fault.
+/// The README guarantees a leader within this many message delays after the last fault.
 const RECOVERY_DELAYS: u32 = 22;
 
+/// The clusters that `model_check.rs` explores exhaustively.
 const MODEL_BOUNDS: [Bounds; 2] =
     [Bounds { nodes: 2, timeouts: 4, crashes: 1 }, Bounds { nodes: 3, timeouts: 4, crashes: 0 }];
 

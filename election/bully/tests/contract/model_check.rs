@@ -1,7 +1,11 @@
-//! Checks every order of events in a small cluster with stateright. `ring` runs this file too.
+//! Uses the stateright model checker to try every order of events in a small cluster.
 //!
-//! A message that was sent can arrive at any later time, any number of times, or never. That covers
-//! loss, delay, reordering and duplication.
+//! It checks that no fencing token is used twice, even across crashes. A message that was sent can
+//! arrive at any later time, any number of times, or never. That covers loss, delay, reordering and
+//! duplication.
+//!
+//! The `bully` and `ring` crates both compile this file. Each one's `main.rs` provides the crate
+//! under test as `crate::algorithm` and the cluster sizes as `MODEL_BOUNDS`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::thread;
@@ -22,9 +26,11 @@ pub(crate) struct Bounds {
     pub(crate) crashes: u32,
 }
 
+/// The whole cluster at one moment.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct State {
     machines: BTreeMap<NodeId, Machine>,
+    /// Every message ever sent. Delivering one does not remove it, so it can arrive again.
     network: BTreeSet<Envelope>,
     /// The tokens that leaders held when they crashed.
     retired_tokens: BTreeSet<Token>,
@@ -32,11 +38,13 @@ pub(crate) struct State {
     crashes_left: u32,
 }
 
+/// One node and its disk.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Machine {
     id: NodeId,
     core: Core,
     saved_epoch: u64,
+    /// An epoch that is being written to disk. A crash loses it.
     pending_write: Option<u64>,
 }
 
@@ -129,6 +137,7 @@ impl Model for Bounds {
         for Outgoing { to, message } in machine.core.take_messages() {
             state.network.insert(Envelope { from: id, to, message });
         }
+        // An action that changes nothing leads to no new state.
         (state != *previous).then_some(state)
     }
 
@@ -156,6 +165,7 @@ impl Model for Bounds {
 fn no_token_is_used_twice_in_any_order_of_events() {
     let threads = thread::available_parallelism().map_or(1, usize::from);
     for bounds in MODEL_BOUNDS {
-        bounds.checker().threads(threads).spawn_bfs().join().assert_properties();
+        let checker = bounds.checker().threads(threads).spawn_bfs();
+        checker.join().assert_properties();
     }
 }

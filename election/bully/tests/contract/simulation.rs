@@ -1,4 +1,11 @@
-//! Runs the algorithm on a simulated network with injected faults. `ring` runs this file too.
+//! Runs an election algorithm on a simulated network with injected faults.
+//!
+//! A `simnet::World` holds the nodes, their disks, the network and a virtual clock. All its
+//! randomness comes from one seed, and `seeds` repeats a scenario with many seeds.
+//!
+//! The `bully` and `ring` crates both compile this file. Each one's `main.rs` provides the crate
+//! under test as `crate::algorithm`, `RECOVERY_DELAYS`, the number of message delays within which a
+//! leader is guaranteed, and an `UNRELATED_MESSAGE` that says nothing about the leader.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,9 +17,10 @@ use crate::algorithm::{Core, Message, NodeId, Outgoing, Token};
 use crate::{RECOVERY_DELAYS, UNRELATED_MESSAGE};
 
 /// The order matters only for the ring.
-const ALL: [NodeId; 5] = [2, 5, 1, 4, 3];
+const NODE_IDS: [NodeId; 5] = [2, 5, 1, 4, 3];
 /// This is the longest delay of a simulated link without faults.
 const MAX_DELAY: Duration = ms(2);
+/// A leader is guaranteed within this time after the last fault.
 pub(crate) const RECOVERY_TIME: Duration = MAX_DELAY.saturating_mul(RECOVERY_DELAYS);
 
 pub(crate) const fn ms(millis: u64) -> Duration {
@@ -22,6 +30,7 @@ pub(crate) const fn ms(millis: u64) -> Duration {
 /// Drives a `Core` in the simulator.
 pub(crate) struct Machine {
     pub(crate) core: Core,
+    /// Every message that this node has sent since it started.
     pub(crate) sent: Vec<Message>,
     /// This number is different for every start of every node.
     incarnation: u64,
@@ -95,7 +104,7 @@ pub(crate) fn new_world(seed: u64, ids: &[NodeId], max_delay: Duration) -> World
 
 /// Creates a world in which five nodes have elected node 5.
 pub(crate) fn world_with_leader() -> World<Machine> {
-    let mut world = new_world(1, &ALL, MAX_DELAY);
+    let mut world = new_world(1, &NODE_IDS, MAX_DELAY);
     world.start_all();
     run_until_agreed(&mut world);
     world
@@ -126,8 +135,8 @@ pub(crate) fn assert_stable_for(world: &mut World<Machine>, time: Duration) {
 #[test]
 fn the_highest_running_node_leads_within_the_guaranteed_time() {
     seeds(200, |seed| {
-        let mut world = new_world(seed, &ALL, MAX_DELAY);
-        for id in ALL {
+        let mut world = new_world(seed, &NODE_IDS, MAX_DELAY);
+        for id in NODE_IDS {
             world.set_disk(id, ms(0)..=ms(1));
         }
         world.start_all();
@@ -139,7 +148,7 @@ fn the_highest_running_node_leads_within_the_guaranteed_time() {
             crashes.run(&mut world, last_fault, |_| ());
             run_until_agreed(&mut world);
 
-            // Until then, messages from crashed nodes may still be in flight.
+            // Messages from crashed nodes may still be in flight, so let the recovery time pass.
             world.run_until(last_fault + RECOVERY_TIME, |_| ());
             assert_stable_for(&mut world, ms(100));
         }
@@ -166,7 +175,7 @@ fn there_can_be_two_leaders_but_no_token_is_used_twice() {
             had_two_leaders |= leaders > 1;
         };
 
-        let mut world = new_world(seed, &ALL, MAX_DELAY);
+        let mut world = new_world(seed, &NODE_IDS, MAX_DELAY);
         world.start_all();
         let chaos = Chaos { max_write_delay: ms(10), ..Chaos::default() };
         chaos.run(&mut world, ms(3_000), &mut check);
@@ -188,6 +197,7 @@ fn there_can_be_two_leaders_but_no_token_is_used_twice() {
 /// Node 5 is partitioned from the other nodes but can still reach the storage.
 #[test]
 fn fencing_tokens_protect_storage_from_a_second_leader() {
+    // The storage accepts a write only if it has not seen a greater token.
     let mut greatest = None;
     let mut try_write = |token: Token| {
         greatest = greatest.max(Some(token));
@@ -199,6 +209,7 @@ fn fencing_tokens_protect_storage_from_a_second_leader() {
     world.run_for(RECOVERY_TIME);
     let old = own_token(&world, 5).expect("node 5 still leads");
     let new = own_token(&world, 4).expect("node 4 leads too");
+
     assert!(try_write(old));
     assert!(try_write(new));
     assert!(!try_write(old), "the old leader is fenced off");
@@ -208,7 +219,8 @@ fn fencing_tokens_protect_storage_from_a_second_leader() {
         machine.send_and_save(out);
     });
     world.run_for(RECOVERY_TIME);
-    assert!(try_write(own_token(&world, 5).unwrap()), "it has taken a greater token");
+    let newest = own_token(&world, 5).expect("node 5 leads again");
+    assert!(try_write(newest), "it has taken a greater token");
 
     world.heal();
     run_until_agreed(&mut world);
@@ -233,9 +245,9 @@ fn the_highest_node_can_return_at_any_moment() {
 
 #[test]
 fn the_last_running_node_leads() {
-    for survivor in ALL {
+    for survivor in NODE_IDS {
         let mut world = world_with_leader();
-        for id in ALL.into_iter().filter(|&id| id != survivor) {
+        for id in NODE_IDS.into_iter().filter(|&id| id != survivor) {
             world.crash(id);
         }
         run_until_agreed(&mut world);
@@ -247,6 +259,7 @@ fn unrelated_messages_do_not_postpone_an_election() {
     let mut world = world_with_leader();
     world.crash(5);
 
+    // Every millisecond, each of the four survivors sends a message to the next one.
     for _ in 0..RECOVERY_TIME.as_millis() {
         for from in 1..=4 {
             let to = from % 4 + 1;
@@ -260,8 +273,8 @@ fn unrelated_messages_do_not_postpone_an_election() {
 #[test]
 fn a_disk_that_is_slower_than_every_timeout_only_delays_the_election() {
     let write_time = 10 * RECOVERY_TIME;
-    let mut world = new_world(1, &ALL, MAX_DELAY);
-    for id in ALL {
+    let mut world = new_world(1, &NODE_IDS, MAX_DELAY);
+    for id in NODE_IDS {
         world.set_disk(id, write_time..=write_time);
     }
     world.start_all();
@@ -283,11 +296,14 @@ fn a_follower_ignores_a_rejected_token() {
 
 #[test]
 fn messages_from_outside_the_cluster_are_ignored() {
+    let unknown_node = 99;
     let world = world_with_leader();
+
+    // Replay everything that the leader has sent, as if it came from the unknown node.
     for (_, machine) in world.nodes() {
         let mut changed = machine.core.clone();
         for &message in &world.node(5).unwrap().sent {
-            changed.receive(world.now(), 99, message);
+            changed.receive(world.now(), unknown_node, message);
         }
         assert_eq!(changed, machine.core);
     }
@@ -296,13 +312,13 @@ fn messages_from_outside_the_cluster_are_ignored() {
 #[test]
 #[should_panic(expected = "including node 9")]
 fn a_node_must_be_in_its_cluster() {
-    Core::new(9, ALL, MAX_DELAY, 0);
+    Core::new(9, NODE_IDS, MAX_DELAY, 0);
 }
 
 #[test]
 #[should_panic(expected = "at least 1 ms")]
 fn a_max_delay_of_zero_is_rejected() {
-    Core::new(1, ALL, Duration::ZERO, 0);
+    Core::new(1, NODE_IDS, Duration::ZERO, 0);
 }
 
 #[test]
@@ -314,5 +330,5 @@ fn a_duplicate_id_is_rejected() {
 #[test]
 #[should_panic(expected = "restore the saved epoch")]
 fn a_saved_epoch_that_has_no_successor_is_rejected() {
-    Core::new(1, ALL, MAX_DELAY, u64::MAX);
+    Core::new(1, NODE_IDS, MAX_DELAY, u64::MAX);
 }

@@ -1,5 +1,10 @@
-//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions. It
-//! returns the number of schedules, which each test checks to be sure that it explored something.
+//! Tests that an election `Node` loses no wakeup, however its task and its callers are interleaved.
+//!
+//! `holds(n, scenario)` runs a scenario under every thread schedule with up to `n` preemptions, and
+//! fails if any of them panics or deadlocks. It returns the number of schedules, which each test
+//! checks to be sure that it explored something. Timeouts never fire in these tests.
+//!
+//! `main.rs` compiles this file once per variant and provides that variant as `super::variant`.
 
 use std::future::ready;
 use std::time::Duration;
@@ -16,7 +21,10 @@ const MAX_DELAY: Duration = Duration::from_hours(1);
 #[test]
 fn a_subscriber_sees_a_new_leader_and_then_the_node_stopping() {
     let schedules = holds(2, || {
-        let node = Node::start(Core::new(1, [1, 2], MAX_DELAY, 0), |_, _| (), |_| ready(()));
+        let core = Core::new(1, [1, 2], MAX_DELAY, 0);
+        let send = |_to, _message| ();
+        let save = |_epoch| ready(());
+        let node = Node::start(core, send, save);
         let mut leader = node.leader();
 
         node.receive(2, Message::Coordinator { epoch: 9 });
@@ -33,10 +41,17 @@ fn a_subscriber_sees_a_new_leader_and_then_the_node_stopping() {
 fn a_message_that_arrives_during_a_save_is_answered() {
     let schedules = holds(2, || {
         let (network, mut sent) = mpsc::channel(8);
-        let send = move |_, message| _ = network.try_send(message);
-        let node = Node::start(Core::new(2, [1, 2], MAX_DELAY, 0), send, |_| yield_now());
+        let send = move |_to, message| {
+            let _ = network.try_send(message);
+        };
+        // As the highest node, it saves a new epoch at once. Yielding lets a message arrive then.
+        let core = Core::new(2, [1, 2], MAX_DELAY, 0);
+        let save = |_epoch| yield_now();
+        let node = Node::start(core, send, save);
 
         node.receive(1, Message::Election);
+
+        // Skip the heartbeats. If the answer never comes, the checker reports a deadlock.
         loop {
             let message = block_on(sent.recv()).unwrap();
             if message == Message::Ok {

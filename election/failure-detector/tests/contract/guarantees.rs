@@ -1,4 +1,10 @@
-//! One test per guarantee. Time is just a number here, so nothing waits.
+//! Tests of when a failure detector suspects a node, and when it must not.
+//!
+//! A detector takes the time as an argument, so the tests advance a counter in units of `STEP` and
+//! never wait.
+//!
+//! `main.rs` compiles this file once per variant. It provides that variant as `super::variant`, and
+//! `super::new_detector`, whose detector notices a crash within about ten steps.
 
 use std::time::Duration;
 
@@ -6,6 +12,10 @@ use super::new_detector;
 use super::variant::Detector;
 use crate::STEP;
 
+/// A silent node must be suspected by this step at the latest.
+const LATEST_STEP: u32 = 11;
+
+/// A node that the detector reported, and the step of `Observer::run` in which it did.
 #[derive(Debug)]
 struct Suspicion {
     node: u32,
@@ -46,21 +56,30 @@ impl Observer {
 #[test]
 fn a_silent_node_is_reported_once_and_so_is_its_recovery() {
     let mut observer = Observer::monitoring(&[1, 2]);
-    assert!(!observer.detector.heartbeat(1, observer.now));
+    let has_recovered = observer.detector.heartbeat(1, observer.now);
+    assert!(!has_recovered, "node 1 was not suspected");
 
     let suspicions = observer.run(100, &[1]);
-    assert!(matches!(suspicions[..], [Suspicion { node: 2, step: ..=11 }]), "{suspicions:?}");
+    assert!(
+        matches!(suspicions[..], [Suspicion { node: 2, step: ..=LATEST_STEP }]),
+        "{suspicions:?}"
+    );
 
-    assert!(observer.detector.heartbeat(2, observer.now));
-    assert!(!observer.detector.heartbeat(2, observer.now));
-    assert!(observer.run(10, &[1, 2]).is_empty());
+    let has_recovered = observer.detector.heartbeat(2, observer.now);
+    assert!(has_recovered);
+    let has_recovered_again = observer.detector.heartbeat(2, observer.now);
+    assert!(!has_recovered_again);
+
+    let suspicions = observer.run(10, &[1, 2]);
+    assert!(suspicions.is_empty(), "{suspicions:?}");
 }
 
 #[test]
 fn a_pause_of_the_observer_does_not_count_against_any_node() {
     let mut observer = Observer::monitoring(&[1, 2]);
     observer.now += 1_000 * STEP;
-    assert!(observer.run(1, &[]).is_empty());
+    let suspicions = observer.run(1, &[]);
+    assert!(suspicions.is_empty(), "{suspicions:?}");
 
     // Node 2 has really crashed during the pause.
     let suspicions = observer.run(20, &[1]);
@@ -70,6 +89,8 @@ fn a_pause_of_the_observer_does_not_count_against_any_node() {
 #[test]
 fn a_burst_of_queued_heartbeats_does_not_change_the_detection_time() {
     let mut observer = Observer::monitoring(&[1]);
+
+    // The observer is paused, and then receives all the heartbeats of that time almost at once.
     observer.now += 1_000 * STEP;
     for _ in 0..1_000 {
         observer.detector.heartbeat(1, observer.now);
@@ -77,13 +98,17 @@ fn a_burst_of_queued_heartbeats_does_not_change_the_detection_time() {
     }
 
     let suspicions = observer.run(100, &[]);
-    assert!(matches!(suspicions[..], [Suspicion { node: 1, step: 2..=11 }]), "{suspicions:?}");
+    assert!(
+        matches!(suspicions[..], [Suspicion { node: 1, step: 2..=LATEST_STEP }]),
+        "{suspicions:?}"
+    );
 }
 
 #[test]
 fn a_node_that_slows_down_causes_few_false_alarms() {
     let mut observer = Observer::monitoring(&[1]);
 
+    // The node now sends a heartbeat in only one step out of five.
     let mut false_alarms = 0;
     for _ in 0..200 {
         false_alarms += observer.run(1, &[1]).len();
@@ -97,8 +122,10 @@ fn a_removed_node_is_not_reported() {
     let mut observer = Observer::monitoring(&[1]);
     observer.detector.remove(&1);
 
-    assert!(observer.run(100, &[]).is_empty());
-    assert!(!observer.detector.heartbeat(1, observer.now));
+    let suspicions = observer.run(100, &[]);
+    assert!(suspicions.is_empty(), "{suspicions:?}");
+    let has_recovered = observer.detector.heartbeat(1, observer.now);
+    assert!(!has_recovered, "node 1 was not suspected");
 }
 
 #[test]
@@ -107,7 +134,8 @@ fn the_clock_may_start_anywhere_and_repeat_a_value() {
     let start = Duration::from_secs(1 << 40);
 
     for _ in 0..3 {
-        assert!(!detector.heartbeat(1, start));
+        let has_recovered = detector.heartbeat(1, start);
+        assert!(!has_recovered);
         assert!(detector.check(start).is_empty());
     }
     assert!(detector.check(start + STEP).is_empty());

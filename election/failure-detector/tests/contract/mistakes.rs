@@ -42,7 +42,7 @@ fn a_dead_node_is_reported_on_every_check() {
     for second in 1..=60 {
         reports += monitor.check(second * 1_000).len();
     }
-    assert_eq!(reports, 59);
+    assert_eq!(reports, 59, "every check but the first reports the node");
 }
 
 /// The timeout equals the heartbeat interval, so a heartbeat that is 10 ms late looks like a crash.

@@ -1,4 +1,10 @@
 //! Tests of the lease, on SQLite and on the PostgreSQL server at `POSTGRES_URL`.
+//!
+//! `for_each_backend` runs a test with the URL of each database. The `holds_on_*` functions also
+//! rerun it for every point at which a future wrapped in `cancel_anywhere` can be dropped.
+//!
+//! `holder` and `competitor` are not tests. `Process::start` runs them in child processes, which
+//! the real tests pause and kill, and whose `report` lines they read.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -33,6 +39,10 @@ async fn is_lost_within(guard: &LeaseGuard, time: Duration) -> bool {
     timeout(time, guard.lost()).await.is_ok()
 }
 
+async fn is_held(guard: &LeaseGuard) -> bool {
+    !is_lost_within(guard, Duration::ZERO).await
+}
+
 #[tokio::test]
 async fn dropping_the_guard_passes_the_lease_on_with_a_higher_token() {
     for_each_backend("dropping_the_guard", async |url| {
@@ -45,7 +55,7 @@ async fn dropping_the_guard_passes_the_lease_on_with_a_higher_token() {
             assert!(guard.fencing_token() > last_token);
             let stolen = timeout(SECOND / 2, second.acquire("test")).await;
             assert!(stolen.is_err(), "there are two holders");
-            assert!(!is_lost_within(&guard, Duration::ZERO).await);
+            assert!(is_held(&guard).await);
 
             let start = Instant::now();
             drop(guard);
@@ -64,7 +74,7 @@ async fn a_live_holder_keeps_the_lease() {
 
         let stolen = timeout(5 * SECOND, lease.acquire("test")).await;
         assert!(stolen.is_err(), "there are two holders");
-        assert!(!is_lost_within(&guard, Duration::ZERO).await);
+        assert!(is_held(&guard).await);
     })
     .await;
 }
@@ -78,7 +88,7 @@ async fn a_candidate_with_a_shorter_duration_respects_the_holders() {
 
         let stolen = timeout(2 * SECOND, candidate.acquire("test")).await;
         assert!(stolen.is_err(), "there are two holders");
-        assert!(!is_lost_within(&guard, Duration::ZERO).await);
+        assert!(is_held(&guard).await);
     })
     .await;
 }
@@ -111,7 +121,7 @@ async fn leases_with_different_names_are_independent() {
 
         let report_guard = acquire(&report).await;
         let _import_guard = acquire(&import).await;
-        assert!(!is_lost_within(&report_guard, Duration::ZERO).await);
+        assert!(is_held(&report_guard).await);
     })
     .await;
 }
@@ -162,6 +172,7 @@ fn a_cancelled_holder_query_affects_no_later_call() {
 fn a_cancelled_lost_does_not_miss_the_loss() {
     holds_on_sqlite(async |url| {
         let guard = acquire(&open(&url, SECOND).await).await;
+        // This looks to the holder as if another process had taken over.
         execute(&url, "UPDATE leases SET token = token + 1").await;
 
         while cancel_anywhere(guard.lost()).await.is_none() {}
@@ -180,7 +191,8 @@ fn a_cancelled_run_keeps_the_lease_and_loses_no_output_of_cancel_safe_work() {
         while result.is_none() {
             result = cancel_anywhere(guard.run(receiver.recv())).await;
         }
-        assert_eq!(result, Some(Some(Some(7))));
+        let output = result.unwrap().expect("the lease is still held");
+        assert_eq!(output, Some(7));
     });
 }
 
@@ -227,7 +239,7 @@ async fn holder() {
         let guard = lease.acquire("test").await.unwrap();
         let token = guard.fencing_token();
         loop {
-            let is_lost = is_lost_within(&guard, Duration::ZERO).await;
+            let is_lost = !is_held(&guard).await;
             let write = query("UPDATE fenced SET token = $1 WHERE token <= $1").bind(token);
             let result = write.execute(&mut storage).await;
             if is_lost {
@@ -285,7 +297,7 @@ async fn competitor() {
         for _ in 0..fastrand::u32(2..60) {
             // The time is read first, so the lease was still held at the time that is reported.
             let now = unix_time().as_micros();
-            if is_lost_within(&guard, Duration::ZERO).await {
+            if !is_held(&guard).await {
                 break;
             }
             report(&format!("{} {} {now}", guard.fencing_token(), process::id()));
@@ -300,18 +312,20 @@ async fn competitor() {
 #[derive(Debug)]
 struct Tenure {
     pid: u64,
-    first: u64,
-    last: u64,
+    first_micros: u64,
+    last_micros: u64,
 }
 
+/// Adds the lines that a `competitor` has reported to `tenures`, which is keyed by fencing token.
 fn record_tenures(tenures: &mut BTreeMap<u64, Tenure>, lines: Vec<String>) {
     for line in lines {
         let numbers: Vec<_> = line.split(' ').map_while(|word| word.parse().ok()).collect();
         let [token, pid, time] = numbers[..] else { panic!("a competitor has failed: {line}") };
 
-        let tenure = tenures.entry(token).or_insert(Tenure { pid, first: time, last: time });
+        let tenure =
+            tenures.entry(token).or_insert(Tenure { pid, first_micros: time, last_micros: time });
         assert_eq!(tenure.pid, pid, "two processes had the token {token}");
-        tenure.last = time;
+        tenure.last_micros = time;
     }
 }
 
@@ -327,7 +341,8 @@ async fn run_chaos_test(mut deployment: Deployment) {
     let mut faults = 0;
 
     let end = Instant::now() + chaos_duration(5);
-    // The last check also shows that the lease still changes hands after all the faults.
+    // Keep going until there have been at least four holders, and a new one has appeared since the
+    // last round before `end`. That shows that the lease still changes hands after many faults.
     let mut tenures_to_see = 4;
     while Instant::now() < end || tenures.len() < tenures_to_see {
         assert!(end.elapsed() < 120 * SECOND, "the lease hardly changes hands");
@@ -353,9 +368,10 @@ async fn run_chaos_test(mut deployment: Deployment) {
         }
     }
 
+    // In the order of their tokens, each holder must have finished before the next one began.
     let tenures: Vec<_> = tenures.into_values().collect();
     for [earlier, later] in tenures.array_windows() {
-        assert!(earlier.last < later.first, "{earlier:?} overlaps {later:?}");
+        assert!(earlier.last_micros < later.first_micros, "{earlier:?} overlaps {later:?}");
     }
     let holders = tenures.len();
     eprintln!("COUNT {holders} holders, one at a time, despite {faults} faults on {deployment}");

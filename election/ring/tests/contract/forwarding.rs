@@ -1,4 +1,8 @@
-//! Tests of how claims travel when nodes have crashed.
+//! Tests of how claims travel around the ring when nodes have crashed.
+//!
+//! A claim is the message with which a node runs for leader, and which the leader repeats as its
+//! heartbeat. Each node forwards it to its successor, and skips one that does not acknowledge it.
+//! `world_with_leader` simulates five nodes that have elected node 5.
 
 use ring::{Claim, Core, Message, Token};
 
@@ -12,7 +16,8 @@ fn the_claim_of_a_crashed_leader_stops_circling() {
     assert_stable_for(&mut world, ms(1_000));
 
     for (id, machine) in world.nodes() {
-        for message in machine.sent.iter().rev().take(10) {
+        let recent_messages = machine.sent.iter().rev().take(10);
+        for message in recent_messages {
             let is_from_5 = matches!(message, Message::Claim(claim) if claim.token.id == 5);
             assert!(!is_from_5, "node {id} still forwards the claim");
         }
@@ -22,7 +27,9 @@ fn the_claim_of_a_crashed_leader_stops_circling() {
 /// Claims arrive faster than the timeout for an acknowledgment, which they must not extend.
 #[test]
 fn a_dead_successor_is_skipped_however_often_claims_arrive() {
-    let mut core = Core::new(4, [4, 3, 2, 5], ms(2), 0);
+    // Node 4 gets a claim from node 5 every millisecond. Its successor, node 3, never answers.
+    let max_delay = ms(2);
+    let mut core = Core::new(4, [4, 3, 2, 5], max_delay, 0);
     for sequence in 1..20 {
         let now = ms(sequence);
         let claim = Claim { token: Token { epoch: 7, id: 5 }, elected: true, sequence };

@@ -7,8 +7,9 @@
 
 #![expect(clippy::duplicate_mod, reason = "the same tests run against every variant")]
 
-use model_check::Bounds;
 use ring as algorithm;
+
+use crate::model_check::Bounds;
 
 // These tests are specific to the ring.
 mod forwarding;
@@ -21,6 +22,8 @@ mod model_check;
 #[path = "../../../bully/tests/contract/simulation.rs"]
 mod simulation;
 
+// On an inline module, `#[path]` names the folder in which its child modules are found. Both of
+// these modules therefore load Bully's `guarantees.rs`, each with its own `variant`.
 #[path = "../../../bully/tests/contract"]
 mod channel {
     use ring::channel as variant;
@@ -33,11 +36,18 @@ mod lock {
     mod guarantees;
 }
 
-/// The page guarantees a leader within 24 message delays per node, and the tests use five nodes.
-const RECOVERY_DELAYS: u32 = 24 * 5;
+/// The size of the cluster in `guarantees.rs` and `simulation.rs`.
+const NODES: u32 = 5;
 
+/// The README guarantees a leader within this many message delays for each node of the ring.
+const RECOVERY_DELAYS_PER_NODE: u32 = 24;
+
+/// How many message delays `guarantees.rs` and `simulation.rs` wait for a leader.
+const RECOVERY_DELAYS: u32 = RECOVERY_DELAYS_PER_NODE * NODES;
+
+/// The clusters that `model_check.rs` explores exhaustively.
 const MODEL_BOUNDS: [Bounds; 2] =
     [Bounds { nodes: 2, timeouts: 4, crashes: 1 }, Bounds { nodes: 3, timeouts: 2, crashes: 1 }];
 
-/// A message that can arrive at any time and says nothing about the leader.
+/// A message that says nothing about the leader, so `simulation.rs` can inject it at any time.
 const UNRELATED_MESSAGE: ring::Message = ring::Message::Ack;

@@ -1,4 +1,7 @@
-//! Counts the claims of an election in which all nodes start at once and no message is lost.
+//! Checks the number of claims in a ring election against the formulas of Chang and Roberts.
+//!
+//! A claim is the message with which a node runs for leader or announces that it has won. All nodes
+//! start at once, on a simulated network that loses no messages.
 
 use ring::{Message, NodeId};
 use simnet::Link;
@@ -12,7 +15,10 @@ struct Claims {
 }
 
 fn count_claims(ring: &[NodeId]) -> Claims {
-    let mut world = new_world(1, ring, ms(1_000));
+    // The run ends long before any timeout, so no claim is repeated.
+    let seed = 1;
+    let max_delay = ms(1_000);
+    let mut world = new_world(seed, ring, max_delay);
     world.set_links(Link::with_delay(ms(1)..=ms(1)));
     world.start_all();
     world.run_for(ms(500));
@@ -45,7 +51,8 @@ fn all_rings(n: NodeId) -> Vec<Vec<NodeId>> {
     rings
 }
 
-/// Ascending ids are the best case and descending ids the worst.
+/// Electing one of n nodes takes 2n - 1 claims at best (ascending ids), n(n + 1) / 2 at worst
+/// (descending ids), and n(1 + 1/2 + ... + 1/n) on average. Announcing the winner takes n more.
 #[test]
 fn the_best_worst_and_average_number_of_claims_match_the_formulas() {
     for n in 2..=7 {

@@ -4,6 +4,10 @@ use ring::Core;
 
 use crate::simulation::{RECOVERY_TIME, ms, new_world};
 
+/// An id that has made this many hops is taken to circle forever.
+const MAX_HOPS: usize = 1_000;
+
+/// What becomes of an id that is passed around the ring.
 #[derive(Debug, PartialEq)]
 enum Outcome {
     Elected,
@@ -15,7 +19,7 @@ enum Outcome {
 /// Passes a candidate's id around a ring as it is usually written: each node knows only the next
 /// one, and forwards any id that is greater than its own. `None` is a crashed node.
 fn circulate(candidate: u64, ring: &[Option<u64>]) -> Outcome {
-    for node in ring.iter().cycle().take(1_000) {
+    for node in ring.iter().cycle().take(MAX_HOPS) {
         match *node {
             None => return Outcome::Lost,
             Some(id) if id == candidate => return Outcome::Elected,
@@ -45,9 +49,11 @@ fn the_id_of_a_crashed_node_circles_forever() {
 /// Every claim is acknowledged, but none returns to node 3. Give every node the same list.
 #[test]
 fn nodes_that_disagree_on_the_order_elect_no_leader() {
-    let mut world = new_world(1, &[1, 2, 3], ms(2));
+    let seed = 1;
+    let max_delay = ms(2);
+    let mut world = new_world(seed, &[1, 2, 3], max_delay);
     world.start_all();
-    world.call(2, |machine, _, _| machine.core = Core::new(2, [3, 2, 1], ms(2), 0));
+    world.call(2, |machine, _, _| machine.core = Core::new(2, [3, 2, 1], max_delay, 0));
 
     world.run_for(10 * RECOVERY_TIME);
     assert!(world.nodes().all(|(_, machine)| machine.core.leader().is_none()));

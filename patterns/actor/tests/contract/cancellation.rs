@@ -1,4 +1,10 @@
-//! Drops `send` and `call` at every await, while the mailbox is full and another caller is waiting.
+//! Cancel safety of the actor's `send` and `call`, with a full mailbox and a second caller waiting.
+//!
+//! `holds` reruns a test once for every point at which a future wrapped in `cancel_anywhere` can be
+//! dropped. The wrapper returns `None` if it dropped the future, and otherwise `Some(output)`.
+//!
+//! `main.rs` compiles this file once per variant. It provides `variant`, and a `spawn` that starts
+//! an actor whose mailbox holds `CAPACITY` messages.
 
 use std::time::Duration;
 
@@ -7,6 +13,10 @@ use tokio::time::sleep;
 
 use super::variant::{Actor, Handle};
 use super::{CAPACITY, spawn};
+
+const CANCELLED_AMOUNT: u32 = 10;
+const OTHER_AMOUNT: u32 = 1;
+const BOTH_AMOUNTS: u32 = CANCELLED_AMOUNT + OTHER_AMOUNT;
 
 /// Moves an amount from one account to another, with an await between the two steps.
 #[derive(Debug, Default)]
@@ -26,6 +36,7 @@ impl Actor for Transfers {
     }
 }
 
+/// Sends one empty transfer to occupy the handler, and `CAPACITY` more to fill the mailbox.
 async fn fill_mailbox(transfers: &Handle<Transfers>) {
     for _ in 0..=CAPACITY {
         transfers.send(0).await.unwrap();
@@ -38,12 +49,12 @@ fn a_cancelled_send_has_no_effect() {
         let (transfers, finished) = spawn(Transfers::default());
         fill_mailbox(&transfers).await;
 
-        let marked = cancel_anywhere(transfers.send(10));
-        let (sent, other) = tokio::join!(biased; marked, transfers.call(1));
+        let cancellable = cancel_anywhere(transfers.send(CANCELLED_AMOUNT));
+        let (sent, other) = tokio::join!(biased; cancellable, transfers.call(OTHER_AMOUNT));
         other.unwrap();
 
         drop(transfers);
-        let expected = if sent.is_some() { 11 } else { 1 };
+        let expected = if sent.is_some() { BOTH_AMOUNTS } else { OTHER_AMOUNT };
         assert_eq!(finished.await.unwrap().deposited, expected);
     });
 }
@@ -54,13 +65,13 @@ fn a_cancelled_call_is_handled_completely_or_not_at_all() {
         let (transfers, finished) = spawn(Transfers::default());
         fill_mailbox(&transfers).await;
 
-        let marked = cancel_anywhere(transfers.call(10));
-        let (_, other) = tokio::join!(biased; marked, transfers.call(1));
+        let cancellable = cancel_anywhere(transfers.call(CANCELLED_AMOUNT));
+        let (_, other) = tokio::join!(biased; cancellable, transfers.call(OTHER_AMOUNT));
         other.unwrap();
 
         drop(transfers);
         let state = finished.await.unwrap();
-        assert!(matches!(state.withdrawn, 1 | 11), "{state:?}");
+        assert!(matches!(state.withdrawn, OTHER_AMOUNT | BOTH_AMOUNTS), "{state:?}");
         assert_eq!(state.deposited, state.withdrawn);
     });
 }

@@ -1,4 +1,10 @@
-//! One test per guarantee. The clock is paused, and jumps ahead whenever all tasks are waiting.
+//! One test for each guarantee of the actor.
+//!
+//! The clock is paused and jumps ahead whenever all tasks are waiting, so times are exact.
+//!
+//! `main.rs` compiles this file once per variant. It provides `variant`, and a `spawn` that starts
+//! an actor whose mailbox holds `CAPACITY` messages. `spawn` returns a handle, and a future that
+//! resolves to the actor's final state.
 
 use std::time::Duration;
 
@@ -11,11 +17,10 @@ use super::{CAPACITY, spawn};
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// Takes one second per message, and replies with the number of messages that it has finished.
+/// Takes one second per message, and replies with the number of messages that it has handled.
 #[derive(Debug, Default)]
 struct Recorder {
-    started: Vec<u32>,
-    finished: Vec<u32>,
+    handled: Vec<u32>,
 }
 
 /// The message that makes a recorder panic halfway.
@@ -26,16 +31,15 @@ impl Actor for Recorder {
     type Reply = usize;
 
     async fn handle(&mut self, message: u32) -> usize {
-        self.started.push(message);
         sleep(SECOND).await;
         assert_ne!(message, POISON);
-        self.finished.push(message);
-        self.finished.len()
+        self.handled.push(message);
+        self.handled.len()
     }
 }
 
 async fn without_hanging<T>(future: impl Future<Output = T>) -> T {
-    timeout(Duration::from_hours(1), future).await.expect("it hangs")
+    timeout(Duration::from_hours(1), future).await.expect("the future hangs")
 }
 
 #[tokio::test(start_paused = true)]
@@ -44,7 +48,9 @@ async fn messages_are_handled_one_at_a_time() {
     let start = Instant::now();
 
     let calls = async { tokio::join!(biased; recorder.call(1), recorder.call(2)) };
-    assert_eq!(without_hanging(calls).await, (Ok(1), Ok(2)));
+    let replies = without_hanging(calls).await;
+
+    assert_eq!(replies, (Ok(1), Ok(2)));
     assert_eq!(start.elapsed(), 2 * SECOND);
 }
 
@@ -57,7 +63,7 @@ async fn the_messages_of_one_caller_are_handled_in_order() {
     assert_eq!(without_hanging(recorder.call(6)).await, Ok(6));
 
     drop(recorder);
-    assert_eq!(without_hanging(finished).await.unwrap().finished, [1, 2, 3, 4, 5, 6]);
+    assert_eq!(without_hanging(finished).await.unwrap().handled, [1, 2, 3, 4, 5, 6]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -86,7 +92,7 @@ async fn the_actor_drains_and_stops_when_the_last_handle_is_dropped() {
         without_hanging(last_handle.send(message)).await.unwrap();
     }
     drop(last_handle);
-    assert_eq!(without_hanging(finished).await.unwrap().finished, [1, 2, 3]);
+    assert_eq!(without_hanging(finished).await.unwrap().handled, [1, 2, 3]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -101,7 +107,7 @@ async fn after_a_panic_every_caller_gets_an_error() {
     }
     assert_eq!(without_hanging(callers.join_all()).await, [Err(Stopped); 5]);
 
-    assert!(without_hanging(finished).await.is_err(), "although a handle is left");
+    without_hanging(finished).await.expect_err("the panic is reported although a handle is left");
     assert_eq!(without_hanging(recorder.call(5)).await, Err(Stopped));
     assert_eq!(without_hanging(recorder.send(6)).await, Err(Stopped));
 }
@@ -110,8 +116,9 @@ async fn after_a_panic_every_caller_gets_an_error() {
 async fn a_reply_from_before_a_panic_is_delivered() {
     let (recorder, finished) = spawn(Recorder::default());
     let mut call = Box::pin(recorder.call(1));
-    assert!(timeout(SECOND / 2, &mut call).await.is_err());
+    timeout(SECOND / 2, &mut call).await.expect_err("the handler is only halfway");
 
+    // The call is not polled again until the actor has replied to it and then panicked.
     without_hanging(recorder.send(POISON)).await.unwrap();
     without_hanging(finished).await.unwrap_err();
     assert_eq!(without_hanging(call).await, Ok(1));
@@ -120,19 +127,22 @@ async fn a_reply_from_before_a_panic_is_delivered() {
 #[tokio::test(start_paused = true)]
 async fn a_caller_that_times_out_does_not_interrupt_the_handler() {
     let (recorder, _finished) = spawn(Recorder::default());
-    assert!(timeout(SECOND / 2, recorder.call(1)).await.is_err());
+
+    timeout(SECOND / 2, recorder.call(1)).await.expect_err("the handler is only halfway");
+
+    // A reply of 2 means that the first message was handled to its end.
     assert_eq!(without_hanging(recorder.call(2)).await, Ok(2));
 }
 
 #[test]
 fn a_handler_outlives_the_runtime_of_its_caller() {
     let runtime = || Builder::new_current_thread().enable_time().start_paused(true).build();
-    let home = runtime().unwrap();
-    let (recorder, _finished) = home.block_on(async { spawn(Recorder::default()) });
+    let actor_runtime = runtime().unwrap();
+    let (recorder, _finished) = actor_runtime.block_on(async { spawn(Recorder::default()) });
 
-    let temporary = runtime().unwrap();
-    temporary.block_on(without_hanging(recorder.send(1))).unwrap();
-    drop(temporary);
+    let caller_runtime = runtime().unwrap();
+    caller_runtime.block_on(without_hanging(recorder.send(1))).unwrap();
+    drop(caller_runtime);
 
-    assert_eq!(home.block_on(without_hanging(recorder.call(2))), Ok(2));
+    assert_eq!(actor_runtime.block_on(without_hanging(recorder.call(2))), Ok(2));
 }

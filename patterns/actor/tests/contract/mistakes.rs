@@ -1,4 +1,6 @@
-//! Well-known mistakes with actors. The last assertion of each test shows the damage.
+//! Well-known mistakes with actors. Each test passes by showing the damage in its last assertion.
+//!
+//! The clock is paused and jumps ahead whenever all tasks are waiting, so times are exact.
 
 use std::time::Duration;
 
@@ -8,7 +10,10 @@ use tokio::time::{Instant, sleep, timeout};
 
 const SECOND: Duration = Duration::from_secs(1);
 const HOUR: Duration = Duration::from_hours(1);
+const CAPACITY: usize = 8;
+const DOWNLOAD_TIME: Duration = Duration::from_secs(30);
 
+/// An actor that passes questions on to other actors of its kind.
 struct Peer;
 
 enum Question {
@@ -34,8 +39,8 @@ impl Actor for Peer {
 /// calls go in one direction only, and put what the other side needs into the message or the reply.
 #[tokio::test(start_paused = true)]
 async fn two_actors_that_call_each_other_deadlock() {
-    let (orders, _) = actor::spawn(Peer, 8);
-    let (stock, _) = actor::spawn(Peer, 8);
+    let (orders, _) = actor::spawn(Peer, CAPACITY);
+    let (stock, _) = actor::spawn(Peer, CAPACITY);
 
     let call_back = Question::Ask(orders.clone(), Box::new(Question::Ping));
     let answer = timeout(HOUR, orders.call(Question::Ask(stock, Box::new(call_back)))).await;
@@ -62,7 +67,7 @@ impl Actor for Reminder {
 /// reminders from a separate task, and stop that task first.
 #[tokio::test(start_paused = true)]
 async fn an_actor_that_holds_its_own_handle_never_stops() {
-    let (reminder, finished) = actor::spawn(Reminder { own_handle: None }, 8);
+    let (reminder, finished) = actor::spawn(Reminder { own_handle: None }, CAPACITY);
     reminder.call(reminder.clone()).await.unwrap();
 
     drop(reminder);
@@ -84,8 +89,7 @@ impl Actor for Cache {
 
     async fn handle(&mut self, lookup: Lookup) {
         if let Lookup::Miss = lookup {
-            // Stands for a download.
-            sleep(30 * SECOND).await;
+            sleep(DOWNLOAD_TIME).await;
         }
     }
 }
@@ -96,13 +100,13 @@ impl Actor for Cache {
 /// task do the slow work, and send the result to the actor as another message.
 #[tokio::test(start_paused = true)]
 async fn a_slow_handler_blocks_the_mailbox() {
-    let (cache, _) = actor::spawn(Cache, 8);
+    let (cache, _) = actor::spawn(Cache, CAPACITY);
     cache.send(Lookup::Miss).await.unwrap();
 
     let start = Instant::now();
     cache.call(Lookup::Hit).await.unwrap();
 
-    assert_eq!(start.elapsed(), 30 * SECOND);
+    assert_eq!(start.elapsed(), DOWNLOAD_TIME);
 }
 
 /// A transfer runs in the caller, under a mutex, and the caller times out between its two steps.
@@ -111,18 +115,25 @@ async fn a_slow_handler_blocks_the_mailbox() {
 /// as both variants do.
 #[tokio::test(start_paused = true)]
 async fn a_timeout_under_a_plain_mutex_loses_money() {
-    let accounts = Mutex::new([100, 0]);
+    struct Accounts {
+        checking: u32,
+        savings: u32,
+    }
+
+    let accounts = Mutex::new(Accounts { checking: 100, savings: 0 });
     let transfer = async {
         let mut accounts = accounts.lock().await;
-        accounts[0] -= 10;
-        // Stands for a write to the audit log.
+        accounts.checking -= 10;
+        // Simulates a write to the audit log.
         sleep(2 * SECOND).await;
-        accounts[1] += 10;
+        accounts.savings += 10;
     };
 
     let _ = timeout(SECOND, transfer).await;
 
-    assert_eq!(*accounts.lock().await, [90, 0]);
+    let after = accounts.lock().await;
+    assert_eq!(after.checking, 90);
+    assert_eq!(after.savings, 0, "the withdrawn money never arrived");
 }
 
 /// A hand-written actor stops just as a caller is sending a request.
@@ -132,7 +143,7 @@ async fn a_timeout_under_a_plain_mutex_loses_money() {
 /// `Sender::closed` as well as for the reply.
 #[tokio::test(start_paused = true)]
 async fn a_request_that_races_with_the_end_of_the_actor_hangs() {
-    let (requests, mailbox) = mpsc::channel::<oneshot::Sender<u32>>(8);
+    let (requests, mailbox) = mpsc::channel::<oneshot::Sender<u32>>(CAPACITY);
     let (reply_to, reply) = oneshot::channel();
 
     let slot = requests.reserve().await.unwrap();

@@ -1,4 +1,9 @@
-//! Random operations on real threads. `STRESS_SECONDS=180` makes the run longer.
+//! A stress test of the actor: callers on real threads send, call and cancel at random, and in some
+//! rounds the actor panics.
+//!
+//! Rounds repeat for a tenth of a second. Set `STRESS_SECONDS=180` for a longer run.
+//!
+//! `main.rs` compiles this file once per variant, and provides `variant` and its `spawn`.
 
 use std::env;
 use std::time::{Duration, Instant};
@@ -10,13 +15,19 @@ use super::spawn;
 use super::variant::{Actor, Handle, Stopped};
 
 const CALLERS: usize = 4;
+/// The number of random operations per caller. Their messages are numbered from 1.
+const OPERATIONS: u32 = 20;
+/// The number of each caller's final message, which is never cancelled.
+const FINAL_NUMBER: u32 = OPERATIONS + 1;
 
 /// Checks the order of each caller's messages, and that no handler was interrupted.
 #[derive(Default)]
 struct Checker {
     /// The number of the last message from each caller.
     last: [u32; CALLERS],
+    /// Set while a handler runs, so it stays set if one is interrupted.
     is_half_changed: bool,
+    /// Set once a message arrives out of order or finds the state half changed.
     is_broken: bool,
     /// The handler panics when it gets a message with this number.
     panics_at: Option<u32>,
@@ -32,7 +43,9 @@ impl Actor for Checker {
     type Reply = Message;
 
     async fn handle(&mut self, message: Message) -> Message {
-        self.is_broken |= self.is_half_changed || message.number <= self.last[message.caller];
+        let is_out_of_order = message.number <= self.last[message.caller];
+        self.is_broken |= self.is_half_changed || is_out_of_order;
+
         self.is_half_changed = true;
         if fastrand::bool() {
             yield_now().await;
@@ -54,12 +67,12 @@ async fn random_operations_keep_the_order_and_never_hang() {
 
     // Short rounds, because the end of an actor is where callers can be left waiting.
     while Instant::now() < end {
-        timeout(Duration::from_mins(1), round()).await.expect("a caller or the actor hangs");
+        timeout(Duration::from_mins(1), run_round()).await.expect("a caller or the actor hangs");
     }
 }
 
-async fn round() {
-    let panics_at = fastrand::bool().then(|| fastrand::u32(1..=20));
+async fn run_round() {
+    let panics_at = fastrand::bool().then(|| fastrand::u32(1..=OPERATIONS));
     let (checker, finished) = spawn(Checker { panics_at, ..Checker::default() });
     let mut callers = JoinSet::new();
     for caller in 0..CALLERS {
@@ -73,26 +86,29 @@ async fn round() {
         return;
     };
     assert_eq!(results, [Ok(()); CALLERS]);
-    assert!(!checker.is_broken && !checker.is_half_changed);
-    assert_eq!(checker.last, [21; CALLERS], "the last messages were not handled");
+    assert!(!checker.is_broken, "a message was reordered, or a handler was interrupted");
+    assert!(!checker.is_half_changed, "the last handler was interrupted");
+    assert_eq!(checker.last, [FINAL_NUMBER; CALLERS], "the last messages were not handled");
 }
 
 async fn run_operations(checker: Handle<Checker>, caller: usize) -> Result<(), Stopped> {
-    for number in 1..=20 {
+    for number in 1..=OPERATIONS {
         let message = Message { caller, number };
         match fastrand::u8(0..4) {
             0 => checker.send(message).await?,
             1 => {
                 let reply = checker.call(message).await?;
-                assert_eq!((reply.caller, reply.number), (caller, number));
+                assert_eq!(reply.caller, caller);
+                assert_eq!(reply.number, number);
             }
             2 => cancel_soon(checker.send(message)).await,
             _ => cancel_soon(checker.call(message)).await,
         }
     }
-    checker.send(Message { caller, number: 21 }).await
+    checker.send(Message { caller, number: FINAL_NUMBER }).await
 }
 
+/// Drops `operation` unless it completes within two polls.
 async fn cancel_soon(operation: impl Future) {
     tokio::select! {
         biased;

@@ -10,6 +10,11 @@
 extern crate interleave as std;
 extern crate self as tokio;
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+
+use interleave::{block_on, holds};
+// This crate serves as `tokio`, so that `mpsc.rs` can replace one of its modules.
 use shuttle_tokio::{runtime, select, spawn, task};
 
 #[path = "."]
@@ -38,29 +43,29 @@ mod lock {
     use variant::spawn;
 }
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
-
-use interleave::{block_on, holds};
-
+/// The actor stops during a call, which must return `Ok` exactly if its message was handled.
+///
 /// The checker treats a panic in a task as a failure, so this test aborts the task instead. Either
 /// one drops the mailbox.
 #[test]
 fn a_call_that_races_with_the_end_of_the_actor_returns_in_the_channel_variant() {
-    struct Flag(Arc<AtomicBool>);
+    struct Flag {
+        was_handled: Arc<AtomicBool>,
+    }
 
     impl channel::variant::Actor for Flag {
         type Message = ();
         type Reply = ();
 
         async fn handle(&mut self, (): ()) {
-            self.0.store(true, SeqCst);
+            self.was_handled.store(true, SeqCst);
         }
     }
 
     let schedules = holds(2, || {
         let was_handled = Arc::new(AtomicBool::new(false));
-        let (flag, task) = channel::variant::spawn(Flag(Arc::clone(&was_handled)), 1);
+        let actor = Flag { was_handled: Arc::clone(&was_handled) };
+        let (flag, task) = channel::variant::spawn(actor, 1);
         let aborter = std::thread::spawn(move || task.abort());
 
         let reply = block_on(flag.call(()));

@@ -1,5 +1,9 @@
-//! Adds two things that tokio's channel has to the checker's model of it: `Sender::closed`, and
-//! that a message which is sent while the receiver is being dropped can stay in the channel.
+//! A model of `tokio::sync::mpsc` for the schedule tests. `main.rs` puts it in place of the real
+//! one.
+//!
+//! It wraps the checker's own model and adds two things that the actor depends on:
+//! `Sender::closed`, and that a message which is sent while the receiver is being dropped can stay
+//! in the channel.
 
 use std::mem;
 
@@ -13,6 +17,7 @@ pub struct Sender<T> {
 
 pub struct Receiver<T> {
     messages: mpsc::Receiver<T>,
+    /// Never sends. Dropping it is what wakes [`Sender::closed`].
     _alive: watch::Sender<()>,
 }
 
@@ -27,12 +32,17 @@ impl<T> Sender<T> {
         if self.messages.is_closed() {
             return Err(SendError(message));
         }
-        if let Err(too_late) = self.messages.send(message).await {
+
+        let sent = self.messages.send(message).await;
+        if let Err(too_late) = sent {
+            // The receiver was dropped after the check. Like tokio, report success and keep the
+            // message alive, so that a reply channel inside it is never closed.
             mem::forget(too_late);
         }
         Ok(())
     }
 
+    /// Waits until the receiver has been dropped.
     pub async fn closed(&self) {
         let _ = self.receiver_alive.clone().changed().await;
     }

@@ -1,4 +1,9 @@
-//! Cancel safety. `holds` reruns a test once for every point at which a marked call can be dropped.
+//! Cancel safety of the batcher's `add` and `next`.
+//!
+//! `holds` reruns a test once for every point at which a future wrapped in `cancel_anywhere` can be
+//! dropped. The wrapper returns `None` if it dropped the future, and otherwise `Some(output)`.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::time::Duration;
 
@@ -10,6 +15,7 @@ use super::variant::{Limits, batcher};
 
 const SECOND: Duration = Duration::from_secs(1);
 
+/// Three producers compete for one slot. Each returns its item, or `None` if it was cancelled.
 #[test]
 fn a_cancelled_add_adds_nothing_and_blocks_no_other_producer() {
     holds(async || {
@@ -18,11 +24,13 @@ fn a_cancelled_add_adds_nothing_and_blocks_no_other_producer() {
         for item in 1..=3 {
             let batcher = batcher.clone();
             producers.spawn(async move {
-                cancel_anywhere(batcher.add(item)).await?.unwrap();
+                let result = cancel_anywhere(batcher.add(item)).await?;
+                result.unwrap();
                 Some(item)
             });
         }
 
+        // Each sleep lets the producers run until they finish or have to wait.
         let mut received = Vec::new();
         sleep(SECOND).await;
         while batcher.queued() > 0 {
@@ -30,7 +38,8 @@ fn a_cancelled_add_adds_nothing_and_blocks_no_other_producer() {
             sleep(SECOND).await;
         }
 
-        let added: Vec<_> = producers.join_all().await.into_iter().flatten().collect();
+        let outcomes = producers.join_all().await;
+        let added: Vec<_> = outcomes.into_iter().flatten().collect();
         assert_eq!(received, added);
     });
 }
@@ -51,13 +60,16 @@ fn a_cancelled_next_loses_no_item_and_delays_no_batch() {
         });
 
         let mut received = Vec::new();
+        let mut arrival_seconds = Vec::new();
         loop {
             let Some(next) = cancel_anywhere(batches.next()).await else { continue };
             let Some(batch) = next else { break };
-            received.push((start.elapsed().as_secs(), batch));
+            received.push(batch);
+            arrival_seconds.push(start.elapsed().as_secs());
         }
 
         // The batches end because of their size, their age, and the end of the input.
-        assert_eq!(received, [(2, vec![4, 5]), (5, vec![6, 1]), (9, vec![2])]);
+        assert_eq!(received, [vec![4, 5], vec![6, 1], vec![2]]);
+        assert_eq!(arrival_seconds, [2, 5, 9]);
     });
 }

@@ -1,4 +1,10 @@
-//! These tests pause tokio's clock, which then jumps ahead whenever all tasks are waiting.
+//! One test for each guarantee of the batcher.
+//!
+//! The clock is paused and jumps ahead whenever all tasks are waiting, so times are exact. The
+//! `spawn` of `tokio_test` starts no task: it wraps a future so that a test can poll it by hand and
+//! see whether it was woken.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::time::Duration;
 
@@ -11,6 +17,7 @@ use super::variant::{Batcher, Batches, Limits, batcher};
 
 const SECOND: Duration = Duration::from_secs(1);
 const NO_LIMIT: usize = usize::MAX;
+const HANG_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Creates a batcher with a maximum age of one second, in which each item is its own size.
 fn with_limits(items: usize, bytes: usize) -> (Batcher<usize>, Batches<usize>) {
@@ -19,7 +26,7 @@ fn with_limits(items: usize, bytes: usize) -> (Batcher<usize>, Batches<usize>) {
 
 /// Waits for the next batch, and fails instead of hanging.
 async fn next(batches: &mut Batches<usize>) -> Option<Vec<usize>> {
-    timeout(SECOND * 10, batches.next()).await.expect("no batch became due")
+    timeout(HANG_TIMEOUT, batches.next()).await.expect("no batch became due")
 }
 
 #[tokio::test(start_paused = true)]
@@ -37,6 +44,8 @@ async fn a_batch_is_due_when_it_has_enough_items() {
 #[tokio::test(start_paused = true)]
 async fn a_batch_is_due_when_it_has_enough_bytes() {
     let (batcher, mut batches) = with_limits(NO_LIMIT, 10);
+
+    // The second round shows that each batch counts its bytes from zero.
     for _ in 0..2 {
         batcher.try_add(4).unwrap();
         assert_pending!(spawn(batches.next()).poll());
@@ -54,7 +63,7 @@ async fn an_item_that_does_not_fit_ends_the_batch_and_starts_the_next() {
 
     tokio::spawn(async move { batcher.add(9).await });
     let start = Instant::now();
-    assert_eq!(timeout(SECOND * 10, batch).await, Ok(Some(vec![4])));
+    assert_eq!(timeout(HANG_TIMEOUT, batch).await, Ok(Some(vec![4])));
     assert_eq!(next(&mut batches).await, Some(vec![9]));
     assert_eq!(start.elapsed(), Duration::ZERO);
 }
@@ -72,6 +81,7 @@ async fn a_batch_is_due_when_its_first_item_is_old_enough() {
     let (batcher, mut batches) = with_limits(NO_LIMIT, NO_LIMIT);
     let mut batch = spawn(batches.next());
     assert_pending!(batch.poll());
+    // Time in which the batch is empty must not count towards its age.
     advance(SECOND * 5).await;
 
     let start = Instant::now();
@@ -80,7 +90,7 @@ async fn a_batch_is_due_when_its_first_item_is_old_enough() {
     advance(SECOND / 2).await;
     batcher.try_add(2).unwrap();
 
-    assert_eq!(timeout(SECOND * 10, batch).await, Ok(Some(vec![1, 2])));
+    assert_eq!(timeout(HANG_TIMEOUT, batch).await, Ok(Some(vec![1, 2])));
     assert_eq!(start.elapsed(), SECOND);
 }
 
@@ -199,6 +209,8 @@ async fn waiting_producers_are_served_in_order_and_do_not_starve() {
     assert_pending!(second.poll());
 
     assert_eq!(next(&mut batches).await, Some(vec![1]));
+
+    // The free slot belongs to `first`. Neither a newcomer nor `second` may take it.
     assert_eq!(batcher.try_add(9), Err(TrySendError::Full(9)));
     assert_pending!(spawn(batcher.add(9)).poll());
     assert_pending!(second.poll());
@@ -208,6 +220,8 @@ async fn waiting_producers_are_served_in_order_and_do_not_starve() {
     assert_ready_eq!(second.poll(), Ok(()));
 }
 
+/// Two producers wait for a batch with three slots, and a newcomer takes the spare one.
+///
 /// Otherwise busy producers would keep queuing behind each other, with a task switch per item.
 #[tokio::test(start_paused = true)]
 async fn capacity_that_the_waiters_do_not_need_is_free_for_others() {
@@ -251,7 +265,8 @@ async fn a_producer_that_never_has_to_wait_lets_other_tasks_run() {
             batcher.add(1).await.unwrap();
         }
     });
-    assert_pending!(producer.poll());
+
+    assert_pending!(producer.poll(), "the loop ran to its end without yielding");
 }
 
 #[tokio::test]
@@ -263,5 +278,6 @@ async fn a_consumer_that_never_has_to_wait_lets_other_tasks_run() {
             batches.next().await;
         }
     });
-    assert_pending!(consumer.poll());
+
+    assert_pending!(consumer.poll(), "the loop ran to its end without yielding");
 }

@@ -1,4 +1,6 @@
-//! Well-known wrong batchers. The last assertion of each test shows the damage.
+//! Well-known wrong batchers. Each test passes by showing the damage in its last assertion.
+//!
+//! The clock is paused and jumps ahead whenever all tasks are waiting, so times are exact.
 
 use std::mem;
 use std::time::Duration;
@@ -8,22 +10,25 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, interval_at, sleep};
 
 const SECOND: Duration = Duration::from_secs(1);
+const BATCH_SIZE: usize = 3;
+const FLUSH_INTERVAL: Duration = Duration::from_secs(10);
+const WRITE_TIME: Duration = Duration::from_secs(5);
 
-/// Writes a batch when it has 3 items, and also every 10 seconds. A write takes 5 seconds.
+/// Writes a batch when it is full, and also on every tick of a fixed interval.
 async fn naive_batcher(mut items: Receiver<u32>, written: Sender<Vec<u32>>) {
     let mut batch = Vec::new();
-    let mut ticker = interval_at(Instant::now() + SECOND * 10, SECOND * 10);
+    let mut ticker = interval_at(Instant::now() + FLUSH_INTERVAL, FLUSH_INTERVAL);
     loop {
         let is_due = tokio::select! {
             item = items.recv() => {
                 let Some(item) = item else { return };
                 batch.push(item);
-                batch.len() == 3
+                batch.len() == BATCH_SIZE
             }
             _ = ticker.tick() => !batch.is_empty(),
         };
         if is_due {
-            sleep(SECOND * 5).await;
+            sleep(WRITE_TIME).await;
             written.send(mem::take(&mut batch)).await.unwrap();
         }
     }
@@ -57,7 +62,7 @@ async fn a_stale_tick_writes_a_batch_of_one() {
     let (written, mut batches) = mpsc::channel(10);
     tokio::spawn(naive_batcher(items, written));
 
-    sleep(Duration::from_millis(9_990)).await;
+    sleep(FLUSH_INTERVAL.saturating_sub(Duration::from_millis(10))).await;
     producer.send(1).await.unwrap();
     sleep(SECOND).await;
     producer.send(2).await.unwrap();
@@ -91,35 +96,38 @@ impl Timer {
     }
 }
 
+/// Writes a batch when it is full or the timer fires, and resets the same timer after each write.
+async fn batcher_with_reused_timer(mut items: Receiver<u32>, written: Sender<Vec<u32>>) {
+    let mut batch = Vec::new();
+    let mut timer = Timer::start(FLUSH_INTERVAL);
+    loop {
+        let is_due = tokio::select! {
+            biased; // Go chooses at random, and takes this order half of the time.
+            Some(item) = items.recv() => {
+                batch.push(item);
+                batch.len() == BATCH_SIZE
+            }
+            _ = timer.fired.recv() => true,
+        };
+        if is_due {
+            written.send(mem::take(&mut batch)).await.unwrap();
+            sleep(WRITE_TIME).await;
+            timer.reset(FLUSH_INTERVAL);
+        }
+    }
+}
+
 /// The timer fires while a full batch is being written, and is reset after the write.
 ///
 /// The old expiry is still in the timer's channel, so the next item is written alone and at once
 /// instead of waiting 10 seconds. Use a new timer for each batch.
 #[tokio::test(start_paused = true)]
 async fn a_timer_that_fired_before_its_reset_writes_a_batch_of_one() {
-    let (producer, mut items) = mpsc::channel(10);
+    let (producer, items) = mpsc::channel(10);
     let (written, mut batches) = mpsc::channel(10);
-    tokio::spawn(async move {
-        let mut batch = Vec::new();
-        let mut timer = Timer::start(SECOND * 10);
-        loop {
-            let is_due = tokio::select! {
-                biased; // Go chooses at random, and takes this order half of the time.
-                Some(item) = items.recv() => {
-                    batch.push(item);
-                    batch.len() == 3
-                }
-                _ = timer.fired.recv() => true,
-            };
-            if is_due {
-                written.send(mem::take(&mut batch)).await.unwrap();
-                sleep(SECOND * 5).await;
-                timer.reset(SECOND * 10);
-            }
-        }
-    });
+    tokio::spawn(batcher_with_reused_timer(items, written));
 
-    sleep(SECOND * 9).await;
+    sleep(FLUSH_INTERVAL.saturating_sub(SECOND)).await;
     for item in 1..=4 {
         producer.send(item).await.unwrap();
     }
@@ -127,7 +135,7 @@ async fn a_timer_that_fired_before_its_reset_writes_a_batch_of_one() {
 
     let write_started = Instant::now();
     assert_eq!(batches.recv().await, Some(vec![4]));
-    assert_eq!(write_started.elapsed(), SECOND * 5, "the timer should have run for 10 more");
+    assert_eq!(write_started.elapsed(), WRITE_TIME, "item 4 did not wait for the timer");
 }
 
 /// The batcher receives nothing while it writes, and its channel holds only one item.
@@ -143,7 +151,7 @@ async fn producers_wait_for_the_write() {
     for item in 1..=5 {
         producer.send(item).await.unwrap();
     }
-    assert_eq!(start.elapsed(), SECOND * 5);
+    assert_eq!(start.elapsed(), WRITE_TIME);
 }
 
 /// The loop treats every error from the channel as "no item yet".
@@ -152,17 +160,19 @@ async fn producers_wait_for_the_write() {
 /// error is `Disconnected`.
 #[test]
 fn a_closed_channel_makes_the_loop_spin() {
+    const MAX_ATTEMPTS: u32 = 100_000;
+
     let (producer, mut items) = mpsc::channel::<u32>(1);
     drop(producer);
 
     let mut attempts = 0;
-    while attempts < 100_000 {
+    while attempts < MAX_ATTEMPTS {
         match items.try_recv() {
             Ok(_item) => break,
             Err(_) => attempts += 1,
         }
     }
-    assert_eq!(attempts, 100_000, "only the test's limit ended the loop");
+    assert_eq!(attempts, MAX_ATTEMPTS, "only the test's limit ended the loop");
 }
 
 /// The buffer is full, and the producer ignores the error from `try_send`.

@@ -1,4 +1,9 @@
-//! Random operations on real threads. `STRESS_SECONDS=180` makes the run longer.
+//! A stress test of the batcher: producers on real threads add and cancel at random, under random
+//! limits. Every accepted item must reach the consumer once, in its producer's order.
+//!
+//! Rounds repeat for a tenth of a second. Set `STRESS_SECONDS=180` for a longer run.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::env;
 use std::time::{Duration, Instant};
@@ -9,6 +14,7 @@ use tokio::time::timeout;
 use super::variant::{Batcher, Batches, Limits, batcher};
 
 const PRODUCERS: usize = 3;
+const ITEMS_PER_PRODUCER: usize = 30;
 const TIMEOUT: Duration = Duration::from_mins(1);
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -26,6 +32,7 @@ async fn random_operations_deliver_every_item_once_and_in_order() {
     while Instant::now() < end {
         let start = Instant::now();
         timeout(TIMEOUT, run_round()).await.expect("the round hangs");
+        // When the timeout fires it polls the round once more, which can get a stuck round going.
         assert!(start.elapsed() < TIMEOUT, "a wakeup was lost");
     }
 }
@@ -52,21 +59,21 @@ async fn run_round() {
 
     for (producer, task) in producers.into_iter().enumerate() {
         let added = task.await.unwrap();
-        let mut received = received.clone();
-        received.retain(|item| item.producer == producer);
+        let mut delivered = received.clone();
+        delivered.retain(|item| item.producer == producer);
 
         if leaves_early {
-            assert!(added.starts_with(&received));
+            assert!(added.starts_with(&delivered));
         } else {
-            assert_eq!(added, received);
+            assert_eq!(added, delivered);
         }
     }
 }
 
-/// Returns the items that the batcher accepted.
+/// Offers items in random ways, and returns those that the batcher accepted.
 async fn produce(batcher: Batcher<Item>, producer: usize, limits: Limits) -> Vec<Item> {
     let mut added = Vec::new();
-    for number in 0..30 {
+    for number in 0..ITEMS_PER_PRODUCER {
         let item = Item { producer, number, size: fastrand::usize(0..8) };
         let is_added = match fastrand::u8(0..3) {
             0 => batcher.try_add(item).is_ok(),
@@ -77,11 +84,13 @@ async fn produce(batcher: Batcher<Item>, producer: usize, limits: Limits) -> Vec
         if is_added {
             added.push(item);
         }
+        // The channel variant can hold a full channel as well as an unfinished batch.
         assert!(batcher.queued() <= 2 * limits.items);
     }
     added
 }
 
+/// Receives at least `wanted` items, unless the input ends first, and checks each batch's limits.
 async fn consume(mut batches: Batches<Item>, wanted: usize, limits: Limits) -> Vec<Item> {
     let mut received = Vec::new();
     while received.len() < wanted {
@@ -93,7 +102,7 @@ async fn consume(mut batches: Batches<Item>, wanted: usize, limits: Limits) -> V
 
         let bytes: usize = batch.iter().map(|item| item.size).sum();
         assert!((1..=limits.items).contains(&batch.len()));
-        assert!(bytes <= limits.bytes || batch.len() == 1);
+        assert!(bytes <= limits.bytes || batch.len() == 1, "only a single item may be oversized");
         received.extend(batch);
     }
     received

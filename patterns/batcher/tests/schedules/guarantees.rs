@@ -1,5 +1,11 @@
-//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions. It
-//! returns the number of schedules, which each test checks to be sure that it explored something.
+//! Checks the batcher's guarantees with the `interleave` model checker.
+//!
+//! `holds(PREEMPTIONS, scenario)` runs a scenario under every schedule with up to that many
+//! preemptions, and fails on a panic or a deadlock. It returns the number of schedules. Each test
+//! checks that it explored something, and that it has not become too slow.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`. It
+//! also replaces `std` and `tokio` with the checker's versions.
 
 use std::pin::pin;
 use std::task::{Context, Waker};
@@ -10,6 +16,9 @@ use interleave::{block_on, holds};
 use tokio::sync::mpsc::error::SendError;
 
 use super::variant::{Batcher, Batches, Limits, batcher};
+
+const PREEMPTIONS: usize = 2;
+const MAX_SCHEDULES: usize = 50_000;
 
 /// Creates a batcher whose batches hold one item, so that producers have to wait.
 fn one_item_per_batch() -> (Batcher<u32>, Batches<u32>) {
@@ -27,7 +36,7 @@ fn consume(mut batches: Batches<u32>) -> Vec<u32> {
 
 #[test]
 fn every_item_is_delivered_once() {
-    let schedules = holds(2, || {
+    let schedules = holds(PREEMPTIONS, || {
         let (batcher, batches) = one_item_per_batch();
         let clone = batcher.clone();
         thread::spawn(move || block_on(batcher.add(1)).unwrap());
@@ -37,12 +46,13 @@ fn every_item_is_delivered_once() {
         items.sort_unstable();
         assert_eq!(items, [1, 2]);
     });
-    assert!((100..50_000).contains(&schedules), "{schedules}");
+    assert!((100..MAX_SCHEDULES).contains(&schedules), "{schedules}");
 }
 
+/// The batch never fills and the producer stays alive, so only its age can make it due.
 #[test]
 fn the_first_item_starts_the_timer() {
-    let schedules = holds(2, || {
+    let schedules = holds(PREEMPTIONS, || {
         let limits = Limits { items: 2, bytes: 100, age: Duration::from_secs(1) };
         let (batcher, mut batches) = batcher(limits, |_| 1);
         let consumer = thread::spawn(move || block_on(batches.next()));
@@ -50,12 +60,12 @@ fn the_first_item_starts_the_timer() {
         batcher.try_add(1).unwrap();
         assert_eq!(consumer.join().unwrap(), Some(vec![1]));
     });
-    assert!((5..50_000).contains(&schedules), "{schedules}");
+    assert!((5..MAX_SCHEDULES).contains(&schedules), "{schedules}");
 }
 
 #[test]
 fn a_producer_does_not_wait_for_a_dropped_consumer() {
-    let schedules = holds(2, || {
+    let schedules = holds(PREEMPTIONS, || {
         let (batcher, batches) = one_item_per_batch();
         batcher.try_add(1).unwrap();
         let consumer = thread::spawn(move || drop(batches));
@@ -63,29 +73,31 @@ fn a_producer_does_not_wait_for_a_dropped_consumer() {
         assert_eq!(block_on(batcher.add(2)), Err(SendError(2)));
         consumer.join().unwrap();
     });
-    assert!((2..50_000).contains(&schedules), "{schedules}");
+    assert!((2..MAX_SCHEDULES).contains(&schedules), "{schedules}");
 }
 
 #[test]
 fn a_cancelled_add_does_not_swallow_the_wakeup_of_another() {
-    let schedules = holds(2, || {
+    let schedules = holds(PREEMPTIONS, || {
         let (batcher, batches) = one_item_per_batch();
         batcher.try_add(1).unwrap();
         let clone = batcher.clone();
         thread::spawn(move || {
+            // The future is polled once and then dropped.
             let cancelled = pin!(clone.add(2));
             let _ = cancelled.poll(&mut Context::from_waker(Waker::noop()));
         });
         thread::spawn(move || block_on(batcher.add(3)).unwrap());
 
-        assert!(consume(batches).contains(&3));
+        let items = consume(batches);
+        assert!(items.contains(&3));
     });
-    assert!((100..50_000).contains(&schedules), "{schedules}");
+    assert!((100..MAX_SCHEDULES).contains(&schedules), "{schedules}");
 }
 
 #[test]
 fn the_last_free_slot_goes_to_exactly_one_producer() {
-    let schedules = holds(2, || {
+    let schedules = holds(PREEMPTIONS, || {
         let (batcher, _batches) = one_item_per_batch();
         let clone = batcher.clone();
         let other = thread::spawn(move || clone.try_add(1).is_ok());
@@ -94,5 +106,5 @@ fn the_last_free_slot_goes_to_exactly_one_producer() {
         assert_ne!(other.join().unwrap(), is_added);
         assert_eq!(batcher.queued(), 1);
     });
-    assert!((5..50_000).contains(&schedules), "{schedules}");
+    assert!((5..MAX_SCHEDULES).contains(&schedules), "{schedules}");
 }

@@ -1,4 +1,9 @@
-//! Cancel safety. `holds` reruns a test once for every point at which a marked call can be dropped.
+//! Cancel safety of a subscriber's `recv`.
+//!
+//! `holds` reruns a test once for every point at which a future wrapped in `cancel_anywhere` can be
+//! dropped. The wrapper returns `None` if it dropped the future, and otherwise `Some(output)`.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 #![expect(clippy::disallowed_methods, reason = "the test sleeps on a paused clock")]
 
@@ -17,6 +22,7 @@ fn a_cancelled_recv_loses_no_message_and_no_missed_count() {
         tokio::spawn(async move {
             hub.publish(1).await;
             sleep(Duration::from_secs(1)).await;
+            // Three messages at once overflow the capacity of two, so message 2 is missed.
             for number in 2..=4 {
                 hub.publish(number).await;
             }
@@ -28,6 +34,8 @@ fn a_cancelled_recv_loses_no_message_and_no_missed_count() {
             let Some(delivery) = next else { break };
             received.push(delivery);
         }
+
+        // Each pair is `(missed, message)`.
         assert_eq!(received, [(0, 1), (1, 3), (0, 4)]);
     });
 }

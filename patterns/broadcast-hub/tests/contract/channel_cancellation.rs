@@ -1,4 +1,8 @@
-//! Cancel safety of the methods that are async only in the channel variant.
+//! Cancel safety of the hub's `subscribe`, `publish` and `close`, which are async only in the
+//! channel variant.
+//!
+//! `holds` reruns a test once for every point at which a future wrapped in `cancel_anywhere` can be
+//! dropped. The wrapper returns `None` if it dropped the future, and otherwise `Some(output)`.
 
 use std::sync::Arc;
 
@@ -31,7 +35,8 @@ fn a_cancelled_publish_reaches_no_subscriber() {
         let published = cancel_anywhere(hub.publish(7)).await;
 
         drop(hub);
-        assert_eq!(subscriber.recv().await.is_some(), published.is_some());
+        let received = subscriber.recv().await;
+        assert_eq!(received.is_some(), published.is_some());
     });
 }
 
@@ -43,6 +48,7 @@ fn a_cancelled_close_leaves_the_hub_open() {
         let closed = cancel_anywhere(hub.close()).await;
 
         hub.publish(7).await;
-        assert_eq!(subscriber.recv().await.is_none(), closed.is_some());
+        let received = subscriber.recv().await;
+        assert_eq!(received.is_none(), closed.is_some());
     });
 }

@@ -1,4 +1,6 @@
-//! Runs the examples' servers against real clients.
+//! Tests the servers of the `chat` and `ticker` examples with real clients on loopback.
+//!
+//! The examples are compiled as modules, so that the tests can serve their routers.
 
 #[allow(dead_code, reason = "its `main` is not called here")]
 #[path = "../../examples/chat.rs"]
@@ -23,6 +25,12 @@ use tokio_tungstenite::connect_async;
 use ticker::Ticker;
 
 const TIMEOUT: Duration = Duration::from_mins(1);
+/// Twice the size that the chat accepts.
+const OVERSIZED_BYTES: usize = 20_000;
+/// How far publishing may run ahead of the client. This is half of the ticker's history.
+const MAX_LEAD: u64 = 500;
+const RECONNECTS: u64 = 200;
+const PRICES_PER_CONNECTION: usize = 5;
 
 /// Starts a server that ends with the test, and returns its address.
 async fn serve(router: Router) -> String {
@@ -36,7 +44,7 @@ fn client() -> Client {
     Client::builder().no_proxy().timeout(TIMEOUT).build().unwrap()
 }
 
-async fn next<T>(socket: &mut (impl Stream<Item = T> + Unpin)) -> Option<T> {
+async fn next_message<T>(socket: &mut (impl Stream<Item = T> + Unpin)) -> Option<T> {
     timeout(TIMEOUT, socket.next()).await.expect("no message arrived")
 }
 
@@ -55,12 +63,14 @@ async fn an_oversized_chat_message_disconnects_only_its_sender() {
     let (mut alice, _) = connect_async(&url).await.unwrap();
     let (mut bob, _) = connect_async(&url).await.unwrap();
     let (mut eve, _) = connect_async(&url).await.unwrap();
-    eve.send("?".repeat(20_000).into()).await.unwrap();
-    while let Some(Ok(_)) = next(&mut eve).await {}
+
+    // Eve sends too much, and then reads until the server disconnects her.
+    eve.send("?".repeat(OVERSIZED_BYTES).into()).await.unwrap();
+    while let Some(Ok(_)) = next_message(&mut eve).await {}
 
     alice.send("Is she gone?".into()).await.unwrap();
     for socket in [&mut alice, &mut bob] {
-        assert_eq!(next(socket).await.unwrap().unwrap(), "Is she gone?".into());
+        assert_eq!(next_message(socket).await.unwrap().unwrap(), "Is she gone?".into());
     }
 }
 
@@ -74,7 +84,7 @@ async fn a_client_that_keeps_reconnecting_gets_every_price_once() {
     tokio::spawn(async move {
         for published in 0.. {
             // Stay within the ticker's history, so that the client can always catch up.
-            while published > progress.load(SeqCst) + 500 {
+            while published > progress.load(SeqCst) + MAX_LEAD {
                 yield_now().await;
             }
             ticker.publish(1.0);
@@ -82,15 +92,16 @@ async fn a_client_that_keeps_reconnecting_gets_every_price_once() {
     });
 
     let client = client();
-    for _ in 0..200 {
+    for _ in 0..RECONNECTS {
         let header = last_id.load(SeqCst).to_string();
         let mut response = request_prices(&client, &address, &header).await;
-        for id in ticker::read_ids(&mut response, 5).await.unwrap() {
+        let ids = ticker::read_ids(&mut response, PRICES_PER_CONNECTION).await.unwrap();
+        for id in ids {
             assert_eq!(id, last_id.load(SeqCst) + 1);
             last_id.store(id, SeqCst);
         }
     }
-    assert!(last_id.load(SeqCst) >= 200);
+    assert!(last_id.load(SeqCst) >= RECONNECTS);
 }
 
 #[tokio::test]

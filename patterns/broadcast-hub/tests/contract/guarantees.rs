@@ -1,4 +1,11 @@
-//! One test per guarantee. The clock is paused, and only advances when no task can run.
+//! One test for each guarantee of the broadcast hub.
+//!
+//! `recv` returns `(missed, message)`, where `missed` counts the messages skipped just before it.
+//!
+//! The clock is paused and jumps ahead whenever all tasks are waiting. The `spawn` of `tokio_test`
+//! starts no task: it wraps a future so that a test can poll it by hand.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -82,7 +89,7 @@ async fn no_more_messages_are_kept_than_the_capacity() {
     }
     settle().await;
     assert_eq!(subscriber.len(), 3);
-    assert_eq!(Arc::strong_count(&message), 1 + 3);
+    assert_eq!(Arc::strong_count(&message), 1 + 3, "the original and three copies");
 }
 
 #[tokio::test(start_paused = true)]
@@ -156,7 +163,7 @@ async fn a_subscriber_with_a_backlog_lets_other_tasks_run() {
     settle().await;
 
     let mut receive_all = spawn(async { while subscriber.recv().await.is_some() {} });
-    assert_pending!(receive_all.poll());
+    assert_pending!(receive_all.poll(), "the loop ran to its end without yielding");
 }
 
 #[tokio::test]

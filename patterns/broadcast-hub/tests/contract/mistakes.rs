@@ -1,4 +1,6 @@
-//! Well-known mistakes that need no particular schedule to go wrong.
+//! A well-known mistake with broadcast channels. The test passes by showing the damage.
+//!
+//! Mistakes that need a particular thread schedule are in `tests/schedules/mistakes.rs`.
 
 use tokio::sync::broadcast;
 
@@ -18,6 +20,7 @@ async fn a_while_let_ok_loop_stops_at_the_first_lag() {
     while let Ok(message) = subscriber.recv().await {
         received.push(message);
     }
+
     assert_eq!(subscriber.len(), 2);
     assert!(received.is_empty());
 }

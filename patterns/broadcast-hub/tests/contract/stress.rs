@@ -1,4 +1,9 @@
-//! Random operations on real threads. `STRESS_SECONDS=180` makes the run longer.
+//! A stress test of the broadcast hub on real threads. Subscribers must see messages in order, and
+//! must be told exactly how many they missed.
+//!
+//! Rounds repeat for a tenth of a second. Set `STRESS_SECONDS=180` for a longer run.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::env;
 use std::sync::Arc;
@@ -11,6 +16,9 @@ use tokio::time::timeout;
 use super::variant::{Hub, Subscriber};
 
 const MESSAGES: u64 = 100;
+const SUBSCRIBERS: usize = 3;
+const PUBLISHERS: u64 = 2;
+const HANG_TIMEOUT: Duration = Duration::from_mins(1);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn random_operations_keep_the_order_and_count_every_gap() {
@@ -19,8 +27,8 @@ async fn random_operations_keep_the_order_and_count_every_gap() {
 
     // Short rounds, because a lost wakeup only shows once the publishers have stopped.
     while Instant::now() < end {
-        timeout(Duration::from_mins(1), round_with_gaps()).await.expect("a task hangs");
-        timeout(Duration::from_mins(1), round_without_gaps()).await.expect("a task hangs");
+        timeout(HANG_TIMEOUT, round_with_gaps()).await.expect("a task hangs");
+        timeout(HANG_TIMEOUT, round_without_gaps()).await.expect("a task hangs");
     }
 }
 
@@ -28,12 +36,12 @@ async fn random_operations_keep_the_order_and_count_every_gap() {
 async fn round_with_gaps() {
     let hub = Arc::new(Hub::new(fastrand::usize(1..8)));
     let mut tasks = JoinSet::new();
-    for _ in 0..3 {
+    for _ in 0..SUBSCRIBERS {
         let hub = Arc::clone(&hub);
         tasks.spawn(async move {
             for _ in 0..10 {
                 let subscriber = hub.subscribe().await;
-                assert!(hub.subscriber_count() <= 3);
+                assert!(hub.subscriber_count() <= SUBSCRIBERS);
                 check_gaps(subscriber, fastrand::usize(..20)).await;
             }
         });
@@ -50,6 +58,7 @@ async fn round_with_gaps() {
     assert_eq!(hub.subscriber_count(), 0);
 }
 
+/// Receives up to `count` messages, and checks that `missed` explains every jump in their numbers.
 async fn check_gaps(mut subscriber: Subscriber<u64>, count: usize) {
     let mut previous = None;
     for _ in 0..count {
@@ -68,7 +77,7 @@ async fn check_gaps(mut subscriber: Subscriber<u64>, count: usize) {
 async fn round_without_gaps() {
     let hub = Arc::new(Hub::new(MESSAGES as usize));
     let mut readers = JoinSet::new();
-    for _ in 0..3 {
+    for _ in 0..SUBSCRIBERS {
         let mut subscriber = hub.subscribe().await;
         readers.spawn(async move {
             let mut received = Vec::new();
@@ -80,24 +89,30 @@ async fn round_without_gaps() {
             received
         });
     }
-    for first in 0..2 {
+
+    for publisher in 0..PUBLISHERS {
         let hub = Arc::clone(&hub);
         tokio::spawn(async move {
-            for number in (first..MESSAGES).step_by(2) {
+            for number in messages_of(publisher) {
                 hub.publish(number).await;
             }
         });
     }
 
     let orders = readers.join_all().await;
-    assert!(orders.iter().all(|order| *order == orders[0]));
-    for first in 0..2 {
-        let from_publisher = orders[0].iter().copied().filter(|number| number % 2 == first);
-        assert!(from_publisher.eq((first..MESSAGES).step_by(2)));
+    assert!(orders.iter().all(|order| *order == orders[0]), "subscribers saw different orders");
+    for publisher in 0..PUBLISHERS {
+        let received = orders[0].iter().copied().filter(|number| number % PUBLISHERS == publisher);
+        assert!(received.eq(messages_of(publisher)), "a publisher's messages were reordered");
     }
 }
 
-/// Receives a message, sometimes after an attempt that is cancelled.
+/// Publisher 0 sends the even numbers, and publisher 1 the odd ones.
+fn messages_of(publisher: u64) -> impl Iterator<Item = u64> {
+    (publisher..MESSAGES).step_by(PUBLISHERS as usize)
+}
+
+/// Receives `(missed, message)`, sometimes after an attempt that is cancelled.
 async fn recv_with_cancellation(subscriber: &mut Subscriber<u64>) -> Option<(u64, u64)> {
     let attempt = if fastrand::bool() { subscriber.recv().now_or_never() } else { None };
     match attempt {

@@ -1,5 +1,13 @@
-//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions. It
-//! returns the number of schedules, which each test checks to be sure that it explored something.
+//! Checks the broadcast hub's guarantees with the `interleave` model checker.
+//!
+//! `holds(PREEMPTIONS, scenario)` runs a scenario under every schedule with up to that many
+//! preemptions, and fails on a panic or a deadlock. It returns the number of schedules, which the
+//! tests check to be sure that they explored something.
+//!
+//! `recv` returns `(missed, message)`, where `missed` counts the messages skipped just before it.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`. It
+//! also replaces `std` and `tokio` with the checker's versions.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -10,9 +18,11 @@ use interleave::{block_on, holds};
 
 use super::variant::{Hub, Subscriber};
 
+const PREEMPTIONS: usize = 2;
+
 #[test]
 fn a_waiting_subscriber_is_always_woken() {
-    let schedules = holds(2, || {
+    let schedules = holds(PREEMPTIONS, || {
         let hub = Hub::new(1);
         let mut subscriber = block_on(hub.subscribe());
         let reader = thread::spawn(move || block_on(subscriber.recv()));
@@ -25,7 +35,7 @@ fn a_waiting_subscriber_is_always_woken() {
 
 #[test]
 fn every_message_is_received_or_counted_as_missed() {
-    let schedules = holds(2, || {
+    let schedules = holds(PREEMPTIONS, || {
         let hub = Hub::new(1);
         let subscriber = block_on(hub.subscribe());
         let reader = thread::spawn(move || receive_all(subscriber));
@@ -46,7 +56,7 @@ fn every_message_is_received_or_counted_as_missed() {
 
 #[test]
 fn a_subscriber_that_races_with_close_still_ends() {
-    let schedules = holds(2, || {
+    let schedules = holds(PREEMPTIONS, || {
         let hub = Arc::new(Hub::new(2));
         let shared = Arc::clone(&hub);
         let publisher = thread::spawn(move || {
@@ -55,7 +65,8 @@ fn a_subscriber_that_races_with_close_still_ends() {
         });
 
         let received = receive_all(block_on(hub.subscribe()));
-        assert!([(0, 1)].ends_with(&received));
+        // It gets the message only if it subscribed before the message was published.
+        assert!(matches!(received[..], [] | [(0, 1)]), "{received:?}");
         publisher.join().unwrap();
     });
     assert!(schedules > 10);
@@ -63,7 +74,7 @@ fn a_subscriber_that_races_with_close_still_ends() {
 
 #[test]
 fn a_subscriber_that_leaves_while_waiting_does_not_affect_another() {
-    let schedules = holds(2, || {
+    let schedules = holds(PREEMPTIONS, || {
         let hub = Hub::new(1);
         let mut leaving = block_on(hub.subscribe());
         let mut staying = block_on(hub.subscribe());
@@ -85,6 +96,7 @@ fn a_subscriber_that_leaves_while_waiting_does_not_affect_another() {
     assert!(schedules > 10);
 }
 
+/// Receives until the hub is closed.
 fn receive_all(mut subscriber: Subscriber<u64>) -> Vec<(u64, u64)> {
     let mut received = Vec::new();
     while let Some(next) = block_on(subscriber.recv()) {

@@ -30,23 +30,28 @@ mod lock {
 
 mod mistakes;
 
+/// A message's destructor locks the hub, which deadlocks if the hub drops it under the lock.
+///
+/// There is only one thread, so the checker needs no preemptions to find that deadlock.
 #[test]
 fn a_destructor_may_use_the_hub_in_the_lock_variant() {
     use std::sync::Arc;
 
     use lock::synchronous::Hub;
 
-    struct Message(Arc<Hub<Message>>);
+    struct Message {
+        hub: Arc<Hub<Message>>,
+    }
 
     impl Drop for Message {
         fn drop(&mut self) {
-            self.0.subscriber_count();
+            self.hub.subscriber_count();
         }
     }
 
     interleave::holds(0, || {
         let hub = Arc::new(Hub::new(1));
-        let publish = || hub.publish(Message(Arc::clone(&hub)));
+        let publish = || hub.publish(Message { hub: Arc::clone(&hub) });
 
         // A message is dropped when it is rejected, evicted, or left over.
         publish();

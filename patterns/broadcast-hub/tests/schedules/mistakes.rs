@@ -1,5 +1,9 @@
-//! Well-known wrong versions. `fails` finds a schedule that breaks each one, and `matches` compares
-//! its trace with the stored one that the book shows.
+//! Well-known race conditions in broadcast hubs.
+//!
+//! `fails` runs a scenario under the `interleave` model checker and returns a thread schedule that
+//! makes it panic or deadlock. `note!` adds a line to that schedule's trace, and `matches` compares
+//! the trace with the stored one that the book shows. `main.rs` replaces `std` with the checker's
+//! version.
 
 use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
 use std::sync::mpsc::{self, SyncSender};
@@ -25,6 +29,7 @@ impl Client {
     }
 }
 
+/// What the hand-written hub receives in its inbox.
 enum Event {
     Unregister(Arc<Client>),
     Broadcast(u32),
@@ -42,6 +47,7 @@ fn a_slow_client_that_leaves_is_closed_twice() {
         let client = Arc::new(Client(Mutex::new(Some(sender))));
         let mut clients = vec![Arc::clone(&client)];
 
+        // The client reads one message and disconnects, while another thread broadcasts three.
         let connection = events.clone();
         thread::spawn(move || {
             let _ = messages.recv();
@@ -53,6 +59,7 @@ fn a_slow_client_that_leaves_is_closed_twice() {
             }
         });
 
+        // The main thread is the hub.
         for event in inbox {
             match event {
                 Event::Unregister(client) => {

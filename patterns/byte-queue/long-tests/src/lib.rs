@@ -1,6 +1,7 @@
-//! Loom's versions of what `fast.rs` imports.
+//! A stand-in for `std` in which threads and synchronization come from the loom model checker.
 //!
-//! The test uses this crate under the name `std`, so that it can check the file unchanged.
+//! `tests/orderings.rs` imports this crate under the name `std`, so that loom can check the byte
+//! queue's `fast.rs` unchanged. The modules below shadow the real ones of the same name.
 
 pub use std::*;
 

@@ -1,7 +1,13 @@
-//! Checks the memory orderings of `fast.rs` with loom.
+//! Checks the memory orderings of the byte queue's `fast.rs` with loom.
 //!
 //! Unlike the `interleave` checker, loom lets a load return a stale value wherever the orderings
-//! allow that. It reports a lost wakeup as a deadlock.
+//! allow that. It reports a lost wakeup as a deadlock. The `extern crate` line replaces `std` with
+//! loom's version, and `fast.rs` is compiled from its source so that the replacement applies to it.
+//!
+//! `byte_queue(1)` has space for two one-byte frames, so a third write blocks. A frame's space is
+//! freed by the `read` after the one that returned it. Loom cannot observe those bytes, so a loom
+//! `Cell` represents the first frame's. The cell panics if two accesses lack a happens-before
+//! relationship.
 
 extern crate byte_queue_long_tests as std;
 
@@ -38,8 +44,6 @@ fn write(writer: &mut Writer, byte: u8) -> Result<(), Disconnected> {
     grant.commit(1)
 }
 
-/// Loom cannot observe the bytes of the ring, so a loom `Cell` represents them in this test and the
-/// next. The cell panics if two accesses lack a happens-before relationship.
 #[test]
 fn a_commit_wakes_the_reader_and_hands_the_bytes_over() {
     explore(|| {
@@ -73,6 +77,7 @@ fn freeing_a_frame_wakes_the_writer_and_hands_the_bytes_back() {
             writers_slot.set(3);
         });
 
+        // The reader uses the first frame, and then frees it by reading the second.
         assert_eq!(slot.get(), 1);
         reader.read();
         writing.join().unwrap();

@@ -1,4 +1,10 @@
-//! One test per guarantee. Wakeups are tested in `tests/schedules`.
+//! One test for each guarantee of the byte queue. Wakeups are tested in `tests/schedules`.
+//!
+//! The writer reserves space with `grant`, fills it, and sends it as one frame with `commit`.
+//! `byte_queue(capacity)` has space for two frames of that size.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
+//! Its `with_timeout` turns a deadlock into a failure.
 
 use std::sync::mpsc::sync_channel;
 use std::thread;
@@ -64,6 +70,7 @@ fn a_frame_keeps_its_space_until_the_next_read() {
         write(&mut writer, b"bbbb").unwrap();
         let first = reader.read().unwrap();
 
+        // The queue is full while `first` is borrowed, so a third write must block.
         let (started, has_started) = sync_channel(1);
         let blocked = thread::spawn(move || {
             started.send(()).unwrap();
@@ -82,12 +89,18 @@ fn a_frame_keeps_its_space_until_the_next_read() {
 
 #[test]
 fn small_frames_queue_up_without_blocking_the_writer() {
+    const FRAMES: usize = 2_000;
+    // The most that a one-byte frame takes in any variant.
+    const SPACE_PER_FRAME: usize = 32;
+
     with_timeout(|| {
-        let (mut writer, mut reader) = byte_queue(32_000);
-        for _ in 0..2_000 {
+        // The queue holds twice its capacity.
+        let (mut writer, mut reader) = byte_queue(FRAMES * SPACE_PER_FRAME / 2);
+        for _ in 0..FRAMES {
             write(&mut writer, &[1]).unwrap();
         }
-        for _ in 0..2_000 {
+
+        for _ in 0..FRAMES {
             assert_reads(&mut reader, &[1]);
         }
     });

@@ -1,11 +1,12 @@
-//! A well-known wrong version: a buffer with a read position and a write position, and no more.
+//! Well-known mistakes in byte queues, shown on a naive one: a buffer with a read position and a
+//! write position. Each test passes by showing the damage in its last assertion.
 
 use std::ops::Range;
 
 struct NaiveQueue {
     buffer: Vec<u8>,
-    read: usize,
-    write: usize,
+    read_position: usize,
+    write_position: usize,
 }
 
 #[derive(Debug, PartialEq)]
@@ -13,22 +14,24 @@ struct Full;
 
 impl NaiveQueue {
     fn new(capacity: usize) -> Self {
-        Self { buffer: vec![0; capacity], read: 0, write: 0 }
+        Self { buffer: vec![0; capacity], read_position: 0, write_position: 0 }
     }
 
     fn write(&mut self, frame: &[u8]) -> Result<(), Full> {
-        let end = self.write + frame.len();
-        let space = self.buffer.get_mut(self.write..end).ok_or(Full)?;
+        let end = self.write_position + frame.len();
+        let space = self.buffer.get_mut(self.write_position..end).ok_or(Full)?;
         space.copy_from_slice(frame);
-        self.write = end;
+        self.write_position = end;
         Ok(())
     }
 
+    /// Consumes all unread bytes, and returns their range in the buffer.
+    ///
     /// In Go this would return a slice of the buffer. Rust would reject the next write while that
     /// slice is in use, so this returns its position instead.
     fn read(&mut self) -> Range<usize> {
-        let unread = self.read..self.write;
-        self.read = self.write;
+        let unread = self.read_position..self.write_position;
+        self.read_position = self.write_position;
         unread
     }
 }
@@ -69,8 +72,8 @@ fn reusing_space_too_early_overwrites_a_frame() {
     queue.write(b"pay 10").unwrap();
     let frame = queue.read();
 
-    queue.read = 0;
-    queue.write = 0;
+    queue.read_position = 0;
+    queue.write_position = 0;
     queue.write(b"pay 99").unwrap();
 
     assert_eq!(&queue.buffer[frame], b"pay 99", "the frame changed while it was being read");

@@ -1,5 +1,14 @@
-//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions. It
-//! returns the number of schedules, which each test checks to be sure that it explored something.
+//! Checks the byte queue's blocking and wakeups with the `interleave` model checker.
+//!
+//! `holds(bound, scenario)` runs a scenario under every schedule with up to `bound` preemptions,
+//! and fails on a panic or a deadlock. It returns the number of schedules, which the tests check to
+//! be sure that they explored something.
+//!
+//! `byte_queue(1)` has space for two one-byte frames, so a third write blocks. A frame's space is
+//! freed by the `read` after the one that returned it.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`. It
+//! also replaces `std` with the checker's version.
 
 use std::thread;
 
@@ -100,6 +109,9 @@ fn the_number_of_queued_frames_is_bounded_even_if_they_are_tiny() {
 
         until_others_wait();
         drop(reader);
-        assert!(writing.join().unwrap() < 20);
+
+        // Each frame has an overhead, so far fewer fit than the 256 bytes of the queue suggest.
+        let queued = writing.join().unwrap();
+        assert!(queued < 20, "{queued} frames were queued");
     });
 }

@@ -1,4 +1,9 @@
-//! Cancel safety. `holds` reruns a test once for every point at which a marked call can be dropped.
+//! Cancel safety of the circuit breaker's `call`.
+//!
+//! `holds` reruns a test once for every point at which a future wrapped in `cancel_anywhere` can be
+//! dropped. The wrapper returns `None` if it dropped the future, and otherwise `Some(output)`.
+//!
+//! The second argument of `call` decides whether the output counts as a failure.
 
 use std::future::ready;
 use std::time::Duration;
@@ -12,6 +17,7 @@ const SECOND: Duration = Duration::from_secs(1);
 const COOLDOWN: Duration = Duration::from_secs(10);
 const POLICY: Policy = Policy { failure_threshold: 2, call_timeout: COOLDOWN, cooldown: COOLDOWN };
 
+/// Makes one call that counts as a failure.
 async fn fail(breaker: &CircuitBreaker) {
     breaker.call(ready(()), |()| true).await.unwrap();
 }
@@ -61,6 +67,7 @@ fn a_cancelled_probe_is_followed_by_another_after_one_cooldown() {
         };
         let result = cancel_anywhere(breaker.call(probe, |()| false)).await;
 
+        // A probe that started and was then cancelled has used up this cooldown.
         if has_started && result.is_none() {
             assert_eq!(breaker.call(ready(()), |()| false).await, Err(CallError::Open));
             sleep(COOLDOWN).await;

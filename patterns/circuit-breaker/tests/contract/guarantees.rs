@@ -1,4 +1,11 @@
-//! One test per guarantee. The clock is paused and jumps ahead whenever all tasks are waiting.
+//! One test for each guarantee of the circuit breaker.
+//!
+//! Consecutive failures open the circuit. After a cooldown it lets one call through as a probe,
+//! whose result closes the circuit or opens it again.
+//!
+//! The clock is paused and jumps ahead whenever all tasks are waiting, so times are exact. The
+//! `spawn` of `tokio_test` starts no task: it wraps a future so that a test can start it with one
+//! poll and finish it later.
 
 use std::future::{pending, ready};
 use std::time::Duration;
@@ -8,6 +15,8 @@ use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
 use tokio_test::{assert_pending, task::spawn};
 
+use self::Health::{Down, Up};
+
 const SECOND: Duration = Duration::from_secs(1);
 const COOLDOWN: Duration = Duration::from_secs(10);
 const POLICY: Policy = Policy { failure_threshold: 3, call_timeout: SECOND, cooldown: COOLDOWN };
@@ -15,26 +24,36 @@ const POLICY: Policy = Policy { failure_threshold: 3, call_timeout: SECOND, cool
 /// For tests of calls that take longer than a cooldown.
 const NO_TIMEOUT: Policy = Policy { call_timeout: Duration::MAX, ..POLICY };
 
-/// Calls a service that reports after `latency` whether it is up.
-async fn call(breaker: &CircuitBreaker, is_up: bool, latency: Duration) -> Result<bool, CallError> {
+/// What the simulated service responds.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Health {
+    Up,
+    Down,
+}
+
+type Outcome = Result<Health, CallError>;
+
+/// Calls a service that responds with `health` after `latency`.
+async fn call(breaker: &CircuitBreaker, health: Health, latency: Duration) -> Outcome {
     let service = async {
         sleep(latency).await;
-        is_up
+        health
     };
-    breaker.call(service, |is_up| !is_up).await
+    breaker.call(service, |response| *response == Down).await
 }
 
-async fn succeed(breaker: &CircuitBreaker) -> Result<bool, CallError> {
-    breaker.call(ready(true), |_| false).await
+async fn succeed(breaker: &CircuitBreaker) -> Outcome {
+    breaker.call(ready(Up), |response| *response == Down).await
 }
 
-async fn fail(breaker: &CircuitBreaker) -> Result<bool, CallError> {
-    breaker.call(ready(false), |_| true).await
+async fn fail(breaker: &CircuitBreaker) -> Outcome {
+    breaker.call(ready(Down), |response| *response == Down).await
 }
 
+/// Opens the circuit, and checks that this takes exactly `failure_threshold` failures.
 async fn open(breaker: &CircuitBreaker) {
     for _ in 0..POLICY.failure_threshold {
-        assert_eq!(fail(breaker).await, Ok(false));
+        assert_eq!(fail(breaker).await, Ok(Down));
     }
     assert_eq!(breaker.state(), State::Open);
 }
@@ -42,12 +61,12 @@ async fn open(breaker: &CircuitBreaker) {
 #[tokio::test(start_paused = true)]
 async fn only_consecutive_failures_open_the_circuit() {
     let breaker = CircuitBreaker::new(POLICY);
-    for is_up in [false, false, true, false, false, true, false, false] {
-        assert_eq!(call(&breaker, is_up, Duration::ZERO).await, Ok(is_up));
+    for health in [Down, Down, Up, Down, Down, Up, Down, Down] {
+        assert_eq!(call(&breaker, health, Duration::ZERO).await, Ok(health));
     }
     assert_eq!(breaker.state(), State::Closed);
 
-    assert_eq!(fail(&breaker).await, Ok(false));
+    assert_eq!(fail(&breaker).await, Ok(Down));
     assert_eq!(succeed(&breaker).await, Err(CallError::Open));
 }
 
@@ -67,16 +86,16 @@ async fn a_service_that_hangs_opens_the_circuit_although_callers_set_no_timeout(
 async fn a_slow_call_is_cancelled_at_the_timeout() {
     let breaker = CircuitBreaker::new(POLICY);
     let start = Instant::now();
-    assert_eq!(call(&breaker, true, SECOND * 2).await, Err(CallError::TimedOut));
+    assert_eq!(call(&breaker, Up, SECOND * 2).await, Err(CallError::TimedOut));
     assert_eq!(start.elapsed(), SECOND);
 }
 
 #[tokio::test(start_paused = true)]
 async fn calls_that_overlap_count_as_one_failure() {
     let breaker = CircuitBreaker::new(POLICY);
-    for _ in 0..3 {
+    for _ in 0..POLICY.failure_threshold {
         assert_eq!(breaker.state(), State::Closed);
-        join_all((0..10).map(|_| call(&breaker, false, SECOND / 2))).await;
+        join_all((0..10).map(|_| call(&breaker, Down, SECOND / 2))).await;
     }
     assert_eq!(breaker.state(), State::Open);
 }
@@ -84,11 +103,11 @@ async fn calls_that_overlap_count_as_one_failure() {
 #[tokio::test(start_paused = true)]
 async fn a_success_that_overlaps_failures_still_resets_the_count() {
     let breaker = CircuitBreaker::new(POLICY);
-    for _ in 0..3 {
-        let mut slow_success = spawn(call(&breaker, true, SECOND / 2));
+    for _ in 0..POLICY.failure_threshold {
+        let mut slow_success = spawn(call(&breaker, Up, SECOND / 2));
         assert_pending!(slow_success.poll());
-        assert_eq!(fail(&breaker).await, Ok(false));
-        assert_eq!(slow_success.await, Ok(true));
+        assert_eq!(fail(&breaker).await, Ok(Down));
+        assert_eq!(slow_success.await, Ok(Up));
     }
     assert_eq!(breaker.state(), State::Closed);
 }
@@ -98,12 +117,12 @@ async fn an_open_circuit_does_not_call_the_service_until_the_cooldown_is_over() 
     let breaker = CircuitBreaker::new(POLICY);
     open(&breaker).await;
 
-    sleep(SECOND * 9).await;
+    sleep(COOLDOWN.saturating_sub(SECOND)).await;
     let result = breaker.call(async { panic!("the service was called") }, |()| true).await;
     assert_eq!(result, Err(CallError::Open));
 
     sleep(SECOND).await;
-    assert_eq!(succeed(&breaker).await, Ok(true));
+    assert_eq!(succeed(&breaker).await, Ok(Up));
 
     // The circuit is closed, and counts failures from zero.
     open(&breaker).await;
@@ -115,12 +134,12 @@ async fn a_probe_keeps_other_calls_out_and_its_failure_starts_a_new_cooldown() {
     open(&breaker).await;
     sleep(COOLDOWN).await;
 
-    let mut probe = spawn(call(&breaker, false, SECOND / 2));
+    let mut probe = spawn(call(&breaker, Down, SECOND / 2));
     assert_pending!(probe.poll());
     assert_eq!(breaker.state(), State::HalfOpen);
     assert_eq!(succeed(&breaker).await, Err(CallError::Open));
 
-    assert_eq!(probe.await, Ok(false));
+    assert_eq!(probe.await, Ok(Down));
     assert_eq!(breaker.state(), State::Open);
     assert_eq!(succeed(&breaker).await, Err(CallError::Open));
 }
@@ -131,51 +150,51 @@ async fn a_probe_that_takes_longer_than_the_cooldown_still_closes_the_circuit() 
     open(&breaker).await;
     sleep(COOLDOWN).await;
 
-    let mut first_probe = spawn(call(&breaker, true, COOLDOWN * 2));
+    let mut first_probe = spawn(call(&breaker, Up, COOLDOWN * 2));
     assert_pending!(first_probe.poll());
     sleep(COOLDOWN).await;
-    let mut second_probe = spawn(call(&breaker, false, COOLDOWN * 2));
+    let mut second_probe = spawn(call(&breaker, Down, COOLDOWN * 2));
     assert_pending!(second_probe.poll());
 
-    assert_eq!(first_probe.await, Ok(true));
+    assert_eq!(first_probe.await, Ok(Up));
     assert_eq!(breaker.state(), State::Closed);
 
     // The second probe's failure is outdated, so it still takes three failures to open it.
-    assert_eq!(second_probe.await, Ok(false));
+    assert_eq!(second_probe.await, Ok(Down));
     open(&breaker).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn the_first_of_two_overlapping_probes_to_finish_decides() {
-    for (is_up, expected) in [(true, State::Closed), (false, State::Open)] {
+    for (health, opposite, expected) in [(Up, Down, State::Closed), (Down, Up, State::Open)] {
         let breaker = CircuitBreaker::new(NO_TIMEOUT);
         open(&breaker).await;
         sleep(COOLDOWN).await;
 
-        let mut slow_probe = spawn(call(&breaker, !is_up, COOLDOWN * 2));
+        let mut slow_probe = spawn(call(&breaker, opposite, COOLDOWN * 2));
         assert_pending!(slow_probe.poll());
         sleep(COOLDOWN).await;
-        assert_eq!(call(&breaker, is_up, SECOND).await, Ok(is_up));
+        assert_eq!(call(&breaker, health, SECOND).await, Ok(health));
         assert_eq!(breaker.state(), expected);
 
-        assert_eq!(slow_probe.await, Ok(!is_up));
+        assert_eq!(slow_probe.await, Ok(opposite));
         assert_eq!(breaker.state(), expected);
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_result_from_before_the_last_state_change_is_ignored() {
-    for is_up in [true, false] {
+    for health in [Up, Down] {
         let breaker = CircuitBreaker::new(NO_TIMEOUT);
-        let mut outdated = spawn(call(&breaker, is_up, COOLDOWN + SECOND));
+        let mut outdated = spawn(call(&breaker, health, COOLDOWN + SECOND));
         assert_pending!(outdated.poll());
 
         open(&breaker).await;
         sleep(COOLDOWN).await;
-        let mut probe = spawn(call(&breaker, true, COOLDOWN));
+        let mut probe = spawn(call(&breaker, Up, COOLDOWN));
         assert_pending!(probe.poll());
 
-        assert_eq!(outdated.await, Ok(is_up));
+        assert_eq!(outdated.await, Ok(health));
         assert_eq!(breaker.state(), State::HalfOpen, "only the probe decides");
     }
 }
@@ -192,10 +211,10 @@ async fn a_subscriber_is_notified_of_state_changes() {
         seen
     });
 
-    assert_eq!(fail(&breaker).await, Ok(false));
+    assert_eq!(fail(&breaker).await, Ok(Down));
     sleep(COOLDOWN).await;
     for _ in 0..2 {
-        assert_eq!(call(&breaker, true, SECOND / 2).await, Ok(true));
+        assert_eq!(call(&breaker, Up, SECOND / 2).await, Ok(Up));
     }
     drop(breaker);
     assert_eq!(subscriber.await.unwrap(), [State::Open, State::HalfOpen, State::Closed]);
@@ -212,7 +231,7 @@ async fn a_loop_of_rejected_calls_yields_to_other_tasks() {
     });
 
     tokio::task::yield_now().await;
-    assert!(!greedy.is_finished());
+    assert!(!greedy.is_finished(), "the loop ran to its end without yielding");
 }
 
 #[test]

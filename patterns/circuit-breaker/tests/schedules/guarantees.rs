@@ -1,5 +1,11 @@
-//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions. It
-//! returns the number of schedules, which each test checks to be sure that it explored something.
+//! Checks the circuit breaker's guarantees with the `interleave` model checker.
+//!
+//! `holds(PREEMPTIONS, scenario)` runs a scenario under every schedule with up to that many
+//! preemptions, and fails on a panic or a deadlock. It returns the number of schedules, which the
+//! tests check to be sure that they explored something.
+//!
+//! `main.rs` replaces the threads, locks and clock with the checker's. Its `on_two_threads` runs a
+//! closure on two threads at once and waits for both.
 
 use std::future::ready;
 use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
@@ -11,16 +17,19 @@ use interleave::{block_on, holds};
 use crate::breaker::{CircuitBreaker, Policy, State};
 use crate::{on_two_threads, time};
 
+const PREEMPTIONS: usize = 2;
 const SECOND: Duration = Duration::from_secs(1);
 const POLICY: Policy = Policy { failure_threshold: 3, call_timeout: SECOND, cooldown: SECOND };
 
+/// Makes one call that counts as a failure, if the breaker lets it through.
 fn fail(breaker: &CircuitBreaker) {
     let _ = block_on(breaker.call(ready(()), |()| true));
 }
 
+/// Each call waits for the other, which deadlocks if the breaker holds its lock during a call.
 #[test]
 fn calls_run_concurrently() {
-    let schedules = holds(2, || {
+    let schedules = holds(PREEMPTIONS, || {
         let breaker = CircuitBreaker::new(POLICY);
         let both_running = Arc::new(Barrier::new(2));
         on_two_threads(move || {
@@ -31,9 +40,10 @@ fn calls_run_concurrently() {
     assert!(schedules > 10);
 }
 
+/// The circuit is open and its cooldown is over, so exactly one call may test the service.
 #[test]
 fn only_one_of_two_callers_becomes_the_probe() {
-    let schedules = holds(2, || {
+    let schedules = holds(PREEMPTIONS, || {
         let breaker = CircuitBreaker::new(Policy { failure_threshold: 1, ..POLICY });
         fail(&breaker);
         block_on(time::sleep(SECOND));
@@ -52,7 +62,7 @@ fn only_one_of_two_callers_becomes_the_probe() {
 /// Two concurrent failures count as one if the calls overlap, and otherwise as two.
 #[test]
 fn concurrent_failures_are_neither_lost_nor_counted_twice() {
-    let schedules = holds(2, || {
+    let schedules = holds(PREEMPTIONS, || {
         let breaker = CircuitBreaker::new(POLICY);
         let shared = breaker.clone();
         on_two_threads(move || fail(&shared));

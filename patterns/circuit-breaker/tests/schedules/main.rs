@@ -11,6 +11,7 @@ extern crate self as tokio;
 
 use std::thread;
 
+// These become `tokio::time`, `tokio::sync` and `tokio::task`.
 use interleave::models::time;
 use shuttle_tokio::{sync, task};
 
@@ -19,6 +20,7 @@ mod breaker;
 mod guarantees;
 mod mistakes;
 
+/// Runs a closure on two threads at once, and waits for both.
 fn on_two_threads(run: impl Fn() + Clone + Send + 'static) {
     let first = thread::spawn(run.clone());
     let second = thread::spawn(run);

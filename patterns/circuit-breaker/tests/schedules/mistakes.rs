@@ -1,5 +1,9 @@
-//! Well-known wrong versions. `fails` finds a schedule that breaks each one, and `matches` compares
-//! its trace with the stored one that the book shows.
+//! Well-known concurrency bugs in circuit breakers.
+//!
+//! `fails` runs a scenario under the `interleave` model checker and returns a thread schedule that
+//! makes it panic or deadlock. `note!` adds a line to that schedule's trace, and `matches` compares
+//! the trace with the stored one that the book shows. `main.rs` replaces `std` with the checker's
+//! version.
 
 use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
 use std::sync::{Arc, Barrier, Mutex};
@@ -25,6 +29,7 @@ impl Naive {
         Arc::new(Mutex::new(breaker))
     }
 
+    /// Returns whether a call may start.
     fn admit(&mut self) -> bool {
         match self {
             Self::Open(since) if since.elapsed() < COOLDOWN => return false,

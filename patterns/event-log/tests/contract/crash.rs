@@ -1,4 +1,8 @@
-//! Repeatedly kills a process that appends payments to the log and keeps their sum in a view.
+//! Checks that the event log survives `kill -9`.
+//!
+//! A worker process appends payments to the log and keeps their sum in a view, which is a second
+//! SQLite file. The test kills it repeatedly, and then compares the log and the view with what the
+//! worker reported. The worker is this same test binary, running only the ignored test `worker`.
 
 use std::env;
 use std::io::{BufRead, BufReader};
@@ -9,21 +13,28 @@ use std::time::Duration;
 use event_log::{Event, EventLog};
 use rusqlite::Connection;
 
+const KILLS: usize = 30;
+/// The worker prints this, followed by the stream's version, after each append.
+const REPORT_PREFIX: &str = "> ";
+
 #[test]
 fn kill_9_loses_no_event_and_applies_none_twice() {
     let folder = tempfile::tempdir().unwrap();
     let mut acknowledged = 0;
-    for round in 0..30 {
-        acknowledged = run_and_kill_worker(folder.path(), 1 + round % 7);
+    for round in 0..KILLS {
+        // Vary how far the worker gets before it is killed.
+        let appends = 1 + round % 7;
+        acknowledged = run_and_kill_worker(folder.path(), appends);
     }
-    assert!(acknowledged > 30, "the workers only appended {acknowledged} events");
+    assert!(acknowledged as usize > KILLS, "the workers only appended {acknowledged} events");
 
     let log = EventLog::open(folder.path().join("log")).unwrap();
     let events = log.read_stream("account").unwrap();
     assert!(events.last().unwrap().version >= acknowledged, "an event was lost");
 
     let mut view = open_view(folder.path());
-    assert_eq!(catch_up(&log, &mut view), sum_of(&events));
+    let sum = catch_up(&log, &mut view);
+    assert_eq!(sum, sum_of(&events), "the view skipped an event or applied one twice");
 }
 
 /// Kills the worker after it has reported `appends` appends. Returns the last version it reported.
@@ -37,8 +48,9 @@ fn run_and_kill_worker(folder: &Path, appends: usize) -> i64 {
 
     // Reading continues after the kill, because the worker may have reported more by then.
     let mut versions = Vec::new();
-    for line in BufReader::new(worker.stdout.take().unwrap()).lines() {
-        if let Some(version) = line.unwrap().strip_prefix("> ") {
+    let output = BufReader::new(worker.stdout.take().unwrap());
+    for line in output.lines() {
+        if let Some(version) = line.unwrap().strip_prefix(REPORT_PREFIX) {
             versions.push(version.parse().unwrap());
             if versions.len() == appends {
                 worker.kill().unwrap();
@@ -62,12 +74,14 @@ fn worker() {
         let amount = (version % 10).to_string();
         log.append("account", version, &[&amount]).unwrap();
         version += 1;
-        println!("\n> {version}");
+        // The newline separates the report from any unfinished line of the test harness.
+        println!("\n{REPORT_PREFIX}{version}");
 
         catch_up(&log, &mut view);
     }
 }
 
+/// Opens the view: one row with the sum, and the position of the last event that it includes.
 fn open_view(folder: &Path) -> Connection {
     let view = Connection::open(folder.join("view")).unwrap();
     let schema = "

@@ -1,4 +1,8 @@
-//! One test per guarantee.
+//! One test for each guarantee of the blocking event log.
+//!
+//! `append(stream, expected_version, bodies)` succeeds only if the stream has `expected_version`
+//! events so far. `read_after(position, timeout)` returns the events of all streams after that
+//! position, where 0 is the start of the log.
 
 use std::sync::Barrier;
 use std::time::{Duration, Instant, SystemTime};
@@ -57,7 +61,8 @@ fn an_append_wakes_a_waiting_reader() {
     let log = &in_memory();
     let start = Instant::now();
 
-    // Two players take turns, and each waits for the other's event.
+    // Two players take turns, and each waits for the other's event. Without wakeups, each turn
+    // would last until the next poll, which happens only ten times a second.
     thread::scope(|scope| {
         for player in [0, 1] {
             scope.spawn(move || {
@@ -137,18 +142,22 @@ fn readers_do_not_wait_for_a_blocked_writer() {
 
 #[test]
 fn logs_that_open_a_new_file_at_once_see_each_others_events() {
-    for _ in 0..30 {
+    // Each thread opens the file separately, as a process would.
+    const PROCESSES: usize = 6;
+    const ROUNDS: usize = 30;
+
+    for _ in 0..ROUNDS {
         let folder = tempfile::tempdir().unwrap();
         let path = &folder.path().join("log");
-        let start = &Barrier::new(6);
+        let start = &Barrier::new(PROCESSES);
 
         thread::scope(|scope| {
-            for process in 0..6 {
+            for process in 0..PROCESSES {
                 scope.spawn(move || {
                     start.wait();
                     let log = EventLog::open(path).unwrap();
                     log.append(&format!("process {process}"), 0, &["started"]).unwrap();
-                    assert_eq!(follow(&log, 6).len(), 6);
+                    assert_eq!(follow(&log, PROCESSES).len(), PROCESSES);
                 });
             }
         });
@@ -157,14 +166,17 @@ fn logs_that_open_a_new_file_at_once_see_each_others_events() {
 
 #[test]
 fn every_reader_sees_every_event_once_and_in_the_same_order() {
+    const EVENTS_PER_STREAM: i64 = 250;
+
     let log = &in_memory();
     let streams = ["a", "b", "c", "d"];
+    let total = streams.len() * EVENTS_PER_STREAM as usize;
 
     let [first, second, third] = thread::scope(|scope| {
-        let readers = [(); 3].map(|()| scope.spawn(|| follow(log, 1_000)));
+        let readers = [(); 3].map(|()| scope.spawn(move || follow(log, total)));
         for stream in streams {
             scope.spawn(move || {
-                for version in 0..250 {
+                for version in 0..EVENTS_PER_STREAM {
                     log.append(stream, version, &["written"]).unwrap();
                 }
             });
@@ -172,11 +184,11 @@ fn every_reader_sees_every_event_once_and_in_the_same_order() {
         readers.map(|reader| reader.join().unwrap())
     });
 
-    assert!(first == second && second == third);
+    assert!(first == second && second == third, "the readers saw different events");
     assert!(first.is_sorted_by(|earlier, later| earlier.position < later.position));
     for stream in streams {
         let events = first.iter().filter(|event| event.stream == stream);
-        assert!(events.map(|event| event.version).eq(1..=250));
+        assert!(events.map(|event| event.version).eq(1..=EVENTS_PER_STREAM));
     }
 }
 
@@ -208,10 +220,16 @@ fn memory_use_does_not_grow_with_the_log() {
     }
     assert_eq!(position, 100_000);
 
-    let status = std::fs::read_to_string("/proc/self/status").unwrap();
-    let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap();
-    let peak_kb: u32 = peak.trim().trim_end_matches(" kB").parse().unwrap();
+    let peak_kb = peak_memory_kb();
     assert!(peak_kb < 70_000, "the process used {peak_kb} kB");
+}
+
+/// Returns the most memory that this process has had resident, its "high water mark".
+#[cfg(target_os = "linux")]
+fn peak_memory_kb() -> u32 {
+    let status = fs::read_to_string("/proc/self/status").unwrap();
+    let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap();
+    peak.trim().trim_end_matches(" kB").parse().unwrap()
 }
 
 #[test]

@@ -1,4 +1,6 @@
-//! Tests of the default variant. The async variant is tested in `tests/database.rs`.
+//! Tests of the blocking event log: its guarantees, recovery from crashes, and common mistakes.
+//!
+//! The async variant is tested in `tests/database.rs`.
 
 mod crash;
 mod guarantees;

@@ -1,10 +1,14 @@
 //! Common ways to get an event log wrong. Each test passes by showing the problem.
+//!
+//! A view is state that is computed from the events, and a snapshot is a saved copy of a view.
 
 use std::sync::mpsc::sync_channel;
 use std::sync::{Arc, Mutex};
 use std::thread;
 
 /// Two views receive from one channel, so each event reaches only one of them.
+///
+/// Let each view read the log from a position of its own.
 #[test]
 fn views_that_share_a_channel_miss_events() {
     let (sender, receiver) = sync_channel(100);
@@ -26,11 +30,14 @@ fn views_that_share_a_channel_miss_events() {
         let second = scope.spawn(run_view);
         first.join().unwrap() + second.join().unwrap()
     });
-    assert_eq!(seen_in_total, 100, "each of the two views should have seen all 100 events");
+    assert_eq!(seen_in_total, 100, "the views split the events instead of each seeing all");
 }
 
 /// Positions come from a counter, such as a PostgreSQL sequence, and the writer with the later
 /// position commits first.
+///
+/// The reader moves past the earlier position and never returns to it. Make writers hold a lock
+/// from taking a position until they commit.
 #[test]
 fn an_event_that_commits_late_is_never_read() {
     let mut committed = Vec::new();
@@ -47,6 +54,8 @@ fn an_event_that_commits_late_is_never_read() {
 }
 
 /// Every tenth event saves a copy of the whole state, and old copies are never deleted.
+///
+/// The snapshots outgrow the log. Keep only the latest one.
 #[test]
 fn keeping_every_snapshot_takes_quadratic_space() {
     let mut state = Vec::new();

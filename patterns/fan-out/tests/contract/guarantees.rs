@@ -1,4 +1,12 @@
-//! One test per guarantee. The paused clock jumps ahead whenever all tasks are waiting.
+//! One test for each guarantee that all variants of the fan-out share.
+//!
+//! `fan_out(items, limit, work)` returns all results in item order, and `as_completed` yields
+//! `(index, result)` as each item finishes. A result is an `Err` if the work panicked. The clock is
+//! paused and jumps ahead whenever all tasks are waiting, so times are exact.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`. It
+//! also provides `sleep_seconds`, which sleeps and returns its argument, and `finish`, which awaits
+//! a future but fails if it hangs.
 
 use std::future::pending;
 use std::sync::Arc;
@@ -36,6 +44,7 @@ async fn as_completed_yields_each_result_as_soon_as_it_is_ready() {
 
 #[tokio::test(start_paused = true)]
 async fn as_many_items_run_at_once_as_the_limit_allows() {
+    // Ten items take one second each, so the total time shows how many ran at once.
     for (limit, expected_seconds) in [(1, 10), (3, 4), (usize::MAX, 1)] {
         let start = Instant::now();
         let results = finish(fan_out([1; 10], limit, sleep_seconds)).await;
@@ -96,6 +105,7 @@ async fn stopping_at_the_first_error_cancels_the_remaining_items() {
     assert_eq!(finish(collected).await, Err("not found"));
 
     sleep_seconds(100).await;
+    // Items 0 to 3 ran, and item 4 may have started before the stream was dropped.
     assert!(started.load(SeqCst) <= 5);
 }
 
@@ -110,26 +120,32 @@ async fn dropping_the_stream_drops_the_running_work() {
 
     let mut results = as_completed(items, 2, hold_forever);
     timeout(Duration::from_secs(1), results.next()).await.unwrap_err();
+
     drop(results);
+    // Aborted tasks drop their work the next time that the runtime gets to them.
     sleep_seconds(1).await;
+
     assert_eq!(Arc::strong_count(&resource), 1);
 }
 
 #[tokio::test]
 async fn work_that_never_waits_lets_other_tasks_run() {
+    const ITEMS: usize = 10_000;
+
     let started = Arc::new(AtomicUsize::new(0));
     let counter = Arc::clone(&started);
-    let task = tokio::spawn(fan_out(0..10_000, 2, move |_| {
+    let task = tokio::spawn(fan_out(0..ITEMS, 2, move |_| {
         counter.fetch_add(1, SeqCst);
         async {}
     }));
 
-    finish(async {
+    let first_item_started = async {
         while started.load(SeqCst) == 0 {
             yield_now().await;
         }
-    })
-    .await;
-    assert!(started.load(SeqCst) < 10_000);
+    };
+    finish(first_item_started).await;
+
+    assert!(started.load(SeqCst) < ITEMS, "all items ran before this task got a turn");
     finish(task).await.unwrap();
 }

@@ -1,4 +1,11 @@
-//! Additional guarantees of the variants that run the work in the caller's task.
+//! Additional guarantees of the fan-out variants that run the work in the caller's task.
+//!
+//! `fan_out(items, limit, work)` returns all results in item order, and `as_completed` yields
+//! `(index, result)` as each item finishes. A result is an `Err` if the work panicked.
+//!
+//! `main.rs` compiles this file for `joined` and for `fast`, as `super::variant`. It also provides
+//! `sleep_seconds`, which sleeps and returns its argument, and `finish`, which awaits a future but
+//! fails if it hangs.
 
 use std::cell::Cell;
 use std::future::{pending, poll_fn};
@@ -12,12 +19,17 @@ use crate::{finish, sleep_seconds};
 
 #[tokio::test(start_paused = true)]
 async fn an_infinite_iterator_is_consumed_only_as_far_as_needed() {
+    const LIMIT: usize = 4;
+    const WANTED: usize = 100;
+
     let taken = Cell::new(0);
     let items = iter::repeat_with(|| taken.update(|count| count + 1));
 
-    let results = as_completed(items, 4, async |()| {}).take(100);
-    assert_eq!(finish(results.count()).await, 100);
-    assert!(taken.get() <= 104);
+    let results = as_completed(items, LIMIT, async |()| {}).take(WANTED);
+    let received = finish(results.count()).await;
+
+    assert_eq!(received, WANTED);
+    assert!(taken.get() <= WANTED + LIMIT);
 }
 
 #[tokio::test(start_paused = true)]
@@ -37,6 +49,7 @@ async fn only_futures_that_were_woken_are_polled() {
 
 #[tokio::test(start_paused = true)]
 async fn items_that_never_wait_do_not_starve_one_that_was_woken() {
+    // Item 0 waits for a message, and endlessly many others finish at once.
     let (sender, receiver) = oneshot::channel();
     let items = iter::once(Some(receiver)).chain(iter::repeat_with(|| None));
     let mut results = as_completed(items, 2, async |item: Option<oneshot::Receiver<()>>| {
@@ -60,6 +73,8 @@ async fn a_large_limit_is_reached_in_one_poll() {
         pending::<()>()
     };
 
-    assert!(fan_out(0..1_000, usize::MAX, work).now_or_never().is_none());
+    let first_poll = fan_out(0..1_000, usize::MAX, work).now_or_never();
+
+    assert!(first_poll.is_none());
     assert_eq!(started.get(), 1_000);
 }

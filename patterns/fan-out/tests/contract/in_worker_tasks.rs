@@ -1,4 +1,11 @@
-//! Additional guarantees of the variants that spawn worker tasks.
+//! Additional guarantees of the fan-out variants that spawn worker tasks.
+//!
+//! `fan_out(items, limit, work)` returns all results in item order, and `as_completed` yields
+//! `(index, result)` as each item finishes. A result is an `Err` if the work panicked.
+//!
+//! `main.rs` compiles this file for `channel` and for `lock`, as `super::variant`. It also provides
+//! `sleep_seconds`, which sleeps and returns its argument, and `finish`, which awaits a future but
+//! fails if it hangs.
 
 use std::future::pending;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -19,7 +26,9 @@ use crate::{finish, sleep_seconds};
 async fn the_work_continues_while_the_stream_is_not_polled() {
     let results = as_completed([1, 2, 3], 1, sleep_seconds);
     sleep_seconds(10).await;
-    assert_eq!(results.count().now_or_never(), Some(3));
+
+    let ready_results = results.count().now_or_never();
+    assert_eq!(ready_results, Some(3));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -29,7 +38,7 @@ async fn the_work_runs_on_several_threads() {
         started.fetch_add(1, SeqCst);
         let start = Instant::now();
         while started.load(SeqCst) < 2 {
-            assert!(start.elapsed() < Duration::from_secs(30));
+            assert!(start.elapsed() < Duration::from_secs(30), "the other item never started");
             thread::yield_now();
         }
     };
@@ -64,7 +73,7 @@ async fn a_consumer_with_many_ready_results_lets_other_tasks_run() {
     sleep_seconds(1).await;
 
     let mut consumer = spawn(results.count());
-    assert_pending!(consumer.poll());
+    assert_pending!(consumer.poll(), "it consumed all results without yielding");
 }
 
 #[test]
@@ -80,7 +89,9 @@ fn a_runtime_shutdown_does_not_leave_the_caller_hanging() {
     drop(runtime);
 
     assert!(future.is_woken());
-    assert!(catch_unwind(AssertUnwindSafe(|| future.poll())).is_err());
+    let poll = catch_unwind(AssertUnwindSafe(|| future.poll()));
+    assert!(poll.is_err(), "`fan_out` panics, because it cannot return every result");
+
     assert!(stream.is_woken());
-    assert!(matches!(stream.poll_next(), Poll::Ready(None)));
+    assert!(matches!(stream.poll_next(), Poll::Ready(None)), "the stream ends early");
 }

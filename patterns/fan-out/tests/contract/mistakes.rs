@@ -1,4 +1,6 @@
-//! A mistake that needs no particular thread schedule to show.
+//! A well-known mistake with fan-out. The test passes by showing the damage, on a paused clock.
+//!
+//! Mistakes that need a particular thread schedule are in `tests/schedules/mistakes.rs`.
 
 use fan_out::joined::as_completed;
 use futures_util::StreamExt;

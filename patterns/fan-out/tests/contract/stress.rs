@@ -1,4 +1,10 @@
-//! Random operations on real threads. `STRESS_SECONDS=180` makes the run longer.
+//! A stress test of the fan-out on real threads, with random limits and with work that waits or
+//! panics at random.
+//!
+//! Rounds repeat for a tenth of a second. Set `STRESS_SECONDS=180` for a longer run.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
+//! Its `finish` awaits a future but fails if it hangs.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -33,7 +39,7 @@ async fn run_round() {
         let results = fan_out(0..count, limit, work).await;
         assert_eq!(results.len(), count);
         for (index, result) in results.into_iter().enumerate() {
-            check(index, result);
+            assert_belongs_to(index, result);
         }
     } else {
         // About half of these rounds drop the stream early.
@@ -41,19 +47,20 @@ async fn run_round() {
         let mut results = as_completed(0..count, limit, work).take(wanted);
         let mut seen = HashSet::new();
         while let Some((index, result)) = results.next().await {
-            check(index, result);
+            assert_belongs_to(index, result);
             let is_new = seen.insert(index);
-            assert!(is_new);
+            assert!(is_new, "item {index} has two results");
         }
         assert_eq!(seen.len(), wanted.min(count));
     }
 
-    // Cancelled work must be dropped too.
+    // All work holds a clone of `permits`, so this hangs if cancelled work is never dropped.
     while Arc::strong_count(&permits) > 1 {
         yield_now().await;
     }
 }
 
+/// Returns `item`, or panics with it as the payload. It holds one of `permits` while it runs.
 async fn random_work(item: usize, permits: Arc<Semaphore>) -> usize {
     let _permit = permits.try_acquire().expect("more items run than the limit allows");
     match fastrand::u8(0..8) {
@@ -68,7 +75,7 @@ async fn random_work(item: usize, permits: Arc<Semaphore>) -> usize {
 }
 
 /// Checks that a result, or a panic payload, belongs to the item with this index.
-fn check(index: usize, result: thread::Result<usize>) {
+fn assert_belongs_to(index: usize, result: thread::Result<usize>) {
     let item = result.unwrap_or_else(|payload| *payload.downcast().expect("an unplanned panic"));
     assert_eq!(item, index);
 }

@@ -1,4 +1,8 @@
-//! Drops `run` at every await, while one caller is ahead of it and one is behind it.
+//! Tests the cancel safety of `CpuPool::run`.
+//!
+//! `holds` reruns the test once for every point at which the future in `cancel_anywhere` can be
+//! dropped. One caller is ahead of the cancelled one and one is behind it, and both must still get
+//! their results.
 
 use std::sync::Arc;
 
@@ -14,9 +18,12 @@ fn a_cancelled_caller_leaks_neither_its_permit_nor_its_job() {
         let input = Arc::new(2);
         let shared = Arc::clone(&input);
 
-        let marked = cancel_anywhere(pool.run(move || *shared));
-        let results = tokio::join!(biased; pool.run(|| 1), marked, pool.run(|| 3));
-        assert!(matches!(results, (1, Some(2) | None, 3)), "{results:?}");
+        let cancellable = cancel_anywhere(pool.run(move || *shared));
+        let (ahead, middle, behind) =
+            tokio::join!(biased; pool.run(|| 1), cancellable, pool.run(|| 3));
+        assert_eq!(ahead, 1);
+        assert!(matches!(middle, Some(2) | None), "{middle:?}");
+        assert_eq!(behind, 3);
 
         // The pool has one thread, so it is done with all earlier jobs when this one returns.
         pool.run(|| ()).await;

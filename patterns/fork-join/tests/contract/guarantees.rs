@@ -1,4 +1,8 @@
-//! One test per guarantee. `tokio_test::task::spawn` lets a test poll a future by hand.
+//! One test per guarantee of `CpuPool`, whose constructor takes the number of threads and then the
+//! limit on jobs.
+//!
+//! `tokio_test::task::spawn` lets a test poll a future by hand. Polling `run` once queues the job
+//! or starts waiting for a permit, and dropping the future then cancels the caller.
 
 use std::sync::Arc;
 use std::thread;
@@ -77,6 +81,7 @@ async fn waiting_callers_are_admitted_in_order_of_arrival() {
     assert_pending!(first.poll());
     assert_pending!(second.poll());
 
+    // The second caller is polled first, and must still not overtake.
     drop(release);
     without_hanging(async { tokio::join!(biased; second, first) }).await;
     assert_eq!(order.iter().collect::<Vec<_>>(), [1, 2]);
@@ -92,7 +97,10 @@ fn a_queued_job_does_not_start_if_its_caller_is_gone() {
 
     drop(caller);
     drop(release);
-    assert!(has_started.recv_timeout(TIMEOUT).unwrap_err().is_disconnected());
+
+    // The channel closes without a message when the job is dropped without having run.
+    let error = has_started.recv_timeout(TIMEOUT).unwrap_err();
+    assert!(error.is_disconnected());
 }
 
 #[tokio::test]
@@ -107,6 +115,7 @@ async fn a_panic_in_a_forked_part_reaches_the_caller_and_the_pool_survives() {
     assert_eq!(without_hanging(pool.run(|| 7)).await, 7);
 }
 
+/// The job of a cancelled caller is skipped, and dropping it panics on one of the pool's threads.
 #[tokio::test]
 async fn a_panic_without_a_caller_does_not_abort_the_process() {
     struct PanicsOnDrop;

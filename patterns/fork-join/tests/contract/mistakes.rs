@@ -46,10 +46,12 @@ async fn computing_in_a_task_stalls_the_other_tasks() {
 /// them finish late, and all hold their memory until then. Limit the number of jobs.
 #[tokio::test]
 async fn spawn_blocking_starts_a_thread_for_every_request() {
-    // The barrier stands for a computation that lasts until the last request has arrived.
-    let computation = Arc::new(Barrier::new(100));
+    const REQUESTS: usize = 100;
+
+    // The barrier simulates a computation that lasts until the last request has arrived.
+    let computation = Arc::new(Barrier::new(REQUESTS));
     let mut requests = JoinSet::new();
-    for _ in 0..100 {
+    for _ in 0..REQUESTS {
         let computation = Arc::clone(&computation);
         requests.spawn(spawn_blocking(move || {
             computation.wait();
@@ -60,7 +62,7 @@ async fn spawn_blocking_starts_a_thread_for_every_request() {
     let threads = without_hanging(requests.join_all()).await;
     let threads: HashSet<_> = threads.into_iter().map(Result::unwrap).collect();
 
-    assert_eq!(threads.len(), 100);
+    assert_eq!(threads.len(), REQUESTS);
 }
 
 /// One half of a `join` waits on a channel for the other half.

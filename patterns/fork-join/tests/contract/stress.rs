@@ -1,4 +1,8 @@
-//! Random operations on real threads. `STRESS_SECONDS=180` makes the run longer.
+//! A stress test of `CpuPool`, on real threads.
+//!
+//! Many callers run jobs at once. Some jobs panic, and some callers are cancelled. The number of
+//! running jobs must stay within the limit, and every remaining caller must get its own result or
+//! panic. `STRESS_SECONDS=180` makes the run longer.
 
 use std::panic::resume_unwind;
 use std::sync::Arc;
@@ -14,6 +18,7 @@ use crate::without_hanging;
 
 const MAX_JOBS: usize = 2;
 
+/// How many jobs are running, and the highest that number has been.
 #[derive(Default)]
 struct Jobs {
     running: AtomicUsize,
@@ -38,6 +43,7 @@ async fn random_operations_never_exceed_the_limit_or_hang() {
     }
 }
 
+/// Sums some numbers on the pool. A quarter of the jobs panic, and half of the callers are aborted.
 async fn random_operation(pool: CpuPool, jobs: Arc<Jobs>) {
     let count = fastrand::u64(0..100);
     let panics = fastrand::u8(0..4) == 0;

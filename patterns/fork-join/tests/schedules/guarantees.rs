@@ -1,5 +1,9 @@
-//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions. It
-//! returns the number of schedules, which each test checks to be sure that it explored something.
+//! Checks `CpuPool` for race conditions. The pools have two threads and a limit of one job, so only
+//! the limit keeps two jobs from overlapping.
+//!
+//! `holds(n, scenario)` runs a scenario under every schedule with up to `n` preemptions, and fails
+//! on a panic or a deadlock. It returns the number of schedules, which the tests check to be sure
+//! that it explored something.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -31,7 +35,8 @@ fn two_callers_stay_within_the_limit_and_get_their_own_results() {
         let job = exclusive_job(&is_running, 1);
         let other = thread::spawn(move || assert_eq!(block_on(shared.run(job)), 1));
 
-        assert_eq!(block_on(pool.run(exclusive_job(&is_running, 2))), 2);
+        let result = block_on(pool.run(exclusive_job(&is_running, 2)));
+        assert_eq!(result, 2);
         other.join().unwrap();
     });
     assert!(schedules > 50);
@@ -45,11 +50,13 @@ fn a_cancelled_caller_neither_raises_nor_lowers_the_limit() {
         let shared = pool.clone();
         let job = exclusive_job(&is_running, 1);
         let cancelled = thread::spawn(move || {
+            // The call is polled once and then dropped.
             let call = pin!(shared.run(job));
             let _ = call.poll(&mut Context::from_waker(Waker::noop()));
         });
 
-        assert_eq!(block_on(pool.run(exclusive_job(&is_running, 2))), 2);
+        let result = block_on(pool.run(exclusive_job(&is_running, 2)));
+        assert_eq!(result, 2);
         cancelled.join().unwrap();
     });
     assert!(schedules > 50);

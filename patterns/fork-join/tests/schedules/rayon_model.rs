@@ -1,5 +1,8 @@
-//! The part of rayon that the pool uses. Every job gets a thread of its own, so the checker tries
-//! jobs in any order, and only the pool's semaphore limits how many run at once.
+//! A model of the part of rayon that `CpuPool` uses. `main.rs` substitutes it for the real crate,
+//! whose threads the schedule checker cannot control.
+//!
+//! The builder ignores its settings, and every job gets a thread of its own. The checker therefore
+//! tries jobs in any order, and only the pool's semaphore limits how many run at once.
 
 #![expect(clippy::unused_self, clippy::unnecessary_wraps, reason = "the signatures are rayon's")]
 

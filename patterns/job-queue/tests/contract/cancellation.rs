@@ -1,4 +1,10 @@
-//! Cancel safety. `holds` reruns a test once for every point at which a marked call can be dropped.
+//! Tests the cancel safety of the in-memory job queue.
+//!
+//! `holds` reruns a test once for every point at which a future in `cancel_anywhere` can be
+//! dropped. `stall_anywhere` instead stops polling a future that stays alive. If that future holds
+//! something that its task then waits for, the task hangs, which is known as a futurelock.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 #![expect(clippy::disallowed_methods, reason = "the tests sleep on a paused clock")]
 
@@ -24,6 +30,7 @@ fn finish(job: Lease<u32>) -> u32 {
     body
 }
 
+/// Checks that the checker found a task that hangs because of a stalled future.
 fn assert_futurelock(failure: &Failure) {
     let trace = failure.to_string();
     assert!(trace.contains("stalled here") && trace.contains("hangs here"), "{trace}");
@@ -47,7 +54,9 @@ fn a_cancelled_push_adds_nothing_and_frees_its_slot() {
             received.push(finish(job));
         }
 
-        let pushed: Vec<_> = producers.join_all().await.into_iter().flatten().collect();
+        // A producer returns its job only if its push was not cancelled.
+        let results = producers.join_all().await;
+        let pushed: Vec<_> = results.into_iter().flatten().collect();
         assert_eq!(received, pushed);
         assert_eq!(queue.try_push(Normal, 4), Ok(()));
     });
@@ -62,10 +71,12 @@ fn a_cancelled_next_leaves_its_job_and_its_attempt_to_another_worker() {
             let first = tokio::spawn(async move { cancel_anywhere(shared.next()).await });
             let shared = queue.clone();
             let second = tokio::spawn(async move { shared.next().await });
+            // The clock only advances once both workers are waiting.
             sleep(SECOND).await;
 
             queue.push(Normal, body).await;
             if let Some(job) = first.await.unwrap() {
+                // The first worker was not cancelled, so the second needs a job of its own.
                 assert_eq!(finish(job), body);
                 queue.push(Normal, body).await;
             }
@@ -86,6 +97,7 @@ fn a_push_that_is_kept_but_not_polled_holds_on_to_a_slot() {
             }
         });
 
+        // If the second push stalls, the only slot is reserved for it, and the third push hangs.
         let mut kept = pin!(queue.push(Normal, 2));
         stall_anywhere(&mut kept).await;
         queue.push(Normal, 3).await;
@@ -101,7 +113,8 @@ fn a_next_that_is_kept_but_not_polled_holds_on_to_a_job_only_in_the_channel_vari
         tokio::spawn(async move { producer.push(Normal, 7).await });
 
         let mut kept = pin!(queue.next());
-        if stall_anywhere(&mut kept).await.is_none() {
+        let was_stalled = stall_anywhere(&mut kept).await.is_none();
+        if was_stalled {
             assert_eq!(finish(queue.next().await), 7);
         }
     });

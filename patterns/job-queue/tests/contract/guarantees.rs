@@ -1,4 +1,9 @@
-//! One test per guarantee. The clock is paused, so timeouts and retry delays take no real time.
+//! One test per guarantee of the in-memory job queue.
+//!
+//! The clock is paused, so timeouts and retry delays take no real time. `tokio_test::task::spawn`
+//! wraps a future so that a test can poll it by hand.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,6 +31,7 @@ async fn lease_next(queue: &JobQueue<u32>) -> Lease<u32> {
     job
 }
 
+/// Takes the next job, marks it as done, and returns its body.
 async fn finish_next(queue: &JobQueue<u32>) -> u32 {
     let job = lease_next(queue).await;
     let body = *job;
@@ -33,6 +39,7 @@ async fn finish_next(queue: &JobQueue<u32>) -> u32 {
     body
 }
 
+/// Takes the next job and drops its lease, which counts as a failed attempt.
 async fn fail_next(queue: &JobQueue<u32>) {
     drop(lease_next(queue).await);
 }
@@ -100,6 +107,7 @@ async fn retried_jobs_keep_their_priority() {
     let normal = lease_next(&queue).await;
     let low = lease_next(&queue).await;
 
+    // The retries become due in the reverse order of their priorities.
     for job in [low, normal, high] {
         drop(job);
         advance(SECOND).await;
@@ -213,6 +221,7 @@ async fn a_job_whose_task_panics_is_retried() {
     assert_eq!(finish_next(&queue).await, 7);
 }
 
+/// The queue cannot be closed, so a worker that wants to drain it stops when `next` times out.
 #[tokio::test(start_paused = true)]
 async fn a_timeout_longer_than_the_backoff_drains_the_queue() {
     let queue = with_capacity(100);
@@ -234,6 +243,7 @@ async fn a_timeout_longer_than_the_backoff_drains_the_queue() {
     assert_eq!(done, 100);
 }
 
+/// The runtime has one thread, so the test only resumes before the worker ends if `next` yields.
 #[tokio::test]
 async fn a_busy_worker_yields_to_other_tasks() {
     let queue = with_capacity(1);
@@ -254,6 +264,8 @@ async fn dropping_the_queue_drops_its_jobs() {
     let body = Arc::new(());
     queue.push(High, Arc::clone(&body)).await;
     queue.push(High, Arc::clone(&body)).await;
+
+    // One job awaits a retry, and the other is ready.
     drop(queue.next().await);
 
     drop(queue);

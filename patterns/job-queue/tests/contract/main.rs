@@ -12,6 +12,7 @@ mod channel {
     mod guarantees;
     mod stress;
 
+    /// The dispatcher sends a job to a waiting `next` even if that future is no longer polled.
     const UNPOLLED_NEXT_HOLDS_A_JOB: bool = true;
 }
 
@@ -22,6 +23,7 @@ mod lock {
     mod guarantees;
     mod stress;
 
+    /// A job only leaves the queue while `next` is being polled.
     const UNPOLLED_NEXT_HOLDS_A_JOB: bool = false;
 }
 

@@ -9,6 +9,9 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tokio_test::{assert_pending, task::spawn};
 
+/// The clock is paused, so this expires as soon as all tasks are blocked.
+const TIMEOUT: Duration = Duration::from_mins(1);
+
 /// There is one channel per priority, but `select!` picks among the ready channels at random.
 #[tokio::test]
 async fn select_ignores_priorities() {
@@ -26,7 +29,9 @@ async fn select_ignores_priorities() {
             _ = low_jobs.recv() => low_jobs_run += 1,
         }
     }
-    assert!(low_jobs_run > 10, "low-priority jobs ran while urgent ones were waiting");
+
+    // Urgent jobs were waiting all the time, yet about half of the picks were of low priority.
+    assert!(low_jobs_run > 10, "only {low_jobs_run} low-priority jobs ran");
 }
 
 /// The worker always checks the urgent channel first, and that channel is never empty.
@@ -44,7 +49,8 @@ async fn strict_priorities_starve_low_priority_jobs() {
             _ = low_jobs.recv() => {}
         }
     }
-    assert_eq!(low_jobs.len(), 1, "the low-priority job is still waiting");
+
+    assert_eq!(low_jobs.len(), 1, "the low-priority job should still be waiting");
 }
 
 /// Every message has a priority field, but a channel delivers in order of arrival.
@@ -71,7 +77,7 @@ async fn a_failed_job_is_lost() {
     });
     worker.await.unwrap_err();
 
-    assert!(jobs.is_empty(), "Anna was not paid, and no other worker can retry");
+    assert!(jobs.is_empty(), "the job should be gone, so that no other worker can retry it");
 }
 
 /// The worker checks the flag between jobs, but it is waiting for a job that never comes.
@@ -87,35 +93,40 @@ fn a_stop_flag_does_not_wake_an_idle_worker() {
     assert_pending!(worker.poll());
 
     stop.store(true, SeqCst);
-    assert!(!worker.is_woken(), "the worker never sees the flag");
+    assert!(!worker.is_woken(), "setting the flag should not wake the worker");
 }
 
 /// Workers run jobs in their own task. A job that panics kills one, and is retried by the next.
 #[tokio::test(start_paused = true)]
 async fn a_panicking_job_kills_one_worker_after_another() {
+    const WORKERS: usize = 4;
+
+    // The job has more attempts than there are workers.
     let policy = Policy { capacity: 10, max_attempts: 5, retry_delay: Duration::ZERO };
     let queue = JobQueue::<&str>::new(policy);
     let mut workers = JoinSet::new();
-    for _ in 0..4 {
+    for _ in 0..WORKERS {
         let queue = queue.clone();
         workers.spawn(async move {
             loop {
                 let job = queue.next().await;
-                assert_ne!(*job, "malformed");
+                // This panics if the job is not a number.
+                let _amount: u32 = job.parse().unwrap();
                 job.done();
             }
         });
     }
 
-    queue.push(Priority::High, "malformed").await;
-    let mut killed = 0;
-    while let Ok(Some(Err(_panic))) = timeout(Duration::from_mins(1), workers.join_next()).await {
-        killed += 1;
+    queue.push(Priority::High, "not a number").await;
+
+    for _ in 0..WORKERS {
+        let exit = timeout(TIMEOUT, workers.join_next()).await.expect("every worker should exit");
+        assert!(matches!(exit, Some(Err(_))), "the worker should have panicked");
     }
-    assert_eq!(killed, 4, "one job has killed every worker");
 }
 
-/// The queue is full, and the only worker that could free a slot is waiting for one.
+/// A leased job counts toward the capacity until it is done, so taking one frees no slot. The only
+/// worker that could free a slot is then waiting for one.
 #[tokio::test(start_paused = true)]
 async fn a_worker_that_pushes_to_a_full_queue_deadlocks() {
     let policy = Policy { capacity: 2, max_attempts: 5, retry_delay: Duration::ZERO };
@@ -128,6 +139,6 @@ async fn a_worker_that_pushes_to_a_full_queue_deadlocks() {
         queue.push(Priority::High, "follow-up").await;
         job.done();
     };
-    let result = timeout(Duration::from_mins(1), worker).await;
-    assert!(result.is_err(), "the worker never finishes");
+    let result = timeout(TIMEOUT, worker).await;
+    assert!(result.is_err(), "the worker should be blocked in `push`");
 }

@@ -1,4 +1,10 @@
-//! Random operations on real threads. `STRESS_SECONDS=180` makes the run longer.
+//! A stress test of the in-memory job queue, on real threads.
+//!
+//! Producers and workers push, cancel, finish, fail and panic at random. The workers report every
+//! attempt, and each job must end exactly once: either done or as a dead letter.
+//! `STRESS_SECONDS=180` makes the run longer.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::ops::Range;
 use std::time::{Duration, Instant};
@@ -32,7 +38,7 @@ struct Attempt {
 }
 
 async fn run_round() {
-    let retry_delay = Duration::from_micros(fastrand::u64(0..2) * 100);
+    let retry_delay = Duration::from_micros(if fastrand::bool() { 100 } else { 0 });
     let policy = Policy { capacity: CAPACITY, max_attempts: MAX_ATTEMPTS, retry_delay };
     let queue = JobQueue::new(policy);
     let (report, mut attempts) = mpsc::channel(JOBS);
@@ -44,16 +50,7 @@ async fn run_round() {
         tasks.spawn(work(queue.clone(), report.clone()));
     }
 
-    let mut failures = [0; JOBS];
-    let mut has_ended = [false; JOBS];
-    while has_ended.contains(&false) {
-        let Attempt { job, succeeded } = attempts.recv().await.unwrap();
-        assert!(!has_ended[job], "job {job} ran again after it had ended");
-        if !succeeded {
-            failures[job] += 1;
-        }
-        has_ended[job] = succeeded || failures[job] == MAX_ATTEMPTS;
-    }
+    let failures = count_failures(&mut attempts).await;
     tasks.shutdown().await;
 
     // Every slot becomes free again, and there are no more slots than before.
@@ -68,12 +65,29 @@ async fn run_round() {
     assert_eq!(dead_letters, expected);
 }
 
+/// Reads the workers' reports until every job has ended, and returns how often each one failed.
+async fn count_failures(attempts: &mut mpsc::Receiver<Attempt>) -> [u32; JOBS] {
+    let mut failures = [0; JOBS];
+    let mut has_ended = [false; JOBS];
+    while has_ended.contains(&false) {
+        let Attempt { job, succeeded } = attempts.recv().await.unwrap();
+        assert!(!has_ended[job], "job {job} ran again after it had ended");
+        if !succeeded {
+            failures[job] += 1;
+        }
+        has_ended[job] = succeeded || failures[job] == MAX_ATTEMPTS;
+    }
+    failures
+}
+
+/// Adds each job exactly once. It first tries a `try_push` or a `push` that is cancelled.
 async fn produce(queue: JobQueue<usize>, jobs: Range<usize>) {
     for job in jobs {
         let priority = fastrand::choice([Priority::High, Priority::Normal, Priority::Low]).unwrap();
         let was_added = if fastrand::bool() {
             queue.try_push(priority, job).is_ok()
         } else {
+            // This push is polled once, and dropped after other tasks have had a chance to run.
             let mut cancelled = spawn(queue.push(priority, job));
             let poll = cancelled.poll();
             yield_now().await;
@@ -86,6 +100,7 @@ async fn produce(queue: JobQueue<usize>, jobs: Range<usize>) {
     }
 }
 
+/// Takes jobs and fails half of the attempts. Some calls to `next` are cancelled on the way.
 async fn work(queue: JobQueue<usize>, report: mpsc::Sender<Attempt>) {
     loop {
         let job = tokio::select! {

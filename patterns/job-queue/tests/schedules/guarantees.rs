@@ -1,8 +1,13 @@
+//! Checks the in-memory job queue for race conditions.
+//!
 //! `holds(n, scenario)` runs a scenario under every schedule with up to `n` preemptions, and fails
-//! on a deadlock. It returns the number of schedules, which shows that it explored something.
+//! on a panic or a deadlock. It returns the number of schedules, which the tests check to be sure
+//! that it explored something.
 //!
 //! The checker treats `consume_budget` in `next` as a yield, so it takes three preemptions to put
 //! another thread between a worker's check and its wait.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
@@ -14,10 +19,9 @@ use interleave::{block_on, holds};
 use super::variant::Priority::High;
 use super::variant::{JobQueue, Policy};
 
-fn new_queue(capacity: usize, max_attempts: u32) -> JobQueue<u32> {
-    JobQueue::new(Policy { capacity, max_attempts, retry_delay: Duration::ZERO })
-}
+const POLICY: Policy = Policy { capacity: 1, max_attempts: 1, retry_delay: Duration::ZERO };
 
+/// Calls `run` on another thread, with a clone of the queue.
 fn spawn<R: Send + 'static>(queue: &JobQueue<u32>, run: fn(&JobQueue<u32>) -> R) -> JoinHandle<R> {
     let queue = queue.clone();
     thread::spawn(move || run(&queue))
@@ -38,7 +42,7 @@ fn poll_once<F: Future>(future: F) -> Poll<F::Output> {
 #[test]
 fn two_workers_get_one_job_each() {
     let schedules = holds(2, || {
-        let queue = new_queue(2, 1);
+        let queue = JobQueue::new(Policy { capacity: 2, ..POLICY });
         let worker = spawn(&queue, finish_next);
         queue.try_push(High, 1).unwrap();
         queue.try_push(High, 2).unwrap();
@@ -53,7 +57,7 @@ fn two_workers_get_one_job_each() {
 #[test]
 fn a_failed_job_wakes_an_idle_worker() {
     let schedules = holds(3, || {
-        let queue = new_queue(1, 2);
+        let queue = JobQueue::new(Policy { max_attempts: 2, ..POLICY });
         queue.try_push(High, 7).unwrap();
         let job = block_on(queue.next());
         let worker = spawn(&queue, finish_next);
@@ -67,11 +71,13 @@ fn a_failed_job_wakes_an_idle_worker() {
 #[test]
 fn a_cancelled_next_loses_no_job_and_no_attempt() {
     let schedules = holds(3, || {
-        let queue = new_queue(1, 1);
+        let queue = JobQueue::new(POLICY);
         let cancelled = spawn(&queue, |queue| poll_once(queue.next()));
         queue.try_push(High, 7).unwrap();
 
-        if cancelled.join().unwrap().is_pending() {
+        // The job has one attempt, so it would be a dead letter if the cancellation counted as one.
+        let was_cancelled = cancelled.join().unwrap().is_pending();
+        if was_cancelled {
             assert_eq!(finish_next(&queue), 7);
         }
     });
@@ -81,7 +87,7 @@ fn a_cancelled_next_loses_no_job_and_no_attempt() {
 #[test]
 fn a_cancelled_push_loses_no_slot() {
     let schedules = holds(3, || {
-        let queue = new_queue(1, 1);
+        let queue = JobQueue::new(POLICY);
         queue.try_push(High, 1).unwrap();
         let job = block_on(queue.next());
         let cancelled = spawn(&queue, |queue| poll_once(queue.push(High, 2)));

@@ -1,4 +1,9 @@
-//! `holds` reruns a test once for every point at which a future in `cancel_anywhere` can be dropped.
+//! Tests the cancel safety of the keyed queue.
+//!
+//! `holds` reruns a test once for every point at which a future in `cancel_anywhere` can be
+//! dropped. `cancel_anywhere` returns `None` if it has dropped its future.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use cancel_anywhere::{cancel_anywhere, holds};
 use tokio::task::JoinSet;
@@ -17,12 +22,15 @@ fn a_cancelled_next_loses_no_job() {
                 loop {
                     match cancel_anywhere(queue.next()).await {
                         Some(Some(job)) => done.push(*job),
+                        // The queue is closed and empty.
                         Some(None) => return done,
+                        // The call was cancelled, so the worker tries again.
                         None => {}
                     }
                 }
             });
         }
+
         for (key, job) in [("a", 1), ("a", 2), ("b", 3)] {
             queue.push(key, job).await.unwrap();
         }
@@ -52,7 +60,8 @@ fn a_cancelled_push_loses_no_capacity_and_does_not_block_its_key() {
         queue.push("a", 3).await.unwrap();
         queue.close();
 
+        // A cancelled push may or may not have added its job.
         let done = worker.await.unwrap();
-        assert!(done == [1, 2, 3] || was_cancelled && done == [1, 3], "{done:?}");
+        assert!(done == [1, 2, 3] || (was_cancelled && done == [1, 3]), "{done:?}");
     });
 }

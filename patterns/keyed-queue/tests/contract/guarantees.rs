@@ -1,4 +1,9 @@
-//! One test per guarantee. The clock is paused, so a timeout expires as soon as all tasks wait.
+//! One test per guarantee of the keyed queue.
+//!
+//! A job counts as running until its guard is dropped. The clock is paused, so a timeout expires as
+//! soon as all tasks wait, and shows reliably that a call is blocked.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::env;
 use std::pin::pin;
@@ -18,19 +23,20 @@ async fn is_blocked(future: impl Future) -> bool {
     timeout(SECOND, future).await.is_err()
 }
 
-async fn finish<F: Future>(future: F) -> F::Output {
+/// Awaits a call that must not block.
+async fn without_hanging<F: Future>(future: F) -> F::Output {
     timeout(SECOND, future).await.expect("the call hangs")
 }
 
 async fn start_job<T: Send + 'static>(queue: &KeyedQueue<T>) -> Job<T> {
-    finish(queue.next()).await.expect("the queue has a job")
+    without_hanging(queue.next()).await.expect("the queue has a job")
 }
 
 /// Creates a queue with these jobs. The first letter of each is its key.
 async fn queue_of(limits: Limits, jobs: &[&'static str]) -> KeyedQueue<&'static str> {
     let queue = KeyedQueue::new(limits);
     for job in jobs {
-        finish(queue.push(&job[..1], *job)).await.unwrap();
+        without_hanging(queue.push(&job[..1], *job)).await.unwrap();
     }
     queue
 }
@@ -49,7 +55,7 @@ async fn jobs_with_the_same_key_run_in_order_and_one_at_a_time() {
 async fn a_running_job_holds_back_a_job_that_is_pushed_later() {
     let queue = queue_of(LIMITS, &["a1"]).await;
     let running = start_job(&queue).await;
-    finish(queue.push("a", "a2")).await.unwrap();
+    without_hanging(queue.push("a", "a2")).await.unwrap();
     assert!(is_blocked(queue.next()).await);
 
     drop(running);
@@ -76,11 +82,11 @@ async fn keys_take_turns() {
 async fn a_full_key_rejects_jobs_without_using_up_the_queue() {
     let queue = queue_of(Limits { total: 3, per_key: 2 }, &["a1", "a2"]).await;
     let running = start_job(&queue).await;
-    assert_eq!(finish(queue.push("a", "a3")).await, Err(PushError::KeyFull("a3")));
-    assert_eq!(finish(queue.push("b", "b1")).await, Ok(()));
+    assert_eq!(without_hanging(queue.push("a", "a3")).await, Err(PushError::KeyFull("a3")));
+    assert_eq!(without_hanging(queue.push("b", "b1")).await, Ok(()));
 
     drop(running);
-    assert_eq!(finish(queue.push("a", "a3")).await, Ok(()));
+    assert_eq!(without_hanging(queue.push("a", "a3")).await, Ok(()));
 }
 
 #[tokio::test(start_paused = true)]
@@ -91,7 +97,7 @@ async fn push_waits_while_the_queue_is_full() {
     assert!(is_blocked(&mut push).await, "a running job counts too");
 
     drop(running);
-    assert_eq!(finish(push).await, Ok(()));
+    assert_eq!(without_hanging(push).await, Ok(()));
 }
 
 #[tokio::test(start_paused = true)]
@@ -101,8 +107,8 @@ async fn close_rejects_new_and_waiting_pushes() {
     assert!(is_blocked(&mut waiting).await);
 
     queue.close();
-    assert_eq!(finish(waiting).await, Err(PushError::Closed("b1")));
-    assert_eq!(finish(queue.push("c", "c1")).await, Err(PushError::Closed("c1")));
+    assert_eq!(without_hanging(waiting).await, Err(PushError::Closed("b1")));
+    assert_eq!(without_hanging(queue.push("c", "c1")).await, Err(PushError::Closed("c1")));
 }
 
 #[tokio::test(start_paused = true)]
@@ -114,7 +120,7 @@ async fn workers_stop_once_a_closed_queue_has_finished_its_jobs() {
 
     drop(running);
     assert_eq!(*start_job(&queue).await, "a2");
-    assert!(finish(queue.next()).await.is_none());
+    assert!(without_hanging(queue.next()).await.is_none());
 }
 
 #[tokio::test(start_paused = true)]
@@ -126,8 +132,8 @@ async fn closing_an_empty_queue_stops_all_idle_workers() {
     assert!(is_blocked(&mut second).await);
 
     queue.close();
-    assert!(finish(first).await.is_none());
-    assert!(finish(second).await.is_none());
+    assert!(without_hanging(first).await.is_none());
+    assert!(without_hanging(second).await.is_none());
 }
 
 #[tokio::test(start_paused = true)]
@@ -140,42 +146,49 @@ async fn a_worker_that_panics_releases_its_key() {
     assert_eq!(*start_job(&queue).await, "a2");
 }
 
-struct PanicsOnDrop(bool);
+/// The body of a job, for tests in which dropping it can panic.
+enum Body {
+    Harmless,
+    PanicsOnDrop,
+}
 
-impl Drop for PanicsOnDrop {
+impl Drop for Body {
     fn drop(&mut self) {
-        assert!(!self.0, "while dropping a job");
+        assert!(matches!(self, Self::Harmless), "while dropping a job");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_job_that_panics_when_dropped_releases_its_key() {
     let queue = KeyedQueue::new(LIMITS);
-    finish(queue.push("a", PanicsOnDrop(true))).await.unwrap();
-    finish(queue.push("a", PanicsOnDrop(false))).await.unwrap();
+    without_hanging(queue.push("a", Body::PanicsOnDrop)).await.unwrap();
+    without_hanging(queue.push("a", Body::Harmless)).await.unwrap();
     let job = start_job(&queue).await;
 
-    assert!(tokio::spawn(async move { drop(job) }).await.is_err());
+    let worker = tokio::spawn(async move { drop(job) });
+    assert!(worker.await.is_err());
+
     drop(start_job(&queue).await);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_rejected_job_that_panics_when_dropped_does_not_break_the_queue() {
     let queue = KeyedQueue::new(Limits { total: 2, per_key: 1 });
-    finish(queue.push("a", PanicsOnDrop(false))).await.unwrap();
+    without_hanging(queue.push("a", Body::Harmless)).await.unwrap();
 
     // The caller polls once and leaves, so in the channel variant the dispatcher drops the job.
     let producer = queue.clone();
     let cancelled = tokio::spawn(async move {
         tokio::select! {
             biased;
-            _ = producer.push("a", PanicsOnDrop(true)) => {}
+            _ = producer.push("a", Body::PanicsOnDrop) => {}
             () = async {} => {}
         }
     });
+    // In the lock variant the caller drops the job itself, so this task panics.
     let _ = cancelled.await;
 
-    finish(queue.push("b", PanicsOnDrop(false))).await.unwrap();
+    without_hanging(queue.push("b", Body::Harmless)).await.unwrap();
 }
 
 #[tokio::test(start_paused = true)]
@@ -183,7 +196,7 @@ async fn dropping_the_queue_frees_its_jobs_and_leaves_no_task() {
     let body = Arc::new(());
     let queue = KeyedQueue::new(LIMITS);
     for key in ["a", "a", "b"] {
-        finish(queue.push(key, Arc::clone(&body))).await.unwrap();
+        without_hanging(queue.push(key, Arc::clone(&body))).await.unwrap();
     }
     let running = start_job(&queue).await;
 
@@ -194,7 +207,7 @@ async fn dropping_the_queue_frees_its_jobs_and_leaves_no_task() {
     assert_eq!(Handle::current().metrics().num_alive_tasks(), 0);
 }
 
-/// `COOKBOOK_DEEP=1` uses a million keys.
+/// Every key gets two jobs and is never used again. `COOKBOOK_DEEP=1` uses a million keys.
 #[tokio::test(start_paused = true)]
 async fn short_lived_keys_leave_no_memory_behind() {
     let keys = if env::var_os("COOKBOOK_DEEP").is_some() { 1_000_000 } else { 5_000 };
@@ -203,8 +216,8 @@ async fn short_lived_keys_leave_no_memory_behind() {
 
     for key in 0..keys {
         let key = key.to_string();
-        finish(queue.push(&key, ())).await.unwrap();
-        finish(queue.push(&key, ())).await.unwrap();
+        without_hanging(queue.push(&key, ())).await.unwrap();
+        without_hanging(queue.push(&key, ())).await.unwrap();
         drop(start_job(&queue).await);
         drop(start_job(&queue).await);
     }

@@ -1,4 +1,9 @@
-//! Measures how much a slow and a flooded key delay the others, on a paused clock.
+//! Measures how much a slow key and a flooded key delay the other keys of a keyed queue.
+//!
+//! The same seeded workload runs with and without those two keys. The clock is paused, so the
+//! latencies do not depend on the machine.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::time::Duration;
 
@@ -11,6 +16,12 @@ const WORKERS: usize = 32;
 const NORMAL_KEYS: u32 = 1_000;
 const NORMAL_JOBS: usize = 3_000;
 
+#[derive(Clone, Copy, PartialEq)]
+enum Workload {
+    NormalKeysOnly,
+    WithSlowAndFloodedKey,
+}
+
 struct Work {
     duration: Duration,
     pushed: Instant,
@@ -19,8 +30,9 @@ struct Work {
 #[tokio::test(start_paused = true)]
 async fn a_slow_and_a_flooded_key_hardly_delay_a_thousand_others() {
     let hour = Duration::from_hours(1);
-    let alone = timeout(hour, p99_of_normal_keys(false)).await.unwrap();
-    let disturbed = timeout(hour, p99_of_normal_keys(true)).await.unwrap();
+    let alone = timeout(hour, p99_of_normal_keys(Workload::NormalKeysOnly)).await.unwrap();
+    let disturbed =
+        timeout(hour, p99_of_normal_keys(Workload::WithSlowAndFloodedKey)).await.unwrap();
 
     println!("p99: {alone:?} alone, {disturbed:?} next to a slow and a flooded key");
     assert!(disturbed < alone.mul_f64(1.2));
@@ -29,7 +41,8 @@ async fn a_slow_and_a_flooded_key_hardly_delay_a_thousand_others() {
 /// Returns the 99th percentile of the time from pushing a job to finishing it.
 ///
 /// On average two normal jobs arrive per millisecond and take 10 ms, which keeps 20 workers busy.
-async fn p99_of_normal_keys(with_bad_keys: bool) -> Duration {
+async fn p99_of_normal_keys(workload: Workload) -> Duration {
+    let with_bad_keys = workload == Workload::WithSlowAndFloodedKey;
     let queue = KeyedQueue::new(Limits { total: 1_000, per_key: 100 });
     let mut workers = JoinSet::new();
     for _ in 0..WORKERS {
@@ -47,7 +60,9 @@ async fn p99_of_normal_keys(with_bad_keys: bool) -> Duration {
         push(&key, random.u64(5..=15)).await.unwrap();
         if with_bad_keys {
             for result in [push("slow", 5_000).await, push("flooded", 10).await] {
-                rejected += usize::from(matches!(result, Err(PushError::KeyFull(_))));
+                if let Err(PushError::KeyFull(_)) = result {
+                    rejected += 1;
+                }
             }
         }
         if random.bool() {
@@ -55,7 +70,7 @@ async fn p99_of_normal_keys(with_bad_keys: bool) -> Duration {
         }
     }
     queue.close();
-    assert_eq!(rejected > 0, with_bad_keys);
+    assert_eq!(rejected > 0, with_bad_keys, "only the bad keys should reach their limit");
 
     let mut latencies = workers.join_all().await.concat();
     assert_eq!(latencies.len(), NORMAL_JOBS);
@@ -63,6 +78,7 @@ async fn p99_of_normal_keys(with_bad_keys: bool) -> Duration {
     latencies[NORMAL_JOBS * 99 / 100]
 }
 
+/// Runs jobs until the queue is drained, and returns the latencies of those with a normal key.
 async fn run_worker(queue: KeyedQueue<Work>) -> Vec<Duration> {
     let mut latencies = Vec::new();
     while let Some(job) = queue.next().await {

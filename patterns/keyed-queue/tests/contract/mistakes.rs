@@ -1,4 +1,7 @@
-//! Well-known wrong designs, on a paused clock. Each test asserts the damage that its design does.
+//! Well-known wrong ways to run jobs in order per key.
+//!
+//! Each test builds one design and asserts the damage that it does. The clock is paused, so the
+//! measured delays are exact.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -17,21 +20,27 @@ const SLOW: Duration = Duration::from_secs(10);
 /// The job of key 4 waits for it although three workers are idle. Let any worker run any key.
 #[tokio::test(start_paused = true)]
 async fn hashing_keys_onto_workers_lets_a_slow_key_block_its_neighbors() {
+    struct Job {
+        duration: Duration,
+        done: oneshot::Sender<()>,
+    }
+
     let mut workers = Vec::new();
     for _ in 0..WORKERS {
-        let (sender, mut jobs) = mpsc::channel::<(Duration, oneshot::Sender<()>)>(10);
+        let (sender, mut jobs) = mpsc::channel::<Job>(10);
         workers.push(sender);
         tokio::spawn(async move {
-            while let Some((duration, done)) = jobs.recv().await {
+            while let Some(Job { duration, done }) = jobs.recv().await {
                 sleep(duration).await;
                 let _ = done.send(());
             }
         });
     }
+
     let push = |key: usize, duration| {
         let (done, finished) = oneshot::channel();
         // The bug: the key decides which worker runs the job.
-        workers[key % WORKERS].try_send((duration, done)).unwrap();
+        workers[key % WORKERS].try_send(Job { duration, done }).unwrap();
         finished
     };
 
@@ -51,8 +60,10 @@ async fn locking_the_key_in_the_worker_lets_one_key_occupy_all_workers() {
     let locks = Arc::new([Mutex::new(()), Mutex::new(())]);
     let mut tasks = JoinSet::new();
     let start = Instant::now();
-    let slow_jobs = [(0, SLOW); WORKERS];
-    for (key, duration) in slow_jobs.into_iter().chain([(1, Duration::ZERO)]) {
+
+    let mut jobs = vec![(0, SLOW); WORKERS];
+    jobs.push((1, Duration::ZERO));
+    for (key, duration) in jobs {
         // The bug: the worker is taken before the key's lock.
         let worker = Arc::clone(&workers).acquire_owned().await.unwrap();
         let locks = Arc::clone(&locks);
@@ -64,6 +75,7 @@ async fn locking_the_key_in_the_worker_lets_one_key_occupy_all_workers() {
         });
     }
 
+    // The job of key 1 takes no time, but it ends only when the first slow job does.
     let finished = tasks.join_all().await;
     assert!(finished.contains(&(1, SLOW)), "{finished:?}");
 }

@@ -1,4 +1,10 @@
-//! Random operations on real threads. `STRESS_SECONDS=180` makes the run longer.
+//! A stress test of the keyed queue, on real threads.
+//!
+//! Producers push numbered jobs with random keys, and workers log when they start and finish each
+//! one. For every key, the log must show exactly the accepted jobs, in order and without overlap.
+//! `STRESS_SECONDS=180` makes the run longer.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::env;
 use std::sync::Arc;
@@ -14,12 +20,19 @@ use super::variant::{KeyedQueue, Limits};
 const KEYS: [[&str; 2]; 2] = [["a", "b"], ["c", "d"]];
 
 #[derive(Clone, Debug, PartialEq)]
-enum Event {
-    Started(u32),
-    Finished(u32),
+struct Event {
+    key: String,
+    job: u32,
+    step: Step,
 }
 
-type Log = Arc<Mutex<Vec<(String, Event)>>>;
+#[derive(Clone, Debug, PartialEq)]
+enum Step {
+    Started,
+    Finished,
+}
+
+type Log = Arc<Mutex<Vec<Event>>>;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn random_operations_run_each_accepted_job_once_and_in_order() {
@@ -36,6 +49,7 @@ async fn run_round() {
     let total = fastrand::usize(1..6);
     let queue = KeyedQueue::new(Limits { total, per_key: fastrand::usize(1..=total) });
     let log = Log::default();
+
     let mut workers = JoinSet::new();
     for _ in 0..3 {
         workers.spawn(work(queue.clone(), Arc::clone(&log)));
@@ -50,21 +64,21 @@ async fn run_round() {
 
     let log = log.lock();
     for key in KEYS.concat() {
-        let actual = log.iter().filter(|entry| entry.0 == key);
-        let expected = expected.iter().filter(|entry| entry.0 == key);
-        assert_eq!(actual.collect::<Vec<_>>(), expected.collect::<Vec<_>>());
+        let actual: Vec<_> = log.iter().filter(|event| event.key == key).collect();
+        let expected: Vec<_> = expected.iter().filter(|event| event.key == key).collect();
+        assert_eq!(actual, expected);
     }
 }
 
 /// Returns the events that the accepted jobs must cause. The first producer to end closes the queue.
-async fn produce(queue: KeyedQueue<u32>, keys: [&str; 2]) -> Vec<(String, Event)> {
+async fn produce(queue: KeyedQueue<u32>, keys: [&str; 2]) -> Vec<Event> {
     let mut expected = Vec::new();
     for number in 0..50 {
-        let key = keys[fastrand::usize(..2)];
+        let key = keys[fastrand::usize(..keys.len())];
         let result = queue.push(key, number).await;
         if result.is_ok() {
-            expected.push((key.to_owned(), Event::Started(number)));
-            expected.push((key.to_owned(), Event::Finished(number)));
+            expected.push(Event { key: key.to_owned(), job: number, step: Step::Started });
+            expected.push(Event { key: key.to_owned(), job: number, step: Step::Finished });
         }
         if fastrand::bool() {
             yield_now().await;
@@ -74,6 +88,7 @@ async fn produce(queue: KeyedQueue<u32>, keys: [&str; 2]) -> Vec<(String, Event)
     expected
 }
 
+/// Runs and logs jobs until the queue is drained. Some calls to `next` are cancelled on the way.
 async fn work(queue: KeyedQueue<u32>, log: Log) {
     loop {
         let next = tokio::select! {
@@ -82,10 +97,10 @@ async fn work(queue: KeyedQueue<u32>, log: Log) {
         };
         let Some(job) = next else { return };
 
-        log.lock().push((job.key().to_owned(), Event::Started(*job)));
+        log.lock().push(Event { key: job.key().to_owned(), job: *job, step: Step::Started });
         if fastrand::bool() {
             yield_now().await;
         }
-        log.lock().push((job.key().to_owned(), Event::Finished(*job)));
+        log.lock().push(Event { key: job.key().to_owned(), job: *job, step: Step::Finished });
     }
 }

@@ -1,5 +1,12 @@
-//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions. It
-//! returns the number of schedules, which each test checks to be sure that it explored something.
+//! Checks the keyed queue for race conditions. In most tests, one thread finishes a job by dropping
+//! it while another calls the queue.
+//!
+//! `holds(n, scenario)` runs a scenario under every schedule with up to `n` preemptions, and fails
+//! on a panic or a deadlock. It returns the number of schedules, which the tests check to be sure
+//! that it explored something. `calm` runs a set-up step without preemptions, which keeps that
+//! number small.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -11,7 +18,7 @@ use interleave::{block_on, calm, holds};
 
 use super::variant::{Job, KeyedQueue, Limits};
 
-/// Creates a queue in which job 1 of key "a" is running.
+/// Creates a queue for `total` jobs, in which job 1 of key "a" is running.
 fn queue_with_running_job(total: usize) -> (KeyedQueue<u32>, Job<u32>) {
     calm(|| {
         let queue = KeyedQueue::new(Limits { total, per_key: total });
@@ -41,6 +48,8 @@ fn a_job_that_arrives_while_its_key_becomes_idle_runs_after_the_previous_one() {
     assert!(schedules > 10);
 }
 
+/// The push waits for the only slot. By the time it gets the slot, the key must have free space
+/// too.
 #[test]
 fn a_key_is_never_full_if_its_limit_equals_the_total() {
     let schedules = holds(2, || {
@@ -86,6 +95,7 @@ fn a_cancelled_worker_leaves_the_job_to_another() {
         calm(|| block_on(queue.push("a", 2))).unwrap();
         let worker = thread::spawn(move || drop(running));
 
+        // The first call to `next` is polled once and then dropped.
         let first_attempt = pin!(queue.next()).poll(&mut Context::from_waker(Waker::noop()));
         let job = match first_attempt {
             Poll::Ready(job) => job,

@@ -1,5 +1,5 @@
-//! A well-known wrong version. `fails` finds a schedule that breaks it, and `matches` compares the
-//! trace with the stored one that the book shows.
+//! A keyed queue with a well-known race condition. `fails` finds a schedule that breaks it, and
+//! `matches` compares the trace with the stored one that the book shows. `note!` adds a line to it.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};

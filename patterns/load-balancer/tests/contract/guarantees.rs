@@ -1,4 +1,8 @@
-//! One test per guarantee. The clock is paused, and only advances when no task can run.
+//! One test per guarantee of the load balancer.
+//!
+//! Servers are just names, and a call is in flight for as long as a test keeps its `Pick`. Most
+//! tests run on a paused clock, which only advances when no task can run, so sleeping lets an exact
+//! number of health checks happen.
 
 use std::collections::BTreeMap;
 use std::future::pending;
@@ -62,6 +66,7 @@ fn in_use(balancer: &Balancer) -> Vec<&'static str> {
     spread(balancer).into_keys().collect()
 }
 
+/// Picks until it gets the server `name`.
 fn pick_server(balancer: &Balancer, name: &str) -> Pick<&'static str> {
     for _ in 0..1_000 {
         let server = balancer.pick().unwrap();
@@ -86,11 +91,14 @@ async fn the_less_busy_of_two_servers_is_picked() {
     let _busy = pick_server(&balancer, "a");
     assert_eq!(spread(&balancer).len(), 2);
 
+    // The calls of `spread` have ended, so only the first one still counts.
     for _ in 0..100 {
         assert_eq!(*balancer.pick().unwrap(), "b");
     }
 }
 
+/// Server `a` has one call in flight, so `b` is only picked every time if its count returns to
+/// zero.
 #[tokio::test(start_paused = true)]
 async fn a_call_that_panics_or_is_cancelled_stops_counting() {
     let balancer = Servers::default().balancer(&["a", "b"]);
@@ -172,7 +180,9 @@ async fn unhealthy_servers_get_calls_while_they_are_the_majority() {
     servers.respond_after("a", 0);
     sleep(INTERVAL).await;
     assert_eq!(in_use(&balancer), all);
-    assert!((350..450).contains(&spread(&balancer)["a"]), "the healthy server is preferred");
+    // It wins whenever it is one of the two random choices, which is 2 times out of 5.
+    let calls = spread(&balancer)["a"];
+    assert!((350..450).contains(&calls), "the healthy server is preferred");
 
     servers.respond_after("b", 0);
     servers.respond_after("c", 0);
@@ -205,8 +215,10 @@ async fn a_check_that_started_before_a_failure_does_not_undo_it() {
     sleep(INTERVAL / 5).await;
     balancer.pick().unwrap().report_failure();
 
+    // The first check has passed by now, but only the second one started after the failure.
     sleep(INTERVAL / 2).await;
     assert_eq!(balancer.pick().unwrap_err(), NoServer::AllFailed);
+
     sleep(INTERVAL).await;
     assert_eq!(in_use(&balancer), ["a"]);
 }
@@ -215,13 +227,15 @@ async fn a_check_that_started_before_a_failure_does_not_undo_it() {
 /// therefore passes before the first, which timed out, is dropped and records its result.
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_check_that_timed_out_does_not_overrule_the_next_one() {
+    // The health check needs the balancer, which does not exist yet.
     let slot = Arc::new(OnceLock::<Balancer>::new());
     let shared = Arc::clone(&slot);
     let checks_of_b = AtomicUsize::new(0);
     let (sender, results) = mpsc::sync_channel(1);
 
     let balancer = LoadBalancer::new(["a", "b"], INTERVAL / 50, move |server| {
-        let round = (server == "b").then(|| checks_of_b.fetch_add(1, SeqCst));
+        let round = if server == "b" { Some(checks_of_b.fetch_add(1, SeqCst)) } else { None };
+        // The first check of `b` hangs, the second passes, and the third reports what is in use.
         if round == Some(2) {
             let _ = sender.send(in_use(shared.wait()));
         }
@@ -259,6 +273,7 @@ async fn servers_that_stay_in_the_list_keep_their_health_and_load() {
     }
 }
 
+/// A server is removed while a call and a health check are in flight, and both report afterwards.
 #[tokio::test(start_paused = true)]
 async fn a_late_report_does_not_bring_back_a_removed_server() {
     let servers = Servers::default();

@@ -1,9 +1,10 @@
-//! Well-known mistakes that need no particular schedule to go wrong.
+//! Well-known mistakes in load balancing. Each test passes by showing the damage, and several run
+//! `LoadBalancer` next to the wrong version for comparison.
 
 use std::cell::Cell;
 use std::time::Duration;
 
-use load_balancer::LoadBalancer;
+use load_balancer::{LoadBalancer, Pick};
 use tokio::time::{sleep, timeout};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -82,6 +83,8 @@ fn round_robin_panics_on_an_empty_list() {
 #[tokio::test]
 async fn all_clients_rush_to_the_least_busy_server() {
     let balancer = LoadBalancer::new(["a", "b", "c", "d"], SECOND, async |_| true);
+
+    // Each of the four servers gets about nine calls, and then an idle one joins them.
     let mut in_flight = Vec::new();
     for _ in 0..36 {
         in_flight.push(balancer.pick().unwrap());
@@ -94,11 +97,16 @@ async fn all_clients_rush_to_the_least_busy_server() {
     let mut with_least_busy = 0;
     for _client in 0..100 {
         let picked = balancer.pick().unwrap();
-        with_two_choices += usize::from(*picked == "recovered");
+        if *picked == "recovered" {
+            with_two_choices += 1;
+        }
 
         let (least_busy, _) = load.iter().min_by_key(|(_, calls)| calls).unwrap();
-        with_least_busy += usize::from(*least_busy == "recovered");
+        if *least_busy == "recovered" {
+            with_least_busy += 1;
+        }
     }
+
     assert!((30..50).contains(&with_two_choices));
     assert_eq!(with_least_busy, 100);
 }
@@ -108,7 +116,7 @@ async fn all_clients_rush_to_the_least_busy_server() {
 /// It is never busy, so it wins every comparison and gets twice its share. Call `report_failure`.
 #[tokio::test]
 async fn a_server_that_fails_fast_attracts_calls() {
-    fn count_refused_calls(report_failures: bool) -> usize {
+    fn count_refused_calls(on_refusal: fn(Pick<&'static str>)) -> usize {
         let balancer = LoadBalancer::new(["a", "b", "c", "d", "dead"], SECOND, async |_| true);
         fastrand::seed(7);
 
@@ -121,15 +129,13 @@ async fn a_server_that_fails_fast_attracts_calls() {
                 continue;
             }
             refused += 1;
-            if report_failures {
-                server.report_failure();
-            }
+            on_refusal(server);
         }
         refused
     }
 
-    assert_eq!(count_refused_calls(true), 1);
-    assert!(count_refused_calls(false) > 350);
+    assert_eq!(count_refused_calls(Pick::report_failure), 1);
+    assert!(count_refused_calls(drop) > 350);
 }
 
 /// A call increments a counter when it starts, and decrements it when it has finished.

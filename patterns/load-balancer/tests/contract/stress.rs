@@ -1,4 +1,8 @@
-//! Random operations on real threads. `STRESS_SECONDS=180` makes the run longer.
+//! A stress test of the load balancer, on real threads.
+//!
+//! Callers pick servers, report failures and replace the list at random, while health checks fail,
+//! hang and panic. Every pick must find a server, and afterwards the counts of calls in flight must
+//! still be right. `STRESS_SECONDS=180` makes the run longer.
 
 use std::env;
 use std::future::pending;
@@ -11,6 +15,8 @@ use tokio::time::timeout;
 
 /// These servers are in every list, and no failure of theirs is reported.
 const STABLE: [&str; 2] = ["stable 1", "stable 2"];
+/// These servers come and go, and fail at random.
+const UNSTABLE: [&str; 3] = ["a", "b", "c"];
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn random_operations_always_find_a_server_and_keep_the_counts_right() {
@@ -42,6 +48,7 @@ async fn run_round() {
     }
 }
 
+/// Passes for the stable servers. For the others it hangs, panics, passes or fails at random.
 async fn check_health(server: &str) -> bool {
     if STABLE.contains(&server) {
         return true;
@@ -54,10 +61,12 @@ async fn check_health(server: &str) -> bool {
     }
 }
 
+/// Makes calls, and before every tenth call on average replaces the list of servers.
 async fn run_operations(balancer: LoadBalancer<&'static str>) {
     for _ in 0..500 {
         if fastrand::u8(..10) == 0 {
-            let extra = &["a", "b", "c"][fastrand::usize(..=3)..];
+            let skipped = fastrand::usize(..=UNSTABLE.len());
+            let extra = &UNSTABLE[skipped..];
             let mut servers = [&STABLE, extra].concat();
             fastrand::shuffle(&mut servers);
             balancer.set_servers(servers);

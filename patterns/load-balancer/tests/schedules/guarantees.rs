@@ -1,5 +1,9 @@
-//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions. It
-//! returns the number of schedules, which each test checks to be sure that it explored something.
+//! Checks the load balancer for race conditions between failure reports and updates of the list.
+//!
+//! `holds(n, scenario)` runs a scenario under every schedule with up to `n` preemptions, and fails
+//! on a panic or a deadlock. It returns the number of schedules, which the tests check to be sure
+//! that it explored something. `calm` runs a set-up step without preemptions, which keeps that
+//! number small.
 
 use std::future::ready;
 use std::thread;
@@ -13,6 +17,7 @@ use crate::balancer::{LoadBalancer, NoServer};
 fn checked_balancer() -> LoadBalancer<&'static str> {
     calm(|| {
         let balancer = LoadBalancer::new(["a"], Duration::MAX, |_| ready(true));
+        // The checker runs tasks as threads, so yielding a few times lets the check finish.
         for _ in 0..9 {
             thread::yield_now();
         }

@@ -22,5 +22,6 @@ mod guarantees;
 
 /// Replaces `fastrand::usize` with the start of the range, because schedules must be repeatable.
 fn usize(range: impl RangeBounds<usize>) -> usize {
+    // The balancer's ranges start at 0 or 1.
     usize::from(!range.contains(&0))
 }

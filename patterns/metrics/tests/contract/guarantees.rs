@@ -1,4 +1,9 @@
-//! One test per guarantee.
+//! One test per guarantee of the metrics registry.
+//!
+//! The tests update some series and then look at the exported text, which is in the Prometheus
+//! format. A series is one counter, gauge or histogram with a particular name and labels.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::cell::OnceCell;
 use std::collections::{BTreeSet, HashSet};
@@ -19,6 +24,7 @@ fn export_repeatedly(metrics: &Metrics) {
     }
 }
 
+/// Runs a call that must panic, and returns the message of its panic.
 fn panic_message<T>(call: impl FnOnce() -> T) -> String {
     let payload = catch_unwind(AssertUnwindSafe(call)).err().expect("the call should panic");
     match payload.downcast::<String>() {
@@ -122,6 +128,7 @@ fn any_number_survives_a_strict_parser() {
 
     let sample = families["sizes"].iter_samples().next().unwrap();
     let PrometheusValue::Histogram(sizes) = &sample.value else { panic!("not a histogram") };
+    // The buckets are cumulative, and NaN is in none of them.
     let counts: Vec<_> = sizes.buckets.iter().map(|bucket| bucket.count.as_i64()).collect();
     assert_eq!(counts, [Some(1), Some(1), Some(2)]);
 }
@@ -150,8 +157,12 @@ fn the_lines_of_a_histogram_do_not_clash_with_other_names() {
     metrics.histogram("latency_histogram_sum", &[], &[1.0]).observe(1.0);
 
     let text = metrics.text();
-    let names: HashSet<_> = text.lines().map(|line| line.rsplit_once(' ').unwrap().0).collect();
-    assert_eq!(names.len(), text.lines().count(), "{text}");
+    let mut names = HashSet::new();
+    for line in text.lines() {
+        let (name, _value) = line.rsplit_once(' ').unwrap();
+        let is_new = names.insert(name);
+        assert!(is_new, "`{name}` occurs twice in:\n{text}");
+    }
     parse_prometheus(&text).unwrap();
 }
 
@@ -164,6 +175,8 @@ fn series_do_not_expire_by_default() {
     assert_has_line(&metrics.text(), "errors_total 1");
 }
 
+/// With an expiry of zero, each export removes the series that were not used since the previous
+/// one.
 #[test]
 fn an_unused_series_expires_and_a_used_one_stays() {
     let metrics = Metrics::default();
@@ -220,15 +233,19 @@ fn the_last_update_through_an_old_handle_is_exported() {
 
 #[test]
 fn label_sets_beyond_the_limit_share_an_overflow_series() {
+    const MAX_SERIES_PER_NAME: usize = 10_000;
+
     let metrics = Metrics::default();
-    for user in 0..10_100 {
+    for user in 0..MAX_SERIES_PER_NAME + 100 {
         metrics.counter("visits_total", &[("user", &user.to_string())]).add(1);
     }
+
+    // An existing series and another name are not affected by the limit.
     metrics.counter("visits_total", &[("user", "7")]).add(1);
     metrics.counter("orders_total", &[("shop", "7")]).add(1);
 
     let text = metrics.text();
-    assert_eq!(text.matches("visits_total{user=").count(), 10_000);
+    assert_eq!(text.matches("visits_total{user=").count(), MAX_SERIES_PER_NAME);
     assert_has_line(&text, r#"visits_total{overflow="true"} 100"#);
     assert_has_line(&text, r#"visits_total{user="7"} 2"#);
     assert_has_line(&text, r#"orders_total{shop="7"} 1"#);
@@ -239,6 +256,7 @@ fn a_counter_wraps_around_on_overflow() {
     let metrics = Metrics::default();
     let hits = metrics.counter("hits_total", &[]);
     hits.add(u64::MAX);
+    // In the sharded variant, another thread can use another shard, so that their sum overflows.
     thread::spawn(move || hits.add(3)).join().unwrap();
 
     assert_has_line(&metrics.text(), "hits_total 2");
@@ -264,6 +282,8 @@ fn invalid_arguments_panic_and_create_no_series() {
     assert_eq!(metrics.text(), "");
 }
 
+/// A panic hook runs before any guard is dropped, so this would deadlock if labels were validated
+/// under the registry's lock.
 #[test]
 fn a_panic_hook_can_count_the_panic_that_an_invalid_label_causes() {
     with_timeout(|| {

@@ -1,4 +1,7 @@
-//! Measures memory use with an allocator that counts the bytes that each thread allocates.
+//! Checks that the memory of the sharded variant, `metrics::fast`, does not grow with the number of
+//! threads.
+//!
+//! The test allocator counts bytes per thread, so each thread adds its own growth to a total.
 
 use std::sync::Barrier;
 use std::sync::atomic::{AtomicIsize, Ordering::Relaxed};

@@ -1,4 +1,5 @@
-//! Well-known wrong versions that fail on a single thread.
+//! Well-known mistakes in a metrics registry that show even on a single thread. Each test builds a
+//! small wrong version, and its last assertion shows the damage.
 
 use std::cell::Cell;
 use std::collections::HashMap;

@@ -1,4 +1,10 @@
-//! Random operations on real threads. `STRESS_SECONDS=180` makes the run longer.
+//! A stress test of the metrics registry, on real threads.
+//!
+//! Threads create, update, expire and export series at random, and count their updates separately.
+//! Every export must include the updates that finished before it. `STRESS_SECONDS=180` makes the
+//! run longer.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::time::{Duration, Instant};
@@ -14,28 +20,32 @@ fn random_operations_lose_no_update() {
 
     // Short rounds, because threads only race to create a series in a new registry.
     while Instant::now() < end {
-        with_timeout(|| {
-            let metrics = Metrics::default();
-            metrics.forget_unused("expiring_total", Duration::ZERO);
-            let updates = AtomicU64::new(0);
-
-            thread::scope(|scope| {
-                for _ in 0..4 {
-                    scope.spawn(|| run_operations(&metrics, &updates));
-                }
-            });
-
-            let updates = updates.into_inner();
-            let text = metrics.text();
-            assert_has_line(&text, &format!(r#"hits_total{{a="1",b="2"}} {updates}"#));
-            assert_has_line(&text, &format!("level {updates}.0"));
-            assert_has_line(&text, &format!("sizes_count {updates}"));
-        });
+        with_timeout(run_round);
     }
 }
 
+fn run_round() {
+    let metrics = Metrics::default();
+    metrics.forget_unused("expiring_total", Duration::ZERO);
+    let updates = AtomicU64::new(0);
+
+    thread::scope(|scope| {
+        for _ in 0..4 {
+            scope.spawn(|| run_operations(&metrics, &updates));
+        }
+    });
+
+    let updates = updates.into_inner();
+    let text = metrics.text();
+    assert_has_line(&text, &format!(r#"hits_total{{a="1",b="2"}} {updates}"#));
+    assert_has_line(&text, &format!("level {updates}.0"));
+    assert_has_line(&text, &format!("sizes_count {updates}"));
+}
+
 fn run_operations(metrics: &Metrics, updates: &AtomicU64) {
+    // This makes sure that `hits_total` exists before the first export.
     update(metrics, updates);
+
     for _ in 0..100 {
         match fastrand::u8(0..10) {
             0 => {

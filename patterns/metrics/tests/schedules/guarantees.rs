@@ -1,5 +1,10 @@
-//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions. It
-//! returns the number of schedules, which each test checks to be sure that it explored something.
+//! Checks the metrics registry for race conditions between lookups, updates and exports.
+//!
+//! `holds(n, scenario)` runs a scenario under every schedule with up to `n` preemptions, and fails
+//! on a panic or a deadlock. It returns the number of schedules, which the tests check to be sure
+//! that it explored something.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
@@ -9,6 +14,7 @@ use interleave::holds;
 use super::variant::Metrics;
 use crate::write_locks;
 
+/// Calls `run` on another thread, with a clone of the registry.
 fn spawn(metrics: &Metrics, run: fn(&Metrics)) -> JoinHandle<()> {
     let metrics = metrics.clone();
     thread::spawn(move || run(&metrics))
@@ -20,6 +26,7 @@ fn two_threads_that_create_the_same_counter_share_it() {
         let metrics = Metrics::default();
         let other = spawn(&metrics, |metrics| metrics.counter("hits_total", &[]).add(1));
         metrics.counter("hits_total", &[]).add(2);
+        // This export can overlap with the other thread's lookup and update.
         metrics.text();
 
         other.join().unwrap();
@@ -49,6 +56,7 @@ fn a_series_does_not_expire_between_a_lookup_and_its_update() {
         metrics.counter("hits_total", &[]);
 
         let other = spawn(&metrics, |metrics| metrics.counter("hits_total", &[]).add(1));
+        // The first export marks the series as unused, and the second one may remove it.
         let mut exports = metrics.text();
         exports += &metrics.text();
         other.join().unwrap();
@@ -59,6 +67,7 @@ fn a_series_does_not_expire_between_a_lookup_and_its_update() {
     assert!(schedules > 10);
 }
 
+/// The channel variant has no lock, so this only tests the other two.
 #[test]
 fn looking_up_an_existing_series_takes_no_write_lock_in_any_label_order() {
     // This scenario has one caller, so it needs no preemptions.

@@ -1,4 +1,7 @@
 //! A readers-writer lock that counts how often it is taken for writing.
+//!
+//! `main.rs` substitutes it for `parking_lot::RwLock`, so that a test can check that looking up an
+//! existing series only takes the read lock.
 
 use std::cell::Cell;
 

@@ -1,4 +1,11 @@
-//! One test per guarantee. Items panic with `resume_unwind`, which prints no message.
+//! One test per guarantee of a pipeline stage.
+//!
+//! `stage(input, workers, capacity, work)` starts a stage, and with `Ok` as its work it passes
+//! every item through. To see whether its threads have exited, a test gives them a clone of an
+//! `Arc` and watches the reference count. Items panic with `resume_unwind`, which prints no
+//! message.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
@@ -21,13 +28,20 @@ fn numbers(alive: &Arc<()>) -> impl Iterator<Item = Number> + Send + use<> {
     })
 }
 
+fn wait_until(condition: impl Fn() -> bool) {
+    while !condition() {
+        thread::yield_now();
+    }
+}
+
 #[test]
 fn the_results_are_those_of_a_plain_loop() {
     with_timeout(|| {
         for (workers, capacity) in [(1, 1), (1, 64), (4, 1), (4, 64)] {
-            let doubled = stage((0..1_000).map(Number::Ok), workers, capacity, |n| Ok(n * 2));
-            let results = stage(doubled, workers, capacity, |n| Ok(n + 1));
-            assert!(results.eq((0..1_000).map(|n| Ok(n * 2 + 1))));
+            let input = (0..1_000).map(Number::Ok);
+            let doubled = stage(input, workers, capacity, |number| Ok(number * 2));
+            let results = stage(doubled, workers, capacity, |number| Ok(number + 1));
+            assert!(results.eq((0..1_000).map(|number| Ok(number * 2 + 1))));
         }
     });
 }
@@ -61,6 +75,8 @@ fn stages_run_at_the_same_time() {
             }
         };
 
+        // The barrier only opens if the first stage works on item 1 while the second works on item
+        // 0.
         let first = stage((0..2).map(Number::Ok), 1, 1, meet_at(1));
         let second = stage(first, 1, 1, meet_at(0));
         assert_eq!(second.count(), 2);
@@ -94,9 +110,7 @@ fn a_stage_holds_at_most_workers_plus_capacity_items() {
 
             for read in 0..50 {
                 // The stage reads ahead without being asked, but not too far.
-                while taken.load(SeqCst) < read + capacity {
-                    thread::yield_now();
-                }
+                wait_until(|| taken.load(SeqCst) >= read + capacity);
                 assert!(taken.load(SeqCst) <= read + workers + capacity);
                 assert_eq!(results.next(), Some(Ok(read)));
             }
@@ -133,6 +147,8 @@ fn a_panic_resumes_at_its_position_and_stops_every_stage() {
     with_timeout(|| {
         for workers in [1, 3] {
             let alive = Arc::new(());
+
+            // One stage panics in its work, and the other in its input.
             let in_work = stage(numbers(&alive), workers, 8, |number| Ok(panic_at_50(number)));
             let input = numbers(&alive).map(|number| number.map(panic_at_50));
             let in_input = stage(input, workers, 8, Ok);
@@ -161,9 +177,12 @@ fn errors_and_panics_are_delivered_while_the_input_is_blocked() {
             let mut results = stage(first, 1, 1, Ok);
 
             requests.send(Ok(7)).unwrap();
-            match catch_unwind(AssertUnwindSafe(|| results.next())) {
-                Ok(result) => assert_eq!(result, Some(Err(7))),
-                Err(payload) => assert_eq!(payload.downcast_ref(), Some(&7_usize)),
+            let next = catch_unwind(AssertUnwindSafe(|| results.next()));
+            if panics {
+                let payload = next.unwrap_err();
+                assert_eq!(payload.downcast_ref(), Some(&7_usize));
+            } else {
+                assert_eq!(next.unwrap(), Some(Err(7)));
             }
 
             // The input is still open, so this would hang if it joined the threads.
@@ -244,12 +263,6 @@ fn buffers(reads: &Arc<AtomicUsize>) -> impl Iterator<Item = Result<Buffer, ()>>
     })
 }
 
-fn wait_until(condition: impl Fn() -> bool) {
-    while !condition() {
-        thread::yield_now();
-    }
-}
-
 #[test]
 fn unread_results_are_dropped_with_the_stage() {
     with_timeout(|| {
@@ -270,6 +283,7 @@ fn a_result_that_finishes_after_the_stage_was_dropped_is_dropped_too() {
         let barrier = Arc::new(Barrier::new(2));
         let shared = Arc::clone(&barrier);
         let results = stage(buffers(&reads), 2, 4, move |buffer| {
+            // The first wait tells the test that the work has started. The second lets it finish.
             shared.wait();
             shared.wait();
             Ok(buffer)

@@ -31,6 +31,7 @@ mod mistakes;
 fn with_timeout(test: impl FnOnce() + Send + 'static) {
     let (running, finished) = sync_channel::<()>(0);
     let thread = thread::spawn(move || {
+        // The channel closes when this is dropped, whether the test returns or panics.
         let _running = running;
         test();
     });

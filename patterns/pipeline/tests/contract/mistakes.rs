@@ -1,4 +1,5 @@
-//! Well-known ways to lose input. Each test passes by showing the wrong behavior.
+//! Well-known ways in which a pipeline loses or corrupts its input. Each test first reads the input
+//! correctly, and then shows the wrong behavior.
 
 use std::io::{BufRead, ErrorKind};
 

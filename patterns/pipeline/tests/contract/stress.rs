@@ -1,4 +1,10 @@
-//! Random operations on real threads. `STRESS_SECONDS=180` makes the run longer.
+//! A stress test of pipeline stages, on real threads.
+//!
+//! Each round builds a random pipeline in which one item may fail or panic. The results must arrive
+//! in order, the stages must not read too far ahead, and every item must be dropped in the end.
+//! `STRESS_SECONDS=180` makes the run longer.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
@@ -26,6 +32,7 @@ struct Fault {
 }
 
 impl Fault {
+    /// Does the work of `step`: passes the item on, unless it is the one that must fail here.
     fn apply(self, step: usize, item: Item) -> Result<Item, usize> {
         if fastrand::u8(0..8) == 0 {
             thread::yield_now();
@@ -59,6 +66,8 @@ fn run_round() {
     let alive = Arc::new(());
     let taken = Arc::new(AtomicUsize::new(0));
     let mut results = input(length, fault, Arc::clone(&alive), Arc::clone(&taken));
+
+    // The number of items that all stages together may hold.
     let mut limit = 0;
     for step in 1..=stages {
         let workers = fastrand::usize(1..=3);
@@ -67,7 +76,8 @@ fn run_round() {
         results = Box::new(stage(results, workers, capacity, move |item| fault.apply(step, item)));
     }
 
-    for position in 0..fastrand::usize(0..100) {
+    let max_reads = fastrand::usize(0..100);
+    for position in 0..max_reads {
         assert!(taken.load(SeqCst) <= position + limit);
         let next = catch_unwind(AssertUnwindSafe(|| results.next()));
         if position == length {
@@ -75,6 +85,7 @@ fn run_round() {
             break;
         }
         if position == fault.number {
+            assert_eq!(next.is_err(), fault.panics);
             match next {
                 Ok(result) => assert_eq!(result.unwrap().err(), Some(position)),
                 Err(payload) => assert_eq!(payload.downcast_ref(), Some(&position)),
@@ -82,13 +93,16 @@ fn run_round() {
             assert!(results.next().is_none());
             break;
         }
-        assert_eq!(next.unwrap().unwrap().unwrap().number, position);
+
+        let Ok(Some(Ok(item))) = next else { panic!("item {position} is missing or has failed") };
+        assert_eq!(item.number, position);
     }
 
     drop(results);
     wait_until_unique(&alive);
 }
 
+/// Returns `length` numbered items, and counts in `taken` how many have been read.
 fn input(length: usize, fault: Fault, alive: Arc<()>, taken: Arc<AtomicUsize>) -> Items {
     let next_item = move || {
         let number = taken.fetch_add(1, SeqCst);

@@ -1,6 +1,12 @@
-//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions. It
-//! returns the number of schedules, which each test checks to be sure that it explored something.
-//! `calm` runs a step without preemptions, which keeps that number small.
+//! Checks a pipeline stage for race conditions. `stage(input, workers, capacity, work)` starts one,
+//! and with `Ok` as its work it passes every item through.
+//!
+//! `holds(n, scenario)` runs a scenario under every schedule with up to `n` preemptions, and fails
+//! on a panic or a deadlock. It returns the number of schedules, which the tests check to be sure
+//! that it explored something. `calm` runs a step without preemptions, which keeps that number
+//! small. `until_others_wait` returns once all other threads are blocked or have exited.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::iter;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
@@ -86,6 +92,7 @@ fn an_item_that_arrives_after_the_stage_was_dropped_is_the_last_and_is_not_proce
         let counter = Arc::clone(&processed);
         let results = stage(input, 2, 1, move |_| Ok(counter.fetch_add(1, SeqCst)));
 
+        // The stage is dropped while one of its threads is blocked in the input.
         until_others_wait();
         drop(results);
         drop(release);

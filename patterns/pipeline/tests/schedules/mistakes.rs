@@ -1,5 +1,5 @@
-//! Well-known wrong versions. `fails` finds a schedule that breaks each one, and `matches` compares
-//! its trace with the stored one that the book shows.
+//! Well-known ways to deadlock a pipeline. `fails` finds a schedule that breaks each one, and
+//! `matches` compares its trace with the stored one that the book shows. `note!` adds a line to it.
 
 use std::sync::mpsc::sync_channel;
 use std::thread;

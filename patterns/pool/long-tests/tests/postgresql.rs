@@ -1,10 +1,13 @@
-//! Pools connections to the PostgreSQL server at `POSTGRES_URL`.
+//! Tests the pool with real connections to the PostgreSQL server at `POSTGRES_URL`. The test is
+//! skipped if that variable is not set.
 
 use std::env;
 
 use pool::Pool;
 use tokio::task::JoinSet;
 use tokio_postgres::{Client, Error, NoTls};
+
+const POOL_SIZE: usize = 4;
 
 /// Terminates the connections that ran this test's query, and returns one row for each.
 const TERMINATE: &str = "
@@ -18,6 +21,7 @@ async fn connect(url: String) -> Result<Client, Error> {
     Ok(client)
 }
 
+/// Returns the client if its connection still works. The pool calls this before it reuses one.
 async fn ping(client: Client) -> Option<Client> {
     client.simple_query("").await.ok()?;
     Some(client)
@@ -31,7 +35,7 @@ async fn no_query_fails_after_the_server_closes_idle_connections() {
         return;
     };
     let admin = connect(url.clone()).await.unwrap();
-    let pool = Pool::new(4, move || connect(url.clone()), ping, Error::is_closed);
+    let pool = Pool::new(POOL_SIZE, move || connect(url.clone()), ping, Error::is_closed);
 
     for _ in 0..3 {
         let mut tasks = JoinSet::new();
@@ -47,6 +51,6 @@ async fn no_query_fails_after_the_server_closes_idle_connections() {
         tasks.join_all().await;
 
         let terminated = admin.query(TERMINATE, &[]).await.unwrap().len();
-        assert!((1..=4).contains(&terminated), "{terminated} connections were open");
+        assert!((1..=POOL_SIZE).contains(&terminated), "{terminated} connections were open");
     }
 }

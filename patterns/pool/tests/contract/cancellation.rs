@@ -1,4 +1,10 @@
-//! Cancel safety. `holds` reruns a test once for every point at which a marked call can be dropped.
+//! Tests of what happens to the pool when a call to `run` is cancelled or no longer polled.
+//!
+//! `holds` reruns a test on a paused clock, once for every point at which a marked call can be
+//! interrupted. There, `cancel_anywhere` drops the call, and `stall_anywhere` keeps it but stops
+//! polling it.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 #![expect(clippy::disallowed_methods, reason = "the tests sleep on a paused clock")]
 
@@ -12,6 +18,7 @@ use tokio::time::sleep;
 
 use super::variant::Pool;
 
+/// A fake connection that panics if it is used again after a request was cancelled halfway.
 struct Connection {
     has_unread_reply: bool,
 }
@@ -48,7 +55,7 @@ async fn request(pool: Pool<Connection, Infallible>) {
     pool.run(work).await.unwrap();
 }
 
-/// The first caller creates the connection. The second one waits for it, and then checks it.
+/// The first caller creates the connection. The others wait for it, and then check it.
 #[test]
 fn a_cancelled_run_blocks_no_other_caller_and_its_resource_is_replaced() {
     holds(async || {
@@ -65,7 +72,8 @@ fn a_cancelled_run_blocks_no_other_caller_and_its_resource_is_replaced() {
     });
 }
 
-/// This is a futurelock. The kept call is handed the only connection, and never returns it.
+/// This deadlock is known as a futurelock: the stalled call is handed the only connection, and
+/// never returns it. `Checker::run` is like `holds`, but returns the failure instead of panicking.
 #[test]
 fn a_call_that_is_kept_but_not_polled_blocks_other_callers() {
     let result = Checker::new().run(async || {
@@ -82,6 +90,7 @@ fn a_call_that_is_kept_but_not_polled_blocks_other_callers() {
     assert!(trace.contains("stalled here") && trace.contains("hangs here"), "{trace}");
 }
 
+/// Spawning the call avoids the futurelock, because the runtime keeps polling it.
 #[test]
 fn a_spawned_call_blocks_no_other_caller_if_its_handle_is_not_polled() {
     holds(async || {

@@ -1,5 +1,9 @@
-//! One test per guarantee. `tokio_test::task::spawn` lets a test poll a future by hand, so a call
-//! that waits when it should not fails the test instead of hanging it.
+//! Tests of the resource pool, one per guarantee.
+//!
+//! `tokio_test::task::spawn` starts no task: it wraps a future so that a test can poll it by hand.
+//! So a call that waits when it should not fails the test instead of hanging it.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::future::{pending, ready};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -26,12 +30,15 @@ enum Health {
 
 #[derive(Debug, PartialEq)]
 enum Error {
+    /// A fatal error: the connection is broken.
     Reset,
+    /// The query failed, but the connection still works.
     DuplicateKey,
 }
 
 type Connections = Pool<Connection, Error>;
 
+/// Creates a pool that numbers its connections, so a test can tell a reused one from a new one.
 fn new_pool(max_size: usize) -> Connections {
     let next_id = AtomicUsize::new(1);
     let create = move || {
@@ -45,13 +52,13 @@ fn new_pool(max_size: usize) -> Connections {
     Pool::new(max_size, create, check, |error| *error == Error::Reset)
 }
 
-/// Polls a future that must not have to wait.
-fn now<T>(future: impl Future<Output = T>) -> T {
+/// Polls a future once and returns its output. Fails the test if the future has to wait.
+fn expect_ready<T>(future: impl Future<Output = T>) -> T {
     assert_ready!(spawn(future).poll())
 }
 
 /// Returns the ID of the connection that the pool hands out.
-async fn id(pool: &Connections) -> usize {
+async fn connection_id(pool: &Connections) -> usize {
     pool.run(async |connection| Ok(connection.id)).await.unwrap()
 }
 
@@ -71,52 +78,62 @@ async fn hold(pool: &Connections) {
 #[test]
 fn an_idle_resource_is_reused_instead_of_creating_another() {
     let pool = new_pool(2);
-    assert_eq!(now(id(&pool)), 1);
-    assert_eq!(now(id(&pool)), 1);
+    assert_eq!(expect_ready(connection_id(&pool)), 1);
+    assert_eq!(expect_ready(connection_id(&pool)), 1);
 }
 
 #[test]
 fn a_resource_that_fails_the_check_is_replaced() {
     let pool = new_pool(1);
-    now(set_health(&pool, Health::Dead));
-    assert_eq!(now(id(&pool)), 2);
+    expect_ready(set_health(&pool, Health::Dead));
+
+    assert_eq!(expect_ready(connection_id(&pool)), 2);
     assert_eq!(pool.size(), 1);
 }
 
 #[test]
 fn a_resource_is_reused_after_an_error_that_is_not_fatal() {
     let pool = new_pool(1);
-    let result = now(pool.run(async |_| Err::<(), _>(Error::DuplicateKey)));
+
+    let result = expect_ready(pool.run(async |_| Err::<(), _>(Error::DuplicateKey)));
+
     assert_eq!(result, Err(Error::DuplicateKey));
-    assert_eq!(now(id(&pool)), 1);
+    assert_eq!(expect_ready(connection_id(&pool)), 1);
 }
 
 #[test]
 fn a_resource_is_replaced_after_a_fatal_error() {
     let pool = new_pool(1);
-    let result = now(pool.run(async |_| Err::<(), _>(Error::Reset)));
+
+    let result = expect_ready(pool.run(async |_| Err::<(), _>(Error::Reset)));
+
     assert_eq!(result, Err(Error::Reset));
-    assert_eq!(now(id(&pool)), 2);
+    assert_eq!(expect_ready(connection_id(&pool)), 2);
 }
 
 #[test]
 fn a_resource_is_replaced_after_a_panic() {
     let pool = new_pool(1);
     let work = pool.run(async |_| -> Result<(), _> { panic!("halfway through a response") });
-    assert!(catch_unwind(AssertUnwindSafe(|| now(work))).is_err());
-    assert_eq!(now(id(&pool)), 2);
+
+    let outcome = catch_unwind(AssertUnwindSafe(|| expect_ready(work)));
+
+    assert!(outcome.is_err());
+    assert_eq!(expect_ready(connection_id(&pool)), 2);
 }
 
 #[test]
 fn waiters_are_served_in_order_of_arrival() {
     let pool = new_pool(1);
     let mut first = spawn(hold(&pool));
-    let mut second = spawn(id(&pool));
-    let mut third = spawn(id(&pool));
+    let mut second = spawn(connection_id(&pool));
+    let mut third = spawn(connection_id(&pool));
     assert_pending!(first.poll());
     assert_pending!(second.poll());
     assert_pending!(third.poll());
 
+    // This frees the connection. The third caller is polled first, but must not overtake the
+    // second.
     drop(first);
     assert_pending!(third.poll());
     assert_ready!(second.poll());
@@ -130,32 +147,39 @@ fn a_failure_to_create_is_returned_and_does_not_shrink_the_pool() {
     let create = move || ready(if shared.load(SeqCst) { Err("refused") } else { Ok(7) });
     let pool = Pool::new(1, create, async |number| Some(number), |_| true);
 
-    assert_eq!(now(pool.run(async |number| Ok(*number))), Err("refused"));
+    assert_eq!(expect_ready(pool.run(async |number| Ok(*number))), Err("refused"));
     assert_eq!(pool.size(), 0);
 
     is_down.store(false, SeqCst);
-    assert_eq!(now(pool.run(async |number| Ok(*number))), Ok(7));
+    assert_eq!(expect_ready(pool.run(async |number| Ok(*number))), Ok(7));
 }
 
 #[test]
 fn size_idle_and_in_use_count_the_resources() {
+    #[derive(Debug, PartialEq)]
+    struct Counts {
+        size: usize,
+        idle: usize,
+        in_use: usize,
+    }
+
     let pool = new_pool(3);
-    let size_idle_in_use = || [pool.size(), pool.idle(), pool.in_use()];
-    assert_eq!(size_idle_in_use(), [0, 0, 0]);
+    let counts = || Counts { size: pool.size(), idle: pool.idle(), in_use: pool.in_use() };
+    assert_eq!(counts(), Counts { size: 0, idle: 0, in_use: 0 });
 
     let (finish, finished) = oneshot::channel();
     let mut finishing = spawn(pool.run(async |_| finished.await.unwrap()));
     let mut cancelled = spawn(hold(&pool));
     assert_pending!(finishing.poll());
     assert_pending!(cancelled.poll());
-    assert_eq!(size_idle_in_use(), [2, 0, 2]);
+    assert_eq!(counts(), Counts { size: 2, idle: 0, in_use: 2 });
 
     finish.send(Ok(())).unwrap();
     assert_ready_eq!(finishing.poll(), Ok(()));
-    assert_eq!(size_idle_in_use(), [2, 1, 1]);
+    assert_eq!(counts(), Counts { size: 2, idle: 1, in_use: 1 });
 
     drop(cancelled);
-    assert_eq!(size_idle_in_use(), [1, 1, 0]);
+    assert_eq!(counts(), Counts { size: 1, idle: 1, in_use: 0 });
 }
 
 #[tokio::test]
@@ -163,9 +187,11 @@ async fn a_task_that_never_has_to_wait_still_yields_to_others() {
     let pool = new_pool(1);
     let greedy = tokio::spawn(async move {
         for _ in 0..100_000 {
-            id(&pool).await;
+            connection_id(&pool).await;
         }
     });
+
+    // The runtime has one thread, so this returns early only if the greedy task yields.
     tokio::task::yield_now().await;
     assert!(!greedy.is_finished());
 }
@@ -178,6 +204,7 @@ fn a_max_size_of_zero_is_rejected() {
 
 #[test]
 fn the_largest_max_size_allocates_nothing_up_front() {
+    // This is tokio's limit for the permits of a semaphore and the capacity of a channel.
     let pool = new_pool(usize::MAX / 8);
-    assert_eq!(now(id(&pool)), 1);
+    assert_eq!(expect_ready(connection_id(&pool)), 1);
 }

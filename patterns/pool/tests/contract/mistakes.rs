@@ -1,4 +1,7 @@
-//! Well-known wrong versions. Each test passes by showing the wrong behavior.
+//! Well-known mistakes in writing and using a resource pool.
+//!
+//! Each test passes by showing the wrong behavior, and its comment says how to avoid it. The
+//! connections are in-memory streams.
 
 use std::cell::Cell;
 use std::time::Duration;
@@ -10,7 +13,8 @@ use tokio::sync::mpsc::{self, Receiver, Sender};
 use tokio::time::{error::Elapsed, sleep, timeout};
 use tokio_test::{assert_pending, task::spawn};
 
-/// `get` opens a connection if none is idle, and `put` closes one if the channel is full.
+/// A pool that is only a channel of idle connections. `get` opens a connection if none is idle, and
+/// `put` closes one if the channel is full.
 struct NaivePool {
     sender: Sender<DuplexStream>,
     idle: Receiver<DuplexStream>,
@@ -76,6 +80,8 @@ async fn a_dead_connection_is_handed_out() {
 #[tokio::test]
 async fn the_next_caller_reads_a_stale_response() {
     let mut pool = NaivePool::new(1);
+
+    // The first caller gives up while it is waiting for the response.
     let mut first = pool.get();
     first.write_all(b"1").await.unwrap();
     assert_pending!(spawn(first.read_u8()).poll());
@@ -95,21 +101,27 @@ async fn the_next_caller_reads_a_stale_response() {
 
 /// Two callers share one connection. A query takes 700 ms, and the timeout is one second.
 ///
-/// With the timeout around `run`, each caller spends so long waiting that it is cancelled halfway
-/// through its query, which in turn made the other wait too long. Put the timeout around the work.
+/// With the timeout around `run`, a caller uses up most of its second waiting, and is cancelled
+/// halfway through its query. By then the other caller has waited too long as well. Put the timeout
+/// around the work.
 #[tokio::test(start_paused = true)]
 async fn a_timeout_around_run_starves_every_caller() {
-    const LIMIT: Duration = Duration::from_secs(1);
+    const TIMEOUT: Duration = Duration::from_secs(1);
+
+    // Only the waiting matters here, so the pooled resource is `()`.
     let pool = Pool::new(1, async || Ok::<_, Elapsed>(()), async |()| Some(()), |_| true);
 
-    let timeout_inside = async || pool.run(async |()| timeout(LIMIT, query()).await).await.is_ok();
-    assert_eq!(successes_in_a_minute(timeout_inside).await, 85);
+    let timeout_inside = async || {
+        let result = pool.run(async |()| timeout(TIMEOUT, query()).await).await;
+        result.is_ok()
+    };
+    assert_eq!(successes_in_a_minute(timeout_inside).await, 85, "one every 700 ms");
 
     let work = async |(): &mut ()| {
         query().await;
         Ok(())
     };
-    let timeout_around = async || timeout(LIMIT, pool.run(work)).await.is_ok();
+    let timeout_around = async || timeout(TIMEOUT, pool.run(work)).await.is_ok();
     assert_eq!(successes_in_a_minute(timeout_around).await, 1, "only the first call succeeds");
 }
 

@@ -1,4 +1,11 @@
-//! Random operations on real threads. `STRESS_SECONDS=180` makes the run longer.
+//! A stress test of the resource pool on real threads.
+//!
+//! More threads than there are connections call `run`. Creating, checking and using a connection
+//! all fail at random, and calls are cancelled at random.
+//!
+//! It repeats short rounds for 0.1 seconds. Set `STRESS_SECONDS` for a longer run.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::panic::{AssertUnwindSafe, resume_unwind};
 use std::sync::Arc;
@@ -15,7 +22,9 @@ use super::variant::Pool;
 
 const MAX_SIZE: usize = 2;
 const THREADS: usize = 4;
+const CALLS_PER_THREAD: usize = 50;
 
+/// How many connections exist now, and the most that ever existed at once.
 #[derive(Default)]
 struct Counts {
     live: AtomicUsize,
@@ -24,7 +33,7 @@ struct Counts {
 
 struct Connection {
     counts: Arc<Counts>,
-    /// False if the previous work was interrupted or failed fatally.
+    /// False if the previous work was cancelled, panicked or failed fatally.
     is_clean: bool,
 }
 
@@ -68,6 +77,7 @@ fn random_operations_never_exceed_the_size_or_reuse_a_broken_resource() {
         for _ in 0..THREADS {
             finished.recv_timeout(Duration::from_mins(1)).expect("a thread panicked or hangs");
         }
+
         assert!(counts.peak.load(SeqCst) <= MAX_SIZE);
         assert_eq!(pool.size(), counts.live.load(SeqCst));
         assert_eq!(pool.in_use(), 0);
@@ -76,13 +86,14 @@ fn random_operations_never_exceed_the_size_or_reuse_a_broken_resource() {
 
 fn run_operations(pool: &Pool<Connection, Error>) {
     let runtime = Builder::new_current_thread().build().unwrap();
-    for _ in 0..50 {
+    for _ in 0..CALLS_PER_THREAD {
         let call = AssertUnwindSafe(pool.run(work)).catch_unwind();
         if fastrand::bool() {
             let outcome = runtime.block_on(call);
             assert!(!matches!(outcome, Ok(Err(Error::Dirty))));
         } else {
-            // Depending on the others, this cancels the wait, the check, the creation or the work.
+            // Poll the call once or twice, and drop it. Depending on the other threads, this
+            // cancels the wait, the check, the creation or the work.
             let mut cancelled = spawn(call.fuse());
             for _ in 0..fastrand::u8(1..=2) {
                 let _ = cancelled.poll();
@@ -101,12 +112,12 @@ async fn connect(counts: Arc<Counts>) -> Result<Connection, Error> {
     let connection = Connection { counts, is_clean: true };
 
     yield_now().await;
-    if fastrand::u8(0..8) == 0 { Err(Error::Fatal) } else { Ok(connection) }
+    if one_in(8) { Err(Error::Fatal) } else { Ok(connection) }
 }
 
 async fn check(connection: Connection) -> Option<Connection> {
     yield_now().await;
-    if fastrand::u8(0..8) == 0 { None } else { Some(connection) }
+    if one_in(8) { None } else { Some(connection) }
 }
 
 async fn work(connection: &mut Connection) -> Result<(), Error> {
@@ -117,6 +128,7 @@ async fn work(connection: &mut Connection) -> Result<(), Error> {
     yield_now().await;
 
     let result = match fastrand::u8(0..8) {
+        // Unlike `panic!`, `resume_unwind` prints nothing.
         0 => resume_unwind(Box::new(())),
         1 => return Err(Error::Fatal),
         2 => Err(Error::Harmless),
@@ -124,4 +136,9 @@ async fn work(connection: &mut Connection) -> Result<(), Error> {
     };
     connection.is_clean = true;
     result
+}
+
+/// Returns `true` on one call in `calls`, on average.
+fn one_in(calls: u8) -> bool {
+    fastrand::u8(..calls) == 0
 }

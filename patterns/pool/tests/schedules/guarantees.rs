@@ -1,5 +1,10 @@
-//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions. It
-//! returns the number of schedules, which each test checks to be sure that it explored something.
+//! Tests of races between two callers of a pool that has a single resource.
+//!
+//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions, and fails
+//! if one panics or deadlocks. It returns the number of schedules, which each test checks to be
+//! sure that it explored something.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::future::ready;
 use std::sync::Arc;
@@ -31,6 +36,7 @@ impl Drop for Exclusive {
 
 #[test]
 fn a_resource_is_returned_or_dropped_before_the_next_caller_starts() {
+    // The other caller's resource is returned after `Ok`, and dropped after `Err`, which is fatal.
     for result in [Ok(()), Err(())] {
         let schedules = holds(2, move || {
             let live = Arc::new(AtomicUsize::new(0));
@@ -52,6 +58,7 @@ fn a_resource_is_returned_or_dropped_before_the_next_caller_starts() {
 #[test]
 fn concurrent_calls_behave_like_sequential_ones() {
     let schedules = in_turn(
+        // The resource counts its uses. The first call uses it, and the second one breaks it.
         || Pool::new(1, async || Ok::<_, ()>(0), async |uses| Some(uses), |()| true),
         calls![
             |pool| block_on(pool.run(async |uses| {

@@ -1,4 +1,9 @@
-//! Cancel safety. `holds` reruns a test once for every point at which a marked call can be dropped.
+//! Tests that `Subscriber::recv` is cancel safe.
+//!
+//! `cancel_anywhere` marks a call, and returns `None` if it was cancelled. `holds` reruns a test on
+//! a paused clock, once for every point at which a marked call can be dropped.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 #![expect(clippy::disallowed_methods, reason = "the test sleeps on a paused clock")]
 
@@ -15,7 +20,10 @@ fn a_cancelled_recv_loses_no_message_and_no_missed_count() {
         let pub_sub = PubSub::new(2);
         let mut subscriber = pub_sub.subscribe("news").unwrap();
         tokio::spawn(async move {
-            for burst in [&["news"][..], &["news", "news", "news", "other", "other"], &["news"]] {
+            // The second burst exceeds the capacity, so the subscriber misses some of it.
+            let bursts: [&[&str]; 3] =
+                [&["news"], &["news", "news", "news", "other", "other"], &["news"]];
+            for burst in bursts {
                 for topic in burst {
                     pub_sub.publish(topic, ());
                 }
@@ -25,10 +33,11 @@ fn a_cancelled_recv_loses_no_message_and_no_missed_count() {
 
         let mut received_or_missed = 0;
         loop {
-            let Some(next) = cancel_anywhere(subscriber.recv()).await else { continue };
-            let Some((missed, _)) = next else { break };
+            let outcome = cancel_anywhere(subscriber.recv()).await;
+            let Some(received) = outcome else { continue };
+            let Some((missed, _message)) = received else { break };
             received_or_missed += missed + 1;
         }
-        assert_eq!(received_or_missed, 5);
+        assert_eq!(received_or_missed, 5, "five messages were published to `news`");
     });
 }

@@ -1,4 +1,9 @@
-//! One test per guarantee. `tokio_test::task::spawn` lets a test poll a future by hand.
+//! Tests of in-memory publish/subscribe, one per guarantee.
+//!
+//! They need no runtime. `now_or_never` polls a future once, and `tokio_test::task::spawn` wraps a
+//! future so that a test can poll it by hand and see whether it was woken.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use futures_util::FutureExt;
 use tokio_test::{assert_pending, assert_ready, task::spawn};
@@ -52,6 +57,7 @@ fn a_topic_that_looks_like_a_pattern_is_delivered_once() {
 
     pub_sub.publish("a/*", 1);
     pub_sub.publish("*", 2);
+
     assert_eq!(drain(&mut children), ["a/*=1"]);
     assert_eq!(drain(&mut everything), ["a/*=1", "*=2"]);
 }
@@ -59,6 +65,7 @@ fn a_topic_that_looks_like_a_pattern_is_delivered_once() {
 #[test]
 fn a_subscriber_waits_for_the_next_message() {
     let pub_sub = PubSub::new(10);
+    // This message is not delivered, because it predates the subscription.
     pub_sub.publish("news", 1);
     let mut subscriber = pub_sub.subscribe("news").unwrap();
     let mut waiter = spawn(subscriber.recv());
@@ -86,6 +93,8 @@ fn dropping_the_last_clone_ends_all_subscriptions() {
     drop(last_clone);
     assert!(waiter.is_woken());
     assert_eq!(assert_ready!(waiter.poll()), None);
+
+    // A subscriber that is behind gets its remaining messages before the end.
     assert_eq!(drain(&mut behind), ["news=1"]);
     assert_eq!(behind.recv().now_or_never(), Some(None));
 }
@@ -103,6 +112,7 @@ fn a_slow_subscriber_learns_how_many_messages_it_missed() {
     assert_eq!(message.body, 90);
 }
 
+/// The map of topics is private, but it would show in the `Debug` output.
 #[test]
 fn topics_without_subscribers_do_not_accumulate() {
     let pub_sub = PubSub::new(10);
@@ -111,6 +121,7 @@ fn topics_without_subscribers_do_not_accumulate() {
         drop(pub_sub.subscribe(&format!("orders/{number}")).unwrap());
         pub_sub.publish(&format!("prices/{number}"), 1);
     }
+
     assert_eq!(format!("{pub_sub:?}"), empty);
 }
 

@@ -21,20 +21,5 @@ mod lock {
     mod stress;
 }
 
+mod lock_isolation;
 mod mistakes;
-
-#[tokio::test]
-async fn a_busy_topic_does_not_displace_a_quiet_one_in_the_lock_variant() {
-    let pub_sub = pub_sub::lock::PubSub::new(1);
-    let mut quiet = pub_sub.subscribe("quiet").unwrap();
-    let _busy = pub_sub.subscribe("busy").unwrap();
-    pub_sub.publish("quiet", 0);
-    for number in 1..10 {
-        pub_sub.publish("busy", number);
-    }
-    drop(pub_sub);
-
-    let (missed, message) = quiet.recv().await.unwrap();
-    assert_eq!(missed, 0);
-    assert_eq!(message.body, 0);
-}

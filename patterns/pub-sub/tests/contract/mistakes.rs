@@ -1,4 +1,6 @@
-//! Well-known mistakes that need no particular schedule to go wrong.
+//! Well-known mistakes in publish/subscribe.
+//!
+//! Each test passes by showing the wrong behavior, and its comment says how to avoid it.
 
 use std::time::Duration;
 
@@ -24,6 +26,7 @@ fn unsubscribing_during_delivery_skips_a_subscriber() {
         }
         index += 1;
     }
+
     assert_eq!(delivered, ["Alice", "Carol"], "Bob was subscribed the whole time");
 }
 
@@ -33,13 +36,14 @@ fn unsubscribing_during_delivery_skips_a_subscriber() {
 #[tokio::test(start_paused = true)]
 async fn a_task_per_message_loses_the_order() {
     let (sender, mut subscriber) = mpsc::channel(10);
-    for (message, delay) in [("account opened", 2), ("100 deposited", 1)] {
+    for (message, delay_seconds) in [("account opened", 2), ("100 deposited", 1)] {
         let sender = sender.clone();
         tokio::spawn(async move {
             #[expect(clippy::disallowed_methods, reason = "the clock is paused")]
-            sleep(Duration::from_secs(delay)).await;
+            sleep(Duration::from_secs(delay_seconds)).await;
             sender.send(message).await.unwrap();
         });
     }
+
     assert_eq!(subscriber.recv().await, Some("100 deposited"), "the account is not open yet");
 }

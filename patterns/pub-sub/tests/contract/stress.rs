@@ -1,4 +1,11 @@
-//! Random operations on real threads. `STRESS_SECONDS=180` makes the run longer.
+//! A stress test of publish/subscribe on real threads.
+//!
+//! Publishers send numbered messages to random topics while other tasks keep subscribing and
+//! unsubscribing. One subscriber stays, and must receive every message in its publisher's order.
+//!
+//! It repeats short rounds for 0.1 seconds. Set `STRESS_SECONDS` for a longer run.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::env;
 use std::time::{Duration, Instant};
@@ -29,6 +36,7 @@ async fn random_operations_keep_each_publishers_order_and_lose_nothing() {
 }
 
 async fn run_round() {
+    // The capacity holds all messages, so none may be missed.
     let pub_sub = PubSub::new(PUBLISHERS * MESSAGES);
     let mut tasks = JoinSet::new();
     tasks.spawn(expect_every_message(pub_sub.subscribe("a/*").unwrap()));
@@ -56,7 +64,8 @@ async fn subscribe_and_leave(pub_sub: PubSub<Body>) {
         let mut subscriber = pub_sub.subscribe(pattern).unwrap();
         yield_now().await;
 
-        if let Some(Some((_, message))) = subscriber.recv().now_or_never() {
+        let received = subscriber.recv().now_or_never().flatten();
+        if let Some((_missed, message)) = received {
             assert!(message.topic.starts_with(pattern.trim_end_matches('*')));
         }
     }

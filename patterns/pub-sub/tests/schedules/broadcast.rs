@@ -1,5 +1,7 @@
-//! tokio's broadcast channel, with a chance for the checker to switch threads before each call.
-//! The calls themselves are trusted to be atomic.
+//! A replacement for `tokio::sync::broadcast`, of which the model checker has no model.
+//!
+//! `main.rs` compiles the channel variant against this module. It wraps the real channel, and lets
+//! the checker switch threads before each call. The calls themselves are trusted to be atomic.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 

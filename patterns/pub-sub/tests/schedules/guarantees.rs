@@ -1,5 +1,10 @@
-//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions. It
-//! returns the number of schedules, which each test checks to be sure that it explored something.
+//! Tests of races between publishing, subscribing and unsubscribing.
+//!
+//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions, and fails
+//! if one panics or deadlocks. It returns the number of schedules, which each test checks to be
+//! sure that it explored something.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::thread;
 
@@ -56,6 +61,8 @@ fn a_subscriber_ends_even_if_another_leaves_while_the_pub_sub_is_dropped() {
 
         pub_sub.publish("news", 1);
         drop(pub_sub);
+
+        // The subscriber gets the last message, and then the end of its subscription.
         assert!(block_on(staying.recv()).is_some());
         assert_eq!(block_on(staying.recv()), None);
         leaver.join().unwrap();

@@ -13,12 +13,14 @@ extern crate self as broadcast_hub;
 extern crate self as tokio;
 extern crate tokio as real_tokio;
 
-// This crate plays the part of the hub, so that the checker sees the hub's lock too.
+// The lock variant's `broadcast_hub::` paths resolve to this crate, which compiles the hub from its
+// source file so that the checker sees the hub's lock too.
 #[path = "../../../broadcast-hub/src/lock.rs"]
 mod hub;
 use hub::{Hub, Subscriber};
 
-// It also plays the part of tokio, because the checker's model of tokio has no broadcast channel.
+// The `tokio::` paths resolve to this crate too, which adds a broadcast channel to the checker's
+// model of tokio.
 mod broadcast;
 use shuttle_tokio::task;
 mod sync {

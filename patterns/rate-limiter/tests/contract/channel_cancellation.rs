@@ -1,24 +1,32 @@
-//! Cancel safety of the methods that are async only in the channel variant.
+//! Tests of the cancel safety of the methods that are async only in the channel variant.
+//!
+//! `cancel_anywhere` marks a call, and returns `None` if it was cancelled. `holds` reruns a test on
+//! a paused clock, once for every point at which a marked call can be dropped.
 
 use std::time::Duration;
 
 use cancel_anywhere::{cancel_anywhere, holds};
 use rate_limiter::channel::RateLimiter;
 
+/// The time to earn one token, which is so long that none is earned during a test.
 const HOUR: Duration = Duration::from_hours(1);
+/// The number of tokens that each limiter starts with.
+const BURST: u32 = 10;
 
 #[test]
 fn a_cancelled_try_acquire_takes_all_of_its_tokens_or_none() {
     holds(async || {
-        let limiter = RateLimiter::new(1, HOUR, 10);
+        let limiter = RateLimiter::new(1, HOUR, BURST);
         let one = cancel_anywhere(limiter.try_acquire()).await;
         let three = cancel_anywhere(limiter.try_acquire_many(3)).await;
 
-        match 10 - limiter.available_tokens().await {
+        // Only a cancelled call may have taken nothing, and no call takes a part of its tokens.
+        let taken = BURST - limiter.available_tokens().await;
+        match taken {
             0 => assert!(one.is_none() && three.is_none()),
             1 => assert!(three.is_none()),
             3 => assert!(one.is_none()),
-            taken => assert_eq!(taken, 4),
+            _ => assert_eq!(taken, 4),
         }
     });
 }
@@ -26,8 +34,8 @@ fn a_cancelled_try_acquire_takes_all_of_its_tokens_or_none() {
 #[test]
 fn a_cancelled_available_tokens_changes_nothing() {
     holds(async || {
-        let limiter = RateLimiter::new(1, HOUR, 10);
+        let limiter = RateLimiter::new(1, HOUR, BURST);
         cancel_anywhere(limiter.available_tokens()).await;
-        assert_eq!(limiter.available_tokens().await, 10);
+        assert_eq!(limiter.available_tokens().await, BURST);
     });
 }

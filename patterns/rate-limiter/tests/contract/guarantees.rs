@@ -1,5 +1,13 @@
-//! One test per guarantee. The paused clock jumps ahead whenever all tasks are waiting.
+//! Tests of the in-memory rate limiter, one per guarantee.
+//!
+//! `RateLimiter::new(tokens, period, burst)` earns `tokens` per `period`, saves up to `burst`, and
+//! starts full. The tests pause tokio's clock, which then jumps ahead whenever all tasks are
+//! waiting. So they can assert exact times.
+//!
+//! `main.rs` compiles this file once per variant. It provides that variant as `super::variant`, and
+//! async wrappers for the methods that are async in only one variant.
 
+use std::panic::catch_unwind;
 use std::time::Duration;
 
 use tokio::runtime::Handle;
@@ -10,12 +18,13 @@ use tokio_test::{assert_pending, task::spawn};
 use super::variant::RateLimiter;
 use super::{available_tokens, try_acquire};
 
+const HOUR: Duration = Duration::from_hours(1);
 const SECOND: Duration = Duration::from_secs(1);
 const MILLISECOND: Duration = Duration::from_millis(1);
 
 /// Acquires tokens, but fails instead of hanging.
 async fn acquire(limiter: &RateLimiter, count: u32) {
-    timeout(SECOND * 3600, limiter.acquire_many(count)).await.expect("the caller is never woken");
+    timeout(HOUR, limiter.acquire_many(count)).await.expect("the caller is never woken");
 }
 
 /// Spawns a task that acquires tokens and returns the time at which it got them.
@@ -67,10 +76,13 @@ async fn acquire_many_keeps_a_high_byte_rate_exactly() {
     assert_eq!(start.elapsed(), SECOND);
 }
 
+/// A token takes 10 microseconds, while tokio's timer has a resolution of one millisecond.
 #[tokio::test(start_paused = true)]
 async fn the_rate_can_be_finer_than_the_timer() {
     let limiter = RateLimiter::new(100_000, SECOND, 1);
     let start = Instant::now();
+
+    // The first token is already in the bucket, and the other 2,000 take 20 ms to earn.
     for _ in 0..=2_000 {
         acquire(&limiter, 1).await;
     }
@@ -90,6 +102,7 @@ async fn a_busy_runtime_does_not_lower_the_rate() {
 
     // The runtime is blocked for 10 ms at a time, so timers fire up to 9 ms late.
     for _ in 0..10 {
+        // Let the caller take all the tokens that it can.
         for _ in 0..50 {
             yield_now().await;
         }
@@ -107,6 +120,7 @@ async fn waiters_do_not_pass_all_at_once_after_the_runtime_was_blocked() {
         waiters.push(spawn_waiter(&limiter, 1).await);
     }
 
+    // The clock jumps without any task running, as if the runtime had been blocked.
     let unblocked = Instant::now() + SECOND;
     advance(SECOND).await;
 
@@ -169,7 +183,7 @@ async fn a_cancelled_waiter_does_not_lengthen_the_retry_delay() {
     second.await.unwrap_err();
 
     let error = try_acquire(&limiter, 1).await.unwrap_err();
-    assert_eq!(error.retry_after, SECOND * 2);
+    assert_eq!(error.retry_after, SECOND * 2, "one token for the first waiter, and one for us");
 }
 
 #[tokio::test(start_paused = true)]
@@ -191,6 +205,8 @@ async fn a_caller_that_always_finds_a_token_lets_other_tasks_run() {
             limiter.acquire().await;
         }
     });
+
+    // There are enough tokens for all calls, so the caller can only be pending because it yielded.
     assert_pending!(caller.poll());
 }
 
@@ -212,8 +228,8 @@ async fn extreme_arguments_do_not_overflow() {
 #[test]
 fn a_zero_argument_panics() {
     for (tokens, period, burst) in [(0, SECOND, 1), (1, Duration::ZERO, 1), (1, SECOND, 0)] {
-        let panic = std::panic::catch_unwind(|| RateLimiter::new(tokens, period, burst));
-        let message = *panic.unwrap_err().downcast::<&str>().unwrap();
+        let panic = catch_unwind(|| RateLimiter::new(tokens, period, burst)).unwrap_err();
+        let message = *panic.downcast::<&str>().unwrap();
         assert!(message.contains("must be"), "{message}");
     }
 }

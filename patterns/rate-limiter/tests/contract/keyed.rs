@@ -1,4 +1,8 @@
-//! Tests of `PerKey`.
+//! Tests of `PerKey`, which keeps one token bucket per key and removes idle keys in a *sweep*.
+//!
+//! `PerKey::new(tokens, period, burst)` gives each key `tokens` per `period`, of which it can save
+//! up to `burst`. Most tests pause tokio's clock, which then jumps ahead whenever all tasks are
+//! waiting.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,6 +14,8 @@ use tokio::time::{Instant, sleep, timeout};
 use tokio_test::{assert_pending, assert_ready, task::spawn};
 
 const SECOND: Duration = Duration::from_secs(1);
+/// A key that `trigger_a_sweep` does not use.
+const KEY: u32 = 1;
 
 /// Uses enough new keys to trigger the removal of idle ones.
 fn trigger_a_sweep(limiter: &PerKey<u32>) {
@@ -22,9 +28,10 @@ fn trigger_a_sweep(limiter: &PerKey<u32>) {
 async fn each_key_has_its_own_bucket() {
     let limiter = PerKey::new(1, SECOND, 2);
     let start = Instant::now();
-    for (key, count, expected_seconds) in
-        [("ann", 2, 0), ("bob", 2, 0), ("ann", 1, 1), ("bob", 2, 2)]
-    {
+
+    // Both get their burst at once, and Bob keeps earning tokens while Ann waits.
+    let calls = [("ann", 2, 0), ("bob", 2, 0), ("ann", 1, 1), ("bob", 2, 2)];
+    for (key, count, expected_seconds) in calls {
         timeout(SECOND * 10, limiter.acquire_many(key, count)).await.unwrap();
         assert_eq!(start.elapsed(), SECOND * expected_seconds);
     }
@@ -48,7 +55,7 @@ async fn idle_keys_do_not_accumulate() {
     // Every key holds a clone, so the reference count tells how many keys are stored.
     let tracker = Arc::new(());
 
-    // There are never more than 100 active keys.
+    // A key is active for one second, so at most 100 are. The map may double before a sweep.
     for number in 0..5_000 {
         limiter.try_acquire((number, Arc::clone(&tracker))).unwrap();
         sleep(SECOND / 100).await;
@@ -59,11 +66,13 @@ async fn idle_keys_do_not_accumulate() {
 #[tokio::test(start_paused = true)]
 async fn the_keys_of_a_spike_are_removed_even_if_no_new_key_arrives() {
     let limiter = PerKey::new(1, SECOND, 1);
+    // Every key holds a clone, in addition to this one.
     let tracker = Arc::new(());
     for number in 0..1_000 {
         limiter.try_acquire((number, Arc::clone(&tracker))).unwrap();
     }
 
+    // After a minute, any call triggers a sweep.
     sleep(SECOND * 60).await;
     limiter.try_acquire((0, Arc::clone(&tracker))).unwrap();
     assert_eq!(Arc::strong_count(&tracker), 1 + 1, "only the key in use is kept");
@@ -72,30 +81,32 @@ async fn the_keys_of_a_spike_are_removed_even_if_no_new_key_arrives() {
 #[tokio::test(start_paused = true)]
 async fn a_key_is_kept_until_its_bucket_is_full() {
     let limiter = PerKey::new(1, SECOND, 2);
-    limiter.try_acquire_many(1, 2).unwrap();
+    limiter.try_acquire_many(KEY, 2).unwrap();
     sleep(SECOND).await;
 
     trigger_a_sweep(&limiter);
-    assert!(limiter.try_acquire_many(1, 2).is_err());
+    assert!(limiter.try_acquire_many(KEY, 2).is_err(), "the key got a new, full bucket");
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_key_is_kept_while_a_caller_waits_for_it() {
     let limiter = PerKey::new(1, SECOND, 1);
-    limiter.try_acquire(1).unwrap();
-    let mut waiter = spawn(limiter.acquire(1));
+    limiter.try_acquire(KEY).unwrap();
+    let mut waiter = spawn(limiter.acquire(KEY));
     assert_pending!(waiter.poll());
     sleep(SECOND * 60).await;
 
     trigger_a_sweep(&limiter);
     assert_ready!(waiter.poll());
-    assert!(limiter.try_acquire(1).is_err());
+    assert!(limiter.try_acquire(KEY).is_err(), "the key got a new, full bucket");
 }
 
-/// Threads race for the only token of each key, while the growing map triggers sweeps.
+/// Threads race for the only token of each key, while the growing map triggers sweeps. Set
+/// `STRESS_SECONDS` for a longer run.
 #[test]
 fn random_operations_never_give_a_key_an_extra_burst() {
     const KEYS: usize = 64;
+    const THREADS: usize = 4;
 
     let seconds = env::var("STRESS_SECONDS").map_or(0.1, |text| text.parse().unwrap());
     let end = Instant::now() + Duration::from_secs_f64(seconds);
@@ -107,19 +118,22 @@ fn random_operations_never_give_a_key_an_extra_burst() {
             fastrand::shuffle(&mut keys);
             let mut taken = 0;
             for key in keys {
-                taken += usize::from(limiter.try_acquire(key).is_ok());
+                let result = limiter.try_acquire(key);
+                taken += usize::from(result.is_ok());
             }
             taken
         };
 
         let taken: usize = thread::scope(|scope| {
-            let threads = [(); 4].map(|()| scope.spawn(try_all_keys));
+            let threads = [(); THREADS].map(|()| scope.spawn(try_all_keys));
             threads.into_iter().map(|thread| thread.join().unwrap()).sum()
         });
         assert_eq!(taken, KEYS);
     }
 }
 
+/// `holds` reruns the test once for every point at which a call in `cancel_anywhere` can be
+/// dropped. A cancelled call returns `None`.
 #[test]
 fn a_cancelled_call_takes_no_tokens_of_its_key() {
     holds(async || {
@@ -131,6 +145,8 @@ fn a_cancelled_call_takes_no_tokens_of_its_key() {
         let three = cancel_anywhere(limiter.acquire_many("ada", 3)).await;
         let taken = one.map_or(0, |()| 1) + three.map_or(0, |()| 3);
 
+        // The bucket was empty and earns one token per second, so the time shows how many were
+        // taken.
         limiter.acquire_many("ada", 5).await;
         assert_eq!(start.elapsed(), SECOND * (taken + 5));
 

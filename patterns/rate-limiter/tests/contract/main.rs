@@ -33,6 +33,7 @@ mod lock {
     mod guarantees;
     mod stress;
 
+    /// The caller takes its tokens itself, so a cancelled call has taken none.
     const REPLY_CARRIES_TOKENS: bool = false;
 
     async fn try_acquire(limiter: &variant::RateLimiter, count: u32) -> Result<(), RateLimited> {

@@ -1,4 +1,7 @@
-//! Well-known wrong versions that need no particular thread schedule to fail.
+//! Well-known mistakes in rate limiters, most of them in one that is driven by a timer.
+//!
+//! Each test passes by showing the wrong behavior, and its comment says how to avoid it. A paused
+//! clock jumps ahead whenever all tasks are waiting, so the times are exact.
 
 use std::cell::Cell;
 use std::time::Duration;
@@ -45,6 +48,8 @@ async fn a_ticker_loses_tokens_while_the_runtime_is_busy() {
 #[tokio::test(start_paused = true)]
 async fn a_full_bucket_doubles_the_rate_after_a_pause() {
     let mut tokens = ticker(100);
+
+    // The extra 5 ms make the measured second start between two ticks.
     sleep(Duration::from_millis(5_005)).await;
 
     let mut calls = 0;

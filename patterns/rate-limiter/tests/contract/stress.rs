@@ -1,4 +1,12 @@
-//! Random operations on real threads. `STRESS_SECONDS=180` makes the run longer.
+//! A stress test of the rate limiter on real threads.
+//!
+//! Several tasks take tokens, and cancel some of their calls at random. Together they must get no
+//! more than the burst plus what was earned.
+//!
+//! It repeats short rounds for 0.1 seconds. Set `STRESS_SECONDS` for a longer run.
+//!
+//! `main.rs` compiles this file once per variant. It provides that variant as `super::variant`, and
+//! async wrappers for the methods that are async in only one variant.
 
 use std::env;
 use std::time::{Duration, Instant};
@@ -11,6 +19,8 @@ use super::{available_tokens, try_acquire};
 
 const TOKENS_PER_MILLISECOND: u32 = 10;
 const BURST: u32 = 8;
+const CALLERS: usize = 4;
+const CALLS_PER_CALLER: usize = 20;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn random_operations_never_exceed_the_rate_or_leave_a_waiter_behind() {
@@ -26,7 +36,7 @@ async fn random_operations_never_exceed_the_rate_or_leave_a_waiter_behind() {
 async fn run_round() {
     let start = Instant::now();
     let limiter = RateLimiter::new(TOKENS_PER_MILLISECOND, Duration::from_millis(1), BURST);
-    let callers: JoinSet<_> = (0..4).map(|_| run_operations(limiter.clone())).collect();
+    let callers: JoinSet<_> = (0..CALLERS).map(|_| run_operations(limiter.clone())).collect();
     let taken: u32 = callers.join_all().await.into_iter().sum();
 
     let earned = start.elapsed().as_micros() * u128::from(TOKENS_PER_MILLISECOND) / 1_000;
@@ -38,14 +48,15 @@ async fn run_round() {
     }
 }
 
-/// Returns the number of tokens taken.
+/// Makes random calls, and returns the number of tokens that they took.
 async fn run_operations(limiter: RateLimiter) -> u32 {
     let mut taken = 0;
-    for _ in 0..20 {
+    for _ in 0..CALLS_PER_CALLER {
         let count = fastrand::u32(0..=BURST);
         let succeeded = match fastrand::u8(0..4) {
             0 => try_acquire(&limiter, count).await.is_ok(),
             1 => timeout(Duration::from_millis(1), limiter.acquire_many(count)).await.is_ok(),
+            // Cancel the call unless it succeeds almost at once.
             2 => tokio::select! {
                 () = limiter.acquire_many(count) => true,
                 () = yield_now() => false,

@@ -1,14 +1,21 @@
-//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions. It
-//! returns the number of schedules, which each test checks to be sure that it explored something.
+//! Tests of races between two callers that wait for tokens. The clock is simulated.
+//!
+//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions, and fails
+//! if one panics or deadlocks. It returns the number of schedules, which each test checks to be
+//! sure that it explored something.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::pin::pin;
 use std::task::{Context, Waker};
+use std::time::Duration;
 
 use interleave::{block_on, holds};
 use tokio::time::Instant;
 
 use super::variant::RateLimiter;
-use crate::SECOND;
+
+const SECOND: Duration = Duration::from_secs(1);
 
 #[test]
 fn two_callers_never_get_the_same_tokens() {
@@ -26,6 +33,8 @@ fn two_callers_never_get_the_same_tokens() {
     assert!(schedules > 10);
 }
 
+/// One task joins the queue and then drops its call. If that blocked the queue, the other call
+/// would deadlock.
 #[test]
 fn a_cancelled_waiter_does_not_block_the_next() {
     let schedules = holds(2, || {

@@ -9,7 +9,7 @@
 
 extern crate interleave as parking_lot;
 extern crate interleave as std;
-// This crate plays the part of tokio, with the modules imported below.
+// The sources' `tokio::` paths resolve to this crate, and so to the models imported below.
 extern crate self as tokio;
 
 use interleave::models::time;
@@ -37,35 +37,4 @@ mod lock_variant {
 }
 
 mod mistakes;
-
-use std::sync::Arc;
-use std::thread;
-use std::time::Duration;
-
-use interleave::{calls, holds, in_turn};
-
-const SECOND: Duration = Duration::from_secs(1);
-
-#[test]
-fn concurrent_try_acquire_calls_behave_like_sequential_ones() {
-    let schedules = in_turn(
-        || lock::RateLimiter::new(1, SECOND, 2),
-        calls![|limiter| limiter.try_acquire(), |limiter| limiter.try_acquire_many(2)],
-    );
-    assert!(schedules > 10);
-}
-
-#[test]
-fn a_sweep_does_not_remove_a_limiter_that_is_about_to_be_used() {
-    let schedules = holds(2, || {
-        let limiter = Arc::new(keyed::PerKey::new(1, SECOND, 1));
-        let shared = Arc::clone(&limiter);
-        // Adding a second key triggers a sweep.
-        let other = thread::spawn(move || shared.try_acquire("bob"));
-
-        assert!(limiter.try_acquire("ann").is_ok());
-        assert!(limiter.try_acquire("ann").is_err());
-        assert!(other.join().unwrap().is_ok());
-    });
-    assert!(schedules > 5);
-}
+mod try_acquire;

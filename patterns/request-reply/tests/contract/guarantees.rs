@@ -1,4 +1,10 @@
-//! One test per guarantee of the clients.
+//! Tests of the request-reply client, one per guarantee.
+//!
+//! `duplex(n)` creates an in-memory connection that buffers `n` bytes in each direction. Most tests
+//! play the server by hand, through a `FakeServer`. The clock is paused, so a timeout expires as
+//! soon as all tasks are waiting.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::future::pending;
 use std::time::Duration;
@@ -13,13 +19,23 @@ use tokio_test::{assert_pending, assert_ready, task};
 
 use super::variant::Client;
 use crate::fake_server::FakeServer;
-use crate::with_timeout;
+use crate::support::with_timeout;
 
 const SECOND: Duration = Duration::from_secs(1);
+const KIB: usize = 1024;
+/// This is also the length limit of a line in the protocol.
+const MIB: usize = 1024 * KIB;
+/// A buffer size that holds one short message.
+const TINY_BUFFER: usize = 64;
 
 fn connect() -> (Client, FakeServer) {
-    let (client_end, server_end) = duplex(64);
+    let (client_end, server_end) = duplex(TINY_BUFFER);
     (Client::new(client_end), FakeServer::new(server_end))
+}
+
+/// Returns a request that overflows the tiny buffer, so writing it blocks until the server reads.
+fn long_request() -> Value {
+    json!("x".repeat(1_000))
 }
 
 fn spawn_call(client: &Client, request: Value) -> JoinHandle<Result<Value, CallError>> {
@@ -44,26 +60,33 @@ async fn replies_may_arrive_in_any_order() {
 
 #[tokio::test(start_paused = true)]
 async fn a_closed_connection_fails_pending_and_later_calls_with_the_reason() {
-    for (last_output, expected) in [
+    // What the server sends before it disconnects, and a part of the reason that the calls get.
+    let cases = [
         (String::new(), "the server disconnected"),
         ("{\"error\": \"shutting down\"}\n".into(), "shutting down"),
         ("hello\n".into(), "invalid JSON"),
-        ("x".repeat(2 << 20), "length"),
-    ] {
-        let (client_end, server_end) = duplex(1 << 16);
+        ("x".repeat(2 * MIB), "length"),
+    ];
+
+    for (last_output, expected) in cases {
+        let (client_end, server_end) = duplex(64 * KIB);
         let client = Client::new(client_end);
         let mut server = FakeServer::new(server_end);
         let pending_call = spawn_call(&client, json!("pending"));
         server.next_request().await;
         assert!(!client.is_closed());
 
+        // Writing fails if the client disconnects in the middle of an oversized line.
         let _ = server.stream.write_all(last_output.as_bytes()).await;
         drop(server);
+
         let error = pending_call.await.unwrap().unwrap_err();
         let CallError::Closed(Closed(reason)) = &error else { panic!("unexpected {error:?}") };
         assert!(reason.contains(expected), "{reason}");
         assert!(client.is_closed());
-        assert_eq!(with_timeout(client.call(json!("later"))).await, Err(error));
+
+        let later_result = with_timeout(client.call(json!("later"))).await;
+        assert_eq!(later_result, Err(error));
     }
 }
 
@@ -71,19 +94,24 @@ async fn a_closed_connection_fails_pending_and_later_calls_with_the_reason() {
 async fn dropping_the_last_clone_closes_the_connection() {
     let (client, mut server) = connect();
     let last_clone = client.clone();
+
     drop(client);
-    timeout(SECOND, server.stream.read_u8()).await.unwrap_err();
+    let read = timeout(SECOND, server.stream.read_u8()).await;
+    assert!(read.is_err(), "the connection should be open and silent");
 
     drop(last_clone);
-    assert_eq!(with_timeout(server.stream.read(&mut [0])).await.unwrap(), 0);
+    let bytes_read = with_timeout(server.stream.read(&mut [0])).await.unwrap();
+    assert_eq!(bytes_read, 0, "the connection should be closed");
 }
 
 #[tokio::test(start_paused = true)]
 async fn dropping_the_client_closes_the_connection_even_during_a_blocked_write() {
     let (client, mut server) = connect();
-    timeout(SECOND, client.call(json!("x".repeat(1_000)))).await.unwrap_err();
+    timeout(SECOND, client.call(long_request())).await.unwrap_err();
 
     drop(client);
+
+    // The server's write fails only if the client has closed its end.
     let heartbeats = [b'\n'; 1_000];
     with_timeout(server.stream.write_all(&heartbeats)).await.unwrap_err();
 }
@@ -104,9 +132,11 @@ fn shutting_down_the_runtime_fails_all_calls() {
 
 #[tokio::test(start_paused = true)]
 async fn a_thousand_calls_fit_through_a_tiny_buffer() {
-    let (client_end, server_end) = duplex(64);
+    let (client_end, server_end) = duplex(TINY_BUFFER);
     let server = tokio::spawn(serve(server_end, async |request| {
         let number = request.as_u64().unwrap();
+
+        // Varying delays make the replies arrive out of order.
         for _ in 0..number % 7 {
             yield_now().await;
         }
@@ -131,8 +161,10 @@ async fn replies_are_read_while_a_write_is_blocked() {
     let (client, mut server) = connect();
     let call = spawn_call(&client, json!("short"));
     let request = server.next_request().await;
+
+    // The server does not read these requests, so the client is stuck writing them.
     for _ in 0..5 {
-        timeout(SECOND, client.call(json!("x".repeat(1_000)))).await.unwrap_err();
+        timeout(SECOND, client.call(long_request())).await.unwrap_err();
     }
 
     server.reply(&request, "received").await;
@@ -141,19 +173,18 @@ async fn replies_are_read_while_a_write_is_blocked() {
 
 #[tokio::test(start_paused = true)]
 async fn an_oversized_request_fails_only_its_own_call() {
-    let (client_end, server_end) = duplex(1 << 10);
-    tokio::spawn(serve(
-        server_end,
-        async |request| {
-            if request == "wait" { pending().await } else { request }
-        },
-    ));
+    let (client_end, server_end) = duplex(KIB);
+    tokio::spawn(serve(server_end, async |request| {
+        // The request "wait" never gets a reply. All others are echoed.
+        if request == "wait" { pending().await } else { request }
+    }));
     let client = Client::new(client_end);
     let mut other = task::spawn(client.call(json!("wait")));
     assert_pending!(other.poll());
 
-    let error = with_timeout(client.call(json!("x".repeat(1 << 20)))).await.unwrap_err();
+    let error = with_timeout(client.call(json!("x".repeat(MIB)))).await.unwrap_err();
     assert_eq!(error, CallError::Failed("the request is longer than 1 MiB".into()));
+
     assert_eq!(with_timeout(client.call(json!("short"))).await, Ok(json!("short")));
     assert_pending!(other.poll());
 }

@@ -1,4 +1,4 @@
-//! Well-known mistakes that need no particular schedule to go wrong.
+//! A well-known mistake in request-reply clients. The test passes by showing the wrong behavior.
 
 use std::time::Duration;
 
@@ -12,10 +12,13 @@ use tokio::time::timeout;
 #[tokio::test(start_paused = true)]
 async fn writing_without_reading_deadlocks() {
     let (mut client, server) = io::duplex(64);
+
+    // The server echoes every request.
     let (mut requests, mut replies) = io::split(server);
     tokio::spawn(async move { io::copy(&mut requests, &mut replies).await });
 
     let all_requests = "ping\n".repeat(10_000);
     let sent = timeout(Duration::from_hours(1), client.write_all(all_requests.as_bytes())).await;
+
     assert!(sent.is_err(), "the client is still waiting after an hour");
 }

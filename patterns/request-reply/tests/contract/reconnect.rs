@@ -1,4 +1,8 @@
-//! One test per guarantee of the reconnecting client.
+//! Tests of `ReconnectingClient`, one per guarantee.
+//!
+//! The test plays the other side by hand: a `FakeListener` accepts or refuses each attempt to
+//! connect, and a `FakeServer` replies to the requests. The clock is paused, so a timeout expires
+//! as soon as all tasks are waiting.
 
 use std::io::{self, ErrorKind};
 use std::time::Duration;
@@ -11,21 +15,27 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 use crate::fake_server::FakeServer;
-use crate::with_timeout;
+use crate::support::with_timeout;
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// Receives the client's attempts to connect. Dropping an attempt refuses it.
+/// Receives the client's attempts to connect.
 struct FakeListener {
+    /// Each attempt is a channel on which the client waits for its connection.
     attempts: mpsc::Receiver<oneshot::Sender<DuplexStream>>,
 }
 
 impl FakeListener {
     async fn accept(&mut self) -> FakeServer {
         let attempt = with_timeout(self.attempts.recv()).await.unwrap();
-        let (client_end, server_end) = duplex(1 << 10);
+        let (client_end, server_end) = duplex(1024);
         attempt.send(client_end).unwrap();
         FakeServer::new(server_end)
+    }
+
+    async fn refuse(&mut self) {
+        let attempt = with_timeout(self.attempts.recv()).await;
+        drop(attempt);
     }
 
     async fn assert_no_attempt(&mut self) {
@@ -91,7 +101,7 @@ async fn a_disconnect_while_idle_fails_no_call() {
 async fn a_refused_connection_fails_the_call_and_the_next_call_tries_again() {
     let (client, mut listener) = client_and_listener();
     let call = spawn_call(&client, "refused");
-    drop(with_timeout(listener.attempts.recv()).await);
+    listener.refuse().await;
 
     assert!(matches!(call.await.unwrap(), Err(CallError::Connect(_))));
     call_on_new_connection(&client, &mut listener).await;

@@ -1,4 +1,10 @@
-//! Random operations over real sockets. `STRESS_SECONDS=180` makes the run longer.
+//! A stress test of `ReconnectingClient` over real sockets.
+//!
+//! Several tasks share one client, while connecting fails, calls are cancelled and the server
+//! resets connections, all at random. Every request is a random number, so the server can tell if
+//! one arrives twice.
+//!
+//! It repeats short rounds for 0.1 seconds. Set `STRESS_SECONDS` for a longer run.
 
 use std::collections::HashMap;
 use std::env;
@@ -15,7 +21,10 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Notify;
 use tokio::task::{JoinSet, yield_now};
 
-use crate::with_timeout;
+use crate::support::with_timeout;
+
+const CALLERS: usize = 4;
+const CALLS_PER_CALLER: usize = 30;
 
 /// The number of times that the server has seen each request.
 type Received = Mutex<HashMap<Value, u32>>;
@@ -36,37 +45,45 @@ async fn run_round() {
     let server = tokio::spawn(run_server(listener, Arc::clone(&received)));
 
     let client = ReconnectingClient::new(move || async move {
-        if fastrand::u8(..4) == 0 {
+        if one_in(4) {
             return Err(io::Error::from(ErrorKind::ConnectionRefused));
         }
         let connection = TcpStream::connect(address).await?;
         connection.set_nodelay(true)?;
         Ok(connection)
     });
+
     let mut callers = JoinSet::new();
-    for _ in 0..4 {
+    for _ in 0..CALLERS {
         callers.spawn(run_operations(client.clone(), Arc::clone(&received)));
     }
     callers.join_all().await;
 
     // A client that cannot recover fails the test by never leaving this loop.
-    while client.call(json!(fastrand::u64(..))).await.is_err() {
+    loop {
+        let result = client.call(json!(fastrand::u64(..))).await;
+        if result.is_ok() {
+            break;
+        }
         yield_now().await;
     }
+
     assert!(received.lock().values().all(|&times| times == 1), "a request was resent");
     server.abort();
 }
 
 async fn run_operations(client: ReconnectingClient, received: Arc<Received>) {
-    for _ in 0..30 {
+    for _ in 0..CALLS_PER_CALLER {
         let request = json!(fastrand::u64(..));
-        if fastrand::u8(..5) == 0 {
+        if one_in(5) {
+            // Poll the call once, and then cancel it.
             drop(client.call(request).now_or_never());
             continue;
         }
 
         match client.call(request.clone()).await {
             Ok(reply) => assert_eq!(reply, request),
+            // This error guarantees that the request was not sent.
             Err(CallError::Connect(_)) => assert!(!received.lock().contains_key(&request)),
             Err(CallError::Closed(_)) => {}
             Err(error) => panic!("unexpected {error:?}"),
@@ -91,7 +108,7 @@ async fn echo_until_crash(connection: TcpStream, received: Arc<Received>) {
     let crash = Notify::new();
     let server = serve(connection, async |request: Value| {
         *received.lock().entry(request.clone()).or_default() += 1;
-        if fastrand::u8(..20) == 0 {
+        if one_in(20) {
             crash.notify_one();
             return pending().await;
         }
@@ -101,4 +118,9 @@ async fn echo_until_crash(connection: TcpStream, received: Arc<Received>) {
         _ = server => {}
         () = crash.notified() => {}
     }
+}
+
+/// Returns `true` on one call in `calls`, on average.
+fn one_in(calls: u8) -> bool {
+    fastrand::u8(..calls) == 0
 }

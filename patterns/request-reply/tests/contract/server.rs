@@ -1,4 +1,8 @@
-//! One test per guarantee of the server.
+//! Tests of `serve`, one per guarantee.
+//!
+//! `duplex(n)` creates an in-memory connection that buffers `n` bytes in each direction. Some tests
+//! use a real `Client`, and others write the lines of JSON by hand. The clock is paused, so a
+//! timeout expires as soon as all tasks are waiting.
 
 use std::cell::Cell;
 use std::future::pending;
@@ -14,25 +18,38 @@ use tokio::task::yield_now;
 use tokio::time::timeout;
 use tokio_test::{assert_pending, task};
 
-use crate::with_timeout;
+use crate::support::with_timeout;
 
 const SECOND: Duration = Duration::from_secs(1);
+const KIB: usize = 1024;
+/// This is also the length limit of a line in the protocol.
+const MIB: usize = 1024 * KIB;
+/// A request without a body. The server does not mind if an ID is repeated.
+const REQUEST: &str = "{\"id\": 1}\n";
 
-/// Sends `input` to an echo server and finishes sending. Returns its output and its result.
-async fn exchange(input: &str) -> (String, Result<(), Closed>) {
-    let (mut client_end, server_end) = duplex(4 << 20);
+struct Exchange {
+    /// Everything that the server sent.
+    output: String,
+    /// What `serve` returned.
+    result: Result<(), Closed>,
+}
+
+/// Sends `input` to an echo server, finishes sending, and runs the server until it returns.
+async fn exchange(input: &str) -> Exchange {
+    let (mut client_end, server_end) = duplex(4 * MIB);
     client_end.write_all(input.as_bytes()).await.unwrap();
     client_end.shutdown().await.unwrap();
     let result = with_timeout(serve(server_end, async |request| request)).await;
 
     let mut output = String::new();
     client_end.read_to_string(&mut output).await.unwrap();
-    (output, result)
+    Exchange { output, result }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_client_that_has_finished_sending_still_gets_its_replies() {
-    let (output, result) = exchange("{\"id\": 7, \"ask\": \"hello\"}\n").await;
+    let Exchange { output, result } = exchange("{\"id\": 7, \"ask\": \"hello\"}\n").await;
+
     let reply: Value = serde_json::from_str(&output).unwrap();
     assert_eq!(reply, json!({ "id": 7, "answer": "hello" }));
     assert_eq!(result, Ok(()));
@@ -40,13 +57,16 @@ async fn a_client_that_has_finished_sending_still_gets_its_replies() {
 
 #[tokio::test(start_paused = true)]
 async fn an_invalid_line_closes_the_connection_with_the_reason() {
-    for (input, expected) in [
+    let oversized_line = "x".repeat(2 * MIB);
+    let cases = [
         ("hello\n", "invalid JSON"),
         ("{\"ask\": 1}\n", "numeric `id`"),
         ("[1]\n", "numeric `id`"),
-        (&"x".repeat(2 << 20), "length"),
-    ] {
-        let (output, result) = exchange(input).await;
+        (oversized_line.as_str(), "length"),
+    ];
+
+    for (input, expected) in cases {
+        let Exchange { output, result } = exchange(input).await;
         assert!(output.contains(expected), "{output}");
         assert!(result.unwrap_err().to_string().contains(expected));
     }
@@ -91,13 +111,11 @@ async fn a_handler_can_own_its_state() {
 
 #[tokio::test(start_paused = true)]
 async fn a_slow_request_does_not_delay_the_others() {
-    let (client_end, server_end) = duplex(1 << 10);
-    tokio::spawn(serve(
-        server_end,
-        async |request| {
-            if request == "slow" { pending().await } else { request }
-        },
-    ));
+    let (client_end, server_end) = duplex(KIB);
+    tokio::spawn(serve(server_end, async |request| {
+        // The request "slow" never gets a reply. All others are echoed.
+        if request == "slow" { pending().await } else { request }
+    }));
     let client = Client::new(client_end);
     let mut slow = task::spawn(client.call(json!("slow")));
     assert_pending!(slow.poll());
@@ -110,8 +128,8 @@ async fn a_slow_request_does_not_delay_the_others() {
 
 #[tokio::test(start_paused = true)]
 async fn at_most_a_hundred_requests_are_handled_at_once() {
-    let (mut client_end, server_end) = duplex(1 << 20);
-    client_end.write_all("{\"id\": 1}\n".repeat(150).as_bytes()).await.unwrap();
+    let (mut client_end, server_end) = duplex(MIB);
+    client_end.write_all(REQUEST.repeat(150).as_bytes()).await.unwrap();
 
     let started = Cell::new(0);
     let server = serve(server_end, |_request| {
@@ -119,13 +137,15 @@ async fn at_most_a_hundred_requests_are_handled_at_once() {
         pending()
     });
     timeout(SECOND, server).await.unwrap_err();
+
     assert_eq!(started.get(), 100);
 }
 
+/// The first reply already overflows the buffer, yet all ten handlers get the lock and finish.
 #[tokio::test(start_paused = true)]
 async fn a_client_that_does_not_read_cannot_stall_a_handler_that_holds_a_lock() {
     let (mut client_end, server_end) = duplex(256);
-    client_end.write_all("{\"id\": 1}\n".repeat(10).as_bytes()).await.unwrap();
+    client_end.write_all(REQUEST.repeat(10).as_bytes()).await.unwrap();
 
     let finished = Mutex::new(0);
     let server = serve(server_end, async |_request| {
@@ -135,26 +155,27 @@ async fn a_client_that_does_not_read_cannot_stall_a_handler_that_holds_a_lock() 
         json!("x".repeat(1_000))
     });
     timeout(SECOND, server).await.unwrap_err();
+
     assert_eq!(finished.into_inner(), 10);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_panic_or_an_oversized_reply_fails_only_its_own_call() {
-    let (client_end, server_end) = duplex(1 << 16);
+    let (client_end, server_end) = duplex(64 * KIB);
     tokio::spawn(serve(server_end, |request| {
+        // The handler can panic before it returns its future, or inside that future.
         assert_ne!(request, "panic early", "this panic is expected");
         async move {
             assert_ne!(request, "panic", "this panic is expected");
-            if request == "large" { json!("x".repeat(1 << 20)) } else { pending().await }
+            if request == "large" { json!("x".repeat(MIB)) } else { pending().await }
         }
     }));
     let client = Client::new(client_end);
     let mut other = task::spawn(client.call(json!("wait")));
     assert_pending!(other.poll());
 
-    for (request, expected) in
-        [("panic early", "panicked"), ("panic", "panicked"), ("large", "MiB")]
-    {
+    let cases = [("panic early", "panicked"), ("panic", "panicked"), ("large", "MiB")];
+    for (request, expected) in cases {
         let error = with_timeout(client.call(json!(request))).await.unwrap_err();
         assert!(error.to_string().contains(expected), "{error}");
     }
@@ -168,10 +189,11 @@ async fn the_server_stops_when_its_client_disconnects() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let mut client_end = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
         let (server_end, _) = listener.accept().await.unwrap();
-        client_end.write_all("{\"id\": 1}\n".repeat(requests).as_bytes()).await.unwrap();
+        client_end.write_all(REQUEST.repeat(requests).as_bytes()).await.unwrap();
         drop(client_end);
 
         let result = timeout(10 * SECOND, serve(server_end, |_request| pending())).await;
-        result.expect("the server keeps working").unwrap_err();
+        let served = result.expect("the server did not notice the disconnect");
+        assert!(served.is_err());
     }
 }

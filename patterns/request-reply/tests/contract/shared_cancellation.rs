@@ -1,4 +1,8 @@
-//! Cancel safety of the reconnecting client and of the server, which have one variant each.
+//! Tests of the cancel safety of `ReconnectingClient::call` and of `serve`.
+//!
+//! `cancel_anywhere` marks a call, and returns `None` if it was cancelled. `holds` reruns a test on
+//! a paused clock, once for every point at which a marked call can be dropped. The echo server
+//! replies to the request `n` with `n`, after `n` seconds.
 
 #![expect(clippy::disallowed_methods, reason = "the tests sleep on a paused clock")]
 
@@ -13,7 +17,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use crate::connect_to_echo_server;
+use crate::support::connect_to_echo_server;
 
 const LATENCY: Duration = Duration::from_millis(100);
 
@@ -35,7 +39,8 @@ fn another_call_takes_over_from_one_that_is_cancelled_while_connecting() {
         for seconds in [2, 1] {
             let client = client.clone();
             callers.spawn(async move {
-                if let Some(reply) = cancel_anywhere(client.call(json!(seconds))).await {
+                let outcome = cancel_anywhere(client.call(json!(seconds))).await;
+                if let Some(reply) = outcome {
                     assert_eq!(reply, Ok(json!(seconds)));
                 }
             });
@@ -53,6 +58,8 @@ fn a_cancelled_server_drops_its_handlers_and_its_connection() {
         let (mut client_end, server_end) = duplex(1024);
         client_end.write_all(b"{\"id\": 1, \"ask\": 7}\n").await.unwrap();
         client_end.shutdown().await.unwrap();
+
+        // A running handler holds a clone, so the reference count tells whether one is left.
         let state = Arc::new(());
         let handler = async |request| {
             let _in_use = Arc::clone(&state);

@@ -1,5 +1,10 @@
-//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions. It
-//! returns the number of schedules, which each test checks to be sure that it explored something.
+//! Tests of races between a call and the end of its connection. The main thread plays the server.
+//!
+//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions, and fails
+//! if one panics or deadlocks. It returns the number of schedules, which each test checks to be
+//! sure that it explored something.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::thread;
 
@@ -13,7 +18,7 @@ use crate::protocol::{CallError, Closed, Reader, encode_reply};
 #[test]
 fn a_reply_finds_its_call_even_if_the_server_then_disconnects() {
     let schedules = holds(2, || {
-        let (client_end, mut server_end) = duplex(1 << 10);
+        let (client_end, mut server_end) = duplex(1024);
         let client = Client::new(client_end);
         let caller = thread::spawn(move || block_on(client.call(json!("ping"))));
 
@@ -31,7 +36,7 @@ fn a_reply_finds_its_call_even_if_the_server_then_disconnects() {
 #[test]
 fn a_call_that_races_with_a_disconnect_fails_with_the_reason() {
     let schedules = holds(2, || {
-        let (client_end, mut server_end) = duplex(1 << 10);
+        let (client_end, mut server_end) = duplex(1024);
         let client = Client::new(client_end);
         let caller = thread::spawn(move || {
             let result = block_on(client.call(json!("ping")));

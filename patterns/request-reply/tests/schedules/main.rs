@@ -12,7 +12,8 @@ extern crate interleave as std;
 extern crate self as tokio;
 extern crate tokio as real_tokio;
 
-// This crate plays the part of tokio, because the checker's model of tokio has no I/O.
+// The sources' `tokio::` paths resolve to this crate, which combines the real tokio's I/O with the
+// checker's channels and tasks.
 use real_tokio::{io, try_join};
 use shuttle_tokio::{sync, task};
 
@@ -23,6 +24,7 @@ macro_rules! biased_select {
 }
 use biased_select as select;
 
+/// Replaces `tokio::time`.
 mod time {
     /// Never ends, so that no heartbeat can hide a lost wakeup.
     pub async fn sleep(_: std::time::Duration) {

@@ -1,4 +1,8 @@
-//! Schedules of the reconnecting client.
+//! Tests of `ReconnectingClient` under many thread schedules.
+//!
+//! `holds(1, scenario)` runs a scenario under every schedule with up to one preemption, and fails
+//! if one panics or deadlocks. It returns the number of schedules, which each test checks to be
+//! sure that it explored something.
 
 use std::future::ready;
 use std::thread;
@@ -22,7 +26,7 @@ fn client_with<const N: usize>(connections: [DuplexStream; N]) -> ReconnectingCl
 
 /// Returns a connection whose server runs in a task and echoes each request.
 fn echo_connection() -> DuplexStream {
-    let (client_end, server_end) = duplex(1 << 10);
+    let (client_end, server_end) = duplex(1024);
     tokio::task::spawn(crate::server::serve(server_end, ready));
     client_end
 }
@@ -44,12 +48,15 @@ fn calls_that_race_to_connect_share_one_connection() {
 #[test]
 fn a_retry_after_a_disconnect_never_uses_the_closed_connection() {
     let schedules = holds(1, || {
-        let (broken, server_end) = duplex(1 << 10);
+        let (broken, server_end) = duplex(1024);
         drop(server_end);
         let client = client_with([broken, echo_connection()]);
 
-        assert!(matches!(block_on(client.call(json!(1))), Err(CallError::Closed(_))));
-        assert_eq!(block_on(client.call(json!(2))), Ok(json!(2)));
+        let first_attempt = block_on(client.call(json!(1)));
+        assert!(matches!(first_attempt, Err(CallError::Closed(_))));
+
+        let retry = block_on(client.call(json!(2)));
+        assert_eq!(retry, Ok(json!(2)));
     });
     assert!(schedules > 10);
 }

@@ -1,4 +1,8 @@
-//! Schedules of the server.
+//! Tests `serve` under many thread schedules.
+//!
+//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions, and fails
+//! if one panics or deadlocks. It returns the number of schedules, which each test checks to be
+//! sure that it explored something.
 
 use std::sync::Arc;
 use std::thread;
@@ -13,7 +17,8 @@ use crate::server::serve;
 #[test]
 fn every_reply_is_written_before_the_server_returns() {
     let schedules = holds(2, || {
-        let (mut client_end, server_end) = duplex(1 << 10);
+        // The client sends two requests and finishes sending.
+        let (mut client_end, server_end) = duplex(1024);
         block_on(client_end.write_all(b"{\"id\": 1}\n{\"id\": 2}\n")).unwrap();
         block_on(client_end.shutdown()).unwrap();
 

@@ -1,4 +1,8 @@
-//! Cancel safety. `holds` reruns a test once for every point at which a marked call can be dropped.
+//! Tests that `Retry::run` and `Retry::run_within` are cancel safe if the operation is.
+//!
+//! `cancel_anywhere` marks a call, and returns `None` if it was cancelled. `holds` reruns a test on
+//! a paused clock, once for every point at which a marked call can be dropped. Each test repeats
+//! its call until it completes.
 
 use std::cell::Cell;
 use std::time::Duration;
@@ -13,7 +17,8 @@ const MINUTE: Duration = Duration::from_mins(1);
 const POLICY: Policy =
     Policy { max_retries: 3, initial_backoff: SECOND, max_backoff: SECOND, budget_percent: 10 };
 
-/// A cancel safe operation that fails once, and then succeeds only once.
+/// A service whose first response is an error and whose second is a success. There is no third, so
+/// a test panics if a cancelled call has lost the success.
 struct Service {
     responses: Mutex<mpsc::Receiver<Result<u32, ()>>>,
     attempts: Cell<u32>,
@@ -29,9 +34,11 @@ impl Service {
 
     async fn call(&self) -> Result<u32, ()> {
         self.attempts.update(|count| count + 1);
-        self.responses.lock().await.recv().await.expect("the successful response was lost")
+        let mut responses = self.responses.lock().await;
+        responses.recv().await.expect("the successful response was lost")
     }
 
+    /// Checks that no retry is still running in the background.
     async fn assert_no_more_attempts(&self) {
         let attempts = self.attempts.get();
         sleep(MINUTE).await;

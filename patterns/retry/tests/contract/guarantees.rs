@@ -1,4 +1,7 @@
-//! One test per guarantee. The paused clock jumps ahead whenever all tasks are waiting.
+//! Tests of `Retry`, one per guarantee.
+//!
+//! The tests pause tokio's clock, which then jumps ahead whenever all tasks are waiting. So they
+//! can measure delays exactly. Tests that depend on the jitter seed the random number generator.
 
 use std::future::{pending, ready};
 use std::sync::Arc;
@@ -10,6 +13,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tokio_test::{assert_pending, task::spawn};
 
 const SECOND: Duration = Duration::from_secs(1);
+const HOUR: Duration = Duration::from_hours(1);
 
 /// A policy whose budget pays for every retry.
 const POLICY: Policy = Policy {
@@ -18,6 +22,9 @@ const POLICY: Policy = Policy {
     max_backoff: Duration::from_secs(5),
     budget_percent: 400,
 };
+
+/// A policy that never sleeps, so that no time passes in which a free retry could be earned.
+const NO_BACKOFF: Policy = Policy { initial_backoff: Duration::ZERO, ..POLICY };
 
 /// Makes a call whose every attempt is classified as `next`. Returns the delay before each retry.
 async fn delays(retry: &Retry, next: Next) -> Vec<Duration> {
@@ -32,13 +39,9 @@ async fn delays(retry: &Retry, next: Next) -> Vec<Duration> {
     attempts.windows(2).map(|pair| pair[1] - pair[0]).collect()
 }
 
+/// Makes a call that always fails, and returns how often it was retried.
 async fn count_retries(retry: &Retry) -> usize {
     delays(retry, Next::Retry).await.len()
-}
-
-/// Returns a `Retry` that has the given budget and never sleeps.
-fn with_budget(budget_percent: u32, max_retries: u32) -> Retry {
-    Retry::new(Policy { max_retries, initial_backoff: Duration::ZERO, budget_percent, ..POLICY })
 }
 
 #[tokio::test(start_paused = true)]
@@ -67,10 +70,12 @@ async fn each_delay_is_random_up_to_a_bound_that_doubles() {
         calls.push(delays(&retry, Next::Retry).await);
     }
 
-    for (index, bound) in [SECOND, SECOND * 2, SECOND * 4, SECOND * 5].into_iter().enumerate() {
+    // The last bound is capped by `max_backoff`.
+    let bounds = [SECOND, SECOND * 2, SECOND * 4, SECOND * 5];
+    for (index, bound) in bounds.into_iter().enumerate() {
         let mut samples: Vec<_> = calls.iter().map(|delays| delays[index]).collect();
         samples.sort();
-        assert!(samples[999] <= bound);
+        assert!(samples.iter().all(|&sample| sample <= bound));
 
         // The samples are spread evenly between zero and the bound.
         for tenth in 0..10 {
@@ -87,12 +92,14 @@ async fn a_requested_delay_is_honored_and_jitter_is_added() {
     let retry = Retry::new(POLICY);
     let mut samples = Vec::new();
     for _ in 0..100 {
-        samples.push(delays(&retry, Next::RetryAfter(SECOND * 5)).await[0]);
+        let call_delays = delays(&retry, Next::RetryAfter(SECOND * 5)).await;
+        samples.push(call_delays[0]);
     }
 
-    samples.sort();
-    assert!(samples[0] >= SECOND * 5 && samples[99] <= SECOND * 6);
-    assert!(samples[99].abs_diff(samples[0]) > SECOND / 2);
+    let shortest = *samples.iter().min().unwrap();
+    let longest = *samples.iter().max().unwrap();
+    assert!(shortest >= SECOND * 5 && longest <= SECOND * 6);
+    assert!(longest.abs_diff(shortest) > SECOND / 2, "the delays have too little jitter");
 }
 
 #[tokio::test(start_paused = true)]
@@ -132,10 +139,12 @@ async fn run_within_returns_early_if_there_is_no_time_for_a_retry() {
     let start = Instant::now();
     let classify = |_: &_| Next::RetryAfter(SECOND * 2);
 
-    assert_eq!(retry.run_within(SECOND * 2, || ready("busy"), classify).await, Some("busy"));
+    let result = retry.run_within(SECOND * 2, || ready("busy"), classify).await;
+    assert_eq!(result, Some("busy"));
     assert_eq!(start.elapsed(), Duration::ZERO);
 
-    assert_eq!(retry.run_within(Duration::MAX, || ready("busy"), classify).await, Some("busy"));
+    let result = retry.run_within(Duration::MAX, || ready("busy"), classify).await;
+    assert_eq!(result, Some("busy"));
     assert!(start.elapsed() >= SECOND * 8, "with enough time, all retries are made");
 }
 
@@ -147,11 +156,11 @@ fn the_retry_after_header_holds_seconds_or_a_date() {
     let past = "Sun, 06 Nov 1994 08:49:37 GMT";
     assert_eq!(Next::from_header(Some(past)), Next::RetryAfter(Duration::ZERO));
 
-    let in_an_hour = httpdate::fmt_http_date(SystemTime::now() + SECOND * 3600);
+    let in_an_hour = httpdate::fmt_http_date(SystemTime::now() + HOUR);
     let Next::RetryAfter(delay) = Next::from_header(Some(in_an_hour)) else {
         panic!("the date was not recognized")
     };
-    assert!(delay > SECOND * 3000 && delay <= SECOND * 3600);
+    assert!(delay > Duration::from_mins(50) && delay <= HOUR);
 }
 
 #[test]
@@ -164,7 +173,7 @@ fn a_missing_or_invalid_header_means_a_normal_retry() {
 
 #[tokio::test(start_paused = true)]
 async fn retries_stay_within_the_budget_when_every_call_fails() {
-    let retry = with_budget(20, 4);
+    let retry = Retry::new(Policy { budget_percent: 20, ..NO_BACKOFF });
     let mut retries = 0;
     for _ in 0..5_000 {
         retries += count_retries(&retry.clone()).await;
@@ -183,7 +192,7 @@ async fn the_initial_budget_covers_a_thousand_concurrent_calls() {
 
 #[tokio::test(start_paused = true)]
 async fn the_budget_holds_at_most_what_a_thousand_calls_earn() {
-    let retry = with_budget(10, 1_000);
+    let retry = Retry::new(Policy { budget_percent: 10, max_retries: 1_000, ..NO_BACKOFF });
     for _ in 0..5_000 {
         delays(&retry, Next::Return).await;
     }
@@ -192,7 +201,7 @@ async fn the_budget_holds_at_most_what_a_thousand_calls_earn() {
 
 #[tokio::test(start_paused = true)]
 async fn an_empty_budget_allows_one_retry_per_second() {
-    let retry = with_budget(0, 4);
+    let retry = Retry::new(Policy { budget_percent: 0, ..NO_BACKOFF });
     for idle_seconds in 1..10 {
         assert_eq!(count_retries(&retry).await, 1);
         assert_eq!(count_retries(&retry).await, 0);
@@ -203,13 +212,16 @@ async fn an_empty_budget_allows_one_retry_per_second() {
 
 #[tokio::test(start_paused = true)]
 async fn a_retry_that_is_ruled_out_does_not_spend_the_budget() {
-    let retry = with_budget(0, 4);
+    let retry = Retry::new(Policy { budget_percent: 0, ..NO_BACKOFF });
+
+    // There is no time for this retry, so the one free retry is left for the next call.
     retry.run_within(SECOND, || ready(()), |()| Next::RetryAfter(SECOND)).await;
     assert_eq!(count_retries(&retry).await, 1);
 }
 
 #[tokio::test(start_paused = true)]
 async fn run_drops_a_result_before_the_delay() {
+    // Each result holds a clone, as a response holds its connection.
     let connection = Arc::new(());
     let retry = Retry::new(POLICY);
     let mut call = spawn(retry.run(|| ready(Arc::clone(&connection)), |_| Next::Retry));
@@ -236,8 +248,10 @@ async fn the_largest_arguments_do_not_overflow() {
         max_backoff: Duration::MAX,
         budget_percent: u32::MAX,
     });
+
+    // An overflow would panic. Instead, each call is still sleeping after an hour.
     for next in [Next::Retry, Next::RetryAfter(Duration::MAX)] {
-        timeout(SECOND * 3600, delays(&retry, next)).await.unwrap_err();
+        timeout(HOUR, delays(&retry, next)).await.unwrap_err();
     }
 }
 
@@ -255,5 +269,7 @@ async fn a_task_whose_calls_never_wait_lets_other_tasks_run() {
             retry.run(|| ready(()), |()| Next::Return).await;
         }
     });
+
+    // No call has to wait, so the caller can only be pending because it yielded.
     assert_pending!(caller.poll());
 }

@@ -1,4 +1,7 @@
-//! Well-known wrong versions. The last assertion of each test shows what goes wrong.
+//! Well-known mistakes in retry loops.
+//!
+//! Each test passes by showing the wrong behavior, and its comment says how to avoid it. A paused
+//! clock jumps ahead whenever all tasks are waiting, so the times are exact.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -26,7 +29,10 @@ impl Service {
 /// Makes up to four attempts, and sleeps for 1, 2, 4 and 8 seconds after them.
 async fn naive_retry(service: &Service) {
     for attempt in 0..4 {
-        let Err(_) = service.call() else { return };
+        let result = service.call();
+        if result.is_ok() {
+            return;
+        }
         sleep(SECOND * 2_u32.pow(attempt)).await;
     }
 }
@@ -52,7 +58,10 @@ async fn sleeping_after_the_last_attempt_delays_the_error() {
 fn ignoring_the_error_repeats_a_permanent_failure_and_hides_its_cause() {
     fn retry(mut call: impl FnMut() -> Result<(), &'static str>) -> Result<(), &'static str> {
         for _ in 0..4 {
-            let Err(_) = call() else { return Ok(()) };
+            let result = call();
+            if result.is_ok() {
+                return result;
+            }
         }
         Err("failed after 4 attempts")
     }
@@ -62,6 +71,7 @@ fn ignoring_the_error_repeats_a_permanent_failure_and_hides_its_cause() {
         logins += 1;
         Err("wrong password")
     });
+
     assert_eq!(logins, 4);
     assert_eq!(result, Err("failed after 4 attempts"));
 }
@@ -74,8 +84,9 @@ async fn without_jitter_all_callers_retry_at_once() {
     let service = Service::default();
     join_all((0..1_000).map(|_| naive_retry(&service))).await;
 
+    // A wave is a group of calls that were made at the same instant.
     let calls = service.calls.take();
-    let wave_sizes: Vec<_> = calls.chunk_by(Instant::eq).map(<[_]>::len).collect();
+    let wave_sizes: Vec<_> = calls.chunk_by(Instant::eq).map(<[Instant]>::len).collect();
     assert_eq!(wave_sizes, [1_000; 4]);
 }
 
@@ -119,9 +130,11 @@ async fn requeueing_without_a_limit_never_ends() {
 
     let worker = async {
         while let Some(job) = queue.recv().await {
-            let Err(_) = service.call() else { continue };
-            sleep(SECOND).await;
-            sender.send(job).await.unwrap();
+            let result = service.call();
+            if result.is_err() {
+                sleep(SECOND).await;
+                sender.send(job).await.unwrap();
+            }
         }
     };
     timeout(SECOND * 3600, worker).await.unwrap_err();

@@ -1,4 +1,9 @@
-//! Random operations on real threads. `STRESS_SECONDS=180` makes the run longer.
+//! A stress test of the retry budget on real threads.
+//!
+//! Several tasks share one `Retry`. Their operations fail at random, and some calls time out or are
+//! cancelled. Together they must make no more retries than the budget pays for.
+//!
+//! It repeats short rounds for 0.1 seconds. Set `STRESS_SECONDS` for a longer run.
 
 use std::env;
 use std::future::ready;
@@ -12,7 +17,10 @@ use tokio::time::timeout;
 const TASKS: u64 = 4;
 const CALLS_PER_TASK: u64 = 100;
 
-/// The budget starts with 10 retries, and every 100 calls earn another.
+/// What `POLICY` earns in 1,000 calls, which is what a budget starts with.
+const INITIAL_BUDGET: u64 = 10;
+
+/// Every 100 calls earn one retry.
 const POLICY: Policy = Policy {
     max_retries: 3,
     initial_backoff: Duration::ZERO,
@@ -33,12 +41,13 @@ async fn random_operations_never_overdraw_the_budget() {
 
         let retries: u64 = counts.into_iter().sum();
         let earned = TASKS * CALLS_PER_TASK / 100;
+        // An empty budget still allows one retry per second.
         let free = 1 + start.elapsed().as_secs();
-        assert!(retries <= 10 + earned + free, "{retries} retries");
+        assert!(retries <= INITIAL_BUDGET + earned + free, "{retries} retries");
     }
 }
 
-/// Returns the number of retries that were made.
+/// Makes random calls, and returns the number of retries that they made.
 async fn run_operations(retry: Retry) -> u64 {
     let mut retries = 0;
     for _ in 0..CALLS_PER_TASK {

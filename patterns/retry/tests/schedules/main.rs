@@ -7,7 +7,7 @@
 
 extern crate interleave as parking_lot;
 extern crate interleave as std;
-// This crate plays the part of tokio, with the modules imported below.
+// The sources' `tokio::` paths resolve to this crate, and so to the models imported below.
 extern crate self as tokio;
 
 use interleave::models::time;
@@ -35,6 +35,7 @@ fn count_attempts(retry: &Retry) -> u32 {
     attempts
 }
 
+/// `holds` returns the number of schedules, which the test checks to be sure that it explored some.
 #[test]
 fn only_one_of_two_callers_gets_the_last_retry() {
     let schedules = holds(2, || {
@@ -51,7 +52,7 @@ fn only_one_of_two_callers_gets_the_last_retry() {
         let first = count_attempts(&retry);
         let second = other.join().unwrap();
 
-        assert_eq!(first + second, 3);
+        assert_eq!(first + second, 3, "two first attempts and one retry");
     });
     assert!(schedules > 5);
 }

@@ -1,7 +1,10 @@
-//! Loom's versions of what `fast.rs` imports.
+//! Replacements for the parts of `std` and `parking_lot` that the sharded lock in `fast.rs` uses,
+//! built on the loom model checker.
 //!
-//! The test uses this crate under the names `std` and `parking_lot`, so that it can check the file
-//! without changing it.
+//! `tests/orderings.rs` imports this crate under the names `std` and `parking_lot`, so that it can
+//! check `fast.rs` without changing it. Everything that is not replaced here is re-exported from
+//! the real `std`.
+
 #![expect(unsafe_code, reason = "the lock hands out a pointer to its value, like the real one")]
 
 use std::cell::UnsafeCell;

@@ -1,7 +1,8 @@
-//! Checks the memory orderings of `fast.rs` with loom.
+//! Checks the memory orderings of the sharded lock in `fast.rs` with the loom model checker.
 //!
-//! The protected value is a loom `Cell`, which panics if two threads access it without a
-//! happens-before relationship and at least one of them writes.
+//! The `extern crate` lines make that file use loom's atomics, threads and locks. The protected
+//! value is a loom `Cell`, which panics if two threads access it without a happens-before
+//! relationship and at least one of them writes.
 
 extern crate rw_lock_long_tests as parking_lot;
 extern crate rw_lock_long_tests as std;
@@ -32,6 +33,7 @@ type Lock = Arc<RwLock<Cell<usize>>>;
 
 /// Runs `scenario` under every schedule with at most the given number of preemptions.
 fn explore(preemptions: usize, scenario: fn(Lock)) {
+    // The counter is leaked because loom needs a `'static` closure.
     let runs: &AtomicUsize = Box::leak(Box::default());
 
     let mut model = loom::model::Builder::new();

@@ -1,4 +1,9 @@
-//! One test per guarantee. The exact order of waiters is tested in `tests/schedules`.
+//! Tests of the readers-writer lock on real threads, one per guarantee.
+//!
+//! A test that has no assertion fails by hanging, which `with_timeout` turns into a panic. The
+//! exact order of waiters is tested in `tests/schedules`.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::cell::OnceCell;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -12,17 +17,21 @@ use crate::with_timeout;
 
 #[test]
 fn many_readers_hold_the_lock_at_once() {
+    const READERS: usize = 100;
+
     with_timeout(|| {
         let lock = RwLock::new(());
-        let all_reading = Barrier::new(100);
+        let all_reading = Barrier::new(READERS);
         thread::scope(|scope| {
-            for _ in 0..100 {
+            for _ in 0..READERS {
                 scope.spawn(|| lock.read(|()| all_reading.wait()));
             }
         });
     });
 }
 
+/// Two readers take turns so that one of them always holds the lock. The writer gets it only if a
+/// waiting writer blocks new readers.
 #[test]
 fn overlapping_readers_do_not_starve_a_writer() {
     with_timeout(|| {
@@ -30,7 +39,8 @@ fn overlapping_readers_do_not_starve_a_writer() {
         let reads = AtomicUsize::new(0);
         let written = AtomicBool::new(false);
 
-        // Each reader holds the lock until the next one has it too, or is evidently being blocked.
+        // Each reader holds the lock until the next one has it too. If that takes 100 ms, the next
+        // one must be blocked by the writer.
         let wait_for_next_reader = || {
             let own_number = reads.fetch_add(1, SeqCst) + 1;
             let deadline = Instant::now() + Duration::from_millis(100);
@@ -47,6 +57,8 @@ fn overlapping_readers_do_not_starve_a_writer() {
                     }
                 });
             }
+
+            // Write only once the readers are overlapping.
             while reads.load(SeqCst) < 10 {
                 thread::yield_now();
             }
@@ -55,6 +67,7 @@ fn overlapping_readers_do_not_starve_a_writer() {
     });
 }
 
+/// Three threads write without a pause, and the main thread must still get to read and write.
 #[test]
 fn busy_writers_do_not_starve_other_callers() {
     with_timeout(|| {
@@ -158,9 +171,12 @@ fn dropping_the_lock_drops_the_value() {
 #[test]
 #[expect(clippy::large_stack_arrays, reason = "the test needs a large value")]
 fn the_value_may_be_larger_than_the_default_stack() {
+    const MIB: usize = 1 << 20;
+
+    // A spawned thread has a stack of 2 MiB by default.
     with_timeout(|| {
-        let with_large_stack = thread::Builder::new().stack_size(64 << 20);
-        let creator = with_large_stack.spawn(|| Arc::new(RwLock::new([1_u8; 4 << 20]))).unwrap();
+        let with_large_stack = thread::Builder::new().stack_size(64 * MIB);
+        let creator = with_large_stack.spawn(|| Arc::new(RwLock::new([1_u8; 4 * MIB]))).unwrap();
         let lock = creator.join().unwrap();
 
         lock.write(|bytes| bytes[0] = 2);

@@ -1,4 +1,11 @@
-//! Random operations on real threads. `STRESS_SECONDS=180` makes the run longer.
+//! A stress test of the readers-writer lock on real threads.
+//!
+//! Threads read, increment and panic at random. Reads and increments take two steps, so a write
+//! that overlaps one shows up as a changed value or a lost increment.
+//!
+//! It repeats short rounds for 0.1 seconds. Set `STRESS_SECONDS` for a longer run.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -7,6 +14,8 @@ use std::{env, thread};
 
 use super::variant::RwLock;
 use crate::with_timeout;
+
+const OPERATIONS_PER_THREAD: usize = 30;
 
 #[test]
 fn random_operations_never_overlap_a_write_or_lose_one() {
@@ -30,10 +39,10 @@ fn random_operations_never_overlap_a_write_or_lose_one() {
 }
 
 fn run_operations(lock: &RwLock<AtomicU64>, writes: &AtomicU64) {
-    for _ in 0..30 {
+    for _ in 0..OPERATIONS_PER_THREAD {
         match fastrand::u8(0..8) {
-            0 => panic_inside(|| lock.read(|_| resume_unwind(Box::new(())))),
-            1 => panic_inside(|| lock.write(|_| resume_unwind(Box::new(())))),
+            0 => expect_panic(|| lock.read(|_| resume_unwind(Box::new(())))),
+            1 => expect_panic(|| lock.write(|_| resume_unwind(Box::new(())))),
             2 | 3 => {
                 lock.write(|value| {
                     let before = value.load(Relaxed);
@@ -52,8 +61,9 @@ fn run_operations(lock: &RwLock<AtomicU64>, writes: &AtomicU64) {
 }
 
 /// Runs a call that panics with `resume_unwind`, which does not print a message.
-fn panic_inside(call: impl FnOnce()) {
-    assert!(catch_unwind(AssertUnwindSafe(call)).is_err());
+fn expect_panic(call: impl FnOnce()) {
+    let outcome = catch_unwind(AssertUnwindSafe(call));
+    assert!(outcome.is_err());
 }
 
 fn maybe_yield() {

@@ -1,7 +1,10 @@
-//! A model of `parking_lot::RwLock`, on which `fast.rs` relies for the order of its waiters.
+//! A model of `parking_lot::RwLock` for the model checker, which has none of its own.
 //!
-//! Waiters are served in order of arrival. As in the real lock, a new writer can overtake them
-//! after an ordinary unlock, but not after `unlock_fair`.
+//! `main.rs` compiles the sharded lock in `fast.rs` against this model, because that lock relies on
+//! `parking_lot` for the order of its waiters. Waiters take numbered tickets and are served in that
+//! order. As in the real lock, a new writer can overtake them after an ordinary unlock, but not
+//! after `unlock_fair`.
+
 #![expect(unsafe_code, reason = "the lock hands out a pointer to its value, like the real one")]
 
 use std::cell::UnsafeCell;
@@ -21,19 +24,24 @@ unsafe impl<T: Send + Sync> Sync for RwLock<T> {}
 
 #[derive(Debug, Default)]
 struct State {
+    /// The number of tickets handed out, which is also the next caller's ticket.
     tickets_taken: usize,
+    /// The number of tickets that have had the lock, which is also the ticket that is served next.
     tickets_served: usize,
     readers: usize,
     writing: bool,
+    /// Whether the last writer used an ordinary unlock, so that a new writer may skip the queue.
     unlocked_unfairly: bool,
 }
 
+/// Gives no access to the value, because `fast.rs` reads it through `data_ptr`.
 pub struct RwLockReadGuard<'a, T> {
     lock: &'a RwLock<T>,
 }
 
 pub struct RwLockWriteGuard<'a, T> {
     lock: &'a RwLock<T>,
+    /// Set by `unlock_fair`, just before the guard is dropped.
     fair: bool,
 }
 

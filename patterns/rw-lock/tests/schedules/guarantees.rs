@@ -1,5 +1,10 @@
-//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions. It
-//! returns the number of schedules, which each test checks to be sure that it explored something.
+//! Tests of the lock's mutual exclusion, and of the order in which it serves its waiters.
+//!
+//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions, and fails
+//! if one panics or deadlocks. It returns the number of schedules, which each test checks to be
+//! sure that it explored something.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
@@ -22,6 +27,8 @@ fn spawn_reader(lock: &Lock) -> JoinHandle<String> {
 }
 
 /// Starts a thread and lets it run until it is waiting for the lock.
+///
+/// `calm` turns off preemptions for this set-up, so threads join the queue in a known order.
 fn enqueue<T>(spawn: impl FnOnce() -> JoinHandle<T>) -> JoinHandle<T> {
     calm(|| {
         let thread = spawn();
@@ -53,6 +60,8 @@ fn a_write_overlaps_neither_a_read_nor_another_write() {
     assert!(schedules > 20);
 }
 
+/// The writer is started during a read. If the last reader did not wake it, the test would
+/// deadlock.
 #[test]
 fn a_writer_starts_once_the_last_reader_is_done() {
     let schedules = holds(2, || {
@@ -70,6 +79,8 @@ fn a_writer_starts_once_the_last_reader_is_done() {
 fn a_waiting_reader_runs_after_an_earlier_writer_and_before_a_later_one() {
     let schedules = holds(2, || {
         let lock = Arc::new(RwLock::new(String::new()));
+
+        // The main thread holds the lock while the three others join the queue.
         let (earlier, reader, later) = lock.read(|_| {
             let earlier = enqueue(|| spawn_writer(&lock, 'a'));
             let reader = enqueue(|| spawn_reader(&lock));

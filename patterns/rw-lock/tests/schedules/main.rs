@@ -13,7 +13,8 @@
 extern crate interleave as std;
 extern crate self as parking_lot;
 
-// This crate serves as `parking_lot`, because the checker has no model of its fair `RwLock`.
+// The sources' `parking_lot::` paths resolve to this crate, which adds a fair `RwLock` to the
+// checker's `Mutex` and `Condvar`.
 use fair_lock::{RwLock, RwLockWriteGuard};
 use interleave::{Condvar, Mutex};
 

@@ -1,5 +1,7 @@
-//! Well-known wrong versions. `fails` finds a schedule that breaks each one, and `matches` compares
-//! its trace with the stored one that the book shows.
+//! Well-known mistakes in writing and using a readers-writer lock.
+//!
+//! `fails` searches the thread schedules for one that panics or deadlocks. `matches` compares its
+//! trace with the stored one that the book shows, and `note!` adds a line to that trace.
 
 use std::sync::Arc;
 use std::thread;
@@ -9,7 +11,8 @@ use parking_lot::{Condvar, Mutex};
 
 use crate::lock::variant::RwLock;
 
-/// A lock that records its waiting writers in a single flag.
+/// A lock that records its waiting writers in a single flag. `read` and `write` acquire it, and
+/// `unlock` releases it.
 #[derive(Default)]
 struct OneFlag {
     state: Mutex<OneFlagState>,
@@ -114,7 +117,8 @@ fn a_nested_read_deadlocks() {
     schedule.matches("tests/schedules/a_nested_read_deadlocks.txt");
 }
 
-/// A lock that admits a reader only when no writer is active or waiting.
+/// A lock that admits a reader only when no writer is active or waiting. `read` and `write` acquire
+/// it and release it at once.
 #[derive(Default)]
 struct WritersFirst {
     state: Mutex<WritersFirstState>,
@@ -126,6 +130,7 @@ struct WritersFirstState {
     writing: bool,
     waiting_writers: usize,
     reader_waiting: bool,
+    /// How many writes have started while the reader was waiting. Three count as starvation.
     times_overtaken: usize,
 }
 

@@ -1,4 +1,9 @@
-//! Cancel safety. `holds` reruns a test once for every point at which a marked call can be dropped.
+//! Tests what happens when `Scheduler::stop` is cancelled.
+//!
+//! `cancel_anywhere` marks a call, and returns `None` if it was cancelled. `holds` reruns a test on
+//! a paused clock, once for every point at which a marked call can be dropped.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
@@ -30,8 +35,9 @@ fn a_cancelled_stop_aborts_the_runs_in_progress() {
 
         let stopped = cancel_anywhere(scheduler.stop()).await;
         let finished_before = finished.load(SeqCst);
-        assert!(stopped.is_none() || finished_before == 2);
+        assert!(stopped.is_none() || finished_before == 2, "`stop` did not wait for both runs");
 
+        // A run that was not aborted would finish during this minute.
         sleep(SECOND * 60).await;
         assert_eq!(finished.load(SeqCst), finished_before);
         assert_eq!(Arc::strong_count(&finished), 1, "a job was not dropped");

@@ -1,4 +1,10 @@
-//! Tests of cron jobs. In Berlin, daylight saving time lasts from March 29 to October 25, 2026.
+//! Tests of cron jobs, mostly of how they handle daylight saving time and a clock that is set.
+//!
+//! The jobs run in Berlin, where the clock jumps from 02:00 CET to 03:00 CEST on March 29, 2026,
+//! and back from 03:00 CEST to 02:00 CET on October 25. A run is recorded as its day of the month
+//! and its time, such as `28 02:30 CET`. Tokio's clock is paused, so days pass in an instant.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::future::ready;
 use std::mem;
@@ -34,6 +40,7 @@ impl Clock {
         *self.time_at_creation.lock().unwrap() + self.created.elapsed()
     }
 
+    /// Sets the wall clock forward or back. Tokio's clock is not affected.
     fn shift(&self, delta: TimeDelta) {
         *self.time_at_creation.lock().unwrap() += delta;
     }
@@ -47,6 +54,7 @@ struct Job {
 }
 
 impl Job {
+    /// Starts a job with a cron `expression`, on a clock that shows `time`.
     fn start(expression: &str, time: &str) -> Self {
         let clock = Clock::new(time);
         let runs = Arc::new(Mutex::new(Vec::new()));
@@ -148,6 +156,7 @@ async fn a_job_resumes_after_the_clock_was_a_year_ahead() {
 
 #[tokio::test(start_paused = true)]
 async fn a_job_whose_last_time_has_passed_can_be_stopped() {
+    // With fields for the second and the year, this matches only June 1, 2026, at 02:30:00.
     let once = Job::start("0 30 2 1 6 * 2026", "2026-06-01 02:29");
     assert_eq!(once.runs_within(HOUR * 24).await, ["01 02:30 CEST"]);
 
@@ -157,6 +166,8 @@ async fn a_job_whose_last_time_has_passed_can_be_stopped() {
 #[tokio::test(start_paused = true)]
 async fn an_expression_that_matches_no_future_time_is_rejected() {
     let now = Clock::new("2026-06-01 00:00").now();
+
+    // The first three are invalid. The others mean February 30, and a day in 2020.
     for expression in ["", "every night", "61 * * * *", "0 0 30 2 *", "0 0 0 1 1 * 2020"] {
         Scheduler::new().cron(expression, move || now, || ready(())).unwrap_err();
     }

@@ -1,5 +1,9 @@
-//! These tests pause tokio's clock, which then jumps ahead whenever all tasks are waiting. The
-//! tests of cron jobs are in `cron.rs`.
+//! Tests of jobs that run at an interval, one per guarantee. Cron jobs are tested in `cron.rs`.
+//!
+//! The tests pause tokio's clock, which then jumps ahead whenever all tasks are waiting. So they
+//! can assert the exact millisecond at which each run starts.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::future::{pending, ready};
 use std::sync::{Arc, Mutex};
@@ -42,6 +46,7 @@ impl Log {
         self.starts.lock().unwrap().clone()
     }
 
+    /// Every job holds a clone of the log, so the reference count tells whether one is left.
     fn all_jobs_are_dropped(&self) -> bool {
         Arc::strong_count(&self.starts) == 1
     }
@@ -57,15 +62,17 @@ async fn a_job_runs_at_once_and_then_at_every_interval() {
     assert_eq!(log.starts(), [0, 1000, 2000, 3000]);
 }
 
+/// The first run overruns three ticks and the third overruns one. Each is followed by a single late
+/// run, and then the job is back on whole seconds.
 #[tokio::test(start_paused = true)]
 async fn times_missed_during_a_run_become_one_run_after_it() {
     let log = Log::new();
     let job_log = log.clone();
-    let mut durations = [3500, 0, 1200].into_iter();
+    let mut run_millis = [3500, 0, 1200].into_iter();
     let mut jobs = Scheduler::new();
     jobs.every(SECOND, move || {
         job_log.record_start();
-        sleep(Duration::from_millis(durations.next().unwrap_or(0)))
+        sleep(Duration::from_millis(run_millis.next().unwrap_or(0)))
     });
 
     sleep(Duration::from_millis(7500)).await;
@@ -88,15 +95,17 @@ async fn times_missed_while_the_process_was_frozen_become_one_run() {
 async fn a_thousand_jobs_each_keep_their_own_interval() {
     let mut jobs = Scheduler::new();
     let mut logs = Vec::new();
-    for seconds in (1..=100).cycle().take(1_000) {
+    for seconds in (1..=100_u32).cycle().take(1_000) {
         let log = Log::new();
         jobs.every(SECOND * seconds, log.job(Duration::ZERO));
-        logs.push((seconds as usize, log));
+        logs.push((seconds, log));
     }
 
     sleep(Duration::from_millis(99_500)).await;
     for (seconds, log) in logs {
-        assert_eq!(log.starts().len(), 1 + 99 / seconds, "every {seconds} s");
+        // One run at the start, and one per full interval.
+        let expected_runs = 1 + 99 / seconds as usize;
+        assert_eq!(log.starts().len(), expected_runs, "every {seconds} s");
     }
 }
 
@@ -125,13 +134,15 @@ async fn a_new_job_does_not_wait_for_one_that_is_due_later() {
 
 #[tokio::test]
 async fn a_job_that_is_always_due_lets_other_tasks_run() {
+    const MAX_RUNS: usize = 1_000;
+
     let log = Log::new();
     let job_log = log.clone();
     let mut jobs = Scheduler::new();
     jobs.every(Duration::from_nanos(1), move || {
         job_log.record_start();
         // If the job never yields, this lets the test fail instead of hang.
-        let is_starving = job_log.starts().len() == 1_000;
+        let is_starving = job_log.starts().len() == MAX_RUNS;
         async move {
             if is_starving {
                 pending::<()>().await;
@@ -142,7 +153,7 @@ async fn a_job_that_is_always_due_lets_other_tasks_run() {
     while log.starts().is_empty() {
         yield_now().await;
     }
-    assert!(log.starts().len() < 1_000);
+    assert!(log.starts().len() < MAX_RUNS);
 }
 
 #[tokio::test(start_paused = true)]
@@ -153,6 +164,8 @@ async fn a_panic_ends_only_its_run() {
     jobs.every(SECOND, move || {
         job_log.record_start();
         let run = job_log.starts().len();
+
+        // The first run panics before it returns its future, and the second one inside that future.
         assert_ne!(run, 1, "a panic in the closure");
         async move { assert_ne!(run, 2, "a panic in the future") }
     });

@@ -1,4 +1,7 @@
-//! Well-known wrong schedulers. The last assertion of each test shows the damage.
+//! Well-known mistakes in job schedulers.
+//!
+//! Each test passes by showing the wrong behavior, and its comment says how to avoid it. A paused
+//! clock jumps ahead whenever all tasks are waiting, so hours pass in an instant.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -71,8 +74,11 @@ async fn a_long_run_skips_the_next_one() {
     let mut runs = Vec::new();
     let job = async {
         loop {
-            let next = cron.find_next_occurrence(&clock(), false).unwrap();
-            sleep((next - clock()).to_std().unwrap()).await;
+            let include_now = false;
+            let next = cron.find_next_occurrence(&clock(), include_now).unwrap();
+            let wait = (next - clock()).to_std().unwrap();
+            sleep(wait).await;
+
             runs.push(clock().format("%H:%M").to_string());
             sleep(MINUTE * 40).await;
         }
@@ -94,6 +100,7 @@ async fn slow_runs_pile_up() {
         runs.spawn(sleep(MINUTE));
     }
 
+    // Remove the runs that have finished.
     while let Some(_ended) = runs.try_join_next() {}
     assert_eq!(runs.len(), 60, "all of them are running at the same time");
 }

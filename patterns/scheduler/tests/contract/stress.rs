@@ -1,4 +1,11 @@
-//! Random operations on real threads. `STRESS_SECONDS=180` makes the run longer.
+//! A stress test of the scheduler on real threads.
+//!
+//! Each round adds a few jobs with very short intervals, whose runs yield and panic at random. It
+//! then either stops or drops the scheduler.
+//!
+//! It repeats short rounds for 0.1 seconds. Set `STRESS_SECONDS` for a longer run.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::env;
 use std::panic::resume_unwind;
@@ -14,6 +21,7 @@ use super::variant::Scheduler;
 
 const TIMEOUT: Duration = Duration::from_mins(1);
 
+/// What the runs of one job record about themselves.
 #[derive(Default)]
 struct Job {
     is_running: AtomicBool,
@@ -41,6 +49,7 @@ async fn run_round() {
         let interval = Duration::from_micros(fastrand::u64(1..2_000));
         scheduler.every(interval, move || run(Arc::clone(&job), sender.clone()));
 
+        // Wait for a few runs. If the scheduler lost the job, this would hang.
         for _ in 0..fastrand::usize(0..4) {
             runs.recv().await.expect("the job has ended");
         }
@@ -64,6 +73,7 @@ async fn run_round() {
     assert!(jobs.iter().all(|job| !job.has_overlapped.load(SeqCst)));
 }
 
+/// Performs one run of `job`, and reports it on the channel `runs`.
 async fn run(job: Arc<Job>, runs: mpsc::Sender<()>) {
     // An assertion would be of no use here, because the scheduler catches panics.
     let was_running = job.is_running.swap(true, SeqCst);

@@ -1,5 +1,10 @@
-//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions. It
-//! returns the number of schedules, which each test checks to be sure that it explored something.
+//! Tests of races between the scheduler's tasks and the caller that adds jobs or stops it.
+//!
+//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions, and fails
+//! if one panics or deadlocks. It returns the number of schedules, which each test checks to be
+//! sure that it explored something. No time passes, so each job runs only once.
+//!
+//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::future::{pending, ready};
 use std::sync::Arc;
@@ -27,6 +32,7 @@ fn stop_waits_for_the_run_in_progress() {
         let shared = Arc::clone(&is_running);
         let mut jobs = Scheduler::new();
         jobs.every(HOUR, move || run(Arc::clone(&shared)));
+        // In some schedules the run starts here, and in others `stop` comes first.
         block_on(yield_now());
 
         block_on(jobs.stop());

@@ -11,7 +11,8 @@ extern crate interleave as parking_lot;
 extern crate interleave as std;
 extern crate self as tokio;
 
-// This becomes `tokio::sync`, and the modules at the end become `tokio::time` and `tokio::task`.
+// The sources' `tokio::` paths resolve to this crate: `tokio::sync` to this import, and
+// `tokio::time` and `tokio::task` to the modules at the end of the file.
 use shuttle_tokio::sync;
 
 #[path = "."]
@@ -44,6 +45,7 @@ mod time {
     }
 }
 
+/// The checker's model of `tokio::task`, with a more complete `JoinSet`.
 mod task {
     use futures_util::FutureExt;
     use shuttle_tokio::task::JoinError;

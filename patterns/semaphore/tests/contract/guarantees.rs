@@ -1,4 +1,9 @@
-//! One test per guarantee. `tokio_test::task::spawn` lets a test poll a future by hand.
+//! Tests of the semaphore's guarantees: the limit, first-come-first-served order, and the panics.
+//!
+//! `tokio_test::task::spawn` does not start a task. It wraps a future so that a test can poll it by
+//! hand and see whether it has been woken.
+//!
+//! `main.rs` compiles this file once per variant and provides that variant as `super::variant`.
 
 use std::thread;
 
@@ -25,7 +30,8 @@ fn available_permits_counts_the_permits_that_are_not_in_use() {
     let held = semaphore.try_acquire_many(3);
     assert_eq!(semaphore.available_permits(), 2);
 
-    assert!(semaphore.try_acquire_many(3).is_none());
+    let too_many = semaphore.try_acquire_many(3);
+    assert!(too_many.is_none());
     assert_eq!(semaphore.available_permits(), 2, "a failed attempt keeps nothing");
 
     drop(held);
@@ -38,6 +44,7 @@ fn waiters_are_served_in_order_of_arrival() {
     let held = semaphore.try_acquire();
     let mut wants_two = spawn(semaphore.acquire_many(2));
     let mut wants_one = spawn(semaphore.acquire());
+
     assert_pending!(wants_two.poll());
     assert_pending!(wants_one.poll(), "one permit is unused, but this caller arrived second");
     assert!(semaphore.try_acquire().is_none());
@@ -104,6 +111,7 @@ async fn a_task_that_never_has_to_wait_still_yields_to_other_tasks() {
         }
     });
 
+    // The runtime has one thread, so this only returns early if `greedy` yields as well.
     tokio::task::yield_now().await;
     assert!(!greedy.is_finished());
 }

@@ -1,5 +1,10 @@
-//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions. It
-//! returns the number of schedules, which each test checks to be sure that it explored something.
+//! Tests that the semaphore keeps its guarantees however its callers are interleaved.
+//!
+//! `holds(n, scenario)` runs a scenario under every thread schedule with up to `n` preemptions, and
+//! fails if any of them panics or deadlocks. It returns the number of schedules, which each test
+//! checks to be sure that it explored something.
+//!
+//! `main.rs` compiles this file once per variant and provides that variant as `super::variant`.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -11,6 +16,7 @@ use interleave::holds;
 
 use super::variant::Semaphore;
 
+/// Calls `run` on a new thread with a clone of the semaphore.
 fn spawn(semaphore: &Semaphore, run: impl FnOnce(Semaphore) + Send + 'static) -> JoinHandle<()> {
     let semaphore = semaphore.clone();
     thread::spawn(move || run(semaphore))
@@ -27,6 +33,7 @@ fn no_more_permits_are_in_use_than_the_total() {
     let schedules = holds(2, || {
         let semaphore = Semaphore::new(3);
         let in_use = Arc::new(AtomicUsize::new(0));
+        // Two callers that each take two of the three permits must never hold them together.
         let use_two = move |semaphore: Semaphore| {
             let _permit = semaphore.acquire_many_blocking(2);
             let others = in_use.fetch_add(2, SeqCst);
@@ -57,6 +64,7 @@ fn two_callers_that_both_want_all_permits_do_not_deadlock() {
 fn a_cancelled_waiter_does_not_block_the_next_one() {
     let schedules = holds(2, || {
         let semaphore = Semaphore::new(2);
+        // One permit stays free. The main thread may be queued behind the caller that wants two.
         let _held = semaphore.try_acquire();
         let cancelled = spawn(&semaphore, |semaphore| acquire_and_cancel(&semaphore, 2));
         drop(semaphore.acquire_blocking());

@@ -1,5 +1,8 @@
-//! Well-known wrong versions. `fails` finds a schedule that breaks each one, and `matches` compares
-//! its trace with the stored one that the book shows.
+//! Common mistakes in using and implementing a semaphore. Each test passes by showing the bug.
+//!
+//! `fails` searches the thread schedules for one in which the scenario panics or deadlocks, and
+//! `matches` compares its trace with the stored one that the book shows. `note!` adds a line to
+//! that trace. `main.rs` replaces the threads, locks and channels used here with the checker's.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
@@ -34,28 +37,30 @@ fn acquiring_one_by_one_deadlocks() {
 }
 
 /// A semaphore with two bugs: it wakes one waiter per released permit, and lets newcomers overtake.
-struct Naive {
+struct NaiveSemaphore {
     available: usize,
     waiters: VecDeque<oneshot::Sender<()>>,
 }
 
-fn naive(available: usize) -> Arc<Mutex<Naive>> {
-    Arc::new(Mutex::new(Naive { available, waiters: VecDeque::new() }))
+fn naive_semaphore(available: usize) -> Arc<Mutex<NaiveSemaphore>> {
+    Arc::new(Mutex::new(NaiveSemaphore { available, waiters: VecDeque::new() }))
 }
 
-fn acquire(semaphore: &Mutex<Naive>, count: usize) {
+fn acquire(semaphore: &Mutex<NaiveSemaphore>, count: usize) {
     let mut state = semaphore.lock().unwrap();
+    // The bug: this ignores the callers that are already waiting.
     if state.available >= count {
         state.available -= count;
         return;
     }
+
     let (wake, woken) = oneshot::channel();
     state.waiters.push_back(wake);
     drop(state);
     let _ = woken.blocking_recv();
 }
 
-fn release(semaphore: &Mutex<Naive>, count: usize) {
+fn release(semaphore: &Mutex<NaiveSemaphore>, count: usize) {
     let mut state = semaphore.lock().unwrap();
     state.available += count;
     while state.available > 0 {
@@ -73,7 +78,7 @@ fn release(semaphore: &Mutex<Naive>, count: usize) {
 #[test]
 fn waking_one_waiter_per_permit_raises_the_limit() {
     let schedule = fails(|| {
-        let semaphore = naive(2);
+        let semaphore = naive_semaphore(2);
         let mut callers = Vec::new();
         for count in [1, 2] {
             let semaphore = Arc::clone(&semaphore);
@@ -83,9 +88,11 @@ fn waking_one_waiter_per_permit_raises_the_limit() {
                 release(&semaphore, count);
             }));
         }
+
         for caller in callers {
             caller.join().unwrap();
         }
+
         let available = semaphore.lock().unwrap().available;
         assert!(available == 2, "{available} of 2 permits are available");
     });
@@ -99,12 +106,13 @@ fn waking_one_waiter_per_permit_raises_the_limit() {
 #[test]
 fn a_newcomer_overtakes_a_waiter() {
     let schedule = fails(|| {
-        let semaphore = naive(1);
+        let semaphore = naive_semaphore(1);
         let shared = Arc::clone(&semaphore);
         let _waiter = thread::spawn(move || acquire(&shared, 2));
         while semaphore.lock().unwrap().waiters.is_empty() {
             thread::yield_now();
         }
+
         acquire(&semaphore, 1);
         let waiting = semaphore.lock().unwrap().waiters.len();
         assert!(waiting == 0, "overtook {waiting} waiter");

@@ -1,4 +1,10 @@
-//! Cancel safety. `holds` reruns a test once for every point at which a marked call can be dropped.
+//! Tests that the async methods of `Shutdown` are cancel safe.
+//!
+//! `holds` reruns a test once for every point at which a future wrapped in `cancel_anywhere` can be
+//! dropped. The wrapper returns `None` in a run that cancels its future.
+//!
+//! `main.rs` compiles this file once per variant. It provides that variant as `super::variant`, and
+//! `super::finish`, which calls `Shutdown::finish` and returns the number of unfinished tasks.
 
 use std::panic::resume_unwind;
 use std::time::Duration;
@@ -20,6 +26,7 @@ fn a_cancelled_stopped_does_not_miss_the_signal() {
         let shared = shutdown.clone();
         tokio::spawn(async move { shared.stop() });
 
+        // Retry after every cancellation. If the signal were lost, this would hang.
         while cancel_anywhere(shutdown.stopped()).await.is_none() {}
         assert!(shutdown.is_stopping());
         other_waiter.await.unwrap();
@@ -37,7 +44,8 @@ fn a_cancelled_run_loses_no_output_of_cancel_safe_work() {
         while result.is_none() {
             result = cancel_anywhere(shutdown.run(receiver.recv())).await;
         }
-        assert_eq!(result, Some(Some(Some(7))));
+        let output = result.unwrap().expect("the shutdown has not begun");
+        assert_eq!(output, Some(7));
     });
 }
 
@@ -72,9 +80,10 @@ fn a_cancelled_finish_only_ends_the_wait() {
             finish(&shutdown, SECOND * 60).await
         })
         .await;
-        assert_eq!(shutdown.is_stopping(), was_polled);
+        assert_eq!(shutdown.is_stopping(), was_polled, "the first poll sends the stop signal");
 
-        assert_eq!(finish(&shutdown, SECOND * 60).await, 0);
+        let unfinished = finish(&shutdown, SECOND * 60).await;
+        assert_eq!(unfinished, 0);
         task.await.expect("the task is not aborted");
     });
 }

@@ -1,4 +1,10 @@
-//! Most of these tests pause tokio's clock, which then jumps ahead whenever all tasks are waiting.
+//! Tests of how `Shutdown` signals tasks to stop, waits for them, and reports their panics.
+//!
+//! Most tests pause tokio's clock, which then jumps ahead whenever all tasks are waiting, so they
+//! can check exact durations without taking any time.
+//!
+//! `main.rs` compiles this file once per variant. It provides that variant as `super::variant`, and
+//! `super::finish`, which calls `Shutdown::finish` and returns the number of unfinished tasks.
 
 use std::future::{pending, ready};
 use std::pin::pin;
@@ -30,7 +36,8 @@ async fn waiting_tasks_stop_at_once() {
     yield_now().await;
 
     let start = Instant::now();
-    assert_eq!(finish(&shutdown, SECOND).await, 0);
+    let unfinished = finish(&shutdown, SECOND).await;
+    assert_eq!(unfinished, 0);
     assert_eq!(start.elapsed(), Duration::ZERO);
 }
 
@@ -41,7 +48,8 @@ async fn finish_returns_when_the_last_task_ends() {
     shutdown.spawn("slow", sleep(SECOND * 3));
 
     let start = Instant::now();
-    assert_eq!(finish(&shutdown, SECOND * 10).await, 0);
+    let unfinished = finish(&shutdown, SECOND * 10).await;
+    assert_eq!(unfinished, 0);
     assert_eq!(start.elapsed(), SECOND * 3);
 }
 
@@ -53,9 +61,13 @@ async fn finish_times_out_without_aborting_tasks() {
     }
 
     let start = Instant::now();
-    assert_eq!(finish(&shutdown, SECOND * 10).await, 3);
+    let unfinished = finish(&shutdown, SECOND * 10).await;
+    assert_eq!(unfinished, 3);
     assert_eq!(start.elapsed(), SECOND * 10);
-    assert_eq!(finish(&shutdown, SECOND * 15).await, 1);
+
+    // After 25 seconds in total, only the task that takes 30 is left.
+    let unfinished = finish(&shutdown, SECOND * 15).await;
+    assert_eq!(unfinished, 1);
 }
 
 #[test]
@@ -63,11 +75,11 @@ fn finish_times_out_even_if_tasks_block_all_workers() {
     let runtime = Builder::new_multi_thread().worker_threads(1).enable_time().build().unwrap();
     let shutdown = Shutdown::new();
     let (_unblock, unblocked) = sync_channel::<()>(0);
-    let (start, started) = oneshot::channel();
+    let (report_start, started) = oneshot::channel();
 
     let unfinished = runtime.block_on(async {
         shutdown.spawn("blocked", async move {
-            start.send(()).unwrap();
+            report_start.send(()).unwrap();
             unblocked.recv_timeout(SECOND * 10)
         });
         started.await.unwrap();
@@ -85,7 +97,8 @@ async fn tasks_get_a_chance_to_stop_even_with_a_timeout_of_zero() {
     let shutdown = Shutdown::new();
     shutdown.spawn("task", shutdown.stopped());
 
-    assert_eq!(finish(&shutdown, Duration::ZERO).await, 0);
+    let unfinished = finish(&shutdown, Duration::ZERO).await;
+    assert_eq!(unfinished, 0);
 }
 
 #[tokio::test(start_paused = true)]
@@ -95,7 +108,10 @@ async fn finish_can_be_called_concurrently() {
 
     let short = finish(&shutdown, SECOND);
     let long = finish(&shutdown, SECOND * 10);
-    assert_eq!(tokio::join!(short, long), (1, 0));
+    let (unfinished_after_short, unfinished_after_long) = tokio::join!(short, long);
+
+    assert_eq!(unfinished_after_short, 1);
+    assert_eq!(unfinished_after_long, 0);
 }
 
 #[tokio::test(start_paused = true)]
@@ -108,7 +124,8 @@ async fn finish_waits_for_a_task_that_is_spawned_after_stop() {
     });
 
     let start = Instant::now();
-    assert_eq!(finish(&shutdown, SECOND * 2).await, 0);
+    let unfinished = finish(&shutdown, SECOND * 2).await;
+    assert_eq!(unfinished, 0);
     assert_eq!(start.elapsed(), SECOND);
 }
 
@@ -126,7 +143,8 @@ async fn a_consumer_drains_its_queue_after_the_producer_has_stopped() {
         assert_eq!(queue.recv().await, None);
     });
 
-    assert_eq!(finish(&shutdown, SECOND).await, 0);
+    let unfinished = finish(&shutdown, SECOND).await;
+    assert_eq!(unfinished, 0);
     consumer.await.unwrap();
 }
 
@@ -139,7 +157,8 @@ async fn a_task_that_panics_or_is_aborted_counts_as_ended() {
     yield_now().await;
     waiting.abort();
 
-    assert_eq!(finish(&shutdown, SECOND).await, 0);
+    let unfinished = finish(&shutdown, SECOND).await;
+    assert_eq!(unfinished, 0);
     assert!(panics.await.unwrap_err().is_panic());
 }
 
@@ -149,13 +168,15 @@ async fn tasks_of_a_dropped_runtime_count_as_ended() {
     let runtime = Builder::new_current_thread().build().unwrap();
     let handle = runtime.handle().clone();
 
+    // Spawn one task on the other runtime before it is shut down, and one afterwards.
     let context = handle.enter();
     shutdown.spawn("before", pending::<()>());
     runtime.shutdown_background();
     shutdown.spawn("after", pending::<()>());
     drop(context);
 
-    assert_eq!(finish(&shutdown, SECOND).await, 0);
+    let unfinished = finish(&shutdown, SECOND).await;
+    assert_eq!(unfinished, 0);
 }
 
 #[tokio::test(start_paused = true)]
@@ -219,16 +240,19 @@ async fn a_loop_that_never_has_to_wait_lets_other_tasks_run() {
             shutdown.run(ready(())).await;
         }
     });
-    assert_pending!(busy.poll());
+
+    assert_pending!(busy.poll(), "the loop ran to its end without yielding");
 }
 
 /// A waker that records whether it has been woken.
 #[derive(Default)]
-struct WakeFlag(AtomicBool);
+struct WakeFlag {
+    is_woken: AtomicBool,
+}
 
 impl Wake for WakeFlag {
     fn wake(self: Arc<Self>) {
-        self.0.store(true, SeqCst);
+        self.is_woken.store(true, SeqCst);
     }
 }
 
@@ -240,14 +264,22 @@ struct Resource {
 
 impl Drop for Resource {
     fn drop(&mut self) {
-        let is_too_late = self.finish_woken.0.load(SeqCst);
+        let is_too_late = self.finish_woken.is_woken.load(SeqCst);
         self.dropped_in_time.set(!is_too_late).unwrap();
     }
 }
 
+/// The ways in which a task can end without panicking.
+#[derive(Clone, Copy, Debug)]
+enum Ending {
+    Returns,
+    AbortedBeforeFirstPoll,
+    AbortedWhileWaiting,
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_task_drops_what_it_owns_before_it_counts_as_ended() {
-    for ending in ["returns", "aborted at once", "aborted while waiting"] {
+    for ending in [Ending::Returns, Ending::AbortedBeforeFirstPoll, Ending::AbortedWhileWaiting] {
         let shutdown = Shutdown::new();
         let finish_woken = Arc::new(WakeFlag::default());
         let dropped_in_time = Arc::new(OnceLock::new());
@@ -260,20 +292,23 @@ async fn a_task_drops_what_it_owns_before_it_counts_as_ended() {
             resource
         });
 
+        // Poll `finish` with our own waker, so that the resource can see whether it has been woken.
         let waker = Waker::from(Arc::clone(&finish_woken));
         let finishing = pin!(finish(&shutdown, Duration::MAX));
         assert_pending!(finishing.poll(&mut Context::from_waker(&waker)));
 
-        if ending == "aborted while waiting" {
-            yield_now().await;
-        }
-        if ending != "returns" {
-            task.abort();
+        match ending {
+            Ending::Returns => {}
+            Ending::AbortedBeforeFirstPoll => task.abort(),
+            Ending::AbortedWhileWaiting => {
+                yield_now().await;
+                task.abort();
+            }
         }
         let _ = task.await;
 
-        assert!(finish_woken.0.load(SeqCst), "{ending}");
-        assert_eq!(dropped_in_time.get(), Some(&true), "{ending}");
+        assert!(finish_woken.is_woken.load(SeqCst), "{ending:?}");
+        assert_eq!(dropped_in_time.get(), Some(&true), "{ending:?}");
     }
 }
 

@@ -1,5 +1,8 @@
-//! Tests with real signals. Each test starts this test binary again as a child process, in which
-//! only that test runs and plays the part of the program.
+//! Tests of how a whole process reacts to real SIGINT (Ctrl-C) and SIGTERM signals.
+//!
+//! Each test starts this test binary again as a child process, in which only that test runs. There,
+//! `Program::start` never returns: it spawns the test's tasks, waits for a signal, shuts down and
+//! exits. The parent sends the signals and checks the child's output and exit code.
 
 #![cfg(unix)]
 
@@ -14,6 +17,13 @@ use tokio::runtime::Builder;
 use tokio::task::spawn_blocking;
 use tokio_test::{assert_pending, task};
 
+const EXIT_SUCCESS: i32 = 0;
+const EXIT_UNFINISHED_TASKS: i32 = 1;
+const EXIT_BY_WATCHDOG: i32 = 2;
+const EXIT_HUNG: i32 = 99;
+/// The exit code that shells report for a process that was ended by Ctrl-C.
+const EXIT_INTERRUPTED: i32 = 130;
+
 #[test]
 fn work_finishes_after_sigterm() {
     let mut program = Program::start(Duration::MAX, |shutdown| {
@@ -26,7 +36,7 @@ fn work_finishes_after_sigterm() {
 
     program.send("-TERM");
     program.wait_for_line("saved");
-    assert_eq!(program.exit_code(), Some(0));
+    assert_eq!(program.exit_code(), Some(EXIT_SUCCESS));
 }
 
 #[test]
@@ -36,7 +46,7 @@ fn a_blocked_thread_does_not_keep_the_process_alive() {
     });
 
     program.send("-INT");
-    assert_eq!(program.exit_code(), Some(1), "one task is unfinished");
+    assert_eq!(program.exit_code(), Some(EXIT_UNFINISHED_TASKS));
 }
 
 #[test]
@@ -46,7 +56,7 @@ fn a_second_ctrl_c_ends_a_blocked_process() {
     program.send("-INT");
     program.wait_for_line("blocked");
     program.send("-INT");
-    assert_eq!(program.exit_code(), Some(130));
+    assert_eq!(program.exit_code(), Some(EXIT_INTERRUPTED));
 }
 
 #[test]
@@ -54,15 +64,17 @@ fn a_watchdog_thread_ends_a_blocked_process() {
     let mut program = Program::start(Duration::MAX, |shutdown| {
         block_the_runtime_on_stop(shutdown);
         thread::spawn(|| {
-            Builder::new_current_thread().build().unwrap().block_on(signal());
+            let runtime = Builder::new_current_thread().build().unwrap();
+            runtime.block_on(signal());
+
             // This is the grace period. A real program would allow some seconds.
             thread::sleep(Duration::from_millis(10));
-            exit(2)
+            exit(EXIT_BY_WATCHDOG)
         });
     });
 
     program.send("-TERM");
-    assert_eq!(program.exit_code(), Some(2));
+    assert_eq!(program.exit_code(), Some(EXIT_BY_WATCHDOG));
 }
 
 #[test]
@@ -83,6 +95,7 @@ fn a_cancelled_wait_does_not_consume_the_signal() {
     program.wait_for_line("remembered");
 }
 
+/// Spawns a task that blocks the runtime's only thread once the shutdown begins.
 fn block_the_runtime_on_stop(shutdown: &Shutdown) {
     let stopped = shutdown.stopped();
     shutdown.spawn("blocked", async {
@@ -98,13 +111,17 @@ fn block_forever() {
     }
 }
 
+/// The child process, which is killed when this is dropped.
 struct Program {
     child: Child,
     stdout: Lines<BufReader<ChildStdout>>,
 }
 
 impl Program {
-    /// Starts the child process. In the child itself, this runs the program and never returns.
+    /// Starts the child process and waits until it listens for signals. `timeout` is how long its
+    /// shutdown waits for the tasks.
+    ///
+    /// In the child itself, this runs the program and never returns.
     fn start(timeout: Duration, spawn_tasks: fn(&Shutdown)) -> Self {
         if env::var_os("IS_CHILD").is_some() {
             run_program(timeout, spawn_tasks);
@@ -150,11 +167,12 @@ impl Drop for Program {
     }
 }
 
+/// Acts as the `main` function of the child process.
 fn run_program(timeout: Duration, spawn_tasks: fn(&Shutdown)) -> ! {
     // If the program hangs, this makes the test fail instead.
     thread::spawn(|| {
         thread::sleep(Duration::from_mins(1));
-        exit(99)
+        exit(EXIT_HUNG)
     });
 
     let runtime = Builder::new_current_thread().enable_time().build().unwrap();
@@ -170,5 +188,5 @@ fn run_program(timeout: Duration, spawn_tasks: fn(&Shutdown)) -> ! {
         signal.await;
         shutdown.finish(timeout).await
     });
-    exit(i32::from(!unfinished.is_empty()))
+    exit(if unfinished.is_empty() { EXIT_SUCCESS } else { EXIT_UNFINISHED_TASKS })
 }

@@ -1,4 +1,10 @@
-//! Random operations on real threads. `STRESS_SECONDS=180` makes the run longer.
+//! A stress test in which tasks on real threads randomly stop, wait, spawn, panic and are aborted.
+//!
+//! Whatever they do, `finish` must return before its timeout, and only after every task has ended.
+//! The test runs for a tenth of a second. Set `STRESS_SECONDS=180` for a longer run.
+//!
+//! `main.rs` compiles this file once per variant. It provides that variant as `super::variant`, and
+//! `super::finish`, which calls `Shutdown::finish` and returns the number of unfinished tasks.
 
 use std::env;
 use std::future::pending;
@@ -31,14 +37,19 @@ async fn random_operations_never_lose_a_task_or_a_wakeup() {
         if fastrand::bool() {
             // Unlike `panic!`, `resume_unwind` prints nothing.
             shutdown.spawn("panics", async { resume_unwind(Box::new(())) });
-            assert_eq!(timeout(TIMEOUT, shutdown.panicked()).await.unwrap(), "panics");
+            let name = timeout(TIMEOUT, shutdown.panicked()).await.unwrap();
+            assert_eq!(name, "panics");
         }
-        assert_eq!(finish(&shutdown, TIMEOUT).await, 0);
+
+        let unfinished = finish(&shutdown, TIMEOUT).await;
+        assert_eq!(unfinished, 0);
         assert!(start.elapsed() < TIMEOUT, "a wakeup was lost");
         assert_eq!(Arc::strong_count(&alive), 1, "a task outlived `finish`");
     }
 }
 
+/// Spawns a task that yields a few times and then takes one random action. It owns `alive` until
+/// its output is dropped.
 fn spawn_random_task(shutdown: &Shutdown, alive: Arc<()>) {
     let clone = shutdown.clone();
     let task = shutdown.spawn("random", async move {
@@ -55,7 +66,8 @@ fn spawn_random_task(shutdown: &Shutdown, alive: Arc<()>) {
         alive
     });
 
-    if fastrand::u8(0..4) == 0 {
+    let should_abort = fastrand::u8(0..4) == 0;
+    if should_abort {
         task.abort();
     }
 }

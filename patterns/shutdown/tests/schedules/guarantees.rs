@@ -1,5 +1,10 @@
-//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions. It
-//! returns the number of schedules, which each test checks to be sure that it explored something.
+//! Tests that `Shutdown` loses no signal and no task, however its tasks are interleaved.
+//!
+//! `holds(n, scenario)` runs a scenario under every thread schedule with up to `n` preemptions, and
+//! fails if any of them panics or deadlocks. It returns the number of schedules, which each test
+//! checks to be sure that it explored something.
+//!
+//! `main.rs` compiles this file once per variant and provides that variant as `super::variant`.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
@@ -62,6 +67,8 @@ fn finish_waits_for_a_task_that_another_task_spawned() {
     assert!((10..50_000).contains(&schedules), "{schedules}");
 }
 
+/// `in_turn` makes the calls from two threads, and checks that some sequential order of the calls
+/// gives the same results.
 #[test]
 fn stop_and_is_stopping_are_linearizable() {
     let schedules = in_turn(

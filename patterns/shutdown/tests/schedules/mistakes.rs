@@ -1,5 +1,8 @@
-//! A well-known wrong version. `fails` finds a schedule that breaks it, and `matches` compares its
-//! trace with the stored one that the book shows.
+//! A common mistake in implementing a stop signal. The test passes by showing the lost wakeup.
+//!
+//! `fails` searches the thread schedules for one in which the scenario panics or deadlocks, and
+//! `matches` compares its trace with the stored one that the book shows. `note!` adds a line to
+//! that trace. `main.rs` replaces the threads, locks and channels used here with the checker's.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};

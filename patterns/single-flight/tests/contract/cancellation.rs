@@ -1,5 +1,9 @@
-//! The checker reruns the test for every two points at which futures in `cancel_anywhere` can be
-//! dropped.
+//! Tests that cancelling calls to `SingleFlight::run` does not affect the other callers.
+//!
+//! The checker reruns the test for every combination of up to two points at which the futures
+//! wrapped in `cancel_anywhere` can be dropped. It fails if any run panics or hangs.
+//!
+//! `main.rs` compiles this file once per variant and provides that variant as `super::variant`.
 
 use std::sync::Arc;
 
@@ -13,6 +17,7 @@ use super::variant::SingleFlight;
 fn cancelled_callers_strand_no_waiter_and_leave_no_result_behind() {
     Checker::new().bound(2).holds(async || {
         let group = SingleFlight::new();
+        // Held during an execution, so that an overlapping one fails to lock it.
         let executing = Arc::new(Mutex::new(()));
         let mut callers = JoinSet::new();
         for _ in 0..3 {
@@ -27,6 +32,7 @@ fn cancelled_callers_strand_no_waiter_and_leave_no_result_behind() {
         }
         callers.join_all().await;
 
-        assert_eq!(group.run("key", async || "new").await, "new");
+        let later_result = group.run("key", async || "new").await;
+        assert_eq!(later_result, "new");
     });
 }

@@ -1,4 +1,9 @@
-//! One test per guarantee. `tokio_test::task::spawn` lets a test poll a future by hand.
+//! Tests of the guarantees of `SingleFlight`, in which concurrent callers share one execution.
+//!
+//! The caller whose work runs is the leader, and the others for the same key are waiters. The tests
+//! use no runtime: they poll each call by hand through `Call`, so they decide the order of events.
+//!
+//! `main.rs` compiles this file once per variant and provides that variant as `super::variant`.
 
 use std::env;
 use std::future::pending;
@@ -16,11 +21,14 @@ use crate::allocator::bytes_in_use;
 /// A call to `run` whose work returns what the test sends it.
 struct Call<'a, V> {
     future: Spawn<Pin<Box<dyn Future<Output = V> + 'a>>>,
+    /// Sends the value that the work returns. Dropping it makes the work panic.
     result: Option<oneshot::Sender<V>>,
+    /// Has a message once the work has started.
     started: oneshot::Receiver<()>,
 }
 
 impl<'a, V: Clone> Call<'a, V> {
+    /// Calls `run` and polls it once, which makes it either the leader or a waiter.
     fn start(group: &'a SingleFlight<V>, key: &'a str) -> Self {
         let (result, receiver) = oneshot::channel();
         let (start, started) = oneshot::channel();
@@ -28,6 +36,7 @@ impl<'a, V: Clone> Call<'a, V> {
             let _ = start.send(());
             receiver.await.expect("the test makes this work panic")
         });
+
         let mut call = Self { future: spawn(Box::pin(future)), result: Some(result), started };
         assert!(call.future.poll().is_pending());
         call
@@ -46,6 +55,7 @@ impl<'a, V: Clone> Call<'a, V> {
         self.output()
     }
 
+    /// Returns the result of a call that has been woken and is ready.
     fn output(mut self) -> V {
         assert!(self.future.is_woken());
         assert_ready!(self.future.poll())
@@ -71,7 +81,9 @@ fn concurrent_callers_share_one_execution() {
 fn different_keys_do_not_wait_for_each_other() {
     let group = SingleFlight::new();
     let slow = Call::start(&group, "slow");
-    assert_eq!(Call::start(&group, "fast").finish(1), 1);
+    let fast = Call::start(&group, "fast");
+
+    assert_eq!(fast.finish(1), 1);
     assert_eq!(slow.finish(2), 2);
 }
 
@@ -109,6 +121,7 @@ fn a_waiter_takes_over_from_a_leader_that_panics() {
     let mut leader = Call::start(&group, "key");
     let waiter = Call::start(&group, "key");
 
+    // Without its sender, the leader's work panics when it is next polled.
     leader.result = None;
     catch_unwind(AssertUnwindSafe(|| leader.future.poll())).unwrap_err();
     assert!(waiter.future.is_woken());
@@ -140,7 +153,11 @@ fn cancelled_work_is_dropped_before_the_next_execution_starts() {
     let group = SingleFlight::<u32>::new();
     let mut overlapped = None;
     let mut leader = spawn(group.run("key", async || {
-        let _cleanup = OnDrop(|| overlapped = Some(Call::start(&group, "key").is_leader()));
+        // A call that arrives while this work is being dropped must not become the leader yet.
+        let _cleanup = OnDrop(|| {
+            let mut newcomer = Call::start(&group, "key");
+            overlapped = Some(newcomer.is_leader());
+        });
         pending().await
     }));
     assert_pending!(leader.poll());
@@ -154,6 +171,7 @@ fn callers_after_forget_wait_for_the_old_execution_and_share_a_new_one() {
     let group = SingleFlight::new();
     let leader = Call::start(&group, "key");
     let before = Call::start(&group, "key");
+
     group.forget("key");
     let mut first_after = Call::start(&group, "key");
     let mut second_after = Call::start(&group, "key");
@@ -161,6 +179,7 @@ fn callers_after_forget_wait_for_the_old_execution_and_share_a_new_one() {
 
     assert_eq!(leader.finish("old"), "old");
     assert_eq!(before.output(), "old");
+
     assert!(first_after.is_leader());
     assert!(!second_after.is_leader());
     assert_eq!(first_after.finish("new"), "new");
@@ -177,6 +196,8 @@ fn repeated_calls_to_forget_do_not_starve_a_waiter() {
 
     leader.finish("old");
     assert!(next_leader.is_leader());
+
+    // This execution began after the waiter arrived, so the waiter accepts its result anyway.
     group.forget("key");
     assert!(!waiter.is_leader());
     next_leader.finish("new");
@@ -194,7 +215,7 @@ fn the_result_is_dropped_once_all_callers_have_it() {
     assert_eq!(Arc::strong_count(&value), 1);
 }
 
-/// `COOKBOOK_DEEP=1` uses a million keys.
+/// `bytes_in_use` comes from a counting allocator. Set `COOKBOOK_DEEP=1` to use a million keys.
 #[test]
 fn short_lived_keys_leave_no_memory_behind() {
     let keys = if env::var_os("COOKBOOK_DEEP").is_some() { 1_000_000 } else { 5_000 };
@@ -215,12 +236,14 @@ fn short_lived_keys_leave_no_memory_behind() {
 
     let growth = bytes_in_use() - before;
     println!("{keys} keys left {growth} bytes");
-    assert!(growth < 10_000);
+    assert!(growth < 10_000, "memory grows with the number of keys");
 }
 
 #[test]
 fn work_can_use_the_group_for_other_keys() {
     let group = SingleFlight::new();
-    let mut call = spawn(group.run("outer", async || group.run("inner", async || 1).await + 1));
+    let outer_work = async || group.run("inner", async || 1).await + 1;
+
+    let mut call = spawn(group.run("outer", outer_work));
     assert_ready_eq!(call.poll(), 2);
 }

@@ -1,4 +1,7 @@
-//! Well-known wrong versions. Each test asserts the damage that its version does.
+//! Common mistakes in sharing one execution among callers. Each test passes by showing the bug.
+//!
+//! `tokio_test::task::spawn` does not start a task. It wraps a future so that a test can poll it by
+//! hand and see whether it has been woken.
 
 use std::collections::HashMap;
 use std::future::{pending, ready};
@@ -32,7 +35,9 @@ fn holding_the_lock_during_the_work_blocks_other_keys() {
     let cache = Cache::new(HashMap::from([("cached", 1)]));
     let mut slow = spawn(get(&cache, "slow", pending()));
     assert_pending!(slow.poll());
-    assert_pending!(spawn(get(&cache, "cached", ready(1))).poll());
+
+    let mut cache_hit = spawn(get(&cache, "cached", ready(1)));
+    assert_pending!(cache_hit.poll());
 }
 
 /// The leader removes its entry after the work has returned, but is cancelled before that.
@@ -76,7 +81,8 @@ fn a_cancelled_leader_strands_the_waiters() {
 
     drop(leader);
     assert_pending!(waiter.poll());
-    assert_pending!(spawn(run(&waiters, "key", ready(1))).poll());
+    let mut later_caller = spawn(run(&waiters, "key", ready(1)));
+    assert_pending!(later_caller.poll());
 }
 
 /// The work takes 3 seconds. A caller arrives every second and gives up after 2.5 seconds.
@@ -98,5 +104,7 @@ async fn a_timeout_around_the_call_can_keep_the_work_from_ever_finishing() {
         });
         sleep(Duration::from_secs(1)).await;
     }
-    assert!(callers.join_all().await.iter().all(Result::is_err));
+
+    let results = callers.join_all().await;
+    assert!(results.iter().all(Result::is_err), "every caller times out");
 }

@@ -1,4 +1,11 @@
-//! Random operations on real threads. `STRESS_SECONDS=180` makes the run longer.
+//! A stress test in which tasks on real threads randomly read and write two versioned rows.
+//!
+//! Reads go through a `SingleFlight` and are sometimes cancelled, and every write calls `forget`.
+//! Executions for one row must never overlap, and a read must never miss a write that finished
+//! before it began. The test runs for a tenth of a second. Set `STRESS_SECONDS=180` for a longer
+//! run.
+//!
+//! `main.rs` compiles this file once per variant and provides that variant as `super::variant`.
 
 use std::env;
 use std::sync::Arc;
@@ -10,6 +17,9 @@ use tokio::task::{JoinSet, yield_now};
 use tokio::time::timeout;
 
 use super::variant::SingleFlight;
+
+const TASKS: usize = 6;
+const OPERATIONS_PER_TASK: usize = 50;
 
 /// The data behind one key.
 #[derive(Default)]
@@ -37,7 +47,7 @@ async fn random_operations_never_overlap_executions_or_return_a_forgotten_result
         let group = SingleFlight::new();
         let rows = Arc::new([Row::default(), Row::default()]);
         let mut tasks = JoinSet::new();
-        for _ in 0..6 {
+        for _ in 0..TASKS {
             tasks.spawn(run_operations(group.clone(), Arc::clone(&rows)));
         }
         timeout(Duration::from_mins(1), tasks.join_all()).await.expect("a task hangs");
@@ -45,11 +55,13 @@ async fn random_operations_never_overlap_executions_or_return_a_forgotten_result
 }
 
 async fn run_operations(group: SingleFlight<Reading>, rows: Arc<[Row; 2]>) {
-    for _ in 0..50 {
+    for _ in 0..OPERATIONS_PER_TASK {
         let index = fastrand::usize(..rows.len());
         let key = index.to_string();
         let row = &rows[index];
-        if fastrand::u8(..4) == 0 {
+
+        let is_write = fastrand::u8(..4) == 0;
+        if is_write {
             let version = row.version.fetch_add(1, SeqCst) + 1;
             group.forget(&key);
             row.announced.fetch_max(version, SeqCst);
@@ -63,12 +75,14 @@ async fn run_operations(group: SingleFlight<Reading>, rows: Arc<[Row; 2]>) {
             yield_a_few_times().await;
             Reading { row: index, version }
         };
+
+        let may_cancel = fastrand::bool();
         tokio::select! {
             reading = group.run(&key, read) => {
                 assert_eq!(reading.row, index);
                 assert!(reading.version >= oldest_allowed);
             }
-            () = yield_a_few_times(), if fastrand::bool() => {}
+            () = yield_a_few_times(), if may_cancel => {}
         }
     }
 }

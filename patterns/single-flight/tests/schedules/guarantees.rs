@@ -1,5 +1,10 @@
-//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions. It
-//! returns the number of schedules, which each test checks to be sure that it explored something.
+//! Tests that `SingleFlight` keeps its guarantees however its callers are interleaved.
+//!
+//! `holds(n, scenario)` runs a scenario under every thread schedule with up to `n` preemptions, and
+//! fails if any of them panics or deadlocks. It returns the number of schedules, which each test
+//! checks to be sure that it explored something.
+//!
+//! `main.rs` compiles this file once per variant and provides that variant as `super::variant`.
 
 use std::future::pending;
 use std::pin::pin;
@@ -12,6 +17,7 @@ use interleave::{block_on, holds};
 
 use super::variant::SingleFlight;
 
+/// A group, and the data that its executions work on.
 #[derive(Default)]
 struct Shared {
     group: SingleFlight<u32>,
@@ -35,11 +41,13 @@ impl Shared {
         self.run(|| self.data.load(SeqCst))
     }
 
+    /// Returns a number that is greater for every new execution.
     fn count_execution(&self) -> u32 {
         self.run(|| self.data.fetch_add(1, SeqCst))
     }
 }
 
+/// Calls `run` on a new thread.
 fn spawn(shared: &Arc<Shared>, run: fn(&Shared) -> u32) -> JoinHandle<u32> {
     let shared = Arc::clone(shared);
     thread::spawn(move || run(&shared))
@@ -50,6 +58,7 @@ fn executions_never_overlap_and_no_caller_gets_a_result_twice() {
     let schedules = holds(2, || {
         let shared = Arc::default();
         let other = spawn(&shared, Shared::count_execution);
+
         let first = shared.count_execution();
         let second = shared.count_execution();
         assert!(second > first);
@@ -63,6 +72,7 @@ fn a_call_after_forget_sees_the_write_before_it() {
     let schedules = holds(2, || {
         let shared = Arc::default();
         let reader = spawn(&shared, Shared::read);
+
         shared.data.store(1, SeqCst);
         shared.group.forget("key");
         assert_eq!(shared.read(), 1);
@@ -76,10 +86,13 @@ fn a_cancelled_caller_never_strands_another() {
     let schedules = holds(2, || {
         let shared = Arc::default();
         let reader = spawn(&shared, Shared::read);
+
+        // Start a call whose work never ends, and cancel it at the end of this block.
         {
             let cancelled = pin!(shared.group.run("key", pending));
             let _ = cancelled.poll(&mut Context::from_waker(Waker::noop()));
         }
+
         assert_eq!(reader.join().unwrap(), 0);
     });
     assert!(schedules > 10);

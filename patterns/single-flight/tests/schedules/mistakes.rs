@@ -1,5 +1,8 @@
-//! A well-known wrong version. `fails` finds a schedule that breaks it, and `matches` compares the
-//! trace with the stored one that the book shows.
+//! A common race condition in single-flight implementations. The test passes by showing the bug.
+//!
+//! `fails` searches the thread schedules for one in which the scenario panics or deadlocks, and
+//! `matches` compares its trace with the stored one that the book shows. `note!` adds a line to
+//! that trace. `main.rs` replaces the threads, locks and channels used here with the checker's.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};

@@ -1,5 +1,11 @@
+//! Tests of when the supervisor restarts a task, how long it waits, and when it gives up.
+//!
+//! The tests pause tokio's clock, which then jumps ahead whenever all tasks are waiting, so
+//! sleeping for an hour takes no time. To the supervisor, a task that returns has failed, so
+//! `ready(())` serves as a task that fails at once.
+
 use std::future::{pending, ready};
-use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -40,6 +46,7 @@ async fn a_task_is_restarted_however_it_ends() {
     let mut run = 0;
     fixture.supervisor.spawn("orders", POLICY, move |_| {
         run += 1;
+        // The first run panics before it has even created its future.
         assert!(run != 1, "in the closure");
         async move {
             match run {
@@ -66,21 +73,26 @@ async fn a_task_is_restarted_however_it_ends() {
 
 #[tokio::test(start_paused = true)]
 async fn the_delay_doubles_after_short_runs_and_is_reset_by_a_long_one() {
+    const LONG_RUN: usize = 9;
+    // The backoff is capped at the window of 60 seconds, and starts over after the long run.
+    const EXPECTED_BACKOFF_SECONDS: [u32; 10] = [1, 2, 4, 8, 16, 32, 60, 60, 1, 2];
+
     let fixture = Fixture::new();
     let starts = Arc::new(Mutex::new(Vec::new()));
     let log = Arc::clone(&starts);
     fixture.supervisor.spawn("prices", Policy { max_restarts: usize::MAX, ..POLICY }, move |_| {
         let mut log = log.lock().unwrap();
         log.push(Instant::now());
-        sleep(if log.len() == 9 { MINUTE } else { SECOND / 10 })
+        sleep(if log.len() == LONG_RUN { MINUTE } else { SECOND / 10 })
     });
     sleep(MINUTE * 7).await;
 
     let failures = fixture.failures();
     let starts = starts.lock().unwrap();
-    for (index, seconds) in [1, 2, 4, 8, 16, 32, 60, 60, 1, 2].into_iter().enumerate() {
+    for (index, seconds) in EXPECTED_BACKOFF_SECONDS.into_iter().enumerate() {
         let delay = failures[index].restart_in.unwrap();
         let backoff = SECOND * seconds;
+        // Jitter shortens each delay by up to half.
         assert!((backoff / 2..=backoff).contains(&delay), "{delay:?} for {backoff:?}");
         assert!(starts[index + 1] - starts[index] >= delay, "it restarted too early");
     }
@@ -104,11 +116,12 @@ async fn a_task_that_fails_too_often_stops_the_program() {
     fixture.supervisor.spawn("prices", POLICY, |shutdown| shutdown.stopped());
 
     timeout(HOUR, fixture.shutdown.stopped()).await.unwrap();
-    assert!(fixture.shutdown.finish(SECOND).await.is_empty());
+    let unfinished = fixture.shutdown.finish(SECOND).await;
+    assert!(unfinished.is_empty());
 
     let failures = fixture.failures();
     assert_eq!(failures.len(), POLICY.max_restarts + 1);
-    assert_eq!(failures[5].to_string(), "orders returned (); not restarting");
+    assert_eq!(failures[POLICY.max_restarts].to_string(), "orders returned (); not restarting");
 }
 
 #[tokio::test(start_paused = true)]
@@ -117,7 +130,8 @@ async fn long_delays_do_not_hide_failures() {
     // By the wall clock, this task fails at most twice per window.
     fixture.supervisor.spawn("orders", Policy { backoff: MINUTE, ..POLICY }, |_| ready(()));
 
-    timeout(MINUTE * 6, fixture.shutdown.stopped()).await.unwrap();
+    let stopped = timeout(MINUTE * 6, fixture.shutdown.stopped()).await;
+    assert!(stopped.is_ok(), "the supervisor should have given up after five restarts");
 }
 
 #[tokio::test(start_paused = true)]
@@ -128,7 +142,7 @@ async fn failures_outside_the_window_are_forgotten() {
     sleep(HOUR).await;
 
     assert!(!fixture.shutdown.is_stopping());
-    assert!(fixture.failures().len() > 200);
+    assert!(fixture.failures().len() > 200, "the task should have kept failing");
 }
 
 #[tokio::test(start_paused = true)]
@@ -138,7 +152,8 @@ async fn the_shutdown_waits_for_a_run_and_does_not_restart_it() {
     fixture.supervisor.spawn("orders", POLICY, |_| sleep(SECOND * 3));
     sleep(SECOND).await;
 
-    assert!(fixture.shutdown.finish(MINUTE).await.is_empty());
+    let unfinished = fixture.shutdown.finish(MINUTE).await;
+    assert!(unfinished.is_empty());
     assert_eq!(start.elapsed(), SECOND * 3);
     assert!(fixture.failures().is_empty());
 }
@@ -150,7 +165,8 @@ async fn the_shutdown_does_not_wait_for_a_delay() {
     sleep(SECOND).await;
 
     let start = Instant::now();
-    assert!(fixture.shutdown.finish(MINUTE).await.is_empty());
+    let unfinished = fixture.shutdown.finish(MINUTE).await;
+    assert!(unfinished.is_empty());
     assert_eq!(start.elapsed(), Duration::ZERO);
 }
 
@@ -160,7 +176,8 @@ async fn no_run_starts_after_the_shutdown_has_begun() {
     fixture.shutdown.stop();
     fixture.supervisor.spawn("late", POLICY, |_| pending::<()>());
 
-    assert!(fixture.shutdown.finish(SECOND).await.is_empty());
+    let unfinished = fixture.shutdown.finish(SECOND).await;
+    assert!(unfinished.is_empty());
 }
 
 #[tokio::test(start_paused = true)]
@@ -172,7 +189,8 @@ async fn a_panic_during_the_shutdown_is_reported() {
     });
     sleep(SECOND).await;
 
-    assert!(fixture.shutdown.finish(SECOND).await.is_empty());
+    let unfinished = fixture.shutdown.finish(SECOND).await;
+    assert!(unfinished.is_empty());
     assert_eq!(fixture.failures()[0].to_string(), "orders panicked: on purpose; not restarting");
 }
 
@@ -180,12 +198,12 @@ async fn a_panic_during_the_shutdown_is_reported() {
 async fn a_panic_in_the_callback_does_not_end_the_supervision() {
     let shutdown = Shutdown::new();
     let supervisor = Supervisor::new(&shutdown, |failure| panic!("{failure}"));
-    let runs = Arc::new(AtomicU32::new(0));
+    let runs = Arc::new(AtomicUsize::new(0));
     let counter = Arc::clone(&runs);
     supervisor.spawn("orders", POLICY, move |_| ready(counter.fetch_add(1, SeqCst)));
 
     timeout(HOUR, shutdown.stopped()).await.unwrap();
-    assert_eq!(runs.load(SeqCst), 6);
+    assert_eq!(runs.load(SeqCst), POLICY.max_restarts + 1);
 }
 
 #[tokio::test]

@@ -1,4 +1,6 @@
-//! Well-known ways to restart tasks badly. The last assertion of each test shows the damage.
+//! Common mistakes in restarting tasks. Each test passes by showing the bug in its last assertion.
+//!
+//! The tests pause tokio's clock, which then jumps ahead whenever all tasks are waiting.
 
 use std::future::pending;
 use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
@@ -96,6 +98,7 @@ async fn a_stream_that_ends_is_never_reopened() {
     });
 
     let _ = pod.send("before the restart");
+    // The pod restarts. Dropping the old sender ends the stream.
     pod = broadcast::Sender::new(10);
     let _ = pod.send("after the restart");
 

@@ -1,4 +1,9 @@
-//! One test per guarantee. Jobs panic with `resume_unwind`, which prints no message.
+//! Tests of the pool's guarantees: concurrency, capacity, order, panics and shutdown.
+//!
+//! `Pool::new` takes the number of workers and the capacity of the queue. `with_timeout` turns a
+//! deadlock into a failure. Jobs panic with `resume_unwind`, which prints no message.
+//!
+//! `main.rs` compiles this file once per variant and provides that variant as `super::variant`.
 
 use std::cell::Cell;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -28,6 +33,7 @@ fn occupy_worker(pool: &Pool) -> SyncSender<()> {
 fn all_workers_run_jobs_at_the_same_time() {
     with_timeout(|| {
         let pool = Pool::new(3, 1).unwrap();
+        // The barrier opens only if all three jobs run at once. Otherwise dropping the pool hangs.
         let barrier = Arc::new(Barrier::new(3));
         for _ in 0..3 {
             let barrier = Arc::clone(&barrier);
@@ -60,6 +66,7 @@ fn jobs_that_submit_jobs_cannot_exceed_the_capacity() {
             // The only worker is running this job, so every accepted job is still waiting.
             let mut accepted = 0;
             for _ in 0..5 {
+                // `submit` panics in a job of the same pool. It must not queue the job first.
                 let blocking = catch_unwind(AssertUnwindSafe(|| shared.submit(|| ())));
                 accepted += usize::from(blocking.is_ok());
 
@@ -87,14 +94,15 @@ fn one_worker_runs_jobs_in_order_even_if_they_submit_jobs() {
         let nested = record("nested");
         let parent = pool.submit(move || {
             resumed.recv().unwrap();
-            // Waiting for the nested job must not let it overtake the two that are queued.
+            // The pool rejects this call with a panic. If it ran the nested job on the spot instead,
+            // that job would overtake the two that are queued.
             shared.submit(nested).join()
         });
         pool.submit(record("first"));
         let second = pool.submit(record("second"));
 
         resume.send(()).unwrap();
-        let _ = parent.join();
+        parent.join().unwrap_err();
         second.join().unwrap();
         assert_eq!(*order.lock().unwrap(), ["first", "second"]);
     });
@@ -164,6 +172,7 @@ fn dropping_the_pool_waits_for_all_queued_jobs() {
             pool.submit(move || runs.fetch_add(1, SeqCst));
         }
 
+        // Another thread releases the worker, so that `drop` can begin while jobs are queued.
         thread::spawn(move || drop(occupied));
         drop(pool);
         assert_eq!(runs.load(SeqCst), 100);
@@ -221,6 +230,8 @@ fn an_awaited_handle_wakes_the_task_that_polled_it_last() {
         let pool = Pool::new(1, 1).unwrap();
         let occupied = occupy_worker(&pool);
         let mut future = pool.submit(|| 7).into_future();
+
+        // Each `spawn` polls with a waker of its own, as if the future had moved to another task.
         assert_pending!(spawn(&mut future).poll());
         let mut task = spawn(future);
         assert_pending!(task.poll());
@@ -247,6 +258,7 @@ fn queued_and_busy_report_the_load() {
         drop(occupied);
         last.join().unwrap();
         assert_eq!(pool.queued(), 0);
+        // A worker stays busy for a moment after it has delivered the result.
         while pool.busy() > 0 {
             thread::yield_now();
         }

@@ -30,6 +30,7 @@ mod lock {
 fn with_timeout(test: impl FnOnce() + Send + 'static) {
     let (running, finished) = sync_channel::<()>(0);
     let thread = thread::spawn(move || {
+        // Dropped when the test returns or panics, which disconnects the channel.
         let _running = running;
         test();
     });

@@ -1,4 +1,9 @@
-//! Random operations on real threads. `STRESS_SECONDS=180` makes the run longer.
+//! A stress test in which several threads submit jobs to pools of random sizes.
+//!
+//! Some jobs panic, and their handles are joined, awaited, cancelled or dropped at random. The test
+//! runs for a tenth of a second. Set `STRESS_SECONDS=180` for a longer run.
+//!
+//! `main.rs` compiles this file once per variant and provides that variant as `super::variant`.
 
 use std::panic::resume_unwind;
 use std::sync::Arc;
@@ -12,13 +17,16 @@ use super::variant::Pool;
 use crate::with_timeout;
 
 const CALLERS: usize = 3;
+const JOBS_PER_CALLER: usize = 50;
 
+/// What the callers and their jobs have recorded during one round.
 #[derive(Default)]
 struct Counts {
     accepted: AtomicUsize,
     started: AtomicUsize,
     /// For each caller, the highest number among its jobs that have started.
     latest: [AtomicUsize; CALLERS],
+    /// The number of jobs that started after a later job of the same caller.
     overtaken: AtomicUsize,
 }
 
@@ -44,7 +52,7 @@ fn run_round() {
             let pool = &pool;
             let counts = &counts;
             scope.spawn(move || {
-                for number in 0..50 {
+                for number in 0..JOBS_PER_CALLER {
                     submit_one(pool, counts, caller, number);
 
                     // A job that a worker has just taken may not have counted itself yet.
@@ -60,11 +68,13 @@ fn run_round() {
 
     drop(pool);
     assert_eq!(counts.started.load(SeqCst), counts.accepted.load(SeqCst));
+    // With several workers, jobs leave the queue in order but may start in any order.
     if workers == 1 {
         assert_eq!(counts.overtaken.load(SeqCst), 0);
     }
 }
 
+/// Submits job `number` of `caller`, and does something random with its handle.
 fn submit_one(pool: &Pool, counts: &Arc<Counts>, caller: usize, number: usize) {
     let panics = fastrand::u8(0..8) == 0;
     let shared = Arc::clone(counts);

@@ -1,5 +1,11 @@
-//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions. It
-//! returns the number of schedules, which each test checks to be sure that it explored something.
+//! Tests that the pool loses no job and no wakeup, however its threads are interleaved.
+//!
+//! `holds(n, scenario)` runs a scenario under every thread schedule with up to `n` preemptions, and
+//! fails if any of them panics or deadlocks. It returns the number of schedules, which each test
+//! checks to be sure that it explored something. `Pool::new` takes the number of workers and the
+//! capacity of the queue.
+//!
+//! `main.rs` compiles this file once per variant and provides that variant as `super::variant`.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
@@ -38,6 +44,7 @@ fn callers_that_compete_for_a_full_queue_lose_no_job() {
 fn submit_blocks_while_the_queue_is_full() {
     let schedules = holds(1, || {
         let pool = Arc::new(Pool::new(1, 1).unwrap());
+        // One job occupies the worker, and a second one fills the queue.
         let (release, released) = sync_channel::<()>(1);
         pool.submit(move || released.recv());
         pool.submit(|| ());
@@ -58,6 +65,8 @@ fn an_idle_worker_starts_a_job_while_the_other_is_blocked() {
     let schedules = holds(1, || {
         let pool = Pool::new(2, 2).unwrap();
         let (sender, receiver) = sync_channel(1);
+
+        // The first job blocks until the second has run, which takes the other worker.
         let waiting = pool.submit(move || receiver.recv().unwrap());
         pool.submit(move || sender.send(7).unwrap());
         assert_eq!(waiting.join().unwrap(), 7);
@@ -89,6 +98,8 @@ fn a_follow_up_job_runs_even_if_its_parent_drops_the_pool() {
     let schedules = holds(2, || {
         let pool = Arc::new(Pool::new(1, 1).unwrap());
         let (sender, receiver) = sync_channel(1);
+
+        // Depending on the schedule, either this job or the main thread drops the last `Arc`.
         let shared = Arc::clone(&pool);
         pool.submit(move || {
             let follow_up = shared.try_submit(move || sender.send(7).unwrap());

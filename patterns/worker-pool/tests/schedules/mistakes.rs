@@ -1,5 +1,8 @@
-//! Well-known wrong versions. `fails` finds a schedule that breaks each one, and `matches` compares
-//! its trace with the stored one that the book shows.
+//! Common mistakes in building and using worker pools. Each test passes by showing the bug.
+//!
+//! `fails` searches the thread schedules for one in which the scenario panics or deadlocks, and
+//! `matches` compares its trace with the stored one that the book shows. `note!` adds a line to
+//! that trace. `main.rs` replaces the threads, locks and channels used here with the checker's.
 
 use std::sync::mpsc::sync_channel;
 use std::sync::{Arc, Mutex};

@@ -1,10 +1,15 @@
 //! The part of the `oneshot` crate that the pool uses, built on the checker's bounded channel.
+//!
+//! The `interleave` checker can only schedule threads that block on its own primitives. `main.rs`
+//! therefore exposes these items under the name `oneshot`, so that the pool's unchanged source uses
+//! them in the schedule tests.
 
 use std::pin::Pin;
 
 use interleave::RecvError;
 pub use interleave::Sender;
 
+/// Receives a single value, either by blocking in `recv` or by being awaited.
 pub struct Receiver<T>(interleave::Receiver<T>);
 
 pub fn channel<T>() -> (Sender<T>, Receiver<T>) {

@@ -2,6 +2,10 @@
 //!
 //! One is the lock variant and connects directly. The other is the channel variant and connects
 //! through pgbouncer. Each transfer also records its ID in both databases.
+//!
+//! Each coordinator is this test binary, started again to run only the test `coordinator`. It
+//! reports the outcome of every transfer. In the end both databases must hold the same IDs,
+//! including all that were reported as committed and none that were reported as aborted.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -26,6 +30,7 @@ const POSTGRES: ParticipantId = 1;
 const MARIADB: ParticipantId = 2;
 const ACCOUNTS: u64 = 8;
 const VOTE_TIMEOUT: Duration = Duration::from_secs(3);
+const POOL_SIZE: usize = 6;
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a standby and pgbouncer"]
@@ -136,9 +141,10 @@ struct System {
 }
 
 impl System {
+    /// Starts the servers and the coordinators. A client pauses about `interval` between transfers.
     async fn start(interval: Duration) -> Self {
         let postgres = ReplicatedPostgres::start(Replication::Synchronous).await;
-        let pooler = PgBouncer::start(postgres.port(), 6).await;
+        let pooler = PgBouncer::start(postgres.port(), POOL_SIZE).await;
         let mariadb = test_support::MariaDb::start().await;
 
         let accounts: Vec<_> = (0..ACCOUNTS).map(|number| format!("({number}, 0)")).collect();
@@ -249,11 +255,12 @@ impl System {
 
     /// Stops the transfers, lets recovery finish, and compares the databases with the reports.
     async fn check(&mut self) {
+        // With this pause, the restarted coordinators recover but begin no new transfer.
         self.interval = Duration::from_hours(24);
         for index in 0..VARIANTS.len() {
             self.restart_coordinator(index).await;
         }
-        // This brings back any transaction that MariaDB has hidden. See `confirm_finished`.
+        // A rare race makes MariaDB hide a prepared transaction from its list until it restarts.
         self.mariadb.crash_and_restart().await;
         wait_until("nothing is in doubt", async || {
             self.postgres.primary.sql("SELECT gid FROM pg_prepared_xacts").await.is_empty()

@@ -1,6 +1,9 @@
 //! Two-phase commit with a standby, a connection pooler, and servers that crash.
 //!
 //! These tests start their own servers. `.ci/nightly two-phase-commit` runs them.
+//!
+//! The coordinator forgets a commit once it is acknowledged. A participant must therefore neither
+//! vote nor acknowledge while a failover to the standby could still undo that answer.
 
 mod chaos;
 
@@ -38,6 +41,7 @@ impl Bank {
         self.runtime.block_on(self.servers.primary.sql("SELECT balance FROM account"))
     }
 
+    /// Waits until a commit on the primary is waiting for the standby, or until `condition` is true.
     fn wait_until_blocked_by_standby_or(&self, condition: impl Fn() -> bool) {
         let blocked = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
         self.runtime.block_on(wait_until("a commit waits for the standby", async || {
@@ -98,36 +102,46 @@ fn a_repeated_commit_is_not_acknowledged_before_the_standby_has_it() {
     participant.prepare(TX, WITHDRAW).unwrap();
 
     bank.servers.standby.kill();
-    let coordinator = thread::spawn(move || {
-        let acknowledged = (0..1_000).any(|_| {
-            pause(Duration::from_millis(100));
-            participant.decide(TX, Outcome::Committed).is_ok()
-        });
-        assert!(acknowledged);
-    });
+    let coordinator = thread::spawn(move || commit_until_acknowledged(&participant));
     bank.wait_until_blocked_by_standby_or(|| false);
 
     // After this, the transaction is committed on the primary and still prepared on the standby.
     bank.runtime.block_on(bank.servers.primary.crash_and_restart());
     bank.wait_until_blocked_by_standby_or(|| coordinator.is_finished());
 
+    // If a retry had been acknowledged by now, nothing would commit the transaction on the standby.
     bank.runtime.block_on(bank.servers.fail_over());
     coordinator.join().unwrap();
     assert_eq!(bank.balance(), "70");
+}
+
+/// Repeats the commit of [`TX`], as a coordinator does.
+fn commit_until_acknowledged(participant: &Postgres) {
+    for _ in 0..1_000 {
+        pause(Duration::from_millis(100));
+        let result = participant.decide(TX, Outcome::Committed);
+        if result.is_ok() {
+            return;
+        }
+    }
+    panic!("the commit was never acknowledged");
 }
 
 #[test]
 #[ignore = "needs pgbouncer"]
 fn a_pooler_works_and_its_other_clients_see_no_settings() {
     let bank = Bank::start();
-    let pooler = bank.runtime.block_on(PgBouncer::start(bank.servers.port(), 1));
+    // With a pool of one, both clients share the same connection to the server.
+    let pool_size = 1;
+    let pooler = bank.runtime.block_on(PgBouncer::start(bank.servers.port(), pool_size));
     let participant = Postgres::open(&pooler.url()).unwrap();
     let mut other_client = Client::connect(&pooler.url(), NoTls).unwrap();
 
     participant.prepare(TX, &format!("SET enable_seqscan = off; {WITHDRAW}")).unwrap();
     let settings = other_client.run("SHOW enable_seqscan; SHOW lock_timeout").unwrap();
-    assert_eq!(settings, ["on", "0"]);
+    assert_eq!(settings, ["on", "0"], "both settings have their defaults");
 
+    // The participant's own lock timeout still applies to its next transaction.
     let error = participant.prepare(TxId { number: 2, ..TX }, WITHDRAW).unwrap_err();
     assert!(error.to_string().contains("lock timeout"), "{error}");
 
@@ -149,7 +163,8 @@ fn postgres_with_unsafe_settings_is_refused() {
     let server = runtime.block_on(test_support::Postgres::start_with(&settings, &[]));
 
     let error = Postgres::open(&server.url()).unwrap_err().to_string();
-    for setting in &settings[..4] {
+    // The last setting is not unsafe itself. A statement timeout is only unsafe together with it.
+    for setting in &settings[..settings.len() - 1] {
         let (name, _) = setting.split_once('=').unwrap();
         assert!(error.contains(name), "{error}");
     }

@@ -1,4 +1,8 @@
-//! Calls share transactions, but one caller's problem must not affect the others.
+//! Tests how the job queue groups concurrent calls into transactions.
+//!
+//! One caller's problem must not affect the others, and no transaction may grow without limit. The
+//! tests use `join!` to put calls into the same batch. On PostgreSQL they can count transactions,
+//! because rows that one transaction wrote have the same value in the system column `xmin`.
 
 use job_queue::database::Priority::{High, Low};
 use job_queue::database::{JobQueue, Options, Policy};
@@ -10,6 +14,7 @@ use tokio::time::timeout;
 
 use super::{POLICY, SECOND, finish_next, is_empty, lease_next, open, query_number};
 
+/// A statement for `JobQueue::write`, which replaces `ROWS` with the JSON values of its callers.
 const ADD_NOTE: &str = "INSERT INTO notes SELECT value ->> 'text' FROM ROWS";
 
 #[tokio::test]
@@ -35,7 +40,9 @@ async fn a_rejected_write_fails_only_its_own_caller() {
         let (before, null, missing, after, push, done) = results;
         assert!(null.unwrap_err().to_string().to_lowercase().contains("null"));
         assert!(missing.unwrap_err().to_string().contains("missing"));
-        before.and(after).and(push).unwrap();
+        before.unwrap();
+        after.unwrap();
+        push.unwrap();
         assert!(done.unwrap());
         assert_eq!(query_number(&url, "SELECT count(*) FROM notes").await, 2);
         assert_eq!(finish_next(&queue).await, 8);
@@ -51,13 +58,18 @@ async fn a_write_that_is_rejected_at_the_commit_fails_only_its_own_caller() {
         let add_note = || queue.write(ADD_NOTE, json!({ "text": "the same" }));
 
         let (first, second, push) = tokio::join!(add_note(), add_note(), queue.push(High, 7));
-        first.and(push).unwrap();
-        assert!(second.is_err());
+
+        first.unwrap();
+        push.unwrap();
+        assert!(second.is_err(), "the duplicate should be rejected");
     })
     .await;
 }
 
-/// On SQLite, an open transaction blocks all writers anyway.
+/// An open transaction holds the idempotency key of job 3, so pushing it blocks. Job 4 has the same
+/// ordering key and must wait behind it, while jobs 1 and 2 are not held up.
+///
+/// SQLite is not tested, because there an open transaction blocks all writers anyway.
 #[tokio::test]
 async fn a_key_that_another_transaction_holds_delays_only_its_own_ordering_key() {
     const HOLD_KEY: &str = "BEGIN; INSERT INTO test_jobs (idempotency_key, body) VALUES ('k', '0')";
@@ -81,22 +93,25 @@ async fn a_key_that_another_transaction_holds_delays_only_its_own_ordering_key()
         let all = async { tokio::join!(queue.push(held, 3), queue.push(ordered, 4), unaffected) };
         let (third, fourth, ()) = timeout(30 * SECOND, all).await.expect("the queue has stalled");
 
-        third.and(fourth).unwrap();
+        third.unwrap();
+        fourth.unwrap();
         assert_eq!(finish_next(&queue).await, 3);
         assert_eq!(finish_next(&queue).await, 4);
     })
     .await;
 }
 
-/// Pushes large jobs all at once, and then takes them all at once.
+/// Pushes large jobs all at once, and then takes them all at once. Checks that neither step happens
+/// in a single transaction.
 async fn push_and_take_large_jobs(url: &str, count: usize, bytes: usize) {
-    // Rows that one transaction wrote have the same `xmin`.
     const TRANSACTIONS: &str = "SELECT count(DISTINCT xmin::text) FROM test_jobs WHERE state = $1";
+
     let queue = JobQueue::<String>::open(url, "test", POLICY).await.unwrap();
     let count_transactions = async |state| {
         let mut connection = AnyConnection::connect(url).await.unwrap();
         let query = query_scalar(TRANSACTIONS).bind(state);
-        query.fetch_one(&mut connection).await.map(|count: i64| count as usize).unwrap()
+        let transactions: i64 = query.fetch_one(&mut connection).await.unwrap();
+        transactions as usize
     };
 
     let mut pushes = JoinSet::new();
@@ -139,8 +154,10 @@ async fn ending_a_lease_does_not_wait_behind_large_pushes() {
 
         let push = || queue.push(Low, "x".repeat(1_000_000));
         tokio::try_join!(push(), push(), job.done()).unwrap();
+
+        // Row 1 is the finished job, and row 2 is the first push, which fills a batch by itself.
         let transactions = "SELECT count(DISTINCT xmin::text) FROM test_jobs WHERE id <= 2";
-        assert_eq!(query_number(&url, transactions).await, 1, "it should join the first push");
+        assert_eq!(query_number(&url, transactions).await, 1, "`done` should join the first push");
     })
     .await;
 }

@@ -1,4 +1,8 @@
-//! Cancel safety. Each test runs once for every point at which its marked call can be dropped.
+//! Tests the cancel safety of the job queue's database variant.
+//!
+//! `holds_on_each_backend` reruns a test on a new database for every point at which a future in
+//! `cancel_anywhere` can be dropped. A call is handed to the queue's background task when it is
+//! first polled, so most tests expect it to take effect exactly if it was polled.
 
 use cancel_anywhere::cancel_anywhere;
 use job_queue::database::Priority::High;
@@ -28,7 +32,7 @@ async fn count_dead_letters(queue: &JobQueue<u32>) -> usize {
     queue.dead_letters().await.unwrap().len()
 }
 
-/// Marks a call, and returns whether it was polled before it finished or was dropped.
+/// Runs a call that may be dropped at any point, and returns whether it was polled at least once.
 async fn cancel_call<T>(call: impl Future<Output = Result<T>>) -> bool {
     let mut was_polled = false;
     cancel_anywhere(async {
@@ -56,6 +60,7 @@ fn a_cancelled_push_can_be_repeated_with_an_idempotency_key() {
         let was_polled = cancel_call(queue.push(options.clone(), 1)).await;
         queue.push(options, 2).await.unwrap();
 
+        // The second push only adds its job if the first one never started.
         assert_eq!(finish_next(&queue).await, if was_polled { 1 } else { 2 });
         assert_eq!(query_number(&url, "SELECT count(*) FROM test_jobs").await, 1);
     });
@@ -89,7 +94,9 @@ fn cancelled_queries_leave_the_dead_letters_where_they_are() {
 fn a_cancelled_replay_still_moves_the_dead_letters() {
     holds_on_each_backend(async |url| {
         let queue = queue_with_dead_letter(&url).await;
-        if cancel_call(queue.replay_dead_letters()).await {
+        let was_polled = cancel_call(queue.replay_dead_letters()).await;
+
+        if was_polled {
             assert_eq!(finish_next(&queue).await, 7);
         } else {
             assert_eq!(count_dead_letters(&queue).await, 1);
@@ -126,8 +133,10 @@ fn a_cancelled_write_still_runs_its_statement() {
 fn a_cancelled_done_finishes_the_job_once_it_has_been_polled() {
     holds_on_each_backend(async |url| {
         let queue = queue_with_job(&url).await;
-        let was_polled = cancel_call(lease_next(&queue).await.done()).await;
+        let job = lease_next(&queue).await;
+        let was_polled = cancel_call(job.done()).await;
 
+        // If `done` was never polled, the lease was dropped, which used up the only attempt.
         assert_eq!(count_dead_letters(&queue).await, usize::from(!was_polled));
         let done = query_number(&url, "SELECT count(*) FROM test_jobs WHERE state = 'done'").await;
         assert_eq!(done, i64::from(was_polled));

@@ -26,6 +26,7 @@ use super::{POLICY, SECOND};
 
 /// The version that each of the workers runs.
 const VERSIONS: [&str; 4] = ["old", "old", "new", "new"];
+/// The versions differ in the length of their leases. Neither ever gives up on a job.
 const OLD: Policy = Policy { lease: Duration::from_secs(3), max_attempts: u32::MAX, ..POLICY };
 const NEW: Policy = Policy { lease: Duration::from_secs(6), ..OLD };
 
@@ -53,18 +54,14 @@ async fn run_chaos_test(mut deployment: Deployment) {
     let queue = JobQueue::<Value>::open(&url, "test", OLD).await.unwrap();
     let mut workers: Vec<_> = (0..VERSIONS.len()).map(|index| start_worker(&url, index)).collect();
     let mut jobs = Vec::new();
-    let mut faults = 0;
+    let mut injector = FaultInjector::default();
 
     let end = Instant::now() + chaos_duration(5);
     while Instant::now() < end {
         let numbers = jobs.len()..jobs.len() + fastrand::usize(1..10);
         jobs.resize_with(numbers.end, Job::default);
-        let target = fastrand::usize(..workers.len());
-        let ((), mut lines) = tokio::join!(
-            push_jobs(&queue, numbers),
-            inject_fault(&mut deployment, &mut workers, target),
-        );
-        faults += 1;
+        let ((), mut lines) =
+            tokio::join!(push_jobs(&queue, numbers), injector.step(&mut deployment, &mut workers));
 
         sleep(Duration::from_millis(fastrand::u64(..1_500))).await;
         lines.extend(take_reports(&mut workers));
@@ -73,6 +70,8 @@ async fn run_chaos_test(mut deployment: Deployment) {
 
     drain_queue(&queue, &mut workers, &mut jobs).await;
     assert_guarantees_held(&jobs);
+
+    let faults = injector.faults;
     let retried = jobs.iter().filter(|job| job.times.len() > 1).count();
     let jobs = jobs.len();
     eprintln!("COUNT {jobs} jobs survived {faults} faults on {deployment}, {retried} were retried");
@@ -99,32 +98,59 @@ fn ordering_key(number: usize) -> Option<String> {
     number.is_multiple_of(3).then(|| (number % 7).to_string())
 }
 
-/// Disturbs the database, or restarts, pauses or resumes the worker with the index `target`.
-///
-/// Returns the unread reports of the worker if it was killed.
-async fn inject_fault(
-    deployment: &mut Deployment,
-    workers: &mut [Process],
-    target: usize,
-) -> Vec<String> {
-    // On SQLite, a worker that is paused during a transaction would block all others.
-    let can_pause = !matches!(deployment, Deployment::Sqlite(_));
-    match fastrand::u8(..20) {
-        0 => deployment.inject_fault().await,
-        1..6 => {
-            let unread = workers[target].kill().await;
-            workers[target] = start_worker(&deployment.url(), target);
-            return unread;
+/// Injects random faults, and counts only the steps that really disturb something.
+#[derive(Debug, Default)]
+struct FaultInjector {
+    faults: usize,
+    /// The indices of the workers that are paused. Pausing them again is not another fault.
+    paused: BTreeSet<usize>,
+}
+
+impl FaultInjector {
+    /// Disturbs the database, or restarts, pauses or resumes a random worker.
+    ///
+    /// Returns the unread reports of the worker if it was killed.
+    async fn step(&mut self, deployment: &mut Deployment, workers: &mut [Process]) -> Vec<String> {
+        let target = fastrand::usize(..workers.len());
+        let is_sqlite = matches!(deployment, Deployment::Sqlite(_));
+
+        match fastrand::u8(..20) {
+            // SQLite has no server that could be disturbed.
+            0 if is_sqlite => {}
+            0 => {
+                deployment.inject_fault().await;
+                self.faults += 1;
+            }
+            1..6 => {
+                let unread = workers[target].kill().await;
+                workers[target] = start_worker(&deployment.url(), target);
+                self.paused.remove(&target);
+                self.faults += 1;
+                return unread;
+            }
+            // On SQLite, a worker that is paused during a transaction would block all others.
+            6..9 if !is_sqlite => {
+                workers[target].pause();
+                let was_running = self.paused.insert(target);
+                if was_running {
+                    self.faults += 1;
+                }
+            }
+            // Resuming is not a fault: it either ends a pause or does nothing.
+            _ => {
+                workers[target].resume();
+                self.paused.remove(&target);
+            }
         }
-        6..9 if can_pause => workers[target].pause(),
-        _ => workers[target].resume(),
+        Vec::new()
     }
-    Vec::new()
 }
 
 /// Lets the workers finish all jobs without further faults, and then stops them.
 async fn drain_queue(queue: &JobQueue<Value>, workers: &mut [Process], jobs: &mut [Job]) {
-    workers.iter().for_each(Process::resume);
+    for worker in &*workers {
+        worker.resume();
+    }
     wait_until("the queue is empty", async || {
         // A worker blocks if its reports are not read.
         record(jobs, take_reports(workers));
@@ -142,9 +168,15 @@ fn start_worker(url: &str, index: usize) -> Process {
 }
 
 fn take_reports(workers: &mut [Process]) -> Vec<String> {
-    workers.iter_mut().flat_map(Process::take_lines).collect()
+    let mut lines = Vec::new();
+    for worker in workers {
+        lines.extend(worker.take_lines());
+    }
+    lines
 }
 
+/// The main function of a worker process, and not a test of its own.
+///
 /// The old version only knows jobs that are numbers. The new one also knows `[number]`.
 #[tokio::test]
 #[ignore = "the tests above run this in separate processes"]
@@ -185,6 +217,7 @@ async fn work<T: Serialize + DeserializeOwned>(policy: Policy) {
         }
         let result = job.done().await;
         if let Ok(true) = result {
+            // Only the times of `working` reports are checked.
             report(&format!("done {name} 0"));
         }
     };
@@ -225,9 +258,12 @@ fn record(jobs: &mut [Job], lines: Vec<String>) {
 
 /// Checks that every job ran, with one worker at a time, and in the order of its ordering key.
 fn assert_guarantees_held(jobs: &[Job]) {
+    // For each ordering key, when the work on its most recent job ended.
     let mut finished_at = BTreeMap::new();
     for (number, job) in jobs.iter().enumerate() {
         assert_eq!(job.ids.len(), 1, "job {number} was lost or duplicated: {job:?}");
+
+        // The times are listed attempt by attempt, so they are sorted unless two attempts overlap.
         let times: Vec<_> = job.times.values().flatten().collect();
         assert!(times.is_sorted(), "two workers had job {number} at once: {job:?}");
 

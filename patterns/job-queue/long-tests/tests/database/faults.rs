@@ -1,7 +1,9 @@
-//! Workers and databases that crash, hang, are paused, or have a wrong clock.
+//! Tests the job queue with workers and databases that crash, hang, are paused, or have a wrong
+//! clock.
 //!
 //! A worker that has to be killed or paused runs [`worker_process`] in a child process. It reports
-//! every step as a line of text, from which a [`History`] tells whether a job was lost or revived.
+//! every step as a line of text, from which a [`History`] tells whether a job was lost or revived,
+//! that is, run again after it was done.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::env;
@@ -19,7 +21,10 @@ use tokio::time::{Instant, timeout};
 
 use super::{POLICY, SECOND, finish_next, is_empty, lease_next, open, with_ordering_key};
 
-/// Pushes the jobs `PUSH_FROM..PUSH_TO` while it runs jobs, and reports every step.
+/// The main function of a worker process, which environment variables configure.
+///
+/// It pushes the jobs `PUSH_FROM..PUSH_TO` while it runs jobs, each for `WORK_MS` with a lease of
+/// `LEASE_MS`. A number that is not set is 0.
 #[tokio::test]
 #[ignore = "the tests below run this in separate processes"]
 async fn worker_process() {
@@ -137,7 +142,9 @@ async fn killing_workers_loses_no_job_and_revives_none() {
         history.assert_nothing_was_lost_or_revived();
         assert!(history.pushed.len() > 60, "too few jobs were pushed for a meaningful test");
         assert!(history.retried_jobs() > 3, "too few jobs were interrupted for a meaningful test");
-        assert!(is_empty(&open(&url, POLICY).await).await);
+
+        let queue = open(&url, POLICY).await;
+        assert!(is_empty(&queue).await);
     })
     .await;
 }
@@ -147,6 +154,7 @@ async fn a_worker_that_was_paused_beyond_its_lease_cannot_finish_the_job() {
     for_each_backend("a_worker_that_was_paused", async |url| {
         open(&url, POLICY).await.push(High, 7).await.unwrap();
 
+        // The workers report the job and the attempt, so `7 1` is the first attempt at job 7.
         let mut paused = start_worker(&[("URL", &url), ("LEASE_MS", "2000"), ("WORK_MS", "4000")]);
         paused.wait_for("started 7 1").await;
         pause_between_writes(&paused, &url).await;
@@ -164,6 +172,7 @@ async fn a_worker_that_was_paused_beyond_its_lease_cannot_finish_the_job() {
 /// another process finishes that very job.
 #[tokio::test]
 async fn advancing_an_ordering_key_does_not_revive_a_finished_job() {
+    /// `due_at` is far in the future, so that the finished job is not cleaned up.
     const FINISH_SECOND_JOB: &str =
         "BEGIN; UPDATE test_jobs SET state = 'done', due_at = 1::BIGINT << 50 WHERE body = '2'";
     const COUNT_BLOCKED: &str =
@@ -180,6 +189,7 @@ async fn advancing_an_ordering_key_does_not_revive_a_finished_job() {
         raw_sql(FINISH_SECOND_JOB).execute(&mut other).await.unwrap();
         assert!(first.done().await.unwrap());
 
+        // Commit only once the queue is waiting for the lock on the second job.
         let start = Instant::now();
         let mut blocked: i64 = 0;
         while blocked == 0 {
@@ -188,6 +198,7 @@ async fn advancing_an_ordering_key_does_not_revive_a_finished_job() {
         }
         raw_sql("COMMIT").execute(&mut other).await.unwrap();
 
+        // A newly opened queue searches at once for ordering keys that have no active job.
         let queue = open(&url, POLICY).await;
         assert_eq!(finish_next(&queue).await, 3);
     })
@@ -198,11 +209,14 @@ async fn advancing_an_ordering_key_does_not_revive_a_finished_job() {
 #[tokio::test]
 #[ignore = "run by .ci/nightly sql-recipes"]
 async fn workers_whose_clocks_are_an_hour_off_share_the_jobs_normally() {
+    const JOBS: u32 = 300;
+    const HOUR_IN_SECONDS: i64 = 3_600;
+
     on_postgres("workers_whose_clocks", async |url| {
-        let shifts = [-3_600, 0, 3_600];
+        let shifts = [-HOUR_IN_SECONDS, 0, HOUR_IN_SECONDS];
         let clocks = shifts.map(ClockShift::new);
         let queue = open(&url, POLICY).await;
-        for body in 0..300 {
+        for body in 0..JOBS {
             queue.push(Options { delay: SECOND / 2, ..Normal.into() }, body).await.unwrap();
         }
 
@@ -227,12 +241,13 @@ async fn workers_whose_clocks_are_an_hour_off_share_the_jobs_normally() {
 
         history.assert_nothing_was_lost_or_revived();
         assert_eq!(history.retried_jobs(), 0);
-        assert_eq!(history.done.len(), 300);
+        assert_eq!(history.done.len(), JOBS as usize);
         assert!(start.elapsed() < 60 * SECOND);
     })
     .await;
 }
 
+/// Every producer has a worker next to it. Each time another 200 jobs are done, the server crashes.
 #[tokio::test]
 async fn crashes_of_the_database_lose_no_job_and_fail_no_call() {
     const PRODUCERS: u32 = 50;
@@ -243,6 +258,7 @@ async fn crashes_of_the_database_lose_no_job_and_fail_no_call() {
     let Some(mut postgres) = Postgres::start("crashes_of_the_database").await else { return };
     let queue = open(&postgres.url(), Policy { lease: 30 * SECOND, ..POLICY }).await;
 
+    // The workers send the body of each job that they finish, or `None` if they lost the lease.
     let (sender, mut results) = mpsc::channel(JOBS);
     let mut tasks = JoinSet::new();
     for task in 0..PRODUCERS {
@@ -270,7 +286,9 @@ async fn crashes_of_the_database_lose_no_job_and_fail_no_call() {
     let mut crashes = 0;
     while done.len() < JOBS {
         let result = timeout(120 * SECOND, results.recv()).await.expect("a job was lost");
-        done.extend(result.unwrap());
+        if let Some(body) = result.unwrap() {
+            done.insert(body);
+        }
         runs += 1;
 
         if done.len() / JOBS_PER_CRASH > crashes {
@@ -296,7 +314,8 @@ async fn done_outlasts_an_outage_that_fails_other_calls() {
         raw_sql(lock).execute(&mut blocker).await.unwrap();
 
         let done = tokio::spawn(job.done());
-        assert!(queue.push(High, 8).await.is_err(), "the push should time out");
+        let push = queue.push(High, 8).await;
+        assert!(push.is_err(), "the push should time out");
 
         drop(blocker);
         assert!(done.await.unwrap().unwrap());
@@ -340,6 +359,7 @@ async fn a_worker_that_is_cut_off_stops_before_another_gets_the_job() {
     cut_off.push(High, 7).await.unwrap();
     let job = lease_next(&cut_off).await;
 
+    // Dropping the proxy cuts the first worker off from the database.
     drop(proxy);
     tokio::select! {
         biased;

@@ -1,4 +1,8 @@
-//! One test per guarantee. A queue that is opened twice behaves like two processes.
+//! One test per guarantee of the job queue's database variant.
+//!
+//! `for_each_backend` runs a test on a new SQLite file and on a new PostgreSQL schema. A queue that
+//! is opened twice behaves like two processes. Some tests change the table `test_jobs` directly, to
+//! reach a state that would otherwise take a long time.
 
 use std::future::pending;
 use std::sync::Arc;
@@ -57,6 +61,8 @@ async fn the_retry_delay_stops_growing_at_an_hour() {
     for_each_backend("the_retry_delay_stops_growing", async |url| {
         let queue = open(&url, Policy { retry_delay: SECOND, max_attempts: 99, ..POLICY }).await;
         queue.push(High, 7).await.unwrap();
+
+        // Without a limit, 14 doublings would make the delay more than four hours.
         execute(&url, "UPDATE test_jobs SET failures = 14").await;
 
         fail_next(&queue).await;
@@ -73,7 +79,9 @@ async fn dead_letters_can_be_listed_replayed_and_taken() {
     for_each_backend("dead_letters", async |url| {
         let queue = open(&url, POLICY).await;
         let dead = [DeadLetter { body: "7".into(), last_error: "the lease was dropped".into() }];
+
         for options in [High.into(), with_ordering_key("a")] {
+            // The job becomes a dead letter after its last attempt, and not before.
             queue.push(options, 7).await.unwrap();
             for _ in 0..POLICY.max_attempts {
                 assert!(queue.dead_letters().await.unwrap().is_empty());
@@ -82,6 +90,7 @@ async fn dead_letters_can_be_listed_replayed_and_taken() {
             assert_eq!(queue.dead_letters().await.unwrap(), dead);
             assert!(is_empty(&queue).await);
 
+            // Replaying gives it a full set of attempts, which fail as well.
             queue.replay_dead_letters().await.unwrap();
             assert!(queue.dead_letters().await.unwrap().is_empty());
             for _ in 0..POLICY.max_attempts {
@@ -89,6 +98,7 @@ async fn dead_letters_can_be_listed_replayed_and_taken() {
                 drop(job.expect("a replayed job should be ready right away").unwrap());
             }
 
+            // Taking it deletes it, so there is nothing left to replay.
             assert_eq!(queue.take_dead_letters().await.unwrap(), dead);
             queue.replay_dead_letters().await.unwrap();
             assert!(is_empty(&queue).await);
@@ -105,10 +115,12 @@ async fn a_job_remembers_its_last_error() {
         let job = lease_next(&queue).await;
         assert_eq!(job.last_error(), Some("the lease expired"));
 
+        // NUL characters are removed, because PostgreSQL cannot store them.
         job.fail("no such\0 address");
         let job = lease_next(&queue).await;
         assert_eq!(job.last_error(), Some("no such address"));
 
+        // A long error is truncated. This was the last attempt, so the job is now a dead letter.
         job.fail("x".repeat(5_000));
         assert_eq!(queue.dead_letters().await.unwrap()[0].last_error, "x".repeat(1_000));
     })
@@ -130,6 +142,8 @@ async fn a_job_that_crashes_its_last_worker_becomes_a_dead_letter() {
 async fn stats_count_the_jobs_and_give_the_age_of_the_oldest() {
     for_each_backend("stats", async |url| {
         let queue = open(&url, Policy { max_attempts: 1, ..POLICY }).await;
+
+        // Job 1 is done, job 2 is a dead letter, and job 3 is delayed.
         queue.push(High, 1).await.unwrap();
         queue.push(High, 2).await.unwrap();
         finish_next(&queue).await;
@@ -138,14 +152,15 @@ async fn stats_count_the_jobs_and_give_the_age_of_the_oldest() {
         let expected = Stats { length: 1, dead_letters: 1, ..Stats::default() };
         assert_eq!(queue.stats().await.unwrap(), expected, "a job that is not due has no age");
 
+        // Three more jobs are leased, blocked and ready. The leased one is made a minute older.
         for options in [with_ordering_key("a"), with_ordering_key("a"), Low.into()] {
             queue.push(options, 4).await.unwrap();
         }
         let job = lease_next(&queue).await;
         let id = job.id();
-        let age =
+        let backdate =
             format!("UPDATE test_jobs SET first_due_at = first_due_at - 60000 WHERE id = {id}");
-        execute(&url, &age).await;
+        execute(&url, &backdate).await;
 
         let stats = queue.stats().await.unwrap();
         assert_eq!(stats.length, 4);
@@ -181,9 +196,14 @@ async fn work_is_cancelled_when_another_worker_takes_the_job() {
         let current = lease_next(&queue).await;
         assert_eq!(current.id(), expired.id());
 
-        assert_eq!(timeout(30 * SECOND, expired.run(pending::<()>())).await, Ok(None));
+        let output = timeout(30 * SECOND, expired.run(pending::<()>())).await;
+        assert_eq!(output, Ok(None), "the work should be cancelled");
+
         // Both updates share a transaction, and each must get its own answer.
-        assert_eq!(tokio::try_join!(current.done(), expired.done()).unwrap(), (true, false));
+        let (current_done, expired_done) =
+            tokio::try_join!(current.done(), expired.done()).unwrap();
+        assert!(current_done);
+        assert!(!expired_done);
         assert!(is_empty(&queue).await);
     })
     .await;
@@ -197,6 +217,7 @@ async fn a_lease_renews_itself_and_is_respected_by_a_process_with_a_shorter_one(
         queue.push(High, 7).await.unwrap();
         let job = lease_next(&queue).await;
 
+        // The other process asks for a job for longer than either lease lasts.
         let stolen = job.run(timeout(6 * SECOND, other.next())).await;
         assert!(stolen.expect("the lease was lost").is_err(), "there are two workers");
         assert!(job.done().await.unwrap());
@@ -272,7 +293,7 @@ async fn retry_after_uses_up_no_attempts() {
     for_each_backend("retry_after_uses_up", async |url| {
         let queue = open(&url, POLICY).await;
         queue.push(High, 7).await.unwrap();
-        for _deploy in 0..5 {
+        for _ in 0..5 {
             lease_next(&queue).await.retry_after(Duration::ZERO);
         }
 
@@ -294,25 +315,32 @@ async fn run_until_empty(queue: &JobQueue<u32>, mut workers: JoinSet<()>) {
     workers.shutdown().await;
 }
 
+const KEYS: u32 = 10;
+const JOBS_PER_KEY: u32 = 10;
+
+/// What the workers have done with the jobs of one ordering key.
 #[derive(Debug, Default)]
 struct KeyProgress {
     is_running: AtomicBool,
     finished: AtomicU32,
 }
 
-/// Job 47 is job number 4 of key 7. A fifth of all attempts fail.
-async fn run_jobs_in_order(queue: JobQueue<u32>, keys: Arc<[KeyProgress; 10]>) {
+/// Runs jobs and checks their order. A fifth of all attempts fail.
+///
+/// A job's body is `position * KEYS + key`, where `position` counts the earlier jobs of its key.
+async fn run_jobs_in_order(queue: JobQueue<u32>, keys: Arc<[KeyProgress; KEYS as usize]>) {
     loop {
         let job = queue.next().await.unwrap();
         let key: usize = job.ordering_key().unwrap().parse().unwrap();
         let progress = &keys[key];
         let was_running = progress.is_running.swap(true, SeqCst);
         assert!(!was_running, "two jobs with the same key ran at once");
-        assert_eq!(progress.finished.load(SeqCst), *job / 10, "a job ran out of order");
+        assert_eq!(progress.finished.load(SeqCst), *job / KEYS, "a job ran out of order");
 
         yield_now().await;
         progress.is_running.store(false, SeqCst);
-        if fastrand::u8(..5) > 0 {
+        let succeeds = fastrand::u8(..5) > 0;
+        if succeeds {
             progress.finished.fetch_add(1, SeqCst);
             assert!(job.done().await.unwrap());
         }
@@ -324,23 +352,30 @@ async fn jobs_with_the_same_ordering_key_run_one_at_a_time_in_order() {
     for_each_backend("the_same_ordering_key", async |url| {
         let policy = Policy { max_attempts: 99, ..POLICY };
         let queues = [open(&url, policy).await, open(&url, policy).await];
-        for body in 0..100_u32 {
-            queues[0].push(with_ordering_key(&(body % 10).to_string()), body).await.unwrap();
+        for body in 0..KEYS * JOBS_PER_KEY {
+            let key = (body % KEYS).to_string();
+            queues[0].push(with_ordering_key(&key), body).await.unwrap();
         }
 
-        let keys = Arc::<[KeyProgress; 10]>::default();
+        let keys = Arc::<[KeyProgress; KEYS as usize]>::default();
         let mut workers = JoinSet::new();
         for worker in 0..20 {
-            workers.spawn(run_jobs_in_order(queues[worker % 2].clone(), Arc::clone(&keys)));
+            let queue = queues[worker % queues.len()].clone();
+            workers.spawn(run_jobs_in_order(queue, Arc::clone(&keys)));
         }
         run_until_empty(&queues[0], workers).await;
 
-        assert!(keys.iter().all(|key| key.finished.load(SeqCst) == 10), "{keys:?}");
+        assert!(keys.iter().all(|key| key.finished.load(SeqCst) == JOBS_PER_KEY), "{keys:?}");
     })
     .await;
 }
 
-async fn count_runs(queue: JobQueue<u32>, runs: Arc<[AtomicU32; 900]>) {
+const PRODUCERS: u32 = 30;
+const JOBS_PER_PRODUCER: u32 = 30;
+const JOBS: usize = (PRODUCERS * JOBS_PER_PRODUCER) as usize;
+
+/// Runs jobs, and counts each run in the element of `runs` that the job's body names.
+async fn count_runs(queue: JobQueue<u32>, runs: Arc<[AtomicU32; JOBS]>) {
     loop {
         let job = queue.next().await.unwrap();
         runs[*job as usize].fetch_add(1, SeqCst);
@@ -354,12 +389,12 @@ async fn every_job_runs_once_with_many_workers_in_several_processes() {
         let queues = [open(&url, POLICY).await, open(&url, POLICY).await, open(&url, POLICY).await];
         let mut producers = JoinSet::new();
         let mut workers = JoinSet::new();
-        let runs = Arc::new([const { AtomicU32::new(0) }; 900]);
-        for task in 0..30 {
-            let queue = queues[task as usize % 3].clone();
+        let runs = Arc::new([const { AtomicU32::new(0) }; JOBS]);
+        for task in 0..PRODUCERS {
+            let queue = queues[task as usize % queues.len()].clone();
             workers.spawn(count_runs(queue.clone(), Arc::clone(&runs)));
             producers.spawn(async move {
-                for body in task * 30..(task + 1) * 30 {
+                for body in task * JOBS_PER_PRODUCER..(task + 1) * JOBS_PER_PRODUCER {
                     let priority = if body % 2 == 0 { High } else { Low };
                     queue.push(priority, body).await.unwrap();
                 }
@@ -395,7 +430,8 @@ async fn an_idle_worker_quickly_gets_a_job_from_another_process() {
         }
 
         latencies.sort();
-        assert!(latencies[4] < SECOND / 4, "the median is too high: {latencies:?}");
+        let median = latencies[latencies.len() / 2];
+        assert!(median < SECOND / 4, "the median is too high: {latencies:?}");
     })
     .await;
 }

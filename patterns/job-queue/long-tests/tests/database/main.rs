@@ -1,4 +1,8 @@
-//! Tests of the database variant, on SQLite and on the PostgreSQL server at `POSTGRES_URL`.
+//! Tests of the job queue's database variant, on SQLite and on the PostgreSQL server at
+//! `POSTGRES_URL`.
+//!
+//! This file has the helpers that the test modules share. Unless a test needs something else, its
+//! jobs are plain numbers.
 
 mod batches;
 mod cancellation;
@@ -25,6 +29,7 @@ const POLICY: Policy = Policy {
     key_retention: Duration::from_mins(1),
 };
 
+/// Opens the queue `test`, whose jobs are stored in the table `test_jobs`.
 async fn open(url: &str, policy: Policy) -> JobQueue<u32> {
     JobQueue::open(url, "test", policy).await.unwrap()
 }
@@ -41,7 +46,8 @@ async fn lease_next(queue: &JobQueue<u32>) -> Lease<u32> {
 async fn finish_next(queue: &JobQueue<u32>) -> u32 {
     let job = lease_next(queue).await;
     let body = *job;
-    assert!(job.done().await.unwrap());
+    let held_the_lease = job.done().await.unwrap();
+    assert!(held_the_lease, "the lease on job {body} was lost");
     body
 }
 
@@ -50,7 +56,8 @@ async fn fail_next(queue: &JobQueue<u32>) {
     drop(lease_next(queue).await);
 }
 
-/// Pushes a job and leases it for a second, in a runtime that ends without giving it back.
+/// Simulates a worker that crashes: pushes a job and leases it for a second, in a runtime that ends
+/// without giving it back.
 async fn crash_with_job(url: &str, body: u32) {
     let url = url.to_owned();
     let crash = move || {
@@ -64,11 +71,13 @@ async fn crash_with_job(url: &str, body: u32) {
     spawn_blocking(crash).await.unwrap();
 }
 
-/// Waits only briefly, so it can miss a job that another process has just added.
+/// Returns whether no job is ready. It waits only briefly, so it can miss a job that another
+/// process has just added.
 async fn is_empty(queue: &JobQueue<u32>) -> bool {
     timeout(SECOND / 5, queue.next()).await.is_err()
 }
 
+/// Runs a statement that returns a single number, on a connection of its own.
 async fn query_number(url: &str, statement: &'static str) -> i64 {
     let mut connection = AnyConnection::connect(url).await.unwrap();
     query_scalar(statement).fetch_one(&mut connection).await.unwrap()

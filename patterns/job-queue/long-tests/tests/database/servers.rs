@@ -1,4 +1,8 @@
-//! What the job queue, the event log and the lease need from a server, and how they share it.
+//! Tests what the job queue, the event log and the lease need from a database server.
+//!
+//! The three recipes share their connection code, so they are tested together. They must refuse a
+//! server or a table that they cannot use safely, and keep working with few permissions, with TLS,
+//! behind a connection pooler and across a failover.
 
 use std::fs;
 use std::time::Duration;
@@ -13,8 +17,11 @@ use test_support::{ClockShift, PgBouncer, Postgres, ReplicatedPostgres, Replicat
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use super::{POLICY, SECOND, finish_next, is_empty, lease_next, open, query_number};
+use super::{
+    POLICY, SECOND, crash_with_job, finish_next, is_empty, lease_next, open, query_number,
+};
 
+/// The three recipes, opened on the same database.
 struct Recipes {
     queue: JobQueue<u32>,
     log: EventLog,
@@ -30,6 +37,7 @@ impl Recipes {
         }
     }
 
+    /// Checks that each recipe can write and read. It can be called repeatedly.
     async fn use_each(&self) {
         self.queue.push(High, 7).await.unwrap();
         assert_eq!(finish_next(&self.queue).await, 7);
@@ -39,10 +47,12 @@ impl Recipes {
         self.log.append("order", version, &["paid"]).await.unwrap();
         assert!(!self.log.read_after(0, Duration::ZERO).await.unwrap().is_empty());
 
-        drop(timeout(60 * SECOND, self.lease.acquire("test")).await.unwrap().unwrap());
+        let guard = timeout(60 * SECOND, self.lease.acquire("test")).await.unwrap().unwrap();
+        drop(guard);
         wait_until("it is released", async || self.lease.holder().await.unwrap().is_none()).await;
     }
 
+    /// Checks that calls to each recipe fail promptly, with an error that mentions `reason`.
     async fn assert_each_fails(&self, reason: &str) {
         let errors = async {
             [
@@ -79,6 +89,8 @@ async fn an_unknown_format_stops_new_and_running_programs() {
 
         running.assert_each_fails("format version 2").await;
         assert_each_refuses_to_open(&url, "format version 2").await;
+
+        // Nothing was written, and the version was not set back.
         assert_eq!(query_number(&url, COUNT_ROWS).await, 0);
         assert_eq!(query_number(&url, "SELECT min(version) FROM format_versions").await, 2);
     })
@@ -91,6 +103,8 @@ async fn a_table_without_a_format_version_is_left_untouched() {
         for table in ["test_jobs", "events", "leases"] {
             execute(&url, &format!("CREATE TABLE {table} (body TEXT)")).await;
         }
+
+        // On PostgreSQL there is no file, so only the refusal is checked.
         let read_file = || url.strip_prefix("sqlite:").map(|path| fs::read(path).unwrap());
         let before = read_file();
 
@@ -137,14 +151,17 @@ async fn competing_appends_conflict_under_serializable_isolation() {
         let recipes = Recipes::open(&url).await;
         recipes.use_each().await;
 
+        // Four writers expect the same version. The three that lose must get a conflict, and not
+        // one of the server's serialization errors.
         for version in 0..20 {
             let mut writers = JoinSet::new();
             for _ in 0..4 {
                 let log = recipes.log.clone();
                 writers.spawn(async move { log.append("seat", version, &["sold"]).await });
             }
-            let errors: Vec<_> =
-                writers.join_all().await.into_iter().filter_map(Result::err).collect();
+            let results = writers.join_all().await;
+
+            let errors: Vec<_> = results.into_iter().filter_map(Result::err).collect();
             assert_eq!(errors.len(), 3);
             assert!(errors.iter().all(|error| matches!(error, AppendError::Conflict { .. })));
         }
@@ -165,6 +182,7 @@ async fn a_jump_of_the_servers_clock_neither_ends_nor_extends_a_lease() {
     // This lets the other process see the lease before the jump.
     assert!(timeout(2 * SECOND, other.next()).await.is_err());
 
+    // The clock jumps forward by an hour, and the live worker keeps its job.
     let now = "SELECT CAST(extract(epoch FROM now()) AS BIGINT)";
     let before = query_number(&url, now).await;
     clock.set(3_600);
@@ -172,7 +190,8 @@ async fn a_jump_of_the_servers_clock_neither_ends_nor_extends_a_lease() {
     assert!(timeout(3 * SECOND, other.next()).await.is_err(), "a live worker has lost its job");
     assert!(job.done().await.unwrap());
 
-    super::crash_with_job(&url, 8).await;
+    // The clock jumps back by an hour, and the job of a crashed worker still comes back.
+    crash_with_job(&url, 8).await;
     clock.set(0);
     assert_eq!(finish_next(&other).await, 8);
 }
@@ -196,6 +215,8 @@ async fn a_server_that_requires_tls_can_be_used() {
     Recipes::open(&url).await.use_each().await;
 }
 
+/// A pooler lends the same server connections to other clients, which must not inherit any setting,
+/// prepared statement, subscription or lock.
 #[tokio::test]
 #[ignore = "needs pgbouncer, so `.ci/nightly sql-recipes` runs it"]
 async fn nothing_is_left_on_the_connections_of_a_pooler() {
@@ -235,11 +256,13 @@ async fn a_failover_to_a_synchronous_standby_loses_nothing() {
     let lease = Lease::open(&servers.url(), "import", 60 * SECOND).await.unwrap();
     let guard = lease.acquire("first").await.unwrap();
 
+    // Until the standby is promoted, a read is refused and `done` keeps retrying.
     servers.kill_primary();
     let error = recipes.log.read_after(0, Duration::ZERO).await.unwrap_err();
     assert!(error.to_string().contains("standby"), "{error}");
     let (done, ()) = tokio::join!(job.done(), servers.promote_standby());
 
+    // The job, the event and the lease have all survived.
     assert!(done.unwrap());
     assert!(is_empty(&recipes.queue).await);
     assert_eq!(recipes.log.read_stream("order").await.unwrap().len(), 1);
@@ -256,6 +279,7 @@ async fn a_reader_is_told_when_a_failover_has_lost_its_events() {
     assert_each_refuses_to_open(&url, "synchronous_standby_names").await;
     execute(&url, "ALTER DATABASE postgres SET cookbook.allow_asynchronous_standby = on").await;
 
+    // The standby gets the first event and misses the next 50, which a reader has already seen.
     let log = EventLog::open(&url).await.unwrap();
     log.append("kept", 0, &["event"]).await.unwrap();
     servers.wait_for_standby().await;
@@ -263,11 +287,14 @@ async fn a_reader_is_told_when_a_failover_has_lost_its_events() {
     log.append("lost", 0, &["event"; 50]).await.unwrap();
     let seen = log.read_after(0, Duration::ZERO).await.unwrap();
 
+    // After the failover, the reader tries to continue from the last of the lost events.
     servers.fail_over().await;
     log.append("new", 0, &["event"; 50]).await.unwrap();
-    let result = log.read_after(seen[50].position, Duration::ZERO).await;
+    let last_seen = &seen[50];
+    let result = log.read_after(last_seen.position, Duration::ZERO).await;
     assert!(matches!(result, Err(Error::InvalidArgument(_))), "{result:?}");
 
+    // It can recover by reading from the start.
     let rebuilt = log.read_after(0, Duration::ZERO).await.unwrap();
     assert_eq!(rebuilt.iter().filter(|event| event.stream == "new").count(), 50);
 }

@@ -1,4 +1,8 @@
-//! How the queue shares its database with other programs, and what it does with unusual data.
+//! Tests how the job queue shares its database with other programs, and what it does with unusual
+//! data.
+//!
+//! `for_each_backend` runs a test on a new SQLite file and on a new PostgreSQL schema. The queue is
+//! stored in the table `test_jobs`.
 
 use std::fs;
 
@@ -50,6 +54,8 @@ async fn a_body_may_contain_any_character() {
     .await;
 }
 
+/// Two processes of an old version only know jobs that are numbers. They skip a job that is a
+/// string without using up its only attempt, and the new version runs it.
 #[tokio::test]
 async fn a_job_that_cannot_be_decoded_is_left_for_a_newer_version() {
     for_each_backend("cannot_be_decoded", async |url| {
@@ -64,6 +70,8 @@ async fn a_job_that_cannot_be_decoded_is_left_for_a_newer_version() {
         }
         assert!(is_empty(&old_versions[0]).await);
         assert_eq!(new_version.stats().await.unwrap().undecodable, 1);
+
+        // The fencing token grows by one with every lease.
         let leases = query_number(&url, "SELECT token FROM test_jobs WHERE id = 1").await;
         assert_eq!(leases, 2, "each process should try the job only once");
 
@@ -81,7 +89,8 @@ async fn a_key_that_cannot_be_stored_is_rejected() {
         let queue = open(&url, POLICY).await;
         for key in ["a\0b".to_owned(), "x".repeat(2_000)] {
             let options = Options { idempotency_key: Some(key), ..High.into() };
-            assert!(queue.push(options, 1).await.is_err());
+            let result = queue.push(options, 1).await;
+            assert!(result.is_err());
         }
     })
     .await;
@@ -115,6 +124,7 @@ async fn several_processes_can_open_a_new_database_at_once() {
     }
 }
 
+/// The table has 10,000 rows that are not due, and no index scan may read more than a few of them.
 /// Only PostgreSQL counts how many index entries a query has read.
 #[tokio::test]
 async fn polling_does_not_read_jobs_that_are_not_due() {

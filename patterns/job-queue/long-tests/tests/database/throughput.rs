@@ -1,4 +1,5 @@
-//! Measures how group commit raises the throughput as the number of callers grows.
+//! Measures how the job queue's throughput grows with the number of callers. Concurrent calls share
+//! a transaction (group commit), so more callers need fewer disk syncs per job.
 //!
 //! Run it with `cargo test --release -p job-queue-long-tests -- --ignored throughput --nocapture`.
 
@@ -9,6 +10,9 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::{POLICY, finish_next, open};
+
+const MAX_CALLS: u32 = 10_000;
+const MAX_CALLS_PER_CALLER: u32 = 100;
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "this is a measurement, not a test"]
@@ -28,12 +32,13 @@ async fn throughput() {
     .await;
 }
 
+/// Repeats `call` in `callers` concurrent tasks, and returns their combined rate.
 async fn calls_per_second<F: Future<Output = ()> + Send + 'static>(
     queue: &JobQueue<u32>,
     callers: u32,
     call: impl Fn(JobQueue<u32>) -> F + Copy + Send + 'static,
 ) -> f64 {
-    let calls_per_caller = (10_000 / callers).min(100);
+    let calls_per_caller = (MAX_CALLS / callers).min(MAX_CALLS_PER_CALLER);
     let start = Instant::now();
 
     let mut tasks = JoinSet::new();

@@ -1,0 +1,42 @@
+//! Tests of races between threads that call `try_acquire`, on the lock variant and on `PerKey`.
+//!
+//! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions, and fails
+//! if one panics or deadlocks. It returns the number of schedules, which each test checks to be
+//! sure that it explored something.
+
+use std::sync::Arc;
+use std::thread;
+use std::time::Duration;
+
+use interleave::{calls, holds, in_turn};
+
+use crate::{keyed, lock};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// `in_turn` checks that two threads get results that some sequential order of the calls gives.
+#[test]
+fn concurrent_try_acquire_calls_behave_like_sequential_ones() {
+    let schedules = in_turn(
+        || lock::RateLimiter::new(1, SECOND, 2),
+        calls![|limiter| limiter.try_acquire(), |limiter| limiter.try_acquire_many(2)],
+    );
+    assert!(schedules > 10);
+}
+
+/// A sweep removes the limiters of idle keys. If it removed Ann's between the lookup and the use,
+/// her second call would find a new, full bucket.
+#[test]
+fn a_sweep_does_not_remove_a_limiter_that_is_about_to_be_used() {
+    let schedules = holds(2, || {
+        let limiter = Arc::new(keyed::PerKey::new(1, SECOND, 1));
+        let shared = Arc::clone(&limiter);
+        // Adding a second key triggers a sweep.
+        let other = thread::spawn(move || shared.try_acquire("bob"));
+
+        assert!(limiter.try_acquire("ann").is_ok());
+        assert!(limiter.try_acquire("ann").is_err());
+        assert!(other.join().unwrap().is_ok());
+    });
+    assert!(schedules > 5);
+}
