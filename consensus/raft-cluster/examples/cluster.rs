@@ -11,7 +11,9 @@ use std::{env, fs, process, thread};
 
 use parking_lot::Mutex;
 use raft_cluster::disk::Folder;
-use raft_cluster::{Answerer, Config, Index, Machine, Network, Node, NodeId, Request, RoleName};
+use raft_cluster::{
+    Answerer, Config, Index, Machine, Network, Node, NodeId, Pending, Request, RoleName,
+};
 
 const IDS: RangeInclusive<NodeId> = 1..=3;
 /// The number of commands, each of which adds one number to the set.
@@ -41,36 +43,51 @@ fn main() -> Result<(), Box<dyn Error>> {
 /// Submits the numbers in rounds until all are acknowledged. The first rounds crash the leader.
 fn replicate_despite_crashes(nodes: &Nodes, folder: &Path) -> Result<(), Box<dyn Error>> {
     let mut remaining: Vec<u64> = (0..COMMANDS as u64).collect();
-    let mut crashes = 0;
+    for crashes in 1..=CRASHES {
+        let round = Round::submit(nodes, &remaining);
+        println!("It crashes while they are in flight.");
+        crash(nodes, round.leader);
+        let run = *IDS.end() + crashes;
+        start(nodes, folder, round.leader, run)?;
+        remaining = round.wait();
+    }
     loop {
-        let (id, node) = wait_for_leader(nodes);
-        println!("Node {id} leads. {} numbers are not acknowledged yet.", remaining.len());
-        let mut in_flight = Vec::new();
-        for &number in &remaining {
-            let command = node.submit(number.to_le_bytes());
-            in_flight.push((number, command));
-        }
-        drop(node);
-
-        let should_crash = crashes < CRASHES;
-        if should_crash {
-            println!("It crashes while they are in flight.");
-            crash(nodes, id);
-            crashes += 1;
-            let run = *IDS.end() + crashes;
-            start(nodes, folder, id, run)?;
-        }
-
-        remaining.clear();
-        for (number, command) in in_flight {
-            let outcome = command.wait();
-            if outcome.is_err() {
-                remaining.push(number);
-            }
-        }
-        if remaining.is_empty() && !should_crash {
+        remaining = Round::submit(nodes, &remaining).wait();
+        if remaining.is_empty() {
             return Ok(());
         }
+    }
+}
+
+/// The commands that were submitted to one leader.
+struct Round {
+    leader: NodeId,
+    in_flight: BTreeMap<u64, Pending<()>>,
+}
+
+impl Round {
+    /// Submits one command per number to the leader, without waiting for the results.
+    fn submit(nodes: &Nodes, numbers: &[u64]) -> Self {
+        let (leader, node) = wait_for_leader(nodes);
+        println!("Node {leader} leads. {} numbers are not acknowledged yet.", numbers.len());
+        let mut in_flight = BTreeMap::new();
+        for &number in numbers {
+            let command = node.submit(number.to_le_bytes());
+            in_flight.insert(number, command);
+        }
+        Self { leader, in_flight }
+    }
+
+    /// Waits for all commands, and returns the numbers that were not acknowledged.
+    fn wait(self) -> Vec<u64> {
+        let mut failed = Vec::new();
+        for (number, command) in self.in_flight {
+            let outcome = command.wait();
+            if outcome.is_err() {
+                failed.push(number);
+            }
+        }
+        failed
     }
 }
 
@@ -82,7 +99,8 @@ impl Machine for Numbers {
     type Answer = ();
 
     fn apply(&mut self, _: Index, command: &[u8]) {
-        self.0.extend(command.as_chunks().0.iter().copied().map(u64::from_le_bytes));
+        let (numbers, _) = command.as_chunks();
+        self.0.extend(numbers.iter().copied().map(u64::from_le_bytes));
     }
 
     fn snapshot(&self) -> Vec<u8> {
@@ -91,6 +109,7 @@ impl Machine for Numbers {
 
     fn restore(&mut self, snapshot: &[u8]) {
         self.0.clear();
+        // A snapshot has the same format as a command, and `apply` ignores the index.
         self.apply(0, snapshot);
     }
 }

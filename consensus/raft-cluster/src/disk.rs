@@ -28,6 +28,8 @@ const PIECE: u8 = 3;
 
 /// The limit on a record's size, unless a single entry is larger.
 const MAX_RECORD_BYTES: usize = 4 << 20;
+/// The limit on a record that consists of one large entry.
+const MAX_ENTRY_BYTES: usize = 256 << 20;
 /// How much of a snapshot is written at a time, while other saves wait.
 const PIECE_BYTES: usize = 256 << 10;
 
@@ -159,11 +161,7 @@ impl Folder {
 
     /// Appends records, and blocks until they are durable.
     fn force(&mut self, records: &[Encoded]) -> io::Result<()> {
-        let records = records.iter().map(|record| match record.kind {
-            VOTE => Record::carried(VOTE, &record.body),
-            kind => Record::new(kind, &record.body),
-        });
-        let records: Vec<_> = records.collect();
+        let records: Vec<_> = records.iter().map(Encoded::as_record).collect();
         self.end = self.log.force(&records).map_err(io::Error::other)?;
         Ok(())
     }
@@ -217,6 +215,13 @@ impl Encoded {
     fn new(kind: u8, value: &impl BorshSerialize) -> io::Result<Self> {
         Ok(Self { kind, body: to_vec(value)? })
     }
+
+    fn as_record(&self) -> Record<'_> {
+        match self.kind {
+            VOTE => Record::carried(VOTE, &self.body),
+            kind => Record::new(kind, &self.body),
+        }
+    }
 }
 
 /// Splits a tail into records of limited size, each of which is read back as a [`Tail`].
@@ -256,6 +261,7 @@ struct Replay {
 }
 
 impl Replay {
+    /// Applies the next record of the log.
     fn read(&mut self, kind: u8, body: &[u8]) -> io::Result<()> {
         let mut save = Save::default();
         match kind {
@@ -263,12 +269,16 @@ impl Replay {
             TAIL => {
                 let tail: Tail = from_slice(body)?;
                 let end = self.stored.base() + self.stored.entries.len() as Index;
-                self.has_gap |= tail.from > end + 1;
+                if tail.from > end + 1 {
+                    self.has_gap = true;
+                }
                 save.tail = Some(tail);
             }
             PIECE => {
                 save.snapshot = from_slice::<Piece>(body)?.join(&mut self.pieces);
-                self.has_gap &= save.snapshot.is_none();
+                if save.snapshot.is_some() {
+                    self.has_gap = false;
+                }
             }
             _ => return Err(io::Error::other("a record of an unknown kind")),
         }
@@ -278,8 +288,7 @@ impl Replay {
 }
 
 fn options(disk: u64) -> Options {
-    // One entry may be large.
-    Options { max_record: 1 << 28, ..Options::new(disk) }
+    Options { max_record: MAX_ENTRY_BYTES, ..Options::new(disk) }
 }
 
 impl fmt::Debug for Folder {

@@ -81,7 +81,7 @@ pub(crate) struct Identity {
     refused: Notify,
 }
 
-/// Returns a number from the operating system's randomness, which differs between processes.
+/// Returns a random number that differs between processes. It is never 0, which stands for no ID.
 pub(crate) fn random_id() -> u64 {
     RandomState::new().hash_one(()).max(1)
 }
@@ -132,11 +132,22 @@ impl Record {
         if mark.disk != self.disk {
             return Some("was wiped or replaced");
         }
-        let position = mark.run.checked_sub(self.first_run)? as usize;
+        if mark.run < self.first_run {
+            // That run has been forgotten, so the mark cannot be checked.
+            return None;
+        }
+        let position = (mark.run - self.first_run) as usize;
         let knows_run = self.runs.get(position).is_some_and(|run| run.token == mark.token);
         let next_run = self.runs.get(position + 1);
         let lost_records = next_run.is_some_and(|run| run.progress_at_start < mark.progress);
         (!knows_run || lost_records).then_some("is an old copy")
+    }
+
+    /// Returns the mark of the current run at the given progress.
+    fn current_mark(&self, progress: u64) -> Mark {
+        let last = self.runs.len() - 1;
+        let run = self.first_run + last as u64;
+        Mark { disk: self.disk, run, token: self.runs[last].token, progress }
     }
 }
 
@@ -205,19 +216,13 @@ impl Identity {
             self.refused.notify_one();
             return Err(refusal);
         }
-        let last = record.runs.len() - 1;
-        Ok(Mark {
-            disk: record.disk,
-            run: record.first_run + last as u64,
-            token: record.runs[last].token,
-            progress: self.progress(),
-        })
+        Ok(record.current_mark(self.progress()))
     }
 
     /// Waits until this node is refused, and returns the reason. Only one task may wait.
     pub(crate) async fn refusal(&self) -> String {
         self.refused.notified().await;
-        self.record.lock().refusal.clone().unwrap_or_default()
+        self.record.lock().refusal.clone().expect("the refusal is set before the notification")
     }
 
     /// Remembers a peer that has passed its own check.

@@ -146,21 +146,8 @@ impl Log {
         entries: Vec<Entry>,
         committed: Index,
     ) -> Result<Option<Index>, AppendError> {
-        // Compacted entries were committed, so they match every leader's.
-        if previous.index > self.base.index && self.term(previous.index) != Some(previous.term) {
-            if previous.index <= committed {
-                return Err(AppendError::Committed);
-            }
-            let next = match self.term(previous.index) {
-                None => self.last().index + 1,
-                Some(term) => self.first_of(term).max(committed + 1),
-            };
-            return Err(AppendError::Differs(next));
-        }
-        let is_present = |(entry, index): &(&Entry, Index)| {
-            *index < self.base.index || self.term(*index) == Some(entry.term)
-        };
-        let present = entries.iter().zip(previous.index + 1..).take_while(is_present).count();
+        self.check_previous(previous, committed)?;
+        let present = self.count_present(previous.index + 1, &entries);
         if present == entries.len() {
             return Ok(None);
         }
@@ -168,12 +155,41 @@ impl Log {
         if first <= committed {
             return Err(AppendError::Committed);
         }
-        self.entries.truncate((first - self.base.index - 1) as usize);
-        self.members.retain(|change| change.index < first);
+        self.truncate(first);
         for entry in entries.into_iter().skip(present) {
             self.push(entry);
         }
         Ok(Some(first))
+    }
+
+    /// Checks that this log matches the leader's up to `previous`.
+    fn check_previous(&self, previous: Position, committed: Index) -> Result<(), AppendError> {
+        // Compacted entries were committed, so they match every leader's.
+        if previous.index <= self.base.index || self.term(previous.index) == Some(previous.term) {
+            return Ok(());
+        }
+        if previous.index <= committed {
+            return Err(AppendError::Committed);
+        }
+        let next = match self.term(previous.index) {
+            None => self.last().index + 1,
+            Some(term) => self.first_of(term).max(committed + 1),
+        };
+        Err(AppendError::Differs(next))
+    }
+
+    /// Counts the leading `entries`, which begin at index `from`, that the log has or has compacted.
+    fn count_present(&self, from: Index, entries: &[Entry]) -> usize {
+        let is_present = |(entry, index): &(&Entry, Index)| {
+            *index < self.base.index || self.term(*index) == Some(entry.term)
+        };
+        entries.iter().zip(from..).take_while(is_present).count()
+    }
+
+    /// Removes the entries from index `from` on, and undoes their membership changes.
+    fn truncate(&mut self, from: Index) {
+        self.entries.truncate((from - self.base.index - 1) as usize);
+        self.members.retain(|change| change.index < from);
     }
 
     /// Returns the first index of a term.
@@ -221,15 +237,22 @@ impl Log {
     pub fn compact(&mut self, upto: Index, keep_bytes: usize) -> Option<impl Sized + use<>> {
         let removable_end = self.end_of(upto).saturating_sub(keep_bytes as u64);
         let count = self.entries.partition_point(|slot| slot.end <= removable_end);
-        let last = &self.entries[count.checked_sub(1)?];
-        self.base.term = last.entry.term;
+        if count == 0 {
+            return None;
+        }
+        let last = &self.entries[count - 1];
+        self.base = Position { term: last.entry.term, index: self.base.index + count as Index };
         self.compacted_bytes = last.end;
-        self.base.index += count as Index;
+        self.compact_members();
         let rest = self.entries.split_off(count);
+        Some(mem::replace(&mut self.entries, rest))
+    }
+
+    /// Forgets all memberships up to the base, except for the one that applies there.
+    fn compact_members(&mut self) {
         let later = self.members.partition_point(|change| change.index <= self.base.index);
         self.members.drain(..later - 1);
         self.members[0].index = self.base.index;
-        Some(mem::replace(&mut self.entries, rest))
     }
 
     /// Returns the offset of an index in `entries`, or `None` if it has been compacted.

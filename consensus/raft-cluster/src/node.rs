@@ -25,7 +25,7 @@ use crate::rules::{Core, RoleName};
 use crate::stored::Stored;
 use crate::traits::{Answerer, Disk, Machine, Network};
 use crate::types::{Index, NodeId, Position, Term};
-use state::{HeldReply, OutcomeReceiver, Query, State};
+use state::{ConfirmedRead, HeldReply, OutcomeReceiver, Query, State, UnconfirmedRead};
 use threads::{Shared, YIELDS_BEFORE_BLOCKING};
 
 /// The read index of a query that need not wait for any entry.
@@ -123,7 +123,7 @@ impl<M: Machine> Node<M> {
         self.query(read, |state, query| {
             let read = state.core.read()?;
             if let Some(query) = query.take() {
-                state.unconfirmed.push_back((read, query));
+                state.unconfirmed.push_back(UnconfirmedRead { read, query });
             }
             Ok(())
         })
@@ -144,7 +144,7 @@ impl<M: Machine> Node<M> {
     ) -> Result<R, Error> {
         self.query(read, |state, query| {
             if let Some(query) = query.take() {
-                state.confirmed.push((ANY_INDEX, query));
+                state.confirmed.push(ConfirmedRead { index: ANY_INDEX, query });
             }
             Ok(())
         })
@@ -258,24 +258,29 @@ impl<M: Machine> Node<M> {
     /// Calls `then` with the term and the read index, once a majority has confirmed that this node
     /// leads and the index has been applied. Drops `then` if this node does not lead.
     pub(crate) fn confirm_leadership(&self, then: impl FnOnce(Term, Index) + Send + 'static) {
+        // Kept outside of the closure, so that an unused `then` is not dropped under the lock.
         let mut then = Some(then);
         self.shared.with(|state, _| {
             let Ok(read) = state.core.read() else { return };
             let Some(then) = then.take() else { return };
             let term = state.core.term();
-            state.unconfirmed.push_back((read, Box::new(move |_| then(term, read.index))));
+            let query: Query<M> = Box::new(move |_| then(term, read.index));
+            state.unconfirmed.push_back(UnconfirmedRead { read, query });
         });
     }
 
     /// Runs `query` on the machine's thread, or drops it if the node stops first.
     pub(crate) fn inspect(&self, query: impl FnOnce(&M) + Send + 'static) {
-        self.shared.with(|state, _| state.confirmed.push((ANY_INDEX, Box::new(query))));
+        self.shared.with(|state, _| {
+            state.confirmed.push(ConfirmedRead { index: ANY_INDEX, query: Box::new(query) });
+        });
     }
 
     /// Sets the function that is called after the role, term, leader or own membership has changed,
     /// and after the node has stopped.
     pub(crate) fn on_change(&self, observer: impl Fn() + Send + Sync + 'static) {
-        assert!(self.shared.observer.set(Box::new(observer)).is_ok(), "there is only one observer");
+        let registered = self.shared.observer.set(Box::new(observer));
+        assert!(registered.is_ok(), "there is only one observer");
     }
 }
 

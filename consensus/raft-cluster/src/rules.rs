@@ -31,7 +31,7 @@ use crate::snapshot::Snapshot;
 use crate::stored::Stored;
 use crate::types::{HardState, Index, NodeId, Position, Term};
 use role::Role;
-use save::Saves;
+use save::{NO_SAVE, Saves};
 
 pub use commit::Committed;
 pub use read::Read;
@@ -130,9 +130,9 @@ impl Core {
         let is_second_leader =
             term == self.hard_state.term && self.leader().is_some_and(|leader| leader != from);
         let (answer, save) = match request {
-            Request::Vote(request) => (self.on_vote(now, from, request), 0),
-            Request::TimeoutNow { .. } => (self.on_timeout_now(now, from, term), 0),
-            _ if term < self.hard_state.term => (Answer::No, 0),
+            Request::Vote(request) => (self.on_vote(now, from, request), NO_SAVE),
+            Request::TimeoutNow { .. } => (self.on_timeout_now(now, from, term), NO_SAVE),
+            _ if term < self.hard_state.term => (Answer::No, NO_SAVE),
             _ if is_second_leader => return None,
             Request::Append(request) => self.on_append(now, from, request)?,
             Request::InstallSnapshot { piece, .. } => {
@@ -140,6 +140,7 @@ impl Core {
             }
         };
         let reply = Reply { term: self.hard_state.term, answer };
+        // Every reply reveals the term, and maybe a vote, so those must be durable too.
         Some((reply, save.max(self.saves.of_hard_state())))
     }
 

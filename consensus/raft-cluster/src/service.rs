@@ -232,6 +232,7 @@ impl<M: Machine> Service<M> {
         self.read_after(self.caught_up(), read).await
     }
 
+    /// Waits for `ready`, and then runs `read` on the machine's thread. A panic goes to the caller.
     async fn read_after<R: Send + 'static>(
         &self,
         ready: impl Future<Output = Result<(), Error>>,
@@ -241,8 +242,8 @@ impl<M: Machine> Service<M> {
             ready.await?;
             let (sender, result) = oneshot::channel();
             self.router.node.inspect(move |replica| {
-                let _ =
-                    sender.send(panic::catch_unwind(AssertUnwindSafe(|| read(&replica.machine))));
+                let outcome = panic::catch_unwind(AssertUnwindSafe(|| read(&replica.machine)));
+                let _ = sender.send(outcome);
             });
             result.await.map_err(|_| Error::Stopped)
         };
@@ -405,11 +406,11 @@ impl<M: Machine> Service<M> {
     /// Returns the connected voter with the longest log, if this node leads.
     fn best_successor(&self) -> Option<NodeId> {
         let status = self.status()?;
-        let voters = self.members().into_iter().filter(|member| member.is_voter);
-        let connected = voters.filter(|member| member.connection_error.is_none());
-        let matched =
-            connected.filter_map(|member| Some((status.matched.get(&member.id)?, member.id)));
-        matched.max().map(|(_, id)| id)
+        let is_eligible = |member: &Member| member.is_voter && member.connection_error.is_none();
+        let candidates = self.members().into_iter().filter(is_eligible).map(|member| member.id);
+        // `matched` has only a leader's peers, which rules out this node.
+        let peers = candidates.filter(|id| status.matched.contains_key(id));
+        peers.max_by_key(|id| status.matched[id])
     }
 
     /// Waits until the node has stopped, and returns the reason.

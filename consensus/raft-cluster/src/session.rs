@@ -13,10 +13,17 @@ use std::collections::{BTreeMap, VecDeque};
 pub struct Sessions<K, R, A> {
     /// The number of answers to remember.
     capacity: usize,
-    answers: BTreeMap<K, (R, A)>,
+    answers: BTreeMap<K, Applied<R, A>>,
     /// The keys, oldest first. Eviction must depend on the log and not on a clock, so that all
     /// nodes remember the same keys.
     order: VecDeque<K>,
+}
+
+/// A request that has been applied, and its answer.
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct Applied<R, A> {
+    request: R,
+    answer: A,
 }
 
 /// The key has been used for a different request, so this request was not applied.
@@ -42,15 +49,15 @@ impl<K: Ord + Clone, R: PartialEq, A> Sessions<K, R, A> {
     ///
     /// If the key has been used for a different request.
     pub fn once(&mut self, key: &K, request: R, apply: impl FnOnce(&R) -> A) -> Result<&A, Reused> {
-        let is_new = match self.answers.get(key) {
-            Some((done, _)) if *done != request => return Err(Reused),
-            known => known.is_none(),
-        };
-        if is_new {
-            let answer = apply(&request);
-            self.remember(key.clone(), request, answer);
+        match self.answers.get(key) {
+            Some(applied) if applied.request != request => return Err(Reused),
+            Some(_) => {}
+            None => {
+                let answer = apply(&request);
+                self.remember(key.clone(), request, answer);
+            }
         }
-        Ok(&self.answers[key].1)
+        Ok(&self.answers[key].answer)
     }
 
     /// Restores one answer. Call it in the order that [`answers`](Self::answers) returned.
@@ -60,13 +67,13 @@ impl<K: Ord + Clone, R: PartialEq, A> Sessions<K, R, A> {
             self.answers.remove(&oldest);
         }
         self.order.push_back(key.clone());
-        self.answers.insert(key, (request, answer));
+        self.answers.insert(key, Applied { request, answer });
     }
 
     /// Returns all keys, requests and answers, oldest first, for a snapshot.
     pub fn answers(&self) -> impl Iterator<Item = (&K, &R, &A)> {
         self.order.iter().map(|key| {
-            let (request, answer) = &self.answers[key];
+            let Applied { request, answer } = &self.answers[key];
             (key, request, answer)
         })
     }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use crate::network::Link;
 use crate::process::{NodeId, Process};
+use crate::rng::Rng;
 use crate::world::World;
 
 /// A probability of one half, in parts per thousand.
@@ -48,6 +49,21 @@ pub struct Chaos {
     pub max_write_delay: Duration,
     /// The largest drift of a clock, in parts per million.
     pub max_drift: u32,
+}
+
+/// The random parameters of all kinds of faults.
+///
+/// Every fault draws all of them, so changing one fault does not affect the later ones.
+struct Parameters<'a> {
+    node: NodeId,
+    /// The other end of a link that is cut.
+    other: NodeId,
+    /// One side of a partition.
+    group: Vec<NodeId>,
+    max_write_delay: Duration,
+    drift: i32,
+    /// `None` if [`Chaos::links`] is empty.
+    link: Option<&'a Link>,
 }
 
 impl Default for Chaos {
@@ -104,25 +120,34 @@ impl Chaos {
         }
     }
 
-    fn inject<P: Process>(&self, world: &mut World<P>, fault: Fault) {
-        let ids: Vec<NodeId> = world.ids().collect();
-        let rng = &mut world.chaos_rng;
-
-        // Every fault draws all parameters, so changing one fault does not affect the later ones.
-        let Some(&node) = rng.pick(&ids) else { return };
-        let Some(&other) = rng.pick(&ids) else { return };
+    /// Returns `None` if there are no nodes. The order of the draws determines what a seed does.
+    fn draw_parameters(&self, ids: &[NodeId], rng: &mut Rng) -> Option<Parameters<'_>> {
+        let node = *rng.pick(ids)?;
+        let other = *rng.pick(ids)?;
         let mut group = Vec::new();
-        for &id in &ids {
+        for &id in ids {
             let is_in_group = rng.chance(EVEN_ODDS);
             if is_in_group {
                 group.push(id);
             }
         }
-        let write_delay = rng.duration(&(Duration::ZERO..=self.max_write_delay));
+
+        let slow_write = rng.duration(&(Duration::ZERO..=self.max_write_delay));
         let is_disk_slow = rng.chance(EVEN_ODDS);
+        let max_write_delay = if is_disk_slow { slow_write } else { Duration::ZERO };
+
+        // The drift is uniform in `-max_drift..=max_drift`.
         let drift_offset = rng.below(2 * u64::from(self.max_drift) + 1);
-        let drift = drift_offset.cast_signed() - i64::from(self.max_drift);
+        let drift = (drift_offset.cast_signed() - i64::from(self.max_drift)) as i32;
+
         let link = rng.pick(&self.links);
+        Some(Parameters { node, other, group, max_write_delay, drift, link })
+    }
+
+    fn inject<P: Process>(&self, world: &mut World<P>, fault: Fault) {
+        let ids: Vec<NodeId> = world.ids().collect();
+        let Some(parameters) = self.draw_parameters(&ids, &mut world.chaos_rng) else { return };
+        let Parameters { node, other, group, max_write_delay, drift, link } = parameters;
 
         match fault {
             Fault::Crash | Fault::Pause | Fault::SlowDisk | Fault::Drift
@@ -138,11 +163,8 @@ impl Chaos {
                     world.set_links(link.clone());
                 }
             }
-            Fault::SlowDisk => {
-                let longest = if is_disk_slow { write_delay } else { Duration::ZERO };
-                world.set_disk(node, Duration::ZERO..=longest);
-            }
-            Fault::Drift => world.set_drift(node, drift as i32),
+            Fault::SlowDisk => world.set_disk(node, Duration::ZERO..=max_write_delay),
+            Fault::Drift => world.set_drift(node, drift),
         }
     }
 

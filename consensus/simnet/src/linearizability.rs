@@ -157,8 +157,8 @@ struct Search<'a, M: Model> {
     operations: &'a [Operation<M::Op, M::Answer>],
     /// The calls and answers of the operations that are not in `order`.
     timeline: Timeline,
-    /// The order so far: each operation, with the state before it.
-    order: Vec<(usize, M::State)>,
+    /// The order so far.
+    order: Vec<Step<M::State>>,
     /// The state after the operations in `order`.
     state: M::State,
     /// The number of answered operations that are not in `order`. The search succeeds at 0.
@@ -166,8 +166,16 @@ struct Search<'a, M: Model> {
     /// Each set of operations that has been tried, with the state that it led to. Reaching the same
     /// pair in a different order would fail in the same way.
     visited: HashSet<(OperationSet, M::State)>,
+    /// The longest order that has led to a dead end.
     longest: Vec<usize>,
+    /// The operation that had to follow `longest`. It is set at the first dead end.
     stuck: usize,
+}
+
+/// An operation in the order, with what is needed to undo it.
+struct Step<S> {
+    index: usize,
+    previous_state: S,
 }
 
 impl<'a, M: Model> Search<'a, M> {
@@ -192,6 +200,8 @@ impl<'a, M: Model> Search<'a, M> {
         }
     }
 
+    /// Walks along the timeline and tries each call as the next operation. After a call has been
+    /// added to the order, the walk starts again at the earliest remaining event.
     fn run(mut self, max_steps: u64) -> Verdict {
         let mut steps = 0;
         let mut event = self.timeline.first();
@@ -240,13 +250,13 @@ impl<'a, M: Model> Search<'a, M> {
             self.remaining -= 1;
         }
         let previous_state = mem::replace(&mut self.state, state);
-        self.order.push((index, previous_state));
+        self.order.push(Step { index, previous_state });
         true
     }
 
     /// Removes the last operation from the order, and returns it.
     fn pop(&mut self) -> Option<usize> {
-        let (index, previous_state) = self.order.pop()?;
+        let Step { index, previous_state } = self.order.pop()?;
         self.state = previous_state;
         if self.operations[index].answered.is_some() {
             self.remaining += 1;
@@ -263,6 +273,6 @@ impl<'a, M: Model> Search<'a, M> {
     }
 
     fn current_order(&self) -> Vec<usize> {
-        self.order.iter().map(|(index, _)| *index).collect()
+        self.order.iter().map(|step| step.index).collect()
     }
 }

@@ -35,6 +35,7 @@ pub(crate) fn client_address(base_port: u16, id: NodeId) -> SocketAddr {
     ([127, 0, 0, 1], base_port + id as u16).into()
 }
 
+/// The three peer ports follow the three client ports.
 pub(crate) fn peer_address(base_port: u16, id: NodeId) -> SocketAddr {
     client_address(base_port + 3, id)
 }

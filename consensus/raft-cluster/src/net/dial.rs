@@ -11,7 +11,7 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 
 use super::endpoint::{Connection, Endpoint};
-use super::greeting::Greeting;
+use super::greeting::{Greeting, Purpose};
 use super::outbox::Outbox;
 use super::stream::Stream;
 use crate::types::NodeId;
@@ -24,6 +24,7 @@ pub(super) async fn keep_connected(
 ) {
     loop {
         let address = addresses.wait_for(Option::is_some).await.map(|address| address.clone());
+        // This fails when the network has stopped.
         let Ok(Some(address)) = address else { return };
         let ended = select! {
             ended = carry_requests(&endpoint, peer, &address) => ended,
@@ -49,7 +50,7 @@ fn report(endpoint: &Endpoint, peer: NodeId, address: &str, error: &str) {
 
 /// Connects, then sends requests and receives replies until the connection ends.
 async fn carry_requests(endpoint: &Endpoint, peer: NodeId, address: &str) -> Result<(), String> {
-    let connection = connect(endpoint, peer, address, false).await?;
+    let connection = connect(endpoint, peer, address, Purpose::Raft).await?;
     let (outbox, frames) = Outbox::new(endpoint.options.max_pending_bytes);
     if let Some(state) = endpoint.peers.lock().get_mut(&peer) {
         state.outbox = Arc::downgrade(&outbox);
@@ -65,7 +66,7 @@ pub(super) async fn connect(
     endpoint: &Endpoint,
     peer: NodeId,
     address: &str,
-    is_for_application: bool,
+    purpose: Purpose,
 ) -> Result<Connection, String> {
     let limit = endpoint.options.timeout;
     let socket = within(limit, "the peer cannot be reached", TcpStream::connect(address)).await?;
@@ -77,7 +78,7 @@ pub(super) async fn connect(
         }
     };
     let greet = async {
-        Greeting { is_for_application, ..endpoint.greeting(peer) }.write(&mut stream).await?;
+        Greeting { purpose, ..endpoint.greeting(peer) }.write(&mut stream).await?;
         Greeting::read(&mut stream).await
     };
     let greeting = within(limit, "the peer sent no greeting", greet).await?;

@@ -11,7 +11,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::spawn_blocking;
 
 use super::frame::{self, Frame};
-use super::greeting::Greeting;
+use super::greeting::{Greeting, Purpose};
 use super::handshake;
 use super::local::{IncomingCall, Local};
 use super::options::Options;
@@ -20,6 +20,10 @@ use super::stream::Stream;
 use crate::identity::Identity;
 use crate::types::NodeId;
 
+const OTHER_DISK: &str = "a node with that ID was seen with another disk; either two nodes have the \
+                          same ID, or one has lost its disk and must join with a new ID";
+
+/// This node's side of all its connections.
 #[derive(Debug)]
 pub(super) struct Endpoint {
     pub(super) options: Options,
@@ -114,37 +118,42 @@ impl Endpoint {
             disk: self.options.disk,
             to,
             info: self.options.info.clone(),
-            is_for_application: false,
+            purpose: Purpose::Raft,
         }
     }
 
     /// Accepts a node's greeting, or returns the reason for refusing it. A node has at most one
-    /// incoming Raft connection, so `connection` replaces and closes the previous one.
+    /// incoming Raft connection, so `connection` replaces and closes the previous one. It is `None`
+    /// for a greeting on any other kind of connection.
     pub(super) async fn admit(
         &self,
         other: &Greeting,
         connection: Option<oneshot::Sender<()>>,
     ) -> Result<(), &'static str> {
-        let Greeting { node, disk, ref info, .. } = *other;
+        let Greeting { node, disk, .. } = *other;
         self.check_ids(other)?;
         let local = self.local();
         // `admits` may write to the disk.
         let admits = spawn_blocking(move || local.is_none_or(|local| local.admits(node, disk)));
         let is_admitted = admits.await.unwrap_or(false);
 
-        let is_peer = |node| self.address_of(node).is_some();
         let mut known = self.known.lock();
-        known.retain(|id, known| known.is_connected() || known.was_peer && is_peer(*id));
-        if !is_admitted || known.get(&node).is_some_and(|known| known.disk != disk) {
-            return Err(
-                "a node with that ID was seen with another disk; either two nodes have the \
-                        same ID, or one has lost its disk and must join with a new ID",
-            );
+        known.retain(|id, known| known.is_connected() || (known.was_peer && self.is_peer(*id)));
+        let has_other_disk = known.get(&node).is_some_and(|known| known.disk != disk);
+        if !is_admitted || has_other_disk {
+            return Err(OTHER_DISK);
         }
+
         let previous = known.remove(&node).and_then(|known| known.connection);
         let connection = connection.or(previous);
-        known.insert(node, Known { disk, info: info.clone(), was_peer: is_peer(node), connection });
+        let was_peer = self.is_peer(node);
+        known.insert(node, Known { disk, info: other.info.clone(), was_peer, connection });
         Ok(())
+    }
+
+    /// Returns whether this node currently dials `node`.
+    fn is_peer(&self, node: NodeId) -> bool {
+        self.address_of(node).is_some()
     }
 
     /// Checks that a greeting comes from another node of this cluster, and is meant for this node.

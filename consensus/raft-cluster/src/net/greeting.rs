@@ -30,15 +30,27 @@ pub(super) struct Greeting {
     /// The node that the sender expects to reach.
     pub(super) to: NodeId,
     pub(super) info: String,
-    /// Whether the connection comes from `Wire::open` and carries no Raft messages.
+    /// Sent as the magic, and not as a part of the body.
     #[borsh(skip)]
-    pub(super) is_for_application: bool,
+    pub(super) purpose: Purpose,
+}
+
+/// What a connection carries.
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
+pub(super) enum Purpose {
+    #[default]
+    Raft,
+    /// The program's own messages. Such a connection comes from `Wire::open`.
+    Application,
 }
 
 impl Greeting {
     pub(super) async fn write(&self, to: &mut Box<dyn Stream>) -> io::Result<()> {
         let body = to_vec(self)?;
-        let magic = if self.is_for_application { APPLICATION_MAGIC } else { RAFT_MAGIC };
+        let magic = match self.purpose {
+            Purpose::Raft => RAFT_MAGIC,
+            Purpose::Application => APPLICATION_MAGIC,
+        };
         let header = to_vec(&(magic, VERSION, body.len() as u16))?;
         to.write_all(&[header, body].concat()).await?;
         to.flush().await
@@ -53,14 +65,16 @@ impl Greeting {
         }
         read?;
         let (magic, version, length): ([u8; 8], u16, u16) = from_slice(&header)?;
-        if ![RAFT_MAGIC, APPLICATION_MAGIC].contains(&magic) {
-            return Err(invalid("the other side is not a Raft node"));
-        }
+        let purpose = match magic {
+            RAFT_MAGIC => Purpose::Raft,
+            APPLICATION_MAGIC => Purpose::Application,
+            _ => return Err(invalid("the other side is not a Raft node")),
+        };
         if version != VERSION {
             return Err(invalid("the two nodes speak different versions; upgrade the older one"));
         }
         let mut body = vec![0; length.into()];
         from.read_exact(&mut body).await?;
-        Ok(Self { is_for_application: magic == APPLICATION_MAGIC, ..from_slice(&body)? })
+        Ok(Self { purpose, ..from_slice(&body)? })
     }
 }

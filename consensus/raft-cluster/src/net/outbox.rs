@@ -77,6 +77,7 @@ impl Outbox {
         Some(receiver)
     }
 
+    /// Numbers a frame and queues it. Returns `None`, and drops `recipient`, if the outbox is full.
     fn send(&self, frame: impl FnOnce(u64) -> Frame, recipient: Recipient) -> Option<()> {
         let number = self.next_number.fetch_add(1, Ordering::Relaxed);
         let bytes = frame(number).to_bytes();

@@ -12,7 +12,7 @@ use tokio::time::{sleep, timeout};
 
 use super::endpoint::{Connection, Endpoint};
 use super::frame::{Frame, invalid};
-use super::greeting::Greeting;
+use super::greeting::{Greeting, Purpose};
 use super::local::IncomingCall;
 use super::outbox::MAX_UNANSWERED;
 use super::stream::Stream;
@@ -84,14 +84,18 @@ async fn handle(endpoint: Arc<Endpoint>, socket: TcpStream, evicted: oneshot::Re
     }
 }
 
-/// Reads the greeting, and answers with this node's own or with the reason for refusing.
+/// Reads the greeting, and answers with this node's own or with the reason for refusing. Returns
+/// `None` if the connection was refused or has failed.
 async fn accept(endpoint: &Endpoint, socket: TcpStream) -> Option<Accepted> {
     let _ = socket.set_nodelay(true);
     let mut stream: Box<dyn Stream> = match &endpoint.options.tls {
         None => Box::new(socket),
         Some(tls) => match tls.accept(socket).await {
             Ok(stream) => stream,
-            Err(socket) => return close_gently(Box::new(socket)).await,
+            Err(socket) => {
+                close_gently(Box::new(socket)).await;
+                return None;
+            }
         },
     };
     let (keep_open, replaced) = oneshot::channel();
@@ -101,18 +105,19 @@ async fn accept(endpoint: &Endpoint, socket: TcpStream) -> Option<Accepted> {
             // Not a warning, because any host can trigger it. The side that dialed logs one.
             tracing::debug!(node = endpoint.options.node, reason, "refused a connection");
             Greeting { info: reason, ..Greeting::default() }.write(&mut stream).await.ok()?;
-            return close_gently(stream).await;
+            close_gently(stream).await;
+            return None;
         }
     };
     endpoint.greeting(greeting.node).write(&mut stream).await.ok()?;
     let connection = endpoint.establish(&greeting, stream).await.ok()?;
-    if greeting.is_for_application {
-        Some(Accepted::Application(connection))
-    } else {
-        Some(Accepted::Raft { connection, replaced })
+    match greeting.purpose {
+        Purpose::Raft => Some(Accepted::Raft { connection, replaced }),
+        Purpose::Application => Some(Accepted::Application(connection)),
     }
 }
 
+/// Reads the greeting, and admits its sender or returns the reason for refusing it.
 async fn check_greeting(
     endpoint: &Endpoint,
     stream: &mut Box<dyn Stream>,
@@ -125,17 +130,16 @@ async fn check_greeting(
     if !stream.may_be(greeting.node) {
         return Err("the certificate is that of another node; node 7 has one for node-7".into());
     }
-    let raft_connection = (!greeting.is_for_application).then_some(keep_open);
+    let raft_connection = (greeting.purpose == Purpose::Raft).then_some(keep_open);
     endpoint.admit(&greeting, raft_connection).await?;
     Ok(greeting)
 }
 
 /// Drains a refused connection. Closing it with unread data would reset it, and the other side
 /// might never see the reason.
-async fn close_gently(mut stream: Box<dyn Stream>) -> Option<Accepted> {
-    stream.shutdown().await.ok()?;
+async fn close_gently(mut stream: Box<dyn Stream>) {
+    let Ok(()) = stream.shutdown().await else { return };
     let _ = tokio::io::copy(&mut stream.take(MAX_DRAINED_BYTES), &mut tokio::io::sink()).await;
-    None
 }
 
 /// Passes each request to the local node or service, and sends the reply when it is ready.

@@ -9,6 +9,7 @@ use tokio::sync::watch;
 
 use super::dial;
 use super::endpoint::{Endpoint, Peer};
+use super::greeting::Purpose;
 use super::outbox::{CallError, Outbox};
 use super::stream::Stream;
 use crate::message::Request;
@@ -88,7 +89,7 @@ impl Wire {
         let address = self.endpoint.address_of(peer);
         let address =
             address.ok_or_else(|| io::Error::other("no address of this node is known"))?;
-        let connection = dial::connect(&self.endpoint, peer, &address, true).await;
+        let connection = dial::connect(&self.endpoint, peer, &address, Purpose::Application).await;
         Ok(connection.map_err(io::Error::other)?.stream)
     }
 

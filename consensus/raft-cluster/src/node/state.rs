@@ -21,10 +21,9 @@ pub(super) struct State<M: Machine> {
     pub(super) core: Core,
     /// The callers that wait until their entry, or another one at its index, is applied.
     proposals: BTreeMap<(Index, Term), OutcomeSender<M::Answer>>,
-    /// Reads that a majority has not confirmed yet, oldest first.
-    pub(super) unconfirmed: VecDeque<(Read, Query<M>)>,
-    /// Reads that can run once the machine has applied their index.
-    pub(super) confirmed: Vec<(Index, Query<M>)>,
+    /// Oldest first, which is the order in which they are confirmed.
+    pub(super) unconfirmed: VecDeque<UnconfirmedRead<M>>,
+    pub(super) confirmed: Vec<ConfirmedRead<M>>,
     pub(super) held: Vec<HeldReply>,
     /// The last entry that the machine has applied.
     pub(super) applied: Index,
@@ -43,6 +42,24 @@ pub(super) type OutcomeReceiver<A> = Receiver<Outcome<A>>;
 
 /// Reads the machine and delivers the result. Dropping it tells the caller that the read failed.
 pub(super) type Query<M> = Box<dyn FnOnce(&M) + Send>;
+
+/// A read that waits until a majority has confirmed that this node leads.
+pub(super) struct UnconfirmedRead<M> {
+    pub(super) read: Read,
+    pub(super) query: Query<M>,
+}
+
+/// A read that can run once the machine has applied `index`.
+pub(super) struct ConfirmedRead<M> {
+    pub(super) index: Index,
+    pub(super) query: Query<M>,
+}
+
+/// A caller that waits to learn whether its entry was applied at `position`.
+pub(super) struct Proposal<A> {
+    pub(super) position: Position,
+    pub(super) outcome: OutcomeSender<A>,
+}
 
 /// A reply to another node, which must not be sent before save number `save` is durable.
 pub(super) struct HeldReply {
@@ -88,7 +105,7 @@ pub(super) struct DiskJob {
 pub(super) struct MachineJob<M: Machine> {
     pub(super) committed: Committed,
     /// The proposals at these indexes, in order.
-    pub(super) proposals: VecDeque<(Position, OutcomeSender<M::Answer>)>,
+    pub(super) proposals: VecDeque<Proposal<M::Answer>>,
     pub(super) queries: Vec<Query<M>>,
 }
 
@@ -138,20 +155,20 @@ impl<M: Machine> State<M> {
     /// Moves newly confirmed reads to `confirmed`, and returns the reads that have failed.
     fn advance_reads(&mut self) -> Vec<Query<M>> {
         let mut failed = Vec::new();
-        while let Some((read, query)) = self.unconfirmed.pop_front() {
+        while let Some(UnconfirmedRead { read, query }) = self.unconfirmed.pop_front() {
             match self.core.confirms(&read) {
-                Some(true) => self.confirmed.push((read.index, query)),
+                Some(true) => self.confirmed.push(ConfirmedRead { index: read.index, query }),
                 None => failed.push(query),
                 Some(false) => {
-                    self.unconfirmed.push_front((read, query));
+                    self.unconfirmed.push_front(UnconfirmedRead { read, query });
                     break;
                 }
             }
         }
         if !self.core.is_leader() {
             // The entries that they wait for may never be applied on this node.
-            let stranded = self.confirmed.extract_if(.., |(index, _)| *index > self.applied);
-            failed.extend(stranded.map(|(_, query)| query));
+            let stranded = self.confirmed.extract_if(.., |read| read.index > self.applied);
+            failed.extend(stranded.map(|read| read.query));
         }
         failed
     }
@@ -185,7 +202,7 @@ impl<M: Machine> State<M> {
     }
 
     pub(super) fn has_machine_job(&self) -> bool {
-        let can_read = self.confirmed.iter().any(|(index, _)| *index <= self.applied);
+        let can_read = self.confirmed.iter().any(|read| read.index <= self.applied);
         self.core.ready() > self.applied || can_read
     }
 
@@ -194,11 +211,22 @@ impl<M: Machine> State<M> {
             return None;
         }
         let committed = self.core.committed(self.applied, MAX_BATCH);
-        let last = committed.last();
-        let proposals = self.proposals.extract_if(..=(last, Term::MAX), |_, _| true);
-        let proposals = proposals.map(|((index, term), sender)| (Position { term, index }, sender));
-        let queries = self.confirmed.extract_if(.., |(index, _)| *index <= last);
-        let queries = queries.map(|(_, query)| query);
-        Some(MachineJob { committed, proposals: proposals.collect(), queries: queries.collect() })
+        let proposals = self.take_proposals(committed.last());
+        let queries = self.take_queries(committed.last());
+        Some(MachineJob { committed, proposals, queries })
+    }
+
+    /// Removes the proposals through index `last`, and returns them in order.
+    fn take_proposals(&mut self, last: Index) -> VecDeque<Proposal<M::Answer>> {
+        let taken = self.proposals.extract_if(..=(last, Term::MAX), |_, _| true);
+        let to_proposal =
+            |((index, term), outcome)| Proposal { position: Position { term, index }, outcome };
+        taken.map(to_proposal).collect()
+    }
+
+    /// Removes and returns the reads that can run once index `last` has been applied.
+    fn take_queries(&mut self, last: Index) -> Vec<Query<M>> {
+        let taken = self.confirmed.extract_if(.., |read| read.index <= last);
+        taken.map(|read| read.query).collect()
     }
 }

@@ -1,5 +1,6 @@
 //! A node's lock, and its three threads: one for the timer, one for the disk and one for the machine.
 
+use std::collections::VecDeque;
 use std::io;
 use std::sync::{Arc, OnceLock};
 use std::thread::{self, JoinHandle};
@@ -8,7 +9,7 @@ use std::time::{Duration, Instant};
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use scopeguard::{ScopeGuard, defer, guard};
 
-use super::state::{DiskJob, Effects, MachineJob, SnapshotStep, Standing, State};
+use super::state::{DiskJob, Effects, MachineJob, Proposal, SnapshotStep, Standing, State};
 use crate::error::Error;
 use crate::log::Payload;
 use crate::rules::{Committed, Core};
@@ -168,7 +169,7 @@ impl<M: Machine> Shared<M> {
     /// Writes everything that is unsaved. Entries that arrive meanwhile share the next fsync.
     pub(super) fn run_disk(self: &Arc<Self>, mut disk: impl Disk) {
         let mut batch_window = Duration::ZERO;
-        while self.next_job(&self.wake_disk, |state| state.has_disk_job().then_some(())).is_some() {
+        while self.wait_for_disk_job() {
             self.collect_batch(batch_window);
             let Some(job) = self.next_job(&self.wake_disk, State::take_disk_job) else { return };
             let tail = job.save.as_ref().and_then(|save| save.tail.as_ref());
@@ -182,6 +183,12 @@ impl<M: Machine> Shared<M> {
             // A single client gains nothing from waiting for others.
             batch_window = if is_single { Duration::ZERO } else { start.elapsed() };
         }
+    }
+
+    /// Blocks until there is something to write, but leaves it in place so that more can be added.
+    /// Returns `false` if the node has stopped.
+    fn wait_for_disk_job(&self) -> bool {
+        self.next_job(&self.wake_disk, |state| state.has_disk_job().then_some(())).is_some()
     }
 
     /// Delays a leader's next write, for at most `window`, while the previous one is uncommitted or
@@ -214,7 +221,7 @@ impl<M: Machine> Shared<M> {
     }
 
     fn write(self: &Arc<Self>, disk: &mut impl Disk, job: DiskJob) -> io::Result<()> {
-        // Send the new entries first, so that all disks write at the same time.
+        // An empty event sends the new entries first, so that all disks write at the same time.
         self.with(|_, _| {});
         if let Some(save) = job.save {
             disk.write(&save)?;
@@ -223,16 +230,21 @@ impl<M: Machine> Shared<M> {
         let Some(snapshot) = job.snapshot else { return Ok(()) };
         let is_complete = disk.prepare(&snapshot)?;
         if is_complete {
-            let index = snapshot.last.index;
-            tracing::info!(node = self.id, index, bytes = snapshot.bytes.len(), "took a snapshot");
-            let garbage = self.with(|state, _| {
-                state.snapshot = SnapshotStep::Idle;
-                state.core.compact(snapshot)
-            });
-            // Freeing that much memory takes time, and the next write is waiting for this thread.
-            thread::spawn(|| drop(garbage));
+            self.adopt_snapshot(snapshot);
         }
         Ok(())
+    }
+
+    /// Compacts the log, now that the disk is ready to save this node's own snapshot.
+    fn adopt_snapshot(self: &Arc<Self>, snapshot: Snapshot) {
+        let index = snapshot.last.index;
+        tracing::info!(node = self.id, index, bytes = snapshot.bytes.len(), "took a snapshot");
+        let garbage = self.with(|state, _| {
+            state.snapshot = SnapshotStep::Idle;
+            state.core.compact(snapshot)
+        });
+        // Freeing that much memory takes time, and the next write is waiting for this thread.
+        thread::spawn(|| drop(garbage));
     }
 
     /// Applies committed entries in order, and runs the reads that were waiting for them.
@@ -244,6 +256,7 @@ impl<M: Machine> Shared<M> {
         }
     }
 
+    /// Restores the job's snapshot, applies its entries, and then runs its reads.
     fn apply(&self, machine: &mut M, job: MachineJob<M>) {
         let MachineJob { committed, mut proposals, queries } = job;
         let Committed { snapshot, first, entries } = committed;
@@ -257,21 +270,11 @@ impl<M: Machine> Shared<M> {
         }
         for (index, entry) in (first..).zip(entries) {
             let position = Position { term: entry.term, index };
-            let mut answer = match &entry.payload {
+            let answer = match &entry.payload {
                 Payload::Command(command) => Some(machine.apply(index, command)),
                 Payload::Empty | Payload::Membership(_) => None,
             };
-            // A proposal at an earlier index is covered by the snapshot. Its outcome is unknown, so
-            // its sender is dropped. A send fails only if the caller has stopped waiting.
-            while let Some((proposed, sender)) =
-                proposals.pop_front_if(|(next, _)| next.index <= index)
-            {
-                if proposed == position {
-                    let _ = sender.send(Ok(answer.take()));
-                } else if proposed.index == index {
-                    let _ = sender.send(Err(Error::Superseded));
-                }
-            }
+            complete_proposals(&mut proposals, position, answer);
             last = Some(position);
         }
         if let Some(last) = last {
@@ -300,5 +303,24 @@ impl<M: Machine> Shared<M> {
             shared.with(|state, _| state.snapshot = SnapshotStep::Writing(snapshot));
             ScopeGuard::into_inner(close_on_panic);
         });
+    }
+}
+
+/// Tells the callers that waited for an index through `applied` what has become of their entries.
+fn complete_proposals<A>(
+    proposals: &mut VecDeque<Proposal<A>>,
+    applied: Position,
+    mut answer: Option<A>,
+) {
+    while let Some(Proposal { position, outcome }) =
+        proposals.pop_front_if(|next| next.position.index <= applied.index)
+    {
+        // A proposal at an earlier index is covered by a snapshot. Its outcome is unknown, so its
+        // sender is dropped. A send fails only if the caller has stopped waiting.
+        if position == applied {
+            let _ = outcome.send(Ok(answer.take()));
+        } else if position.index == applied.index {
+            let _ = outcome.send(Err(Error::Superseded));
+        }
     }
 }

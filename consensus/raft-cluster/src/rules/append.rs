@@ -4,7 +4,8 @@
 use std::time::Duration;
 
 use super::Core;
-use super::role::{Peer, Role};
+use super::role::{OutgoingSnapshot, Peer, Role};
+use super::save::NO_SAVE;
 use crate::log::{AppendError, Entry};
 use crate::message::{Answer, AppendRequest, Asked, Context, Request};
 use crate::types::{Index, NodeId, Position};
@@ -33,7 +34,7 @@ impl Core {
         let is_successor = handover.is_some_and(|handover| handover.to == id && !handover.is_sent);
         if is_successor && peer.matched == last {
             self.timeout_now(now, id)
-        } else if peer.snapshot.is_some() || peer.next <= self.log.base().index {
+        } else if peer.outgoing.is_some() || peer.next <= self.log.base().index {
             self.snapshot_piece(now, id)
         } else if peer.next <= last {
             self.entries(now, id)
@@ -58,6 +59,7 @@ impl Core {
         peer.sent_round = leader.round;
         peer.beats_after = lost_at;
         // It refers to an entry that the peer has already stored, so the answer needs no disk write.
+        // If that entry has been compacted, it refers to the start of the log, which always matches.
         let previous = self.log.position(peer.matched).unwrap_or_default();
         Some(self.append_request(now, lost_at, previous, Vec::new()))
     }
@@ -78,7 +80,8 @@ impl Core {
         let newest = self.snapshot.clone()?;
         let lost_at = peer.begin_send(&self.config, now);
         // A transfer that has begun is completed, even if there is a newer snapshot by now.
-        let (snapshot, offset) = peer.snapshot.get_or_insert((newest, 0));
+        let OutgoingSnapshot { snapshot, offset } =
+            peer.outgoing.get_or_insert(OutgoingSnapshot { snapshot: newest, offset: 0 });
         let piece = snapshot.piece(*offset as usize, self.config.chunk.min(peer.pace.max_bytes));
         let asked = Asked::InstallSnapshot { last: piece.last, size: piece.size };
         let request = Request::InstallSnapshot { term: self.hard_state.term, piece };
@@ -122,8 +125,8 @@ impl Core {
         }
         self.follow(now, term, Some(from));
         match changed {
-            Err(AppendError::Differs(next)) => return Some((Answer::Differs(next), 0)),
-            Ok(Some(first)) => self.saves.tail(first),
+            Err(AppendError::Differs(next)) => return Some((Answer::Differs(next), NO_SAVE)),
+            Ok(Some(first)) => self.saves.note_tail(first),
             _ => {}
         }
         // Commit only up to this request's last entry. Later ones may come from another leader.
@@ -144,7 +147,7 @@ impl Core {
         peer.confirmed_round = peer.confirmed_round.max(context.round);
         match (context.asked, answer) {
             (Asked::Append { previous, length, commit }, Answer::Yes) => {
-                peer.has_stored(previous + length);
+                peer.note_stored(previous + length);
                 peer.known_commit = peer.known_commit.max(commit.min(previous + length));
             }
             // A heartbeat refers to an entry that the peer has acknowledged, so it has lost data.
@@ -161,7 +164,7 @@ impl Core {
                 peer.next = next.clamp(peer.matched + 1, previous);
             }
             (Asked::InstallSnapshot { last, size }, Answer::Have(bytes)) => {
-                peer.has_received(last, bytes, size);
+                peer.note_received(last, bytes, size);
             }
             _ => {}
         }
@@ -187,9 +190,11 @@ impl Core {
             // Its disk hangs, so it cannot apply anything, but another node could.
             return self.follow(now, self.hard_state.term, None);
         }
+
         leader.handover.take_if(|handover| handover.ends_at <= now);
         // Stop trying to tell a removed peer of its removal if it does not answer.
         leader.peers.retain(|_, peer| peer.removed_at.is_none() || !is_silent(peer.heard_at));
+
         leader.round += 1;
         self.wakes_at = now.saturating_add(self.config.heartbeat);
     }

@@ -45,7 +45,9 @@ impl Core {
     pub fn committed(&self, applied: Index, max_entries: usize) -> Committed {
         let base = self.log.base().index;
         let ready = self.ready();
-        let snapshot = self.snapshot.clone().filter(|_| applied < base && base <= ready);
+        // Compacted entries can only be applied by restoring the snapshot, once that is durable.
+        let must_restore = applied < base && base <= ready;
+        let snapshot = if must_restore { self.snapshot.clone() } else { None };
         let applied = snapshot.as_ref().map_or(applied, |snapshot| snapshot.last.index);
         let last = ready.min(applied.saturating_add(max_entries as Index));
         let entries = self.log.between(applied + 1, last);

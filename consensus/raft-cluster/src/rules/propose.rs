@@ -54,7 +54,7 @@ impl Core {
     /// Appends an entry of the current term.
     pub(super) fn push(&mut self, payload: Payload) -> Position {
         let position = self.log.push(Entry { term: self.hard_state.term, payload });
-        self.saves.tail(position.index);
+        self.saves.note_tail(position.index);
         position
     }
 }

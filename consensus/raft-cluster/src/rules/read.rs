@@ -32,9 +32,9 @@ impl Core {
 
     /// Returns whether the read is confirmed, or `None` if this node has lost its leadership.
     pub fn confirms(&self, read: &Read) -> Option<bool> {
-        let is_confirmed = || {
-            self.commit >= read.index && self.majority(|peer| peer.confirmed_round) >= read.round
-        };
-        (self.is_leader() && read.term == self.hard_state.term).then(is_confirmed)
+        if !self.is_leader() || read.term != self.hard_state.term {
+            return None;
+        }
+        Some(self.commit >= read.index && self.majority(|peer| peer.confirmed_round) >= read.round)
     }
 }

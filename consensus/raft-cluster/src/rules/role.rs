@@ -51,6 +51,14 @@ pub(super) struct IncomingSnapshot {
     pub(super) bytes: Vec<u8>,
 }
 
+/// A snapshot that a leader sends to a peer, piece by piece.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(super) struct OutgoingSnapshot {
+    pub(super) snapshot: Snapshot,
+    /// How many bytes of it have arrived.
+    pub(super) offset: u64,
+}
+
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct Leader {
     pub(super) peers: BTreeMap<NodeId, Peer>,
@@ -81,9 +89,8 @@ pub(super) struct Peer {
     pub(super) matched: Index,
     /// The next entry to send.
     pub(super) next: Index,
-    /// The snapshot that is being sent because the peer lacks compacted entries, and how many bytes
-    /// of it have arrived.
-    pub(super) snapshot: Option<(Snapshot, u64)>,
+    /// The snapshot that is being sent because the peer lacks compacted entries.
+    pub(super) outgoing: Option<OutgoingSnapshot>,
     /// The peer knows that the log is committed up to this index.
     pub(super) known_commit: Index,
     /// When the heartbeat in flight counts as lost, or zero if it has been answered.
@@ -144,7 +151,7 @@ impl Peer {
         Self {
             matched: 0,
             next,
-            snapshot: None,
+            outgoing: None,
             known_commit: 0,
             beats_after: Duration::ZERO,
             sends_after: Duration::ZERO,
@@ -178,6 +185,7 @@ impl Peer {
     pub(super) fn answered(&mut self, config: &Config, now: Duration, context: Context) {
         let round_trip = now.saturating_sub(context.sent_at);
         let is_heartbeat = matches!(context.asked, Asked::Append { length: 0, .. });
+        // A slow heartbeat has probably waited behind a large message.
         if is_heartbeat && round_trip > config.election / 2 {
             self.pace.max_bytes = (self.pace.max_bytes / 2).max(MIN_MESSAGE_BYTES);
         }
@@ -192,25 +200,25 @@ impl Peer {
 
     /// Returns the last index that the peer will have without another snapshot.
     pub(super) fn will_have(&self) -> Index {
-        self.snapshot.as_ref().map_or(self.next - 1, |(snapshot, _)| snapshot.last.index)
+        self.outgoing.as_ref().map_or(self.next - 1, |outgoing| outgoing.snapshot.last.index)
     }
 
     /// Notes that the peer has stored the leader's log up to `index`.
-    pub(super) fn has_stored(&mut self, index: Index) {
+    pub(super) fn note_stored(&mut self, index: Index) {
         self.matched = self.matched.max(index);
         self.next = self.next.max(self.matched + 1);
-        self.snapshot.take_if(|(snapshot, _)| snapshot.last.index <= self.matched);
+        self.outgoing.take_if(|outgoing| outgoing.snapshot.last.index <= self.matched);
     }
 
     /// Notes that the peer has `bytes` of the snapshot that ends at `last` and has `size` bytes.
-    pub(super) fn has_received(&mut self, last: Position, bytes: u64, size: u64) {
-        if let Some((snapshot, offset)) = &mut self.snapshot
+    pub(super) fn note_received(&mut self, last: Position, bytes: u64, size: u64) {
+        if let Some(OutgoingSnapshot { snapshot, offset }) = &mut self.outgoing
             && snapshot.last == last
         {
             *offset = bytes.min(size);
         }
         if bytes >= size {
-            self.has_stored(last.index);
+            self.note_stored(last.index);
         }
     }
 }

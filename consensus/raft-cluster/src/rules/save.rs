@@ -11,6 +11,9 @@ use super::role::Role;
 use crate::stored::{Save, Tail};
 use crate::types::Index;
 
+/// Saves are numbered from 1, so this one is always durable. A reply that waits for it is sent at once.
+pub(super) const NO_SAVE: u64 = 0;
+
 impl Core {
     /// Returns the next save. Several may be in progress at once, but they must be written in
     /// order.
@@ -21,10 +24,11 @@ impl Core {
         let seq = self.saves.next;
         self.saves.next += 1;
         let snapshot = self.snapshot.clone().filter(|_| self.saves.snapshot == seq);
-        let changed = self.saves.tails.back().filter(|tail| tail.seq == seq);
-        // A save with a snapshot also contains all later entries.
-        let after_snapshot = snapshot.as_ref().map(|snapshot| snapshot.last.index + 1);
-        let from = after_snapshot.or(changed.map(|tail| tail.first));
+        let from = match &snapshot {
+            // A save with a snapshot also contains all later entries.
+            Some(snapshot) => Some(snapshot.last.index + 1),
+            None => self.saves.tails.back().filter(|tail| tail.seq == seq).map(|tail| tail.first),
+        };
         let tail = from.map(|from| Tail { from, entries: self.log.between(from, Index::MAX) });
         let hard_state = (self.saves.hard_state == seq).then_some(self.hard_state);
         Some(Save { seq, hard_state, snapshot, tail })
@@ -89,22 +93,29 @@ struct UnsavedTail {
 
 impl Saves {
     pub(super) fn new() -> Self {
-        Self { next: 1, saved: 0, hard_state: 0, snapshot: 0, tails: VecDeque::new() }
+        Self {
+            next: 1,
+            saved: NO_SAVE,
+            hard_state: NO_SAVE,
+            snapshot: NO_SAVE,
+            tails: VecDeque::new(),
+        }
     }
 
     /// Notes that the term or the vote has changed.
-    pub(super) fn hard_state(&mut self) {
+    pub(super) fn note_hard_state(&mut self) {
         self.hard_state = self.next;
     }
 
     /// Notes a new snapshot, and returns the save that will contain it.
-    pub(super) fn snapshot(&mut self) -> u64 {
+    pub(super) fn note_snapshot(&mut self) -> u64 {
         self.snapshot = self.next;
         self.next
     }
 
     /// Notes that the entries from index `from` on have changed.
-    pub(super) fn tail(&mut self, from: Index) {
+    pub(super) fn note_tail(&mut self, from: Index) {
+        // Earlier saves of these entries no longer count.
         while self.tails.pop_back_if(|tail| tail.first >= from).is_some() {}
         if self.tails.back().is_none_or(|tail| tail.seq < self.next) {
             self.tails.push_back(UnsavedTail { first: from, seq: self.next });
@@ -119,9 +130,9 @@ impl Saves {
         self.snapshot
     }
 
-    /// Returns the save that contains an entry, or 0 if the entry is already durable.
+    /// Returns the save that contains an entry, or [`NO_SAVE`] if the entry is already durable.
     pub(super) fn of_entry(&self, index: Index) -> u64 {
         let tails = self.tails.partition_point(|tail| tail.first <= index);
-        tails.checked_sub(1).map_or(0, |last| self.tails[last].seq)
+        tails.checked_sub(1).map_or(NO_SAVE, |last| self.tails[last].seq)
     }
 }

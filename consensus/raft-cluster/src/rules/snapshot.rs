@@ -6,29 +6,44 @@ use std::time::Duration;
 
 use super::Core;
 use super::role::{IncomingSnapshot, Peer, Role};
+use super::save::NO_SAVE;
 use crate::log::Log;
 use crate::membership::Membership;
 use crate::message::Answer;
 use crate::snapshot::{Piece, Snapshot};
 use crate::types::{Index, NodeId, Position, Term};
 
+/// Nodes take their snapshots in this number of groups, or they would all slow down at once.
+const STAGGER_GROUPS: u64 = 4;
+/// Each group waits longer than the one before it, by the minimum distance divided by this.
+const STAGGER_DIVISOR: usize = 8;
+
 impl Core {
     /// If a snapshot is due at index `applied`, returns its position and membership.
     pub fn snapshot_due(&self, applied: Index) -> Option<(Position, Arc<Membership>)> {
+        let is_previous_durable = self.is_saved(self.saves.of_snapshot());
+        if !is_previous_durable || !self.has_applied_enough_for_snapshot(applied) {
+            return None;
+        }
+        let last = self.log.position(applied)?;
+        let members = self.log.memberships_since(applied).next()?;
+        Some((last, Arc::clone(members)))
+    }
+
+    /// Returns whether the log is large, and has grown enough since the previous snapshot.
+    fn has_applied_enough_for_snapshot(&self, applied: Index) -> bool {
         let previous = self.snapshot.as_ref();
+        let previous_index = previous.map_or(0, |snapshot| snapshot.last.index);
         let previous_size = previous.map_or(0, |snapshot| snapshot.bytes.len());
-        let applied_bytes = self.log.bytes(0, applied);
-        let new_bytes = self.log.bytes(previous.map_or(0, |snapshot| snapshot.last.index), applied);
-        // Wait for as many bytes of entries as the last snapshot had, or a large state would be
-        // rewritten constantly. Stagger the nodes, or they would all slow down at the same time.
-        let minimum = previous_size.max(self.config.snapshot_after / 2);
-        let stagger = minimum / 8 * (self.config.id % 4) as usize;
-        let is_large =
-            applied_bytes >= self.config.snapshot_after && new_bytes >= minimum + stagger;
-        // The previous snapshot must be durable first.
-        let is_due = is_large && self.is_saved(self.saves.of_snapshot());
-        let last = self.log.position(applied).filter(|_| is_due)?;
-        Some((last, Arc::clone(self.log.memberships_since(applied).next()?)))
+        // Wait for as many bytes of entries as the previous snapshot had, or a large state would be
+        // rewritten constantly.
+        let minimum_distance = previous_size.max(self.config.snapshot_after / 2);
+        let group = (self.config.id % STAGGER_GROUPS) as usize;
+        let stagger = minimum_distance / STAGGER_DIVISOR * group;
+
+        let is_large = self.log.bytes(0, applied) >= self.config.snapshot_after;
+        let has_grown = self.log.bytes(previous_index, applied) >= minimum_distance + stagger;
+        is_large && has_grown
     }
 
     /// Adopts this node's own snapshot and compacts the log. It keeps half of `snapshot_after`, and
@@ -41,7 +56,7 @@ impl Core {
         }
         let keep_bytes = self.bytes_to_keep(&snapshot);
         let entries = self.log.compact(snapshot.last.index, keep_bytes);
-        self.saves.snapshot();
+        self.saves.note_snapshot();
         Some((entries, self.snapshot.replace(snapshot)))
     }
 
@@ -74,18 +89,18 @@ impl Core {
             self.commit = self.commit.max(last.index);
             return (Answer::Have(piece.size), self.saves.of_entry(last.index));
         }
-        let Role::Follower { incoming, .. } = &mut self.role else { return (Answer::No, 0) };
+        let Role::Follower { incoming, .. } = &mut self.role else { return (Answer::No, NO_SAVE) };
         if incoming.term != term || incoming.last != last {
             *incoming = IncomingSnapshot { term, last, bytes: Vec::new() };
         }
         let Some(snapshot) = piece.join(&mut incoming.bytes) else {
-            return (Answer::Have(incoming.bytes.len() as u64), 0);
+            return (Answer::Have(incoming.bytes.len() as u64), NO_SAVE);
         };
         // The snapshot replaces the whole log, whose uncommitted entries came from another leader.
-        self.saves.tail(self.commit + 1);
+        self.saves.note_tail(self.commit + 1);
         self.log = Log::after(last, Arc::clone(&snapshot.members));
         self.commit = last.index;
         self.snapshot = Some(snapshot);
-        (Answer::Have(piece.size), self.saves.snapshot())
+        (Answer::Have(piece.size), self.saves.note_snapshot())
     }
 }

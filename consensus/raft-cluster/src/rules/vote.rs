@@ -23,7 +23,7 @@ impl Core {
         if ballot != Ballot::PreVote {
             let term = self.hard_state.term + 1;
             self.hard_state = HardState { term, vote: Some(self.config.id) };
-            self.saves.hard_state();
+            self.saves.note_hard_state();
         }
         self.role = Role::Candidate { ballot, votes: BTreeMap::new(), asked: BTreeMap::new() };
         self.reset_election_timer(now);
@@ -88,7 +88,7 @@ impl Core {
         }
         if self.hard_state.vote.is_none() {
             self.hard_state.vote = Some(from);
-            self.saves.hard_state();
+            self.saves.note_hard_state();
         }
         // Give the candidate time to win.
         self.reset_election_timer(now);
@@ -105,6 +105,7 @@ impl Core {
         }
     }
 
+    /// Records a peer's answer, unless it is about another kind of ballot than the current one.
     pub(super) fn on_vote_reply(
         &mut self,
         now: Duration,
@@ -120,6 +121,7 @@ impl Core {
         }
     }
 
+    /// With a majority, moves on from a pre-vote to the election, or from an election to leading.
     pub(super) fn count_votes(&mut self, now: Duration) {
         let Role::Candidate { ballot, votes, .. } = &self.role else { return };
         let is_pre_vote = *ballot == Ballot::PreVote;
@@ -146,12 +148,13 @@ impl Core {
         self.advance_commit(now);
     }
 
-    /// Becomes a follower in the current term, or in a later one.
+    /// Becomes a follower in the current term, or in a later one. `from` is the leader whose message
+    /// has caused this, or `None` if no leader is known.
     pub(super) fn follow(&mut self, now: Duration, term: Term, from: Option<NodeId>) {
         if term > self.hard_state.term {
             // A new term has no vote yet.
             self.hard_state = HardState { term, vote: None };
-            self.saves.hard_state();
+            self.saves.note_hard_state();
         }
         let was_follower = matches!(self.role, Role::Follower { .. });
         if !was_follower {

@@ -33,6 +33,7 @@ pub(super) enum Edit {
     Forget(NodeId),
 }
 
+/// Returns whether the ID is not 0, and the address has the form `host:port`.
 pub(super) fn is_valid_member(id: NodeId, address: &str) -> bool {
     let Some((host, port)) = address.rsplit_once(':') else { return false };
     id != 0 && !host.is_empty() && port.parse::<u16>().is_ok_and(|port| port != 0)
@@ -55,7 +56,9 @@ impl Directory {
                 self.members.insert(id, Listing { address, is_leaving: false });
             }
             Edit::Remove(id) => {
-                if self.members.iter().all(|(other, listing)| *other == id || listing.is_leaving) {
+                let another_stays =
+                    self.members.iter().any(|(other, listing)| *other != id && !listing.is_leaving);
+                if !another_stays {
                     return Err(Error::LastMember);
                 }
                 if let Some(listing) = self.members.get_mut(&id) {
@@ -63,7 +66,10 @@ impl Directory {
                 }
             }
             Edit::Forget(id) => {
-                self.members.retain(|other, listing| *other != id || !listing.is_leaving);
+                // It may have been added again in the meantime.
+                if self.members.get(&id).is_some_and(|listing| listing.is_leaving) {
+                    self.members.remove(&id);
+                }
             }
         }
         Ok(())

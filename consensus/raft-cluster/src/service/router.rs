@@ -203,6 +203,7 @@ impl<M: Machine> Router<M> {
         Ok(PeerResponse::Done)
     }
 
+    /// Answers a request that only a leader can answer, whether it comes from this node or a peer.
     pub(super) async fn handle_as_leader(
         &self,
         request: PeerRequest,
@@ -239,6 +240,7 @@ impl<M: Machine> Router<M> {
         Ok(())
     }
 
+    /// Marks a member as leaving, and waits until the leader has removed it from Raft's membership.
     pub(super) async fn remove_member(&self, id: NodeId) -> Result<(), Error> {
         self.propose(Command::Directory(Edit::Remove(id)), None).await?;
         let removed = async {
@@ -283,9 +285,11 @@ impl<M: Machine> Router<M> {
     /// Stops the node. Only the first reason is kept.
     pub(super) fn stop(&self, reason: &StopReason) {
         let is_first = self.stop_reason.send_if_modified(|current| {
-            let is_first = current.is_none();
-            current.get_or_insert_with(|| reason.clone());
-            is_first
+            if current.is_some() {
+                return false;
+            }
+            *current = Some(reason.clone());
+            true
         });
         self.node.close();
         if is_first && *reason != StopReason::Shutdown {

@@ -113,8 +113,7 @@ fn read_record(options: &Options) -> Result<Record, StartError> {
     Err(StartError::Options(format!("{} {mismatch}", folder.display())))
 }
 
-/// Creates the log. A founder's log begins with a snapshot that lists the founders, which is how
-/// nodes that join later learn their addresses.
+/// Creates the log, which is empty unless this node is a founder.
 fn create_log(options: &mut Options, record: &mut Record) -> Result<(Folder, Stored), StartError> {
     let folder = &options.folder;
     record.write(folder).map_err(io_error(folder))?;
@@ -123,14 +122,7 @@ fn create_log(options: &mut Options, record: &mut Record) -> Result<(Folder, Sto
     if !options.founders.is_empty() {
         let machine = options.initial_snapshot.take();
         record.cluster = cluster_id(&options.founders, machine.as_deref());
-        let last = Position { term: 1, index: 1 };
-        let snapshot = Snapshot {
-            last,
-            members: Arc::new(Membership::new(options.founders.keys().copied())),
-            bytes: encode_snapshot(&Directory::new(&options.founders), machine).into(),
-        };
-        let hard_state = Some(HardState { term: last.term, vote: None });
-        let save = Save { hard_state, snapshot: Some(snapshot), ..Save::default() };
+        let save = founding_save(&options.founders, machine);
         log.write(&save).map_err(io_error(folder))?;
         stored.apply(save);
     }
@@ -140,23 +132,42 @@ fn create_log(options: &mut Options, record: &mut Record) -> Result<(Folder, Sto
     Ok((log, stored))
 }
 
+/// Returns the start of a founder's log: a snapshot that lists the founders, which is how nodes that
+/// join later learn their addresses.
+fn founding_save(founders: &BTreeMap<NodeId, String>, machine: Option<Vec<u8>>) -> Save {
+    let last = Position { term: 1, index: 1 };
+    let snapshot = Snapshot {
+        last,
+        members: Arc::new(Membership::new(founders.keys().copied())),
+        bytes: encode_snapshot(&Directory::new(founders), machine).into(),
+    };
+    let hard_state = Some(HardState { term: last.term, vote: None });
+    Save { hard_state, snapshot: Some(snapshot), ..Save::default() }
+}
+
 /// Opens the existing log, or begins a repair if it is damaged.
 fn reopen_log(options: &Options, record: &mut Record) -> Result<(Folder, Stored), StartError> {
     let folder = &options.folder;
-    let path = folder.join(LOG);
     let can_repair = options.repair && record.addresses.len() > 1;
-    let error = match Folder::reopen(&path, record.disk) {
-        Ok(opened) => return Ok(opened),
-        Err(error) if error.is_damage() && can_repair => error,
-        Err(error) if error.is_loss() => {
-            return Err(data_lost(record.node, folder, &error.to_string()));
+    match Folder::reopen(folder.join(LOG), record.disk) {
+        Ok(opened) => Ok(opened),
+        Err(error) if error.is_damage() && can_repair => {
+            tracing::warn!(node = record.node, %error, "the log is damaged; leaving and rejoining");
+            begin_repair(folder, record)
         }
-        Err(error) => return Err(log_error(folder)(error)),
-    };
-    tracing::warn!(node = record.node, %error, "the log is damaged; leaving and rejoining");
+        Err(error) if error.is_loss() => Err(data_lost(record.node, folder, &error.to_string())),
+        Err(error) => Err(log_error(folder)(error)),
+    }
+}
+
+/// Replaces a damaged log with an empty one. The repair is recorded first, so that a crash cannot
+/// leave an empty log that counts as intact.
+fn begin_repair(folder: &Path, record: &mut Record) -> Result<(Folder, Stored), StartError> {
     record.repair = Some(Repair::Leave);
     record.forget_runs();
     record.write(folder).map_err(io_error(folder))?;
+
+    let path = folder.join(LOG);
     if path.exists() {
         let damaged = folder.join("log.damaged");
         // There may be one from an earlier repair.

@@ -9,7 +9,7 @@ use tokio::sync::{Notify, mpsc};
 use tokio::task::spawn_blocking;
 use tokio::time::{Interval, MissedTickBehavior, interval, timeout};
 
-use super::directory::{Directory, Edit};
+use super::directory::{Directory, Edit, Listing};
 use super::error::StopReason;
 use super::format::{Command, RequestId, serialize};
 use super::router::{Leadership, PeerRequest, Router};
@@ -29,6 +29,7 @@ const REPAIR_INTERVAL: Duration = Duration::from_millis(200);
 /// A learner becomes a voter when it lacks fewer entries than this.
 const PROMOTION_LAG: u64 = 1000;
 
+/// Runs all background tasks until the node stops, and then publishes why it has stopped.
 pub(super) async fn run<M: Machine>(router: Arc<Router<M>>, calls: mpsc::Receiver<IncomingCall>) {
     let housekeeping = async {
         tokio::join!(
@@ -51,7 +52,7 @@ pub(super) async fn run<M: Machine>(router: Arc<Router<M>>, calls: mpsc::Receive
     router.leadership.send_modify(|leadership| leadership.leader = None);
 }
 
-/// Returns when the node has stopped.
+/// Publishes each change of the leader or the term. Returns when the node has stopped.
 async fn publish_leadership<M: Machine>(router: &Router<M>) {
     let changed = Arc::new(Notify::new());
     let notifier = Arc::clone(&changed);
@@ -67,6 +68,7 @@ async fn publish_leadership<M: Machine>(router: &Router<M>) {
     }
 }
 
+/// Answers the requests of other nodes, each in a task of its own.
 async fn answer_calls<M: Machine>(
     router: &Arc<Router<M>>,
     mut calls: mpsc::Receiver<IncomingCall>,
@@ -137,27 +139,38 @@ async fn change_membership<M: Machine>(router: &Router<M>) {
 /// Raft accepts one change at a time. The steps that it rejects are tried again on the next tick.
 fn take_membership_steps<M: Machine>(router: &Router<M>, status: &Status, directory: &Directory) {
     for (&id, listing) in &directory.members {
-        let is_member = status.members.contains(id);
-        let change = match (listing.is_leaving, is_member) {
-            (false, false) => Change::Learner(id),
-            (false, true) if is_ready_to_vote(status, id) => Change::Voter(id),
-            (true, true) => Change::Remove(id),
-            // The leader has told the node of its removal, or has given up on that.
-            (true, false) if !status.matched.contains_key(&id) && id != router.id => {
-                let entry = Command::Directory(Edit::Forget(id)).encode(RequestId::default());
-                let _ = router.node.append(status.term, entry.into());
-                continue;
+        if listing.is_leaving && is_gone(router, status, id) {
+            let entry = Command::Directory(Edit::Forget(id)).encode(RequestId::default());
+            let _ = router.node.append(status.term, entry.into());
+        } else if let Some(change) = next_change(status, id, listing) {
+            let begun = router.node.begin_change(status.term, change);
+            if begun.is_ok() {
+                tracing::info!(node = router.id, ?change, "changing the membership");
             }
-            _ => continue,
-        };
-        if router.node.begin_change(status.term, change).is_ok() {
-            tracing::info!(node = router.id, ?change, "changing the membership");
         }
     }
 }
 
+/// Returns whether Raft has removed another node, and has told it so or given up on that.
+fn is_gone<M: Machine>(router: &Router<M>, status: &Status, id: NodeId) -> bool {
+    id != router.id && !status.members.contains(id) && !status.matched.contains_key(&id)
+}
+
+/// Returns the change that brings a node's role in Raft closer to its listing, if one is due.
+fn next_change(status: &Status, id: NodeId, listing: &Listing) -> Option<Change> {
+    let is_member = status.members.contains(id);
+    if listing.is_leaving {
+        is_member.then_some(Change::Remove(id))
+    } else if is_member {
+        is_ready_to_vote(status, id).then_some(Change::Voter(id))
+    } else {
+        Some(Change::Learner(id))
+    }
+}
+
+/// Returns whether a node is a learner that has almost caught up with the leader's log.
 fn is_ready_to_vote(status: &Status, id: NodeId) -> bool {
-    let matched = status.matched.get(&id).copied().unwrap_or(0);
+    let Some(&matched) = status.matched.get(&id) else { return false };
     let is_close = matched > 0 && matched + PROMOTION_LAG > status.last.index;
     is_close && !status.members.is_voter(id)
 }

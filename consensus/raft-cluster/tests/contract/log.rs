@@ -49,23 +49,35 @@ fn repair(leader: &Log, follower: &mut Log) -> usize {
 
 /// Figure 7 of the paper: the leader of term 8 and six followers.
 const LEADER: [Term; 10] = [1, 1, 1, 4, 4, 5, 5, 6, 6, 6];
-const FOLLOWERS: [(&str, &[Term]); 6] = [
-    ("a", &[1, 1, 1, 4, 4, 5, 5, 6, 6]),
-    ("b", &[1, 1, 1, 4]),
-    ("c", &[1, 1, 1, 4, 4, 5, 5, 6, 6, 6, 6]),
-    ("d", &[1, 1, 1, 4, 4, 5, 5, 6, 6, 6, 7, 7]),
-    ("e", &[1, 1, 1, 4, 4, 4, 4]),
-    ("f", &[1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3]),
+const FOLLOWERS: [Follower; 6] = [
+    // The first message is rejected, and the second continues from a matching entry.
+    Follower { name: "a", terms: &[1, 1, 1, 4, 4, 5, 5, 6, 6], messages: 2 },
+    Follower { name: "b", terms: &[1, 1, 1, 4], messages: 2 },
+    Follower { name: "c", terms: &[1, 1, 1, 4, 4, 5, 5, 6, 6, 6, 6], messages: 2 },
+    Follower { name: "d", terms: &[1, 1, 1, 4, 4, 5, 5, 6, 6, 6, 7, 7], messages: 2 },
+    // The second message hits a conflict too, so the leader has to go back by another term.
+    Follower { name: "e", terms: &[1, 1, 1, 4, 4, 4, 4], messages: 3 },
+    Follower { name: "f", terms: &[1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3], messages: 3 },
 ];
+
+struct Follower {
+    name: &'static str,
+    terms: &'static [Term],
+    /// How many messages it takes to repair its log.
+    messages: usize,
+}
 
 #[test]
 fn every_follower_of_figure_7_is_repaired_within_three_messages() {
     let mut leader = log(&LEADER);
     leader.push(entry(8));
-    for ((name, follower), expected) in FOLLOWERS.into_iter().zip([2, 2, 2, 2, 3, 3]) {
-        let mut follower = log(follower);
-        assert_eq!(repair(&leader, &mut follower), expected, "follower {name}");
-        assert_eq!(terms(&follower), terms(&leader), "follower {name}");
+
+    for follower in FOLLOWERS {
+        let mut repaired = log(follower.terms);
+        let messages = repair(&leader, &mut repaired);
+
+        assert_eq!(messages, follower.messages, "follower {}", follower.name);
+        assert_eq!(terms(&repaired), terms(&leader), "follower {}", follower.name);
     }
 }
 
@@ -75,10 +87,13 @@ fn a_compacted_log_keeps_its_membership() {
     let four_voters = log.membership().simple(&[Change::Voter(4)]).unwrap();
     log.push(Entry { term: 1, payload: Payload::Membership(Arc::new(four_voters.clone())) });
     log.push(entry(1));
+
     log.compact(2, 0);
-    assert_eq!((**log.membership()).clone(), four_voters);
+    assert_eq!(**log.membership(), four_voters);
+
     log.append(at(1, 2), vec![entry(2)], 2).unwrap();
-    assert_eq!((**log.membership()).clone(), four_voters, "only later entries were truncated");
+    assert_eq!(**log.membership(), four_voters, "only later entries were truncated");
+
     log.compact(1, 0);
     assert_eq!(log.base(), at(1, 2), "the base never decreases");
 }
@@ -90,53 +105,46 @@ fn a_batch_contains_the_entries_that_fit_but_at_least_one() {
         log.push(command(1, size));
     }
     let batch_length = |log: &Log, from, bytes| log.batch(from, bytes).map(|batch| batch.len());
-    assert_eq!(batch_length(&log, 1, 150), Some(2));
+    let two_small_entries = 2 * command(1, 10).size();
+
+    assert_eq!(batch_length(&log, 1, two_small_entries), Some(2));
     assert_eq!(batch_length(&log, 1, 10_000), Some(4));
     assert_eq!(batch_length(&log, 3, 1), Some(1));
     assert_eq!(batch_length(&log, 5, 1), Some(0), "nothing is there yet");
+
     log.compact(2, 0);
-    assert_eq!(batch_length(&log, 2, 1), None);
+    assert_eq!(batch_length(&log, 2, 1), None, "the entry has been compacted");
     assert_eq!(batch_length(&log, 3, 1), Some(1));
 }
 
-/// Generates two logs that Raft can produce: a common prefix, followed by the entries of different
-/// leaders.
-fn two_logs() -> impl Strategy<Value = (Vec<Term>, Vec<Term>)> {
-    let suffix = || prop::collection::vec(1_u64..4, 0..8);
-    let prefix = prop::collection::vec(0_u64..2, 0..6);
-    (prefix, suffix(), suffix()).prop_map(|(prefix_steps, odd_steps, even_steps)| {
-        let mut prefix = Vec::new();
-        let mut term = 1;
-        for step in prefix_steps {
-            term += step;
-            prefix.push(term);
-        }
-        // One log continues in odd terms and the other in even ones, so they never match again.
-        (extend(&prefix, &odd_steps, 1), extend(&prefix, &even_steps, 2))
+/// Generates the terms of up to seven consecutive entries. Terms never decrease within a log.
+fn terms_from(choices: &'static [Term]) -> impl Strategy<Value = Vec<Term>> {
+    prop::collection::vec(prop::sample::select(choices), 0..8).prop_map(|mut terms| {
+        terms.sort_unstable();
+        terms
     })
 }
 
-/// Appends one term per step. Each is rounded down to an even number, and then increased by `offset`.
-fn extend(prefix: &[Term], steps: &[Term], offset: Term) -> Vec<Term> {
-    let mut terms = prefix.to_vec();
-    let mut term = prefix.last().unwrap_or(&1) + 1;
-    for step in steps {
-        term = (term + step) / 2 * 2 + offset;
-        terms.push(term);
-    }
-    terms
-}
-
 proptest! {
+    /// The logs share a prefix, and then continue with the entries of different leaders.
     #[test]
-    fn any_follower_is_repaired_with_one_message_per_term((ours, theirs) in two_logs()) {
-        let mut leader = log(&ours);
-        leader.push(entry(100));
-        let mut follower = log(&theirs);
-        let mut their_terms = theirs;
-        their_terms.dedup();
+    fn any_follower_is_repaired_with_one_message_per_term(
+        prefix in terms_from(&[1, 2, 3, 4]),
+        leader_suffix in terms_from(&[5, 7, 9, 11, 13, 15]),
+        follower_suffix in terms_from(&[6, 8, 10, 12, 14, 16]),
+    ) {
+        let mut leader = log(&[prefix.clone(), leader_suffix].concat());
+        // The leader's own term is later than all others.
+        leader.push(entry(17));
+        let mut follower = log(&[prefix, follower_suffix].concat());
+        let mut follower_terms = terms(&follower);
+        follower_terms.dedup();
+
         let messages = repair(&leader, &mut follower);
+
         prop_assert_eq!(terms(&follower), terms(&leader));
-        prop_assert!(messages <= their_terms.len() + 2, "{} messages", messages);
+        // The last message is accepted. The first may only find out that the log is too short.
+        let rejected = messages - 1;
+        prop_assert!(rejected <= 1 + follower_terms.len(), "{} messages", messages);
     }
 }

@@ -52,26 +52,26 @@ fn a_capacity_of_zero_panics() {
 proptest! {
     #[test]
     fn a_restored_snapshot_deduplicates_like_the_original(
-        requests in prop::collection::vec(0_u32..8, 0..60),
-        snapshot_at in 0_usize..60,
+        keys_before in prop::collection::vec(0_u32..8, 0..30),
+        keys_after in prop::collection::vec(0_u32..8, 0..30),
         capacity in 1_usize..6,
     ) {
         let mut original = Sessions::new(capacity);
         let mut sum = 0;
+        for key in keys_before {
+            add(&mut original, &mut sum, key, u64::from(key));
+        }
+
         let mut restored = Sessions::new(capacity);
-        let mut restored_sum = 0;
-        for (index, key) in requests.into_iter().enumerate() {
-            if index == snapshot_at {
-                restored_sum = sum;
-                restored = Sessions::new(capacity);
-                for (key, request, answer) in original.answers() {
-                    restored.remember(*key, *request, *answer);
-                }
-            }
-            let answer = add(&mut original, &mut sum, key, u64::from(key));
-            if index >= snapshot_at {
-                prop_assert_eq!(answer, add(&mut restored, &mut restored_sum, key, u64::from(key)));
-            }
+        let mut restored_sum = sum;
+        for (key, request, answer) in original.answers() {
+            restored.remember(*key, *request, *answer);
+        }
+
+        for key in keys_after {
+            let expected = add(&mut original, &mut sum, key, u64::from(key));
+            let answer = add(&mut restored, &mut restored_sum, key, u64::from(key));
+            prop_assert_eq!(answer, expected);
         }
     }
 }

@@ -22,14 +22,20 @@ pub(super) enum Event {
     Answer(usize),
 }
 
-/// A circular list of events. `next` and `previous` are indexed by [`Event::slot`], and their last
-/// slot is the head of the list.
+/// A circular list of events.
 pub(super) struct Timeline {
-    next: Vec<usize>,
-    previous: Vec<usize>,
+    /// Indexed by [`Event::slot`]. The last slot is the head of the list.
+    links: Vec<Links>,
     /// The bit that represents each operation in `removed`.
     bits: Vec<Bit>,
     removed: OperationSet,
+}
+
+/// The slots of an element's neighbors.
+#[derive(Clone, Copy)]
+struct Links {
+    previous: usize,
+    next: usize,
 }
 
 /// A position in an [`OperationSet`]. Both kinds are numbered in the order of the calls.
@@ -67,24 +73,7 @@ impl Event {
 
 impl Timeline {
     pub(super) fn new(intervals: &[Interval]) -> Self {
-        let head = 2 * intervals.len();
-        let mut events: Vec<Event> = (0..head).map(Event::from_slot).collect();
-        // At equal times calls come first, so such operations overlap. Missing answers come last.
-        events.sort_by_key(|event| match *event {
-            Event::Call(index) => (intervals[index].called, 0),
-            Event::Answer(index) => (intervals[index].answered.unwrap_or(Duration::MAX), 1),
-        });
-
-        let mut next = vec![head; head + 1];
-        let mut previous = vec![head; head + 1];
-        let mut last = head;
-        for slot in events.iter().copied().map(Event::slot) {
-            next[last] = slot;
-            previous[slot] = last;
-            last = slot;
-        }
-        previous[head] = last;
-
+        let events = sorted_events(intervals);
         let bits = assign_bits(intervals, &events);
         let unanswered = intervals.iter().filter(|interval| interval.answered.is_none()).count();
         let removed = OperationSet {
@@ -92,26 +81,25 @@ impl Timeline {
             window: Vec::new(),
             unanswered: vec![0; unanswered.div_ceil(WORD_BITS)],
         };
-        Self { next, previous, bits, removed }
+        Self { links: link(&events), bits, removed }
     }
 
     /// Returns the earliest event. The result is meaningless if the list is empty.
     pub(super) fn first(&self) -> Event {
-        let head = self.next.len() - 1;
-        Event::from_slot(self.next[head])
+        let head = self.links.len() - 1;
+        Event::from_slot(self.links[head].next)
     }
 
     /// Returns the event after a call. There always is one, because its answer is in the list.
     pub(super) fn after(&self, call: Event) -> Event {
-        Event::from_slot(self.next[call.slot()])
+        Event::from_slot(self.links[call.slot()].next)
     }
 
     pub(super) fn remove(&mut self, index: usize) {
         for slot in [Event::Call(index).slot(), Event::Answer(index).slot()] {
-            let before = self.previous[slot];
-            let after = self.next[slot];
-            self.next[before] = after;
-            self.previous[after] = before;
+            let Links { previous, next } = self.links[slot];
+            self.links[previous].next = next;
+            self.links[next].previous = previous;
         }
         self.removed.toggle(self.bits[index]);
     }
@@ -120,10 +108,9 @@ impl Timeline {
     pub(super) fn restore(&mut self, index: usize) {
         // The answer was removed last, so it is restored first.
         for slot in [Event::Answer(index).slot(), Event::Call(index).slot()] {
-            let before = self.previous[slot];
-            let after = self.next[slot];
-            self.next[before] = slot;
-            self.previous[after] = slot;
+            let Links { previous, next } = self.links[slot];
+            self.links[previous].next = slot;
+            self.links[next].previous = slot;
         }
         self.removed.toggle(self.bits[index]);
     }
@@ -169,6 +156,35 @@ impl OperationSet {
             self.window.pop();
         }
     }
+}
+
+/// Returns all calls and answers in chronological order. Missing answers come last.
+fn sorted_events(intervals: &[Interval]) -> Vec<Event> {
+    let mut events: Vec<Event> = (0..2 * intervals.len()).map(Event::from_slot).collect();
+    events.sort_by_key(|event| {
+        let time = match *event {
+            Event::Call(index) => intervals[index].called,
+            Event::Answer(index) => intervals[index].answered.unwrap_or(Duration::MAX),
+        };
+        // At equal times calls come first, so such operations overlap.
+        let is_answer = matches!(event, Event::Answer(_));
+        (time, is_answer)
+    });
+    events
+}
+
+/// Links the events into a circle that begins and ends at the head.
+fn link(events: &[Event]) -> Vec<Links> {
+    let head = events.len();
+    let mut links = vec![Links { previous: head, next: head }; head + 1];
+    let mut last = head;
+    for slot in events.iter().copied().map(Event::slot) {
+        links[last].next = slot;
+        links[slot].previous = last;
+        last = slot;
+    }
+    links[head].previous = last;
+    links
 }
 
 /// Returns the bit of each operation, given all events in chronological order.

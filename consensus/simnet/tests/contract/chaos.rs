@@ -26,8 +26,11 @@ fn the_same_seed_gives_the_same_run_whether_or_not_it_is_recorded() {
     assert_eq!(after_chaos(recorded_world(1)).trace(), world.trace());
     assert_eq!(after_chaos(busy_world(1)).counts(), world.counts());
     assert_ne!(after_chaos(recorded_world(2)).trace(), world.trace());
+}
 
-    // These numbers are the same on every machine. If they change, old seeds no longer reproduce.
+/// If these numbers change, old seeds no longer reproduce their failures.
+#[test]
+fn a_seed_gives_the_same_run_on_every_machine_and_in_every_version() {
     let delivered = [1, 2, 3].map(|seed| after_chaos(busy_world(seed)).counts().delivered);
     assert_eq!(delivered, [725, 650, 763]);
 }
@@ -119,9 +122,20 @@ fn a_failing_seed_is_printed_and_can_be_repeated() {
     let command = format!("SIMNET_SEED=7 cargo test -p simnet -- --exact {CHILD_TEST}");
     assert!(stderr.contains(&command), "{stderr}");
 
-    assert!(!run_child("7", &[(simnet::SEED, "7")]).status.success());
-    assert!(run_child("7", &[(simnet::SEED, "8")]).status.success());
-    assert!(run_child("11", &[]).status.success());
+    let repeated = run_child("7", &[(simnet::SEED, "7")]);
+    assert!(!repeated.status.success(), "the printed seed fails again");
+}
+
+#[test]
+fn selecting_a_seed_skips_all_others() {
+    let output = run_child("7", &[(simnet::SEED, "8")]);
+    assert!(output.status.success());
+}
+
+#[test]
+fn no_seed_beyond_the_count_runs() {
+    let output = run_child("11", &[]);
+    assert!(output.status.success());
 }
 
 #[test]

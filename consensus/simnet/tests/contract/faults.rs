@@ -4,37 +4,71 @@ use std::time::Duration;
 
 use simnet::{Input, Link, Outbox, Process, World};
 
-use crate::peer::{idle_world, ms, received, save, send, set_deadline};
+use crate::peer::{Peer, idle_world, ms, received, save, send, set_deadline};
 
 /// The probabilities of a [`Link`] are given in parts per thousand, so this one is a certainty.
 const ALWAYS: u32 = 1000;
 
-#[test]
-fn a_link_delays_loses_and_duplicates_messages_as_configured() {
-    const MESSAGES: u64 = 10_000;
-    /// How far a random count may be from its expected value.
-    const TOLERANCE: u64 = 200;
-    let expected_count = |probability: u32| MESSAGES * u64::from(probability) / u64::from(ALWAYS);
+/// The number of messages that measure the quality of a link.
+const MESSAGES: u64 = 10_000;
 
-    for (loss, duplication) in [(0, 0), (300, 0), (0, 200), (ALWAYS, ALWAYS)] {
-        let mut world = idle_world(1, 2);
-        world.set_links(Link::with_delay(ms(3)..=ms(9)).loss(loss).duplication(duplication));
-        for message in 0..MESSAGES {
-            send(&mut world, 1, 2, message);
-        }
-        world.run_for(ms(10));
-
-        let arrivals = &world.node(2).unwrap().received;
-        assert!(arrivals.iter().all(|arrival| (ms(3)..=ms(9)).contains(&arrival.time)));
-        let is_reordered = !arrivals.is_sorted_by_key(|arrival| arrival.message);
-        assert!(is_reordered || arrivals.is_empty());
-
-        let counts = world.counts();
-        assert_eq!(arrivals.len() as u64, MESSAGES - counts.lost + counts.duplicated);
-        assert!(counts.lost.abs_diff(expected_count(loss)) < TOLERANCE, "{counts:?}");
-        let expected_duplicates = if loss == ALWAYS { 0 } else { expected_count(duplication) };
-        assert!(counts.duplicated.abs_diff(expected_duplicates) < TOLERANCE, "{counts:?}");
+/// Sends numbered messages from node 1 to node 2 over a link that takes 3 to 9 ms, and checks that
+/// the arrivals agree with that delay and with the world's counts.
+fn send_many(configure: impl FnOnce(Link) -> Link) -> World<Peer> {
+    let delay = ms(3)..=ms(9);
+    let mut world = idle_world(1, 2);
+    world.set_links(configure(Link::with_delay(delay.clone())));
+    for message in 0..MESSAGES {
+        send(&mut world, 1, 2, message);
     }
+    world.run_for(ms(10));
+
+    let arrivals = &world.node(2).unwrap().received;
+    let counts = world.counts();
+    assert!(arrivals.iter().all(|arrival| delay.contains(&arrival.time)));
+    assert_eq!(arrivals.len() as u64, MESSAGES - counts.lost + counts.duplicated);
+    world
+}
+
+/// Asserts that a random count is close to `permille` thousandths of the messages.
+#[track_caller]
+fn assert_share(count: u64, permille: u32) {
+    const TOLERANCE: u64 = 200;
+    let expected = MESSAGES * u64::from(permille) / u64::from(ALWAYS);
+    assert!(count.abs_diff(expected) < TOLERANCE, "{count} is far from {expected}");
+}
+
+#[test]
+fn a_link_with_a_random_delay_reorders_messages() {
+    let world = send_many(|link| link);
+
+    let arrivals = &world.node(2).unwrap().received;
+    assert!(!arrivals.is_sorted_by_key(|arrival| arrival.message));
+    assert!(world.counts().is_fault_free());
+}
+
+#[test]
+fn a_link_loses_the_configured_share_of_messages() {
+    let world = send_many(|link| link.loss(300));
+
+    assert_share(world.counts().lost, 300);
+    assert_eq!(world.counts().duplicated, 0);
+}
+
+#[test]
+fn a_link_duplicates_the_configured_share_of_messages() {
+    let world = send_many(|link| link.duplication(200));
+
+    assert_share(world.counts().duplicated, 200);
+    assert_eq!(world.counts().lost, 0);
+}
+
+#[test]
+fn a_lost_message_is_not_duplicated() {
+    let world = send_many(|link| link.loss(ALWAYS).duplication(ALWAYS));
+
+    assert_eq!(world.counts().lost, MESSAGES);
+    assert_eq!(world.counts().duplicated, 0);
 }
 
 #[test]
@@ -183,6 +217,7 @@ fn a_timer_fires_by_the_nodes_own_clock() {
         let elapsed = world.run_until_condition(Duration::MAX, |world| world.counts().timers > 0);
 
         let fired_at = world.node(1).unwrap().timers[0];
+        // The fastest clock advances 2 microseconds at a time, so it can skip the exact deadline.
         assert!((ms(100)..ms(100) + Duration::from_micros(2)).contains(&fired_at), "{fired_at:?}");
         // After the jump, 70 ms remain on a clock whose drift is in parts per million.
         let expected = 0.07 / (1.0 + f64::from(drift) / 1e6);
@@ -202,6 +237,7 @@ fn a_clock_that_changes_its_rate_never_runs_backwards() {
         assert_eq!(world.clock(1), previous, "changing the rate does not change the time");
     }
     world.run_for(ms(10));
+    // Each 10 ms counted at the rate of its time: 100%, 150%, 10%, 100%, 50% and 190%.
     assert_eq!(world.clock(1), ms(10 + 15 + 1 + 10 + 5 + 19));
 }
 
@@ -210,7 +246,8 @@ fn a_deadline_in_the_distant_future_is_never_reached() {
     for never in [Duration::MAX, Duration::from_secs(1 << 60)] {
         let mut world = idle_world(1, 1);
         set_deadline(&mut world, 1, never);
-        assert_eq!(world.run_until_condition(never, |world| world.counts().timers > 0), None);
+        let elapsed = world.run_until_condition(never, |world| world.counts().timers > 0);
+        assert_eq!(elapsed, None);
     }
 }
 

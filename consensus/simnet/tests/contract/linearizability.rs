@@ -73,17 +73,27 @@ fn a_stale_read_is_rejected_and_identified() {
     assert_eq!(history.check(&Register, 1_000), violation);
 }
 
+/// Returns whether two successive reads may see these values after an unanswered write of 7.
+fn reads_may_see(first: u64, second: u64) -> bool {
+    is_linearizable(&[unanswered(1, Op::Write(7)), read(10, 15, first), read(20, 25, second)])
+}
+
 #[test]
 fn an_unanswered_write_takes_effect_after_its_call_or_never() {
-    for (first, second, expected) in [(0, 0, true), (7, 7, true), (0, 7, true), (7, 0, false)] {
-        let calls = [unanswered(1, Op::Write(7)), read(10, 15, first), read(20, 25, second)];
-        assert_eq!(is_linearizable(&calls), expected, "the reads saw {first} and {second}");
-    }
+    assert!(reads_may_see(7, 7), "it may take effect before both reads");
+    assert!(reads_may_see(0, 7), "it may take effect between them");
+    assert!(reads_may_see(0, 0), "it may never take effect");
+    assert!(!reads_may_see(7, 0), "it cannot be undone");
+}
+
+#[test]
+fn an_unanswered_write_is_not_visible_before_its_call() {
     assert!(!is_linearizable(&[read(1, 2, 7), unanswered(3, Op::Write(7))]));
 }
 
 #[test]
 fn the_check_gives_up_after_the_given_number_of_steps() {
+    // No write explains the read, but the search must try every subset of the writes to find that.
     let mut calls: Vec<Call> = (1..=20).map(|value| write(value, 100, value)).collect();
     calls.push(read(101, 102, 999));
     assert_eq!(History::from(calls).check(&Register, 10_000), Verdict::GaveUp);
@@ -131,6 +141,7 @@ fn the_check_agrees_with_a_brute_force_search() {
         assert_eq!(is_linearizable(&calls), expected, "{calls:?}");
         accepted += u64::from(expected);
     });
+    // Both verdicts must be common, or the comparison proves little. A shortened run may lack one.
     if runs >= 3_000 {
         assert!(accepted > 300 && runs - accepted > 300, "{accepted} of {runs} were accepted");
     }

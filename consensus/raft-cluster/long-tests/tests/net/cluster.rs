@@ -46,6 +46,7 @@ impl Machine for Recorder {
     }
 
     fn snapshot(&self) -> Vec<u8> {
+        // The second copy is padding, so that the snapshot is sent in more pieces.
         self.last.to_le_bytes().repeat(2)
     }
 
@@ -108,7 +109,12 @@ impl Cluster {
     fn kill(&mut self, id: NodeId) {
         let Running { node, tcp, .. } = self.nodes.remove(&id).unwrap();
         node.close();
-        let tcp = id.is_multiple_of(2).then_some(tcp);
+        let tcp = if id.is_multiple_of(2) {
+            Some(tcp)
+        } else {
+            drop(tcp);
+            None
+        };
         // A client may still hold a reference for a moment.
         wait_until("the node is unused", || Arc::strong_count(&node) == 1);
         drop(node);
@@ -140,6 +146,11 @@ impl Cluster {
         })
     }
 
+    /// Proposes a membership change until it succeeds.
+    fn change(&self, change: Change) {
+        wait_for("a membership change", || self.nodes[&self.leader()].node.change(&[change]).ok());
+    }
+
     /// Proposes a command until it succeeds, and waits until this number of nodes has applied it.
     fn commit(&self, command: &[u8], nodes: usize) -> Index {
         let index = wait_for("a commit", || {
@@ -158,48 +169,68 @@ impl Cluster {
 fn a_leader_that_was_killed_or_isolated_catches_up() {
     let mut cluster = Cluster::new(None);
     // This command is larger than the socket buffers.
-    let large = cluster.commit(&vec![7; 3 << 20], 3);
-    assert_eq!(cluster.applied.commands.lock()[&large].len(), 3 << 20);
+    let large = vec![7; 3 << 20];
+    let index = cluster.commit(&large, 3);
+    assert_eq!(cluster.applied.commands.lock()[&index].len(), large.len());
+
     for round in 0..3 {
-        let leader = cluster.leader();
-        cluster.kill(leader);
-        cluster.commit(&[1, round], 2);
-        cluster.start(leader);
-        cluster.commit(&[2, round], 3);
-        let leader = cluster.leader();
-        cluster.isolate(leader);
-        wait_until("another node is elected", || cluster.leader() != leader);
-        let index = cluster.commit(&[3, round], 2);
-        assert!(cluster.nodes[&leader].node.status().unwrap().applied < index);
-        cluster.connect(leader);
-        cluster.commit(&[4, round], 3);
+        kill_and_restart_the_leader(&mut cluster, round);
+        isolate_and_reconnect_the_leader(&cluster, round);
     }
+}
+
+fn kill_and_restart_the_leader(cluster: &mut Cluster, round: u8) {
+    let leader = cluster.leader();
+    cluster.kill(leader);
+    cluster.commit(&[1, round], 2);
+
+    cluster.start(leader);
+    cluster.commit(&[2, round], 3);
+}
+
+fn isolate_and_reconnect_the_leader(cluster: &Cluster, round: u8) {
+    let leader = cluster.leader();
+    cluster.isolate(leader);
+    wait_until("another node is elected", || cluster.leader() != leader);
+    let index = cluster.commit(&[3, round], 2);
+    assert!(cluster.nodes[&leader].node.status().unwrap().applied < index);
+
+    cluster.connect(leader);
+    cluster.commit(&[4, round], 3);
 }
 
 #[test]
 fn snapshots_and_membership_changes_work_over_tcp() {
     let mut cluster = Cluster::new(None);
+    catch_up_from_a_snapshot(&mut cluster);
+    replace_a_founder(&mut cluster);
+}
+
+/// Node 3 misses so many commands that the others have compacted them.
+fn catch_up_from_a_snapshot(cluster: &mut Cluster) {
     let first = cluster.commit(&[0], 3);
     cluster.kill(3);
     for number in 0..60 {
         cluster.commit(&[1, number], 2);
     }
+
     cluster.start(3);
     cluster.commit(&[2], 3);
     assert!(cluster.applied.restored.load(Ordering::SeqCst) > first, "no snapshot was needed");
+}
+
+/// Adds node 4, and removes node 1 or 2. The leader is neither removed nor isolated.
+fn replace_a_founder(cluster: &mut Cluster) {
     cluster.start(4);
-    let change = |cluster: &Cluster, change: Change| {
-        wait_for("a membership change", || {
-            cluster.nodes[&cluster.leader()].node.change(&[change]).ok()
-        });
-    };
-    change(&cluster, Change::Voter(4));
+    cluster.change(Change::Voter(4));
     cluster.commit(&[3], 4);
-    let removed = if cluster.leader() == 1 { 2 } else { 1 };
-    change(&cluster, Change::Remove(removed));
+
+    let [kept, removed] = if cluster.leader() == 1 { [1, 2] } else { [2, 1] };
+    cluster.change(Change::Remove(removed));
     cluster.kill(removed);
-    // The remaining majority includes the new node.
-    let isolated = if cluster.leader() == 3 { 3 - removed } else { 3 };
+
+    // With another founder isolated, a majority needs the new node.
+    let isolated = if cluster.leader() == 3 { kept } else { 3 };
     cluster.isolate(isolated);
     cluster.commit(&[4], 2);
     cluster.connect(isolated);
@@ -271,6 +302,7 @@ fn try_each_node(cluster: &RwLock<Cluster>, command: &[u8]) -> bool {
     false
 }
 
+/// Restarts a random node, isolates it for a while, or only breaks its connections.
 fn inject_fault(cluster: &RwLock<Cluster>, rng: &mut Rng) {
     let id = 1 + rng.below(3);
     match rng.below(4) {

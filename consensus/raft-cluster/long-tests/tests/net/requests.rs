@@ -28,20 +28,34 @@ fn requests_and_replies_arrive_intact() {
 #[test]
 fn requests_stay_in_order_and_get_their_own_replies() {
     let [one, two] = connected_pair();
+    assert_pipelined_requests_stay_in_order(&one, &two);
+    assert_concurrent_callers_get_their_own_replies(&one);
+}
+
+/// A reply repeats the term of its request, so the terms serve as sequence numbers.
+fn assert_pipelined_requests_stay_in_order(one: &Peer, two: &Peer) {
     let pending: Vec<_> = (1..=500).map(|term| one.send(2, vote(term))).collect();
+
     for (term, pending) in (1..).zip(pending) {
         let reply = pending.recv_timeout(TIMEOUT).unwrap();
         assert_eq!(reply.map(|reply| reply.term), Some(term));
     }
-    let terms: Vec<_> =
-        two.node.requests.lock().iter().map(|(_, request)| request.term()).collect();
-    assert!(terms.into_iter().eq(1..=500));
+    let received = two.node.requests.lock();
+    let terms = received.iter().map(|(_, request)| request.term());
+    assert!(terms.eq(1..=500));
+}
+
+/// No two calls use the same term, so a reply that goes to the wrong caller is noticed.
+fn assert_concurrent_callers_get_their_own_replies(one: &Peer) {
+    const CALLERS: u64 = 8;
+
     thread::scope(|scope| {
-        for thread in 0..8 {
-            let one = &one;
+        for caller in 0..CALLERS {
             scope.spawn(move || {
-                for term in (1..400).map(|round| round * 8 + thread) {
-                    assert_eq!(one.call(2, vote(term)).map(|reply| reply.term), Some(term));
+                for round in 1..400 {
+                    let term = round * CALLERS + caller;
+                    let reply = one.call(2, vote(term));
+                    assert_eq!(reply.map(|reply| reply.term), Some(term));
                 }
             });
         }
@@ -90,17 +104,22 @@ fn a_connection_outlasts_its_timeout_while_a_reply_is_pending() {
 
 #[test]
 fn peers_can_be_added_moved_and_removed() {
-    let [one, two, three] = [1, 2, 2].map(|id| Peer::new(options(id)));
+    let [one, two, moved_two] = [1, 2, 2].map(|id| Peer::new(options(id)));
     one.connect(2, &two);
+
+    // Adding a peer again, or adding the node itself, has no effect.
     one.wire.connect(2, &two.address);
     one.wire.connect(1, &two.address);
-    assert_eq!(one.wire.peers().len(), 1, "both calls are ignored");
+    assert_eq!(one.wire.peers().len(), 1);
+
     // Node 2 moves to another address.
-    one.wire.connect(2, &three.address);
+    one.wire.connect(2, &moved_two.address);
     wait_until("the new address is used", || {
         let _ = one.call(2, vote(1));
-        three.requests_received() > 0
+        moved_two.requests_received() > 0
     });
+
+    // It can be removed, and added again.
     one.wire.disconnect(2);
     wait_until("the peer is removed", || one.call(2, vote(1)).is_none());
     assert!(one.wire.peers().is_empty());
@@ -114,6 +133,8 @@ fn an_unresponsive_peer_takes_bounded_memory_and_delays_no_other() {
     one.connect(2, &two);
     one.connect(3, &three);
     two.stop_answering();
+
+    // Large requests reach the limit on pending bytes, and small ones the limit on their number.
     for (request, limit) in [(append(4096), 255), (vote(1), 1024)] {
         let pending: Vec<_> = (0..5_000).map(|_| one.send(2, request.clone())).collect();
         let is_pending = |pending: &&Receiver<_>| pending.try_recv() == Err(TryRecvError::Empty);

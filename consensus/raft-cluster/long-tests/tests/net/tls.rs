@@ -27,6 +27,8 @@ use crate::untrusted::assert_survives_random_bytes;
 
 /// The first byte of a TLS alert.
 const TLS_ALERT: u8 = 21;
+/// The size of an unencrypted alert, including its record header.
+const TLS_ALERT_BYTES: usize = 7;
 /// The start of a handshake record of 512 bytes that contains a client's first message.
 const PARTIAL_HELLO: &[u8] = b"\x16\x03\x01\x02\0\x01\0\x01\xfc\x03\x03";
 /// The header of a record with 256 bytes of application data.
@@ -38,6 +40,7 @@ const FORGED_RECORD: &[u8] = b"\x17\x03\x03\0\x20thirty-two bytes that are no re
 fn a_client_without_a_valid_certificate_receives_nothing() {
     let [authority, other] = ["ours", "another"].map(Authority::new);
     let one = Peer::new(with_tls(1, authority.tls(1)));
+
     for (own, expected) in [
         (None, "CertificateRequired"),
         (Some(other.certify(9)), "UnknownCA"),
@@ -50,12 +53,15 @@ fn a_client_without_a_valid_certificate_receives_nothing() {
         let error = closed.error.unwrap().to_string();
         assert!(error.contains(expected), "expected {expected:?} in {error:?}");
     }
+
     // A client that does not use TLS only receives an alert.
     let mut caller = Raw::connect(&one);
     caller.send(&[valid_greeting(), request(1)].concat());
     caller.finish_sending();
     let received = caller.expect_close().received;
-    assert!(received.first() == Some(&TLS_ALERT) && received.len() < 8, "{received:?}");
+    assert_eq!(received.first(), Some(&TLS_ALERT));
+    assert!(received.len() <= TLS_ALERT_BYTES, "{received:?}");
+
     one.wait_until_no_incoming();
     assert_eq!(one.requests_received(), 0);
     assert_eq!(one.wire.info(9), None);
@@ -84,33 +90,42 @@ fn a_failed_handshake_reports_its_reason() {
         caller.wire.connect(peer, &called.address);
         caller.wait_for_error(peer, reason);
     }
+
+    // Only the node with a valid certificate gets a request through.
     two.connect(1, &one);
     two.assert_can_reach(1);
-    assert_eq!(
-        [&one, &plain, &untrusted, &foreign, &outdated].map(Peer::requests_received),
-        [1, 0, 0, 0, 0]
-    );
+    assert_eq!(one.requests_received(), 1);
+    for rejected in [&plain, &untrusted, &foreign, &outdated] {
+        assert_eq!(rejected.requests_received(), 0);
+    }
 }
 
 #[test]
 fn a_certificate_is_only_valid_for_its_own_node_id() {
+    const NO_CLUSTER_YET: u64 = 0;
+    const CALLERS_CLUSTER: u64 = 66;
+
+    // Node 3 cannot start with the certificate of node 2.
     let authority = Authority::new("ours");
     let refused = Bound::new(with_tls(3, authority.tls(2)), "127.0.0.1:0").unwrap_err();
     assert!(refused.to_string().contains("the certificate is not for this node"), "{refused}");
-    let fresh = Peer::new(Options { cluster: 0, ..with_tls(1, authority.tls(1)) });
+
+    // Node 9 claims to be node 2. A new node must not adopt its cluster ID.
+    let fresh = Peer::new(Options { cluster: NO_CLUSTER_YET, ..with_tls(1, authority.tls(1)) });
     let own = authority.certify(9);
-    // Node 9 claims to be node 2. The new node must not adopt its cluster ID.
     let mut caller = tls_client(&fresh, &authority, Some(&own));
-    caller.send(&[greeting(66, 2, 20, 1), request(1)].concat());
+    caller.send(&[greeting(CALLERS_CLUSTER, 2, 20, 1), request(1)].concat());
     assert!(caller.read_greeting().contains("that of another node"));
     caller.0.sock.shutdown(Shutdown::Write).unwrap();
     caller.expect_close();
-    assert_eq!(fresh.wire.cluster(), 0);
+    assert_eq!(fresh.wire.cluster(), NO_CLUSTER_YET);
     assert_eq!(fresh.requests_received(), 0);
+
+    // Under its own ID, node 9 is accepted.
     let mut caller = tls_client(&fresh, &authority, Some(&own));
-    caller.send(&greeting(66, 9, 90, 1));
-    assert_eq!(&*caller.read_greeting(), "this is node 1");
-    assert_eq!(fresh.wire.cluster(), 66);
+    caller.send(&greeting(CALLERS_CLUSTER, 9, 90, 1));
+    assert_eq!(caller.read_greeting(), "this is node 1");
+    assert_eq!(fresh.wire.cluster(), CALLERS_CLUSTER);
 }
 
 #[test]
@@ -136,8 +151,18 @@ fn each_kind_of_invalid_pem_file_has_its_own_error() {
         let error = result.expect_err(expected).to_string();
         assert!(error.contains(expected), "`{expected}` is not in: {error}");
     }
-    let shown = format!("{:?}", with_tls(1, own.tls(ca)));
-    assert!(shown.contains("Tls { .. }") && !shown.contains(&own.key[40..60]), "{shown}");
+}
+
+#[test]
+fn debug_output_does_not_show_the_private_key() {
+    let authority = Authority::new("ours");
+    let own = authority.certify(1);
+
+    let shown = format!("{:?}", with_tls(1, own.tls(&authority.pem())));
+
+    let first_line_of_key = own.key.lines().nth(1).unwrap();
+    assert!(shown.contains("Tls { .. }"), "{shown}");
+    assert!(!shown.contains(first_line_of_key), "{shown}");
 }
 
 #[test]
@@ -239,21 +264,28 @@ fn eavesdrop(target: &str) -> (SocketAddr, JoinHandle<Vec<u8>>) {
 
 #[test]
 fn an_eavesdropper_sees_no_plaintext() {
-    for (is_encrypted, pair) in
-        [(false, [1, 2].map(options)), (true, pair(&Authority::new("ours")))]
-    {
-        let [one, two] = pair.map(Peer::new);
-        let (proxy, captured) = eavesdrop(&two.address);
-        one.wire.connect(2, proxy.to_string());
-        one.wait_until_connected(2);
-        assert!(one.call(2, append(1000)).is_some());
-        drop(one);
-        let captured = captured.join().unwrap();
-        let contains =
-            |needle: &[u8]| captured.windows(needle.len()).any(|window| window == needle);
-        assert_eq!(contains(&[1; 64]), !is_encrypted, "the request");
-        assert_eq!(contains(b"this is node 1"), !is_encrypted, "the greeting");
+    let plain = capture_one_request([1, 2].map(options));
+    let encrypted = capture_one_request(pair(&Authority::new("ours")));
+
+    let part_of_command: &[u8] = &[1; 64];
+    let part_of_greeting: &[u8] = b"this is node 1";
+    for plaintext in [part_of_command, part_of_greeting] {
+        let is_in = |bytes: &[u8]| bytes.windows(plaintext.len()).any(|part| part == plaintext);
+        assert!(is_in(&plain), "the proxy must see {plaintext:?} without TLS");
+        assert!(!is_in(&encrypted), "{plaintext:?} was sent unencrypted");
     }
+}
+
+/// Returns everything that node 1 sends to greet node 2 and to make one request.
+fn capture_one_request(pair: [Options; 2]) -> Vec<u8> {
+    let [one, two] = pair.map(Peer::new);
+    let (proxy, captured) = eavesdrop(&two.address);
+    one.wire.connect(2, proxy.to_string());
+    one.wait_until_connected(2);
+
+    one.call(2, append(1000)).expect("the request is answered");
+    drop(one);
+    captured.join().unwrap()
 }
 
 #[test]

@@ -22,6 +22,8 @@ use crate::{TIMEOUT, is_deep, pause};
 
 /// The timeout in the tests that wait for it to expire.
 const SHORT_TIMEOUT: Duration = Duration::from_secs(1);
+/// A node keeps at most this many connections open that have not sent a greeting.
+const MAX_WITHOUT_GREETING: usize = 64;
 
 #[test]
 fn a_failed_connection_reports_its_reason() {
@@ -228,7 +230,7 @@ fn a_thousand_silent_connections_do_not_lock_out_a_node() {
     for _ in 0..1000 {
         idle.push_back(Raw::connect(&one));
         let (_, without_greeting) = one.wire.incoming_connections();
-        assert!(without_greeting <= 64);
+        assert!(without_greeting <= MAX_WITHOUT_GREETING);
         // Wait until old connections are closed, so that the listener's backlog does not overflow.
         if idle.len() > 200 {
             idle.pop_front().unwrap().expect_close();

@@ -121,7 +121,9 @@ fn a_failed_write_is_never_retried() {
         assert_eq!(gate.passes(), calls, "the disk was called again");
         cluster.start(1);
         let last = cluster.commit([4], 1);
-        assert_eq!(last, first + u64::from(earlier_commands) + 2, "the new term adds one entry");
+        let last_acknowledged = first + u64::from(earlier_commands);
+        let first_of_new_term = last_acknowledged + 1;
+        assert_eq!(last, first_of_new_term + 1, "only the failed command is missing");
     }
 }
 
@@ -152,6 +154,7 @@ fn a_real_disk_error_stops_the_node_without_losing_commands() {
     let (node, _) = start(&here, &applied);
     wait_until_leader(&node);
     let mut acknowledged = vec![node.submit(vec![1; 100]).outcome().unwrap()];
+
     fs::rename(&here, &away).unwrap();
     let error = loop {
         match node.submit(vec![2; 100]).outcome() {
@@ -162,10 +165,12 @@ fn a_real_disk_error_stops_the_node_without_losing_commands() {
     };
     // If writing a snapshot failed first, the node had already stopped.
     assert!(matches!(error, Error::Unknown | Error::Stopped), "{error}");
+
     // The node must stay stopped, although the disk works again.
     fs::rename(&away, &here).unwrap();
     Events::default().wait_until("the node stopped", || node.status().is_none());
     drop(node);
+
     let (node, stored) = start(&here, &applied);
     let last = stored.base() + stored.entries.len() as u64;
     assert!(last >= *acknowledged.last().unwrap(), "an acknowledged entry was lost");
@@ -178,19 +183,21 @@ fn a_real_disk_error_stops_the_node_without_losing_commands() {
 fn term_and_vote_outlive_compaction() {
     let directory = TempDir::new().unwrap();
     let applied = Arc::default();
-    let mut term = 0;
-    for run in 1..=3 {
+    let mut expected = HardState { term: 0, vote: None };
+    for _ in 0..3 {
         let (node, stored) = start(directory.path(), &applied);
-        assert_eq!(stored.hard_state, HardState { term, vote: (run > 1).then_some(1) });
-        term = wait_until_leader(&node).term;
+        assert_eq!(stored.hard_state, expected);
+        expected = HardState { term: wait_until_leader(&node).term, vote: Some(1) };
         for number in 0..200 {
             node.submit(vec![number; 100]).outcome().unwrap();
         }
     }
     let (node, stored) = start(directory.path(), &applied);
     drop(node);
-    assert_eq!(stored.hard_state, HardState { term, vote: Some(1) });
-    assert!(stored.base() > 400, "compacted only up to {}", stored.base());
+    assert_eq!(stored.hard_state, expected);
+
+    // This proves something only if the records of the first two runs have really been deleted.
+    assert!(stored.base() > 2 * 200, "compacted only up to {}", stored.base());
     let mut machine = Recorder::new(2, &applied, &Arc::default());
     machine.restore(&stored.snapshot.as_ref().unwrap().bytes);
     assert_eq!(machine.last(), stored.base());

@@ -191,6 +191,7 @@ impl FaultInjector<'_> {
     }
 }
 
+/// What has happened in all histories together.
 #[derive(Debug, Default)]
 struct Coverage {
     operations: usize,
@@ -198,15 +199,28 @@ struct Coverage {
     leader_changes: usize,
 }
 
-fn check_one_history(seed: u64, coverage: &mut Coverage) {
+impl Coverage {
+    fn is_enough(&self) -> bool {
+        self.operations > 1_000 && self.unknown_outcomes > 5 && self.leader_changes >= 14
+    }
+}
+
+/// Starts three or five nodes, on a network that loses 0%, 2% or 4% of the messages.
+fn start_cluster(seed: u64) -> Cluster<Registers> {
     let nodes = if seed.is_multiple_of(2) { 3 } else { 5 };
     let cluster =
         Cluster::with_machine(nodes, |config| config.snapshot_after = 4_000, Registers::default);
     cluster.network.set(Conditions {
-        loss_percent: (seed % 3 * 2) as u32,
+        loss_percent: [0, 2, 4][seed as usize % 3],
         max_delay: Duration::from_micros(1_500),
         ..Conditions::default()
     });
+    cluster
+}
+
+/// Runs the clients while faults are injected, and checks their history.
+fn check_one_history(seed: u64, coverage: &mut Coverage) {
+    let cluster = start_cluster(seed);
     let shared = &Shared {
         start: Instant::now(),
         should_stop: AtomicBool::new(false),
@@ -245,15 +259,14 @@ fn check_one_history(seed: u64, coverage: &mut Coverage) {
 fn every_history_is_linearizable() {
     let mut coverage = Coverage::default();
     // Less happens in each history on a slow machine, so it may need more of them.
-    for seed in 1..=MAX_HISTORIES {
+    let mut seed = 0;
+    while seed < MIN_HISTORIES || !coverage.is_enough() {
+        assert!(seed < MAX_HISTORIES, "too little happened to prove anything: {coverage:?}");
+        seed += 1;
         check_one_history(seed, &mut coverage);
-        let Coverage { operations, unknown_outcomes, leader_changes } = coverage;
-        let is_enough = operations > 1_000 && unknown_outcomes > 5 && leader_changes >= 14;
-        if seed >= MIN_HISTORIES && is_enough {
-            writeln!(io::stderr(), "COUNT raft_nodes_checked_operations={operations}")
-                .expect("stderr is open");
-            return;
-        }
     }
-    panic!("too little happened to prove anything: {coverage:?}");
+
+    let operations = coverage.operations;
+    writeln!(io::stderr(), "COUNT raft_nodes_checked_operations={operations}")
+        .expect("stderr is open");
 }

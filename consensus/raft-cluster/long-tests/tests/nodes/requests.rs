@@ -188,6 +188,25 @@ impl Machine for Account {
     }
 }
 
+/// Proposes the same payment until it has been answered at least twice, and returns the answers.
+/// The amount is equal to the key.
+fn pay_repeatedly(cluster: &Cluster<Account>, key: u8) -> Vec<u64> {
+    let mut answers = Vec::new();
+    let pay_twice = || {
+        let node = cluster.node(cluster.find_leader()?);
+        let first = node.submit(vec![key, key]);
+        let second = node.submit(vec![key, key]);
+        for pending in [first, second] {
+            if let Ok(Ok(balance)) = pending.wait_timeout(Duration::from_millis(200)) {
+                answers.push(balance);
+            }
+        }
+        (answers.len() >= 2).then_some(())
+    };
+    cluster.events.poll(TIMEOUT, pay_twice).expect("the payment was not answered twice");
+    answers
+}
+
 /// Each payment is proposed several times, while messages are lost, leaders restart, and snapshots
 /// are taken.
 #[test]
@@ -200,17 +219,7 @@ fn sessions_apply_a_repeated_command_once() {
             let leader = cluster.leader();
             cluster.restart(leader);
         }
-        let mut answers = Vec::new();
-        let pay = || {
-            let node = cluster.node(cluster.find_leader()?);
-            let all = [(); 2].map(|()| node.submit(vec![key, key]));
-            for pending in all {
-                let answer = pending.wait_timeout(Duration::from_millis(200));
-                answers.extend(answer.ok().and_then(Result::ok));
-            }
-            (answers.len() >= 2).then_some(())
-        };
-        cluster.events.poll(TIMEOUT, pay).unwrap();
+        let answers = pay_repeatedly(&cluster, key);
         total += u64::from(key);
         assert!(answers.iter().all(|answer| *answer == total), "{answers:?}, not {total}");
     }

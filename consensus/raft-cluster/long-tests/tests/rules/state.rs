@@ -136,11 +136,13 @@ impl State {
         let node = self.node_mut(id);
         let Some(core) = &mut node.core else { return };
         let before = positions(core);
-        let was_contradicted = !event(core, &mut node.held);
+        let was_handled = event(core, &mut node.held);
+        let was_contradicted = !was_handled;
         let was_truncated = !positions(core).starts_with(&before);
         node.write(slow_disks);
         self.record_history(id, was_contradicted, was_truncated);
-        self.send(id);
+        self.send_replies(id);
+        self.send_requests(id);
         self.drop_obsolete_replies();
         // Random timeouts have no effect here, and would only multiply the states.
         if let Some(core) = &mut self.node_mut(id).core {
@@ -156,11 +158,10 @@ impl State {
         });
     }
 
-    /// Sends the node's requests, and the replies that no longer wait for the disk.
-    fn send(&mut self, from: NodeId) {
-        let others = (1..=self.nodes.len() as NodeId).filter(|id| *id != from);
+    /// Sends the replies that no longer wait for the disk.
+    fn send_replies(&mut self, from: NodeId) {
         let node = Arc::make_mut(&mut self.nodes[from as usize - 1]);
-        let Some(core) = &mut node.core else { return };
+        let Some(core) = &node.core else { return };
         let ready = node.held.extract_if(.., |_, held| core.is_saved(held.save));
         for (request_id, HeldReply { reply, .. }) in ready {
             let sent = SentReply { request_id, reply };
@@ -170,6 +171,12 @@ impl State {
                 Arc::make_mut(&mut self.replies).insert(key, sent);
             }
         }
+    }
+
+    fn send_requests(&mut self, from: NodeId) {
+        let others = (1..=self.nodes.len() as NodeId).filter(|id| *id != from);
+        let node = Arc::make_mut(&mut self.nodes[from as usize - 1]);
+        let Some(core) = &mut node.core else { return };
         for to in others {
             while let Some((context, request)) = core.next_for(NOW, to) {
                 let sent =
@@ -217,6 +224,7 @@ impl State {
         sent.reply.term <= core.term() && (context.term < core.term() || !is_awaited)
     }
 
+    /// Adds what a node has just done to the history, which is replaced only if it has changed.
     fn record_history(&mut self, id: NodeId, was_contradicted: bool, was_truncated: bool) {
         let node = Arc::make_mut(&mut self.nodes[id as usize - 1]);
         let Some(core) = &mut node.core else { return };
@@ -271,14 +279,17 @@ impl Node {
     /// Starts the next write. Unless the disk is slow, it also completes all writes.
     fn write(&mut self, slow_disk: bool) {
         let Some(core) = &mut self.core else { return };
-        loop {
-            if self.write.is_none() {
-                self.write = core.take_unsaved();
-            }
-            let Some(save) = self.write.take_if(|_| !slow_disk) else { break };
+        if self.write.is_none() {
+            self.write = core.take_unsaved();
+        }
+        if slow_disk {
+            return;
+        }
+        while let Some(save) = self.write.take() {
             let seq = save.seq;
             self.disk.apply(save);
             core.saved(NOW, seq);
+            self.write = core.take_unsaved();
         }
     }
 }

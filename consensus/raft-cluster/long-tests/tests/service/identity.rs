@@ -11,6 +11,7 @@ use tokio::time::timeout;
 use crate::cluster::Cluster;
 use crate::{BRIEFLY, within};
 
+/// Copies a folder that may be in use. It skips `identity.new`, which exists only for a moment.
 fn copy_folder(from: &Path, to: &Path) {
     fs::create_dir_all(to).unwrap();
     for entry in fs::read_dir(from).unwrap().flatten() {

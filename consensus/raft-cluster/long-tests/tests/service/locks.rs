@@ -197,10 +197,14 @@ fn assert_one_holder_at_a_time(mut grants: Vec<Grant>) {
     grants.sort_by_key(|grant| (grant.token, grant.until));
     let by_token: Vec<&[Grant]> = grants.chunk_by(|one, other| one.token == other.token).collect();
 
+    for same_token in &by_token {
+        let client = same_token[0].client;
+        let has_one_client = same_token.iter().all(|grant| grant.client == client);
+        assert!(has_one_client, "two clients got the same token: {same_token:?}");
+    }
     for pair in by_token.array_windows::<2>() {
         let [earlier, later] = pair;
         let last = earlier.last().unwrap();
-        assert!(earlier.iter().all(|grant| grant.client == last.client), "one token: {pair:?}");
         assert!(later.iter().all(|grant| grant.from >= last.until), "two holders: {pair:?}");
     }
 }

@@ -37,7 +37,7 @@ async fn a_new_member_has_no_vote_until_it_has_caught_up() {
     let mut cluster = Cluster::new().await;
     within(cluster.node(1).add_member(4, &cluster.addresses[&4])).await.unwrap();
     until("it is a learner", || cluster.node(1).status().unwrap().members.contains(4)).await;
-    let is_promoted = until("", || cluster.node(1).members()[3].is_voter);
+    let is_promoted = until("it is a voter", || cluster.node(1).members()[3].is_voter);
     assert!(timeout(BRIEFLY, is_promoted).await.is_err(), "it is not even running");
     // Two nodes are a majority of three, but not of four.
     cluster.stop([3]);
@@ -53,6 +53,8 @@ async fn nonsensical_changes_are_rejected() {
     assert_eq!(node.add_member(0, "host:1").await, Err(Error::InvalidMember));
     assert_eq!(node.add_member(4, "host").await, Err(Error::InvalidMember));
     assert_eq!(within(node.add_member(2, "elsewhere:1")).await, Err(Error::MemberExists));
+
+    // Removing a node twice is not an error, but removing the last one is.
     for id in [2, 3, 3] {
         within(node.remove_member(id)).await.unwrap();
     }
@@ -63,8 +65,10 @@ async fn nonsensical_changes_are_rejected() {
 async fn a_cluster_can_be_founded_from_a_backup() {
     let old = Cluster::new().await;
     old.write(1, "a").await;
-    let backup = within(old.node(2).read(Machine::freeze)).await.unwrap()();
+    let serialize = within(old.node(2).read(Machine::freeze)).await.unwrap();
+    let backup = serialize();
     drop(old);
+
     let new = Cluster::with(move |options| options.initial_snapshot = Some(backup.clone())).await;
     new.write(3, "b").await;
     assert_eq!(new.read(1).await, ["a", "b"]);

@@ -144,6 +144,7 @@ impl Node {
         }
     }
 
+    /// Forwards a write or a read to the leader, each with a probability of one in ten.
     fn forward(&mut self, leader: NodeId, time: Duration) {
         let key = self.client.random_key();
         match self.client.rng.below(10) {
@@ -194,6 +195,8 @@ impl Node {
         }
     }
 
+    /// Advances the reads: each is first confirmed by a majority, or fails if the node is no longer
+    /// the leader. It is answered once the state machine has reached its index.
     pub(crate) fn answer_reads(&mut self, time: Duration) {
         let mut oracle = self.oracle.borrow_mut();
         let Client { unconfirmed, confirmed, .. } = &mut self.client;

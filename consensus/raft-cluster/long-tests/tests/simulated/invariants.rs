@@ -93,6 +93,7 @@ impl Invariants {
         }
     }
 
+    /// Checks the step from `before` to `now`. After a restart, `before` is the default summary.
     fn check_node(&mut self, world: &World<Node>, core: &Core, before: &Summary, now: &Summary) {
         let id = core.id();
         check_monotonic(id, before, now);
@@ -129,7 +130,8 @@ impl Invariants {
     fn check_log(&mut self, core: &Core, before: &Summary, is_still_leader: bool) {
         let log = core.log();
         let terms = self.log_terms.entry(core.id()).or_default();
-        if before.incarnation == 0 {
+        let has_restarted = *before == Summary::default();
+        if has_restarted {
             terms.clear();
         }
         terms.resize(log.last().index as usize, 0);
@@ -151,10 +153,14 @@ impl Invariants {
         }
     }
 
+    /// A newly committed entry was committed by a leader, is stored by a majority, and is in the
+    /// log of every later leader.
     fn check_commits(&self, world: &World<Node>, core: &Core, before: &Summary) {
         let mut oracle = self.oracle.borrow_mut();
         let log = core.log();
-        for index in before.commit.max(log.base().index).max(1)..=core.commit() {
+        // The log has no positions before its base, and index 0 is not an entry.
+        let first = before.commit.max(log.base().index).max(1);
+        for index in first..=core.commit() {
             let position = log.position(index).unwrap();
             let is_new = oracle.record_commit(position, log.entry(index), core.term());
             if !is_new {

@@ -271,14 +271,17 @@ impl Oracle {
         self.without_effect.extend(call);
     }
 
+    /// Leaves a call out of the linearizability check.
     pub(crate) fn has_no_effect(&mut self, call: Call) {
         self.without_effect.insert(call);
     }
 
+    /// Undoes [`has_no_effect`](Self::has_no_effect).
     pub(crate) fn may_have_effect(&mut self, call: Call) {
         self.without_effect.remove(&call);
     }
 
+    /// Records whether a write was applied or has failed, and checks that this never changes.
     pub(crate) fn decide(&mut self, swap: Swap, is_applied: bool) {
         let first = *self.was_applied.entry(swap.value).or_insert(is_applied);
         assert_eq!(first, is_applied, "{swap:?} was declared to have failed, and was applied");

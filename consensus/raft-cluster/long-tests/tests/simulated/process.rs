@@ -107,6 +107,8 @@ impl Process for Node {
             Input::Saved(write) => self.on_saved(now, write),
         }
 
+        // Compact before applying, so that the invariants still find newly committed entries.
+        self.compact_if_due();
         self.apply(now, out.world_time());
         self.answer_reads(out.world_time());
         self.answer_forwarded_reads(out.world_time());
@@ -190,14 +192,17 @@ impl Node {
         }
     }
 
-    fn apply(&mut self, now: Duration, time: Duration) {
-        // Compact before applying, so that the invariants still find newly committed entries.
+    fn compact_if_due(&mut self) {
         if let Some((last, members)) = self.core.snapshot_due(self.machine.applied) {
+            // The salt differs between nodes, and between the starts of one node.
             let salt = (self.core.id() + 5 * self.incarnation) as u8;
             let bytes = self.machine.to_bytes(salt).into();
             self.core.compact(Snapshot { last, members, bytes });
         }
+    }
 
+    /// Passes the next batch of committed entries, or a snapshot, to the state machine.
+    fn apply(&mut self, now: Duration, time: Duration) {
         let mut oracle = self.oracle.borrow_mut();
         let batch = self.core.committed(self.machine.applied, self.limits.apply_batch);
         if let Some(snapshot) = batch.snapshot {

@@ -20,6 +20,8 @@ const HEARTBEAT: Duration = ms(30);
 const FAULT_DURATION: Duration = ms(2500);
 /// The size of a command, as the log counts it.
 const ENTRY_BYTES: usize = 73;
+/// Gives a plan other random numbers than the run with the same seed.
+const PLAN_SALT: u64 = 0x5eed;
 
 /// Without faults, a new write must be committed within this time.
 ///
@@ -56,14 +58,14 @@ pub(crate) const fn ms(millis: u64) -> Duration {
 impl Plan {
     /// Returns a plan for three or five nodes.
     pub(crate) fn fixed_members(seed: u64) -> Self {
-        let mut rng = Rng::new(seed ^ 0x5eed);
+        let mut rng = Rng::new(seed ^ PLAN_SALT);
         let count = if rng.chance(500) { 3 } else { 5 };
         Self::random(rng, count, count)
     }
 
     /// Returns a plan for five nodes, of which three are founders.
     pub(crate) fn changing_members(seed: u64) -> Self {
-        Self::random(Rng::new(seed ^ 0x5eed), 3, 5)
+        Self::random(Rng::new(seed ^ PLAN_SALT), 3, 5)
     }
 
     pub(crate) fn without_faults(count: NodeId) -> Self {
@@ -118,12 +120,13 @@ impl Plan {
         config.announce_commits = self.announce_commits;
         config.snapshot_after = ENTRY_BYTES * self.limits.entries_per_snapshot;
         if self.has_small_buffers {
-            config.batch = 150;
+            config.batch = 150; // Two entries fit.
             config.uncommitted = 200;
         }
         config
     }
 
+    /// Returns the faults to inject. One that is listed several times is chosen more often.
     fn chaos(&self) -> Chaos {
         use Fault::{ChangeLinks, Crash, CutOneWay, Drift, Heal, Partition, Pause, SlowDisk};
         let node_faults = [Crash, Crash, Crash, Pause, SlowDisk, SlowDisk, SlowDisk, Drift];
@@ -187,7 +190,7 @@ impl Run {
         self.oracle.borrow_mut().begin_recovery();
         let oracle = Rc::clone(&self.oracle);
         let elapsed = self.until(RECOVERY_TIME, |_| oracle.borrow().has_recovered());
-        assert!(elapsed.is_some(), "no write was committed:\n{}", self.describe());
+        let Some(elapsed) = elapsed else { panic!("no write was committed:\n{}", self.describe()) };
 
         self.oracle.borrow_mut().stop_clients();
         let caught_up = self.until(RECOVERY_TIME, |world| has_converged(world, &oracle));
@@ -198,7 +201,7 @@ impl Run {
         let elections = self.elections();
         self.run_for(5 * ELECTION);
         assert_eq!(self.elections(), elections, "the leader is unstable:\n{}", self.describe());
-        elapsed.unwrap_or_default()
+        elapsed
     }
 
     /// Runs until `condition` is true, and returns how long that took, or `None` after `timeout`.

@@ -53,7 +53,7 @@ fn replies_wait_until_their_state_is_durable() {
     assert_eq!(node.answer(stored), Some(Answer::Yes));
 }
 
-/// A candidate neither counts its own vote nor announces its term until both are durable.
+/// A single node needs no other vote, so only its disk delays its election.
 #[test]
 fn candidate_counts_its_own_vote_when_it_is_durable() {
     let mut node = TestNode::new(1);
@@ -62,7 +62,10 @@ fn candidate_counts_its_own_vote_when_it_is_durable() {
     assert_eq!(node.core.term(), 1);
     node.flush();
     assert_eq!(node.core.role(), RoleName::Leader);
+}
 
+#[test]
+fn candidate_requests_votes_when_its_term_is_durable() {
     let mut node = TestNode::new(3);
     node.time_out();
     node.accept_next(2);
@@ -124,8 +127,7 @@ fn crash_loses_nothing_that_was_acknowledged() {
         let mut node = TestNode::new(3);
         let mut saves = Vec::new();
         let mut replies = Vec::new();
-        for index in 0..3 {
-            let previous = at(u64::from(index > 0), index);
+        for previous in [at(0, 0), at(1, 1), at(1, 2)] {
             replies.push(node.receive(2, append(1, previous, &[1], 0)));
             saves.extend(node.start_save());
         }

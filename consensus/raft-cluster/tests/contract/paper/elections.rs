@@ -79,23 +79,16 @@ fn wins_election(count: u64, granted: u64, refused: u64) -> bool {
 /// first-come-first-served basis". It repeats its vote for that candidate, even after a crash.
 #[test]
 fn follower_votes_once_per_term() {
-    let cases = [(None, 2, true), (None, 3, true), (Some(2), 2, true), (Some(2), 3, false)];
-    for (earlier_vote, candidate, granted) in cases {
-        let stored =
-            Stored { hard_state: HardState { term: 1, vote: earlier_vote }, ..Stored::default() };
-        let mut node = TestNode::with_disk(3, stored);
-        for crashed in [false, true] {
-            let reply = node.handle(candidate, vote(Ballot::Real, 1, at(0, 0)));
-            let answer = if granted { Answer::Yes } else { Answer::No };
-            assert_eq!(
-                reply.answer, answer,
-                "{earlier_vote:?}, asked by {candidate}, crashed: {crashed}"
-            );
-            node.restart();
-        }
-        let rival = if candidate == 2 { 3 } else { 2 };
-        let other = node.handle(rival, vote(Ballot::Real, 1, at(0, 0)));
-        assert_eq!(other.answer == Answer::Yes, !granted, "exactly one candidate gets the vote");
+    let request = || vote(Ballot::Real, 1, at(0, 0));
+    for (first, rival) in [(2, 3), (3, 2)] {
+        let mut node = TestNode::with_disk(3, disk(1, &[]));
+        assert_eq!(node.handle(first, request()).answer, Answer::Yes);
+        assert_eq!(node.handle(rival, request()).answer, Answer::No);
+        assert_eq!(node.handle(first, request()).answer, Answer::Yes, "the vote is repeated");
+
+        node.restart();
+        assert_eq!(node.handle(rival, request()).answer, Answer::No, "the vote is durable");
+        assert_eq!(node.handle(first, request()).answer, Answer::Yes, "the vote is repeated");
     }
 }
 
@@ -119,8 +112,8 @@ fn election_timeout_is_randomized() {
         timeouts.push(node.core.deadline().unwrap() - node.now);
     }
     assert!(timeouts.iter().all(|timeout| (ms(150)..ms(300)).contains(timeout)));
-    for tenth in 0..10 {
-        let part = ms(150 + 15 * tenth)..ms(165 + 15 * tenth);
+    for start in (150..300).step_by(15) {
+        let part = ms(start)..ms(start + 15);
         assert!(timeouts.iter().any(|timeout| part.contains(timeout)), "{part:?} is never chosen");
     }
 }
@@ -164,22 +157,23 @@ fn vote_request_contains_the_last_position() {
 /// candidate". The last terms are compared first, and then the lengths.
 #[test]
 fn voter_denies_less_up_to_date_log() {
+    // The voter's log, the candidate's last entry, and the expected answer.
     let cases: [(&[u64], _, _); 9] = [
-        (&[1], at(1, 1), true),
-        (&[1], at(1, 2), true),
-        (&[1, 1], at(1, 1), false),
-        (&[1], at(2, 1), true),
-        (&[1], at(2, 2), true),
-        (&[1, 1], at(2, 1), true),
-        (&[2], at(1, 1), false),
-        (&[2], at(1, 2), false),
-        (&[1, 2], at(1, 9), false),
+        (&[1], at(1, 1), Answer::Yes),
+        (&[1], at(1, 2), Answer::Yes),
+        (&[1, 1], at(1, 1), Answer::No),
+        (&[1], at(2, 1), Answer::Yes),
+        (&[1], at(2, 2), Answer::Yes),
+        (&[1, 1], at(2, 1), Answer::Yes),
+        (&[2], at(1, 1), Answer::No),
+        (&[2], at(1, 2), Answer::No),
+        (&[1, 2], at(1, 9), Answer::No),
     ];
-    for (terms, last, granted) in cases {
+    for (terms, last, expected) in cases {
         for ballot in [Ballot::PreVote, Ballot::Real] {
             let mut node = TestNode::with_disk(3, disk(3, terms));
             let reply = node.handle(2, vote(ballot, 4, last));
-            assert_eq!(reply.answer == Answer::Yes, granted, "{terms:?}, asked with {last}");
+            assert_eq!(reply.answer, expected, "{terms:?}, asked with {last}");
         }
     }
 }
@@ -187,16 +181,16 @@ fn voter_denies_less_up_to_date_log() {
 /// Section 5.2: this gives the candidate time to win.
 #[test]
 fn only_a_granted_vote_resets_the_election_timer() {
-    for (last, granted) in [(at(2, 1), true), (at(1, 1), false)] {
+    for (last, answer) in [(at(2, 1), Answer::Yes), (at(1, 1), Answer::No)] {
         let mut node = TestNode::with_disk(3, disk(2, &[2]));
         let before = node.core.deadline();
         node.now = ms(300);
+
         let reply = node.handle(2, vote(Ballot::Real, 3, last));
-        assert_eq!(
-            reply,
-            Reply { term: 3, answer: if granted { Answer::Yes } else { Answer::No } }
-        );
-        assert_eq!(node.core.deadline() > before, granted);
+
+        assert_eq!(reply, Reply { term: 3, answer });
+        let was_reset = node.core.deadline() > before;
+        assert_eq!(was_reset, answer == Answer::Yes);
     }
 }
 

@@ -90,21 +90,22 @@ fn late_pre_votes_do_not_count_as_votes() {
 /// timeout of hearing from a current leader, it does not update its term or grant its vote".
 #[test]
 fn follower_with_a_live_leader_neither_votes_nor_changes_its_term() {
-    for (elapsed, has_live_leader) in [(0, true), (149, true), (150, false)] {
-        for ballot in [Ballot::PreVote, Ballot::Real] {
-            let mut node = TestNode::with_disk(3, disk(1, &[1]));
-            node.now = ms(1000);
-            node.handle(2, heartbeat(1));
-            node.now += ms(elapsed);
-            let reply = node.handle(3, vote(ballot, 5, at(4, 9)));
-            assert_eq!(
-                reply.answer == Answer::Yes,
-                !has_live_leader,
-                "{ballot:?} after {elapsed} ms"
-            );
-            assert_eq!(reply.term == 5, !has_live_leader && ballot == Ballot::Real);
-        }
+    let ask_after = |elapsed, ballot| {
+        let mut node = TestNode::with_disk(3, disk(1, &[1]));
+        node.now = ms(1000);
+        node.handle(2, heartbeat(1));
+        node.now += elapsed;
+        node.handle(3, vote(ballot, 5, at(4, 9)))
+    };
+
+    for ballot in [Ballot::PreVote, Ballot::Real] {
+        assert_eq!(ask_after(ms(0), ballot), Reply { term: 1, answer: Answer::No });
+        assert_eq!(ask_after(ms(149), ballot), Reply { term: 1, answer: Answer::No });
     }
+
+    // After the minimum election timeout it votes again. Only a real vote changes its term.
+    assert_eq!(ask_after(ms(150), Ballot::PreVote), Reply { term: 1, answer: Answer::Yes });
+    assert_eq!(ask_after(ms(150), Ballot::Real), Reply { term: 5, answer: Answer::Yes });
 }
 
 /// Dissertation, 4.2.3: the same applies to the leader itself.

@@ -56,7 +56,7 @@ fn interrupted_transfer_is_resumed() {
     node.accept_next(2);
     let lost = node.expect_request(2);
     node.core.on_lost(node.now, 2, lost.context);
-    node.advance(ms(26));
+    node.advance(ms(26)); // The retry follows after half a heartbeat interval.
     let again = node.expect_request(2);
     assert_eq!(piece(&again).offset, 10);
     assert_eq!(again.request, lost.request);
@@ -112,10 +112,8 @@ fn duplicate_and_reordered_pieces_are_ignored() {
     let mut node = TestNode::new(3);
     let complete = snapshot(at(1, 9), 30);
     for (offset, received) in [(0, 10), (0, 10), (20, 10), (10, 20), (20, 30), (20, 30)] {
-        assert_eq!(
-            node.handle(2, install(1, &complete, offset, 10)).answer,
-            Answer::Have(received)
-        );
+        let reply = node.handle(2, install(1, &complete, offset, 10));
+        assert_eq!(reply.answer, Answer::Have(received), "after the piece at {offset}");
     }
     assert_eq!(node.core.log().last(), at(1, 9), "the duplicate is not saved");
     assert_eq!(node.start_save(), None);
@@ -159,8 +157,7 @@ fn restarted_follower_begins_again() {
 }
 
 /// Section 7: "If instead the follower receives a snapshot that describes a prefix of its log ...
-/// entries following the snapshot are still valid and must be retained." A snapshot that conflicts
-/// with the log replaces all of it.
+/// entries following the snapshot are still valid and must be retained."
 #[test]
 fn snapshot_of_a_prefix_keeps_the_rest() {
     let mut node = TestNode::with_disk(3, disk(2, &[1, 1, 2, 2]));
@@ -168,8 +165,11 @@ fn snapshot_of_a_prefix_keeps_the_rest() {
     assert_eq!(reply.answer, Answer::Have(9), "the log covers the snapshot");
     assert_eq!(node.terms(), vec![1, 1, 2, 2]);
     assert_eq!(node.core.commit(), 3);
+}
 
-    // Here entry 3 has another term than the snapshot says.
+/// Entry 3 has term 2 in the log, but term 3 in the snapshot.
+#[test]
+fn snapshot_that_conflicts_with_the_log_replaces_all_of_it() {
     let mut node = TestNode::with_disk(3, disk(2, &[1, 2, 2, 2]));
     node.handle(2, install(3, &snapshot(at(3, 3), 9), 0, 9));
     assert_eq!(node.core.log().last(), at(3, 3));
@@ -205,7 +205,9 @@ fn save_with_a_snapshot_repeats_the_later_entries() {
     let save = node.start_save().unwrap();
     assert_eq!(save.snapshot.as_ref(), Some(&taken));
     assert_eq!(save.hard_state, None);
-    assert_eq!(save.tail.as_ref().map(|tail| (tail.from, tail.entries.len())), Some((4, 2)));
+    let tail = save.tail.as_ref().unwrap();
+    assert_eq!(tail.from, 4);
+    assert_eq!(tail.entries.len(), 2);
 
     node.finish_save(save);
     node.restart();

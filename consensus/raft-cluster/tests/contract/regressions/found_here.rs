@@ -55,7 +55,7 @@ fn a_lost_first_append_is_repeated_unchanged() {
     let lost = node.expect_request(2);
     assert_eq!(lost.append().previous.index, 50);
     node.core.on_lost(node.now, 2, lost.context);
-    node.advance(ms(26));
+    node.advance(ms(26)); // The retry follows after half a heartbeat interval.
     let again = node.expect_request(2);
     assert_eq!(again.request, lost.request);
 }

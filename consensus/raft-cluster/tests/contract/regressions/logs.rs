@@ -208,19 +208,42 @@ fn a_leader_without_a_majority_limits_its_uncommitted_entries() {
     });
     node.become_leader_and_replicate();
     let before = node.core.log().last().index;
+
     let error = loop {
-        if let Err(error) = node.core.propose(command("a hundred bytes or so")) {
+        let proposed = node.core.propose(command("work"));
+        if let Err(error) = proposed {
             break error;
         }
     };
-    assert_eq!(error, Error::Full);
-    assert!(node.core.log().bytes(before, node.core.log().last().index) < 10_100);
-    assert!(node.core.log().last().index > before + 90);
 
-    // A command that does not fit into a message would block all later ones.
-    assert_eq!(node.core.propose(Arc::from(vec![0; 10_001])), Err(Error::TooLong(10_001)));
-    let longest = Config::new(1, [1]).unwrap().uncommitted;
-    assert!(longest + 1000 < Options::new(1, 1, 1).max_pending_bytes);
+    assert_eq!(error, Error::Full);
+    let log = node.core.log();
+    let last = log.last().index;
+    let entry_bytes = log.entry(last).unwrap().size();
+    let uncommitted = log.bytes(before, last);
+    assert!(uncommitted.abs_diff(10_000) <= entry_bytes, "{uncommitted} bytes are uncommitted");
+}
+
+/// Bug 19: a command that does not fit into a message would block all later ones.
+#[test]
+fn a_command_above_the_limit_on_uncommitted_entries_is_rejected() {
+    let mut node = TestNode::with_config(3, Stored::default(), |config| {
+        config.uncommitted = 10_000;
+    });
+    node.become_leader_and_replicate();
+
+    let proposed = node.core.propose(Arc::from(vec![0; 10_001]));
+
+    assert_eq!(proposed, Err(Error::TooLong(10_001)));
+}
+
+/// Bug 19, for the default limits.
+#[test]
+fn the_longest_command_fits_into_a_message() {
+    let longest_command = Config::new(1, [1]).unwrap().uncommitted;
+    let space_for_headers = 1000;
+    let longest_message = Options::new(1, 1, 1).max_pending_bytes;
+    assert!(longest_command + space_for_headers < longest_message);
 }
 
 /// Bug 20: a client may only retry a command that has certainly failed (dissertation, 6.3). That is

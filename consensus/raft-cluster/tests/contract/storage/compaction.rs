@@ -37,7 +37,7 @@ fn a_folder_does_not_grow_without_bound() {
             write_snapshot(&mut folder, round * 20 + 20, 2000);
         }
         let files = fs::read_dir(directory.path()).unwrap().count();
-        assert!(files <= 12, "{files} files for at most 90 entries and 2,000 bytes");
+        assert!(files <= 12, "{files} files for at most 80 entries and one snapshot");
     }
 }
 
@@ -45,8 +45,8 @@ fn a_folder_does_not_grow_without_bound() {
 fn a_snapshot_that_spans_several_records_is_recovered() {
     let directory = TempDir::new().unwrap();
     let (mut folder, _) = Folder::open(directory.path(), 1).unwrap();
-    for size in [0, 4 << 20, 9 << 20] {
-        write_snapshot(&mut folder, 900 + size as u64, size);
+    for (index, size) in (1..).zip([0, 4 << 20, 9 << 20]) {
+        write_snapshot(&mut folder, index, size);
         drop(folder);
         let (reopened, stored) = Folder::open(directory.path(), 1).unwrap();
         assert_eq!(stored.snapshot.map(|snapshot| snapshot.bytes.len()), Some(size));

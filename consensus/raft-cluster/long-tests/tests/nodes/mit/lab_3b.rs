@@ -8,6 +8,9 @@ use raft_cluster::{Config, Index, NodeId, Pending};
 use crate::cluster::{Cluster, ELECTION, Outcome};
 use crate::events::let_run;
 
+/// The limit that the labs set in [`count`].
+const MAX_REQUESTS_PER_BATCH: u64 = 42;
+
 /// Checks for a while that no node applies the command.
 fn assert_not_applied(cluster: &Cluster, command: &[u8]) {
     let is_applied = || cluster.applied.nodes_with(command) > 0;
@@ -41,6 +44,7 @@ fn rpc_bytes() {
     }
     let bytes = cluster.network.traffic().bytes - before;
     assert!(bytes >= 2 * sent, "only {bytes} bytes for two followers");
+    // The labs allow one copy per node, and 50,000 bytes of overhead.
     assert!(bytes <= 3 * sent + 50_000, "{bytes} bytes for {sent}");
 }
 
@@ -142,8 +146,8 @@ fn concurrent_starts() {
     panic!("the term changed five times");
 }
 
-/// Counts the requests for an election, for ten commands, and during one idle second. This test
-/// uses the labs' own timeouts, so that their limits apply.
+/// Counts the requests for an election, for a batch of commands, and during one idle second. This
+/// test uses the labs' own timeouts, so that their limits apply.
 #[test]
 fn count() {
     let lab_timeouts = |config: &mut Config| {
@@ -154,33 +158,37 @@ fn count() {
     cluster.leader();
     let elected = cluster.network.traffic().requests;
     assert!((1..=30).contains(&elected), "{elected} requests to elect a leader");
-    let mut attempt = 0;
-    while !ten_agreements(&cluster, attempt) {
-        attempt += 1;
-        assert!(attempt < 5, "the term changed five times");
-    }
+
+    let requests = requests_for_one_batch(&cluster);
+    assert!(requests <= MAX_REQUESTS_PER_BATCH, "{requests} requests for one batch of commands");
 
     let before = cluster.network.traffic().requests;
     let term = cluster.term();
     let_run(Duration::from_secs(1));
     let idle = cluster.network.traffic().requests - before;
+    // The limit does not apply if a busy machine has caused an election.
     assert!(cluster.term() > term || idle <= 60, "{idle} requests in an idle second");
 }
 
-/// Checks the cost of a batch of commands. Returns `false` if the leader changed in the meantime.
-fn ten_agreements(cluster: &Cluster, attempt: u8) -> bool {
-    cluster.commit([attempt], 3);
-    let (leader, term) = cluster.leader_and_term();
-    let before = cluster.network.traffic().requests;
-    let node = cluster.node(leader);
-    let all: Vec<_> = (100..112).map(|number| node.submit(vec![number])).collect();
-    let answers: Vec<_> = all.into_iter().map(Outcome::outcome).collect();
-    let Some(Ok(last)) = answers.last() else { return false };
-    cluster.wait_until_applied(*last, 3);
-    let requests = cluster.network.traffic().requests - before;
-    let is_stable = cluster.term() == term && answers.iter().all(Result::is_ok);
-    assert!(!is_stable || requests <= (10 + 1 + 3) * 3, "{requests} requests for ten agreements");
-    is_stable
+/// Returns the number of requests that it takes to commit twelve commands within one term.
+fn requests_for_one_batch(cluster: &Cluster) -> u64 {
+    for attempt in 0..5 {
+        cluster.commit([attempt], 3);
+        let (leader, term) = cluster.leader_and_term();
+        let before = cluster.network.traffic().requests;
+
+        let node = cluster.node(leader);
+        let all: Vec<_> = (100..112).map(|number| node.submit(vec![number])).collect();
+        let answers: Vec<_> = all.into_iter().map(Outcome::outcome).collect();
+        let Some(Ok(last)) = answers.last() else { continue };
+        cluster.wait_until_applied(*last, 3);
+
+        let requests = cluster.network.traffic().requests - before;
+        if cluster.term() == term && answers.iter().all(Result::is_ok) {
+            return requests;
+        }
+    }
+    panic!("the term changed five times");
 }
 
 /// Proposes 50 commands, and waits until the leader's only follower has them.

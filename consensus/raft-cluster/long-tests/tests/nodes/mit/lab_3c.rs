@@ -188,11 +188,11 @@ fn churn(conditions: Conditions) {
 /// Isolates, reconnects, kills and starts nodes for 20 rounds, and then ends all faults.
 fn inject_faults(cluster: &mut Cluster) {
     for round in 0..20_u64 {
-        // These constants spread the faults over the five nodes, in the same way in every run.
-        let pick_node = |salt: u64| (round * 7 + salt * 3) % 5 + 1;
-        let to_isolate = pick_node(1);
-        let to_recover = pick_node(2);
-        let to_kill = pick_node(3);
+        // The nodes take turns. Of every five rounds, one isolates a node and one kills another.
+        let to_isolate = 1 + round / 5;
+        let to_kill = to_isolate + 1;
+        // Every second round lets the next of the five nodes recover.
+        let to_recover = 1 + (round / 2) % 5;
 
         if round % 5 == 1 {
             cluster.isolate([to_isolate]);
