@@ -49,10 +49,12 @@ impl Cluster for Api {
 
     async fn member_remove(&self, request: Request<MemberRemoveRequest>) -> Reply<MembersResponse> {
         let id = request.into_inner().id;
+        // After a linearizable read, this node's list of members is current.
         self.node.read().await?;
         if !self.node.raft.members().iter().any(|member| member.id == id) {
             return Err(Error::MemberNotFound.into());
         }
+        // The ID is retired first, so that `member_add` can never give it out again.
         self.node.write(Operation::RetireMember(id)).await?;
         self.node.raft.remove_member(id).await.map_err(Error::from)?;
         Ok(Response::new(self.members()))
@@ -106,10 +108,8 @@ impl Maintenance for Api {
         }
         let mut leadership = raft.leadership();
         let moved = leadership.wait_for(|now| now.leader == Some(target));
-        timeout(TRANSFER_TIMEOUT, moved)
-            .await
-            .map_err(|_| Error::TimedOut)?
-            .map_err(|_| Error::Stopped)?;
+        let result = timeout(TRANSFER_TIMEOUT, moved).await.map_err(|_| Error::TimedOut)?;
+        result.map_err(|_| Error::Stopped)?;
         Ok(self.only_header(self.node.store().revision()))
     }
 }

@@ -92,6 +92,7 @@ impl Admission {
         }
     }
 
+    /// Checks a request, reserves memory and a slot for it, and passes it on to `next`.
     async fn serve(&self, request: Request, next: Next) -> Result<Response, Status> {
         let start = Instant::now();
         let (head, mut body) = request.into_parts();
@@ -110,8 +111,10 @@ impl Admission {
         if !is_grpc_stream {
             let limit = if is_public { MAX_PUBLIC_BODY_BYTES } else { MAX_BODY_BYTES };
             let read = timeout(BODY_TIMEOUT, read_body(body, limit, &mut memory)).await;
-            body = read.map_err(|_| Error::TimedOut)??.into();
+            let Ok(bytes) = read else { return Err(Error::TimedOut.into()) };
+            body = Body::from(bytes?);
         }
+
         let is_stream = is_grpc_stream || path == "/v3/watch";
         let slot = acquire(if is_stream { &self.streams } else { &self.requests }, 1)?;
         // A busy connection is never closed to admit a new one, so that takes a token too.
@@ -123,13 +126,7 @@ impl Admission {
         if is_unknown_call(&response) {
             return Err(Status::unimplemented(format!("kv does not implement {path}")));
         }
-        // The closure owns the guards, so they are released when the response has been sent.
-        Ok(response.map(|body| {
-            Body::new(body.map_err(move |error| {
-                let _guards = (&memory, &slot, &busy);
-                error
-            }))
-        }))
+        Ok(hold_until_sent(response, (memory, slot, busy)))
     }
 
     fn check_token(&self, headers: &HeaderMap) -> Result<(), Error> {
@@ -179,6 +176,17 @@ async fn read_body(
         bytes.extend_from_slice(data);
     }
     Ok(bytes)
+}
+
+/// Keeps `guards` alive until the body of the response has been sent or dropped.
+fn hold_until_sent(response: Response, guards: impl Send + 'static) -> Response {
+    let (head, body) = response.into_parts();
+    // The closure changes nothing. It only makes the body the owner of the guards.
+    let body = body.map_err(move |error| {
+        let _ = &guards;
+        error
+    });
+    Response::from_parts(head, Body::new(body))
 }
 
 /// tonic answers a path that it does not know with `Unimplemented` and no message.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::task::{Poll, ready};
 
+use futures_util::future::BoxFuture;
 use futures_util::stream::{self, BoxStream};
 use futures_util::{FutureExt as _, Stream, StreamExt as _};
 use tokio::task::spawn_blocking;
@@ -40,25 +41,31 @@ pub(crate) struct Api {
     pub(crate) node: Arc<Node>,
 }
 
+/// The response to a transaction that has only one operation.
+struct Outcome {
+    header: ResponseHeader,
+    result: OpResult,
+}
+
 #[async_trait]
 impl Kv for Api {
     async fn put(&self, request: Request<PutRequest>) -> Reply<PutResponse> {
-        let (header, result) =
-            self.run_as_transaction(Op::RequestPut(request.into_inner())).await?;
-        let Some(OpResult::ResponsePut(put)) = result else { unreachable!("this was a put") };
-        Ok(Response::new(PutResponse { header, ..put }))
+        let op = Op::RequestPut(request.into_inner());
+        let Outcome { header, result } = self.run_as_transaction(op).await?;
+        let OpResult::ResponsePut(put) = result else { unreachable!("this was a put") };
+        Ok(Response::new(PutResponse { header: Some(header), ..put }))
     }
 
     async fn delete_range(
         &self,
         request: Request<DeleteRangeRequest>,
     ) -> Reply<DeleteRangeResponse> {
-        let (header, result) =
-            self.run_as_transaction(Op::RequestDeleteRange(request.into_inner())).await?;
-        let Some(OpResult::ResponseDeleteRange(deleted)) = result else {
+        let op = Op::RequestDeleteRange(request.into_inner());
+        let Outcome { header, result } = self.run_as_transaction(op).await?;
+        let OpResult::ResponseDeleteRange(deleted) = result else {
             unreachable!("this was a delete")
         };
-        Ok(Response::new(DeleteRangeResponse { header, ..deleted }))
+        Ok(Response::new(DeleteRangeResponse { header: Some(header), ..deleted }))
     }
 
     async fn txn(&self, request: Request<TxnRequest>) -> Reply<TxnResponse> {
@@ -76,11 +83,14 @@ impl Kv for Api {
             self.node.read().await?
         };
         let header = Some(self.node.header(store.revision()));
-        let response = if request.range_end.is_empty() && request.revision <= 0 {
+        let reads_one_current_key = request.range_end.is_empty() && request.revision <= 0;
+        let response = if reads_one_current_key {
             store.range(&request)?
         } else {
             // This may visit millions of keys, which would stall the other tasks on this thread.
-            spawn_blocking(move || store.range(&request)).await.map_err(|_| Error::Stopped)??
+            let reader = spawn_blocking(move || store.range(&request));
+            let result = reader.await.map_err(|_| Error::Stopped)?;
+            result?
         };
         Ok(Response::new(RangeResponse { header, ..response }))
     }
@@ -140,7 +150,7 @@ impl Lease for Api {
         let LeaseTimeToLiveRequest { id, keys } = request.into_inner();
         let mut response = lease::ask_leader(&self.node, LeaseCall { id, renew: false }).await?;
         // The keys may be large, so they are read here and not in the task that renews all leases.
-        if keys && response.ttl >= 0 {
+        if keys && response.ttl != lease::ENDED {
             let store = self.node.read().await?;
             if let Some(lease) = store.leases().get(&id) {
                 response.keys = lease.keys.iter().cloned().collect();
@@ -158,6 +168,7 @@ impl Lease for Api {
 }
 
 impl Api {
+    /// Validates a transaction, and replicates it.
     async fn transaction(&self, request: TxnRequest) -> Result<TxnResponse, Error> {
         store::validate(&request)?;
         if store::has_puts(&request) {
@@ -165,45 +176,35 @@ impl Api {
         }
         let applied = self.node.write(Operation::Txn(request)).await?;
         let header = Some(self.node.header(applied.revision));
-        Ok(TxnResponse { header, ..applied.txn.unwrap_or_default() })
+        let response = applied.txn.expect("applying a transaction returns its response");
+        Ok(TxnResponse { header, ..response })
     }
 
     /// Runs a put or a delete as a transaction with one operation.
-    async fn run_as_transaction(
-        &self,
-        op: Op,
-    ) -> Result<(Option<ResponseHeader>, Option<OpResult>), Error> {
+    async fn run_as_transaction(&self, op: Op) -> Result<Outcome, Error> {
         let success = vec![RequestOp { op: Some(op) }];
-        let mut response =
-            self.transaction(TxnRequest { success, ..TxnRequest::default() }).await?;
-        Ok((response.header, response.responses.pop().and_then(|response| response.op_result)))
+        let request = TxnRequest { success, ..TxnRequest::default() };
+        let mut response = self.transaction(request).await?;
+        let only_response = response.responses.pop().expect("the operation has a response");
+        Ok(Outcome {
+            header: response.header.expect("`transaction` sets the header"),
+            result: only_response.op_result.expect("the store sets the result"),
+        })
     }
 
-    /// Renews the lease of each request. A TTL of zero in the response says that it has ended.
+    /// Renews the lease of each request, and responds in the order of the requests.
     pub(crate) fn keep_alive(
         &self,
         requests: impl Stream<Item = Result<LeaseKeepAliveRequest, Status>> + Send + 'static,
         requires_leader: bool,
     ) -> Replies<LeaseResponse> {
         let node = Arc::clone(&self.node);
-        let renewals = requests.map(move |request| {
-            let node = Arc::clone(&node);
-            async move {
-                let call = LeaseCall { id: request?.id, renew: true };
-                let lease = lease::ask_leader(&node, call).await?;
-                Ok(LeaseResponse { header: lease.header, id: lease.id, ttl: lease.ttl.max(0) })
-            }
-        });
+        let renewals = requests.map(move |request| renew(Arc::clone(&node), request));
+        let responses = renewals.buffered(CONCURRENT_RENEWALS).boxed();
+
         let node = Arc::clone(&self.node);
         let interrupted = async move { node.stream_interrupted(requires_leader).await };
-        let mut responses =
-            renewals.buffered(CONCURRENT_RENEWALS).boxed().take_until(interrupted.boxed());
-        // If the stream was interrupted, its last item is the error that says why.
-        stream::poll_fn(move |context| {
-            let next = ready!(responses.poll_next_unpin(context));
-            Poll::Ready(next.or_else(|| responses.take_result().map(|error| Err(error.into()))))
-        })
-        .boxed()
+        until_interrupted(responses, interrupted.boxed())
     }
 
     pub(crate) fn only_header(&self, revision: i64) -> Response<HeaderResponse> {
@@ -211,6 +212,37 @@ impl Api {
     }
 }
 
+/// Renews one lease. A TTL of zero in the response says that it has ended.
+async fn renew(
+    node: Arc<Node>,
+    request: Result<LeaseKeepAliveRequest, Status>,
+) -> Result<LeaseResponse, Status> {
+    let id = request?.id;
+    let lease = lease::ask_leader(&node, LeaseCall { id, renew: true }).await?;
+    Ok(LeaseResponse { header: lease.header, id: lease.id, ttl: lease.ttl.max(0) })
+}
+
+/// Passes the responses on. If `interrupted` completes first, the stream ends with its error.
+fn until_interrupted(
+    responses: Replies<LeaseResponse>,
+    interrupted: BoxFuture<'static, Error>,
+) -> Replies<LeaseResponse> {
+    let mut responses = responses.take_until(interrupted);
+    let with_error = stream::poll_fn(move |context| {
+        let response = ready!(responses.poll_next_unpin(context));
+        if response.is_some() {
+            return Poll::Ready(response);
+        }
+        // The error can be taken only once, so the next poll ends the stream.
+        match responses.take_result() {
+            Some(error) => Poll::Ready(Some(Err(Status::from(error)))),
+            None => Poll::Ready(None),
+        }
+    });
+    with_error.boxed()
+}
+
+/// Returns whether the client wants its stream to end when this node has no leader.
 fn requires_leader<T>(request: &Request<T>) -> bool {
     request.metadata().get("hasleader").is_some_and(|value| value == "true")
 }

@@ -6,7 +6,7 @@
 use std::fs;
 use std::path::Path;
 
-use anyhow::{Context as _, ensure};
+use anyhow::{Context as _, bail};
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD as BASE64;
 use hmac::{Hmac, KeyInit as _, Mac as _};
@@ -27,10 +27,12 @@ impl User {
     pub(crate) fn read(file: &Path) -> anyhow::Result<Self> {
         let path = file.display();
         let line = fs::read_to_string(file).with_context(|| format!("cannot read {path}"))?;
-        let (name, password) =
-            line.trim_end_matches(['\r', '\n']).split_once(':').unwrap_or_default();
-        ensure!(!name.is_empty() && !password.is_empty(), "{path} must contain NAME:PASSWORD");
-        Ok(Self::new(name, password))
+        match line.trim_end_matches(['\r', '\n']).split_once(':') {
+            Some((name, password)) if !name.is_empty() && !password.is_empty() => {
+                Ok(Self::new(name, password))
+            }
+            _ => bail!("{path} must contain NAME:PASSWORD"),
+        }
     }
 
     fn new(name: &str, password: &str) -> Self {

@@ -15,6 +15,7 @@ use sha2::{Digest as _, Sha256};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tokio::task::spawn_blocking;
+use tonic::Status;
 
 use crate::api::Replies;
 use crate::error::Error;
@@ -35,7 +36,7 @@ pub(crate) async fn send(node: &Node) -> Result<Replies<SnapshotResponse>, Error
     let permit = Arc::clone(&node.backups).try_acquire_owned();
     let permit = permit.map_err(|_| Error::TooManyRequests)?;
     let store = node.read().await?;
-    let (sender, mut chunks) = mpsc::channel(1);
+    let (sender, mut receiver) = mpsc::channel(1);
     let writer = spawn_blocking(move || {
         let _permit = permit;
         write(&store, |chunk| {
@@ -45,10 +46,15 @@ pub(crate) async fn send(node: &Node) -> Result<Replies<SnapshotResponse>, Error
         })
     });
     // An abandoned backup must end with an error, or the client would take it for complete.
-    let failure = stream::once(writer).filter_map(|result| async {
-        result.unwrap_or(Err(Error::Stopped)).err().map(|error| Err(error.into()))
+    let failure = stream::once(writer).filter_map(|result| async move {
+        match result {
+            Ok(Ok(())) => None,
+            Ok(Err(error)) => Some(Err(Status::from(error))),
+            Err(_) => Some(Err(Status::from(Error::Stopped))),
+        }
     });
-    Ok(stream::poll_fn(move |context| chunks.poll_recv(context)).chain(failure).boxed())
+    let chunks = stream::poll_fn(move |context| receiver.poll_recv(context));
+    Ok(chunks.chain(failure).boxed())
 }
 
 /// Reads and checks a backup, and returns the snapshot with which a new cluster starts.

@@ -100,7 +100,8 @@ async fn watch(State(api): State<Api>, headers: HeaderMap, body: Bytes) -> Respo
 }
 
 async fn keep_alive(State(api): State<Api>, body: Bytes) -> Response {
-    respond_with_lines(api.keep_alive(requests(body), false))
+    let requires_leader = false;
+    respond_with_lines(api.keep_alive(requests(body), requires_leader))
 }
 
 async fn snapshot(State(api): State<Api>) -> Response {
@@ -140,6 +141,7 @@ fn requests<T: DeserializeOwned>(mut body: Bytes) -> impl Stream<Item = Result<T
     stream::iter(iter::from_fn(move || {
         let mut objects = Deserializer::from_slice(&body).into_iter();
         let object = objects.next()?;
+        // After an error, skipping the rest of the body ends the stream.
         let end = if object.is_ok() { objects.byte_offset() } else { body.len() };
         body = body.slice(end..);
         Some(object.map_err(|error| Status::invalid_argument(error.to_string())))

@@ -28,19 +28,26 @@ use crate::store::{Lease, Store};
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// The number of calls that share one confirmation, and of leases that expire in one check.
 pub(crate) const BATCH: usize = 1024;
+/// The TTL that etcd's API reports for a lease that has ended or never existed.
+pub(crate) const ENDED: i64 = -1;
 
-/// Renews a lease or reads its TTL, on any node. The TTL is -1 if the lease has ended.
+/// Renews a lease or reads its TTL, on any node. The TTL is [`ENDED`] if the lease has ended.
 pub(crate) async fn ask_leader(
     node: &Node,
     call: LeaseCall,
 ) -> Result<LeaseTimeToLiveResponse, Error> {
     let reply = node.raft.call_leader(&call.encode_to_vec()).await?;
+    // A reply that cannot be decoded leaves the outcome unknown, just like one that never arrives.
     let response = LeaseTimeToLiveResponse::decode(&reply[..]).map_err(|_| Error::TimedOut)?;
+    // The revision is the leader's, but the rest of the header must describe this node.
     let revision = response.header.unwrap_or_default().revision;
     Ok(LeaseTimeToLiveResponse { header: Some(node.header(revision)), ..response })
 }
 
-/// Runs on every node, and has work to do only while the node is the leader.
+/// Answers calls and expires leases. It runs on every node, but has work to do only on the leader.
+///
+/// Calls wait while expirations are being committed, so slow commits can make a renewal miss its
+/// deadline. That is safe: the client is told that the lease has ended, so it does not rely on it.
 pub(crate) async fn run_clock(node: &Node, mut calls: mpsc::Receiver<Call>) {
     let mut clock = Clock::default();
     let mut timer = interval(CHECK_INTERVAL);
@@ -48,12 +55,15 @@ pub(crate) async fn run_clock(node: &Node, mut calls: mpsc::Receiver<Call>) {
     loop {
         let mut batch = Vec::new();
         select! {
+            // `recv_many` returns 0 if the channel is closed. The pattern then disables this branch,
+            // so that the loop does not spin.
             1.. = calls.recv_many(&mut batch, BATCH) => clock.answer(node, batch).await,
             _ = timer.tick() => clock.expire_leases(node).await,
         }
     }
 }
 
+/// The leader's record of when each lease runs out.
 #[derive(Default)]
 struct Clock {
     /// The deadlines count only in this term: in any other, another leader may have renewed them.
@@ -63,49 +73,65 @@ struct Clock {
 }
 
 impl Clock {
+    /// Answers a batch of calls, once a majority has confirmed that this node still leads.
     async fn answer(&mut self, node: &Node, calls: Vec<Call>) {
         // A call that is dropped is sent again, to the new leader.
         let Ok(term) = node.raft.confirm_leadership().await else { return };
-        self.enter(term);
+        self.reset_if_new_term(term);
+
         let store = node.store();
         for call in calls {
             let Ok(request) = LeaseCall::decode(&call.request[..]) else { continue };
-            let ended = LeaseTimeToLiveResponse { ttl: -1, ..LeaseTimeToLiveResponse::default() };
-            let mut response = self.time_to_live(&store, request).unwrap_or(ended);
+            let mut response = self.renew_or_read(&store, request);
             response.id = request.id;
             response.header = Some(node.header(store.revision()));
             call.respond(response.encode_to_vec());
         }
     }
 
-    fn time_to_live(&mut self, store: &Store, call: LeaseCall) -> Option<LeaseTimeToLiveResponse> {
-        let lease = store.leases().get(&call.id)?;
+    /// Renews a lease if the call asks for that, and reports the time that it has left.
+    fn renew_or_read(&mut self, store: &Store, call: LeaseCall) -> LeaseTimeToLiveResponse {
+        let ended = LeaseTimeToLiveResponse { ttl: ENDED, ..LeaseTimeToLiveResponse::default() };
+        let Some(lease) = store.leases().get(&call.id) else { return ended };
         let now = Instant::now();
         let deadline = self.deadline(lease, now);
         if *deadline <= now {
-            // The command that ends it may already be in the log.
-            return None;
+            // The command that ends it may already be in the log, so it must not be renewed.
+            return ended;
         }
         if call.renew {
             *deadline = now + ttl(lease);
         }
-        Some(LeaseTimeToLiveResponse {
+        LeaseTimeToLiveResponse {
             ttl: (*deadline - now).as_secs().cast_signed(),
             granted_ttl: lease.ttl,
             ..LeaseTimeToLiveResponse::default()
-        })
+        }
     }
 
+    /// Proposes to end the leases that have run out, and waits for the outcome.
     async fn expire_leases(&mut self, node: &Node) {
         let leadership = *node.raft.leadership().borrow();
         if leadership.leader != Some(node.raft.id()) {
             return;
         }
-        self.enter(leadership.term);
+        self.reset_if_new_term(leadership.term);
+        let commands = self.check_deadlines(&node.store());
+
+        // These are not forwarded if this node has been deposed. The next check repeats any that fail.
+        let term = self.term;
+        let proposals = commands.iter().map(|command| node.raft.propose_as_leader(term, command));
+        join_all(proposals).await;
+    }
+
+    /// Returns the encoded commands that end up to [`BATCH`] overdue leases.
+    ///
+    /// Afterwards the clock has a deadline for each lease in `store`, and for no other.
+    fn check_deadlines(&mut self, store: &Store) -> Vec<Vec<u8>> {
         let now = Instant::now();
         let mut live = HashMap::new();
         let mut commands = Vec::new();
-        for (id, lease) in node.store().leases() {
+        for (id, lease) in store.leases() {
             let deadline = *self.deadline(lease, now);
             live.insert(lease.serial, deadline);
             if deadline <= now && commands.len() < BATCH {
@@ -114,12 +140,14 @@ impl Clock {
             }
         }
         self.deadlines = live;
-        // These are not forwarded if this node has been deposed. The next check repeats any that fail.
-        let term = self.term;
-        join_all(commands.iter().map(|command| node.raft.propose_as_leader(term, command))).await;
+        commands
     }
 
-    fn enter(&mut self, term: Term) {
+    /// Forgets all deadlines when a new term has begun, which gives every lease its full TTL again.
+    ///
+    /// Another node may have led in between and renewed leases. Renewals are not in the log, so
+    /// keeping an old deadline could end a lease that its client still relies on.
+    fn reset_if_new_term(&mut self, term: Term) {
         if term > self.term {
             *self = Self { term, deadlines: HashMap::new() };
         }

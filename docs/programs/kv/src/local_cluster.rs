@@ -45,11 +45,22 @@ pub(crate) async fn run(data: Option<PathBuf>) -> anyhow::Result<()> {
     println!("  etcdctl --endpoints {} get sky\n", cluster.clients[1]);
     println!("Nothing is lost if you `kill -9` a node. Ctrl-C stops all three.");
 
+    restart_until_signal(&cluster, &mut nodes).await?;
+
+    for Process { mut child, stdin } in nodes {
+        drop(stdin);
+        child.wait().await?;
+    }
+    Ok(())
+}
+
+/// Restarts each node that dies, until a signal arrives or a node reports an error.
+async fn restart_until_signal(cluster: &Cluster, nodes: &mut [Process]) -> anyhow::Result<()> {
     let mut stop = pin!(signal());
     loop {
         let exits = select_all(nodes.iter_mut().map(|node| Box::pin(node.child.wait())));
         let (status, index) = select! {
-            () = &mut stop => break,
+            () = &mut stop => return Ok(()),
             (status, index, _) = exits => (status?, index),
         };
         // A node that reported an error would only report it again.
@@ -57,11 +68,6 @@ pub(crate) async fn run(data: Option<PathBuf>) -> anyhow::Result<()> {
         println!("\nNode {} has died ({status}). Restarting it:\n", index + 1);
         nodes[index] = cluster.start(index).await?;
     }
-    for Process { mut child, stdin } in nodes {
-        drop(stdin);
-        child.wait().await?;
-    }
-    Ok(())
 }
 
 impl Cluster {
@@ -84,9 +90,7 @@ impl Cluster {
     /// Starts a node, and waits until it accepts clients.
     async fn start(&self, index: usize) -> anyhow::Result<Process> {
         let id = (index + 1).to_string();
-        // The list reads `1=ADDRESS,2=ADDRESS,3=ADDRESS`, so every second field is an address.
-        let listen = self.peers.split([',', '=']).nth(2 * index + 1);
-        let listen = listen.context("the file `peers` is damaged")?;
+        let listen = self.peer_address(index).context("the file `peers` is damaged")?;
         let mut child = Command::new(env::current_exe()?)
             .args(["node", "--child", "--quiet", "--id", &id])
             .args(["--listen", listen, "--peers", &self.peers])
@@ -104,6 +108,13 @@ impl Cluster {
         let line = line.with_context(|| format!("node {id} did not start"))?;
         println!("  {line}, process {}", child.id().unwrap_or_default());
         Ok(Process { child, stdin })
+    }
+
+    /// Looks a node up in `peers`, which reads `1=ADDRESS,2=ADDRESS,3=ADDRESS`.
+    fn peer_address(&self, index: usize) -> Option<&str> {
+        let peer = self.peers.split(',').nth(index)?;
+        let (_, address) = peer.split_once('=')?;
+        Some(address)
     }
 }
 

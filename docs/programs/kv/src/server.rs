@@ -71,6 +71,7 @@ pub(crate) async fn serve(
         let (socket, client) = Listener::accept(&mut listener).await;
         connections.retain(|connection| !connection.task.is_finished());
         if connections.len() >= MAX_CONNECTIONS {
+            // If all connections are busy, the new one is closed.
             let Some(index) = longest_idle(&connections) else { continue };
             let task = connections.swap_remove(index).task;
             task.abort();

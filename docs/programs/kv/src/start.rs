@@ -12,7 +12,7 @@ use axum::extract::DefaultBodyLimit;
 use axum::middleware::from_fn_with_state;
 use metrics::{Metrics, SECONDS};
 use raft_cluster::net::Tls;
-use raft_cluster::service::{self, Service};
+use raft_cluster::service::{self, Call, Service};
 use shutdown::{Shutdown, signal};
 use tokio::net::TcpListener;
 use tokio::select;
@@ -37,6 +37,10 @@ use crate::{backup, gateway, lease, server, watch};
 
 /// How long requests in progress may take to finish at shutdown.
 const GRACE_PERIOD: Duration = Duration::from_secs(6);
+/// A node counts as cut off when it has had no leader for this many election timeouts.
+const ELECTIONS_UNTIL_CUT_OFF: u32 = 4;
+/// The number of heartbeats that a leader sends within one election timeout.
+const HEARTBEATS_PER_ELECTION: u32 = 4;
 // Admission does not read the bodies of gRPC streams, so their messages are limited separately.
 const MAX_WATCH_MESSAGE_BYTES: usize = 64 << 10;
 const MAX_LEASE_MESSAGE_BYTES: usize = 1 << 10;
@@ -54,24 +58,8 @@ pub(crate) async fn run(options: Options) -> anyhow::Result<()> {
     let address = options.advertise_client.clone().unwrap_or(listener.local_addr()?.to_string());
     let client_url = format!("{scheme}://{address}");
 
-    let metrics = Metrics::default();
     let (calls, lease_calls) = mpsc::channel(lease::BATCH);
-    let mut raft = raft_options(&options, &metrics)?;
-    raft.info.clone_from(&client_url);
-    raft.calls = Some(calls);
-    let replica = Replica::new();
-    let node = Arc::new(Node {
-        stores: replica.subscribe(),
-        cut_off_after: raft.raft.election * 4,
-        raft: Service::start(raft, replica)?,
-        client_url,
-        user,
-        quota_bytes: (options.quota as usize) << 20,
-        watches: Semaphore::new(watch::MAX_WATCHES),
-        backups: Arc::new(Semaphore::new(backup::MAX_BACKUPS)),
-        metrics,
-        shutdown: Shutdown::new(),
-    });
+    let node = Arc::new(start_node(&options, client_url, user, calls)?);
     println!("Node {} serves clients at {}", options.id, node.client_url);
 
     let serve_clients = async {
@@ -93,6 +81,32 @@ pub(crate) async fn run(options: Options) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Starts Raft with an empty store. Calls to the leader, which are about leases, go to `calls`.
+fn start_node(
+    options: &Options,
+    client_url: String,
+    user: Option<User>,
+    calls: mpsc::Sender<Call>,
+) -> anyhow::Result<Node> {
+    let metrics = Metrics::default();
+    let mut raft = raft_options(options, &metrics)?;
+    raft.info.clone_from(&client_url);
+    raft.calls = Some(calls);
+    let replica = Replica::new();
+    Ok(Node {
+        stores: replica.subscribe(),
+        cut_off_after: raft.raft.election * ELECTIONS_UNTIL_CUT_OFF,
+        raft: Service::start(raft, replica)?,
+        client_url,
+        user,
+        quota_bytes: (options.quota as usize) << 20,
+        watches: Semaphore::new(watch::MAX_WATCHES),
+        backups: Arc::new(Semaphore::new(backup::MAX_BACKUPS)),
+        metrics,
+        shutdown: Shutdown::new(),
+    })
+}
+
 /// Returns `None` if clients are served without TLS.
 fn client_tls(options: &Options) -> anyhow::Result<Option<TlsAcceptor>> {
     let Some(cert) = &options.client_tls_cert else { return Ok(None) };
@@ -106,7 +120,7 @@ fn raft_options(options: &Options, metrics: &Metrics) -> anyhow::Result<service:
     raft.initial_snapshot = options.restore.as_deref().map(backup::read).transpose()?;
     raft.repair = true;
     raft.raft.election = Duration::from_millis(options.election);
-    raft.raft.heartbeat = raft.raft.election / 4;
+    raft.raft.heartbeat = raft.raft.election / HEARTBEATS_PER_ELECTION;
     raft.raft.snapshot_after = (options.snapshot_after as usize) << 10;
     if let (Some(cert), Some(key), Some(ca)) =
         (&options.tls_cert, &options.tls_key, &options.tls_ca)
@@ -144,7 +158,10 @@ async fn count_leader_changes(node: &Node) {
     let mut last = None;
     while let Ok(now) = leadership.wait_for(|now| now.leader.is_some() && now.leader != last).await
     {
-        changes.add(u64::from(last.is_some()));
+        // The first leader that this node sees is not a change.
+        if last.is_some() {
+            changes.add(1);
+        }
         last = now.leader;
     }
     // Raft has stopped, and `run` reports why.

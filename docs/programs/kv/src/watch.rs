@@ -38,6 +38,8 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 const RESPONSE_BYTES: usize = 256 << 10;
 /// The ID in a response that is about the whole stream, or about a watch that was refused.
 const NO_WATCH: i64 = -1;
+/// The ID in a request that leaves the choice to the node.
+const ANY_ID: i64 = 0;
 
 /// Starts the task that serves one client's stream. It ends when the responses are dropped.
 pub(crate) fn spawn(
@@ -58,11 +60,13 @@ pub(crate) fn spawn(
     stream::poll_fn(move |context| receiver.poll_recv(context)).boxed()
 }
 
+/// Handles the requests of one stream and sends its responses, until the client has gone.
 async fn serve(
     node: &Node,
     requests: impl Stream<Item = Result<WatchRequest, Status>>,
     responses: &mpsc::Sender<Result<WatchResponse, Status>>,
 ) -> Result<(), Status> {
+    // A node that has just started must catch up first, or a watch would start at an old revision.
     node.read_local().await?;
     let mut stores = node.stores.clone();
     let mut watches = Watches::new(node);
@@ -79,6 +83,7 @@ async fn serve(
             Some(request) = requests.next() => reply = watches.handle(request?),
             changed = stores.changed() => changed.map_err(|_| Error::Stopped)?,
             _ = timer.tick() => watches.schedule_progress(),
+            // After a response, look for the next one without waiting for a change.
             () = ready(()), if may_have_more => {}
         }
         let store = Arc::clone(&stores.borrow_and_update());
@@ -141,7 +146,13 @@ impl<'a> Watches<'a> {
         }
     }
 
-    fn create(&mut self, mut request: WatchCreateRequest, now: i64) -> Result<i64, &'static str> {
+    /// Adds a watch, and returns its ID or the reason for refusing it.
+    fn create(
+        &mut self,
+        mut request: WatchCreateRequest,
+        revision: i64,
+    ) -> Result<i64, &'static str> {
+        // As in etcd, an empty key stands for the smallest one, a single zero byte.
         if request.key.is_empty() {
             request.key = vec![0].into();
         }
@@ -153,20 +164,27 @@ impl<'a> Watches<'a> {
         }
         let permit =
             self.node.watches.try_acquire().map_err(|_| "etcdserver: too many requests")?;
-        let mut id = request.watch_id;
-        if id == 0 {
-            while self.by_id.contains_key(&self.next_id) {
-                self.next_id += 1;
-            }
-            id = self.next_id;
-            self.next_id += 1;
-        } else if self.by_id.contains_key(&id) {
-            return Err("mvcc: duplicate watch ID provided on the WatchStream");
-        }
+        let id = self.assign_id(request.watch_id)?;
         let next_revision =
-            if request.start_revision > 0 { request.start_revision } else { now + 1 };
-        self.by_id
-            .insert(id, Watch { request, next_revision, owes_progress: false, _permit: permit });
+            if request.start_revision > 0 { request.start_revision } else { revision + 1 };
+        let watch = Watch { request, next_revision, owes_progress: false, _permit: permit };
+        self.by_id.insert(id, watch);
+        Ok(id)
+    }
+
+    /// Returns the ID that the client asked for, or the next free one for [`ANY_ID`].
+    fn assign_id(&mut self, requested: i64) -> Result<i64, &'static str> {
+        if requested != ANY_ID {
+            if self.by_id.contains_key(&requested) {
+                return Err("mvcc: duplicate watch ID provided on the WatchStream");
+            }
+            return Ok(requested);
+        }
+        while self.by_id.contains_key(&self.next_id) {
+            self.next_id += 1;
+        }
+        let id = self.next_id;
+        self.next_id += 1;
         Ok(id)
     }
 
@@ -207,7 +225,8 @@ impl<'a> Watches<'a> {
                 return Some(response);
             }
             response.events = watch.read_events(store);
-            if !response.events.is_empty() || watch.owes_progress && watch.is_level_with(store) {
+            let is_progress_due = watch.owes_progress && watch.is_level_with(store);
+            if !response.events.is_empty() || is_progress_due {
                 watch.owes_progress = false;
                 response.header = Some(self.node.header(watch.next_revision - 1));
                 return Some(response);

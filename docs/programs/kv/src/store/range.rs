@@ -34,6 +34,7 @@ impl<'a> KeyRange<'a> {
 }
 
 impl Store {
+    /// Finds the keys of a range, and then filters, sorts and limits them.
     pub(crate) fn range(&self, request: &RangeRequest) -> Result<RangeResponse, Error> {
         self.check_revision(request.revision)?;
         // Kubernetes reads long lists in pages, and each page counts all the keys that follow it.
@@ -48,19 +49,12 @@ impl Store {
             return Ok(RangeResponse { count, ..RangeResponse::default() });
         }
 
-        let limit = usize::try_from(request.limit).ok().filter(|limit| *limit > 0);
-        let limit = limit.unwrap_or(usize::MAX);
-        if has_filters(request) {
-            found.retain(|entry| passes_filters(request, entry));
-        } else if request.sort_order() == SortOrder::None {
-            // Without an explicit order, etcd sorts only the first keys and one more.
-            found.truncate(limit.saturating_add(1));
-        }
-        // The sort is stable, so ties stay in the order of their keys.
-        found.sort_by(|a, b| match request.sort_order() {
-            SortOrder::None | SortOrder::Ascend => compare(request.sort_target(), a, b),
-            SortOrder::Descend => compare(request.sort_target(), b, a),
-        });
+        // A limit of zero or less means that there is none.
+        let limit = match usize::try_from(request.limit) {
+            Ok(0) | Err(_) => usize::MAX,
+            Ok(limit) => limit,
+        };
+        filter_and_sort(&mut found, request, limit);
 
         let more = found.len() > limit;
         let page = found.into_iter().take(limit).map(|entry| {
@@ -101,6 +95,21 @@ impl Store {
     }
 }
 
+fn filter_and_sort(entries: &mut Vec<&KeyValue>, request: &RangeRequest, limit: usize) {
+    if has_filters(request) {
+        entries.retain(|entry| passes_filters(request, entry));
+    } else if request.sort_order() == SortOrder::None {
+        // Without an explicit order, etcd sorts only the first keys and one more.
+        entries.truncate(limit.saturating_add(1));
+    }
+    // The sort is stable, so ties stay in the order of their keys.
+    entries.sort_by(|a, b| match request.sort_order() {
+        SortOrder::None | SortOrder::Ascend => compare(request.sort_target(), a, b),
+        SortOrder::Descend => compare(request.sort_target(), b, a),
+    });
+}
+
+/// A bound on a revision is zero if the request does not set it.
 fn has_filters(request: &RangeRequest) -> bool {
     request.min_mod_revision != 0
         || request.max_mod_revision != 0

@@ -70,8 +70,10 @@ impl Store {
                 for event in events {
                     let is_put = event.r#type() == EventType::Put;
                     let entry = event.kv.context("an event has no key")?;
-                    changes.push(self.write(entry.key.clone(), is_put.then_some(entry)));
+                    let change = self.write(entry.key.clone(), is_put.then_some(entry));
+                    changes.push(change);
                 }
+                // `commit` gives the changes the revision after the current one.
                 self.revision = number - 1;
                 self.commit(changes);
             }

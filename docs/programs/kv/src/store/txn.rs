@@ -64,6 +64,7 @@ impl Store {
         entries.all(|entry| holds_for(compare, entry))
     }
 
+    /// Checks that the keys and leases exist on which the puts that will run depend.
     fn check_puts(&self, request: &TxnRequest) -> Result<(), Error> {
         let (_, branch) = self.branch(request);
         for op in ops(branch) {
@@ -127,7 +128,8 @@ impl Transaction<'_> {
         if !put.ignore_lease {
             new.lease = put.lease;
         }
-        self.changes.push(self.after.write(new.key.clone(), Some(new)));
+        let change = self.after.write(new.key.clone(), Some(new));
+        self.changes.push(change);
         PutResponse { header: Some(self.header()), prev_kv: old.filter(|_| put.prev_kv) }
     }
 
@@ -135,7 +137,8 @@ impl Transaction<'_> {
         let range = KeyRange::new(&request.key, &request.range_end);
         let entries: Vec<_> = self.after.current(range).cloned().collect();
         for entry in &entries {
-            self.changes.push(self.after.write(entry.key.clone(), None));
+            let change = self.after.write(entry.key.clone(), None);
+            self.changes.push(change);
         }
         DeleteRangeResponse {
             header: Some(self.header()),
@@ -192,6 +195,7 @@ pub(crate) fn validate(request: &TxnRequest) -> Result<(), Error> {
     if count_operations(request) > MAX_TOTAL_OPERATIONS {
         return Err(Error::TooManyOperations);
     }
+    // Collecting the writes of a branch fails if two of them conflict.
     Writes::of(&request.success)?;
     Writes::of(&request.failure)?;
     Ok(())
@@ -207,6 +211,9 @@ fn count_operations(request: &TxnRequest) -> usize {
     count
 }
 
+/// Checks the depth, the length of each list, and the fields of each operation.
+///
+/// As in etcd, the longest list of a transaction counts against the limit of those nested in it.
 fn validate_fields(request: &TxnRequest, max_operations: usize, depth: usize) -> Result<(), Error> {
     if depth > MAX_DEPTH {
         return Err(Error::TooManyOperations);

@@ -8,6 +8,7 @@
 mod history;
 mod lock;
 
+use std::ops::Range;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::SeqCst;
 use std::time::{Duration, Instant};
@@ -15,9 +16,9 @@ use std::{fs, thread};
 
 use fastrand::Rng;
 
-use self::history::check_history;
+use self::history::{Shared, check_history};
 use self::lock::{Tenure, check_tenures, contend, hold_lock};
-use crate::cluster::{Cluster, FOUNDERS, pause, setting, signal, until};
+use crate::cluster::{Cluster, FOUNDERS, pause, setting, signal, until, wait_for};
 use crate::faults::Link;
 
 #[test]
@@ -31,24 +32,9 @@ fn no_write_or_event_is_lost_while_members_are_replaced_under_tls() {
     let flags =
         "--snapshot-after 32 --tls-cert node-{id}.pem --tls-key node-{id}.key --tls-ca ca.pem";
     let cluster = Cluster::new(flags).with_faults();
-    let all_ids = (1..1000).take(FOUNDERS.len() + rounds());
+    let all_ids = FOUNDERS.into_iter().chain(new_member_ids());
     cluster.issue_certificates(all_ids.map(|id| format!("node-{id}")));
-    check_history(&mut cluster.found(), "members", |cluster, shared| {
-        let mut rng = seeded_rng();
-        let mut members = FOUNDERS.to_vec();
-        for new in (4..1000).take(rounds()) {
-            cluster.join(new, members[0]);
-            members.push(new);
-            inject_fault(cluster, &mut rng, &members, false);
-            until("the new member votes", || cluster.client(new).voters().contains(&new.into()));
-            let leader = cluster.leader();
-            members.retain(|id| *id != leader);
-            cluster.remove_member(leader, new);
-            cluster.kill(&[leader]);
-            shared.connect_to(cluster, &members);
-            inject_fault(cluster, &mut rng, &members, false);
-        }
-    });
+    check_history(&mut cluster.found(), "members", replace_leaders);
 }
 
 /// Each client holds the lock for as long as its lease is certainly valid by its own clock.
@@ -68,11 +54,8 @@ fn a_lock_never_has_two_holders_under_faults() {
         contenders.into_iter().flat_map(|contender| contender.join().unwrap()).collect()
     });
     // The last lease must expire, so that the lock becomes free again.
-    until("the lock is taken once more", || {
-        let last = hold_lock(cluster.client(1));
-        tenures.extend(last);
-        last.is_some()
-    });
+    let last = wait_for("the lock is taken once more", || hold_lock(cluster.client(1)));
+    tenures.push(last);
     check_tenures(&mut tenures);
     eprintln!("COUNT kv_lock_tenures={}", tenures.len());
 }
@@ -85,9 +68,33 @@ fn duration() -> Duration {
     Duration::from_secs(setting("CHAOS_SECONDS").unwrap_or(12))
 }
 
-/// The number of members to replace, at about ten seconds each.
-fn rounds() -> usize {
-    duration().as_secs().div_ceil(10) as usize
+/// Returns the IDs that follow those of the founders, as many as can join during the test.
+fn new_member_ids() -> Range<u16> {
+    const SECONDS_PER_REPLACEMENT: u64 = 10;
+
+    let first = FOUNDERS.len() as u16 + 1;
+    let count = duration().as_secs().div_ceil(SECONDS_PER_REPLACEMENT) as u16;
+    first..first + count
+}
+
+/// Repeatedly adds a member and removes the leader, with a fault after each of the two steps.
+fn replace_leaders(cluster: &mut Cluster, shared: &Shared) {
+    let mut rng = seeded_rng();
+    let mut members = FOUNDERS.to_vec();
+    let may_lose_log = false;
+    for new in new_member_ids() {
+        cluster.join(new, members[0]);
+        members.push(new);
+        inject_fault(cluster, &mut rng, &members, may_lose_log);
+        until("the new member votes", || cluster.client(new).voters().contains(&new.into()));
+
+        let leader = cluster.leader();
+        members.retain(|id| *id != leader);
+        cluster.remove_member(leader, new);
+        cluster.kill(&[leader]);
+        shared.connect_to(cluster, &members);
+        inject_fault(cluster, &mut rng, &members, may_lose_log);
+    }
 }
 
 /// Injects one fault after another for the duration of the test.
@@ -109,10 +116,7 @@ fn inject_faults(cluster: &mut Cluster) {
 
 /// Injects one fault, more often at the leader, and removes it after a while.
 fn inject_fault(cluster: &mut Cluster, rng: &mut Rng, members: &[u16], may_lose_log: bool) {
-    let leader = members.iter().find(|id| cluster.client(**id).is_leader());
-    let targeted_leader = leader.filter(|_| rng.bool());
-    let random_member = members[rng.usize(..members.len())];
-    let victim = targeted_leader.copied().unwrap_or(random_member);
+    let victim = choose_victim(cluster, rng, members);
     let millis = rng.u64(100..4_000);
     match Fault::random(rng, may_lose_log) {
         Fault::BadNetwork => {
@@ -148,6 +152,14 @@ fn inject_fault(cluster: &mut Cluster, rng: &mut Rng, members: &[u16], may_lose_
     for id in members {
         assert!(!cluster.has_exited(*id), "node {id} has exited");
     }
+}
+
+/// Picks the leader half of the time if there is one, and otherwise any member.
+fn choose_victim(cluster: &Cluster, rng: &mut Rng, members: &[u16]) -> u16 {
+    let leader = members.iter().find(|id| cluster.client(**id).is_leader());
+    let targeted_leader = leader.filter(|_| rng.bool());
+    let random_member = members[rng.usize(..members.len())];
+    targeted_leader.copied().unwrap_or(random_member)
 }
 
 enum Fault {

@@ -17,31 +17,51 @@ fn etcdctl_works_over_grpc() {
         return;
     }
     let cluster = Cluster::start("--election 3000");
-    let succeeds = |id, arguments: &str| {
-        run(&cluster, id, &format!("--dial-timeout=60s --command-timeout=60s {arguments}")).unwrap()
-    };
-    assert_eq!(succeeds(1, "put sky blue"), "OK\n");
-    assert_eq!(succeeds(2, "get s --prefix"), "sky\nblue\n");
-    assert_eq!(succeeds(3, "lock door echo locked"), "locked\n");
-    assert_eq!(succeeds(1, "member list").matches("started").count(), 3);
 
+    // The steps share one cluster, and the watch depends on the put before it.
+    check_basic_commands(&cluster);
+    check_watch(&cluster);
+    check_lease_renewal(&cluster);
+    check_moving_the_leader(&cluster);
+    let refusal = run(&cluster, 1, "role list").unwrap_err();
+    assert!(refusal.contains("kv does not implement"));
+}
+
+fn check_basic_commands(cluster: &Cluster) {
+    assert_eq!(run_ok(cluster, 1, "put sky blue"), "OK\n");
+    assert_eq!(run_ok(cluster, 2, "get s --prefix"), "sky\nblue\n");
+    assert_eq!(run_ok(cluster, 3, "lock door echo locked"), "locked\n");
+    assert_eq!(run_ok(cluster, 1, "member list").matches("started").count(), FOUNDERS.len());
+}
+
+fn check_watch(cluster: &Cluster) {
+    let expected = ["PUT", "sky", "blue", "DELETE", "sky"];
     let mut watch =
-        etcdctl(&cluster, 3, "watch sky --rev 1").stdout(Stdio::piped()).spawn().unwrap();
-    assert_eq!(succeeds(1, "del sky"), "1\n");
+        etcdctl(cluster, 3, "watch sky --rev 1").stdout(Stdio::piped()).spawn().unwrap();
+    assert_eq!(run_ok(cluster, 1, "del sky"), "1\n");
+
     let lines = BufReader::new(watch.stdout.take().unwrap()).lines();
-    let events: Vec<_> = lines.take(5).map(Result::unwrap).collect();
+    let events: Vec<_> = lines.take(expected.len()).map(Result::unwrap).collect();
     watch.kill().unwrap();
     watch.wait().unwrap();
-    assert_eq!(events, ["PUT", "sky", "blue", "DELETE", "sky"]);
+    assert_eq!(events, expected);
+}
 
-    let granted = succeeds(2, "lease grant 600");
+fn check_lease_renewal(cluster: &Cluster) {
+    // This prints "lease ID granted with TTL(600s)".
+    let granted = run_ok(cluster, 2, "lease grant 600");
     let lease = granted.split(' ').nth(1).unwrap();
-    assert!(succeeds(3, &format!("lease keep-alive --once {lease}")).contains("TTL(600)"));
+
+    let renewed = run_ok(cluster, 3, &format!("lease keep-alive --once {lease}"));
+    assert!(renewed.contains("TTL(600)"));
+}
+
+fn check_moving_the_leader(cluster: &Cluster) {
     let leader = cluster.leader();
     let [next, _] = others(leader);
-    succeeds(leader, &format!("move-leader {next}"));
+
+    run_ok(cluster, leader, &format!("move-leader {next}"));
     assert_eq!(cluster.leader(), next);
-    assert!(run(&cluster, 1, "role list").unwrap_err().contains("kv does not implement"));
 }
 
 #[test]
@@ -77,24 +97,28 @@ fn a_token_from_one_node_is_valid_at_the_others() {
         let header = format!("Authorization: {token}\r\n");
         let response =
             cluster.client(2).send("POST /v3/kv/put", &header, &put("a", "1").to_string());
-        response.map_or(0, |response| response.status)
+        response.ok().map(|response| response.status)
     };
-    until("the token is accepted", || status(token.as_str().unwrap()) == 200);
-    assert_eq!(status("Zm9yZ2Vk"), 401);
+    until("the token is accepted", || status(token.as_str().unwrap()) == Some(200));
+    assert_eq!(status(&encode("forged")), Some(401));
 }
 
 #[test]
 fn wrong_requests_get_the_errors_of_etcd() {
+    // This limit includes the key, so a value of this size is too large.
+    const MAX_WRITE_BYTES: usize = 1536 << 10;
+    const MAX_OPERATIONS: usize = 128;
+
     let cluster = Cluster::start("");
-    let reads = vec![json!({ "request_range": { "key": encode("a") } }); 129];
     let assert_fails = |path: &str, request: Value, code: i64, text: &str| {
         let failure = cluster.client(1).retry(path, request).unwrap_err();
         assert!(failure.code == code && failure.message.contains(text), "{path}: {failure:?}");
     };
 
-    let large_put = put("large", &"v".repeat(1536 << 10));
+    let large_put = put("large", &"v".repeat(MAX_WRITE_BYTES));
     assert_fails("kv/put", large_put, INVALID_ARGUMENT, "etcdserver: request is too large");
 
+    let reads = vec![json!({ "request_range": { "key": encode("a") } }); MAX_OPERATIONS + 1];
     let too_many = "etcdserver: too many operations in txn request";
     assert_fails("kv/txn", json!({ "success": reads }), INVALID_ARGUMENT, too_many);
 
@@ -191,4 +215,9 @@ fn run(cluster: &Cluster, id: u16, arguments: &str) -> Result<String, String> {
     let output = etcdctl(cluster, id, arguments).output().unwrap();
     let text = |bytes| String::from_utf8(bytes).unwrap();
     if output.status.success() { Ok(text(output.stdout)) } else { Err(text(output.stderr)) }
+}
+
+/// Runs a command that must succeed, with timeouts that are long enough for a busy machine.
+fn run_ok(cluster: &Cluster, id: u16, arguments: &str) -> String {
+    run(cluster, id, &format!("--dial-timeout=60s --command-timeout=60s {arguments}")).unwrap()
 }

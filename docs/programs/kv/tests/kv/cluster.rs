@@ -238,7 +238,12 @@ impl Drop for Cluster {
 
 /// Returns the two founders other than `id`.
 pub(crate) fn others(id: u16) -> [u16; 2] {
-    [id % 3 + 1, (id + 1) % 3 + 1]
+    match id {
+        1 => [2, 3],
+        2 => [3, 1],
+        3 => [1, 2],
+        _ => panic!("node {id} is not a founder"),
+    }
 }
 
 /// Returns a loopback address that nothing else uses, so its ports stay free while a node is down.

@@ -31,6 +31,7 @@ fn kv_answers_random_requests_as_etcd_does() {
     let peers = [cluster.peer_address(ETCD_ID)];
     let _process =
         Etcd::start(cluster.folder.path(), etcd.address, &peers, 0, &["--unsafe-no-fsync"]);
+    // A read is retried until the node serves it, and changes no revision.
     for client in [etcd, cluster.client(1), cluster.client(2), cluster.client(3)] {
         client.get("ready");
     }
@@ -45,24 +46,28 @@ fn kv_answers_random_requests_as_etcd_does() {
         let actual = cluster.client(id).call(path, request.clone()).map(normalize);
         assert_eq!(actual, expected, "seed {seed}, step {step}: {path} {request}");
         if let Ok(response) = expected {
-            generator.revision = generator.revision.max(revision(&response));
-            if path == "kv/compaction" {
-                generator.compacted = request["revision"].as_i64().unwrap();
-            }
+            track_revisions(&mut generator, path, &request, &response);
         }
+
         if step % EVENT_CHECK_INTERVAL == 0 && generator.compacted < generator.revision {
             // A follower that restarts rebuilds its store from a snapshot and the log.
             if !cluster.client(id).is_leader() {
                 restart(&mut cluster, id);
             }
-            assert_eq!(
-                events(cluster.client(id), &generator),
-                events(etcd, &generator),
-                "step {step}"
-            );
+            let actual = events(cluster.client(id), &generator);
+            let expected = events(etcd, &generator);
+            assert_eq!(actual, expected, "step {step}");
         }
     }
     eprintln!("COUNT kv_requests_answered_as_etcd={requests}");
+}
+
+/// Tells the generator which revisions the store has after a request that succeeded.
+fn track_revisions(generator: &mut Generator, path: &str, request: &Value, response: &Value) {
+    generator.revision = generator.revision.max(revision(response));
+    if path == "kv/compaction" {
+        generator.compacted = request["revision"].as_i64().unwrap();
+    }
 }
 
 /// Kills a node, starts it again, and waits until it has caught up.

@@ -12,10 +12,15 @@ fn only_a_write_that_certainly_failed_gets_a_code_that_clients_retry() {
     let leader = cluster.leader();
     let client = cluster.client(leader);
     cluster.kill(&others(leader));
+
     // The leader appends this to its log, where it may be committed later.
-    assert_eq!(client.call("kv/put", put("appended", "1")).unwrap_err().code, UNAVAILABLE);
+    let uncertain = client.call("kv/put", put("appended", "1")).unwrap_err();
+    assert_eq!(uncertain.code, UNAVAILABLE);
+
     until("the leader steps down", || !client.is_leader());
-    assert_eq!(client.call("kv/put", put("refused", "1")).unwrap_err().code, DEADLINE_EXCEEDED);
+    let certain = client.call("kv/put", put("refused", "1")).unwrap_err();
+    assert_eq!(certain.code, DEADLINE_EXCEEDED);
+
     // With only one other node, the longer log wins the election.
     cluster.start_nodes(&others(leader)[..1]);
     assert!(client.get("appended").is_some());
@@ -29,11 +34,14 @@ fn a_restarted_node_does_not_show_an_empty_store() {
     cluster.start_nodes(&[1]);
     let client = cluster.client(1);
     until("the node answers", || client.status().is_object());
+
+    // Alone, the node cannot learn how much of its log is committed.
     let read = client.call("kv/range", json!({ "key": encode("first"), "serializable": true }));
     assert_eq!(read.unwrap_err().message, "etcdserver: no leader");
     cluster.start_nodes(&[2]);
     until("it has caught up", || client.has("first"));
-    // From then on, a serializable read needs no leader.
+
+    // From then on, a serializable read needs no leader, although the node counts as unhealthy.
     cluster.kill(&[2]);
     assert!(client.has("first"));
     assert_eq!(client.send("GET /health", "", "").unwrap().status, 503);
@@ -45,10 +53,15 @@ fn a_leader_that_is_stopped_hands_over_first() {
     for _ in 0..3 {
         let leader = cluster.leader();
         let [follower, _] = others(leader).map(|id| cluster.client(id));
+
         cluster.terminate(leader);
+
         // Without a handover, the follower would wait for the old leader for three seconds.
         assert_ne!(number(&follower.status()["leader"]), i64::from(leader));
-        let key = format!("after-{}", follower.put("key", "1"));
+
+        // The revision makes the key new in each round, so only a node that has caught up has it.
+        let revision = follower.put("key", "1");
+        let key = format!("after-{revision}");
         follower.put(&key, "1");
         cluster.start_nodes(&[leader]);
         until("the node is back", || cluster.client(leader).has(&key));

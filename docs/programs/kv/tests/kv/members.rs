@@ -40,32 +40,25 @@ fn a_wiped_node_is_refused_and_its_replacement_gets_a_new_id() {
 #[test]
 fn a_node_whose_log_is_damaged_or_missing_repairs_itself() {
     let mut cluster = Cluster::start("");
-    for id in [1, 2] {
-        let key = format!("key-{id}");
-        // Damage in the last record could look like a torn write, so more records must follow.
-        for _ in 0..10 {
-            cluster.client(id).put(&key, "1");
-        }
-        cluster.kill(&[id]);
-        if id == 1 {
-            damage_log(&cluster.data(id), &key);
-        } else {
-            fs::remove_dir_all(cluster.data(id).join("log")).unwrap();
-        }
-        cluster.start_nodes(&[id]);
-        until("it has its data again", || cluster.client(id).has(&key));
-        until("it votes again", || {
-            FOUNDERS.iter().all(|id| cluster.client(*id).voters() == [1, 2, 3])
-        });
-    }
+
+    write_and_kill(&mut cluster, 1, "key-1");
+    damage_log(&cluster.data(1), "key-1");
+    restart_and_wait_for_repair(&mut cluster, 1, "key-1");
     assert!(cluster.data(1).join("log.damaged").exists());
+
+    write_and_kill(&mut cluster, 2, "key-2");
+    fs::remove_dir_all(cluster.data(2).join("log")).unwrap();
+    restart_and_wait_for_repair(&mut cluster, 2, "key-2");
 }
 
 #[test]
 fn a_node_whose_disk_is_full_says_so_and_recovers_later() {
     let mut cluster = Cluster::start("");
+    // A limit on the size of its files has the same effect as a full disk.
     let limit = ["--pid", &cluster.pid(1).to_string(), "--fsize=8192"];
-    assert!(Command::new("prlimit").args(limit).status().unwrap().success());
+    let status = Command::new("prlimit").args(limit).status().unwrap();
+    assert!(status.success());
+
     until("the node exits", || {
         cluster.client(2).put("key", &"v".repeat(10_000));
         cluster.has_exited(1)
@@ -74,4 +67,22 @@ fn a_node_whose_disk_is_full_says_so_and_recovers_later() {
     assert!(cluster.output(1).contains("File too large"), "{}", cluster.output(1));
     cluster.start_nodes(&[1]);
     until("it has caught up", || cluster.client(1).has("key"));
+}
+
+/// Writes a key at a node, and then kills the node.
+fn write_and_kill(cluster: &mut Cluster, id: u16, key: &str) {
+    // Damage in the last record could look like a torn write, so more records must follow.
+    for _ in 0..10 {
+        cluster.client(id).put(key, "1");
+    }
+    cluster.kill(&[id]);
+}
+
+/// Starts a node, and waits until it has the key and all nodes count it as a voter.
+fn restart_and_wait_for_repair(cluster: &mut Cluster, id: u16, key: &str) {
+    cluster.start_nodes(&[id]);
+    until("it has its data again", || cluster.client(id).has(key));
+    until("it votes again", || {
+        FOUNDERS.iter().all(|founder| cluster.client(*founder).voters() == [1, 2, 3])
+    });
 }

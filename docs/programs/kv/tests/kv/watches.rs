@@ -16,6 +16,10 @@ use crate::faults::Link;
 
 /// The watch ID of a progress response that covers all watches of the stream.
 const ALL_WATCHES: i64 = -1;
+/// An empty store is at revision 1, so this is the revision of the first write.
+const FIRST_REVISION: i64 = 2;
+/// A watch from here stays silent, because the tests that use it do not write that much.
+const FUTURE_REVISION: i64 = 100;
 
 #[test]
 fn progress_never_overtakes_the_events_that_it_covers() {
@@ -23,34 +27,45 @@ fn progress_never_overtakes_the_events_that_it_covers() {
     let client = cluster.client(1);
     // These events need many responses, so the request for progress arrives in their midst.
     let last = put_repeatedly(client, 30, &"v".repeat(100_000));
-    let requests = [watch_from(2), watch_from(2), json!({ "progress_request": {} })];
+    let requests =
+        [watch_from(FIRST_REVISION), watch_from(FIRST_REVISION), json!({ "progress_request": {} })];
     let mut watch = client.stream("watch", &requests).unwrap();
-    let mut positions = [0, 0];
-    loop {
+
+    // The revision of the last event that each watch has received, by its ID.
+    let mut positions = [None, None];
+    let progress = loop {
         let response = watch.next().unwrap();
         let id = number(&response["watch_id"]);
         if id == ALL_WATCHES {
-            assert_eq!(revision(&response), last);
-            assert_eq!(positions, [last, last]);
-            return;
+            break response;
         }
-        positions[id as usize] = revisions(&response).last().unwrap_or(0);
-    }
+        positions[id as usize] = revisions(&response).last();
+    };
+
+    assert_eq!(revision(&progress), last);
+    assert_eq!(positions, [Some(last), Some(last)]);
 }
 
 /// A client that moves its watch to a node that lags behind would be sent back by such a response.
 #[test]
 fn a_watch_that_is_ahead_of_the_node_gets_no_progress() {
+    const REVISIONS_AHEAD: i64 = 3;
+
     let cluster = Cluster::start("");
     let client = cluster.client(1);
-    let start = client.put("key", "1") + 3;
+    let start = client.put("key", "1") + REVISIONS_AHEAD;
     let requests = [watch_from(start), json!({ "progress_request": {} })];
     let mut watch = client.stream("watch", &requests).unwrap();
     assert_eq!(watch.next().unwrap()["created"], true);
-    for _ in 0..3 {
+
+    for _ in 0..REVISIONS_AHEAD {
         client.put("key", "2");
     }
-    assert!(revision(&watch.next().unwrap()) >= start - 1);
+
+    // The client already has everything before `start`, so no response may name an older revision.
+    let known = start - 1;
+    let response = watch.next().unwrap();
+    assert!(revision(&response) >= known);
 }
 
 #[test]
@@ -69,7 +84,13 @@ fn writes_to_other_keys_do_not_postpone_periodic_progress() {
                 pause(100);
             }
         });
-        while revision(&watch.next().unwrap()) == revision(&created) {}
+        // Wait for progress. If the writes postpone it, reading times out and the test fails.
+        loop {
+            let progress = watch.next().unwrap();
+            if revision(&progress) != revision(&created) {
+                break;
+            }
+        }
     });
 }
 
@@ -77,7 +98,8 @@ fn writes_to_other_keys_do_not_postpone_periodic_progress() {
 fn a_watch_misses_nothing_when_its_node_installs_a_snapshot() {
     let cluster = Cluster::new("--snapshot-after 4").with_faults().found();
     let [follower, other] = others(cluster.leader());
-    let mut watch = cluster.client(follower).stream("watch", &[watch_from(2)]).unwrap();
+    let mut watch =
+        cluster.client(follower).stream("watch", &[watch_from(FIRST_REVISION)]).unwrap();
     assert_eq!(watch.next().unwrap()["created"], true);
     cluster.network().impair(follower, Link::Isolated);
     // The partition must outlast the connections, or the proxy would deliver the entries later.
@@ -88,7 +110,9 @@ fn a_watch_misses_nothing_when_its_node_installs_a_snapshot() {
         pause(100);
     }
     cluster.network().heal();
-    assert_eq!(read_until(&mut watch, last), (2..=last).collect::<Vec<_>>());
+
+    let seen = read_until(&mut watch, last);
+    assert_eq!(seen, (FIRST_REVISION..=last).collect::<Vec<_>>());
     // The first is the one with which the cluster was founded.
     let snapshots = cluster.output(follower).matches("restored a snapshot").count();
     assert!(snapshots > 1, "the node caught up from the log");
@@ -98,7 +122,7 @@ fn a_watch_misses_nothing_when_its_node_installs_a_snapshot() {
 fn a_client_that_does_not_read_blocks_no_write_and_is_told_what_it_lost() {
     let cluster = Cluster::start("");
     let client = cluster.client(1);
-    let mut watch = client.stream("watch", &[watch_from(2)]).unwrap();
+    let mut watch = client.stream("watch", &[watch_from(FIRST_REVISION)]).unwrap();
     // This is more than the socket buffers hold.
     let last = put_repeatedly(client, 40, &"v".repeat(500_000));
     client.retry("kv/compaction", json!({ "revision": last })).unwrap();
@@ -111,32 +135,43 @@ fn a_client_that_does_not_read_blocks_no_write_and_is_told_what_it_lost() {
         }
     };
     assert_eq!(number(&canceled["compact_revision"]), last);
-    assert!(seen.iter().zip(2..).all(|(seen, expected)| *seen == expected), "{seen:?}");
+    assert!(
+        seen.iter().zip(FIRST_REVISION..).all(|(seen, expected)| *seen == expected),
+        "{seen:?}"
+    );
 }
 
 #[test]
 fn a_watch_that_requires_a_leader_ends_on_a_partitioned_node() {
     let cluster = Cluster::new("").with_faults().found();
     let header = "Grpc-Metadata-hasleader: true\r\n";
-    let request = watch_from(100).to_string();
+    let request = watch_from(FUTURE_REVISION).to_string();
     let mut watch = cluster.client(1).send("POST /v3/watch", header, &request).unwrap();
     cluster.network().impair(1, Link::Isolated);
-    let failure = (0..2).find_map(|_| watch.next().err()).unwrap();
+
+    // The response that confirms the watch may come before the error.
+    let failure = watch.next().and_then(|_created| watch.next()).unwrap_err();
     assert_eq!(failure.message, "etcdserver: no leader");
 }
 
 #[test]
 fn watches_beyond_the_limit_are_refused() {
+    // Together these are the 10,000 watches that a node serves.
+    const STREAMS: usize = 100;
+    const WATCHES_PER_STREAM: usize = 100;
+
     let cluster = Cluster::start("");
+    let requests = vec![watch_from(FUTURE_REVISION); WATCHES_PER_STREAM];
     let mut streams = Vec::new();
-    for _ in 0..100 {
-        let mut stream = cluster.client(1).stream("watch", &vec![watch_from(100); 100]).unwrap();
-        for _ in 0..100 {
+    for _ in 0..STREAMS {
+        let mut stream = cluster.client(1).stream("watch", &requests).unwrap();
+        for _ in 0..WATCHES_PER_STREAM {
             assert_ne!(stream.next().unwrap()["canceled"], true);
         }
         streams.push(stream);
     }
-    let create = || cluster.client(1).call("watch", watch_from(100)).unwrap();
+
+    let create = || cluster.client(1).call("watch", watch_from(FUTURE_REVISION)).unwrap();
     assert_eq!(create()["cancel_reason"], "etcdserver: too many requests");
     drop(streams);
     until("closed streams release their watches", || create()["canceled"] != true);

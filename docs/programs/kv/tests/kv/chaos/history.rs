@@ -23,6 +23,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(7);
 const WATCH_TIMEOUT: Duration = Duration::from_secs(2);
 /// An empty store is at revision 1, so this is the revision of the first write.
 const FIRST_REVISION: usize = 2;
+const NO_REVISION: i64 = 0;
 
 /// The state that the test shares with its client threads.
 #[derive(Default)]
@@ -41,6 +42,7 @@ type Changes = BTreeMap<String, Option<String>>;
 struct Observation {
     sent: Instant,
     received: Instant,
+    /// The revision that the response names. A refusal names none, and has [`NO_REVISION`].
     revision: i64,
     outcome: Outcome,
 }
@@ -50,10 +52,17 @@ enum Outcome {
     Wrote(Changes),
     Read {
         found: Changes,
-        serializable: bool,
+        consistency: Consistency,
     },
     /// The error guarantees that this value was not written, and never will be.
     Refused(String),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Consistency {
+    Linearizable,
+    /// The node answers from its own store, which may be out of date.
+    Serializable,
 }
 
 /// Runs writers and watchers for as long as `faults` runs, and then checks what they saw.
@@ -110,7 +119,11 @@ impl Shared {
 
 impl Observation {
     fn must_be_linearizable(&self) -> bool {
-        matches!(self.outcome, Outcome::Wrote(_) | Outcome::Read { serializable: false, .. })
+        match self.outcome {
+            Outcome::Wrote(_) => true,
+            Outcome::Read { consistency, .. } => consistency == Consistency::Linearizable,
+            Outcome::Refused(_) => false,
+        }
     }
 }
 
@@ -126,17 +139,21 @@ fn watch(shared: &Shared, position: &AtomicI64) -> Vec<Changes> {
         let Ok(mut stream) = client.stream("watch", &[watch_from(next_revision)]) else { continue };
         while let Ok(response) = stream.next() {
             assert_ne!(response["canceled"], true, "{response}");
-            let all_events = items(&response["events"]);
-            for events in all_events.chunk_by(|event, next| revision_of(event) == revision_of(next))
-            {
-                let revision = revision_of(&events[0]);
-                assert_eq!(revision as usize, history.len(), "a revision was skipped or repeated");
-                history.push(changes_of(events));
-                position.store(revision, SeqCst);
-            }
+            append_revisions(&mut history, items(&response["events"]), position);
         }
     }
     history
+}
+
+/// Appends the events of one response, and asserts that they continue the history without a gap.
+fn append_revisions(history: &mut Vec<Changes>, events: &[Value], position: &AtomicI64) {
+    let revisions = events.chunk_by(|event, next| revision_of(event) == revision_of(next));
+    for same_revision in revisions {
+        let revision = revision_of(&same_revision[0]);
+        assert_eq!(revision as usize, history.len(), "a revision was skipped or repeated");
+        history.push(changes_of(same_revision));
+        position.store(revision, SeqCst);
+    }
 }
 
 fn revision_of(event: &Value) -> i64 {
@@ -161,7 +178,7 @@ fn run_writer(shared: &Shared, writer: u8) -> Vec<Observation> {
         let sent = Instant::now();
         let (revision, outcome) = match send_random_request(shared.any_client(), &value) {
             Ok((response, outcome)) => (revision(&response), outcome),
-            Err(Failure { code: DEADLINE_EXCEEDED, .. }) => (0, Outcome::Refused(value)),
+            Err(Failure { code: DEADLINE_EXCEEDED, .. }) => (NO_REVISION, Outcome::Refused(value)),
             // The request may or may not have taken effect, so there is nothing to check.
             Err(Failure { code: UNAVAILABLE, .. }) => continue,
             Err(unexpected) => panic!("{unexpected:?}"),
@@ -180,7 +197,8 @@ fn send_random_request(client: Client, value: &str) -> Result<Reply, Failure> {
         0..4 => put_one_key(client, key, value),
         4..6 => put_two_keys(client, key, value),
         6 => delete(client, key),
-        choice => read_all(client, choice == 9),
+        7..9 => read_all(client, Consistency::Linearizable),
+        _ => read_all(client, Consistency::Serializable),
     }
 }
 
@@ -207,7 +225,8 @@ fn delete(client: Client, key: String) -> Result<Reply, Failure> {
     Ok((response, Outcome::Wrote(changes)))
 }
 
-fn read_all(client: Client, serializable: bool) -> Result<Reply, Failure> {
+fn read_all(client: Client, consistency: Consistency) -> Result<Reply, Failure> {
+    let serializable = consistency == Consistency::Serializable;
     // In etcd's API, the range from a zero byte to a zero byte means all keys.
     let all = encode("\0");
     let request = json!({ "key": all, "range_end": all, "serializable": serializable });
@@ -216,7 +235,7 @@ fn read_all(client: Client, serializable: bool) -> Result<Reply, Failure> {
     for entry in items(&response["kvs"]) {
         found.insert(decode(&entry["key"]), Some(decode(&entry["value"])));
     }
-    Ok((response, Outcome::Read { found, serializable }))
+    Ok((response, Outcome::Read { found, consistency }))
 }
 
 /// Asserts that each response agrees with the history at its revision.
