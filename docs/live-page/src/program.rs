@@ -72,11 +72,7 @@ pub fn read_config<T: DeserializeOwned>(
 ) -> anyhow::Result<T> {
     let read = || -> anyhow::Result<T> {
         let text = fs::read_to_string(file)?;
-        let config = toml::from_str(&text).map_err(|error| {
-            let before = error.span().map_or("", |span| &text[..span.start]);
-            let line = before.matches('\n').count() + 1;
-            anyhow!("line {line}: {}", hide_value(error.message()))
-        })?;
+        let config = toml::from_str(&text).map_err(|error| describe_error(&error, &text))?;
         validate(&config)?;
         Ok(config)
     };
@@ -124,12 +120,22 @@ pub fn supervisor(shutdown: &Shutdown) -> Supervisor {
     Supervisor::new(shutdown, |failure| eprintln!("{failure}"))
 }
 
+/// Describes an error in the TOML file `text` by its line number, without quoting the line.
+fn describe_error(error: &toml::de::Error, text: &str) -> anyhow::Error {
+    let before = error.span().map_or("", |span| &text[..span.start]);
+    let line = before.matches('\n').count() + 1;
+    anyhow!("line {line}: {}", hide_value(error.message()))
+}
+
 /// Removes the value from a message of serde's, which quotes strings and numbers differently.
 fn hide_value(message: &str) -> String {
+    // For example: invalid type: integer `1234`, expected a string
     if let Some((before, number)) = message.split_once("integer `") {
         let after = number.split_once('`').map_or("", |(_, after)| after);
         return format!("{before}integer{after}");
     }
+
+    // For example: invalid type: string "secret", expected u32
     match (message.find('"'), message.rfind('"')) {
         (Some(first), Some(last)) => format!("{}..{}", &message[..first], &message[last + 1..]),
         _ => message.to_owned(),

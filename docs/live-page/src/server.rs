@@ -39,6 +39,8 @@ const RESERVED_FILES: usize = 300;
 const WANTED_FILES: u64 = 1 << 16;
 /// This many connections are allowed even if the limit on open files is very low.
 const MIN_CONNECTIONS: usize = 100;
+/// This many entries of closed connections are never worth a scan of the queue.
+const MIN_STALE_ENTRIES: usize = 100;
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Tells the page's script that no event stream is available, so it has to poll.
@@ -93,12 +95,13 @@ impl Server {
         };
         connection.is_streaming.store(true, Relaxed);
         let viewer = Viewer { subscribe, changes: None, connection, _permit: permit };
-        let events = stream::unfold(viewer, |mut viewer| async move {
+        let updates = stream::unfold(viewer, |mut viewer| async move {
             let event = viewer.next_event().await?;
             Some((event, viewer))
         });
-        let last = stream::iter([Bytes::from_static(STOPPED_EVENT)]);
-        let events = events.take_until(self.shutdown.stopped()).chain(last);
+
+        let until_shutdown = updates.take_until(self.shutdown.stopped());
+        let events = until_shutdown.chain(stream::iter([Bytes::from_static(STOPPED_EVENT)]));
         event_stream(Body::from_stream(events.map(Ok::<_, Infallible>)))
     }
 }
@@ -114,23 +117,8 @@ pub async fn accept<Handle: Future<Output = ()> + Send + 'static>(
 ) {
     let mut tasks = JoinSet::new();
     let mut oldest_first = VecDeque::<OpenConnection>::new();
-    while let Some(accepted) = shutdown.run(listener.accept()).await {
-        let stream = match accepted {
-            Ok((stream, _)) => stream,
-            Err(error) if error.kind() == ErrorKind::ConnectionAborted => continue,
-            Err(_) => {
-                // The process is probably out of file descriptors, so wait for one to be closed.
-                let _ = timeout(ACCEPT_RETRY_DELAY, shutdown.stopped()).await;
-                continue;
-            }
-        };
-
-        // Reap the finished tasks, so that `tasks.len()` is the number of open connections.
-        while tasks.try_join_next().is_some() {}
-        // Pruning scans the whole queue, so it waits until most of the entries are stale.
-        if oldest_first.len() > 2 * tasks.len() + 100 {
-            oldest_first.retain(|open| !open.task.is_finished());
-        }
+    while let Some(stream) = next_stream(&listener, shutdown).await {
+        forget_closed(&mut tasks, &mut oldest_first);
         if tasks.len() >= max_connections {
             close_oldest(&mut oldest_first);
         }
@@ -142,11 +130,37 @@ pub async fn accept<Handle: Future<Output = ()> + Send + 'static>(
     while tasks.join_next().await.is_some() {}
 }
 
+/// Waits for the next connection, and retries after an error. Returns `None` at shutdown.
+async fn next_stream(listener: &TcpListener, shutdown: &Shutdown) -> Option<TcpStream> {
+    loop {
+        match shutdown.run(listener.accept()).await? {
+            Ok((stream, _)) => return Some(stream),
+            Err(error) if error.kind() == ErrorKind::ConnectionAborted => {}
+            Err(_) => {
+                // The process is probably out of file descriptors, so wait for one to be closed.
+                let _ = timeout(ACCEPT_RETRY_DELAY, shutdown.stopped()).await;
+            }
+        }
+    }
+}
+
 struct OpenConnection {
     connection: Connection,
     task: AbortHandle,
 }
 
+/// Reaps the finished tasks, so that `tasks.len()` is the number of open connections.
+fn forget_closed(tasks: &mut JoinSet<()>, oldest_first: &mut VecDeque<OpenConnection>) {
+    while tasks.try_join_next().is_some() {}
+
+    // Pruning scans the whole queue, so it waits until most of the entries are stale.
+    let stale_entries = oldest_first.len().saturating_sub(tasks.len());
+    if stale_entries > tasks.len() + MIN_STALE_ENTRIES {
+        oldest_first.retain(|open| !open.task.is_finished());
+    }
+}
+
+/// Closes the oldest connection that is not an event stream, if there is one.
 fn close_oldest(oldest_first: &mut VecDeque<OpenConnection>) {
     let can_be_closed = |open: &OpenConnection| {
         !open.connection.is_streaming.load(Relaxed) && !open.task.is_finished()
@@ -190,6 +204,7 @@ fn event_stream(body: Body) -> Response {
 /// The state of one event stream.
 struct Viewer<Subscribe> {
     subscribe: Subscribe,
+    /// `None` until the whole page has been sent for the first time.
     changes: Option<Subscriber<Bytes>>,
     connection: Connection,
     _permit: Permit,

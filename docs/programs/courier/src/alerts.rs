@@ -13,6 +13,32 @@ use crate::{intake, worker};
 
 pub(crate) const TOPIC_PREFIX: &str = "courier.";
 
+/// What an alert reports.
+#[derive(Clone, Copy)]
+enum Event {
+    Failed,
+    Down,
+    Up,
+}
+
+impl Event {
+    fn name(self) -> &'static str {
+        match self {
+            Self::Failed => "failed",
+            Self::Down => "down",
+            Self::Up => "up",
+        }
+    }
+
+    /// `Down` and `Up` must not be swapped, nor wait behind thousands of failures.
+    fn ordering_key(self) -> Option<String> {
+        match self {
+            Self::Failed => None,
+            Self::Down | Self::Up => Some("courier.health".to_owned()),
+        }
+    }
+}
+
 /// Reports that a delivery has failed for good. Repeating this does not send a second alert.
 pub(crate) async fn report_failure(courier: &Courier, delivery: &Delivery) -> Result<()> {
     let Delivery { message_id, receiver, topic, .. } = delivery;
@@ -28,21 +54,24 @@ pub(crate) async fn report_failure(courier: &Courier, delivery: &Delivery) -> Re
     }
     let key = format!("{}/{}", delivery.number, delivery.attempts);
     let body = json!({ "receiver": receiver, "id": message_id, "topic": topic, "text": text });
-    send(courier, "failed", key, &body).await
+    send(courier, Event::Failed, key, &body).await
 }
 
-/// Reports when a receiver goes down or recovers. After a recovery, it ends the retry delays.
+/// Reports when a receiver goes down or recovers. Runs until shutdown.
 pub(crate) async fn watch_receiver(courier: Arc<Courier>, name: String) {
     let receiver = &courier.receivers[&name];
     let mut attempts = receiver.subscribe();
     // The first attempts may have been made before this task started.
     attempts.mark_changed();
+    // The worst health during the current outage, or `Up` if there is none.
     let mut worst = Health::Up;
 
     while courier.shutdown.run(attempts.changed()).await.is_some() {
         let health = receiver.health();
-        let has_changed = (health == Health::Up) != (worst == Health::Up);
-        if has_changed {
+        let is_up = health == Health::Up;
+        let was_up = worst == Health::Up;
+        if is_up != was_up {
+            // All retries use the same idempotency key, so they cause only one alert.
             let key = random_key();
             while report_change(&courier, &name, worst, &key).await.is_err() {
                 courier.pause(STORE_RETRY_DELAY).await;
@@ -51,33 +80,53 @@ pub(crate) async fn watch_receiver(courier: Arc<Courier>, name: String) {
                 }
             }
         }
-        worst = if health == Health::Up { health } else { worst.max(health) };
+        worst = if is_up { Health::Up } else { worst.max(health) };
     }
 }
 
+/// Reports that a receiver is down if it was up `before`. Otherwise reports that it has recovered,
+/// and resends the deliveries that are waiting for a retry.
 async fn report_change(courier: &Courier, name: &str, before: Health, key: &str) -> Result<()> {
-    let event = if before == Health::Up { "down" } else { "up" };
-    let text = format!("{name} is {event}");
+    if before == Health::Up {
+        return announce(courier, name, Event::Down, key).await;
+    }
+    announce(courier, name, Event::Up, key).await?;
+    resend_after_outage(courier, name, before).await
+}
+
+/// Sends and logs an alert about a receiver's health.
+async fn announce(courier: &Courier, name: &str, event: Event, key: &str) -> Result<()> {
+    let text = format!("{name} is {}", event.name());
     send(courier, event, key.to_owned(), &json!({ "receiver": name, "text": text })).await?;
     log(&text);
+    Ok(())
+}
 
-    let which = match before {
-        Health::Up => return Ok(()),
+/// Restarts the retry schedules of a receiver's deliveries. `worst` is its health in the outage.
+async fn resend_after_outage(courier: &Courier, name: &str, worst: Health) -> Result<()> {
+    // `earlier_attempts` counts a delivery's attempts before its schedule was last restarted.
+    let should_resend = if worst == Health::Failing {
         // The messages themselves may be to blame, and would never run out of retries if every
         // success restarted their schedule. So this happens only once to each.
-        Health::Failing => "earlier_attempts = 0",
-        Health::Unreachable => "attempts > earlier_attempts",
+        "earlier_attempts = 0"
+    } else {
+        "attempts > earlier_attempts"
     };
-    let condition = format!("{} AND receiver = $1 AND {which}", State::Waiting.condition());
+    let condition = format!("{} AND receiver = $1 AND {should_resend}", State::Waiting.condition());
     worker::resend_all(courier, &condition, name).await
 }
 
-async fn send(courier: &Courier, event: &str, idempotency_key: String, body: &Value) -> Result<()> {
+/// Adds an alert to the outbox, with the topic `courier.EVENT`.
+async fn send(
+    courier: &Courier,
+    event: Event,
+    idempotency_key: String,
+    body: &Value,
+) -> Result<()> {
     let message = Message {
-        topic: format!("{TOPIC_PREFIX}{event}"),
+        topic: format!("{TOPIC_PREFIX}{}", event.name()),
         idempotency_key,
-        // `down` and `up` must not be swapped, nor wait behind thousands of failures.
-        ordering_key: (event != "failed").then(|| "courier.health".to_owned()),
+        ordering_key: event.ordering_key(),
         body: body.to_string(),
     };
     match intake::accept(courier, message).await {

@@ -17,13 +17,14 @@ use crate::{alerts, store};
 pub(crate) const DEFAULT_RETRY_DELAYS: [f64; 9] =
     [5., 300., 1_800., 7_200., 18_000., 36_000., 50_400., 72_000., 86_400.];
 
-/// `help.txt` describes the settings.
+/// The contents of the file. `help.txt` describes all settings.
 #[derive(Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct Config {
     pub(crate) listen: String,
     pub(crate) store: String,
     pub(crate) token: Option<String>,
+    /// The number of days to keep finished messages and idempotency keys.
     pub(crate) keep: u32,
     pub(crate) rabbit: Option<RabbitConfig>,
     pub(crate) kafka: Option<KafkaConfig>,
@@ -50,6 +51,7 @@ pub(crate) struct KafkaConfig {
 #[serde(deny_unknown_fields)]
 pub(crate) struct ReceiverConfig {
     pub(crate) name: String,
+    /// The receiver takes over the messages that wait for a receiver of this name.
     pub(crate) former_name: Option<String>,
     #[serde(deserialize_with = "url")]
     pub(crate) url: Url,
@@ -59,9 +61,12 @@ pub(crate) struct ReceiverConfig {
     pub(crate) keys: Vec<SigningKey>,
     #[serde(default, deserialize_with = "headers")]
     pub(crate) headers: HeaderMap,
+    /// The maximum number of messages per second.
     pub(crate) limit: Option<u32>,
+    /// The seconds before each retry.
     #[serde(default = "default_retry_delays")]
     pub(crate) retry_delays: Vec<f64>,
+    /// The seconds between attempts while the receiver does not answer.
     #[serde(default = "default_cooldown")]
     pub(crate) cooldown: f64,
 }
@@ -126,6 +131,8 @@ impl Config {
 
 impl KafkaConfig {
     /// Returns the brokers to contact first, as in `one:9092,two:9092`.
+    ///
+    /// The result is empty for a URL with another scheme, which `validate` rejects.
     pub(crate) fn brokers(&self) -> &str {
         self.url.strip_prefix("kafka://").unwrap_or_default()
     }

@@ -1,4 +1,4 @@
-//! The state that all tasks share.
+//! The state that all tasks share: the store, the receivers, and the problems that the page reports.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write as _};
@@ -30,7 +30,7 @@ pub(crate) struct Courier {
     problems: Mutex<BTreeMap<Part, String>>,
 }
 
-/// Something that can stop working for a while.
+/// A part of the program that can fail for a while. The most important one comes first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Part {
     Store,

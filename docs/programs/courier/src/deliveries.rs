@@ -1,4 +1,8 @@
 //! The table of deliveries, which has one row for each message and receiver.
+//!
+//! Reads select columns in the order of the fields of the type that they return. Concurrent writes
+//! are combined: `ROWS` in a statement is a table of their arguments, in the JSON column `value`.
+//! The store replaces `{array}` and `{elements}` with the JSON functions of SQLite or PostgreSQL.
 
 use std::collections::BTreeMap;
 
@@ -13,6 +17,10 @@ use crate::store::Store;
 /// The receiver of a message that was in the outbox but had to be rejected.
 pub(crate) const NO_RECEIVER: &str = "";
 
+/// The number of characters of a body that a [`Preview`] contains.
+const PREVIEW_LENGTH: usize = 1_000;
+
+/// The fields of [`Delivery`], in order.
 const COLUMNS: &str = "number, message_id, receiver, state, attempts, earlier_attempts, time, log, topic, ordering_key";
 
 /// Comparing `attempts` makes this idempotent, and lets only one of two racing workers succeed.
@@ -32,6 +40,7 @@ const RESTART_SCHEDULE: &str = "
     WHERE number = CAST(value ->> 'number' AS BIGINT)
         AND attempts = CAST(value ->> 'attempts' AS BIGINT)";
 
+/// The progress of one message towards one receiver.
 #[derive(Deserialize)]
 pub(crate) struct Delivery {
     pub(crate) number: i64,
@@ -41,7 +50,7 @@ pub(crate) struct Delivery {
     pub(crate) attempts: i64,
     /// The number of attempts before the retry schedule was last restarted.
     pub(crate) earlier_attempts: i64,
-    /// When the next attempt is due, or when the delivery ended.
+    /// When the next attempt is due, or when the delivery ended, in milliseconds since 1970.
     pub(crate) time: i64,
     /// One line of JSON for each [`LogEntry`].
     pub(crate) log: String,
@@ -147,11 +156,11 @@ pub(crate) async fn startable(store: &Store, message_ids: &[String]) -> Result<V
 }
 
 /// Returns the oldest waiting delivery with the same receiver and ordering key, if it has a key.
-pub(crate) async fn first_in_order(store: &Store, of: &Delivery) -> Result<Option<Delivery>> {
-    let Some(key) = &of.ordering_key else { return Ok(None) };
+pub(crate) async fn first_in_order(store: &Store, delivery: &Delivery) -> Result<Option<Delivery>> {
+    let Some(key) = &delivery.ordering_key else { return Ok(None) };
     let condition =
         "state = 'waiting' AND receiver = $1 AND ordering_key = $2 ORDER BY number LIMIT 1";
-    Ok(find(store, condition, &[&of.receiver, key]).await?.pop())
+    Ok(find(store, condition, &[&delivery.receiver, key]).await?.pop())
 }
 
 /// Returns the newest deliveries whose number is less than `before`.
@@ -161,7 +170,7 @@ pub(crate) async fn newest(
     before: i64,
     limit: usize,
 ) -> Result<Vec<Preview>> {
-    let columns = format!("{{array}}({COLUMNS}), substr(body, 1, 1000)");
+    let columns = format!("{{array}}({COLUMNS}), substr(body, 1, {PREVIEW_LENGTH})");
     let state = state.map_or("true", State::condition);
     let source = format!(
         "courier_deliveries WHERE {state} AND number < CAST($1 AS BIGINT)
@@ -172,12 +181,13 @@ pub(crate) async fn newest(
 
 pub(crate) async fn backlog(store: &Store) -> Result<Backlog> {
     // Messages move from the outbox to the deliveries, so this order misses none of them.
-    let outbox: Vec<[u64; 1]> = store.read("count(*)", "courier_outbox", &[]).await?;
+    let outbox_rows: Vec<[u64; 1]> = store.read("count(*)", "courier_outbox", &[]).await?;
     let source = "courier_deliveries WHERE state <> 'delivered' GROUP BY receiver, state";
     let groups: Vec<(String, State, u64)> =
         store.read("receiver, state, count(*)", source, &[]).await?;
 
-    let mut backlog = Backlog { outbox: outbox[0][0], ..Backlog::default() };
+    let [outbox] = outbox_rows[0];
+    let mut backlog = Backlog { outbox, ..Backlog::default() };
     for (receiver, state, count) in groups {
         let counts = backlog.by_receiver.entry(receiver).or_default();
         if state == State::Waiting {

@@ -17,6 +17,7 @@ use crate::message::{Message, random_key};
 
 /// Starts the receivers, and returns a configuration for them with a store in `folder`.
 pub(crate) async fn start_receivers(folder: &Path) -> anyhow::Result<Config> {
+    // The shop fails the first attempt of every message, so that the page shows a retry.
     let seen = Arc::new(Mutex::new(HashSet::new()));
     let shop = async move |headers: HeaderMap| {
         let is_first_attempt = seen.lock().insert(headers.get("webhook-id").cloned());

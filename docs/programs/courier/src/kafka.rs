@@ -31,6 +31,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
 const RECONNECT_DELAY: Duration = Duration::from_secs(2);
 
+/// Consumes the topic until shutdown, and reconnects after an error.
 pub(crate) async fn run(courier: Arc<Courier>, config: KafkaConfig) {
     while !courier.shutdown.is_stopping() {
         let result = join_and_consume(&courier, &config).await;
@@ -94,6 +95,7 @@ fn message(record: &ConsumerRecord) -> Message {
     let partition = format!("{}/{}", record.topic, record.partition);
     // Offsets start again at zero if the topic is recreated, but the timestamps differ.
     let idempotency_key = format!("{}/{}/{}", record.partition, record.offset, record.timestamp);
+    // A record without a value (a tombstone) becomes JSON's `null`.
     let body = record.value.as_deref().unwrap_or(b"null");
     Message::from_untrusted(&record.topic, &idempotency_key, Some(&partition), body)
 }

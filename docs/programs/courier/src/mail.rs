@@ -9,6 +9,9 @@ use serde::Deserialize;
 
 use crate::receiver::{Attempt, Outcome};
 
+/// The SMTP codes for a login that is missing, too weak or wrong.
+const LOGIN_FAILURES: [u16; 3] = [530, 534, 535];
+
 pub(crate) type Relay = AsyncSmtpTransport<Tokio1Executor>;
 
 /// The body of a message for a relay. An address may have a name, as in `Anna <anna@example.org>`.
@@ -34,8 +37,8 @@ pub(crate) async fn send(relay: &Relay, id: &str, body: &str) -> Attempt {
 
 fn classify(error: &smtp::Error) -> Outcome {
     match error.status().map(u16::from) {
-        // The login failed, which is not the fault of this email.
-        Some(530 | 534 | 535) => Outcome::Unreachable(Duration::ZERO),
+        // This is not the fault of the email, and affects all others too.
+        Some(code) if LOGIN_FAILURES.contains(&code) => Outcome::Unreachable(Duration::ZERO),
         Some(500..) => Outcome::Rejected,
         Some(_) => Outcome::Retry(Duration::ZERO),
         // The relay lacks something that this email needs, such as non-ASCII addresses.

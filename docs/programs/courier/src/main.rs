@@ -43,10 +43,13 @@ async fn main() {
 
 /// Returns the names of the tasks that did not stop in time.
 async fn run(file: Option<PathBuf>) -> anyhow::Result<Vec<String>> {
-    let demo_folder = if file.is_none() { Some(tempfile::tempdir()?) } else { None };
-    let config = match &demo_folder {
-        Some(folder) => demo::start_receivers(folder.path()).await?,
-        None => Config::read(&file.unwrap_or_default())?,
+    // Without a configuration file, the program runs a demo whose store is in a temporary folder.
+    let mut demo_folder = None;
+    let config = if let Some(file) = file {
+        Config::read(&file)?
+    } else {
+        let folder = demo_folder.insert(tempfile::tempdir()?);
+        demo::start_receivers(folder.path()).await?
     };
     let token = live_page::token_or_generate(config.token.as_deref())?;
     let listener = live_page::listen(&config.listen).await?;
@@ -70,19 +73,19 @@ async fn run(file: Option<PathBuf>) -> anyhow::Result<Vec<String>> {
         demo::send_messages(&courier).await?;
     }
 
-    let is_requested = courier.shutdown.run(signal()).await.is_some();
+    let got_signal = courier.shutdown.run(signal()).await.is_some();
     let unfinished = courier.shutdown.finish(GRACE_PERIOD).await;
     // The queue handles calls in order, so this waits until it has taken back the unfinished jobs.
     let _ = timeout(Duration::from_secs(1), courier.store.queue.dead_letters()).await;
-    anyhow::ensure!(is_requested, "stopped, because a task kept failing");
+    anyhow::ensure!(got_signal, "stopped, because a task kept failing");
     Ok(unfinished)
 }
 
 fn start_tasks(courier: &Arc<Courier>, config: &Config) {
-    let days = config.keep;
+    let days_to_keep = config.keep;
     supervise(courier, "the router", router::run);
     supervise(courier, "the health check", upkeep::check_store);
-    supervise(courier, "the expiry", move |courier| upkeep::expire(courier, days));
+    supervise(courier, "the expiry", move |courier| upkeep::expire(courier, days_to_keep));
     for _ in 0..worker::WORKERS {
         supervise(courier, "a worker", worker::run);
     }

@@ -43,7 +43,8 @@ impl Message {
     /// Converts whatever a broker or the outbox holds into a message that the store can hold.
     ///
     /// Input that had to be changed for that fails [`Self::validate`], so it is reported as a
-    /// failed message instead of being delivered.
+    /// failed message instead of being delivered. For that reason, a value that is too long is cut
+    /// off just beyond its limit.
     pub(crate) fn from_untrusted(
         topic: &str,
         idempotency_key: &str,

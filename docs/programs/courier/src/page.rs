@@ -23,7 +23,9 @@ pub(crate) struct Filter {
     before: Option<i64>,
 }
 
+/// The HTML of the parts of the page.
 pub(crate) struct Parts {
+    /// The summary, the receivers and the menu.
     pub(crate) top: Vec<String>,
     /// The newest comes first.
     pub(crate) rows: Vec<String>,
@@ -34,6 +36,7 @@ pub(crate) struct Parts {
 /// A receiver that is configured, or that has messages left from when it was.
 struct ReceiverStatus<'a> {
     name: &'a str,
+    /// `None` if the receiver is no longer configured.
     health: Option<Health>,
     counts: Counts,
 }
@@ -77,6 +80,7 @@ impl ReceiverStatus<'_> {
     }
 }
 
+/// Reads the store and renders the parts. An empty page suggests the command `example`.
 pub(crate) async fn render(
     courier: &Courier,
     filter: Filter,
@@ -113,7 +117,8 @@ pub(crate) fn document(parts: &Parts, filter: Filter) -> String {
             }
         }
     };
-    live_page::document(&head, &body, filter == Filter::default())
+    let is_live = filter == Filter::default();
+    live_page::document(&head, &body, is_live)
 }
 
 pub(crate) fn store_unavailable() -> String {
@@ -121,7 +126,7 @@ pub(crate) fn store_unavailable() -> String {
     banner("bad", "The store is unavailable", &detail).into_string()
 }
 
-/// If there are too many receivers to show, those that need attention come first.
+/// Lists the receivers. If there are too many to show, those that need attention come first.
 fn statuses<'a>(courier: &'a Courier, backlog: &'a Backlog) -> Vec<ReceiverStatus<'a>> {
     let is_removed =
         |name: &&String| *name != NO_RECEIVER && !courier.receivers.contains_key(*name);
@@ -141,6 +146,7 @@ fn statuses<'a>(courier: &'a Courier, backlog: &'a Backlog) -> Vec<ReceiverStatu
     statuses
 }
 
+/// Renders the banner at the top, which reports the most serious news.
 fn summary(
     courier: &Courier,
     backlog: &Backlog,
@@ -211,10 +217,11 @@ fn menu(total: Counts, filter: Filter) -> Markup {
         ("Waiting", Some(State::Waiting), Some(total.waiting)),
         ("Failed", Some(State::Failed), Some(total.failed)),
     ];
+    // The periods are in hours, and 0 means no limit.
     let periods = [
         (1, "from the last hour"),
         (24, "from the last day"),
-        (168, "from the last week"),
+        (7 * 24, "from the last week"),
         (0, "all"),
     ];
     html! {

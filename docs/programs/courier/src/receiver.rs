@@ -1,4 +1,7 @@
 //! A receiver, and everything that limits the requests to it.
+//!
+//! A request needs a permit of the semaphore, waits for the end of any `Retry-After` and for the rate
+//! limiter, and then goes through the circuit breaker.
 
 use std::error::Error;
 use std::time::Duration;
@@ -45,6 +48,7 @@ pub(crate) enum Health {
     Unreachable,
 }
 
+/// The result of sending a message once.
 pub(crate) struct Attempt {
     pub(crate) outcome: Outcome,
     /// The start of the response, or the error.
@@ -139,7 +143,9 @@ impl Receiver {
 
     /// Waits until the circuit closes, or until it may be time for another probe.
     pub(crate) async fn wait_for_circuit(&self) {
-        let delay = Duration::from_secs_f64(self.config.cooldown * (0.5 + fastrand::f64() / 2.0));
+        // A random factor from 0.5 to 1 keeps the waiters from all waking at once.
+        let jitter = 0.5 + fastrand::f64() / 2.0;
+        let delay = Duration::from_secs_f64(self.config.cooldown * jitter);
         let mut circuit = self.breaker.subscribe();
         let _ = timeout(delay, circuit.wait_for(|state| *state == State::Closed)).await;
     }
@@ -177,7 +183,8 @@ impl Receiver {
     }
 }
 
-/// With a cooldown that is shorter than the request timeout, the breaker's probes can overlap.
+/// Tests of overlapping probes, which are the requests that an open circuit lets through. They
+/// overlap if the cooldown is shorter than the request timeout.
 #[cfg(test)]
 mod tests {
     use std::sync::Arc;
@@ -197,6 +204,7 @@ mod tests {
         requests: mpsc::Receiver<oneshot::Sender<Response>>,
     }
 
+    /// A request that has reached the server, and hangs until it is answered.
     struct Request {
         reply: oneshot::Sender<Response>,
         delivery: JoinHandle<()>,
@@ -229,7 +237,12 @@ mod tests {
         async fn request(&mut self) -> Request {
             let receiver = Arc::clone(&self.receiver);
             let delivery = tokio::spawn(async move {
-                while receiver.send(receiver.wait_for_turn().await, "id", "1").await.is_none() {
+                loop {
+                    let turn = receiver.wait_for_turn().await;
+                    let attempt = receiver.send(turn, "id", "1").await;
+                    if attempt.is_some() {
+                        return;
+                    }
                     receiver.wait_for_circuit().await;
                 }
             });
@@ -249,6 +262,7 @@ mod tests {
     async fn a_hanging_probe_neither_delays_nor_undoes_the_recovery() {
         let mut dead = DeadReceiver::new().await;
         let hanging = dead.request().await;
+
         dead.request().await.answer(StatusCode::OK).await;
         assert_eq!(dead.receiver.health(), Health::Up);
 
@@ -260,12 +274,15 @@ mod tests {
     async fn a_late_failure_does_not_cancel_retry_after() {
         let mut dead = DeadReceiver::new().await;
         let hanging = dead.request().await;
-        let busy = (StatusCode::TOO_MANY_REQUESTS, [(header::RETRY_AFTER, "3600")]);
-        dead.request().await.answer(busy).await;
+        let wait_an_hour = (StatusCode::TOO_MANY_REQUESTS, [(header::RETRY_AFTER, "3600")]);
+        dead.request().await.answer(wait_an_hour).await;
+
         hanging.answer(StatusCode::BAD_GATEWAY).await;
 
         tokio::time::pause();
-        assert!(timeout(Duration::from_mins(58), dead.receiver.wait_for_turn()).await.is_err());
-        assert!(timeout(Duration::from_mins(3), dead.receiver.wait_for_turn()).await.is_ok());
+        let within_the_hour = timeout(Duration::from_mins(58), dead.receiver.wait_for_turn()).await;
+        assert!(within_the_hour.is_err());
+        let after_the_hour = timeout(Duration::from_mins(3), dead.receiver.wait_for_turn()).await;
+        assert!(after_the_hour.is_ok());
     }
 }

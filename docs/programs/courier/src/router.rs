@@ -21,6 +21,7 @@ use crate::{intake, worker};
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const BATCH_ROWS: usize = 100;
 
+// In these statements, `ROWS` and `item` hold the rows that are passed to the store, as JSON.
 const INSERT_DELIVERIES: BatchInsert = batch_insert!(
     "INSERT INTO courier_deliveries
         (message_id, receiver, time, topic, idempotency_key, ordering_key, body)
@@ -42,6 +43,7 @@ struct Candidate {
     first_with_key: Option<i64>,
 }
 
+/// A row as it is stored. Other applications write to the outbox, so it may not be valid text.
 #[derive(Deserialize)]
 struct RawRow {
     number: i64,
@@ -56,11 +58,19 @@ struct Row {
     message: Message,
 }
 
+/// The deliveries that one row needs: one for each of the `receivers`.
+struct Plan<'a> {
+    id: String,
+    message: &'a Message,
+    receivers: Vec<&'a str>,
+}
+
+/// Routes rows as they arrive, until shutdown.
 pub(crate) async fn run(courier: Arc<Courier>) {
     let mut last_topic = String::new();
     while let Some(result) = courier.shutdown.run(route_next(&courier, &mut last_topic)).await {
         courier.set_status(Part::Outbox, &result);
-        let has_backlog = result.unwrap_or(false);
+        let has_backlog = matches!(result, Ok(true));
         if !has_backlog {
             let changed = courier.shutdown.run(courier.outbox_changed.notified());
             let _ = timeout(POLL_INTERVAL, changed).await;
@@ -80,16 +90,27 @@ async fn route_next(courier: &Courier, last_topic: &mut String) -> anyhow::Resul
         return Ok(false);
     }
 
-    let clause = "WHERE topic > $1 ORDER BY topic, number";
-    let mut next = candidates(courier, clause, &[last_topic.as_str()]).await?;
-    next.truncate(first_batch(&next).len());
-    *last_topic = next.last().map(|row| row.topic.to_text()).unwrap_or_default();
-    // A row must not overtake an older one with the same ordering key.
-    next.retain(|row| row.first_with_key.is_none_or(|first| first == row.number));
-    route(courier, &next).await?;
+    route_next_topics(courier, last_topic).await?;
     Ok(true)
 }
 
+/// Routes a batch of rows whose topics sort after `last_topic`, and advances `last_topic`.
+async fn route_next_topics(courier: &Courier, last_topic: &mut String) -> anyhow::Result<()> {
+    let clause = "WHERE topic > $1 ORDER BY topic, number";
+    let mut next = candidates(courier, clause, &[last_topic.as_str()]).await?;
+    next.truncate(first_batch(&next).len());
+    *last_topic = match next.last() {
+        Some(row) => row.topic.to_text(),
+        // The empty string sorts first, so the next call starts over.
+        None => String::new(),
+    };
+
+    // A row must not overtake an older one with the same ordering key.
+    next.retain(|row| row.first_with_key.is_none_or(|first| first == row.number));
+    route(courier, &next).await
+}
+
+/// Lists up to one batch of rows, which the SQL `clause` selects and orders.
 async fn candidates(
     courier: &Courier,
     clause: &str,
@@ -116,6 +137,7 @@ fn first_batch(rows: &[Candidate]) -> &[Candidate] {
     rows
 }
 
+/// Creates and starts the deliveries of these rows, and then deletes the rows.
 async fn route(courier: &Courier, candidates: &[Candidate]) -> anyhow::Result<()> {
     if candidates.is_empty() {
         return Ok(());
@@ -136,52 +158,74 @@ async fn read_rows(courier: &Courier, candidates: &[Candidate]) -> anyhow::Resul
     let names = ["topic", "idempotency_key", "ordering_key"];
     let names = names.map(|name| store.bytes(name, MAX_NAME_BYTES + 1)).join(", ");
     let columns = format!("number, {names}, {}", store.bytes("body", MAX_BODY_BYTES + 1));
+    // The store replaces `{elements}` with a table of the elements of the JSON array.
     let source = "courier_outbox WHERE number IN (SELECT CAST(value AS BIGINT) FROM {elements})
         ORDER BY number";
     let numbers: Vec<i64> = candidates.iter().map(|row| row.number).collect();
     let rows: Vec<RawRow> = store.read(&columns, source, &[&json!(numbers).to_string()]).await?;
 
     let convert = |row: RawRow| {
+        let Bytes(body) = &row.body;
         let message = Message::from_untrusted(
             &row.topic.to_text(),
             &row.idempotency_key.to_text(),
             row.ordering_key.as_ref().map(Bytes::to_text).as_deref(),
-            &row.body.0,
+            body,
         );
         Row { number: row.number, message }
     };
     Ok(rows.into_iter().map(convert).collect())
 }
 
-/// Returns the IDs of the messages. A message that must be rejected gets a delivery to
-/// [`NO_RECEIVER`], whose attempt fails with the reason.
+/// Inserts the deliveries of these rows, and returns the IDs of their messages.
 async fn create_deliveries(courier: &Courier, rows: &[Row]) -> anyhow::Result<Vec<String>> {
+    let plans = plan_deliveries(courier, rows).await?;
+
+    let mut batch = courier.store.batch(INSERT_DELIVERIES);
+    for plan in &plans {
+        for receiver in &plan.receivers {
+            batch.push(delivery_row(&plan.id, receiver, plan.message)).await?;
+        }
+    }
+    batch.flush().await?;
+    Ok(plans.into_iter().map(|plan| plan.id).collect())
+}
+
+/// Accepts each row that is valid and wins its idempotency key, and rejects the others.
+async fn plan_deliveries<'a>(
+    courier: &'a Courier,
+    rows: &'a [Row],
+) -> anyhow::Result<Vec<Plan<'a>>> {
     let (valid, mut rejected): (Vec<&Row>, Vec<&Row>) =
         rows.iter().partition(|row| intake::check(courier, &row.message).is_ok());
     let messages: Vec<&Message> = valid.iter().map(|row| &row.message).collect();
-    let claimed = intake::claim_keys(courier, &messages).await?;
+    let claims = intake::claim_keys(courier, &messages).await?;
 
-    let mut ids = Vec::new();
-    let mut batch = courier.store.batch(INSERT_DELIVERIES);
-    for (row, id) in valid.into_iter().zip(claimed) {
-        let Some(id) = id else {
-            rejected.push(row);
-            continue;
-        };
-        for (name, receiver) in &courier.receivers {
-            if receiver.config.wants(&row.message.topic) {
-                batch.push(delivery_row(&id, name, &row.message)).await?;
-            }
+    let mut plans = Vec::new();
+    for (row, claim) in valid.into_iter().zip(claims) {
+        match claim {
+            Ok(id) => plans.push(Plan::accepted(courier, id, &row.message)),
+            Err(_) => rejected.push(row),
         }
-        ids.push(id);
     }
-    for row in rejected {
+    plans.extend(rejected.into_iter().map(Plan::rejected));
+    Ok(plans)
+}
+
+impl<'a> Plan<'a> {
+    /// Plans a delivery to each receiver that wants the message's topic.
+    fn accepted(courier: &'a Courier, id: String, message: &'a Message) -> Self {
+        let configs = courier.receivers.values().map(|receiver| &receiver.config);
+        let interested = configs.filter(|config| config.wants(&message.topic));
+        let receivers = interested.map(|config| config.name.as_str()).collect();
+        Self { id, message, receivers }
+    }
+
+    /// Plans a delivery to [`NO_RECEIVER`], which will fail with the reason for the rejection.
+    fn rejected(row: &'a Row) -> Self {
         let id = format!("rejected_{}", row.number);
-        batch.push(delivery_row(&id, NO_RECEIVER, &row.message)).await?;
-        ids.push(id);
+        Self { id, message: &row.message, receivers: vec![NO_RECEIVER] }
     }
-    batch.flush().await?;
-    Ok(ids)
 }
 
 fn delivery_row(id: &str, receiver: &str, message: &Message) -> serde_json::Value {
@@ -196,17 +240,18 @@ fn delivery_row(id: &str, receiver: &str, message: &Message) -> serde_json::Valu
 mod tests {
     use super::*;
 
+    /// Returns how many of `BATCH_ROWS` rows fit into a batch if each has a body of `bytes`.
+    fn batch_length(bytes: usize) -> usize {
+        let row =
+            |_| Candidate { number: 0, topic: Bytes(Vec::new()), bytes, first_with_key: None };
+        let rows: Vec<Candidate> = (0..BATCH_ROWS).map(row).collect();
+        first_batch(&rows).len()
+    }
+
     #[test]
     fn a_batch_is_limited_in_bytes_but_never_empty() {
-        let batch_size = |bytes| {
-            let row = |number| Candidate {
-                number,
-                topic: Bytes(Vec::new()),
-                bytes,
-                first_with_key: None,
-            };
-            first_batch(&(0..100).map(row).collect::<Vec<_>>()).len()
-        };
-        assert_eq!([10, 250_000, 50_000_000].map(batch_size), [100, 4, 1]);
+        assert_eq!(batch_length(10), BATCH_ROWS);
+        assert_eq!(batch_length(MAX_BATCH_BYTES / 4), 4);
+        assert_eq!(batch_length(50 * MAX_BATCH_BYTES), 1);
     }
 }

@@ -23,6 +23,9 @@ use crate::worker::{Job, QUEUE_POLICY};
 
 /// Increase this with every change to the tables or jobs that an older program would misunderstand.
 const FORMAT_VERSION: i64 = 1;
+/// The PostgreSQL advisory lock for creating tables. The job queue takes the same one, because it
+/// also creates `format_versions`.
+const CREATE_LOCK: i64 = 7879;
 const READ_VERSION: &str = "SELECT version FROM format_versions WHERE name = 'courier'";
 const TIMEOUT: Duration = Duration::from_secs(10);
 const READERS: usize = 4;
@@ -57,7 +60,8 @@ const PLACEHOLDERS: [Placeholder; 4] = [
     },
 ];
 
-/// The planner's statistics may date from when the tables were empty, so it must use the indexes.
+/// Starts a transaction. It forces the use of indexes, because the planner's statistics may date
+/// from when the tables were empty.
 const BEGIN_POSTGRES: &str = "
     BEGIN ISOLATION LEVEL READ COMMITTED;
     SET LOCAL statement_timeout = 5000;
@@ -140,6 +144,7 @@ impl Store {
         let queue = JobQueue::open(&url, "courier", QUEUE_POLICY).await?;
 
         let connect = move || Connection::open(url.clone());
+        // Idle connections are reused without a check, and any error discards the connection.
         let readers = Pool::new(READERS, connect, async |connection| Some(connection), |_| true);
         Ok(Self { queue, readers, is_postgres })
     }
@@ -214,7 +219,9 @@ pub(crate) fn is_postgres(location: &str) -> bool {
     location.starts_with("postgres://") || location.starts_with("postgresql://")
 }
 
-/// After an error or a cancellation, the pool drops the connection, which ends its transaction.
+/// A connection to either backend.
+///
+/// After an error or a cancellation, the pool drops it, which ends its transaction.
 struct Connection {
     inner: AnyConnection,
     is_postgres: bool,
@@ -226,8 +233,9 @@ impl Connection {
         Ok(Self { inner, is_postgres: is_postgres(&url) })
     }
 
+    /// Runs a query in a transaction that first checks the format version.
     async fn read(&mut self, statement: &str, parameters: &[&str]) -> anyhow::Result<Vec<AnyRow>> {
-        // A standby may lack the row that a job refers to, so it appears to have no version.
+        // A standby may lack the row that a job refers to. It is rejected by finding no version there.
         let begin = if self.is_postgres {
             format!("{BEGIN_POSTGRES} {READ_VERSION} AND NOT pg_is_in_recovery()")
         } else {
@@ -241,8 +249,8 @@ impl Connection {
 
     async fn create_tables(mut self) -> anyhow::Result<()> {
         if self.is_postgres {
-            // The job queue takes the same lock, because it also creates `format_versions`.
-            let begin = format!("{BEGIN_POSTGRES} SELECT 1 FROM pg_advisory_xact_lock(7879)");
+            let begin =
+                format!("{BEGIN_POSTGRES} SELECT 1 FROM pg_advisory_xact_lock({CREATE_LOCK})");
             self.query(&begin, &[]).await?;
         } else {
             self.query("BEGIN IMMEDIATE", &[]).await?;

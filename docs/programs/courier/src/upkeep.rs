@@ -1,9 +1,12 @@
 //! Background work on the store: the health check, deleting old rows, and renaming receivers.
+//!
+//! In the statements below, `ROWS` holds the rows that are passed to the store, as JSON.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
+use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
@@ -35,6 +38,12 @@ const RENAME: &str = "
     UPDATE courier_deliveries SET receiver = value ->> 'name'
     FROM ROWS WHERE number = CAST(value ->> 'number' AS BIGINT)";
 
+#[derive(Deserialize)]
+struct OldDelivery {
+    number: i64,
+    body_bytes: usize,
+}
+
 /// Writes to the store regularly, so that the health check is current even without messages.
 pub(crate) async fn check_store(courier: Arc<Courier>) {
     let beat = || timeout(HEARTBEAT_TIMEOUT, courier.store.write(HEARTBEAT, Value::Null));
@@ -62,49 +71,60 @@ async fn delete_old_rows(store: &Store, days: u32) -> Result<()> {
         ORDER BY time LIMIT 500";
     let old_keys = "courier_keys WHERE used_at < CAST($1 AS BIGINT) ORDER BY used_at LIMIT 500";
     loop {
-        let sizes: Vec<(i64, usize)> =
+        let deliveries: Vec<OldDelivery> =
             store.read("number, octet_length(body)", old_deliveries, &[&cutoff]).await?;
         let keys: Vec<[String; 1]> = store.read("key_hash", old_keys, &[&cutoff]).await?;
-        if sizes.is_empty() && keys.is_empty() {
+        if deliveries.is_empty() && keys.is_empty() {
             return Ok(());
         }
 
-        let mut rows = Vec::new();
-        let mut total_bytes = 0;
-        for (number, bytes) in sizes {
-            if total_bytes < MAX_DELETED_BYTES {
-                rows.push(json!({ "number": number }));
-                total_bytes += bytes;
-            }
-        }
-        store.write_all(DELETE_DELIVERIES, rows).await?;
+        delete_deliveries(store, deliveries).await?;
         let rows = keys.into_iter().map(|[hash]| json!({ "key_hash": hash })).collect();
         store.write_all(DELETE_KEYS, rows).await?;
     }
+}
+
+/// Deletes deliveries in the given order, until their bodies add up to [`MAX_DELETED_BYTES`].
+async fn delete_deliveries(store: &Store, deliveries: Vec<OldDelivery>) -> Result<()> {
+    let mut rows = Vec::new();
+    let mut total_bytes = 0;
+    for delivery in deliveries {
+        if total_bytes >= MAX_DELETED_BYTES {
+            break;
+        }
+        rows.push(json!({ "number": delivery.number }));
+        total_bytes += delivery.body_bytes;
+    }
+    store.write_all(DELETE_DELIVERIES, rows).await
 }
 
 /// Moves the backlog of each receiver's `former_name` to its current name, and sends it.
 ///
 /// This runs before new messages are routed, so that they queue up behind the older ones.
 pub(crate) async fn adopt_backlogs(courier: &Courier) -> Result<()> {
+    let delayed = format!("{} AND receiver = $1 AND attempts > 0", State::Waiting.condition());
+    for (name, receiver) in &courier.receivers {
+        if let Some(former_name) = &receiver.config.former_name {
+            worker::resend_all(courier, &delayed, former_name).await?;
+            rename_backlog(&courier.store, former_name, name).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Changes the receiver of all undelivered messages, in small transactions.
+async fn rename_backlog(store: &Store, former_name: &str, name: &str) -> Result<()> {
+    // A message that was routed to both names keeps its two rows, which must stay unique.
     let backlog = "state <> 'delivered' AND receiver = $1 AND NOT EXISTS (
             SELECT 1 FROM courier_deliveries AS twin
             WHERE twin.message_id = courier_deliveries.message_id AND twin.receiver = $2
         ) LIMIT 100";
-    let delayed = format!("{} AND receiver = $1 AND attempts > 0", State::Waiting.condition());
-
-    for (name, receiver) in &courier.receivers {
-        let Some(former_name) = &receiver.config.former_name else { continue };
-        worker::resend_all(courier, &delayed, former_name).await?;
-        loop {
-            let found = deliveries::find(&courier.store, backlog, &[former_name, name]).await?;
-            if found.is_empty() {
-                break;
-            }
-            let rows = found.iter().map(|old| json!({ "number": old.number, "name": name }));
-            let rows = rows.collect();
-            courier.store.write_all(RENAME, rows).await?;
+    loop {
+        let found = deliveries::find(store, backlog, &[former_name, name]).await?;
+        if found.is_empty() {
+            return Ok(());
         }
+        let rows = found.iter().map(|old| json!({ "number": old.number, "name": name })).collect();
+        store.write_all(RENAME, rows).await?;
     }
-    Ok(())
 }

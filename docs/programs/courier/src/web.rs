@@ -101,7 +101,7 @@ async fn send(
     let message = Message {
         topic,
         idempotency_key: header("idempotency-key").unwrap_or_else(random_key),
-        // Ignoring the header's former name would silently give up the order.
+        // `courier-line` is the header's former name. Ignoring it would silently give up the order.
         ordering_key: header("ordering-key").or_else(|| header("courier-line")),
         body,
     };
@@ -125,6 +125,7 @@ async fn read_body(body: Body) -> Result<String, Failure> {
     Ok(body)
 }
 
+/// Attempts one delivery now.
 async fn resend(State(app): State<App>, Path(number): Path<i64>) -> Result<Redirect, Failure> {
     let store = &app.courier.store;
     let Some(mut delivery) = deliveries::get(store, number).await? else {
@@ -140,7 +141,7 @@ async fn resend(State(app): State<App>, Path(number): Path<i64>) -> Result<Redir
     Ok(Redirect::to("../"))
 }
 
-/// Resends all that failed in the last `hours`, or at any time if that is zero.
+/// Resends the deliveries that failed in the last `hours`, or at any time if that is zero.
 async fn resend_failed(
     State(app): State<App>,
     Path(hours): Path<u32>,
@@ -182,7 +183,7 @@ async fn show_metrics(State(app): State<App>) -> Result<Response, Failure> {
     Ok(live_page::metrics(app.courier.metrics.text() + &gauges.text()))
 }
 
-/// A broker that is down does not count, because messages can still be sent over HTTP.
+/// Reports whether messages can be accepted. A broker that is down does not count, as HTTP still works.
 async fn health(State(app): State<App>) -> Response {
     let problem = match app.courier.problem() {
         Some((part @ (Part::Store | Part::Outbox), _)) => Some(part.headline()),

@@ -16,20 +16,27 @@ use crate::receiver::{Attempt, Outcome};
 const MAX_RETRY_AFTER: Duration = Duration::from_hours(24);
 /// The number of characters of a response that are kept for the page.
 const EXCERPT_LENGTH: usize = 300;
+/// More is read than is kept, because whitespace is collapsed and a character may have several bytes.
+const EXCERPT_READ_BYTES: usize = 16 * EXCERPT_LENGTH;
 const EXCERPT_TIMEOUT: Duration = Duration::from_secs(1);
 
-pub(crate) async fn send(client: &Client, to: &ReceiverConfig, id: &str, body: &str) -> Attempt {
+pub(crate) async fn send(
+    client: &Client,
+    receiver: &ReceiverConfig,
+    id: &str,
+    body: &str,
+) -> Attempt {
     let timestamp = Utc::now().timestamp();
     let mut request = client
-        .post(to.url.clone())
+        .post(receiver.url.clone())
         .header(header::CONTENT_TYPE, "application/json")
-        .headers(to.headers.clone())
+        .headers(receiver.headers.clone())
         .header("webhook-id", id)
         .header("webhook-timestamp", timestamp);
-    if !to.keys.is_empty() {
+    if !receiver.keys.is_empty() {
         // The receiver accepts the request if it can verify any one of the signatures.
         let content = format!("{id}.{timestamp}.{body}");
-        let signatures: Vec<_> = to.keys.iter().map(|key| sign(key, &content)).collect();
+        let signatures: Vec<_> = receiver.keys.iter().map(|key| sign(key, &content)).collect();
         request = request.header("webhook-signature", signatures.join(" "));
     }
 
@@ -45,8 +52,8 @@ pub(crate) async fn send(client: &Client, to: &ReceiverConfig, id: &str, body: &
     }
 }
 
-fn sign(key: &SigningKey, content: &str) -> String {
-    let mut mac = Hmac::<Sha256>::new_from_slice(&key.0).expect("HMAC accepts any key length");
+fn sign(SigningKey(key): &SigningKey, content: &str) -> String {
+    let mut mac = Hmac::<Sha256>::new_from_slice(key).expect("HMAC accepts any key length");
     mac.update(content.as_bytes());
     format!("v1,{}", BASE64_STANDARD.encode(mac.finalize().into_bytes()))
 }
@@ -73,7 +80,7 @@ async fn excerpt(mut response: Response) -> String {
     let status = response.status();
     let mut body = Vec::new();
     let read = async {
-        while body.len() < 16 * EXCERPT_LENGTH
+        while body.len() < EXCERPT_READ_BYTES
             && let Ok(Some(chunk)) = response.chunk().await
         {
             body.extend_from_slice(&chunk);

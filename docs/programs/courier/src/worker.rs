@@ -24,7 +24,7 @@ use crate::config::DEFAULT_RETRY_DELAYS;
 use crate::courier::{Courier, STORE_RETRY_DELAY, log, now};
 use crate::deliveries::{self, Delivery, LogEntry, NO_RECEIVER, State};
 use crate::message::{Message, Rejection, hash};
-use crate::receiver::{Attempt, Outcome};
+use crate::receiver::{Attempt, Outcome, Receiver};
 use crate::{alerts, intake};
 
 /// After a crash, a lane continues when its lease expires. Retries follow the receiver's schedule,
@@ -37,11 +37,13 @@ pub(crate) const QUEUE_POLICY: Policy = Policy {
 };
 /// The number of jobs that one transaction can hand out.
 pub(crate) const WORKERS: usize = 64;
-/// This exceeds the concurrent requests to a receiver, because lanes mostly wait for the store.
+/// The lanes per receiver. They outnumber its concurrent requests, as they mostly wait for the store.
 const LANES: u128 = 32;
+const RESEND_PAGE_SIZE: usize = 100;
 /// How long a request may still take after shutdown has begun.
 const GRACE_PERIOD: Duration = Duration::from_secs(4);
 
+/// One attempt of one delivery, or the timer that precedes a retry.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Job {
     delivery: i64,
@@ -89,7 +91,9 @@ pub(crate) async fn resend(courier: &Courier, delivery: &Delivery) -> Result<()>
 
 /// Resends all deliveries that match an SQL condition with one parameter.
 pub(crate) async fn resend_all(courier: &Courier, condition: &str, parameter: &str) -> Result<()> {
-    let page = format!("{condition} AND number > CAST($2 AS BIGINT) ORDER BY number LIMIT 100");
+    let page = format!(
+        "{condition} AND number > CAST($2 AS BIGINT) ORDER BY number LIMIT {RESEND_PAGE_SIZE}"
+    );
     let mut after = 0;
     loop {
         let found =
@@ -120,6 +124,7 @@ enum Progress {
     Interrupted,
 }
 
+/// Runs a job, and then completes it or returns it to the queue.
 #[expect(clippy::disallowed_methods, reason = "the grace period is a timeout")]
 async fn process(courier: Arc<Courier>, job: Lease<Job>) {
     let grace_period_over = async {
@@ -142,6 +147,7 @@ async fn process(courier: Arc<Courier>, job: Lease<Job>) {
     }
 }
 
+/// Makes the attempt unless it has been made already, and pushes the job that follows it.
 async fn advance(courier: &Courier, job: &Lease<Job>) -> Result<Progress> {
     if job.is_timer {
         let attempt = Job { is_timer: false, ..Job::clone(job) };
@@ -150,7 +156,8 @@ async fn advance(courier: &Courier, job: &Lease<Job>) -> Result<Progress> {
     }
 
     let delivery = deliveries::get(&courier.store, job.delivery).await?;
-    if let Some(delivery) = delivery.filter(|delivery| delivery.attempts == job.attempts)
+    if let Some(delivery) = delivery
+        && delivery.attempts == job.attempts
         && let Some(message) = deliveries::message(&courier.store, job.delivery).await?
     {
         let Some(attempt) = attempt(courier, job, &delivery, message).await? else {
@@ -185,43 +192,41 @@ async fn attempt(
         let response = "this receiver is not configured: if it was renamed, set `former_name`";
         return Ok(Some(Attempt::new(Outcome::Retry(Duration::ZERO), response.to_owned())));
     };
+    Ok(send_when_allowed(courier, job, receiver, &delivery.message_id, &message.body).await)
+}
 
-    // Only the waits are cancellable. Cancelling a request would forget that it may have arrived.
+/// Waits for the receiver's limits and for its circuit breaker, and then sends one request.
+///
+/// Only the waits can be interrupted. Cancelling a request would forget that it may have arrived.
+async fn send_when_allowed(
+    courier: &Courier,
+    job: &Lease<Job>,
+    receiver: &Receiver,
+    id: &str,
+    body: &str,
+) -> Option<Attempt> {
     loop {
-        let turn = courier.shutdown.run(job.run(receiver.wait_for_turn())).await;
-        let Some(permit) = turn.flatten() else { return Ok(None) };
-        let sent = receiver.send(permit, &delivery.message_id, &message.body).await;
-        if sent.is_some() {
-            return Ok(sent);
-        }
-        let waited = courier.shutdown.run(job.run(receiver.wait_for_circuit())).await;
-        if waited.flatten().is_none() {
-            return Ok(None);
+        let permit = unless_interrupted(courier, job, receiver.wait_for_turn()).await?;
+        match receiver.send(permit, id, body).await {
+            Some(attempt) => return Some(attempt),
+            None => unless_interrupted(courier, job, receiver.wait_for_circuit()).await?,
         }
     }
+}
+
+/// Runs `wait`, or returns `None` if the lease is lost or shutdown begins first.
+async fn unless_interrupted<T>(
+    courier: &Courier,
+    job: &Lease<Job>,
+    wait: impl Future<Output = T>,
+) -> Option<T> {
+    courier.shutdown.run(job.run(wait)).await.flatten()
 }
 
 /// Stores the outcome, however long that takes. Giving up would send the message again.
 #[expect(clippy::disallowed_methods, reason = "nothing announces that the store is back")]
 async fn record(courier: &Courier, mut delivery: Delivery, attempt: Attempt) {
-    if delivery.state != State::Waiting {
-        // It is being resent, and this job has overtaken `restart_schedule`.
-        delivery.earlier_attempts = delivery.attempts;
-    }
-    let receiver = courier.receiver(&delivery.receiver);
-    let delays = receiver.map_or(&DEFAULT_RETRY_DELAYS[..], |to| &to.config.retry_delays[..]);
-    let delay = delays.get((delivery.attempts - delivery.earlier_attempts) as usize);
-
-    delivery.time = now();
-    delivery.state = match (attempt.outcome, delay) {
-        (Outcome::Delivered, _) => State::Delivered,
-        (Outcome::Retry(at_least) | Outcome::Unreachable(at_least), Some(&seconds)) => {
-            let delay = at_least.max(Duration::from_secs_f64(seconds));
-            delivery.time = delivery.time.saturating_add_unsigned(delay.as_millis() as u64);
-            State::Waiting
-        }
-        _ => State::Failed,
-    };
+    apply_outcome(courier, &mut delivery, attempt.outcome);
     let entry = LogEntry {
         time: now(),
         milliseconds: attempt.duration.as_millis() as u64,
@@ -236,6 +241,31 @@ async fn record(courier: &Courier, mut delivery: Delivery, attempt: Attempt) {
     courier.metrics.counter("courier_attempts_total", &labels).add(1);
 }
 
+/// Decides whether a delivery has arrived, has failed for good, or when it is retried.
+fn apply_outcome(courier: &Courier, delivery: &mut Delivery, outcome: Outcome) {
+    if delivery.state != State::Waiting {
+        // It is being resent, and this job has overtaken `restart_schedule`.
+        delivery.earlier_attempts = delivery.attempts;
+    }
+    let receiver = courier.receiver(&delivery.receiver);
+    let delays =
+        receiver.map_or(&DEFAULT_RETRY_DELAYS[..], |receiver| &receiver.config.retry_delays[..]);
+    let retries_used = (delivery.attempts - delivery.earlier_attempts) as usize;
+    let next_delay = delays.get(retries_used);
+
+    delivery.time = now();
+    delivery.state = match (outcome, next_delay) {
+        (Outcome::Delivered, _) => State::Delivered,
+        (Outcome::Retry(at_least) | Outcome::Unreachable(at_least), Some(&seconds)) => {
+            let delay = at_least.max(Duration::from_secs_f64(seconds));
+            delivery.time = delivery.time.saturating_add_unsigned(delay.as_millis() as u64);
+            State::Waiting
+        }
+        _ => State::Failed,
+    };
+}
+
+/// Schedules a retry or, if the delivery has ended, starts the next one with its ordering key.
 async fn push_next_job(courier: &Courier, delivery: &Delivery) -> Result<()> {
     if delivery.state == State::Waiting {
         let delay = Duration::from_millis((delivery.time - now()).max(0) as u64);

@@ -33,6 +33,7 @@ enum State {
     Waiting {
         until: Instant,
     },
+    /// `end` is the position that the archive gets once all its lines are read.
     Reading {
         unpacked: Box<Tail>,
         end: Position,
@@ -72,7 +73,8 @@ impl Archive {
         }
     }
 
-    /// The id of the position that must not be forgotten while this archive exists.
+    /// The id of the position that must not be forgotten while this archive exists, or `None` if
+    /// the archive has not been recognized yet.
     pub(crate) fn position(&self) -> Option<u64> {
         match &self.state {
             State::Waiting { .. } => None,
@@ -85,15 +87,19 @@ impl Archive {
         matches!(self.state, State::Reading { .. })
     }
 
+    /// Unpacks the archive, unless it was read before or is older than the very first start.
     fn open(&mut self, size: u64, positions: &mut Positions, folder: &Path) -> io::Result<Turn> {
         let snapshot = Snapshot::new(&self.file, size, 0)?;
-        let mut end = positions.recognize(&snapshot, self.name.origin, false, None)?;
+        // Unlike a rotated text file, an archive is never a partial copy of another one.
+        let is_rotated = false;
+        let mut end = positions.recognize(&snapshot, self.name.origin, is_rotated, None)?;
         if end.offset == snapshot.length {
             self.state = State::Done { position: end.id };
             return Ok(Turn::Idle);
         }
         snapshot.skip_to(&mut end, snapshot.length)?;
-        if std::mem::take(&mut self.is_history) {
+        if self.is_history {
+            self.is_history = false;
             return Ok(self.finish(end, positions));
         }
         let unpacked = unpack(&self.file, folder).map_err(io::Error::other)?;
@@ -102,6 +108,7 @@ impl Archive {
         Ok(Turn::Idle)
     }
 
+    /// Records that the archive has been read to its end.
     fn finish(&mut self, end: Position, positions: &mut Positions) -> Turn {
         self.state = State::Done { position: end.id };
         positions.insert(end.clone());

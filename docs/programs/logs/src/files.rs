@@ -57,6 +57,7 @@ impl Files {
     /// Reads until no file has more, blocking while the store is busy.
     pub(crate) fn read(&mut self) {
         let logs = Arc::clone(&self.output.intake.logs);
+        // Nothing can be read before the store has recovered the positions.
         let recovered = || Some(Positions::new(logs.store.progress()?.files));
         let Some(mut positions) = self.positions.take().or_else(recovered) else { return };
 
@@ -121,16 +122,29 @@ impl Files {
         Ok(())
     }
 
+    /// Removes the positions of files that are gone, here and in the store.
     fn forget_unused(&self, positions: &mut Positions) {
-        // A file or an archive that was not recognized yet may need any position.
-        let tails = self.tails.values().filter(|tail| !tail.is_done || tail.position.is_some());
-        let archives = self.archives.values().map(Archive::position);
-        let in_use: Option<Vec<u64>> = tails.map(|tail| tail.position).chain(archives).collect();
-        let Some(in_use) = in_use else { return };
+        let Some(in_use) = self.positions_in_use() else { return };
         for id in positions.forget_unused(in_use.into_iter()) {
             let update = Some(Update::ForgetFile(id));
             self.output.intake.add_blocking(Chunk { entries: Vec::new(), update });
         }
+    }
+
+    /// Returns `None` while a file or archive is not recognized yet, since it may need any position.
+    fn positions_in_use(&self) -> Option<Vec<u64>> {
+        let mut in_use = Vec::new();
+        for tail in self.tails.values() {
+            match tail.position {
+                Some(id) => in_use.push(id),
+                None if tail.is_done => {} // the file is empty or binary
+                None => return None,
+            }
+        }
+        for archive in self.archives.values() {
+            in_use.push(archive.position()?);
+        }
+        Some(in_use)
     }
 
     /// The configured files with their rotated versions, and all files in the configured folders.
@@ -143,13 +157,8 @@ impl Files {
                 self.output.report(path, &error);
             }
             walk(path, 0, &mut files, &mut self.output);
-            if let Some(folder) = path.parent().filter(|_| !path.is_dir()) {
-                for sibling in fs::read_dir(folder).into_iter().flatten().flatten() {
-                    let sibling = sibling.path();
-                    if Path::new(without_rotation_suffix(&sibling.to_string_lossy())) == path {
-                        walk(&sibling, 0, &mut files, &mut self.output);
-                    }
-                }
+            if !path.is_dir() {
+                add_rotated_versions(path, &mut files, &mut self.output);
             }
         }
         files
@@ -196,6 +205,7 @@ impl Output {
     }
 }
 
+/// Adds `path` to `files` if it is a file, or everything below it if it is a folder.
 fn walk(path: &Path, depth: u32, files: &mut Vec<(PathBuf, Metadata)>, output: &mut Output) {
     let Ok(metadata) = fs::metadata(path) else { return };
     if metadata.is_file() {
@@ -208,6 +218,17 @@ fn walk(path: &Path, depth: u32, files: &mut Vec<(PathBuf, Metadata)>, output: &
         // A symbolic link usually leads to a file that is found under its real name too.
         for child in items.flatten().map(|item| item.path()).filter(|child| !child.is_symlink()) {
             walk(&child, depth + 1, files, output);
+        }
+    }
+}
+
+/// Adds the files next to `log` whose names are its name with a rotation suffix.
+fn add_rotated_versions(log: &Path, files: &mut Vec<(PathBuf, Metadata)>, output: &mut Output) {
+    let Some(folder) = log.parent() else { return };
+    let Ok(items) = fs::read_dir(folder) else { return };
+    for sibling in items.flatten().map(|item| item.path()) {
+        if Path::new(without_rotation_suffix(&sibling.to_string_lossy())) == log {
+            walk(&sibling, 0, files, output);
         }
     }
 }
@@ -235,7 +256,7 @@ fn without_rotation_suffix(path: &str) -> &str {
     };
     match (plain.rsplit_once('.'), plain.rsplit_once('-')) {
         (Some((log, suffix)), _) if is_number(suffix) => log,
-        (_, Some((log, date))) if is_number(date) && date.len() >= 8 => log,
+        (_, Some((log, date))) if is_number(date) && date.len() >= "YYYYMMDD".len() => log,
         (Some((_, "log")), _) => plain,
         _ => path,
     }

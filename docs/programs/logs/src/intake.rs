@@ -64,6 +64,7 @@ impl Intake {
         Self { batcher, runtime: Handle::current(), logs }
     }
 
+    /// Queues a chunk without its blank entries and trailing whitespace. Waits if the queue is full.
     pub(crate) async fn add(&self, mut chunk: Chunk) {
         for entry in &mut chunk.entries {
             entry.text.truncate(entry.text.trim_end().len());
@@ -100,7 +101,7 @@ impl Intake {
     }
 }
 
-/// Stores each batch, and retries until that succeeds or the program stops.
+/// Stores each batch, and then tells the sources that are waiting for it.
 async fn write_batches(logs: Arc<Logs>, mut batches: Batches<Item>) {
     // An empty batch completes a recovery that had to wait for disk space.
     let is_recovered = logs.store.progress().is_some();
@@ -108,23 +109,34 @@ async fn write_batches(logs: Arc<Logs>, mut batches: Batches<Item>) {
     while let Some(items) = next {
         let (batch, waiting): (Vec<_>, Vec<_>) =
             items.into_iter().map(|item| (item.chunk, item.stored)).unzip();
-        // While this retries, the batcher fills up and the sources stop reading.
-        while let Err(error) = block_in_place(|| logs.store.append(&batch)) {
-            let previous = logs.problem.lock().replace(format!("{error:#}"));
-            if previous.is_none() {
-                eprintln!("cannot store lines, retrying: {error:#}");
-            }
-            if timeout(RETRY_INTERVAL, logs.shutdown.stopped()).await.is_ok() {
-                return;
-            }
+        let is_stored = append_with_retries(&logs, &batch).await;
+        if !is_stored {
+            return;
         }
-        *logs.problem.lock() = None;
         for stored in waiting.into_iter().flatten() {
             let _ = stored.send(());
         }
         count_lines(&logs.metrics, &batch);
         next = batches.next().await;
     }
+}
+
+/// Returns false if the program stops before the batch is stored.
+///
+/// While this retries, the batcher fills up and the sources stop reading.
+async fn append_with_retries(logs: &Logs, batch: &[Chunk]) -> bool {
+    while let Err(error) = block_in_place(|| logs.store.append(batch)) {
+        let previous = logs.problem.lock().replace(format!("{error:#}"));
+        if previous.is_none() {
+            eprintln!("cannot store lines, retrying: {error:#}");
+        }
+        let is_stopping = timeout(RETRY_INTERVAL, logs.shutdown.stopped()).await.is_ok();
+        if is_stopping {
+            return false;
+        }
+    }
+    *logs.problem.lock() = None;
+    true
 }
 
 fn count_lines(metrics: &Metrics, batch: &[Chunk]) {

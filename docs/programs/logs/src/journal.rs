@@ -32,20 +32,30 @@ pub(crate) async fn follow(intake: Intake) -> anyhow::Result<()> {
 
 /// Returns `None` for the message at `resumed_at`, which is already stored.
 fn parse(line: &str, resumed_at: Option<u64>) -> Option<Message> {
-    let fields: Value = serde_json::from_str(line).unwrap_or_default();
-    let field = |key| fields[key].as_str().unwrap_or_default();
-    let Ok(micros) = field("__REALTIME_TIMESTAMP").parse::<u64>() else {
-        // A very long message arrives in pieces, which are not valid JSON.
-        return Some(Message::plain("from=journal", line));
-    };
+    // A very long message arrives in pieces, which are not valid JSON and are stored as they are.
+    let unparsed = || Some(Message::plain("from=journal", line));
+    let Ok(fields) = serde_json::from_str::<Value>(line) else { return unparsed() };
+    // The journal leaves out the fields that a message does not have.
+    let field = |key| fields[key].as_str().unwrap_or("");
+    let Ok(micros) = field("__REALTIME_TIMESTAMP").parse::<u64>() else { return unparsed() };
     if Some(micros) == resumed_at {
         return None;
     }
-    // A message that is not plain text, such as a coloured one, is an array of bytes.
-    let bytes: Vec<u8> = serde_json::from_value(fields["MESSAGE"].clone()).unwrap_or_default();
-    let text = [field("MESSAGE"), &String::from_utf8_lossy(&bytes)].concat();
+
+    let text = message_text(&fields["MESSAGE"]);
     let app = field("SYSLOG_IDENTIFIER").replace(' ', "-");
     let time = Some((micros / 1000).cast_signed());
     let entry = syslog::entry(field("_HOSTNAME"), &app, field("PRIORITY"), &text, time);
     Some(Message { entry, tag_length: 0, update: Some(Update::Journal(micros)) })
+}
+
+/// A message that is not plain text, such as a coloured one, is an array of bytes.
+fn message_text(message: &Value) -> String {
+    if let Some(text) = message.as_str() {
+        return text.to_owned();
+    }
+    match serde_json::from_value::<Vec<u8>>(message.clone()) {
+        Ok(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
+        Err(_) => String::new(),
+    }
 }

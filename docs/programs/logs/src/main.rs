@@ -24,7 +24,7 @@ mod timestamp;
 mod web;
 mod words;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -34,6 +34,7 @@ use parking_lot::Mutex;
 use scheduler::Scheduler;
 use shutdown::{Shutdown, signal};
 use supervisor::Policy;
+use tempfile::TempDir;
 use tokio::task::block_in_place;
 use tokio::time::timeout;
 
@@ -54,13 +55,7 @@ async fn main() {
 /// Returns the names of the tasks that did not stop in time.
 async fn run(argument: Option<PathBuf>) -> anyhow::Result<Vec<String>> {
     let reads_stdin = argument.as_ref().is_some_and(|argument| argument == "-");
-    let temporary =
-        if reads_stdin || argument.is_none() { Some(tempfile::tempdir()?) } else { None };
-    let config = match &temporary {
-        Some(folder) if reads_stdin => Config::temporary(folder.path())?,
-        Some(folder) => Config::demo(folder.path())?,
-        None => Config::read(&argument.unwrap_or_default())?,
-    };
+    let (config, temporary) = load_config(argument.as_deref())?;
     let listener = live_page::listen(&config.listen).await?;
     let address = listener.local_addr()?;
     let store = Store::open(&config.store, u64::from(config.keep) << 20)
@@ -103,6 +98,23 @@ async fn run(argument: Option<PathBuf>) -> anyhow::Result<Vec<String>> {
     Ok(shutdown.finish(GRACE_PERIOD).await)
 }
 
+/// Reads the configuration file. The demo and `-`, which stands for standard input, have none and
+/// store their lines in the returned temporary folder.
+fn load_config(argument: Option<&Path>) -> anyhow::Result<(Config, Option<TempDir>)> {
+    match argument {
+        None => {
+            let folder = tempfile::tempdir()?;
+            Ok((Config::demo(folder.path())?, Some(folder)))
+        }
+        Some(argument) if argument == Path::new("-") => {
+            let folder = tempfile::tempdir()?;
+            Ok((Config::temporary(folder.path())?, Some(folder)))
+        }
+        Some(file) => Ok((Config::read(file)?, None)),
+    }
+}
+
+/// Starts the periodic jobs, which read the files and delete old lines.
 fn schedule(files: Files, intake: Intake, max_age: Duration) -> Scheduler {
     let mut jobs = Scheduler::new();
     let files = Arc::new(Mutex::new(files));

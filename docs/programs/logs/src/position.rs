@@ -61,11 +61,7 @@ pub(crate) struct Positions {
 impl<'a> Snapshot<'a> {
     /// `padding` is that of the previous snapshot, which saves searching for it again.
     pub(crate) fn new(file: &'a File, size: u64, mut padding: u64) -> io::Result<Self> {
-        let mut boundary = [0; 2];
-        let is_unchanged = (1..size).contains(&padding)
-            && file.read_exact_at(&mut boundary, padding - 1).is_ok()
-            && matches!(boundary, [0, 1..=255]);
-        if !is_unchanged {
+        if !is_end_of_padding(file, size, padding) {
             padding = 0;
         }
         loop {
@@ -93,9 +89,10 @@ impl<'a> Snapshot<'a> {
         let before = position.offset.min(MARK_LENGTH);
         let after = (self.length - position.offset).min(limit as u64);
         let bytes = self.read_exact(position.offset - before, before + after)?;
-        let is_same = match position.offset {
-            0 => bytes.starts_with(&self.head),
-            _ => crc32fast::hash(&bytes[..before as usize]) == position.mark,
+        let is_same = if position.offset == 0 {
+            bytes.starts_with(&self.head)
+        } else {
+            crc32fast::hash(&bytes[..before as usize]) == position.mark
         };
         if !is_same {
             return Err(io::ErrorKind::UnexpectedEof.into());
@@ -214,4 +211,14 @@ impl Positions {
         }
         ids
     }
+}
+
+/// Whether the byte before `offset` is zero, and the byte at `offset` is not.
+fn is_end_of_padding(file: &File, size: u64, offset: u64) -> bool {
+    if !(1..size).contains(&offset) {
+        return false;
+    }
+    let mut boundary = [0; 2];
+    let result = file.read_exact_at(&mut boundary, offset - 1);
+    result.is_ok() && matches!(boundary, [0, 1..=255])
 }

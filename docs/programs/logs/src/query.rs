@@ -77,27 +77,28 @@ impl Query {
 }
 
 impl Term {
+    /// Returns `None` for a token that every entry matches, such as `*`.
     fn parse(token: &str) -> Option<Self> {
-        let negated = token.strip_prefix('-').filter(|rest| !rest.is_empty());
-        let quoted = negated.unwrap_or(token);
-        let token = &*quoted.replace('"', "");
-        let is_field = |(key, value): &(&str, &str)| !key.is_empty() && !value.is_empty();
+        let is_negated = token.starts_with('-') && token != "-";
+        let token = if is_negated { &token[1..] } else { token };
         // `"user=7 failed"` is a phrase, not a field.
-        let field = token.split_once('=').filter(is_field).filter(|_| !quoted.starts_with('"'));
-        let value = field.map_or(token, |(_, value)| value);
-        let phrase = value.trim_end_matches('*').to_ascii_lowercase();
-        let term = Self {
-            key: field.map(|(key, _)| key.to_owned()),
-            phrase,
-            is_prefix: value.ends_with('*'),
-            is_negated: negated.is_some(),
+        let is_phrase = token.starts_with('"');
+        let unquoted = token.replace('"', "");
+        let (key, value) = match unquoted.split_once('=') {
+            Some((key, value)) if !is_phrase && !key.is_empty() && !value.is_empty() => {
+                (Some(key), value)
+            }
+            _ => (None, unquoted.as_str()),
         };
-        if term.phrase.is_empty() {
-            // `user=*` finds the lines that mention the key, and `*` alone finds everything.
-            let phrase = term.key?.to_ascii_lowercase();
-            return Some(Self { key: None, phrase, is_prefix: false, ..term });
+
+        let phrase = value.trim_end_matches('*').to_ascii_lowercase();
+        if phrase.is_empty() {
+            // `user=*` finds the lines that mention the key.
+            let phrase = key?.to_ascii_lowercase();
+            return Some(Self { key: None, phrase, is_prefix: false, is_negated });
         }
-        Some(term)
+        let is_prefix = value.ends_with('*');
+        Some(Self { key: key.map(str::to_owned), phrase, is_prefix, is_negated })
     }
 
     fn is_in(&self, entry: &Entry) -> bool {
@@ -177,11 +178,14 @@ fn parse_wall_clock(value: &str, today: NaiveDate) -> Option<NaiveDateTime> {
 fn parse_duration(value: &str) -> Option<i64> {
     const UNITS: [(char, i64); 5] =
         [('s', 1), ('m', 60), ('h', 3600), ('d', 86_400), ('w', 604_800)];
-    let mut millis = None;
+    if value.is_empty() {
+        return None;
+    }
+    let mut millis: i64 = 0;
     for part in value.split_inclusive(char::is_alphabetic) {
         let (unit, seconds) = UNITS.into_iter().find(|(unit, _)| part.ends_with(*unit))?;
         let count: u32 = part.strip_suffix(unit)?.parse().ok()?;
-        millis = Some((i64::from(count) * seconds * 1000).saturating_add(millis.unwrap_or(0)));
+        millis = millis.saturating_add(i64::from(count) * seconds * 1000);
     }
-    millis
+    Some(millis)
 }

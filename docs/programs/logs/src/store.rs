@@ -27,8 +27,14 @@ use crate::position::Position;
 
 /// The contents of the file `format`. It covers the blocks and the records of the log.
 const FORMAT: &str = "logs store, version 2\n";
+/// "logs" in ASCII.
+const WAL_ID: u64 = 0x6c6f_6773;
 const WAL: Options =
-    Options { segment_bytes: 1 << 20, max_record: 64 << 20, ..Options::new(0x6c6f_6773) };
+    Options { segment_bytes: 1 << 20, max_record: 64 << 20, ..Options::new(WAL_ID) };
+/// All records of the log have this kind, because their encoding tells them apart.
+const RECORD_KIND: u8 = 1;
+/// Roughly how many bytes a chunk takes besides its entries and its position's head.
+const CHUNK_OVERHEAD: usize = 32;
 /// Recent lines are moved to blocks when they reach this size.
 const RECENT_SIZE: usize = 4 << 20;
 /// A source with this much of the recent lines gets its own block.
@@ -121,11 +127,13 @@ impl Store {
     /// After an error, call this again with the same batch. It is stored only once.
     pub(crate) fn append(&self, chunks: &[Chunk]) -> anyhow::Result<()> {
         let mut writer = self.writer.lock();
+        // The log is put back only on success, so any error makes the next call recover first.
         let wal = match writer.wal.take() {
             Some(wal) => wal,
             None => self.recover()?,
         };
         let first_number = self.contents().last_number + 1;
+        // If recovery has found the lines of the failed attempt, they must not be written again.
         let in_doubt = writer.in_doubt.take();
         let is_stored = in_doubt.is_some_and(|number| number < first_number);
         if !is_stored {
@@ -183,9 +191,11 @@ impl Store {
         for record in records {
             contents.apply(record?);
         }
-        let first_recent = contents.recent.first().map_or(u64::MAX, |line| line.number);
+        let first_recent = contents.recent.first().map(|line| line.number);
         for block in Block::list(&self.folder)? {
-            if block.header.first_number < first_recent {
+            // A block whose lines are still in the log was written without its checkpoint.
+            let has_checkpoint = first_recent.is_none_or(|first| block.header.first_number < first);
+            if has_checkpoint {
                 contents.last_number = contents.last_number.max(block.header.last_number);
                 contents.blocks.push(Arc::new(block));
             } else if opened.is_ok() {
@@ -199,6 +209,7 @@ impl Store {
         Ok(opened?.0)
     }
 
+    /// Writes the blocks and then their checkpoint, after which the log can drop the lines.
     fn move_recent_to_blocks(&self, wal: &Wal) -> anyhow::Result<()> {
         // This read lock delays no search: a writer would first need the lock that we hold.
         let contents = self.contents();
@@ -220,6 +231,7 @@ impl Store {
         Ok(wal.release(sequence)?)
     }
 
+    /// Deletes blocks until the rest fit into the maximum size.
     fn evict(&self) -> io::Result<()> {
         loop {
             let victim = self.contents().next_to_evict(self.max_size);
@@ -302,16 +314,16 @@ impl Chunk {
             Some(Update::File(position)) => position.head.len(),
             _ => 0,
         };
-        self.entries.iter().map(Entry::size).sum::<usize>() + update + 32
+        self.entries.iter().map(Entry::size).sum::<usize>() + update + CHUNK_OVERHEAD
     }
 }
 
 /// Appends a record to the log and syncs it. Returns its sequence number.
 fn write_durably(wal: &Wal, record: &Record) -> anyhow::Result<u64> {
-    Ok(wal.force(&[wal::Record::new(1, &borsh::to_vec(record)?)])?)
+    Ok(wal.force(&[wal::Record::new(RECORD_KIND, &borsh::to_vec(record)?)])?)
 }
 
-/// Groups lines into the blocks that they go to.
+/// Groups lines into blocks: one for each large source, and one without an owner for the rest.
 fn by_owner(lines: &[Line]) -> HashMap<Option<Arc<str>>, Vec<&Line>> {
     let runs = || lines.chunk_by(|line, next| line.entry.source == next.entry.source);
     let mut sizes: HashMap<&str, usize> = HashMap::new();
@@ -338,18 +350,24 @@ fn prepare_folder(folder: &Path) -> anyhow::Result<()> {
             bail!("it is a \"{}\", but this program needs a \"{}\"", format.trim(), FORMAT.trim());
         }
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error.into()),
+        // The marker is missing, or a crash has left it empty.
         _ => {
-            for item in fs::read_dir(folder)? {
-                let name = item?.file_name();
-                ensure!(
-                    name == "format" || name == "lost+found",
-                    "it holds other files or an older store; set `store` to an empty folder"
-                );
-            }
+            ensure_unused(folder)?;
             fs::write(&marker, FORMAT)?;
             File::open(&marker)?.sync_all()?;
         }
     }
     // The lines may come from files that only root can read.
     fs::set_permissions(folder, Permissions::from_mode(0o700)).context("cannot make it private")
+}
+
+fn ensure_unused(folder: &Path) -> anyhow::Result<()> {
+    for item in fs::read_dir(folder)? {
+        let name = item?.file_name();
+        ensure!(
+            name == "format" || name == "lost+found",
+            "it holds other files or an older store; set `store` to an empty folder"
+        );
+    }
+    Ok(())
 }

@@ -6,6 +6,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use shutdown::Shutdown;
 use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, BufReader, stdin};
 use tokio::time::timeout;
 
@@ -34,6 +35,16 @@ pub(crate) struct Joiner {
     last: HashMap<Arc<str>, usize>,
     started: Option<Instant>,
     size: usize,
+}
+
+/// Why reading a line has stopped.
+enum Outcome {
+    /// The line is complete, or has reached the maximum length.
+    Line,
+    /// No line was completed in time, so the last entry is unlikely to continue.
+    Silence,
+    /// The stream has ended or failed, or the program is stopping.
+    End,
 }
 
 impl Message {
@@ -78,27 +89,48 @@ pub(crate) async fn follow(
     let mut reader = BufReader::with_capacity(MAX_LENGTH, reader);
     let mut joiner = Joiner::default();
     let mut line = Vec::new();
-    let mut is_open = true;
-    while is_open {
-        // When the timeout cancels `read_until`, what it has read stays in `line`.
-        let mut limited = (&mut reader).take((MAX_LENGTH - line.len()) as u64);
-        let next = timeout(ENTRY_TIMEOUT, limited.read_until(b'\n', &mut line));
-        let outcome = intake.logs.shutdown.run(next).await;
-        let is_silent = matches!(outcome, Some(Err(_)));
-        is_open = is_silent || (matches!(outcome, Some(Ok(Ok(_)))) && !line.is_empty());
-
-        if !is_silent && !line.is_empty() {
-            if let Some(message) = parse(String::from_utf8_lossy(&line).trim_end()) {
-                joiner.add(message);
+    loop {
+        let outcome = read_line(&mut reader, &mut line, &intake.logs.shutdown).await;
+        match outcome {
+            Outcome::Line => {
+                add_line(&mut joiner, &line, &parse);
+                line.clear();
+                if joiner.is_due() {
+                    intake.add(joiner.take()).await;
+                }
             }
-            line.clear();
-        }
-        if is_silent || !is_open || joiner.is_due() {
-            intake.add(joiner.take()).await;
+            Outcome::Silence => intake.add(joiner.take()).await,
+            Outcome::End => break,
         }
     }
+    if !line.is_empty() {
+        add_line(&mut joiner, &line, &parse);
+    }
+    intake.add(joiner.take()).await;
 }
 
 pub(crate) async fn follow_stdin(intake: Intake) {
     follow(stdin(), intake, |line| Some(Message::plain("from=input", line))).await;
+}
+
+/// Appends to `line`. After a timeout, what was read stays there and the next call continues it.
+async fn read_line(
+    reader: &mut BufReader<impl AsyncRead + Unpin>,
+    line: &mut Vec<u8>,
+    shutdown: &Shutdown,
+) -> Outcome {
+    let mut limited = reader.take((MAX_LENGTH - line.len()) as u64);
+    let read = timeout(ENTRY_TIMEOUT, limited.read_until(b'\n', line));
+    let Some(result) = shutdown.run(read).await else { return Outcome::End };
+    match result {
+        Ok(Ok(_)) if !line.is_empty() => Outcome::Line,
+        Ok(_) => Outcome::End,
+        Err(_elapsed) => Outcome::Silence,
+    }
+}
+
+fn add_line(joiner: &mut Joiner, line: &[u8], parse: impl Fn(&str) -> Option<Message>) {
+    if let Some(message) = parse(String::from_utf8_lossy(line).trim_end()) {
+        joiner.add(message);
+    }
 }

@@ -52,6 +52,7 @@ fn receive_packets(socket: &UdpSocket, mut queue: Writer, shutdown: &shutdown::S
     while !shutdown.is_stopping() {
         let Ok(mut grant) = queue.grant(MAX_LENGTH) else { return };
         let buffer = grant.as_mut();
+        // If `recv` times out, this one byte is what gets queued.
         buffer[0] = b'\n';
         let length = socket.recv(buffer).unwrap_or(1);
         if grant.commit(length).is_err() {
@@ -60,10 +61,10 @@ fn receive_packets(socket: &UdpSocket, mut queue: Writer, shutdown: &shutdown::S
     }
 }
 
+/// Stores the queued packets. The empty line of a pause completes the entries before it.
 fn store_packets(mut queue: Reader, port: u16, intake: &Intake) {
     let mut joiner = Joiner::default();
-    let mut reported_losses = 0;
-    let mut last_check = Instant::now();
+    let mut losses = Losses { port, reported: 0, last_check: Instant::now() };
     while let Some(packet) = queue.read() {
         let packet = String::from_utf8_lossy(packet);
         let line = packet.trim_end_matches(['\n', '\r', '\0']);
@@ -73,17 +74,31 @@ fn store_packets(mut queue: Reader, port: u16, intake: &Intake) {
         if line.is_empty() || joiner.is_due() {
             intake.add_blocking(joiner.take());
         }
-        if last_check.elapsed() > LOSS_CHECK_INTERVAL {
-            last_check = Instant::now();
-            let lost = dropped_by_kernel(port).saturating_sub(reported_losses);
-            if lost > 0 {
-                let text = format!("{lost} syslog packets arrived too fast and were lost");
-                intake.report_blocking(Level::Warn, &text);
-                reported_losses += lost;
-            }
-        }
+        losses.report_if_due(intake);
     }
     intake.add_blocking(joiner.take());
+}
+
+/// Keeps track of the packets that the kernel has dropped on a port.
+struct Losses {
+    port: u16,
+    reported: u64,
+    last_check: Instant,
+}
+
+impl Losses {
+    fn report_if_due(&mut self, intake: &Intake) {
+        if self.last_check.elapsed() <= LOSS_CHECK_INTERVAL {
+            return;
+        }
+        self.last_check = Instant::now();
+        let lost = dropped_by_kernel(self.port).saturating_sub(self.reported);
+        if lost > 0 {
+            let text = format!("{lost} syslog packets arrived too fast and were lost");
+            intake.report_blocking(Level::Warn, &text);
+            self.reported += lost;
+        }
+    }
 }
 
 /// Linux counts the packets that did not fit into a socket's buffer.
@@ -116,18 +131,26 @@ fn parse(line: &str) -> Message {
     let (host, rest) = rest.split_once(' ').unwrap_or(("", rest));
     let app = rest.split([':', '[', ' ']).next().unwrap_or_default();
 
-    let mut text = rest;
-    let mut tag_length = 0;
-    if is_rfc_5424 {
-        let after_ids = rest.splitn(4, ' ').last().unwrap_or(rest);
-        text = after_ids.strip_prefix("- ").unwrap_or(after_ids);
-    } else if let Some((tag, _)) = rest.split_once(' ').filter(|(tag, _)| tag.ends_with(':')) {
-        tag_length = tag.len() + 1;
-    }
+    let text = if is_rfc_5424 { without_rfc_5424_fields(rest) } else { rest };
+    let tag_length = if is_rfc_5424 { 0 } else { length_of_tag(rest) };
     // rsyslog escapes tabs and newlines.
     let text = text.replace("#011", "\t").replace("#012", "\n");
     let time = timestamp.map(|found| found.time);
     Message { entry: entry(host, app, priority, &text, time), tag_length, update: None }
+}
+
+/// Skips the application, the process id, the message id, and a `-` for no structured data.
+fn without_rfc_5424_fields(text: &str) -> &str {
+    let after_ids = text.splitn(4, ' ').last().unwrap_or(text);
+    after_ids.strip_prefix("- ").unwrap_or(after_ids)
+}
+
+/// Returns the length of a leading tag such as `postgres[7]: `, including its space.
+fn length_of_tag(text: &str) -> usize {
+    match text.split_once(' ') {
+        Some((tag, _)) if tag.ends_with(':') => tag.len() + 1,
+        _ => 0,
+    }
 }
 
 /// Builds an entry from the fields of syslog or the journal.

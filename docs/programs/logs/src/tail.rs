@@ -3,6 +3,7 @@
 //! A tail buffers nothing. If the last entry may still continue, the position stays at its start
 //! and it is read again next time, so the stored position never passes a line that is not stored.
 
+use std::borrow::Cow;
 use std::fs::{File, Metadata};
 use std::io;
 use std::path::PathBuf;
@@ -32,6 +33,7 @@ pub(crate) struct Tail {
     pub(crate) skips_history: bool,
     /// The id of the position that matched last time.
     pub(crate) position: Option<u64>,
+    /// The number of leading zero bytes that the last [`Snapshot`] found.
     padding: u64,
     version: Option<Version>,
     pub(crate) changed: Instant,
@@ -55,6 +57,7 @@ pub(crate) struct Version {
     pub(crate) size: u64,
 }
 
+/// What one turn of reading a file has found.
 pub(crate) enum Turn {
     Idle,
     Binary,
@@ -83,12 +86,7 @@ impl Tail {
 
     /// Reads what is new. Fails with `UnexpectedEof` if the file is truncated meanwhile.
     pub(crate) fn read(&mut self, positions: &mut Positions) -> io::Result<Turn> {
-        let version = Version::of(&self.file.metadata()?);
-        if self.version != Some(version) {
-            self.version = Some(version);
-            self.changed = Instant::now();
-            self.is_done = false;
-        }
+        let version = self.note_changes()?;
         if self.is_done {
             return Ok(Turn::Idle);
         }
@@ -118,6 +116,8 @@ impl Tail {
         let (entries, count) = split_entries(excerpt.new_bytes(), &self.name.source, silence);
         snapshot.advance(&mut position, &excerpt, count);
         self.is_done = position.offset == snapshot.length;
+
+        // A file that was renamed to another log has a new position even without new lines.
         if position.offset == known.offset && position.origin.log == known.origin.log {
             return Ok(Turn::Idle);
         }
@@ -125,8 +125,20 @@ impl Tail {
         let has_more = !excerpt.is_end || entries.len() == TURN_ENTRIES;
         Ok(Turn::Read { chunk: Chunk { entries, update: Some(Update::File(position)) }, has_more })
     }
+
+    /// Returns the file's current version, and resumes reading if that is a new one.
+    fn note_changes(&mut self) -> io::Result<Version> {
+        let version = Version::of(&self.file.metadata()?);
+        if self.version != Some(version) {
+            self.version = Some(version);
+            self.changed = Instant::now();
+            self.is_done = false;
+        }
+        Ok(version)
+    }
 }
 
+/// Moves `position` to the first whole line in the last [`HISTORY`] bytes of a long file.
 fn skip_history(snapshot: &Snapshot<'_>, position: &mut Position) -> io::Result<()> {
     let Some(start) = snapshot.length.checked_sub(HISTORY) else { return Ok(()) };
     let history = snapshot.read_exact(start, HISTORY)?;
@@ -144,20 +156,15 @@ fn split_entries(
 ) -> (Vec<Entry>, usize) {
     let is_silent_for = |timeout| silence.is_some_and(|silence| silence > timeout);
     let mut entries: Vec<Entry> = Vec::new();
+    // The last entry takes the bytes `last_start..end`.
     let mut last_start = 0;
     let mut end = 0;
     let mut is_cut = false;
-    let lines = bytes.split_inclusive(|byte| *byte == b'\n');
-    for raw in lines.flat_map(|line| line.chunks(MAX_LENGTH)) {
-        if !raw.ends_with(b"\n") && raw.len() < MAX_LENGTH && !is_silent_for(LINE_TIMEOUT) {
-            break;
-        }
-        let mut text = String::from_utf8_lossy(raw);
-        if raw.contains(&0) {
-            text = text.replace('\0', "").into();
-        }
+    for raw in complete_lines(bytes, is_silent_for(LINE_TIMEOUT)) {
+        let text = decode(raw);
         let line = ContainerLine::parse(text.trim_end_matches(['\r', '\n']));
         match entries.last_mut() {
+            // The container runtime has cut one line into pieces.
             Some(last) if is_cut && last.text.len() + line.text.len() < MAX_LENGTH => {
                 *last = Entry::new(source, &(last.text.clone() + line.text), Some(last.time));
             }
@@ -178,8 +185,26 @@ fn split_entries(
     if fills_turn || is_silent_for(ENTRY_TIMEOUT) {
         return (entries, end);
     }
+    // The last entry may still continue, so it is left for the next turn.
     entries.pop();
     (entries, last_start)
+}
+
+/// Splits after each newline, and cuts lines that are too long for an entry.
+///
+/// A last line without a newline is left out, unless its writer seems to have abandoned it.
+fn complete_lines(bytes: &[u8], is_abandoned: bool) -> impl Iterator<Item = &[u8]> {
+    let lines = bytes.split_inclusive(|byte| *byte == b'\n');
+    let pieces = lines.flat_map(|line| line.chunks(MAX_LENGTH));
+    pieces.take_while(move |piece| {
+        piece.ends_with(b"\n") || piece.len() == MAX_LENGTH || is_abandoned
+    })
+}
+
+/// Replaces invalid UTF-8, and removes the zero bytes that a crash can leave in a file.
+fn decode(line: &[u8]) -> Cow<'_, str> {
+    let text = String::from_utf8_lossy(line);
+    if line.contains(&0) { text.replace('\0', "").into() } else { text }
 }
 
 /// Kubernetes writes `2026-12-21T17:57:46.123Z stdout F ` before each line. `P` instead of `F`

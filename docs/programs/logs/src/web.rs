@@ -25,7 +25,7 @@ use tokio::time::timeout;
 use crate::entry::Line;
 use crate::intake::{Intake, Logs};
 use crate::query::Query;
-use crate::search::{Found, Search, Window};
+use crate::search::{Cursor, Found, Search, Window};
 use crate::{bulk, page};
 
 const PAGE_LINES: usize = 100;
@@ -165,6 +165,16 @@ impl App {
         });
         receiver.await.expect("the search panicked")
     }
+
+    /// Runs a search for the lines before `cursor`, and adds as many lines from there on.
+    async fn search_around(&self, before: Search, cursor: Cursor) -> Found {
+        let after = Search { window: Window::From(cursor), query: before.query.clone(), ..before };
+        let mut found = self.search(before).await;
+        let later = self.search(after).await;
+        found.lines.extend(later.lines);
+        found.warnings.extend(later.warnings);
+        found
+    }
 }
 
 async fn page(
@@ -180,19 +190,11 @@ async fn page(
             return (StatusCode::BAD_REQUEST, live_page::uncached(html)).into_response();
         }
     };
-    let later = match search.window {
-        Window::Before(cursor) if is_around => {
-            Some(Search { window: Window::From(cursor), query: search.query.clone(), ..search })
-        }
-        _ => None,
-    };
     let is_live = matches!(search.window, Window::Newest);
-    let mut found = app.search(search).await;
-    if let Some(later) = later {
-        let later = app.search(later).await;
-        found.lines.extend(later.lines);
-        found.warnings.extend(later.warnings);
-    }
+    let found = match search.window {
+        Window::Before(cursor) if is_around => app.search_around(search, cursor).await,
+        _ => app.search(search).await,
+    };
     let status = page::status(&app.logs, found.last_number);
     let results = page::results(&parameters.q, &found);
     live_page::uncached(page::whole(&parameters.q, &status, &results, is_live))

@@ -1,4 +1,4 @@
-//! The configuration file.
+//! The TOML configuration file, with its defaults and its validation. Every setting is optional.
 
 use std::path::{Path, PathBuf};
 

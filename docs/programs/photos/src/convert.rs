@@ -29,10 +29,14 @@ const MAX_THREADS: usize = 8;
 const MAX_HEIGHT: u32 = 16_000;
 /// On a scale up to 10. The next slower setting saves 2 % of the bytes and takes twice as long.
 const AVIF_SPEED: u8 = 9;
+/// AVIF looks as good as JPEG at a quality setting that is this much lower.
+const AVIF_QUALITY_OFFSET: u8 = 15;
 
+/// Limits the resources of this process, and then converts the picture.
 pub(crate) fn run(task: &Task) -> Result<()> {
-    let memory = task.plan.memory << 20;
-    Resource::DATA.set(memory, memory)?;
+    let memory_bytes = task.plan.memory << 20;
+    Resource::DATA.set(memory_bytes, memory_bytes)?;
+    // The soft limit is lower than the hard one, so that its signal tells the worker what happened.
     Resource::CPU.set(task.plan.seconds, task.plan.seconds + 1)?;
     Resource::CORE.set(0, 0)?;
 
@@ -44,7 +48,8 @@ pub(crate) fn run(task: &Task) -> Result<()> {
         exit(1);
     });
 
-    let pool = Pool::with_name("encode", available_parallelism()?.get().min(MAX_THREADS), 1);
+    let threads = available_parallelism()?.get().min(MAX_THREADS);
+    let pool = Pool::with_name("encode", threads, 1);
     let pool = pool.context("cannot start the encoder threads")?;
     let results = convert(task, original, &pool).unwrap_or_else(|error| {
         eprintln!("{error:#}");
@@ -132,13 +137,13 @@ fn encode_jpeg(image: &DynamicImage, quality: u8) -> Result<Vec<u8>> {
 fn encode_webp(image: &DynamicImage, quality: u8) -> Result<Vec<u8>> {
     let layout = if image.color().has_alpha() { PixelLayout::Rgba } else { PixelLayout::Rgb };
     let encoder = webp::Encoder::new(image.as_bytes(), layout, image.width(), image.height());
-    let content = encoder.encode_simple(false, quality.into());
+    let is_lossless = false;
+    let content = encoder.encode_simple(is_lossless, quality.into());
     Ok(content.map_err(|error| anyhow!("WebP: {error:?}"))?.to_vec())
 }
 
 fn encode_avif(image: &DynamicImage, quality: u8) -> Result<Vec<u8>> {
-    // AVIF looks as good as JPEG at a lower number.
-    let quality = quality.saturating_sub(15).max(1);
+    let quality = quality.saturating_sub(AVIF_QUALITY_OFFSET).max(1);
     let mut content = Vec::new();
     let encoder = AvifEncoder::new_with_speed_quality(&mut content, AVIF_SPEED, quality);
     encoder.write_image(image.as_bytes(), image.width(), image.height(), image.color().into())?;

@@ -38,7 +38,7 @@ pub(crate) struct Coordinator {
     pub(crate) store: Store,
     pub(crate) output: Output,
     plan: Plan,
-    /// The jobs that workers have, by ticket.
+    /// The jobs that workers are running, by ticket: the random ID with which a worker reports back.
     assignments: Mutex<HashMap<String, Assignment>>,
     /// Shared while files and the row that names them are written, and exclusive during a removal.
     /// Otherwise a removal could delete a file that an identical picture is about to name.
@@ -135,6 +135,8 @@ impl Coordinator {
 
     /// Waits for a job, and assigns it to the calling worker.
     ///
+    /// # Cancel safety
+    ///
     /// This method is cancel safe: a dropped lease returns its job to the queue.
     pub(crate) async fn assign(&self, is_urgent_only: bool) -> Result<Task> {
         loop {
@@ -144,23 +146,11 @@ impl Coordinator {
                 lease = self.store.urgent.next() => lease?,
                 lease = self.store.background.next(), if !is_urgent_only => lease?,
             };
-            let Some(mut picture) = self.store.picture_of(&lease).await? else {
-                lease.done().await?;
-                continue;
-            };
-            if !self.store.originals.join(&picture.hash).try_exists()? {
-                let reason = "the original is missing".to_owned();
-                picture.record_failure(Failure { reason, is_permanent: true });
-                self.save(&picture).await?;
-                lease.done().await?;
-                continue;
+            let picture = self.picture_to_convert(&lease).await?;
+            if let Some(picture) = picture {
+                return Ok(self.issue_ticket(lease, picture));
             }
-
-            let ticket = format!("{:032x}", fastrand::u128(..));
-            let assignment = Assignment { lease, last_heartbeat: Instant::now() };
-            self.assignments.lock().insert(ticket.clone(), assignment);
-            let Picture { hash, bytes, step, .. } = picture;
-            return Ok(Task { ticket, hash, bytes, step, plan: self.plan.clone() });
+            lease.done().await?;
         }
     }
 
@@ -220,9 +210,31 @@ impl Coordinator {
         let _ = timeout(Duration::from_secs(1), try_join_all(flush)).await;
     }
 
+    /// Returns `None` if the job is obsolete, or if the original is missing, which fails the picture.
+    async fn picture_to_convert(&self, job: &Job) -> Result<Option<Picture>> {
+        let Some(mut picture) = self.store.picture_of(job).await? else { return Ok(None) };
+        if self.store.originals.join(&picture.hash).try_exists()? {
+            return Ok(Some(picture));
+        }
+        let reason = "the original is missing".to_owned();
+        picture.record_failure(Failure { reason, is_permanent: true });
+        self.save(&picture).await?;
+        Ok(None)
+    }
+
+    /// Keeps a lease under a new ticket, and returns the task for the worker.
+    fn issue_ticket(&self, lease: Lease<Job>, picture: Picture) -> Task {
+        let ticket = format!("{:032x}", fastrand::u128(..));
+        let assignment = Assignment { lease, last_heartbeat: Instant::now() };
+        self.assignments.lock().insert(ticket.clone(), assignment);
+        let Picture { hash, bytes, step, .. } = picture;
+        Task { ticket, hash, bytes, step, plan: self.plan.clone() }
+    }
+
     /// Takes the lease of a worker that is reporting back, unless it has expired.
     async fn redeem(&self, ticket: &str) -> Option<Lease<Job>> {
         let lease = self.assignments.lock().remove(ticket)?.lease;
+        // `run` returns `None` if another worker may have the job by now.
         lease.run(async {}).await?;
         Some(lease)
     }
@@ -237,6 +249,7 @@ impl Coordinator {
         .await
     }
 
+    /// Deletes the files and then the row of a picture that is marked for removal.
     async fn finish_removal(&self, hash: &str) -> Result<()> {
         let _files = self.files.write().await;
         let Some(picture) = self.get_if_removing(hash).await? else { return Ok(()) };
@@ -262,6 +275,7 @@ impl Coordinator {
         Ok(picture.filter(|picture| picture.step == Step::Removing))
     }
 
+    /// Drops the leases of workers that have stopped sending heartbeats, which requeues their jobs.
     async fn expire_silent_workers(&self) -> Infallible {
         loop {
             sleep(CHECK_INTERVAL).await;
@@ -305,6 +319,7 @@ impl Coordinator {
         self.output.check_writable().await
     }
 
+    /// Finishes the interrupted removals, and queues a job for every other unfinished picture.
     async fn resume(&self) -> Result<()> {
         for picture in self.store.unfinished().await? {
             if picture.step == Step::Removing {

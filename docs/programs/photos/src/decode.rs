@@ -17,6 +17,7 @@ const ICC_COLOUR_SPACE: Range<usize> = 16..20;
 const FIRST_BOX_TYPE: Range<usize> = 4..8;
 /// The second byte of the marker that ends a JPEG. Every marker starts with `0xff`.
 const END_OF_IMAGE: u8 = 0xd9;
+const MARKER_BYTES: usize = 2;
 
 #[derive(Clone, Copy)]
 pub(crate) struct Size {
@@ -110,9 +111,12 @@ fn is_complete_jpeg(jpeg: &[u8]) -> bool {
             // This is padding or compressed data.
             [0xff, 0xff] | [0..0xff, _] => 1,
             // These markers have no content.
-            [0xff, 0 | 1 | 0xd0..=0xd8] => 2,
+            [0xff, 0 | 1 | 0xd0..=0xd8] => MARKER_BYTES,
             // A segment is skipped, because it may contain a thumbnail with its own end marker.
-            _ => 2 + usize::from(pair_at(position + 2).map_or(0, u16::from_be_bytes)),
+            _ => {
+                let Some(length) = pair_at(position + MARKER_BYTES) else { return false };
+                MARKER_BYTES + usize::from(u16::from_be_bytes(length))
+            }
         };
     }
     false
@@ -133,6 +137,7 @@ fn to_eight_bits(image: DynamicImage) -> DynamicImage {
 fn to_srgb(image: &DynamicImage, profile: &[u8]) -> Option<DynamicImage> {
     let layout = if image.color().has_alpha() { Layout::Rgba } else { Layout::Rgb };
     let profile = ColorProfile::new_from_slice(profile).ok()?;
+    // A grey picture was expanded to RGB, but its profile expects one channel.
     let (source_layout, source) = match (profile.color_space, layout) {
         (DataColorSpace::Gray, Layout::Rgb) => {
             (Layout::Gray, &DynamicImage::from(image.to_luma8()))

@@ -1,4 +1,6 @@
 //! Paints the demo's pictures: rows of hills, each paler than the one in front of it.
+//!
+//! The factors in the formulas have no deeper meaning. They were chosen to look good.
 
 use std::array;
 use std::f32::consts::TAU;
@@ -17,6 +19,9 @@ use crate::disk::NewFile;
 
 type Colour = [f32; 3];
 
+const JPEG_QUALITY: u8 = 92;
+/// The number of waves that add up to a hill's outline.
+const OCTAVES: i32 = 7;
 const SUNLIGHT: Colour = [255.0, 247.0, 228.0];
 
 /// A landscape from `scenes.json`. Positions and distances are fractions of its height.
@@ -66,7 +71,8 @@ impl Scene {
         let pixels: Vec<u8> = (0..self.height).into_par_iter().flat_map_iter(paint_row).collect();
 
         let mut jpeg = Vec::new();
-        Encoder::new(&mut jpeg, 92).encode(&pixels, self.width, self.height, ColorType::Rgb)?;
+        let encoder = Encoder::new(&mut jpeg, JPEG_QUALITY);
+        encoder.encode(&pixels, self.width, self.height, ColorType::Rgb)?;
         Ok(jpeg)
     }
 
@@ -74,7 +80,7 @@ impl Scene {
     fn ridges(&self, column: u16) -> Vec<f32> {
         let x = f32::from(column) / f32::from(self.height);
         let ridge = |hill| {
-            let elevation: f32 = (0..7).map(|octave| self.wave(x, hill, octave)).sum();
+            let elevation: f32 = (0..OCTAVES).map(|octave| self.wave(x, hill, octave)).sum();
             0.42 + self.nearness(hill) * 0.42 - elevation * 0.075
         };
         (0..self.hills).map(ridge).collect()

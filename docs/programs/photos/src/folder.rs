@@ -23,6 +23,7 @@ const EXTENSIONS: [&str; 20] = [
 const INDEX_HEAD: &str = "<!doctype html>\n<meta charset=\"utf-8\">\n<title>Photos</title>\n\n";
 /// This file marks a store as the result of `photos FOLDER`.
 const MARKER: &str = "from-folder";
+const COPY_THREADS: usize = 1;
 const READ_AHEAD: usize = 4;
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 const BAR_WIDTH: usize = 30;
@@ -65,36 +66,14 @@ pub(crate) fn is_claimed(store: &Path) -> bool {
     store.join(MARKER).exists()
 }
 
-/// Fails at the end if any of the files could not be converted.
+/// Converts the files and writes the index. Fails at the end if any could not be converted.
 pub(crate) async fn convert(coordinator: &Coordinator, files: Vec<PathBuf>) -> Result<()> {
     let store = &coordinator.store;
     let total = files.len();
     let progress = Progress { total, start: Instant::now() };
 
-    // One thread copies the next few files into the store while the earlier ones are queued.
-    let originals = store.originals.clone();
-    let mut copies = stage(files.into_iter().map(Ok), 1, READ_AHEAD, move |path: PathBuf| {
-        let copy = copy_file(&path, &originals);
-        anyhow::Ok((path, copy))
-    });
-    let mut added = Vec::new();
-    while let Some(copied) = block_in_place(|| copies.next()) {
-        let (path, copy) = copied?;
-        let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        match copy {
-            Ok(copy) => {
-                let hash = coordinator.add(copy, &name).await?;
-                added.push(Added { name, hash });
-            }
-            Err(error) => log(format!("{name} failed: {error}")),
-        }
-        progress.show(added.len().saturating_sub(store.counts().await?.unfinished));
-    }
-
-    while let unfinished @ 1.. = store.counts().await?.unfinished {
-        progress.show(added.len().saturating_sub(unfinished));
-        sleep(PROGRESS_INTERVAL).await;
-    }
+    let added = add_files(coordinator, files, &progress).await?;
+    wait_until_finished(store, added.len(), &progress).await?;
     // The trailing spaces overwrite the rest of the progress bar.
     log(format!("\r{total} pictures in {:.1?}{:BAR_WIDTH$}", progress.start.elapsed(), ""));
 
@@ -106,6 +85,52 @@ pub(crate) async fn convert(coordinator: &Coordinator, files: Vec<PathBuf>) -> R
     }
     ensure!(failures == 0, "{failures} of {total} pictures could not be converted");
     Ok(())
+}
+
+/// Hands the files to the coordinator. One that cannot be copied is reported and left out.
+async fn add_files(
+    coordinator: &Coordinator,
+    files: Vec<PathBuf>,
+    progress: &Progress,
+) -> Result<Vec<Added>> {
+    let store = &coordinator.store;
+
+    // One thread copies the next few files into the store while the earlier ones are queued.
+    let originals = store.originals.clone();
+    let copy_to_store = move |path: PathBuf| {
+        let copy = copy_file(&path, &originals);
+        // An error of the stage itself would end it, so a failed copy is passed on as a value.
+        anyhow::Ok((path, copy))
+    };
+    let mut copies = stage(files.into_iter().map(Ok), COPY_THREADS, READ_AHEAD, copy_to_store);
+
+    let mut added = Vec::new();
+    while let Some(copied) = block_in_place(|| copies.next()) {
+        let (path, copy) = copied?;
+        let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+        match copy {
+            Ok(copy) => {
+                let hash = coordinator.add(copy, &name).await?;
+                added.push(Added { name, hash });
+            }
+            Err(error) => log(format!("{name} failed: {error}")),
+        }
+        let unfinished = store.counts().await?.unfinished;
+        progress.show(added.len().saturating_sub(unfinished));
+    }
+    Ok(added)
+}
+
+/// Updates the progress bar until every picture is converted or has failed.
+async fn wait_until_finished(store: &Store, added: usize, progress: &Progress) -> Result<()> {
+    loop {
+        let unfinished = store.counts().await?.unfinished;
+        if unfinished == 0 {
+            return Ok(());
+        }
+        progress.show(added.saturating_sub(unfinished));
+        sleep(PROGRESS_INTERVAL).await;
+    }
 }
 
 fn copy_file(path: &Path, folder: &Path) -> io::Result<NewFile> {

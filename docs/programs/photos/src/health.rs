@@ -1,4 +1,4 @@
-//! Decides whether the program can do its work.
+//! The check behind `/health`, which tests the disk, the database and the output.
 
 use std::io::Write as _;
 use std::path::Path;

@@ -63,6 +63,7 @@ fn main() -> ExitCode {
 }
 
 fn run(arguments: &[OsString]) -> Result<()> {
+    // An argument that is not UTF-8 can only be a path, and paths are taken from `arguments`.
     let words: Vec<_> = arguments.iter().map(|word| word.to_str().unwrap_or_default()).collect();
     match words[..] {
         ["--help" | "-h"] => print!("{}", include_str!("../help.txt")),
@@ -105,6 +106,7 @@ fn convert_folder(folder: &Path) -> Result<()> {
     ensure!(!files.is_empty(), "there are no pictures in {}", folder.display());
 
     folder::claim_store(&store)?;
+    // An empty URL makes the links in the tags relative.
     let config = Config { url: Some(String::new()), ..Config::temporary(&store) };
     block_on(serve(config, Mode::Folder(files)))
 }
@@ -139,14 +141,15 @@ async fn serve(config: Config, mode: Mode) -> Result<()> {
     println!("Open http://:{password}@{address}/ or upload a picture with");
     println!("curl -u :{password} -T photo.jpg {own_url}");
 
-    let is_folder = matches!(mode, Mode::Folder(_));
+    let result_after_signal = match mode {
+        Mode::Folder(_) => {
+            Err(anyhow!("interrupted; run it again to convert the remaining pictures"))
+        }
+        Mode::Service | Mode::Demo => Ok(()),
+    };
     let result = tokio::select! {
         result = add_pictures(&coordinator, mode) => result,
-        _ = shutdown.run(signal()) => if is_folder {
-            Err(anyhow!("interrupted; run it again to convert the remaining pictures"))
-        } else {
-            Ok(())
-        },
+        _ = shutdown.run(signal()) => result_after_signal,
     };
     shutdown.finish(GRACE_PERIOD).await;
     coordinator.release_leases().await;
@@ -168,7 +171,7 @@ fn spawn_background_tasks(app: App, coordinator: &Arc<Coordinator>, shutdown: &S
     });
 }
 
-/// Returns when the program should exit.
+/// Adds the mode's pictures. Only a folder's conversion ever ends; the other modes keep serving.
 async fn add_pictures(coordinator: &Coordinator, mode: Mode) -> Result<()> {
     match mode {
         Mode::Service => {}

@@ -12,6 +12,7 @@ use crate::disk::{self, NewFile};
 
 /// A file's name depends on its content, so it can be cached forever.
 pub(crate) const CACHE_CONTROL: &str = "public, max-age=31536000, immutable";
+const READ_BUFFER_BYTES: usize = 64 << 10;
 /// The name of the file with which the output is tested.
 const PROBE: &str = ".probe";
 
@@ -92,7 +93,7 @@ impl Output {
         self.delete(PROBE).await
     }
 
-    /// This only reads, which on S3 is much cheaper than writing.
+    /// Checks that the output responds. This only reads, which on S3 is much cheaper than writing.
     pub(crate) async fn check_reachable(&self) -> Result<()> {
         self.get(PROBE).await?;
         Ok(())
@@ -107,7 +108,7 @@ impl Download {
             result => result?,
         };
         let length = file.metadata().await?.len();
-        let body = Body::from_stream(ReaderStream::with_capacity(file, 1 << 16));
+        let body = Body::from_stream(ReaderStream::with_capacity(file, READ_BUFFER_BYTES));
         Ok(Some(Self { length, body }))
     }
 }

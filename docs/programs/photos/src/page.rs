@@ -36,7 +36,8 @@ pub(crate) async fn gallery(store: &Store, before: Option<i64>, site_url: &str) 
         dialog id="details" {}
         p id="notice" role="status" {}
     };
-    Ok(live_page::document(&head("photos"), &body, before.is_none()))
+    let is_live = before.is_none();
+    Ok(live_page::document(&head("photos"), &body, is_live))
 }
 
 /// Renders the parts of the gallery that may have changed. A hidden tile removes the visible one.
@@ -79,7 +80,8 @@ pub(crate) fn details(picture: &Picture, site_url: &str) -> String {
             }
         }
     };
-    live_page::document(&head(picture.name()), &body, false)
+    let is_live = false;
+    live_page::document(&head(picture.name()), &body, is_live)
 }
 
 fn head(title: &str) -> Markup {
@@ -122,6 +124,7 @@ fn tile(picture: &Picture, site_url: &str) -> Markup {
     };
     // A picture whose size is not known yet gets a ratio of 3 to 2.
     let ratio = f64::from(picture.width.max(3)) / f64::from(picture.height.max(2));
+    // The style sheet reads the ratio from `--r`, and the colour of the placeholder from `--c`.
     let style = format!("--r:{:.3};--c:{}", ratio.clamp(0.5, 2.8), picture.colour);
     let mut thumbnails = picture.renditions(Format::Webp);
     thumbnails.truncate(2);

@@ -6,6 +6,8 @@ use crate::protocol::{Failure, Results};
 
 /// A picture is marked as failed when its conversion has crashed this many times in a row.
 const MAX_CRASHES: u32 = 3;
+/// The number of hexadecimal digits in the hash that a file is named after.
+const HASH_LENGTH: usize = 32;
 
 /// A row of the table `pictures`.
 #[derive(Debug, Serialize, Deserialize)]
@@ -37,6 +39,7 @@ pub(crate) struct Picture {
 pub(crate) enum Step {
     /// It is converted to JPEG and WebP, which takes about a second.
     Quick,
+    /// It is converted to AVIF, which is much slower.
     Avif,
     Done,
     Failed,
@@ -79,6 +82,7 @@ impl Picture {
 
     /// Records the results of the current step, and moves on to the next one.
     pub(crate) fn finish_step(&mut self, results: Results) {
+        // A new file replaces an identical one, and makes the others of its format outdated.
         self.files.retain(|old| results.files.iter().all(|new| new.name != old.name));
         for old in &mut self.files {
             old.is_outdated |= results.files.iter().any(|new| new.format == old.format);
@@ -121,7 +125,8 @@ impl Format {
     pub(crate) fn of_file(name: &str) -> Option<Self> {
         let (hash, extension) = name.split_once('.')?;
         let format = Self::ALL.into_iter().find(|format| format.extension() == extension)?;
-        let is_hash = hash.len() == 32 && hash.bytes().all(|byte| byte.is_ascii_hexdigit());
+        let is_hash =
+            hash.len() == HASH_LENGTH && hash.bytes().all(|byte| byte.is_ascii_hexdigit());
         is_hash.then_some(format)
     }
 

@@ -24,6 +24,7 @@ use crate::protocol::LEASE;
 
 /// Increase this with every change to `tables.sql`, or to the JSON in a row or a job.
 const FORMAT_VERSION: i64 = 1;
+const READERS: u32 = 4;
 const READ_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Adds a picture, or only its name if the picture is already known.
@@ -36,6 +37,7 @@ const INSERT: &str = "
     SET names = json_insert(names, '$[#]', excluded.names ->> 0), changed = excluded.changed
     WHERE excluded.names ->> 0 NOT IN (SELECT known.value FROM json_each(pictures.names) AS known)";
 
+/// Comparing the revision lets only one of two racing updates succeed.
 const UPDATE: &str = "
     UPDATE pictures
     SET width = value ->> 'width', height = value ->> 'height', colour = value ->> 'colour',
@@ -94,7 +96,9 @@ pub(crate) struct Store {
     pub(crate) urgent: JobQueue<Job>,
     pub(crate) background: JobQueue<Job>,
     readers: SqlitePool,
+    /// The current settings, which each row records so that a change can be detected.
     plan: String,
+    /// The URL of the bucket, or an empty string if the files are in the store's own folder.
     output: String,
     /// Keeps other processes out of the folder.
     _lock: File,
@@ -109,7 +113,8 @@ impl Store {
         );
         fs::create_dir_all(folder)?;
         let lock = File::create(folder.join("lock"))?;
-        ensure!(lock.try_lock().is_ok(), "another process is using it");
+        let locked = lock.try_lock();
+        ensure!(locked.is_ok(), "another process is using it");
 
         let readers = open_table(&folder.join("pictures.db")).await?;
         let originals = folder.join("originals");
@@ -221,7 +226,7 @@ impl Store {
 /// Creates the table of pictures, or checks its format version.
 async fn open_table(file: &Path) -> Result<SqlitePool> {
     let options = SqliteConnectOptions::new().filename(file).create_if_missing(true);
-    let pool = SqlitePoolOptions::new().max_connections(4).connect_with(options).await?;
+    let pool = SqlitePoolOptions::new().max_connections(READERS).connect_with(options).await?;
     let version: i64 = query_scalar("PRAGMA user_version").fetch_one(&pool).await?;
     if version == 0 {
         let tables = include_str!("../tables.sql");

@@ -77,6 +77,7 @@ impl App {
             .route("/remove/{hash}", post(remove))
             .route("/v1/results/{ticket}", post(accept_results))
             .route("/v1/failure/{ticket}", post(accept_failure))
+            // This applies only to the routes above, which change pictures.
             .route_layer(from_fn(run_to_completion))
             .route("/", get(show_page))
             .route("/{name}", put(upload))
@@ -128,18 +129,27 @@ async fn upload(
     let hash = tokio::spawn(receive_picture(app.clone(), name.clone(), body)).await??;
 
     let is_async = headers.get("prefer").is_some_and(|value| value == "respond-async");
-    while !is_async && !app.shutdown.is_stopping() {
-        let picture = app.coordinator.store.get(&hash).await?.ok_or_else(not_found)?;
+    if is_async { Ok(accepted()) } else { wait_for_tag(&app, &hash, &name).await }
+}
+
+/// Responds with a picture's tag once it is converted. At shutdown, only confirms the upload.
+async fn wait_for_tag(app: &App, hash: &str, name: &str) -> Result {
+    while !app.shutdown.is_stopping() {
+        let picture = app.coordinator.store.get(hash).await?.ok_or_else(not_found)?;
         match picture.step {
             Step::Done => {
-                let tag = tag::render(&picture, &name, &app.site_url);
+                let tag = tag::render(&picture, name, &app.site_url);
                 return Ok(format!("{tag}\n").into_response());
             }
             Step::Failed => return Err(reject(StatusCode::UNPROCESSABLE_ENTITY, &picture.error)),
             Step::Quick | Step::Avif | Step::Removing => sleep(POLL_INTERVAL).await,
         }
     }
-    Ok((StatusCode::ACCEPTED, "The picture is stored and will be converted.\n").into_response())
+    Ok(accepted())
+}
+
+fn accepted() -> Response {
+    (StatusCode::ACCEPTED, "The picture is stored and will be converted.\n").into_response()
 }
 
 /// Streams an upload to the disk, and returns its hash.
@@ -147,8 +157,12 @@ async fn receive_picture(app: App, name: String, body: Body) -> Result<String> {
     let _permit = app.uploads.acquire().await;
     let mut original = NewFile::create(&app.coordinator.store.originals)?;
     let mut chunks = body.into_data_stream();
-    while let Some(chunk) = timeout(UPLOAD_IDLE_TIMEOUT, chunks.next()).await.transpose() {
-        let Ok(Ok(chunk)) = chunk else { return Err(incomplete()) };
+    loop {
+        let chunk = match timeout(UPLOAD_IDLE_TIMEOUT, chunks.next()).await {
+            Ok(Some(Ok(chunk))) => chunk,
+            Ok(None) => break,
+            Ok(Some(Err(_))) | Err(_) => return Err(incomplete()),
+        };
         if original.length() + chunk.len() > MAX_UPLOAD_BYTES {
             return Err(reject(StatusCode::PAYLOAD_TOO_LARGE, "the limit is 100 MB"));
         }
@@ -202,7 +216,7 @@ async fn download_file(State(app): State<App>, Path(name): Path<String>) -> Resu
     Ok((headers, file).into_response())
 }
 
-/// This needs the token, because an original still has the camera's metadata.
+/// Sends an original to a worker. This needs the token, as the file still has the camera's metadata.
 async fn download_original(State(app): State<App>, Path(hash): Path<String>) -> Result<Download> {
     let store = &app.coordinator.store;
     let picture = store.get(&hash).await?.ok_or_else(not_found)?;

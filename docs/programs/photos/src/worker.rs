@@ -14,7 +14,7 @@ use reqwest::{Client, RequestBuilder, Response, StatusCode, Url};
 use sha2::{Digest as _, Sha256};
 use shutdown::Shutdown;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::process::Command;
+use tokio::process::{ChildStdin, Command};
 use tokio::time::timeout;
 use tokio::{select, try_join};
 
@@ -25,6 +25,9 @@ use crate::{convert, log, sleep};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const RETRY_DELAY: Duration = Duration::from_secs(1);
+const HEARTBEAT_INTERVAL: Duration = LEASE.checked_div(4).unwrap();
+/// A conversion may take this many times its limit of CPU time, because the machine may be busy.
+const WALL_CLOCK_FACTOR: u64 = 10;
 const MAX_STDERR_BYTES: u64 = 10_000;
 /// The signal that Linux sends when a process has used up its CPU time.
 const SIGXCPU: i32 = 24;
@@ -96,6 +99,8 @@ impl Worker {
         }
     }
 
+    /// Fetches one job and runs it.
+    ///
     /// An error is not the picture's fault. The job goes to another worker when its lease expires.
     async fn run_job(&self, queue: &str) -> Result<()> {
         let response = self.send(self.post("jobs", queue)).await?;
@@ -111,14 +116,14 @@ impl Worker {
 
     async fn send_heartbeats(&self, ticket: &str) -> Infallible {
         loop {
-            sleep(LEASE / 4).await;
-            let _ = self.send(self.post("heartbeat", ticket).timeout(LEASE / 4)).await;
+            sleep(HEARTBEAT_INTERVAL).await;
+            let _ = self.send(self.post("heartbeat", ticket).timeout(HEARTBEAT_INTERVAL)).await;
         }
     }
 
     async fn convert_and_report(&self, task: &Task) -> Result<()> {
-        // The child limits its CPU time. This catches a hang, and allows for a busy machine.
-        let limit = Duration::from_secs(10 * task.plan.seconds);
+        // The child limits its CPU time. This catches a hang that uses none.
+        let limit = Duration::from_secs(WALL_CLOCK_FACTOR * task.plan.seconds);
         let outcome = match timeout(limit, self.convert(task)).await {
             Ok(outcome) => outcome?,
             Err(_) => crashed(format!("the conversion takes longer than {limit:?}")),
@@ -149,15 +154,8 @@ impl Worker {
         let stdout = child.stdout.take().expect("it is piped");
         let stderr = child.stderr.take().expect("it is piped");
 
-        let url = format!("{}/originals/{}", self.base_url, task.hash);
-        let mut original = self.send(self.client.get(url)).await?;
-        let mut hasher = Sha256::new();
-        while let Some(chunk) = original.chunk().await? {
-            hasher.update(&chunk);
-            // This fails if the child has died. Its exit status will say why.
-            let _ = stdin.write_all(&chunk).await;
-        }
-        if short_hash(hasher) != task.hash {
+        let received_hash = self.stream_original(&task.hash, &mut stdin).await?;
+        if received_hash != task.hash {
             return Ok(crashed("the original is damaged".to_owned()));
         }
 
@@ -168,6 +166,19 @@ impl Worker {
             return Ok(Outcome::Converted(results));
         }
         Ok(explain_exit(status, &String::from_utf8_lossy(&errors), &task.plan))
+    }
+
+    /// Downloads an original into a child's input, and returns the hash of what has arrived.
+    async fn stream_original(&self, hash: &str, stdin: &mut ChildStdin) -> Result<String> {
+        let url = format!("{}/originals/{hash}", self.base_url);
+        let mut original = self.send(self.client.get(url)).await?;
+        let mut hasher = Sha256::new();
+        while let Some(chunk) = original.chunk().await? {
+            hasher.update(&chunk);
+            // This fails if the child has died. Its exit status will say why.
+            let _ = stdin.write_all(&chunk).await;
+        }
+        Ok(short_hash(hasher))
     }
 
     fn post(&self, action: &str, argument: &str) -> RequestBuilder {

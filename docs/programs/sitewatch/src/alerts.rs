@@ -120,6 +120,7 @@ impl Alerts {
         self.channels.iter().map(|channel| channel.shared.outbox.lock().len()).sum()
     }
 
+    /// Applies `change` to every outbox, and saves those for which it returns `true`.
     async fn report(&self, change: impl Fn(&mut Outbox) -> bool) {
         let mut saves = Vec::new();
         for channel in &self.channels {
@@ -173,7 +174,7 @@ impl Channel {
                 shutdown.run(self.shared.alert_added.notified()).await;
                 continue;
             };
-            // Sites that share a cause fail within moments of each other.
+            // Sites that share a cause fail within moments of each other. Waiting combines their alerts.
             let _ = timeout(group_delay.saturating_sub(age), shutdown.stopped()).await;
             let group = self.shared.outbox.lock().next_group();
 
@@ -246,10 +247,12 @@ pub(crate) async fn send_test(config: &Config, client: &Client) -> anyhow::Resul
     let sends = config.receivers.iter().map(|receiver| receiver.send(client, &message));
     let results = join_all(sends).await;
 
-    for (number, (receiver, result)) in (1..).zip(config.receivers.iter().zip(&results)) {
-        let answer =
-            result.as_ref().map_or_else(|failure| failure.reason.as_str(), |()| "accepted");
-        println!("receiver {number} at {}: {answer}", receiver.origin());
+    for (index, receiver) in config.receivers.iter().enumerate() {
+        let answer = match &results[index] {
+            Ok(()) => "accepted",
+            Err(failure) => failure.reason.as_str(),
+        };
+        println!("receiver {} at {}: {answer}", index + 1, receiver.origin());
     }
     ensure!(results.iter().all(Result::is_ok), "not every receiver accepted the message");
     println!("Check that it has arrived: ntfy accepts any topic, even a mistyped one.");

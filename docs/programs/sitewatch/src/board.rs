@@ -49,7 +49,7 @@ pub(crate) struct Update {
     pub(crate) stored: oneshot::Sender<bool>,
 }
 
-/// The records that are not stored yet, by site and slot.
+/// The records that are not stored yet, by the site's index and the record's slot in its history.
 type Backlog = BTreeMap<(usize, i64), Record>;
 
 impl Board {
@@ -57,8 +57,9 @@ impl Board {
         let mut histories = Vec::new();
         for site in &config.sites {
             let history = store.read(&site.history_key()).await;
-            histories
-                .push(history.with_context(|| format!("cannot read {}'s history", site.name))?);
+            let history =
+                history.with_context(|| format!("cannot read {}'s history", site.name))?;
+            histories.push(history);
         }
         let board = Self {
             title: config.title.clone(),
@@ -72,47 +73,55 @@ impl Board {
         Ok(board)
     }
 
-    /// Runs until all producers of updates are gone.
+    /// Stores each batch of updates and then shows it, until all producers of updates are gone.
     pub(crate) async fn store_and_show(
         self: Arc<Self>,
         mut store: Store,
         mut batches: Batches<Update>,
     ) {
         let mut backlog = Backlog::new();
-        let mut is_last = false;
-        while !is_last {
-            let next = if backlog.is_empty() {
-                batches.next().await
-            } else {
-                timeout(RETRY_INTERVAL, batches.next()).await.unwrap_or(Some(Vec::new()))
-            };
-            // After the last batch, the backlog gets one more attempt.
-            is_last = next.is_none();
-            let batch = next.unwrap_or_default();
-            for update in &batch {
-                for record in &update.records {
-                    backlog.insert((update.site, record.slot()), record.clone());
-                }
-            }
-            let result = self.write(&mut store, &mut backlog).await;
-            let was_writable = self.is_writable.swap(result.is_ok(), Relaxed);
-            match &result {
-                Err(error) if was_writable => log(&format!("cannot write the history: {error}")),
-                Ok(()) if !was_writable => log("the history is being written again"),
-                _ => {}
-            }
+        while let Some(batch) = next_batch(&mut batches, &backlog).await {
+            self.process(batch, &mut store, &mut backlog).await;
+        }
+        // After the last batch, the backlog gets one more attempt.
+        self.process(Vec::new(), &mut store, &mut backlog).await;
+    }
 
-            for update in batch {
-                let history = &mut self.histories.write()[update.site];
-                for record in update.records {
-                    history.insert(record);
-                }
-                let _ = update.stored.send(result.is_ok());
+    /// Tries to store a batch together with the backlog, and then shows the batch in any case.
+    async fn process(&self, batch: Vec<Update>, store: &mut Store, backlog: &mut Backlog) {
+        for update in &batch {
+            for record in &update.records {
+                backlog.insert((update.site, record.slot()), record.clone());
             }
-            self.live.show(page::parts(&self));
+        }
+        let result = self.write(store, backlog).await;
+        self.update_writable(&result);
+        self.show(batch, result.is_ok());
+    }
+
+    /// Records the result of a write for the health check, and logs a change.
+    fn update_writable(&self, result: &anyhow::Result<()>) {
+        let was_writable = self.is_writable.swap(result.is_ok(), Relaxed);
+        match result {
+            Err(error) if was_writable => log(&format!("cannot write the history: {error}")),
+            Ok(()) if !was_writable => log("the history is being written again"),
+            _ => {}
         }
     }
 
+    /// Applies the updates to the histories, answers their senders, and refreshes the page.
+    fn show(&self, batch: Vec<Update>, is_stored: bool) {
+        for update in batch {
+            let history = &mut self.histories.write()[update.site];
+            for record in update.records {
+                history.insert(record);
+            }
+            let _ = update.stored.send(is_stored);
+        }
+        self.live.show(page::parts(self));
+    }
+
+    /// Writes the backlog piece by piece, and removes each piece once it is stored.
     async fn write(&self, store: &mut Store, backlog: &mut Backlog) -> anyhow::Result<()> {
         let keys: Vec<String> = self.sites.iter().map(Site::history_key).collect();
         while !backlog.is_empty() {
@@ -143,4 +152,12 @@ impl Board {
             }
         }
     }
+}
+
+/// Waits for a batch, or returns an empty one when it is time to retry the backlog.
+async fn next_batch(batches: &mut Batches<Update>, backlog: &Backlog) -> Option<Vec<Update>> {
+    if backlog.is_empty() {
+        return batches.next().await;
+    }
+    timeout(RETRY_INTERVAL, batches.next()).await.unwrap_or(Some(Vec::new()))
 }

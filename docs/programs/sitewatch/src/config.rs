@@ -47,6 +47,7 @@ pub(crate) struct Site {
     pub(crate) word: Option<String>,
     /// The name of a Prometheus metric to collect.
     pub(crate) value: Option<String>,
+    /// The check fails unless the metric is below this limit.
     pub(crate) below: Option<f64>,
     /// The accepted status codes. If there are none, 200 to 299 are accepted.
     pub(crate) status: Vec<u16>,
@@ -54,6 +55,7 @@ pub(crate) struct Site {
     pub(crate) headers: HeaderMap,
     #[serde(deserialize_with = "seconds")]
     pub(crate) every: Duration,
+    /// A schedule that is used instead of the interval `every`.
     #[serde(deserialize_with = "cron")]
     pub(crate) cron: Option<String>,
     #[serde(deserialize_with = "seconds")]
@@ -161,7 +163,8 @@ impl Site {
     }
 
     fn validate_heartbeat(&self, secret: &str) -> anyhow::Result<()> {
-        let fits_url = secret.chars().all(|c| c.is_ascii_alphanumeric() || c == '-' || c == '_');
+        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
+        let fits_url = secret.bytes().all(is_allowed);
         ensure!(
             fits_url && secret.len() >= 16,
             "`heartbeat` must be a secret of at least 16 letters, digits, - or _"

@@ -12,6 +12,7 @@ use crate::config::Config;
 /// Starts the sites, and returns a configuration that monitors them.
 pub(crate) async fn start() -> anyhow::Result<Config> {
     let start = Instant::now();
+    // This site is down for a quarter of every minute.
     let payments = move || async move {
         let is_down = (15..30).contains(&(start.elapsed().as_secs() % 60));
         if is_down { StatusCode::BAD_GATEWAY } else { StatusCode::OK }

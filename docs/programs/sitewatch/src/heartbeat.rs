@@ -15,7 +15,7 @@ use tokio::sync::{Mutex, oneshot};
 
 use crate::config::Site;
 use crate::history::{History, Outcome};
-use crate::monitor::Monitor;
+use crate::monitor::{Monitor, Source};
 use crate::text;
 
 /// The jobs, by the hash of their secret. Comparing hashes reveals nothing through its timing.
@@ -24,20 +24,33 @@ pub(crate) struct Heartbeats {
     jobs: HashMap<Vec<u8>, Arc<Mutex<Job>>>,
 }
 
+/// What became of a heartbeat.
+#[derive(Debug)]
+pub(crate) enum Receipt {
+    Stored,
+    NotStored,
+    UnknownSecret,
+}
+
+/// An external job, such as a nightly backup, that is expected to send heartbeats.
+///
 /// Its lock is held while a result is recorded, so an alarm cannot overtake a later heartbeat.
 #[derive(Debug)]
 struct Job {
     monitor: Monitor,
     detector: Detector<()>,
-    /// The detector's clock stood at `earlier_silence` at this instant.
+    /// The detector's clock read `earlier_silence` at this instant.
     start: Instant,
+    /// The silence that had been stored when sitewatch started.
     earlier_silence: Duration,
+    /// This and `last_check` are times on the detector's clock.
     last_heartbeat: Duration,
     last_check: Duration,
     is_suspected: bool,
 }
 
 impl Heartbeats {
+    /// Starts monitoring a job, continuing with the silence that its history ends with.
     pub(crate) fn add(
         &mut self,
         site: &Site,
@@ -71,42 +84,50 @@ impl Heartbeats {
         });
     }
 
-    /// Records a heartbeat and returns whether it was stored, or `None` for an unknown secret.
-    pub(crate) async fn receive(&self, secret: &str) -> Option<bool> {
-        let job = Arc::clone(self.jobs.get(&Sha256::digest(secret).to_vec())?);
+    /// Records a heartbeat, and waits until it is stored.
+    pub(crate) async fn receive(&self, secret: &str) -> Receipt {
+        let hash = Sha256::digest(secret).to_vec();
+        let Some(job) = self.jobs.get(&hash).cloned() else { return Receipt::UnknownSecret };
+
         // In its own task, the update is completed even if the client disconnects.
         let task = tokio::spawn(async move {
             let is_stored = job.lock().await.beat().await;
             is_stored.await.unwrap_or(false)
         });
-        Some(task.await.unwrap_or(false))
+        let is_stored = task.await.unwrap_or(false);
+        if is_stored { Receipt::Stored } else { Receipt::NotStored }
     }
 }
 
 impl Job {
+    /// Records a heartbeat. The returned channel receives whether it was stored.
     async fn beat(&mut self) -> oneshot::Receiver<bool> {
         self.last_heartbeat = self.clock();
         self.detector.heartbeat((), self.last_heartbeat);
         self.is_suspected = false;
-        self.monitor.record(Outcome { value: Some(0.0), ..Outcome::default() }, true).await
+        let no_silence = Outcome { value: Some(0.0), ..Outcome::default() };
+        self.monitor.record(no_silence, Source::Heartbeat).await
     }
 
+    /// Records the silence so far, as a failure if the detector suspects the job.
     async fn check(&mut self) {
         let now = self.clock();
         let suspects = self.detector.check(now);
         self.is_suspected |= !suspects.is_empty();
 
-        // A pause that the detector forgives must not be stored as silence either.
+        // The detector takes a gap of over a quarter of its timeout for a pause of sitewatch, and
+        // does not count the excess as silence. The stored silence must leave it out too.
         let pause = now.saturating_sub(self.last_check + self.monitor.site().silence / 4);
         self.last_check = now;
         self.last_heartbeat = now.min(self.last_heartbeat + pause);
         let silence = now.saturating_sub(self.last_heartbeat);
+
         let mut outcome = Outcome { value: Some(silence.as_secs_f64()), ..Outcome::default() };
         if self.is_suspected {
             let limit = text::duration(self.monitor.site().silence.as_millis() as i64);
             outcome.problem = Some(format!("no heartbeat for {limit}"));
         }
-        drop(self.monitor.record(outcome, false).await);
+        drop(self.monitor.record(outcome, Source::SilenceCheck).await);
     }
 
     fn clock(&self) -> Duration {

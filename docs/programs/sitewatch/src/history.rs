@@ -1,7 +1,10 @@
 //! The history of one site, which has a fixed maximum size.
 //!
-//! Each kind of record has a ring of numbered slots, and a new record replaces the oldest of its
-//! kind. So nothing is ever deleted by age, and a clock that is wrong cannot erase the history.
+//! Each kind of record has a ring of numbered slots, and nothing is ever deleted by age. Checks and
+//! incidents are numbered in sequence, so a new one replaces the oldest whatever the clock says. A
+//! summary's slot follows from its hour or day. A wrong clock therefore overwrites or distorts one
+//! summary for each hour and each day that it shows, and leaves the others alone.
+//!
 //! All times and durations are in milliseconds.
 
 use std::collections::BTreeMap;
@@ -16,13 +19,14 @@ pub(crate) const HOURS: Ring = Ring { first_slot: 1_000, length: 7 * 24 };
 pub(crate) const DAYS: Ring = Ring { first_slot: 2_000, length: 366 };
 const INCIDENTS: Ring = Ring { first_slot: 3_000, length: 20 };
 
+/// A range of slots that are reused in a cycle. The ranges of different rings do not overlap.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Ring {
     first_slot: i64,
     pub(crate) length: i64,
 }
 
-/// A record holds totals rather than increments, so writing it twice does no harm.
+/// The content of a slot. It holds totals rather than increments, so writing it twice does no harm.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Record {
@@ -56,11 +60,14 @@ pub(crate) struct Outcome {
 pub(crate) struct Summary {
     /// The number of the hour or day since 1970.
     pub(crate) period: i64,
+    /// How long the site was monitored in this period.
     pub(crate) watched: i64,
+    /// How much of that time it was down.
     pub(crate) down: i64,
     pub(crate) values: Option<Values>,
 }
 
+/// Statistics of the values that the checks have measured.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct Values {
     pub(crate) count: u32,
@@ -69,6 +76,7 @@ pub(crate) struct Values {
     pub(crate) max: f64,
 }
 
+/// A time during which the site was down.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Incident {
     pub(crate) number: i64,
@@ -128,6 +136,7 @@ impl Values {
 }
 
 impl History {
+    /// Puts a record into its slot. Records may arrive in any order when the history is loaded.
     pub(crate) fn insert(&mut self, record: Record) {
         match &record {
             Record::Check(check)

@@ -1,4 +1,7 @@
 //! A status page that checks sites, keeps their history, and sends alerts.
+//!
+//! `monitor` schedules the checks, and `tracker` decides what their results mean. A result goes
+//! first to `alerts`, and then through a batcher to `board`, which stores it and updates the page.
 
 mod alerts;
 mod board;
@@ -99,7 +102,7 @@ async fn run(file: Option<PathBuf>) -> anyhow::Result<Vec<String>> {
     let routes = web::routes(context, heartbeats, server.clone());
     shutdown.spawn("the server", server.serve(listener, routes));
     shutdown.spawn("the history", board.store_and_show(store, batches));
-    // Polling once installs the signal handlers, before anyone is told that the program runs.
+    // Polling once installs the signal handlers, before the address is printed.
     signal().now_or_never();
     println!("http://{address}/");
 

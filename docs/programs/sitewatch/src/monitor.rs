@@ -17,13 +17,15 @@ use crate::alerts::Alerts;
 use crate::board::{Board, Update};
 use crate::config::Site;
 use crate::heartbeat::Heartbeats;
-use crate::history::{DAY, Outcome, now};
+use crate::history::{DAY, History, Outcome, now};
 use crate::probe::{self, Clients};
 use crate::tracker::{Status, Tracker};
 
+/// The number of consecutive failed probes that make an incident, unless the site sets its own.
 const DEFAULT_FAILURES: u32 = 3;
 /// After a failure, a site is checked again within this time, whatever its schedule.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(30);
+/// How many milliseconds before its expiry a certificate causes an alert.
 const CERTIFICATE_WARNING: i64 = 14 * DAY;
 
 /// What the monitors of all sites share.
@@ -45,6 +47,15 @@ pub(crate) struct Monitor {
     tracker: Tracker,
 }
 
+/// Where a result comes from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Source {
+    Probe,
+    Heartbeat,
+    /// The periodic check for missing heartbeats. Passing it does not prove that a job is back.
+    SilenceCheck,
+}
+
 /// Adds a job for each site, and returns the sites that wait for heartbeats.
 pub(crate) fn start(context: &Arc<Context>, jobs: &mut Scheduler) -> anyhow::Result<Heartbeats> {
     let mut heartbeats = Heartbeats::default();
@@ -57,28 +68,42 @@ pub(crate) fn start(context: &Arc<Context>, jobs: &mut Scheduler) -> anyhow::Res
         monitor.counter("up");
         monitor.counter("down");
 
-        let Some(url) = site.url.clone() else {
-            heartbeats.add(site, history, monitor, jobs);
-            continue;
-        };
-        let monitor = Arc::new(Mutex::new(monitor));
-        let job = move || {
-            let monitor = Arc::clone(&monitor);
-            let url = url.clone();
-            async move { monitor.lock().await.check_until_up(&url).await }
-        };
-        let Some(cron) = &site.cron else {
-            jobs.every(site.every, job);
-            continue;
-        };
-        // The history misses a failure if the disk was full, but the outboxes do not.
-        let failed = history.last_check.as_ref().is_some_and(|last| last.outcome.problem.is_some());
-        if failed || context.alerts.is_down(&site.name) {
-            context.shutdown.spawn("a check after a restart", job());
+        match site.url.clone() {
+            Some(url) => schedule_probes(context, site, url, history, monitor, jobs)?,
+            None => heartbeats.add(site, history, monitor, jobs),
         }
-        jobs.cron(cron, Local::now, job).with_context(|| site.name.clone())?;
     }
     Ok(heartbeats)
+}
+
+/// Adds the job that checks a site's URL, at its interval or on its cron schedule.
+fn schedule_probes(
+    context: &Context,
+    site: &Site,
+    url: Url,
+    history: &History,
+    monitor: Monitor,
+    jobs: &mut Scheduler,
+) -> anyhow::Result<()> {
+    let monitor = Arc::new(Mutex::new(monitor));
+    let job = move || {
+        let monitor = Arc::clone(&monitor);
+        let url = url.clone();
+        async move { monitor.lock().await.check_until_up(&url).await }
+    };
+    let Some(cron) = &site.cron else {
+        jobs.every(site.every, job);
+        return Ok(());
+    };
+
+    // A site that was failing is checked at once, because its next cron time may be far away.
+    // The history misses a failure if the disk was full, but the outboxes do not.
+    let failed = history.last_check.as_ref().is_some_and(|last| last.outcome.problem.is_some());
+    if failed || context.alerts.is_down(&site.name) {
+        context.shutdown.spawn("a check after a restart", job());
+    }
+    jobs.cron(cron, Local::now, job).with_context(|| site.name.clone())?;
+    Ok(())
 }
 
 impl Monitor {
@@ -89,11 +114,10 @@ impl Monitor {
     /// Records a result. The returned channel receives whether it was stored.
     ///
     /// The alerts are saved first, so an incident that is on the page is also in every outbox.
-    /// Only a result that `proves_recovery` may tell the receivers that the site is back.
     pub(crate) async fn record(
         &mut self,
         outcome: Outcome,
-        proves_recovery: bool,
+        source: Source,
     ) -> oneshot::Receiver<bool> {
         self.counter(if outcome.problem.is_none() { "up" } else { "down" }).add(1);
         let (status, records) =
@@ -101,11 +125,13 @@ impl Monitor {
 
         let Context { alerts, updates, .. } = &*self.context;
         let name = &self.site().name;
+        let proves_recovery = source != Source::SilenceCheck;
         match status {
             Status::Down { problem } => alerts.down(name, &problem).await,
             Status::Up { downtime } if proves_recovery => alerts.up(name, downtime).await,
             Status::Up { .. } | Status::Unsure => {}
         }
+
         let (stored, is_stored) = oneshot::channel();
         // This fails only if the board's task has panicked, which stops the program.
         let _ = updates.add(Update { site: self.index, records, stored }).await;
@@ -122,7 +148,7 @@ impl Monitor {
             if let Some(expiry) = outcome.certificate_expiry {
                 self.watch_certificate(expiry).await;
             }
-            drop(self.record(outcome, true).await);
+            drop(self.record(outcome, Source::Probe).await);
             if is_up || !is_slow {
                 return;
             }
@@ -135,6 +161,7 @@ impl Monitor {
         let _permit = permits.acquire().await;
         let start = Instant::now();
         let outcome = probe::check(clients, self.site(), url).await;
+
         let labels = [("site", self.site().name.as_str())];
         let seconds =
             board.metrics.histogram("sitewatch_check_seconds", &labels, &metrics::SECONDS);

@@ -16,7 +16,7 @@ use crate::text;
 /// A message spells out this many alerts, and counts the rest.
 const MAX_LINES: usize = 10;
 /// A message that is older than this, in milliseconds, says when its first alert was raised.
-const LATE: i64 = 5 * 60 * 1000;
+const LATE_AFTER: i64 = 5 * 60 * 1000;
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Outbox {
@@ -35,6 +35,7 @@ pub(crate) struct Alert {
     site: String,
     state: State,
     text: String,
+    /// When the alert was raised, in milliseconds since 1970.
     at: i64,
     #[serde(skip, default = "Instant::now")]
     queued: Instant,
@@ -98,7 +99,9 @@ impl Outbox {
         self.waiting.first().map(|alert| alert.queued.elapsed())
     }
 
-    /// Returns the oldest alert, and all of its kind that are the oldest of their own site.
+    /// Returns the alerts for the next message: the oldest, and others with the same state.
+    ///
+    /// Only the oldest alert of each site can be included, so that a site's alerts stay in order.
     pub(crate) fn next_group(&self) -> Vec<Alert> {
         let mut sites = HashSet::new();
         let mut group = Vec::new();
@@ -143,7 +146,7 @@ pub(crate) fn message(group: &[Alert]) -> Message {
     }
 
     let mut text = lines.join("\n");
-    if now() - first.at > LATE {
+    if now() - first.at > LATE_AFTER {
         let raised = chrono::DateTime::from_timestamp_millis(first.at).unwrap_or_default();
         text += &format!(" (delayed since {})", raised.format("%-d %b, %H:%M UTC"));
     }

@@ -26,6 +26,8 @@ const MAX_PAST_INCIDENTS: usize = 8;
 const BARS: i64 = 90;
 /// The number of days with downtime that an open card lists.
 const MAX_LISTED_DAYS: usize = 5;
+const GREEN: &str = "1a7f37";
+const RED: &str = "d1242f";
 
 /// The query string, which selects cards by the site's number or by a part of its name.
 #[derive(Debug, Deserialize)]
@@ -49,6 +51,12 @@ struct Bar {
     description: String,
 }
 
+/// How the current state of a site is shown.
+struct Badge {
+    class: &'static str,
+    label: &'static str,
+}
+
 /// Returns the whole page: the main one, or the one with the selected cards.
 pub(crate) fn document(board: &Board, selection: &Selection) -> String {
     let histories = board.histories.read();
@@ -64,14 +72,17 @@ pub(crate) fn document(board: &Board, selection: &Selection) -> String {
             (outages(&entries))
             @if entries.len() > MAX_CARDS {
                 (search_form(""))
-                div.tiles.small[entries.len() > MAX_NAMED_TILES] { @for part in sites(&entries) { (part) } }
+                div.tiles.small[entries.len() > MAX_NAMED_TILES] {
+                    @for part in sites(&entries) { (part) }
+                }
             } @else {
                 div.cards { @for part in sites(&entries) { (part) } }
             }
             (past_incidents(&entries))
         }
     };
-    live_page::document(&head, &body, true)
+    let is_live = true;
+    live_page::document(&head, &body, is_live)
 }
 
 /// Returns the parts of the main page that can change.
@@ -104,6 +115,8 @@ fn selected(board: &Board, entries: &[Entry<'_>], selection: &Selection) -> Stri
             && entry.site.name.to_lowercase().contains(&lowercase)
     };
     let found: Vec<_> = entries.iter().filter(is_selected).collect();
+    let is_open = found.len() == 1;
+
     let head = html! {
         (title(board, entries))
         (icon(entries))
@@ -113,12 +126,13 @@ fn selected(board: &Board, entries: &[Entry<'_>], selection: &Selection) -> Stri
         main {
             p.title { a href="./" { (board.title) " - back to all sites" } }
             (search_form(find))
-            div.cards { @for entry in found.iter().take(MAX_CARDS) { (card(entry, found.len() == 1)) } }
+            div.cards { @for entry in found.iter().take(MAX_CARDS) { (card(entry, is_open)) } }
             @if found.is_empty() { p.more { "No site has such a name." } }
             @if found.len() > MAX_CARDS { p.more { (found.len() - MAX_CARDS) " more sites match." } }
         }
     };
-    live_page::document(&head, &body, false)
+    let is_live = false;
+    live_page::document(&head, &body, is_live)
 }
 
 /// Changes with the number of sites, which makes open pages reload after a restart.
@@ -136,7 +150,7 @@ fn title(board: &Board, entries: &[Entry<'_>]) -> Markup {
 }
 
 fn icon(entries: &[Entry<'_>]) -> Markup {
-    let color = if down(entries).is_empty() { "1a7f37" } else { "d1242f" };
+    let color = if down(entries).is_empty() { GREEN } else { RED };
     let icon = format!(
         "data:image/svg+xml,<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 16 16'>\
          <circle cx='8' cy='8' r='7' fill='%23{color}'/></svg>"
@@ -212,14 +226,16 @@ fn search_form(find: &str) -> Markup {
 /// Returns a card for each site, or blocks of tiles if there are too many sites.
 fn sites(entries: &[Entry<'_>]) -> Vec<Markup> {
     if entries.len() <= MAX_CARDS {
-        return entries.iter().map(|entry| card(entry, false)).collect();
+        let is_open = false;
+        return entries.iter().map(|entry| card(entry, is_open)).collect();
     }
     let block = |block: &[Entry<'_>]| {
         html! {
             div id={ "tiles" (block[0].index) } {
                 @for entry in block {
-                    @let (class, state) = state(entry.history);
-                    a class=(class) href={ "?site=" (entry.index) } title={ (entry.site.name) ": " (state) } {
+                    @let badge = badge(entry.history);
+                    a class=(badge.class) href={ "?site=" (entry.index) }
+                        title={ (entry.site.name) ": " (badge.label) } {
                         (entry.site.name)
                     }
                 }
@@ -229,13 +245,14 @@ fn sites(entries: &[Entry<'_>]) -> Vec<Markup> {
     entries.chunks(TILES_PER_BLOCK).map(block).collect()
 }
 
-/// Returns a CSS class and a label.
-fn state(history: &History) -> (&'static str, &'static str) {
+fn badge(history: &History) -> Badge {
     match (history.open_incident(), &history.last_check) {
-        (Some(_), _) => ("down", "Down"),
-        (None, Some(_)) if last_check_failed(history) => ("unsure", "Checking again"),
-        (None, Some(_)) => ("up", "Up"),
-        (None, None) => ("new", "Not checked yet"),
+        (Some(_), _) => Badge { class: "down", label: "Down" },
+        (None, Some(_)) if last_check_failed(history) => {
+            Badge { class: "unsure", label: "Checking again" }
+        }
+        (None, Some(_)) => Badge { class: "up", label: "Up" },
+        (None, None) => Badge { class: "new", label: "Not checked yet" },
     }
 }
 
@@ -245,7 +262,7 @@ fn last_check_failed(history: &History) -> bool {
 
 fn card(entry: &Entry<'_>, is_open: bool) -> Markup {
     let Entry { index, site, history } = *entry;
-    let (class, state) = state(history);
+    let Badge { class, label } = badge(history);
     let today = now() / DAY;
     let days: Vec<_> = (today - BARS + 1..=today).map(|day| history.summary(DAYS, day)).collect();
     let watched = days.iter().flatten().map(|day| day.watched).sum();
@@ -261,7 +278,7 @@ fn card(entry: &Entry<'_>, is_open: bool) -> Markup {
         details id={ "s" (index) } class=(class) open[is_open] {
             summary {
                 h2 { (site.name) }
-                span.state { (state) }
+                span.state { (label) }
                 div.bars.days[shows_days] {
                     // A run of equal bars is one element, which the style sheet cuts into bars.
                     @for run in bars.chunk_by(PartialEq::eq) {
@@ -363,7 +380,7 @@ fn past_incidents(entries: &[Entry<'_>]) -> Markup {
     }
 }
 
-/// Rounds down, so that a site that was down never shows 100.
+/// Returns the uptime, rounded down to two decimals so that a site that was down never shows 100.
 fn uptime_percent(watched: i64, down: i64) -> f64 {
     (10_000 * (watched - down).max(0) / watched.max(1)) as f64 / 100.0
 }

@@ -50,7 +50,7 @@ impl Clients {
     }
 }
 
-/// Returns within the site's timeout, which also covers the body of the response.
+/// Checks a site. Returns within its timeout, which also covers the body of the response.
 pub(crate) async fn check(clients: &Clients, site: &Site, url: &Url) -> Outcome {
     let start = Instant::now();
     let attempt = async {
@@ -65,20 +65,22 @@ pub(crate) async fn check(clients: &Clients, site: &Site, url: &Url) -> Outcome 
         }
     };
     if site.value.is_none() {
-        outcome.value = Some(start.elapsed().as_micros() as f64 / 1000.0);
+        let milliseconds = start.elapsed().as_micros() as f64 / 1000.0;
+        outcome.value = Some(milliseconds);
     }
     outcome
 }
 
 async fn connect(url: &Url) -> Result<Outcome, String> {
-    let host = url.host_str().unwrap_or_default();
-    let port = url.port().unwrap_or_default();
+    let host = url.host_str().expect("the configuration rejects a TCP URL without a host");
+    let port = url.port().expect("the configuration rejects a TCP URL without a port");
     let addresses = lookup_host(format!("{host}:{port}")).await.map_err(|_| UNKNOWN_HOST)?;
     let addresses: Vec<SocketAddr> = addresses.collect();
     TcpStream::connect(&addresses[..]).await.map_err(|error| problem::describe(&error))?;
     Ok(Outcome::default())
 }
 
+/// Requests the URL, and checks the status, the expected text and the metric.
 async fn fetch(clients: &Clients, site: &Site, url: &Url) -> Result<Outcome, String> {
     let expects_redirect = site.status.iter().any(|status| (300..400).contains(status));
     // A redirect could carry a secret header to another host.
@@ -95,27 +97,33 @@ async fn fetch(clients: &Clients, site: &Site, url: &Url) -> Result<Outcome, Str
     if !is_accepted {
         return Err(problem::status(status));
     }
+
     let certificate_expiry = certificate_expiry(&response);
     let body = read_body(response).await?;
     if site.word.as_ref().is_some_and(|word| !body.contains(word)) {
         return Err("the expected text is missing".to_owned());
     }
 
-    let mut outcome = Outcome { certificate_expiry, ..Outcome::default() };
-    if let Some(metric) = &site.value {
-        if body.len() >= SEARCHED_BYTES {
-            return Err("the response is too large to search for a metric".to_owned());
-        }
-        let name = site.metric_name().unwrap_or_default();
-        let value = highest_value(&body, metric).ok_or_else(|| format!("{name} is missing"))?;
-        if !(-MAX_VALUE..MAX_VALUE).contains(&value) {
-            return Err(format!("{name} is not a usable number"));
-        }
-        outcome.value = Some(value);
-        let exceeded = site.below.filter(|limit| value >= *limit);
-        outcome.problem = exceeded.map(|limit| format!("{name} is not below {limit}"));
+    let outcome = match &site.value {
+        Some(metric) => check_metric(site, metric, &body)?,
+        None => Outcome::default(),
+    };
+    Ok(Outcome { certificate_expiry, ..outcome })
+}
+
+/// Reads the site's metric. A value that is too high is a problem, but is still recorded.
+fn check_metric(site: &Site, metric: &str, body: &str) -> Result<Outcome, String> {
+    if body.len() >= SEARCHED_BYTES {
+        return Err("the response is too large to search for a metric".to_owned());
     }
-    Ok(outcome)
+    let name = site.metric_name().expect("the site has a metric");
+    let value = highest_value(body, metric).ok_or_else(|| format!("{name} is missing"))?;
+    if !(-MAX_VALUE..MAX_VALUE).contains(&value) {
+        return Err(format!("{name} is not a usable number"));
+    }
+    let exceeded = site.below.filter(|limit| value >= *limit);
+    let problem = exceeded.map(|limit| format!("{name} is not below {limit}"));
+    Ok(Outcome { problem, value: Some(value), ..Outcome::default() })
 }
 
 /// Reads the whole body, and returns its beginning.
@@ -135,15 +143,18 @@ async fn read_body(mut response: Response) -> Result<String, String> {
 
 /// Returns the highest sample of a Prometheus metric. Labels matter only if `metric` has some.
 fn highest_value(body: &str, metric: &str) -> Option<f64> {
-    let samples = body.lines().filter_map(|line| {
-        let rest = line.strip_prefix(metric)?;
-        let labels_end = if rest.starts_with('{') { rest.rfind('}')? + 1 } else { 0 };
-        let rest = rest[labels_end..].strip_prefix(' ')?;
-        rest.split_whitespace().next()?.parse::<f64>().ok()
-    });
-    samples.max_by(f64::total_cmp)
+    body.lines().filter_map(|line| parse_sample(line, metric)).max_by(f64::total_cmp)
 }
 
+/// Returns the value in a line such as `load{cpu="0"} 1.5 1700000000`, if it belongs to `metric`.
+fn parse_sample(line: &str, metric: &str) -> Option<f64> {
+    let after_name = line.strip_prefix(metric)?;
+    let labels_end = if after_name.starts_with('{') { after_name.rfind('}')? + 1 } else { 0 };
+    let after_labels = after_name[labels_end..].strip_prefix(' ')?;
+    after_labels.split_whitespace().next()?.parse().ok()
+}
+
+/// Returns when the server's certificate expires, in milliseconds since 1970.
 fn certificate_expiry(response: &Response) -> Option<i64> {
     let der = response.extensions().get::<TlsInfo>()?.peer_certificate()?;
     let (_, certificate) = x509_parser::parse_x509_certificate(der).ok()?;

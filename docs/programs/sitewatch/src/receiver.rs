@@ -10,7 +10,7 @@ use serde_json::json;
 use crate::config::origin;
 use crate::problem;
 
-/// This is long because a receiver that misses it gets the message again.
+/// This is long because a timeout causes a retry, so a slow receiver would get the message twice.
 const RESPONSE_TIMEOUT: Duration = Duration::from_mins(2);
 /// Discord rejects more than 2,000 characters.
 const MAX_CHARACTERS: usize = 1_900;
@@ -94,9 +94,12 @@ impl Receiver {
 
     pub(crate) async fn send(&self, client: &Client, message: &Message) -> Result<(), Failure> {
         let response = self.request(client, message).send().await;
-        let status = response
-            .map_err(|error| Failure { is_rejection: false, reason: problem::describe(&error) })?
-            .status();
+        let status = match response {
+            Ok(response) => response.status(),
+            Err(error) => {
+                return Err(Failure { is_rejection: false, reason: problem::describe(&error) });
+            }
+        };
         if status.is_success() {
             return Ok(());
         }

@@ -14,10 +14,11 @@ use sqlx::{AnyConnection, AssertSqlSafe, Connection as _, query, query_scalar};
 use crate::config::origin;
 use crate::history::{History, Record};
 
+/// The version of the tables and of the JSON in them.
 const FORMAT: i64 = 1;
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Has one connection, which is replaced after any failure.
+/// The database of histories. It has one connection, which is replaced after any failure.
 #[derive(Debug)]
 pub(crate) struct Store {
     backend: Backend,
@@ -102,7 +103,7 @@ impl Store {
         Ok(())
     }
 
-    /// The caller puts the connection back only if its statement succeeds.
+    /// Takes the connection or opens a new one. The caller puts it back only if its statement succeeds.
     async fn take_connection(&mut self) -> anyhow::Result<AnyConnection> {
         let is_deleted = matches!(&self.backend, Backend::File(path) if !path.exists());
         match self.connection.take() {
@@ -111,6 +112,7 @@ impl Store {
         }
     }
 
+    /// Opens a connection, and creates the tables or checks their format.
     async fn connect(&mut self) -> anyhow::Result<AnyConnection> {
         let url = match &self.backend {
             Backend::Memory => "sqlite::memory:".to_owned(),
@@ -124,7 +126,7 @@ impl Store {
             layout = "";
             // The server would otherwise keep running statements that have timed out here.
             query("SET statement_timeout = 5000").execute(&mut *transaction).await?;
-            // Two programs that start at once must not both create the tables.
+            // Two programs that start at once must not both create the tables. The key is arbitrary.
             query("SELECT 1 FROM pg_advisory_xact_lock(7878)").execute(&mut *transaction).await?;
         }
 

@@ -1,4 +1,7 @@
 //! Turns the checks of one site into summaries and incidents.
+//!
+//! Every check is added to the summaries of the current hour and day. A failed check starts an
+//! outage, which becomes an incident after enough consecutive failures and ends with the next success.
 
 use std::time::Instant;
 
@@ -24,6 +27,7 @@ pub(crate) enum Status {
 pub(crate) struct Tracker {
     /// The number of consecutive failures that make an incident.
     threshold: u32,
+    /// The numbers that the next check and the next incident get in the history.
     next_check: i64,
     next_incident: i64,
     last_check: Option<Instant>,
@@ -54,7 +58,7 @@ impl Tracker {
         }
     }
 
-    /// Returns the site's status, and the records that have changed.
+    /// Adds a check. Returns the site's status, and the records that have changed.
     pub(crate) fn add(&mut self, outcome: Outcome, history: &History) -> (Status, Vec<Record>) {
         let at = now();
         // The time since the previous check counts as whatever that check found.
@@ -120,7 +124,9 @@ impl Tracker {
     }
 }
 
-/// A period may already have a summary, after a restart or after the clock was set back.
+/// Replaces `summary` with that of `period`, if a different hour or day has begun.
+///
+/// The history may already have one, after a restart or after the clock was set back.
 fn move_to(summary: &mut Summary, ring: Ring, period: i64, history: &History) {
     if summary.period != period {
         let empty = Summary { period, ..Summary::default() };

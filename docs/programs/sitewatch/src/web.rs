@@ -11,7 +11,7 @@ use axum::routing::{get, post};
 use live_page::{Connection, Server};
 
 use crate::chart::{self, Range};
-use crate::heartbeat::Heartbeats;
+use crate::heartbeat::{Heartbeats, Receipt};
 use crate::monitor::Context;
 use crate::page::{self, Selection};
 
@@ -45,8 +45,8 @@ async fn chart(
     let board = &app.context.board;
     let Some(site) = board.sites.get(index) else { return StatusCode::NOT_FOUND.into_response() };
     let svg = chart::draw(site, &board.histories.read()[index], range);
-    ([(header::CONTENT_TYPE, "image/svg+xml"), (header::CACHE_CONTROL, "no-store")], svg)
-        .into_response()
+    let headers = [(header::CONTENT_TYPE, "image/svg+xml"), (header::CACHE_CONTROL, "no-store")];
+    (headers, svg).into_response()
 }
 
 async fn events(
@@ -66,9 +66,11 @@ async fn events(
 
 async fn heartbeat(State(app): State<Arc<App>>, Path(secret): Path<String>) -> impl IntoResponse {
     match app.heartbeats.receive(&secret).await {
-        Some(true) => (StatusCode::OK, "OK\n"),
-        Some(false) => (StatusCode::SERVICE_UNAVAILABLE, "The heartbeat could not be stored.\n"),
-        None => (StatusCode::NOT_FOUND, "No site has this heartbeat secret.\n"),
+        Receipt::Stored => (StatusCode::OK, "OK\n"),
+        Receipt::NotStored => {
+            (StatusCode::SERVICE_UNAVAILABLE, "The heartbeat could not be stored.\n")
+        }
+        Receipt::UnknownSecret => (StatusCode::NOT_FOUND, "No site has this heartbeat secret.\n"),
     }
 }
 

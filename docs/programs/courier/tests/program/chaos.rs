@@ -19,6 +19,23 @@ const ORDERED_STREAMS: usize = 2;
 const STREAMS: usize = 4;
 const ALL_ARRIVED: &str = "All messages have arrived";
 
+#[derive(Clone, Copy)]
+enum Fault {
+    CrashPostgres,
+    CrashPooler,
+    PauseProgram,
+    KillProgram,
+}
+
+/// The faults that the test on PostgreSQL injects, over and over.
+const FAULT_CYCLE: [Fault; 5] = [
+    Fault::CrashPostgres,
+    Fault::CrashPooler,
+    Fault::PauseProgram,
+    Fault::KillProgram,
+    Fault::KillProgram,
+];
+
 #[tokio::test(flavor = "multi_thread")]
 async fn accepted_messages_survive_kills() {
     on_each_store(async |store| {
@@ -87,15 +104,15 @@ async fn nothing_is_lost_on_postgres_with_two_programs_and_crashes_of_everything
     while Instant::now() < deadline {
         sleep_up_to(20).await;
         let program = &mut programs[fastrand::usize(..2)];
-        match faults % 5 {
-            0 => postgres.crash_and_restart().await,
-            1 => pooler.crash_and_restart().await,
-            2 => {
+        match FAULT_CYCLE[faults % FAULT_CYCLE.len()] {
+            Fault::CrashPostgres => postgres.crash_and_restart().await,
+            Fault::CrashPooler => pooler.crash_and_restart().await,
+            Fault::PauseProgram => {
                 program.process.pause();
                 sleep_up_to(15).await;
                 program.process.resume();
             }
-            _ => program.kill_and_restart().await,
+            Fault::KillProgram => program.kill_and_restart().await,
         }
         faults += 1;
     }
@@ -140,8 +157,9 @@ impl Senders {
         let count = self.accepted.load(SeqCst);
         let bodies = hook.distinct(count).await;
         for (stream, numbers) in streams(&bodies) {
-            let is_ordered = stream < ORDERED_STREAMS;
-            assert!(!is_ordered || numbers.is_sorted(), "out of order: {numbers:?}");
+            if stream < ORDERED_STREAMS {
+                assert!(numbers.is_sorted(), "out of order: {numbers:?}");
+            }
         }
         count
     }

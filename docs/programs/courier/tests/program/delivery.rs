@@ -6,16 +6,19 @@ use hmac::{Hmac, KeyInit as _, Mac as _};
 use reqwest::Method;
 use sha2::Sha256;
 
-use crate::harness::{CLIENT, Hook, Program, Store, on_each_store, streams};
+use crate::harness::{Api, CLIENT, Hook, Program, Store, on_each_store, streams};
 
 /// The key in the example of Standard Webhooks.
 const KEY: &str = "MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_webhook_is_signed_with_each_key() {
+#[test]
+fn the_reference_signature_matches_the_example_of_standard_webhooks() {
     let example = sign("msg_p5jXN8AQM9LWM0D4loKWxJek", "1614265330", r#"{"test": 2432232314}"#);
     assert_eq!(example, "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=");
+}
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_webhook_is_signed_with_each_key() {
     let mut hook = Hook::working().await;
     let keys = format!("keys = ['whsec_{KEY}', 'whsec_hunter2hunter2hunter2hunter2hunt']");
     let store = Store::sqlite();
@@ -34,6 +37,7 @@ async fn ordered_messages_arrive_in_order_although_each_fails_once() {
     on_each_store(async |store| {
         let mut hook = Hook::failing_once().await;
         let program = Program::start(store, &hook.receiver("shop", "retry_delays = [0.05]"));
+        // `courier-line` is the former name of the header `ordering-key`.
         for number in 0..10 {
             program.api.send("order", &format!("[0, {number}]"), &[("ordering-key", "Anna")]).await;
             program.api.send("order", &format!("[1, {number}]"), &[("courier-line", "Ben")]).await;
@@ -50,14 +54,20 @@ async fn send_now_works_for_ordered_messages_and_keeps_the_order() {
         let mut hook = Hook::failing_once().await;
         let program = Program::start(store, &hook.receiver("shop", "retry_delays = [3600]"));
         store.fill("courier_outbox (topic, body, ordering_key)", "'order', n, 'Anna'", 2).await;
+        let wait_for_failures = async |count: u32| {
+            let metric = r#"courier_attempts_total{receiver="shop",result="waiting"}"#;
+            program.api.wait_for("metrics", &format!("{metric} {count}")).await;
+        };
 
-        // The first press is on a message that waits behind another, and the second on the oldest.
-        for (failures, body) in [(1, "1"), (2, "2")] {
-            let failed = r#"courier_attempts_total{receiver="shop",result="waiting"}"#;
-            program.api.wait_for("metrics", &format!("{failed} {failures}")).await;
-            program.api.press("resend/2").await;
-            assert_eq!(hook.next().await.body, body);
-        }
+        // The second message waits behind the first, so its button sends the first.
+        wait_for_failures(1).await;
+        program.api.press("resend/2").await;
+        assert_eq!(hook.next().await.body, "1");
+
+        // Now it is the oldest one, and has failed once itself.
+        wait_for_failures(2).await;
+        program.api.press("resend/2").await;
+        assert_eq!(hook.next().await.body, "2");
     })
     .await;
 }
@@ -68,12 +78,15 @@ async fn every_attempt_is_shown_and_failed_messages_can_be_resent() {
         let (mut hook, switch) = Hook::with_switch(500).await;
         let settings = "retry_delays = [0.1]\nkeys = ['whsec_hunter2hunter2hunter2hunter2hunt']";
         let mut program = Program::start(store, &hook.receiver("shop", settings));
+
+        // The duplicate is discarded, so there are two messages that fail twice each.
         for number in ["1", "2", "2"] {
             program.api.send("order", number, &[("idempotency-key", number)]).await;
         }
         let page = program.api.wait_for("?failed", "2 messages failed").await;
         assert_eq!(page.matches("500 Internal Server Error").count(), 4, "{page}");
 
+        // One is resent by its own button, and the other with all failures of the last hour.
         switch.set(200);
         program.api.press("resend/1").await;
         assert_eq!(hook.next().await.body, "1");
@@ -81,10 +94,12 @@ async fn every_attempt_is_shown_and_failed_messages_can_be_resent() {
         program.api.press("resend-failed/1").await;
         assert_eq!(hook.next().await.body, "2");
 
+        // The key, the token and the receiver's URL all contain the secret `hunter2`.
         let page = program.api.wait_for("", "All messages have arrived").await;
         for output in [page, program.api.get("metrics").await, program.log()] {
             assert!(!output.contains("hunter2"), "{output}");
         }
+
         program.process.signal("TERM");
         assert!(program.process.exit_status().success());
         assert!(hook.delivered.is_empty(), "a message arrived twice");
@@ -107,6 +122,8 @@ async fn of_different_bodies_with_one_idempotency_key_exactly_one_is_accepted() 
         let status_of_winner = statuses.remove(winner.parse().unwrap());
         assert_eq!(status_of_winner, 202);
         assert_eq!(statuses, [409; 3]);
+
+        // Repeating the winner is not a conflict.
         program.api.send("order", &winner, &key).await;
     })
     .await;
@@ -117,7 +134,14 @@ async fn unauthorized_and_invalid_requests_are_rejected() {
     let store = Store::sqlite();
     let program =
         Program::start(&store, &Hook::working().await.receiver("shop", "topics = ['order']"));
-    let api = &program.api;
+
+    assert_only_the_health_check_is_public(&program.api).await;
+    assert_other_sites_cannot_send(&program.api).await;
+    assert_invalid_messages_are_rejected(&program.api).await;
+}
+
+async fn assert_only_the_health_check_is_public(api: &Api) {
+    assert_eq!(CLIENT.get(api.url("health")).send().await.unwrap().status(), 200);
     for path in ["", "events", "metrics", "?failed"] {
         assert_eq!(CLIENT.get(api.url(path)).send().await.unwrap().status(), 401);
     }
@@ -125,22 +149,24 @@ async fn unauthorized_and_invalid_requests_are_rejected() {
         let request = CLIENT.post(api.url(path)).bearer_auth("guess").body("1");
         assert_eq!(request.send().await.unwrap().status(), 401);
     }
+}
 
-    let large = format!("\"{}\"", "x".repeat(300_000));
-    for (topic, body, headers, status) in [
-        ("order", "1", &[("origin", "https://evil.example")][..], 403),
-        ("order", "1", &[("sec-fetch-site", "cross-site")], 403),
-        ("order", "{", &[], 400),
-        ("order", "1", &[("ordering-key", "")], 400),
-        ("ordre", "1", &[], 404),
-        ("order", &large, &[], 413),
-        ("order", "1", &[("sec-fetch-site", "same-origin")], 202),
-    ] {
-        assert_eq!(api.try_send(topic, body, headers).await, status, "{topic} {headers:?}");
-    }
+async fn assert_other_sites_cannot_send(api: &Api) {
+    assert_eq!(api.try_send("order", "1", &[("origin", "https://evil.example")]).await, 403);
+    assert_eq!(api.try_send("order", "1", &[("sec-fetch-site", "cross-site")]).await, 403);
+    assert_eq!(api.try_send("order", "1", &[("sec-fetch-site", "same-origin")]).await, 202);
+}
+
+async fn assert_invalid_messages_are_rejected(api: &Api) {
+    assert_eq!(api.try_send("order", "{", &[]).await, 400);
+    assert_eq!(api.try_send("order", "1", &[("ordering-key", "")]).await, 400);
+    assert_eq!(api.try_send("ordre", "1", &[]).await, 404);
+
+    let too_large = format!("\"{}\"", "x".repeat(300_000));
+    assert_eq!(api.try_send("order", &too_large, &[]).await, 413);
+
     let latin1 = api.request(Method::POST, "send/order").body(&b"\"caf\xe9\""[..]);
     assert_eq!(latin1.send().await.unwrap().status(), 400);
-    assert_eq!(CLIENT.get(api.url("health")).send().await.unwrap().status(), 200);
 }
 
 /// Computes a signature as Standard Webhooks specifies it, independently of the program.

@@ -1,7 +1,7 @@
 //! A receiver that is down, slow or rate-limited does not delay the others.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 use std::time::{Duration, Instant};
 
 use test_support::sleep;
@@ -18,17 +18,36 @@ const OUTBOX_IS_EMPTY: &str = "courier_outbox_messages 0";
 const GOOD_RECEIVERS: usize = 1_000;
 const MEASURED_MESSAGES: usize = 150;
 
+/// Controls a receiver that fails every request until it recovers.
+#[derive(Default)]
+struct Outage {
+    is_over: AtomicBool,
+    failed_requests: AtomicU64,
+}
+
+impl Outage {
+    fn respond(&self) -> u16 {
+        if self.is_over.load(SeqCst) {
+            return 200;
+        }
+        self.failed_requests.fetch_add(1, SeqCst);
+        503
+    }
+}
+
+/// Which receivers a latency measurement has.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Receivers {
+    OnlyGood,
+    GoodAndBad,
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_dead_receiver_gets_few_requests_and_its_backlog_when_it_recovers() {
     on_each_store(async |store| {
-        // The receiver fails while this counter is above zero, so it also counts the requests.
-        let failures_left = Arc::new(AtomicU64::new(u64::MAX));
-        let left = Arc::clone(&failures_left);
-        let mut dead = Hook::new(move |_| {
-            let fails = left.fetch_update(SeqCst, SeqCst, |left| left.checked_sub(1)).is_ok();
-            if fails { 503 } else { 200 }
-        })
-        .await;
+        let outage = Arc::new(Outage::default());
+        let same_outage = Arc::clone(&outage);
+        let mut dead = Hook::new(move |_| same_outage.respond()).await;
         let mut good = Hook::working().await;
         let receivers = dead.receiver("dead", "cooldown = 1\nretry_delays = [0.1, 3600, 3600]")
             + &good.receiver("good", "topics = ['order', 'courier.*']");
@@ -41,8 +60,8 @@ async fn a_dead_receiver_gets_few_requests_and_its_backlog_when_it_recovers() {
         assert!(bodies.concat().contains("dead is down"));
         program.api.wait_for("", "dead does not answer").await;
 
-        let left_at_recovery = failures_left.swap(0, SeqCst);
-        let requests = u64::MAX - left_at_recovery;
+        outage.is_over.store(true, SeqCst);
+        let requests = outage.failed_requests.load(SeqCst);
         // Up to five rounds of eight concurrent requests open the circuit. Then come the probes.
         assert!(requests < 50 + start.elapsed().as_secs(), "it got {requests} requests");
 
@@ -58,10 +77,13 @@ async fn a_recovery_ends_the_delays_of_all_ordered_messages() {
     on_each_store(async |store| {
         let (mut hook, switch) = Hook::with_switch(500).await;
         let program = Program::start(store, &hook.receiver("shop", "retry_delays = [86400]"));
+
+        // Six ordering keys have two messages each. The first of each fails, and waits for a day.
         store.fill(OUTBOX_WITH_KEYS, "'order', n, n % 6", 12).await;
         let failures = r#"courier_attempts_total{receiver="shop",result="waiting"} 6"#;
         program.api.wait_for("metrics", failures).await;
 
+        // A thirteenth message gets through, which tells the program that the receiver is back.
         switch.set(200);
         program.api.send("order", "0", &[]).await;
         hook.distinct(13).await;
@@ -101,6 +123,7 @@ async fn the_page_shows_a_receiver_that_is_down_among_a_thousand() {
     let program = Program::start(&store, &receivers);
     store.fill(OUTBOX, "'zoo', n", 5).await;
 
+    // The page lists 20 of the 1,001 receivers. By its name, `zoo` would be the last.
     let page = program.api.wait_for("", "zoo rejects every message").await;
     assert!(page.contains("<b>zoo</b>") && page.contains("and 981 more"), "{page}");
 }
@@ -112,8 +135,8 @@ async fn four_bad_receivers_raise_the_p99_of_a_thousand_good_ones_by_at_most_a_f
     let mut without = Vec::new();
     let mut with = Vec::new();
     for _ in 0..5 {
-        without.push(measure_p99(false).await);
-        with.push(measure_p99(true).await);
+        without.push(measure_p99(Receivers::OnlyGood).await);
+        with.push(measure_p99(Receivers::GoodAndBad).await);
     }
     without.sort_unstable();
     with.sort_unstable();
@@ -125,7 +148,8 @@ async fn four_bad_receivers_raise_the_p99_of_a_thousand_good_ones_by_at_most_a_f
 }
 
 /// Returns the 99th percentile of the time from sending a message to its arrival.
-async fn measure_p99(has_bad_receivers: bool) -> Duration {
+async fn measure_p99(setup: Receivers) -> Duration {
+    let has_bad_receivers = setup == Receivers::GoodAndBad;
     let mut fast = Hook::working().await;
     let mut receivers = String::new();
     for number in 0..GOOD_RECEIVERS {

@@ -45,8 +45,11 @@ async fn a_partition_that_is_stuck_does_not_delay_the_others() {
     let program = Program::start(&store, &broker.settings(&hook));
     broker.produce(5, Duration::ZERO).await;
 
+    // Partition 0 is stuck at its first record, and all five records of each other one arrive.
     let arrived = streams(&hook.distinct(5 * (PARTITIONS - 1)).await);
     assert!(!arrived.contains_key(&0), "{arrived:?}");
+
+    // Losing a broker that was reachable at first is reported too.
     broker.process.kill().await;
     program.api.wait_for("", "Cannot consume from Kafka").await;
 }
@@ -62,6 +65,7 @@ async fn records_that_were_polled_but_not_stored_are_read_again_after_a_crash() 
     wait_until("all are stored", async || consumed(&program).await >= 5 * PARTITIONS).await;
     program.api.wait_for("", "All messages have arrived").await;
 
+    // The program can poll these records, but not store them.
     program.set_disk_full(true);
     broker.produce(2, Duration::ZERO).await;
     program.api.wait_for("health", "not ready").await;
@@ -111,7 +115,8 @@ async fn nothing_is_lost_while_programs_and_the_broker_are_killed() {
         // The kill follows this batch closely, so that it can hit between a poll and its commit.
         broker.produce(3, Duration::ZERO).await;
         sleep(Duration::from_millis(fastrand::u64(..500))).await;
-        if kills % 3 == 2 {
+        let is_third_kill = kills % 3 == 2;
+        if is_third_kill {
             broker.kill_and_restart().await;
         } else {
             programs[fastrand::usize(..2)].kill_and_restart().await;

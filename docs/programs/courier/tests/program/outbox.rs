@@ -2,12 +2,18 @@
 
 use crate::harness::{Hook, Program, Store, on_each_store};
 
+/// A few bytes above the limit for a body, which is 1 MiB.
+const TOO_MANY_BYTES: usize = (1 << 20) + 9;
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_row_is_delivered_or_shown_as_failed_with_the_reason() {
     on_each_store(async |store| {
         let mut hook = Hook::working().await;
         let program = Program::start(store, &hook.receiver("shop", "topics = ['order']"));
-        let large = "1".repeat((1 << 20) + 9);
+        let large = "1".repeat(TOO_MANY_BYTES);
+
+        // After a valid row come its duplicate, which is discarded, and four rows that must fail: a
+        // different body with the same key, an unwanted topic, invalid JSON, and too large a body.
         store
             .execute(&format!(
                 "INSERT INTO courier_outbox (topic, idempotency_key, body) VALUES
@@ -31,6 +37,8 @@ async fn binary_values_in_sqlite_do_not_block_the_outbox() {
     let mut hook = Hook::working().await;
     let store = Store::sqlite();
     let program = Program::start(&store, &hook.receiver("shop", ""));
+
+    // The topic, the key and the body are each invalid UTF-8 once. The last blob is valid text.
     store
         .execute(
             "INSERT INTO courier_outbox (topic, idempotency_key, body) VALUES
@@ -64,7 +72,9 @@ async fn a_backlog_is_counted_and_delays_only_the_rows_with_its_topic_or_orderin
         let mut hook = Hook::working().await;
         let receivers = Hook::working().await.receiver("bulk", "topics = ['flood']\nlimit = 1")
             + &hook.receiver("shop", "topics = ['order.*']");
+        // The first start only creates the tables, so that the backlog exists before routing begins.
         drop(Program::start(store, &receivers));
+
         let flood = "courier_outbox (topic, body)";
         store.fill(flood, "'flood', n", 20_000).await;
         // The topics get their turns in alphabetical order, which is the wrong one for these two.
@@ -78,7 +88,8 @@ async fn a_backlog_is_counted_and_delays_only_the_rows_with_its_topic_or_orderin
 
         let program = Program::start(store, &receivers);
         assert_eq!(hook.distinct(2).await, ["1", "2"]);
-        assert!(store.count("courier_outbox").await > 5_000);
+        let backlog = store.count("courier_outbox").await;
+        assert!(backlog > 5_000, "the two messages waited for most of the flood");
         program.api.wait_for("", "still in the outbox").await;
     })
     .await;

@@ -23,10 +23,12 @@ async fn the_tables_of_the_application_are_left_alone() {
 #[tokio::test(flavor = "multi_thread")]
 async fn tables_in_another_format_are_refused() {
     on_each_store(async |store| {
+        // An old format is recognized by one of its tables.
         store.execute("CREATE TABLE courier_jobs (id BIGINT)").await;
         assert!(refusal(&store.config("")).contains("an older courier"));
         store.execute("DROP TABLE courier_jobs").await;
 
+        // A newer format is noticed by a program that is running, and by one that starts.
         let program = Program::start(store, "");
         store.execute("UPDATE format_versions SET version = 2 WHERE name = 'courier'").await;
         program.api.wait_for("health", "not ready").await;
@@ -38,6 +40,7 @@ async fn tables_in_another_format_are_refused() {
 #[tokio::test(flavor = "multi_thread")]
 async fn all_old_messages_are_deleted_at_once_unless_they_are_waiting() {
     on_each_store(async |store| {
+        // The first start only creates the tables. The rows get the time 0, so they are all old.
         drop(Program::start(store, ""));
         let table =
             "courier_deliveries (message_id, receiver, state, topic, idempotency_key, body)";
@@ -46,7 +49,7 @@ async fn all_old_messages_are_deleted_at_once_unless_they_are_waiting() {
         store.fill("courier_keys", "n, n, 0", 1_500).await;
 
         let _program = Program::start(store, "");
-        wait_until("old rows are deleted", async || {
+        wait_until("at most the waiting row is left", async || {
             store.count("courier_deliveries").await + store.count("courier_keys").await <= 1
         })
         .await;
@@ -100,8 +103,11 @@ async fn two_programs_work_behind_pgbouncer_and_leave_no_settings_behind() {
 
     hook.distinct(100).await;
     assert_eq!(programs[0].log() + &programs[1].log(), "");
+
+    // The pooler may pick any of its connections, so this is checked several times.
     for _ in 0..10 {
         let changed = "pg_settings WHERE name = 'statement_timeout' AND setting <> '0'";
-        assert_eq!(store.count(changed).await + store.count("pg_prepared_statements").await, 0);
+        assert_eq!(store.count(changed).await, 0);
+        assert_eq!(store.count("pg_prepared_statements").await, 0);
     }
 }

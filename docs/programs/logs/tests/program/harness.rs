@@ -141,9 +141,10 @@ impl Program {
     /// Logs so much [`filler`] that the store has to write its recent lines to blocks.
     #[track_caller]
     pub(crate) fn move_recent_lines_to_blocks(&self) {
-        self.write("in/filler.log", filler("filler", 7));
-        let last_line = "\"filler 1791\"";
-        self.wait_for(last_line, "filler");
+        let text = filler("filler", 7);
+        let last_number = text.lines().count() - 1;
+        self.write("in/filler.log", text);
+        self.wait_for(&format!("\"filler {last_number}\""), "filler");
     }
 
     /// Sends a GET request, and returns a reader of the raw response, including its headers.

@@ -1,44 +1,56 @@
 //! Each line of a file is stored once, whatever happens to the file.
+//!
+//! The tests write numbered lines, rotate the files as logrotate would, and then check that no
+//! number is missing or repeated. Its `copytruncate` mode copies a log and then empties it in place.
 
 use std::fs::{self, File};
 use std::io::Write as _;
+use std::ops::Range;
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
-use crate::harness::{Program, gzip, numbered, pause, truncate};
+use crate::harness::{Program, append, gzip, numbered, pause, truncate};
+
+const LIVE: &str = "in/app.log";
+const COPY: &str = "in/app.log.1";
 
 #[test]
 fn both_files_are_read_after_a_rotation() {
     let program = Program::start();
-    for key in ["moved", "doubled"] {
-        let live = format!("in/{key}.log");
-        let rotated = format!("in/{key}.log.1");
-        program.write(&live, numbered(key, 0..100));
-        program.wait_for(key, "99 is done");
-        if key == "moved" {
-            fs::rename(program.path(&live), program.path(&rotated)).unwrap();
-        } else {
-            fs::copy(program.path(&live), program.path(&rotated)).unwrap();
-            truncate(&program.path(&live));
-        }
-        program.write(&rotated, numbered(key, 100..101));
-        program.write(&live, numbered(key, 101..102));
-        program.assert_each_once(key, 102);
-    }
+    check_rotation(&program, "renamed", |live, rotated| fs::rename(live, rotated).unwrap());
+    check_rotation(&program, "copytruncate", |live, rotated| {
+        fs::copy(live, rotated).unwrap();
+        truncate(live);
+    });
+}
+
+/// Rotates the log `key`, and then writes one more line to the old file and one to the new.
+fn check_rotation(program: &Program, key: &str, rotate: impl FnOnce(&Path, &Path)) {
+    let live = format!("in/{key}.log");
+    let rotated = format!("in/{key}.log.1");
+    program.write(&live, numbered(key, 0..100));
+    program.wait_for(key, "99 is done");
+
+    rotate(&program.path(&live), &program.path(&rotated));
+    program.write(&rotated, numbered(key, 100..101));
+    program.write(&live, numbered(key, 101..102));
+
+    program.assert_each_once(key, 102);
 }
 
 #[test]
 fn lines_that_are_compressed_before_they_were_read_are_not_lost() {
     let mut program = Program::start();
-    program.write("in/app.log", numbered("app", 0..100));
+    program.write(LIVE, numbered("app", 0..100));
     program.wait_for("app", "99 is done");
 
     program.process().pause();
-    program.write("in/app.log", numbered("app", 100..200));
-    fs::copy(program.path("in/app.log"), program.path("in/app.log.1")).unwrap();
-    truncate(&program.path("in/app.log"));
-    gzip(&program.path("in/app.log.1"));
-    program.write("in/app.log", numbered("app", 200..300));
+    program.write(LIVE, numbered("app", 100..200));
+    fs::copy(program.path(LIVE), program.path(COPY)).unwrap();
+    truncate(&program.path(LIVE));
+    gzip(&program.path(COPY));
+    program.write(LIVE, numbered("app", 200..300));
     program.process().resume();
     program.wait_for("app", "app 199 is done");
 
@@ -49,48 +61,52 @@ fn lines_that_are_compressed_before_they_were_read_are_not_lost() {
 #[test]
 fn a_copy_is_not_read_again() {
     let mut program = Program::start();
-    let live = program.path("in/app.log");
-    let copy = program.path("in/app.log.1");
+    // The steps write consecutive lines to one log.
+    copy_while_the_program_is_down(&mut program);
+    truncate_while_the_program_is_down(&mut program);
+    overwrite_the_copy_and_delete_the_original(&program);
+    program.assert_each_once("app", 601);
+}
 
-    // The copy is made while the program is down, and the truncation when it is back.
-    program.write("in/app.log", numbered("app", 0..100));
-    program.wait_for("app", "app 99 ");
+/// The copy has lines that were not read yet, and the log is truncated after the restart.
+fn copy_while_the_program_is_down(program: &mut Program) {
+    write_and_wait(program, 0..100);
     program.kill();
-    program.write("in/app.log", numbered("app", 100..200));
-    fs::copy(&live, &copy).unwrap();
+    program.write(LIVE, numbered("app", 100..200));
+    fs::copy(program.path(LIVE), program.path(COPY)).unwrap();
     program.restart();
     program.wait_for("app", "app 199 ");
-    truncate(&live);
-    fs::rename(&copy, program.path("in/app.log.2")).unwrap();
+    truncate(&program.path(LIVE));
+    fs::rename(program.path(COPY), program.path("in/app.log.2")).unwrap();
+}
 
-    // The program reads more than the copy has, and is down during the truncation.
-    program.write("in/app.log", numbered("app", 200..300));
-    fs::copy(&live, &copy).unwrap();
-    program.write("in/app.log", numbered("app", 300..301));
-    program.wait_for("app", "app 300 ");
+/// The program has read one more line than the copy has.
+fn truncate_while_the_program_is_down(program: &mut Program) {
+    program.write(LIVE, numbered("app", 200..300));
+    fs::copy(program.path(LIVE), program.path(COPY)).unwrap();
+    write_and_wait(program, 300..301);
     program.kill();
-    truncate(&live);
+    truncate(&program.path(LIVE));
     program.restart();
+}
 
-    // Each further copy overwrites the same file, and finally the original is deleted.
-    for start in [301, 401, 501] {
-        truncate(&live);
-        program.write("in/app.log", numbered("app", start..start + 100));
-        program.wait_for("app", &format!("app {} ", start + 99));
-        fs::copy(&live, &copy).unwrap();
+fn overwrite_the_copy_and_delete_the_original(program: &Program) {
+    for numbers in [301..401, 401..501, 501..601] {
+        truncate(&program.path(LIVE));
+        write_and_wait(program, numbers);
+        fs::copy(program.path(LIVE), program.path(COPY)).unwrap();
     }
-    fs::remove_file(&live).unwrap();
-    program.assert_each_once("app", 601);
+    fs::remove_file(program.path(LIVE)).unwrap();
 }
 
 #[test]
 fn a_file_that_gets_an_unrelated_name_is_not_read_again() {
     let mut program = Program::start();
-    program.write("in/app.log", numbered("app", 0..100));
+    program.write(LIVE, numbered("app", 0..100));
     program.wait_for("app", "app 99 ");
     program.kill();
-    program.write("in/app.log", numbered("app", 100..200));
-    fs::rename(program.path("in/app.log"), program.path("in/yesterday.txt")).unwrap();
+    program.write(LIVE, numbered("app", 100..200));
+    fs::rename(program.path(LIVE), program.path("in/yesterday.txt")).unwrap();
     program.restart();
     program.assert_each_once("app", 200);
 }
@@ -116,7 +132,9 @@ fn files_may_be_renamed_during_a_scan() {
     }
     let is_done = AtomicBool::new(false);
     thread::scope(|scope| {
+        // The guard stops the thread even if an assertion fails, so that the scope can end.
         let _stop = scopeguard::guard((), |()| is_done.store(true, Ordering::Relaxed));
+        // This thread keeps passing the names around, while each restart scans the folder anew.
         scope.spawn(|| {
             while !is_done.load(Ordering::Relaxed) {
                 for file in (0..FILES).rev() {
@@ -138,25 +156,42 @@ fn files_may_be_renamed_during_a_scan() {
 #[test]
 fn a_truncated_file_is_read_from_its_start() {
     let mut program = Program::start();
+    let appending = append(&program.path("in/appends.log"));
+    check_truncations(&mut program, "appends", &appending);
+
     // A writer without O_APPEND carries on at its old offset, which leaves zeros before it.
-    for (key, appends) in [("appends", true), ("seeks", false)] {
-        let path = program.path(&format!("in/{key}.log"));
-        let mut file = File::options().create(true).append(appends).write(true).open(path).unwrap();
-        for start in [0, 100, 200] {
-            file.write_all(numbered(key, start..start + 100).as_bytes()).unwrap();
-            program.wait_for(key, &format!("{key} {} ", start + 99));
-            if start == 100 {
-                program.kill();
-            }
-            file.set_len(0).unwrap();
-            if start == 100 {
-                program.restart();
-            }
-        }
-        // The rest of a line may come after a restart.
-        write!(file, "{key} 30").unwrap();
-        program.restart();
-        writeln!(file, "0 is done").unwrap();
-        program.assert_each_once(key, 301);
-    }
+    let seeking = File::create(program.path("in/seeks.log")).unwrap();
+    check_truncations(&mut program, "seeks", &seeking);
+}
+
+/// Truncates the log `key` three times, while its writer keeps it open as `file`.
+fn check_truncations(program: &mut Program, key: &str, mut file: &File) {
+    // The program is running during the first truncation, and down during the second.
+    file.write_all(numbered(key, 0..100).as_bytes()).unwrap();
+    program.wait_for(key, &format!("{key} 99 "));
+    file.set_len(0).unwrap();
+
+    file.write_all(numbered(key, 100..200).as_bytes()).unwrap();
+    program.wait_for(key, &format!("{key} 199 "));
+    program.kill();
+    file.set_len(0).unwrap();
+    program.restart();
+
+    // After the third, a restart falls into the middle of line 300.
+    file.write_all(numbered(key, 200..300).as_bytes()).unwrap();
+    program.wait_for(key, &format!("{key} 299 "));
+    file.set_len(0).unwrap();
+    write!(file, "{key} 30").unwrap();
+    program.restart();
+    writeln!(file, "0 is done").unwrap();
+
+    program.assert_each_once(key, 301);
+}
+
+/// Appends numbered lines to [`LIVE`], and waits until the last of them is stored.
+#[track_caller]
+fn write_and_wait(program: &Program, numbers: Range<usize>) {
+    let last = numbers.end - 1;
+    program.write(LIVE, numbered("app", numbers));
+    program.wait_for("app", &format!("app {last} "));
 }

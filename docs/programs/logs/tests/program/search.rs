@@ -14,36 +14,34 @@ fn words_and_fields_are_found_in_recent_lines_and_in_blocks() {
                  caught an IllegalStateException\n";
     program.write("in/app.log", lines);
     program.wait_for("caught", "caught");
-    let cases = [
-        ("user=7", Some("declined")),
-        ("trace_id=4BF*", Some("declined")),
-        ("\"card declined\"", Some("declined")),
-        ("user -timeout level=warn", Some("declined")),
-        ("time*", Some("timeout")),
-        ("exception", Some("caught")),
-        ("StateException", Some("caught")),
-        ("illegalstateexception", Some("caught")),
-        ("\"user_id=7 on\"", Some("timeout")),
-        ("\"--force\"", Some("timeout")),
-        ("host=db1*", Some("timeout")),
-        ("host=db1", None),
-        ("time", None),
-        ("id=7", None),
-        ("\"declined card\"", None),
+
+    check_queries(&program);
+    program.move_recent_lines_to_blocks();
+    check_queries(&program);
+}
+
+/// Checks that each query finds only the line with the given word, or else nothing.
+fn check_queries(program: &Program) {
+    let matching = [
+        ("user=7", "declined"),
+        ("trace_id=4BF*", "declined"),
+        ("\"card declined\"", "declined"),
+        ("user -timeout level=warn", "declined"),
+        ("time*", "timeout"),
+        ("exception", "caught"),
+        ("StateException", "caught"),
+        ("illegalstateexception", "caught"),
+        ("\"user_id=7 on\"", "timeout"),
+        ("\"--force\"", "timeout"),
+        ("host=db1*", "timeout"),
     ];
-    for is_in_block in [false, true] {
-        if is_in_block {
-            program.move_recent_lines_to_blocks();
-        }
-        for (query, expected) in cases {
-            let result = program.search(&format!("app.log {query}"));
-            assert_eq!(
-                result.lines().count(),
-                usize::from(expected.is_some()),
-                "{query}: {result}"
-            );
-            assert!(result.contains(expected.unwrap_or_default()), "{query}: {result}");
-        }
+    for (query, word) in matching {
+        let result = program.search(&format!("app.log {query}"));
+        assert_eq!(result.lines().count(), 1, "{query}: {result}");
+        assert!(result.contains(word), "{query}: {result}");
+    }
+    for query in ["host=db1", "time", "id=7", "\"declined card\""] {
+        assert_eq!(program.search(&format!("app.log {query}")), "", "{query}");
     }
 }
 
@@ -57,19 +55,17 @@ fn lines_are_in_time_order_across_sources_and_blocks() {
     program.write("in/odd.log", (1..300).step_by(2).map(step).collect::<String>());
 
     let result = program.wait_for("trace", "step 299 ");
-    let steps: Vec<usize> =
-        result.lines().map(|line| line.split(' ').nth(6).unwrap().parse().unwrap()).collect();
-    assert_eq!(steps, (0..300).collect::<Vec<_>>());
+    assert_eq!(numbers_after("step", &result), (0..300).collect::<Vec<_>>());
 
     // The page has the latest hundred, with milliseconds, in the program's zone.
     let page = program.get("/?q=trace");
     assert!(page.contains("<small>2025-12-21 19:57:46.200</small>") && !page.contains("step 199 "));
+
+    // This cursor is the time of step 150, so the page has fifty steps on either side.
     let around = program.get("/?around=1766339866150_0");
-    assert!(
-        around.contains("step 100 ")
-            && around.contains("step 199 ")
-            && !around.contains("step 200 ")
-    );
+    assert!(around.contains("step 100 "));
+    assert!(around.contains("step 199 "));
+    assert!(!around.contains("step 200 "));
 }
 
 #[test]
@@ -102,9 +98,7 @@ fn time_ranges_are_understood_or_rejected() {
     ];
     for (range, expected) in cases {
         let result = program.search(&format!("age {range}"));
-        let ages: Vec<usize> =
-            result.lines().map(|line| line.rsplit(' ').nth(1).unwrap().parse().unwrap()).collect();
-        assert_eq!(ages, expected, "{range}");
+        assert_eq!(numbers_after("age", &result), expected, "{range}");
     }
     assert!(program.search("since=yesterday").starts_with("`yesterday` is not a time"));
     assert!(program.search("since=1h until=2h").contains("must be earlier"));
@@ -130,4 +124,15 @@ fn nothing_can_be_read_without_the_token() {
         let status = program.request(path, "wrong").lines().next().unwrap().unwrap();
         assert!(status.contains("401"), "{path}: {status}");
     }
+}
+
+/// Returns the number that follows `word` in each line of a result.
+fn numbers_after(word: &str, result: &str) -> Vec<usize> {
+    let mut numbers = Vec::new();
+    for line in result.lines() {
+        let (_, rest) = line.split_once(&format!(" {word} ")).unwrap();
+        let (number, _) = rest.split_once(' ').unwrap();
+        numbers.push(number.parse().unwrap());
+    }
+    numbers
 }

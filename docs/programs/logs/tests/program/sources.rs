@@ -20,7 +20,10 @@ fn the_first_start_skips_most_of_what_is_already_there() {
     program.restart();
     program.wait_for("app", "app 19999 ");
     program.restart();
+
+    // With no lines to expect, this only waits until the program has read all that it will read.
     program.assert_each_once("nothing", 0);
+    // The last 64 kB of the file are read, and a line has 18 bytes.
     assert!((3000..4000).contains(&program.numbers("app").len()));
     assert_eq!(program.search("archived"), "");
 }
@@ -39,6 +42,7 @@ fn binary_files_are_skipped_with_a_note_and_long_lines_are_split() {
     program.wait_for("garbage.log well", "all is well");
     program.wait_for("long ends", "long ends");
     let words = program.search("word").matches("word").count();
+    // Each split may cut a word in two.
     assert!((99_990..=100_000).contains(&words), "only {words} words of the long line");
     program.wait_for("from=logs", "picture is skipped");
     assert_eq!(program.search("picture -from=logs"), "");
@@ -74,9 +78,7 @@ fn lost_packets_are_counted() {
     }
     program.process().resume();
     let reports = program.wait_for("from=logs lost", "were lost");
-    let counts =
-        reports.lines().map(|line| line.split(' ').nth(4).unwrap().parse::<usize>().unwrap());
-    let lost: usize = counts.sum();
+    let lost: usize = reports.lines().map(lost_packets).sum();
     assert!(eventually(|| program.numbers("packet").len() + lost == SENT));
 }
 
@@ -93,6 +95,10 @@ fn syslog_joins_a_stack_trace_that_is_mixed_with_other_lines() {
         .wait_for("app=shop", &format!("error host=web1 app=shop shop[7]: {}\n", TRACE.join("\n")));
     program.wait_for("host=db1", "2025-12-21T17:57:46.000Z error host=db1 app=postgres over TCP");
 
+    the_same_port_receives_udp(&program);
+}
+
+fn the_same_port_receives_udp(program: &Program) {
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
     socket.send_to(b"<14>Dec 21 17:57:46 db2 cron[9]: over UDP", &program.syslog).unwrap();
     program.wait_for("app=cron", "info host=db2 app=cron cron[9]: over UDP");
@@ -115,6 +121,7 @@ fn the_journal_resumes_after_a_kill_and_joins_stack_traces() {
         format!("2025-12-21T17:57:46.123Z error host=db1 app=my-shop {}\n", TRACE.join("\n"));
     program.wait_for("my-shop", &expected);
 
+    // Like `journalctl --since`, the script now repeats the last stored message before a new one.
     program.kill();
     fs::remove_file(program.path("journal")).unwrap();
     program.write("journal", journal_record(1_766_339_866_123_456, &TRACE[2].into()));
@@ -150,6 +157,13 @@ fn restarted_containers_and_new_pods_are_read() {
         program.write(&path, format!("2025-12-21T17:57:47.123Z stdout F writing to {file}\n"));
         program.wait_for("namespace=shop", &format!("writing to {file}"));
     }
+}
+
+/// Returns the number in a report such as `.. from=logs 12 syslog packets arrived too fast`.
+fn lost_packets(report: &str) -> usize {
+    let (before, _) = report.split_once(" syslog packets").unwrap();
+    let (_, count) = before.rsplit_once(' ').unwrap();
+    count.parse().unwrap()
 }
 
 /// Returns bytes that look random, but are the same in every run.

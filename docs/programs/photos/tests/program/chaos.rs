@@ -18,6 +18,8 @@ use crate::harness::{Program, linked_files};
 use crate::samples::{hash, noise};
 
 const UPLOADS_PER_ROUND: usize = 3;
+/// The pictures are tiny, so they get one size in three formats.
+const FILES_PER_PICTURE: usize = 3;
 /// A restart repairs a picture that has lost its job, so the test must also check in between.
 const ROUNDS_PER_CHECK: usize = 20;
 /// The file that takes up all free space while the disk is full.
@@ -71,6 +73,7 @@ async fn no_accepted_picture_is_lost_despite_kills_and_a_full_disk() {
     let mut chaos = Chaos::start(Program::prepare_in(&parent, 1, ""));
     let mut faults = [KillCoordinator, KillOnFullDisk, KillWorker, PauseWorker, FullDisk];
     let mut counts = BTreeMap::<Fault, usize>::new();
+    // Every fault is injected at least once.
     while counts.is_empty() || chaos.has_time_left() {
         for fault in faults {
             chaos.begin_round().await;
@@ -86,6 +89,14 @@ async fn no_accepted_picture_is_lost_despite_kills_and_a_full_disk() {
 /// `SMALL_DISK` names a file system that the test may really fill.
 fn small_disk() -> Option<PathBuf> {
     env::var_os("SMALL_DISK").map(PathBuf::from)
+}
+
+async fn assert_linked_files_exist(program: &Program, hash: &str) {
+    let details = program.text(&format!("?picture={hash}")).await;
+    for name in linked_files(&details) {
+        let file = program.get(&format!("files/{name}")).await;
+        assert_eq!(file.status(), StatusCode::OK, "a tag refers to the missing {name}");
+    }
 }
 
 impl Chaos {
@@ -158,11 +169,7 @@ impl Chaos {
         for request in self.requests.drain(..) {
             let is_successful = request.is_successful.await.unwrap();
             let expected = if is_successful { request.if_successful } else { Expected::Either };
-            let details = self.program.text(&format!("?picture={}", request.hash)).await;
-            for name in linked_files(&details) {
-                let file = self.program.get(&format!("files/{name}")).await;
-                assert_eq!(file.status(), StatusCode::OK, "a tag refers to the missing {name}");
-            }
+            assert_linked_files_exist(&self.program, &request.hash).await;
             self.pictures.insert(request.hash, expected);
         }
 
@@ -188,7 +195,7 @@ impl Chaos {
             }
             assert_ne!(expected, Expected::Absent, "{hash} was not removed");
             let files = linked_files(&details.text().await.unwrap());
-            assert_eq!(files.len(), 3, "{hash} is incomplete");
+            assert_eq!(files.len(), FILES_PER_PICTURE, "{hash} is incomplete");
             linked.extend(files);
         }
         assert_eq!(self.program.files().await, linked);

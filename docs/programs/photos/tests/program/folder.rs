@@ -9,6 +9,7 @@ use crate::samples::{HEIC, animated_png, animated_webp, cmyk_with_profile, gif, 
 #[tokio::test]
 async fn every_file_gets_a_tag_and_the_next_run_converts_only_new_ones() {
     let parent = tempfile::tempdir().unwrap();
+    // These characters would break the URL of the database unless they are escaped.
     let name = "holidays #1?";
     let folder = parent.path().join(name);
     fs::create_dir_all(folder.join("day 2")).unwrap();
@@ -78,10 +79,13 @@ async fn a_folder_named_photos_that_has_other_files_is_left_alone() {
 async fn a_folder_needs_no_certificates_and_its_store_cannot_become_a_service() {
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("photo.jpg"), noise()).unwrap();
+
+    // The conversion works on a machine without TLS certificates.
     let no_certificates = [("SSL_CERT_FILE", "/dev/null"), ("SSL_CERT_DIR", "/nowhere")];
     let exit = run(folder.path(), ".", &no_certificates).await;
     assert!(exit.is_success, "{}", exit.output);
 
+    // An empty configuration selects the store `photos`, which the conversion has just created.
     fs::write(folder.path().join("photos.toml"), "").unwrap();
     let exit = run(folder.path(), "photos.toml", &[]).await;
     assert!(!exit.is_success && exit.output.contains("has no originals"), "{}", exit.output);

@@ -13,6 +13,7 @@ async fn a_silent_workers_job_goes_to_another_and_its_late_result_is_rejected() 
     let program = Program::start(0, "");
     program.upload(noise()).await;
     let late = program.take_job("any").await;
+    // The first worker sends no heartbeats, so this waits until its lease has expired.
     let other = program.take_job("any").await;
     assert_eq!(late["hash"], other["hash"]);
 
@@ -80,6 +81,8 @@ async fn sigterm_stops_the_program_and_a_running_job_is_repeated_after_a_restart
 #[tokio::test]
 async fn a_client_that_disconnects_leaves_no_picture_without_a_job() {
     let program = Program::start(1, "");
+
+    // Each client sends a whole upload and disconnects at once, which races with the handler.
     for _ in 0..8 {
         let picture = noise();
         let head = format!(
@@ -90,6 +93,8 @@ async fn a_client_that_disconnects_leaves_no_picture_without_a_job() {
         let mut client = TcpStream::connect(("127.0.0.1", program.port)).unwrap();
         client.write_all(&[head.as_bytes(), &picture].concat()).unwrap();
     }
+
+    // The heading only says "converted" when no picture is unfinished.
     program.convert("last.jpg", noise()).await;
     program.wait_for("", " converted</h1>").await;
 }

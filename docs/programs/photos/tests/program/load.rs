@@ -177,13 +177,16 @@ fn measure(pictures: usize, folder: &Path, script: &str) -> Measurement {
 }
 
 /// Returns the memory of a process and its descendants in KiB. Shared pages count once.
+///
+/// A process may exit at any moment, so whatever cannot be read counts as zero.
 fn memory(pid: &str) -> u64 {
     let process = Path::new("/proc").join(pid);
     let summary = fs::read_to_string(process.join("smaps_rollup")).unwrap_or_default();
     let own = summary.lines().find_map(|line| line.strip_prefix("Pss:")?.strip_suffix("kB"));
     let mut total = own.map_or(0, |kibibytes| kibibytes.trim().parse().unwrap());
 
-    for thread in fs::read_dir(process.join("task")).into_iter().flatten().flatten() {
+    let Ok(threads) = fs::read_dir(process.join("task")) else { return total };
+    for thread in threads.filter_map(Result::ok) {
         let children = fs::read_to_string(thread.path().join("children")).unwrap_or_default();
         total += children.split_whitespace().map(memory).sum::<u64>();
     }

@@ -21,15 +21,12 @@ async fn all_files_are_upright_and_have_no_metadata() {
     assert_eq!(names, program.files().await);
 
     for name in names {
-        let url = program.url(&format!("files/{name}"));
-        let response = program.client.get(url).send().await.unwrap();
-        let extension = name.split_once('.').unwrap().1;
-        assert_eq!(response.headers()["content-type"], format!("image/{extension}"));
-        assert!(response.headers()["cache-control"].to_str().unwrap().contains("immutable"));
-        let content = response.bytes().await.unwrap();
-        assert!(name.starts_with(&hash(&content)));
-        assert_eq!(find(&content, "Exif").or(find(&content, LOCATION)), None, "{name}");
+        let (_, extension) = name.split_once('.').unwrap();
+        let content = download_public_file(&program, &name, extension).await;
+        assert_eq!(find(&content, "Exif"), None, "{name}");
+        assert_eq!(find(&content, LOCATION), None, "{name}");
 
+        // There is no AVIF decoder here, so only its size shows that an AVIF was rotated.
         let size = if extension == "avif" {
             avif_size(&content)
         } else {
@@ -59,6 +56,8 @@ async fn one_picture_under_two_names_is_stored_once_and_gets_both_alt_texts() {
     let picture = noise();
     let first = program.convert("My%20cat.jpg", picture.clone()).await;
     assert!(first.contains(r#"alt="My cat""#), "{first}");
+
+    // Repeating a name must not add it twice.
     for _ in 0..2 {
         let second = program.convert("Tiger.jpg", picture.clone()).await;
         assert_eq!(second, first.replace("My cat", "Tiger"));
@@ -94,13 +93,18 @@ async fn a_bad_picture_fails_with_its_reason_and_affects_no_other() {
 #[tokio::test]
 async fn a_crashing_picture_gets_three_attempts_and_three_more_for_each_retry_or_upload() {
     let mut program = Program::start(1, "[picture]\nmemory = 100");
-    program.upload(png_bomb(7_000)).await;
-    program.wait_for("", "1 picture failed").await;
-    assert_eq!(program.post(&format!("retry/{}", hash(&png_bomb(7_000)))).await, StatusCode::OK);
-    program.wait_for("", "1 picture failed").await;
-    program.upload(png_bomb(7_000)).await;
+    let bomb = png_bomb(7_000);
+    program.upload(bomb.clone()).await;
     program.wait_for("", "1 picture failed").await;
 
+    let retry_status = program.post(&format!("retry/{}", hash(&bomb))).await;
+    assert_eq!(retry_status, StatusCode::OK);
+    program.wait_for("", "1 picture failed").await;
+
+    program.upload(bomb).await;
+    program.wait_for("", "1 picture failed").await;
+
+    // Each of the three steps has caused three attempts.
     let log = program.process().kill().await.join("\n");
     assert_eq!(log.matches("needs more than 100 MB").count(), 9, "{log}");
 }
@@ -145,6 +149,18 @@ fn a_thread_that_cannot_start_is_not_blamed_on_the_picture() {
     assert!(String::from_utf8_lossy(&output.stderr).contains("cannot start the encoder threads"));
 }
 
+/// Downloads a file without the token, and checks its headers and that it is named after its hash.
+async fn download_public_file(program: &Program, name: &str, extension: &str) -> Vec<u8> {
+    let url = program.url(&format!("files/{name}"));
+    let response = program.client.get(url).send().await.unwrap();
+    assert_eq!(response.headers()["content-type"], format!("image/{extension}"));
+    assert!(response.headers()["cache-control"].to_str().unwrap().contains("immutable"));
+
+    let content = response.bytes().await.unwrap();
+    assert!(name.starts_with(&hash(&content)));
+    content.to_vec()
+}
+
 /// Returns the position of `text` in a binary file.
 fn find(content: &[u8], text: &str) -> Option<usize> {
     content.windows(text.len()).position(|window| window == text.as_bytes())
@@ -157,7 +173,7 @@ fn is_upright(image: &RgbImage) -> bool {
     red_above > 180 && blue_below > 180
 }
 
-/// Reads the width and the height from the `ispe` box, because there is no AVIF decoder here.
+/// Reads the width and the height from the `ispe` box.
 fn avif_size(avif: &[u8]) -> (u32, u32) {
     // The box's name is followed by its version and flags, the width and the height: 4 bytes each.
     let start = find(avif, "ispe").unwrap();

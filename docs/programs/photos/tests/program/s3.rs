@@ -156,30 +156,35 @@ async fn no_accepted_picture_is_lost_when_the_program_and_the_server_are_killed(
             chaos.inject(fault).await;
             chaos.end_round().await;
         }
-        for kills_both in [false, true] {
-            chaos.begin_round().await;
-            inject_server_outage(&mut chaos, &mut minio, kills_both).await;
-            chaos.end_round().await;
-        }
+        outage_round(&mut chaos, &mut minio).await;
+        outage_round_with_kill(&mut chaos, &mut minio).await;
         cycles += 1;
         // Starting the server takes much CPU time, so a long run rests in between.
         if chaos.has_time_left() {
             sleep(Duration::from_secs(30)).await;
         }
     }
+    // Each cycle kills both once by themselves, and once together.
     let kills = 2 * cycles;
     chaos.finish(&format!("{kills} kills each of MinIO and the coordinator")).await;
 }
 
-/// Kills the server for a while. With `kills_both`, the program is killed during the outage too.
-async fn inject_server_outage(chaos: &mut Chaos, minio: &mut Minio, kills_both: bool) {
+/// Runs a round in which the server is down for a while.
+async fn outage_round(chaos: &mut Chaos, minio: &mut Minio) {
+    chaos.begin_round().await;
     minio.kill();
     chaos.outage().await;
-    if kills_both {
-        chaos.program.kill();
-    }
     minio.restart().await;
-    if kills_both {
-        chaos.program.restart();
-    }
+    chaos.end_round().await;
+}
+
+/// Runs a round in which the program is killed while the server is down.
+async fn outage_round_with_kill(chaos: &mut Chaos, minio: &mut Minio) {
+    chaos.begin_round().await;
+    minio.kill();
+    chaos.outage().await;
+    chaos.program.kill();
+    minio.restart().await;
+    chaos.program.restart();
+    chaos.end_round().await;
 }

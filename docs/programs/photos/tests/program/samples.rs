@@ -33,15 +33,10 @@ pub(crate) fn hash(content: &[u8]) -> String {
 
 /// A JPEG that is stored sideways. Upright, it is 160 pixels wide, red above and blue below.
 pub(crate) fn photo(extra_height: u16) -> Vec<u8> {
+    // The stored width becomes the height when the picture is rotated.
     let width = 240 + extra_height;
-    let image =
-        RgbImage::from_fn(
-            width.into(),
-            160,
-            |x, _| {
-                if x < u32::from(width / 2) { RED } else { BLUE }
-            },
-        );
+    let middle = u32::from(width / 2);
+    let image = RgbImage::from_fn(width.into(), 160, |x, _| if x < middle { RED } else { BLUE });
 
     let mut jpeg = Vec::new();
     let mut encoder = Encoder::new(&mut jpeg, JPEG_QUALITY);

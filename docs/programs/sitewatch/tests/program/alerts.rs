@@ -13,6 +13,10 @@ use crate::servers::{Receiver, Site, read_request, serve};
 
 /// The metric that shows that the outbox is empty.
 const ALL_SENT: &str = "sitewatch_alerts_waiting 0";
+/// The program drops a message that is rejected this often. Failures must not count towards that.
+const MAX_REJECTIONS: usize = 3;
+/// A message has a heading, at most ten alerts, and a line that counts the rest.
+const MAX_MESSAGE_LINES: usize = 12;
 
 #[test]
 fn alerts_arrive_in_order_after_a_crash_and_although_other_receivers_hang() {
@@ -70,9 +74,8 @@ fn an_outage_of_the_receiver_drops_nothing_and_late_alerts_say_so() {
     program.wait_for_state(0, "up");
     program.shift_clock(40 * 24 * 3600);
     let failures = || program.log().matches("cannot send an alert").count();
-    // At least one attempt must fail after the clock has jumped.
-    let enough = 4.max(failures() + 1);
-    assert!(eventually(|| failures() >= enough));
+    let failures_before_jump = failures();
+    assert!(eventually(|| failures() > failures_before_jump.max(MAX_REJECTIONS)));
 
     receiver.set_status(200);
     assert!(receiver.expect("Shop is down").contains("delayed since"));
@@ -106,26 +109,34 @@ fn is_back_is_sent_although_a_full_disk_kept_the_incident_out_of_the_history() {
     // for the outbox was reserved beforehand.
     assert_eq!(count_reserved_outbox_copies(&program), 2);
 
-    for signal in ["TERM", "KILL"] {
-        site.set_status(503);
-        program.restart_after(FULL_DISK);
-        receiver.expect("Shop is down");
-        program.wait_for("/health", "the history cannot be written");
-        program.wait_for("/metrics", ALL_SENT);
-        if signal == "TERM" {
-            program.stop(signal);
-        }
-        program.kill();
+    begin_incident_on_a_full_disk(&site, &receiver, &mut program);
+    program.stop("TERM");
+    end_incident_on_a_full_disk(&site, &receiver, &mut program);
 
-        site.set_status(200);
-        program.restart_after(FULL_DISK);
-        // The kill may have come before the delivery was noted.
-        let message = receiver.next();
-        let message = if message.contains("is down") { receiver.next() } else { message };
-        assert!(message.contains("Shop is back\""), "{message}");
-        program.wait_for("/metrics", ALL_SENT);
-        program.stop("TERM");
+    begin_incident_on_a_full_disk(&site, &receiver, &mut program);
+    program.kill();
+    end_incident_on_a_full_disk(&site, &receiver, &mut program);
+}
+
+fn begin_incident_on_a_full_disk(site: &Site, receiver: &Receiver, program: &mut Program) {
+    site.set_status(503);
+    program.restart_after(FULL_DISK);
+    receiver.expect("Shop is down");
+    program.wait_for("/health", "the history cannot be written");
+    program.wait_for("/metrics", ALL_SENT);
+}
+
+fn end_incident_on_a_full_disk(site: &Site, receiver: &Receiver, program: &mut Program) {
+    site.set_status(200);
+    program.restart_after(FULL_DISK);
+    let mut message = receiver.next();
+    // An alert is repeated if a kill came before its delivery was saved.
+    if message.contains("is down") {
+        message = receiver.next();
     }
+    assert!(message.contains("Shop is back\""), "{message}");
+    program.wait_for("/metrics", ALL_SENT);
+    program.stop("TERM");
 }
 
 #[test]
@@ -192,10 +203,15 @@ fn a_torn_write_of_the_outbox_falls_back_to_the_previous_copy() {
     receiver.expect("Shop is down");
     receiver.expect("Shop is back");
 
-    // A copy with a correct checksum and an unknown format version is an error instead.
     program.kill();
+    an_unknown_format_is_not_taken_for_a_torn_write(&program);
+}
+
+fn an_unknown_format_is_not_taken_for_a_torn_write(program: &Program) {
+    // This is format 2, revision 99 and an empty document, with a correct checksum.
     let content = "2 99 {}";
-    fs::write(&copy, format!("{:08x} {content}\n", crc32fast::hash(content.as_bytes()))).unwrap();
+    let line = format!("{:08x} {content}\n", crc32fast::hash(content.as_bytes()));
+    fs::write(outbox_copy_zero(program), line).unwrap();
     assert!(program.error_of(&["sites.toml"]).contains("it has format 2"));
 }
 
@@ -213,20 +229,27 @@ fn two_hundred_sites_behind_one_link_share_their_messages() {
     site.set_status(503);
     let _program = Program::start(&config);
 
-    for state in ["down", "up"] {
-        let mut sites = 0;
-        let mut messages = 0;
-        while sites < 200 {
-            let message: serde_json::Value = receiver.next().parse().unwrap();
-            assert_eq!(message["state"], state);
-            assert!(message["text"].as_str().unwrap().lines().count() <= 12, "{message}");
-            sites += message["sites"].as_array().unwrap().len();
-            messages += 1;
-        }
-        assert_eq!(sites, 200);
-        assert!(messages <= 10, "{messages} messages");
-        site.set_status(200);
+    expect_few_messages(&receiver, "down", 200);
+    site.set_status(200);
+    expect_few_messages(&receiver, "up", 200);
+}
+
+/// Checks that at most ten short messages report the state of all the sites.
+fn expect_few_messages(receiver: &Receiver, state: &str, site_count: usize) {
+    let mut sites = 0;
+    let mut messages = 0;
+    while sites < site_count {
+        let message: serde_json::Value = receiver.next().parse().unwrap();
+        assert_eq!(message["state"], state);
+        assert!(
+            message["text"].as_str().unwrap().lines().count() <= MAX_MESSAGE_LINES,
+            "{message}"
+        );
+        sites += message["sites"].as_array().unwrap().len();
+        messages += 1;
     }
+    assert_eq!(sites, site_count);
+    assert!(messages <= 10, "{messages} messages");
 }
 
 #[test]
@@ -270,16 +293,19 @@ fn two_programs_in_one_folder_take_no_alerts_from_each_other() {
 fn a_test_message_reaches_each_service_in_its_format_and_a_failure_is_named() {
     let receiver = Receiver::start();
     let program = Program::prepare("");
-    for (prefix, body) in [
-        ("ntfy+", "This is a test of the alerts of <A>"),
-        ("slack+", r#"{"text":"This is a test of the alerts of &lt;A&gt;"}"#),
-        ("discord+", r#""content":"This is a test"#),
-        ("", r#""state":"test""#),
-    ] {
+    let send_test = |prefix: &str| {
         program.configure(&format!("title = '<A>'\nreceivers = ['{prefix}{}']", receiver.url));
-        assert!(program.run(&["--test-alerts", "sites.toml"]).status.success());
-        assert_eq!(receiver.expect(body).starts_with('{'), prefix != "ntfy+");
-    }
+        let output = program.run(&["--test-alerts", "sites.toml"]);
+        assert!(output.status.success(), "{output:?}");
+        receiver.next()
+    };
+    let send_json_test = |prefix: &str| send_test(prefix).parse::<serde_json::Value>().unwrap();
+
+    let text = "This is a test of the alerts of <A>";
+    assert_eq!(send_test("ntfy+"), text);
+    assert_eq!(send_json_test("slack+")["text"], "This is a test of the alerts of &lt;A&gt;");
+    assert_eq!(send_json_test("discord+")["content"], text);
+    assert_eq!(send_json_test("")["state"], "test");
 
     receiver.set_status(404);
     let output = program.run(&["--test-alerts", "sites.toml"]);

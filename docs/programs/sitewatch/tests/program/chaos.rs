@@ -15,6 +15,9 @@ use crate::servers::{Receiver, Site};
 const SITES: usize = 4;
 /// The number of consecutive failed checks after which a site counts as down.
 const FAILURES: usize = 2;
+/// After this many requests, the program has recorded a change of state. Besides the failures, one
+/// request may come from a killed process, and a last one shows that the others are recorded.
+const REQUESTS_UNTIL_NOTICED: usize = FAILURES + 2;
 const HEARTBEAT: &str = "0123456789abcdef";
 /// The file that takes up all free space while the disk is full.
 const FILLER: &str = "filler";
@@ -26,16 +29,21 @@ const HOUR: i64 = 3600;
 struct Chaos {
     program: Program,
     receiver: Receiver,
-    sites: Vec<Site>,
-    /// For each site, the states that the receiver was told, without direct repetitions.
-    told: Vec<Vec<String>>,
-    /// For each site, the states that it really had.
-    expected: Vec<Vec<String>>,
+    sites: Vec<Subject>,
     restarts: usize,
     full_disks: usize,
     clock_jumps: usize,
     /// The number of alerts that repeated the previous one about their site.
     repetitions: usize,
+}
+
+/// A monitored site, with the sequence of its states.
+struct Subject {
+    server: Site,
+    /// The states that it really had.
+    expected: Vec<String>,
+    /// The states that the receiver was told, without direct repetitions.
+    told: Vec<String>,
 }
 
 #[test]
@@ -46,8 +54,8 @@ fn every_incident_and_its_end_is_reported_in_order_under_chaos() {
     let mut chaos = Chaos::start();
     while start.elapsed() < duration {
         let chosen: Vec<usize> = (0..SITES).filter(|_| fastrand::bool()).collect();
-        chaos.change(&chosen, "down");
-        chaos.change(&chosen, "up");
+        chaos.change(&chosen, 503, "down");
+        chaos.change(&chosen, 200, "up");
         if fastrand::u8(..3) == 0 {
             chaos.check_alerts();
         }
@@ -59,10 +67,12 @@ fn every_incident_and_its_end_is_reported_in_order_under_chaos() {
 impl Chaos {
     fn start() -> Self {
         let receiver = Receiver::start();
-        let sites: Vec<Site> = (0..SITES).map(|_| Site::start()).collect();
+        let start_site =
+            |_| Subject { server: Site::start(), expected: Vec::new(), told: Vec::new() };
+        let sites: Vec<Subject> = (0..SITES).map(start_site).collect();
         let mut config = receiver.config() + "group = 0.3\n";
         for (index, site) in sites.iter().enumerate() {
-            let url = &site.url;
+            let url = &site.server.url;
             config += &format!(
                 "[[site]]\nname = '{index}'\nurl = '{url}'\nevery = 0.5\nfailures = {FAILURES}\n"
             );
@@ -80,8 +90,6 @@ impl Chaos {
             program,
             receiver,
             sites,
-            told: vec![Vec::new(); SITES],
-            expected: vec![Vec::new(); SITES],
             restarts: 0,
             full_disks: 0,
             clock_jumps: 0,
@@ -89,23 +97,26 @@ impl Chaos {
         }
     }
 
-    /// Changes the state of some sites, and keeps it until the program must have noticed.
-    fn change(&mut self, chosen: &[usize], state: &str) {
+    /// Makes some sites answer with an HTTP status, which the program must report as `state`.
+    fn change(&mut self, chosen: &[usize], status: u16, state: &str) {
         for &index in chosen {
-            self.sites[index].set_status(if state == "up" { 200 } else { 503 });
-            self.expected[index].push(state.to_owned());
+            let site = &mut self.sites[index];
+            site.server.set_status(status);
+            site.expected.push(state.to_owned());
         }
         for _ in 0..fastrand::u8(1..4) {
             pause(fastrand::u64(..1_200));
             self.inject_fault();
         }
-        // One request may be from a killed process, and the last shows that the rest are recorded.
-        let targets: Vec<usize> =
-            self.sites.iter().map(|site| site.requests() + FAILURES + 2).collect();
-        let reached =
-            || self.sites.iter().zip(&targets).all(|(site, target)| site.requests() >= *target);
-        assert!(eventually(reached), "the checks have stopped:\n{}", self.program.log());
+        self.wait_until_noticed();
         self.program.request("POST", &format!("/heartbeat/{HEARTBEAT}"));
+    }
+
+    fn wait_until_noticed(&self) {
+        let requests = || self.sites.iter().map(|site| site.server.requests());
+        let targets: Vec<usize> = requests().map(|count| count + REQUESTS_UNTIL_NOTICED).collect();
+        let reached = || requests().zip(&targets).all(|(count, target)| count >= *target);
+        assert!(eventually(reached), "the checks have stopped:\n{}", self.program.log());
     }
 
     fn inject_fault(&mut self) {
@@ -148,14 +159,17 @@ impl Chaos {
             let state = message["state"].as_str().unwrap().to_owned();
             for site in message["sites"].as_array().unwrap() {
                 let index: usize = site.as_str().unwrap().parse().expect("a false alarm");
-                if self.told[index].last() == Some(&state) {
+                let told = &mut self.sites[index].told;
+                if told.last() == Some(&state) {
                     self.repetitions += 1;
                 } else {
-                    self.told[index].push(state.clone());
+                    told.push(state.clone());
                 }
             }
         }
-        assert_eq!(self.told, self.expected, "{}", self.program.log());
+        for (index, site) in self.sites.iter().enumerate() {
+            assert_eq!(site.told, site.expected, "site {index}:\n{}", self.program.log());
+        }
     }
 
     /// Checks that the program recovers and that its history is intact, and prints the totals.
@@ -168,15 +182,17 @@ impl Chaos {
         let mut database = Database::open(&self.program.store_url());
         assert_eq!(database.run("PRAGMA integrity_check"), ["ok"]);
         for incident in database.records("%", "incident") {
-            assert!(incident["duration"].as_i64() < Some(MAX_INCIDENT_MILLISECONDS), "{incident}");
+            let duration = incident["duration"].as_i64().unwrap();
+            assert!(duration < MAX_INCIDENT_MILLISECONDS, "{incident}");
         }
 
         let log = self.program.log();
         assert!(!log.contains("panicked"), "{log}");
+        // The disk may be freed before the next write, so only several full disks must cause a failure.
         let has_failed_to_write = log.contains("cannot write the history");
         assert!(has_failed_to_write || self.full_disks < 5, "the disk was never really full");
 
-        let alerts: usize = self.expected.iter().map(Vec::len).sum();
+        let alerts: usize = self.sites.iter().map(|site| site.expected.len()).sum();
         println!(
             "COUNT sitewatch: {alerts} alerts in order ({} repeated), across {} restarts, {} full \
              disks and {} clock jumps",

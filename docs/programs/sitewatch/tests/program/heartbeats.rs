@@ -2,6 +2,8 @@
 //!
 //! The `value` of a stored check is the number of seconds since the last heartbeat.
 
+use serde_json::Value;
+
 use crate::harness::{Database, Program, eventually, pause};
 use crate::servers::Receiver;
 
@@ -39,7 +41,7 @@ fn restarts_do_not_postpone_the_alarm() {
 #[test]
 fn a_heartbeat_is_acknowledged_only_when_it_is_stored() {
     let mut program = Program::start(&config(1_000));
-    assert!(eventually(|| last_check(&program)["value"].as_f64() > Some(0.5)));
+    wait_for_check(&program, |check| silence(check) > 0.5);
     program.break_disk(true);
     assert!(program.request("POST", PATH).contains("503 Service Unavailable"));
 
@@ -47,8 +49,9 @@ fn a_heartbeat_is_acknowledged_only_when_it_is_stored() {
     assert!(eventually(|| program.request("POST", PATH).contains("200 OK")));
     program.kill();
     let checks = stored_checks(&program);
-    // The silence was zero at the start, and again after the acknowledged heartbeat.
-    assert!(checks.iter().filter(|check| check["value"] == 0.0).count() >= 2, "{checks:?}");
+    // Only a heartbeat has no silence. The refused one was written late, before the other.
+    let heartbeats = checks.iter().filter(|check| check["value"] == 0.0).count();
+    assert!(heartbeats >= 2, "{checks:?}");
 }
 
 #[test]
@@ -59,27 +62,42 @@ fn a_pause_of_the_program_is_not_blamed_on_the_job() {
     pause(8_500);
     let resumed = test_support::unix_time().as_millis() as i64;
     program.process().resume();
-    assert!(eventually(|| last_check(&program)["at"].as_i64() >= Some(resumed + 500)));
+    wait_for_check(&program, |check| time(check) >= resumed + 500);
 
     let mut checks = stored_checks(&program);
-    checks.retain(|check| check["at"].as_i64() >= Some(resumed));
-    let first = checks.iter().min_by_key(|check| check["number"].as_i64()).unwrap();
-    assert!(first["problem"].is_null() && first["value"].as_f64() < Some(8.0), "{first}");
+    checks.retain(|check| time(check) >= resumed);
+    let first = checks.iter().min_by_key(|check| number(check)).unwrap();
+    assert!(first["problem"].is_null(), "{first}");
+    assert!(silence(first) < 8.0, "{first}");
 }
 
 /// Returns the configuration of a job that may be silent for this many seconds.
-fn config(silence: u32) -> String {
+fn config(seconds: u32) -> String {
     format!(
-        "[[site]]\nname = 'Backup'\nheartbeat = '0123456789abcdef'\nsilence = {silence}\nevery = 0.2"
+        "[[site]]\nname = 'Backup'\nheartbeat = '0123456789abcdef'\nsilence = {seconds}\nevery = 0.2"
     )
 }
 
-fn stored_checks(program: &Program) -> Vec<serde_json::Value> {
+fn stored_checks(program: &Program) -> Vec<Value> {
     Database::open(&program.store_url()).records("Backup%", "check")
 }
 
-/// Returns the latest stored check, or `null` if there is none yet.
-fn last_check(program: &Program) -> serde_json::Value {
-    let checks = stored_checks(program);
-    checks.into_iter().max_by_key(|check| check["number"].as_i64()).unwrap_or_default()
+/// Waits until the latest stored check meets a condition.
+#[track_caller]
+fn wait_for_check(program: &Program, condition: impl Fn(&Value) -> bool) {
+    let latest = || stored_checks(program).into_iter().max_by_key(number);
+    assert!(eventually(|| latest().is_some_and(|check| condition(&check))));
+}
+
+fn number(check: &Value) -> i64 {
+    check["number"].as_i64().unwrap()
+}
+
+/// Returns the time of a check, in milliseconds since 1970.
+fn time(check: &Value) -> i64 {
+    check["at"].as_i64().unwrap()
+}
+
+fn silence(check: &Value) -> f64 {
+    check["value"].as_f64().unwrap()
 }

@@ -44,15 +44,22 @@ fn what_was_shown_survives_a_kill() {
     });
     let mut program = Program::prepare(&site_config("Shop", &format!("http://{address}")));
     for round in 0..8 {
+        let log_start = program.log().len();
         program.restart();
         // The kill follows the second, third or fourth status that the page shows.
         let skipped = 1 + round % 3;
         let shown = program.events().filter_map(|event| shown_status(&event)).nth(skipped).unwrap();
-        let has_timed_out = program.log().contains("cannot write the history");
         program.kill();
+
+        // The guarantee has one exception: if a write fails or times out, as it can on an
+        // overloaded machine, the program logs that and shows the result anyway.
+        if program.log()[log_start..].contains("cannot write the history") {
+            eprintln!("round {round} proves nothing, because a write failed");
+            continue;
+        }
         let stored = Database::open(&program.store_url()).records("Shop", "check");
         let is_stored = stored.iter().any(|check| check["problem"].to_string().contains(&shown));
-        assert!(is_stored || has_timed_out, "{shown} is not in {stored:?}");
+        assert!(is_stored, "{shown} is not in {stored:?}");
     }
 }
 
@@ -110,35 +117,57 @@ fn a_clock_that_was_wrong_leaves_no_site_down_forever() {
 #[test]
 fn values_are_downsampled_drawn_and_replaced_after_a_year() {
     let site = Site::start();
-    site.set_body("# HELP load x\nload{cpu=\"0\"} 1 1700000000\nload{cpu=\"1 }\"} 2\nload_5 99\n");
     let mut program = Program::prepare(&(site.config("Server") + "value = 'load'\nbelow = 50"));
     // Starting at noon keeps the end of an hour and of a day out of the test.
     let noon = DAY / 2 - unix_time().as_secs().cast_signed() % DAY;
     program.clock = Some(ClockShift::new(noon));
+
+    // Each step builds on the history that the earlier ones have left.
+    the_highest_sample_is_drawn(&site, &mut program);
+    a_value_above_the_limit_is_a_problem(&site, &program);
+    the_summaries_continue_after_a_restart(&site, &mut program);
+    program.shift_clock(noon + 300 * DAY);
+    the_first_day_is_only_in_the_yearly_chart(&mut program);
+    program.shift_clock(noon + 366 * DAY);
+    the_first_day_is_replaced(&site, &mut program);
+}
+
+fn the_highest_sample_is_drawn(site: &Site, program: &mut Program) {
+    site.set_body("# HELP load x\nload{cpu=\"0\"} 1 1700000000\nload{cpu=\"1 }\"} 2\nload_5 99\n");
     program.restart();
     program.wait_for("/charts/0/checks", "latest: 2<");
+}
+
+fn a_value_above_the_limit_is_a_problem(site: &Site, program: &Program) {
     site.set_body("load 70\n");
     program.wait_for("/", "load is not below 50");
+}
 
-    // The summaries continue after a restart.
+fn the_summaries_continue_after_a_restart(site: &Site, program: &mut Program) {
     site.set_body("load 6\n");
     program.restart();
     program.wait_for("/charts/0/checks", "latest: 6<");
     program.stop("TERM");
-    let mut database = Database::open(&program.store_url());
-    assert_summaries_match_checks(&mut database);
+    assert_summaries_match_checks(&mut Database::open(&program.store_url()));
+}
 
-    // After 300 days the first day is only in the yearly chart, and after a year it is replaced.
-    program.shift_clock(noon + 300 * DAY);
+fn the_first_day_is_only_in_the_yearly_chart(program: &mut Program) {
     program.restart();
     program.wait_for("/", "charts/0/year");
     assert!(program.get("/charts/0/year").contains("highest: 70<"));
     assert!(program.get("/charts/0/week").contains("highest: 6<"));
-    program.shift_clock(noon + 366 * DAY);
+}
+
+fn the_first_day_is_replaced(site: &Site, program: &mut Program) {
     program.wait_for("/charts/0/year", "highest: 6<");
     site.wait_for_requests(3);
     program.stop("TERM");
-    assert_eq!(database.records("Server%", "day").len(), 2, "the first day's row was not reused");
+    let days = Database::open(&program.store_url()).records("Server%", "day");
+    assert_eq!(
+        days.len(),
+        2,
+        "three days were monitored, and the third must reuse the first's row"
+    );
 }
 
 #[test]
@@ -203,7 +232,8 @@ fn assert_summaries_match_checks(database: &mut Database) {
     for kind in ["hour", "day"] {
         let summary = &database.records("Server%", kind)[0]["values"];
         assert_eq!([&summary["min"], &summary["max"]], [2.0, 70.0]);
-        if summary["count"].as_u64() <= Some(STORED_CHECKS) {
+        let count = summary["count"].as_u64().unwrap();
+        if count <= STORED_CHECKS {
             let mean = values.iter().sum::<f64>() / values.len() as f64;
             assert!((summary["mean"].as_f64().unwrap() - mean).abs() < 1e-9, "{summary}");
         }

@@ -27,6 +27,7 @@ fn outages_with_one_cause_are_listed_together_and_any_site_can_be_found() {
     let program = Program::start(&config);
     let page = program.wait_for("/", "12 of 30 sites are down");
     assert_eq!(page.matches("the connection was refused").count(), 1, "{page}");
+    // This finds Site 2, and Site 20 to Site 29.
     assert_eq!(program.get("/?find=SITE+2").matches("<details").count(), 11);
     assert!(program.get("/?site=29").contains("<h2>Site 29</h2>"));
 }
@@ -36,6 +37,7 @@ fn nothing_is_sent_about_a_site_that_has_not_changed() {
     let site = Site::start();
     let program = Program::start(&site.config("Shop"));
     program.wait_for("/", "100 % uptime");
+    // The first event holds the whole state, and the later ones only what has changed.
     let mut events = program.events().filter(|line| line.starts_with("data:")).skip(1);
     let with_card = events.by_ref().take(9).filter(|event| event.contains("<details")).count();
     // A new hour or day may begin meanwhile.

@@ -40,6 +40,7 @@ fn a_site_that_misbehaves_is_down_and_harms_no_other() {
         config += &format!("[[site]]\nname = '{index}'\nfailures = 1\n{settings}\n");
     }
     let program = Program::start(&config);
+    // The good site is number 0, and the bad ones follow.
     for (index, (_, problem)) in bad_sites.iter().enumerate() {
         program.wait_for(&format!("/?site={}", index + 1), problem);
     }
@@ -90,6 +91,8 @@ fn clients_that_send_no_request_are_disconnected() {
         let error = client.read_to_end(&mut Vec::new()).err().map(|error| error.kind());
         assert_ne!(error, Some(ErrorKind::WouldBlock), "the client is still connected");
     }
+
+    // A client that is still connected does not keep the program from stopping.
     let _idle = connect();
     program.stop("INT");
 }
