@@ -1,3 +1,8 @@
+//! Solves the exercise `counter`: a byte counter that threads share without a lock.
+//!
+//! `fetch_add` reads and writes the counter in one atomic step, so no other thread's update can
+//! fall between the two and be lost.
+
 use std::sync::atomic::{AtomicU64, Ordering};
 
 #[derive(Default)]

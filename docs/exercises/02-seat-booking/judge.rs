@@ -1,3 +1,9 @@
+//! Judges the exercise `seat-booking`: every free seat must be sold exactly once, even if two
+//! customers book at the same time.
+//!
+//! The runner compiles this file with the reader's `seat_booking.rs`. Each scenario runs under many
+//! thread schedules, and fails if one of them panics or deadlocks.
+
 use exercises::{Judge, role, together};
 
 use super::seat_booking::Cinema;
@@ -14,6 +20,7 @@ pub(crate) fn scenarios(judge: &mut Judge) {
             assert!(cinema.book().is_none(), "a third seat is sold afterwards");
         },
     );
+
     judge.check("Only seat 7 is free. Alice and Bob try to book at the same time.", || {
         let seats = book_together(&Cinema::new(vec![7]));
         assert!(seats.contains(&Some(7)), "one of them should get seat 7, but they get {seats:?}");
@@ -21,6 +28,7 @@ pub(crate) fn scenarios(judge: &mut Judge) {
     });
 }
 
+/// Lets Alice and Bob book at the same time, and returns their seats, which must differ.
 fn book_together(cinema: &Cinema) -> [Option<u32>; 2] {
     let seats = together([role("alice", || cinema.book()), role("bob", || cinema.book())]);
     if let [Some(first), Some(second)] = seats {

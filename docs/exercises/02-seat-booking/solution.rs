@@ -1,3 +1,8 @@
+//! Solves the exercise `seat-booking`: a cinema that sells each seat once.
+//!
+//! `pop` finds a free seat and removes it while the lock is held, so no other customer can take the
+//! seat between the check and the removal.
+
 use std::sync::Mutex;
 
 pub struct Cinema {

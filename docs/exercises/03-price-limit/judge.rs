@@ -1,3 +1,9 @@
+//! Judges the exercise `price-limit`: a customer must never pay more than their limit, and must be
+//! able to buy at any price within it.
+//!
+//! The runner compiles this file with the reader's `price_limit.rs`. Each scenario runs under many
+//! thread schedules, and fails if one of them panics or deadlocks.
+
 use exercises::{Judge, role, together};
 
 use super::price_limit::Shop;
@@ -13,6 +19,7 @@ pub(crate) fn scenarios(judge: &mut Judge) {
             );
         },
     );
+
     judge.check(
         "A customer buys with a limit of 12, while the owner raises the price from 10 to 12.",
         || {
@@ -23,6 +30,7 @@ pub(crate) fn scenarios(judge: &mut Judge) {
             );
         },
     );
+
     judge.check("The owner raises the price from 10 to 15. Customers come later.", || {
         let shop = Shop::new(10);
         shop.set_price(15);
@@ -31,6 +39,7 @@ pub(crate) fn scenarios(judge: &mut Judge) {
     });
 }
 
+/// Returns what a customer with a limit of 12 pays while the price changes from 10 to `new_price`.
 fn buy_during_change(new_price: u32) -> Option<u32> {
     let shop = Shop::new(10);
     let mut paid = None;

@@ -1,3 +1,8 @@
+//! Solves the exercise `price-limit`: a shop that never charges more than a customer's limit.
+//!
+//! `buy` reads the price once, so the price that it checks is the price that it charges, even if
+//! the owner changes it in the meantime.
+
 use std::sync::Mutex;
 
 pub struct Shop {

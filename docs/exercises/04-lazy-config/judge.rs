@@ -1,3 +1,9 @@
+//! Judges the exercise `lazy-config`: the file must be read only once, and every caller must get
+//! its text.
+//!
+//! The runner compiles this file with the reader's `lazy_config.rs`. Each scenario runs under many
+//! thread schedules, and fails if one of them panics or deadlocks.
+
 use exercises::{Judge, Tally, calm, role, take_time, together};
 
 use super::lazy_config::Config;
@@ -16,8 +22,10 @@ pub(crate) fn scenarios(judge: &mut Judge) {
                 });
                 assert!(text == "port = 80", "a caller gets {text:?} instead of the file's text");
             };
+
             together([role("worker-1", get), role("worker-2", get)]);
-            calm(get);
+            calm(get); // `calm` explores only one schedule of this call.
+
             assert!(reads.get() == 1, "the file is read {} times", reads.get());
         },
     );

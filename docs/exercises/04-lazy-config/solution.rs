@@ -1,3 +1,8 @@
+//! Solves the exercise `lazy-config`: a configuration that is read once, on first use.
+//!
+//! `OnceLock::get_or_init` runs the closure of one caller and blocks the others until the text is
+//! there.
+
 use std::sync::OnceLock;
 
 #[derive(Default)]

@@ -1,3 +1,9 @@
+//! Judges the exercise `bank-transfer`: concurrent transfers must finish with the right balances,
+//! and an auditor must never see money missing.
+//!
+//! The runner compiles this file with the reader's `bank_transfer.rs`. Each scenario runs under
+//! many thread schedules, and fails if one of them panics or deadlocks.
+
 use exercises::{Judge, role, together};
 
 use super::bank_transfer::Bank;
@@ -19,11 +25,13 @@ pub(crate) fn scenarios(judge: &mut Judge) {
             );
         },
     );
+
     judge.check(
         "Two accounts have 100 each. An auditor calls `balances` while Alice transfers 50 from \
          account 0 to account 1.",
         || audit(0, 1),
     );
+
     judge.check(
         "Two accounts have 100 each. An auditor calls `balances` while Alice transfers 50 from \
          account 1 to account 0.",
@@ -31,6 +39,7 @@ pub(crate) fn scenarios(judge: &mut Judge) {
     );
 }
 
+/// Checks that the balances add up at any moment during a transfer.
 fn audit(from: usize, to: usize) {
     let bank = Bank::new(vec![100, 100]);
     let mut seen = Vec::new();

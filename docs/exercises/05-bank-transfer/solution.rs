@@ -1,3 +1,9 @@
+//! Solves the exercise `bank-transfer`: transfers between accounts that each have their own lock.
+//!
+//! `transfer` and `balances` both lock accounts in ascending order, so threads cannot wait for each
+//! other in a cycle. A transfer holds both locks while it moves the money, so it is never seen half
+//! done.
+
 use std::sync::Mutex;
 
 pub struct Bank {

@@ -1,3 +1,8 @@
+//! Solves the exercise `slow-payment`: a ticket shop in which payments run concurrently.
+//!
+//! `sell` reserves a ticket under the lock, so it cannot be sold twice. The slow payment runs
+//! without the lock, and the ticket is put back if the payment is declined.
+
 use std::sync::Mutex;
 
 pub struct Shop {

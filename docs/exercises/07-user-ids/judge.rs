@@ -1,3 +1,9 @@
+//! Judges the exercise `user-ids`: `id` must return, with the same ID for the same name and
+//! different IDs for different names.
+//!
+//! The runner compiles this file with the reader's `user_ids.rs`. Each scenario runs under many
+//! thread schedules, and fails if one of them panics or deadlocks.
+
 use exercises::{Judge, note, role, together};
 
 use super::user_ids::Registry;
@@ -9,6 +15,7 @@ pub(crate) fn scenarios(judge: &mut Judge) {
         let second = registry.id("ada");
         assert!(first == second, "the name first gets {first} and then {second}");
     });
+
     judge.check("Two workers ask for the ID of the same new name at the same time.", || {
         let registry = Registry::default();
         let ask = || {
@@ -21,6 +28,7 @@ pub(crate) fn scenarios(judge: &mut Judge) {
         assert!(registry.id("ada") == first, "the name gets another ID afterwards");
         assert!(registry.id("grace") != first, "the next name gets the same ID");
     });
+
     judge.check("Two workers ask for the IDs of two different new names at the same time.", || {
         let registry = Registry::default();
         let [first, second] = together([

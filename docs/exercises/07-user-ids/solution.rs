@@ -1,3 +1,8 @@
+//! Solves the exercise `user-ids`: a registry that gives each name a unique ID.
+//!
+//! `id` releases the read lock before it takes the write lock, so it cannot deadlock with itself.
+//! It then looks the name up again, so two threads that both missed it get the same ID.
+
 use std::collections::HashMap;
 use std::sync::RwLock;
 

@@ -1,4 +1,12 @@
+//! Judges the exercise `idle-worker`: a slow job must not hold up the others, at most two jobs may
+//! run at once, and `run_all` must wait for all of them.
+//!
+//! The runner compiles this file with the reader's `idle_worker.rs`. Each scenario runs under many
+//! thread schedules, and fails if one of them panics or deadlocks.
+
 use std::sync::Arc;
+use std::thread;
+use std::time::Duration;
 
 use exercises::{Judge, Signal, Tally};
 
@@ -12,24 +20,30 @@ pub(crate) fn scenarios(judge: &mut Judge) {
         || {
             let others_are_done = Signal::default();
             let started = Tally::default();
-            run_three(move || match started.increment() {
-                1 => others_are_done.wait("in its job, which ends after the other two"),
-                2 => {}
-                _ => others_are_done.set(),
+            run_three(move || {
+                let position = started.increment();
+                match position {
+                    1 => others_are_done.wait("in its job, which ends after the other two"),
+                    2 => {}
+                    _ => others_are_done.set(),
+                }
             });
         },
     );
+
     judge.preemptions = 1;
     judge.check("There are three jobs, and each takes a second.", || {
         let running = Tally::default();
         run_three(move || {
-            assert!(running.increment() <= 2, "three jobs run at once, but only two may");
-            std::thread::sleep(std::time::Duration::from_secs(1));
+            let now_running = running.increment();
+            assert!(now_running <= 2, "three jobs run at once, but only two may");
+            thread::sleep(Duration::from_secs(1));
             running.decrement();
         });
     });
 }
 
+/// Passes three copies of `job` to `run_all`, and checks that all have finished when it returns.
 fn run_three(job: impl Fn() + Send + Sync + 'static) {
     let job = Arc::new(job);
     let finished = Arc::new(Tally::default());
@@ -42,6 +56,8 @@ fn run_three(job: impl Fn() + Send + Sync + 'static) {
             finished.increment();
         }));
     }
+
     run_all(jobs);
+
     assert!(finished.get() == 3, "`run_all` returns after {} of 3 jobs", finished.get());
 }

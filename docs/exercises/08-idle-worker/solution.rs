@@ -1,3 +1,8 @@
+//! Solves the exercise `idle-worker`: two workers that run jobs from a shared queue.
+//!
+//! A worker takes its next job in a statement of its own, which releases the lock before the job
+//! runs. The other worker can therefore take a job in the meantime.
+
 use std::collections::VecDeque;
 use std::sync::Mutex;
 use std::thread;

@@ -1,3 +1,9 @@
+//! Judges the exercise `bakery`: a customer must get a loaf, whether it is baked before or during
+//! the call of `buy`.
+//!
+//! The runner compiles this file with the reader's `bakery.rs`. Each scenario runs under many
+//! thread schedules, and fails if one of them panics or deadlocks.
+
 use exercises::{Judge, role, together};
 
 use super::bakery::Bakery;
@@ -7,14 +13,19 @@ pub(crate) fn scenarios(judge: &mut Judge) {
         let bakery = Bakery::default();
         together([
             role("customer", || {
-                assert!(bakery.buy() == "rye", "the customer does not get the loaf");
+                let loaf = bakery.buy();
+                assert!(loaf == "rye", "the customer does not get the loaf");
             }),
             role("baker", || bakery.bake("rye".to_owned())),
         ]);
     });
+
     judge.check("The baker bakes two loaves. A customer comes later and buys both.", || {
         let bakery = Bakery::default();
-        together([role("baker", || ["rye", "wheat"].map(|loaf| bakery.bake(loaf.to_owned())))]);
+        together([role("baker", || {
+            bakery.bake("rye".to_owned());
+            bakery.bake("wheat".to_owned());
+        })]);
         let [mut loaves] = together([role("customer", || [bakery.buy(), bakery.buy()])]);
         loaves.sort();
         assert!(loaves == ["rye", "wheat"], "the customer gets {loaves:?}");

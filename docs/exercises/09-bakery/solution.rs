@@ -1,3 +1,8 @@
+//! Solves the exercise `bakery`: a bakery whose customers wait for bread.
+//!
+//! `buy` holds the lock from checking the shelf until `wait` releases it. The baker cannot add a
+//! loaf in between, so the wakeup cannot be lost.
+
 use std::sync::{Condvar, Mutex};
 
 #[derive(Default)]

@@ -1,3 +1,9 @@
+//! Judges the exercise `two-customers`: if enough loaves are baked, every customer must get one,
+//! and no loaf may be sold twice.
+//!
+//! The runner compiles this file with the reader's `two_customers.rs`. Each scenario runs under
+//! many thread schedules, and fails if one of them panics or deadlocks.
+
 use exercises::{Judge, note, role, together};
 
 use super::two_customers::Bakery;
@@ -24,14 +30,25 @@ pub(crate) fn scenarios(judge: &mut Judge) {
         loaves.sort();
         assert!(loaves == ["rye", "wheat"], "the customers get {loaves:?}");
     });
+
     judge.preemptions = 1;
     judge.check("Alice buys one loaf and Bob buys two, while the baker bakes three.", || {
         let bakery = Bakery::default();
-        let buy = || assert!(bakery.buy() == "rye", "a customer does not get a loaf");
+        let buy = || {
+            let loaf = bakery.buy();
+            assert!(loaf == "rye", "a customer does not get a loaf");
+        };
         together([
             role("alice", buy),
-            role("baker", || (0..3).for_each(|_| bakery.bake("rye".to_owned()))),
-            role("bob", || (0..2).for_each(|_| buy())),
+            role("baker", || {
+                for _ in 0..3 {
+                    bakery.bake("rye".to_owned());
+                }
+            }),
+            role("bob", || {
+                buy();
+                buy();
+            }),
         ]);
     });
 }

@@ -1,3 +1,8 @@
+//! Solves the exercise `two-customers`: a bakery with several waiting customers.
+//!
+//! Another customer can take the loaf before a woken one has the lock again. `buy` therefore checks
+//! the shelf after every wakeup, which also covers spurious wakeups.
+
 use std::sync::{Condvar, Mutex};
 
 #[derive(Default)]

@@ -1,3 +1,8 @@
+//! Solves the exercise `start-gate`: a gate at which requests wait until the server has started.
+//!
+//! Opening the gate lets every waiter continue, so `open` wakes them all with `notify_all`. A
+//! request that arrives later sees the flag and does not wait.
+
 use std::sync::{Condvar, Mutex};
 
 #[derive(Default)]

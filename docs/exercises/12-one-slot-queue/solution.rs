@@ -1,3 +1,8 @@
+//! Solves the exercise `one-slot-queue`: a blocking queue with a capacity of one item.
+//!
+//! Producers and consumers wait on separate condition variables, so `notify_one` always wakes the
+//! kind of thread that can use the change.
+
 use std::sync::{Condvar, Mutex};
 
 #[derive(Default)]

@@ -1,22 +1,30 @@
+//! Judges the exercise `barrier`: no worker may leave a round before all have finished it, and the
+//! barrier must work again in the next round.
+//!
+//! The runner compiles this file with the reader's `barrier.rs`. Each scenario runs under many
+//! thread schedules, and fails if one of them panics or deadlocks.
+
 use exercises::{Judge, Tally, note, role, together};
 
 use super::barrier::Barrier;
 
 pub(crate) fn scenarios(judge: &mut Judge) {
     judge.check("Two workers run two rounds, and call `wait` after each.", || {
-        run(["worker-1", "worker-2"]);
+        run_two_rounds(["worker-1", "worker-2"]);
     });
+
     judge.preemptions = 1;
     judge.check("Three workers run two rounds, and call `wait` after each.", || {
-        run(["worker-1", "worker-2", "worker-3"]);
+        run_two_rounds(["worker-1", "worker-2", "worker-3"]);
     });
 }
 
-fn run<const N: usize>(workers: [&str; N]) {
+/// Starts a thread for each name. After each `wait`, all of them must have finished that round.
+fn run_two_rounds<const N: usize>(workers: [&str; N]) {
     let barrier = Barrier::new(N);
-    let arrivals = [Tally::default(), Tally::default()];
+    let arrivals_per_round = [Tally::default(), Tally::default()];
     let work = || {
-        for (round, arrivals) in (1..).zip(&arrivals) {
+        for (round, arrivals) in (1..).zip(&arrivals_per_round) {
             note!("finishes round {round}");
             arrivals.increment();
             barrier.wait();

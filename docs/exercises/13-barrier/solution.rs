@@ -1,3 +1,8 @@
+//! Solves the exercise `barrier`: a barrier that can be reused.
+//!
+//! A worker waits for the round number to change. Unlike the count of arrivals, that number never
+//! returns to an earlier value, so a slow waiter cannot miss the end of its round.
+
 use std::sync::{Condvar, Mutex};
 
 pub struct Barrier {

@@ -1,3 +1,9 @@
+//! Judges the exercise `word-count`: `count_words` must return the total number of words, even if
+//! there are no texts.
+//!
+//! The runner compiles this file with the reader's `word_count.rs`. Each scenario runs under many
+//! thread schedules, and fails if one of them panics or deadlocks.
+
 use exercises::Judge;
 
 use super::word_count::count_words;
@@ -8,6 +14,7 @@ pub(crate) fn scenarios(judge: &mut Judge) {
         let total = count_words(vec!["to be".to_owned(), "or not to".to_owned()]);
         assert!(total == 5, "it counts {total} words");
     });
+
     judge.check("There are no texts.", || {
         let total = count_words(Vec::new());
         assert!(total == 0, "it counts {total} words");

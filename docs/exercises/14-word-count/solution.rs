@@ -1,3 +1,8 @@
+//! Solves the exercise `word-count`: counting words with one thread per text.
+//!
+//! The receiving loop ends when every sender has been dropped. Each worker drops its clone when it
+//! finishes, and `count_words` drops the original before it starts to receive.
+
 use std::sync::mpsc;
 use std::thread;
 

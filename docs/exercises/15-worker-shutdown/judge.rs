@@ -1,3 +1,9 @@
+//! Judges the exercise `worker-shutdown`: `shut_down` must return, but only after every submitted
+//! job has run.
+//!
+//! The runner compiles this file with the reader's `worker_shutdown.rs`. Each scenario runs under
+//! many thread schedules, and fails if one of them panics or deadlocks.
+
 use std::sync::Arc;
 
 use exercises::{Judge, Tally, take_time};
@@ -16,7 +22,9 @@ pub(crate) fn scenarios(judge: &mut Judge) {
                 finished.increment();
             }));
         }
+
         worker.shut_down();
+
         assert!(finished.get() == 2, "`shut_down` returns after {} of 2 jobs", finished.get());
     });
 }

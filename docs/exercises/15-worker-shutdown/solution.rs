@@ -1,3 +1,9 @@
+//! Solves the exercise `worker-shutdown`: a background worker that finishes its jobs and then
+//! exits.
+//!
+//! `shut_down` drops the sender before it joins the thread. That closes the channel, so the
+//! worker's loop ends after the last queued job.
+
 use std::sync::mpsc::{self, Sender};
 use std::thread::{self, JoinHandle};
 

@@ -1,3 +1,8 @@
+//! Solves the exercise `thumbnails`: a pipeline of three threads and two bounded channels.
+//!
+//! A separate thread sends the photos, so the caller is free to receive thumbnails from the start.
+//! No thread waits for one that is waiting for it, so a full channel is only backpressure.
+
 use std::sync::mpsc;
 use std::thread;
 

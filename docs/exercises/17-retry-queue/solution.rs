@@ -1,3 +1,8 @@
+//! Solves the exercise `retry-queue`: a worker that retries each email until it is sent.
+//!
+//! The worker retries in a loop instead of sending to its own queue. It therefore never blocks on a
+//! queue that only it can drain, and it holds no sender that would keep the channel open.
+
 use std::sync::mpsc;
 use std::thread;
 

@@ -1,3 +1,9 @@
+//! Judges the exercise `log-writer`: every line must have been written, in order, by the time
+//! `close` returns.
+//!
+//! The runner compiles this file with the reader's `log_writer.rs`. Each scenario runs under many
+//! thread schedules, and fails if one of them panics or deadlocks.
+
 use std::sync::Arc;
 
 use exercises::{Judge, Tally, take_time};
@@ -11,11 +17,14 @@ pub(crate) fn scenarios(judge: &mut Judge) {
         let count = Arc::clone(&written);
         let logger = Logger::start(move |line| {
             take_time();
-            assert!(line == format!("line {}", count.increment()), "{line} is out of order");
+            let number = count.increment();
+            assert!(line == format!("line {number}"), "{line} is out of order");
         });
+
         logger.log("line 1".to_owned());
         logger.log("line 2".to_owned());
         logger.close();
+
         assert!(written.get() == 2, "{} of 2 lines are written", written.get());
     });
 }

@@ -1,3 +1,8 @@
+//! Solves the exercise `log-writer`: a logger that writes every line before it shuts down.
+//!
+//! Closing the channel is the only stop signal. The receiver sees it only after all queued lines,
+//! so it cannot overtake them as a separate flag could.
+
 use std::sync::mpsc::{self, Sender};
 use std::thread::{self, JoinHandle};
 

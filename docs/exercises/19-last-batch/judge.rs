@@ -1,3 +1,9 @@
+//! Judges the exercise `last-batch`: every row must be saved, a full batch must be saved without
+//! delay, and no batch may be empty.
+//!
+//! The runner compiles this file with the reader's `last_batch.rs`. Each scenario runs under many
+//! thread schedules, and fails if one of them panics or deadlocks.
+
 use std::sync::mpsc;
 
 use exercises::{Judge, Signal, note, role, together};
@@ -12,12 +18,15 @@ pub(crate) fn scenarios(judge: &mut Judge) {
             assert!(batches == [&[1, 2, 3][..], &[4]], "the saved batches are {batches:?}");
         },
     );
+
     judge.check("An importer sends the rows 1 to 3.", || {
         let batches = import(&[]);
         assert!(batches == [[1, 2, 3]], "the saved batches are {batches:?}");
     });
 }
 
+/// Sends the rows 1 to 3, waits until a batch is saved, and then sends `later_rows`. Returns all
+/// saved batches.
 fn import(later_rows: &[u32]) -> Vec<Vec<u32>> {
     let (sender, receiver) = mpsc::channel();
     let saved = Signal::default();
@@ -29,7 +38,9 @@ fn import(later_rows: &[u32]) -> Vec<Vec<u32>> {
     };
     together([
         role("importer", || {
-            (1..=3).for_each(|row| sender.send(row).unwrap());
+            for row in 1..=3 {
+                sender.send(row).unwrap();
+            }
             saved.wait("for the first batch");
             for row in later_rows {
                 sender.send(*row).unwrap();

@@ -1,3 +1,8 @@
+//! Solves the exercise `last-batch`: saving rows in batches of three.
+//!
+//! The loop saves each batch as soon as it is full. When the channel closes, the remaining rows can
+//! never fill a batch, so they are saved as a smaller one.
+
 use std::mem;
 use std::sync::mpsc::Receiver;
 

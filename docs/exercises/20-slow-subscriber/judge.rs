@@ -1,8 +1,17 @@
+//! Judges the exercise `slow-subscriber`: a subscriber that keeps up must get every price, while
+//! one that stalls or leaves must neither block the feed nor use unbounded memory.
+//!
+//! The runner compiles this file with the reader's `slow_subscriber.rs`. Each scenario runs under
+//! many thread schedules, and fails if one of them panics or deadlocks.
+
 use std::sync::mpsc;
 
 use exercises::{Judge, calm, note, role, together};
 
 use super::slow_subscriber::Feed;
+
+/// More prices than a feed may keep for a subscriber that does not read.
+const MANY_PRICES: u32 = 200;
 
 pub(crate) fn scenarios(judge: &mut Judge) {
     judge.check(
@@ -10,11 +19,14 @@ pub(crate) fn scenarios(judge: &mut Judge) {
          price before the next is published.",
         || publish(3),
     );
+
     judge.preemptions = 0;
     judge.check(
         "200 prices are published. The first subscriber never reads, and the second keeps up.",
-        || calm(|| publish(200)),
+        // `calm` explores only one schedule, which keeps this long scenario fast.
+        || calm(|| publish(MANY_PRICES)),
     );
+
     judge.check(
         "The first subscriber has dropped its receiver. Then a price is published.",
         || {
@@ -27,11 +39,14 @@ pub(crate) fn scenarios(judge: &mut Judge) {
     );
 }
 
+/// Publishes the prices from 1 to `prices` to two subscribers. One never reads, and the other
+/// confirms each price before the next is published.
 fn publish(prices: u32) {
     let mut feed = Feed::default();
     let stalled = feed.subscribe();
     let active = feed.subscribe();
     let (confirm, confirmations) = mpsc::channel();
+
     together([
         role("publisher", move || {
             for price in 1..=prices {
@@ -47,6 +62,10 @@ fn publish(prices: u32) {
             }
         }),
     ]);
+
     let queued = stalled.try_iter().count();
-    assert!(queued < 200, "all {queued} prices are kept in memory for the first subscriber");
+    assert!(
+        queued < MANY_PRICES as usize,
+        "all {queued} prices are kept in memory for the first subscriber"
+    );
 }

@@ -1,3 +1,8 @@
+//! Solves the exercise `slow-subscriber`: a price feed that disconnects slow subscribers.
+//!
+//! `try_send` never blocks, so no subscriber can hold up the others, and the bounded channels limit
+//! the memory. A removed subscriber sees its channel close, and so knows that it has missed prices.
+
 use std::sync::mpsc::{self, Receiver, SyncSender};
 
 #[derive(Default)]

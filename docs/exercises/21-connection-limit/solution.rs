@@ -1,3 +1,9 @@
+//! Solves the exercise `connection-limit`: a limit on concurrent requests that never leaks a
+//! connection.
+//!
+//! A guard releases the connection in its `Drop`, which runs whether the request succeeds, returns
+//! an error or panics.
+
 use std::sync::{Condvar, Mutex};
 
 pub struct Limit {

@@ -1,9 +1,18 @@
+//! Judges the exercise `rate-limit`: a request must be allowed exactly if fewer than two were
+//! allowed in the last minute.
+//!
+//! The runner compiles this file with the reader's `rate_limit.rs`. Each scenario runs under many
+//! thread schedules, and fails if one of them panics or deadlocks.
+
 use std::thread;
 use std::time::Duration;
 
 use exercises::{Judge, calm, note, role, together};
 
 use super::rate_limit::RateLimiter;
+
+const LIMIT: usize = 2;
+const WINDOW_SECONDS: u64 = 60;
 
 pub(crate) fn scenarios(judge: &mut Judge) {
     judge.check(
@@ -12,9 +21,11 @@ pub(crate) fn scenarios(judge: &mut Judge) {
             requests_at(&[59, 59, 61, 61]);
         },
     );
+
     judge.check("Requests come at irregular times.", || {
         requests_at(&[1, 50, 55, 62, 63, 100, 111, 112, 300, 300, 300]);
     });
+
     judge.check("One request has been allowed. Then two workers ask at the same time.", || {
         let limiter = RateLimiter::start();
         assert!(calm(|| limiter.allow()), "the first request is refused");
@@ -25,6 +36,7 @@ pub(crate) fn scenarios(judge: &mut Judge) {
     });
 }
 
+/// Makes a request at each of these simulated times since the start, and checks every answer.
 fn requests_at(seconds: &[u64]) {
     let limiter = RateLimiter::start();
     let mut allowed = Vec::new();
@@ -32,14 +44,17 @@ fn requests_at(seconds: &[u64]) {
     for &now in seconds {
         thread::sleep(Duration::from_secs(now - before));
         before = now;
-        allowed.retain(|earlier| now - earlier < 60);
+        allowed.retain(|earlier| now - earlier < WINDOW_SECONDS);
+
         let is_allowed = limiter.allow();
         let answer = if is_allowed { "allowed" } else { "refused" };
         note!("the request at {now} s is {answer}");
         assert!(
-            is_allowed == (allowed.len() < 2),
+            is_allowed == (allowed.len() < LIMIT),
             "it is {answer}, although the last minute has requests at {allowed:?}"
         );
-        allowed.extend(is_allowed.then_some(now));
+        if is_allowed {
+            allowed.push(now);
+        }
     }
 }

@@ -1,3 +1,8 @@
+//! Solves the exercise `rate-limit`: a rate limiter with a sliding window.
+//!
+//! It remembers when each request of the last minute was allowed, so there is no window boundary at
+//! which a count is reset. Checking and recording happen under one lock.
+
 use std::collections::VecDeque;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};

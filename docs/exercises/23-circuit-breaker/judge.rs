@@ -1,3 +1,9 @@
+//! Judges the exercise `circuit-breaker`: a minute after a failure, exactly one caller must be
+//! allowed a trial call, and a trial that never reports back must not block calls forever.
+//!
+//! The runner compiles this file with the reader's `circuit_breaker.rs`. Each scenario runs under
+//! many thread schedules, and fails if one of them panics or deadlocks.
+
 use std::thread;
 use std::time::Duration;
 
@@ -16,6 +22,7 @@ pub(crate) fn scenarios(judge: &mut Judge) {
             assert!(alice != bob, "both may make the trial call");
         },
     );
+
     judge.check(
         "The first trial never reports its result. A minute later, a second one succeeds.",
         || {
@@ -29,6 +36,7 @@ pub(crate) fn scenarios(judge: &mut Judge) {
     );
 }
 
+/// Returns a breaker whose last call failed just over a minute ago.
 fn after_a_pause() -> Breaker {
     let breaker = Breaker::default();
     breaker.report_failure();
@@ -37,6 +45,8 @@ fn after_a_pause() -> Breaker {
     breaker
 }
 
+/// Advances the simulated time by 61 seconds, so that it does not matter whether a pause includes
+/// its last instant.
 fn a_minute_passes() {
     thread::sleep(Duration::from_secs(61));
     note!("a minute passes");

@@ -1,3 +1,8 @@
+//! Solves the exercise `circuit-breaker`: a circuit breaker that allows one trial call at a time.
+//!
+//! The caller that finds the pause over starts a new one under the same lock, so all others are
+//! refused. If the trial never reports its result, that pause ends too and allows the next trial.
+
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 

@@ -1,3 +1,9 @@
+//! Judges the exercise `stale-cache`: after an invalidation the cache must return the new price and
+//! keep it, and `invalidate` must not wait for a slow query.
+//!
+//! The runner compiles this file with the reader's `stale_cache.rs`. Each scenario runs under many
+//! thread schedules, and fails if one of them panics or deadlocks.
+
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use exercises::{Judge, Signal, note, role, together};
@@ -8,13 +14,15 @@ pub(crate) fn scenarios(judge: &mut Judge) {
     judge.check(
         "A customer asks for the price, while the owner changes it from 10 to 15. Afterwards, \
          `main` asks.",
-        || ask_during_change(false),
+        || ask_during_change(Owner::OnlyChanges),
     );
+
     judge.check(
         "As the owner changes the price from 10 to 15 and then asks for it, a customer asks \
          too. Afterwards, `main` asks.",
-        || ask_during_change(true),
+        || ask_during_change(Owner::ChangesAndAsks),
     );
+
     judge.check(
         "A customer's query is slow, and ends only after `invalidate` has returned.",
         || {
@@ -35,7 +43,15 @@ pub(crate) fn scenarios(judge: &mut Judge) {
     );
 }
 
-fn ask_during_change(owner_asks: bool) {
+/// What the owner does with the price.
+enum Owner {
+    OnlyChanges,
+    ChangesAndAsks,
+}
+
+/// Lets a customer ask while the price changes. Afterwards, the cache must return the new price,
+/// and then return it again without a query.
+fn ask_during_change(owner: Owner) {
     let cache = Cache::default();
     let database = AtomicU32::new(10);
     let query = || {
@@ -43,17 +59,19 @@ fn ask_during_change(owner_asks: bool) {
         note!("the query returns {price}");
         price
     };
+
     together([
         role("customer", || _ = cache.get(query)),
         role("owner", || {
             database.store(15, Ordering::SeqCst);
             note!("sets the price in the database to 15");
             cache.invalidate();
-            if owner_asks {
+            if matches!(owner, Owner::ChangesAndAsks) {
                 cache.get(query);
             }
         }),
     ]);
+
     let price = cache.get(query);
     assert!(price == 15, "the price is 15, but the cache returns {price}");
     cache.get(|| panic!("the price has not changed, but it is queried again"));

@@ -1,3 +1,8 @@
+//! Solves the exercise `stale-cache`: a cache that does not store outdated query results.
+//!
+//! The cache counts its invalidations. `get` runs the query without the lock, and stores the result
+//! only if the count is unchanged, because otherwise the result may be older than the last change.
+
 use std::sync::Mutex;
 
 #[derive(Default)]

@@ -1,3 +1,9 @@
+//! Solves the exercise `shared-download`: one download that is shared by concurrent callers.
+//!
+//! The downloading thread updates the state and wakes all waiters after a failure as well as after
+//! a success. After a failure, the first caller to get the lock tries again. A panic in `download`
+//! is not handled, and would leave the waiters blocked.
+
 use std::sync::{Condvar, Mutex};
 
 #[derive(Default)]

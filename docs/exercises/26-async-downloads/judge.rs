@@ -1,3 +1,9 @@
+//! Judges the exercise `async-downloads`: a slow download must not hold up another task, and each
+//! task must get the index of its own page.
+//!
+//! The runner compiles this file with the reader's `async_downloads.rs`. Each scenario runs under
+//! many thread schedules, and fails if one of them panics or deadlocks.
+
 use exercises::{Judge, Signal, block_on, role, together};
 
 use super::async_downloads::Crawler;
@@ -13,6 +19,7 @@ pub(crate) fn scenarios(judge: &mut Judge) {
                 second_is_done.wait("for the slow download");
                 "slow".to_owned()
             };
+
             let [slow, fast] = together([
                 role("task-1", || block_on(crawler.fetch(slow_download))),
                 role("task-2", || {
@@ -21,6 +28,7 @@ pub(crate) fn scenarios(judge: &mut Judge) {
                     index
                 }),
             ]);
+
             assert!(slow != fast, "both pages get the index {slow}");
             let pages = [slow, fast].map(|index| block_on(crawler.page(index)));
             assert!(pages == ["slow", "fast"], "the indices lead to the pages {pages:?}");

@@ -1,3 +1,8 @@
+//! Solves the exercise `async-downloads`: a crawler whose downloads overlap.
+//!
+//! `fetch` awaits the download before it takes the lock. It adds the page and computes the index
+//! under that one lock, so the index belongs to this page.
+
 use tokio::sync::Mutex;
 
 #[derive(Default)]

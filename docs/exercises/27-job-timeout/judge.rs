@@ -1,3 +1,9 @@
+//! Judges the exercise `job-timeout`: a job that has started must finish however long it takes, and
+//! `run_next` must return after a minute without a job.
+//!
+//! The runner compiles this file with the reader's `job_timeout.rs`. Each scenario runs under many
+//! thread schedules, and fails if one of them panics or deadlocks.
+
 use std::time::Duration;
 
 use exercises::{Judge, Tally, block_on, note, take_time};
@@ -18,24 +24,27 @@ pub(crate) fn scenarios(judge: &mut Judge) {
     });
 }
 
-fn run_job(arrives_after: u64, takes: u64) {
+/// Checks that one call of `run_next` finishes a job that arrives and runs in simulated time.
+fn run_job(arrival_seconds: u64, run_seconds: u64) {
     let (sender, mut queue) = mpsc::channel(1);
     let finished = Tally::default();
     let start = Instant::now();
     let run = async |_| {
         take_time();
         note!("the job starts at {} s", start.elapsed().as_secs());
-        sleep(Duration::from_secs(takes)).await;
+        sleep(Duration::from_secs(run_seconds)).await;
         finished.increment();
     };
     let producer = async {
-        sleep(Duration::from_secs(arrives_after)).await;
+        sleep(Duration::from_secs(arrival_seconds)).await;
         sender.send(1).await.unwrap();
     };
     let worker = async {
         run_next(&mut queue, run).await;
         note!("`run_next` returns at {} s", start.elapsed().as_secs());
     };
+
     block_on(async { tokio::join!(producer, worker) });
+
     assert!(finished.get() == 1, "the job has not finished");
 }

@@ -1,3 +1,8 @@
+//! Solves the exercise `job-timeout`: waiting for a job with a timeout.
+//!
+//! The timeout covers only `recv`, which is cancel safe: if it is dropped, no job has left the
+//! queue. The job runs outside the timeout, so the timeout cannot cancel it.
+
 use std::time::Duration;
 
 use tokio::sync::mpsc::Receiver;

@@ -1,3 +1,9 @@
+//! Judges the exercise `double-charge`: every order must be charged exactly once and get its
+//! receipt, even if messages are delayed or lost.
+//!
+//! The runner compiles this file with the reader's `double_charge.rs`. Each scenario runs under
+//! many thread schedules, and fails if one of them panics or deadlocks.
+
 use std::mem;
 use std::sync::mpsc::{self, Receiver, Sender};
 
@@ -12,6 +18,7 @@ pub(crate) fn scenarios(judge: &mut Judge) {
         together([role("shop", || shop(sender, 1)), role("bank", || total = bank(requests))]);
         assert!(total == 20, "the customer is charged {total} instead of 20");
     });
+
     judge.preemptions = 1;
     judge.check("The shop has two orders of 20 each.", || {
         let (sender, requests) = mpsc::channel();
@@ -19,14 +26,17 @@ pub(crate) fn scenarios(judge: &mut Judge) {
         together([role("shop", || shop(sender, 2)), role("bank", || total = bank(requests))]);
         assert!(total == 40, "the customer is charged {total} instead of 40");
     });
+
     judge.check("The shop has one order of 20. The network loses the first request.", || {
-        with_loss(true);
+        pay_with_loss(Loss::FirstRequest);
     });
+
     judge.check("The shop has one order of 20. The network loses the first receipt.", || {
-        with_loss(false);
+        pay_with_loss(Loss::FirstReceipt);
     });
 }
 
+/// Pays 20 for each of the orders from 1 to `orders`, and checks the receipts.
 fn shop(bank: Sender<Request>, orders: u32) {
     for order in 1..=orders {
         let receipt = pay(&bank, order, 20);
@@ -34,7 +44,7 @@ fn shop(bank: Sender<Request>, orders: u32) {
     }
 }
 
-/// Returns the total that it has charged.
+/// Serves requests until the channel closes, and returns the total that was charged.
 fn bank(requests: Receiver<Request>) -> u32 {
     let mut total = 0;
     serve(requests, |amount| {
@@ -44,20 +54,30 @@ fn bank(requests: Receiver<Request>) -> u32 {
     total
 }
 
-fn with_loss(loses_request: bool) {
+/// The message that the network loses.
+enum Loss {
+    FirstRequest,
+    FirstReceipt,
+}
+
+/// Pays for one order through a thread that forwards the shop's requests and loses one message.
+fn pay_with_loss(loss: Loss) {
     let (shop_sender, sent) = mpsc::channel::<Request>();
     let (deliver, requests) = mpsc::channel();
     let network = move || {
         let mut first = sent.recv().unwrap();
-        // The shop's end stays open, so that only its timeout tells it of the loss.
-        let _reply = mem::replace(&mut first.reply, mpsc::channel().0);
-        if !loses_request {
+        // A receipt for this request goes nowhere. The real reply channel stays open, so that only
+        // a timeout tells the shop of the loss.
+        let (nowhere, _) = mpsc::channel();
+        let _reply = mem::replace(&mut first.reply, nowhere);
+        if matches!(loss, Loss::FirstReceipt) {
             deliver.send(first).unwrap();
         }
         for request in sent {
             deliver.send(request).unwrap();
         }
     };
+
     let mut total = 0;
     together([
         role("shop", || shop(shop_sender, 1)),

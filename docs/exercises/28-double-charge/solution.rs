@@ -1,3 +1,9 @@
+//! Solves the exercise `double-charge`: a payment that is safe to retry.
+//!
+//! The shop retries until it gets a receipt, so each order reaches the bank at least once. The bank
+//! uses the order number as an idempotency key: it answers every request, but charges only for the
+//! first.
+
 use std::collections::HashSet;
 use std::sync::mpsc::{self, Receiver, Sender};
 use std::time::Duration;

@@ -1,3 +1,9 @@
+//! Judges the exercise `trip-booking`: as many trips as possible must be booked, and a refused trip
+//! must use up neither a seat nor a room.
+//!
+//! The runner compiles this file with the reader's `trip_booking.rs`. Each scenario runs under many
+//! thread schedules, and fails if one of them panics or deadlocks.
+
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 
 use exercises::{Judge, note, role, together};
@@ -10,8 +16,10 @@ pub(crate) fn scenarios(judge: &mut Judge) {
     judge.check("Two seats and two rooms are left. Alice and Bob each book a trip.", || book(2, 2));
 }
 
+/// An airline or a hotel, with a number of free seats or rooms.
 struct Company {
     free: AtomicUsize,
+    /// "seat" or "room", for messages.
     sells: &'static str,
 }
 
@@ -31,12 +39,17 @@ impl Service for Company {
     }
 }
 
+/// Lets Alice and Bob each book a trip, and checks the number of trips and what is left over.
 fn book(seats: usize, rooms: usize) {
     let airline = Company { free: AtomicUsize::new(seats), sells: "seat" };
     let hotel = Company { free: AtomicUsize::new(rooms), sells: "room" };
-    let book = || usize::from(book_trip(&airline, &hotel));
-    let trips: usize = together([role("alice", book), role("bob", book)]).iter().sum();
-    assert!(trips == seats.min(rooms), "{trips} of {} possible trips are booked", seats.min(rooms));
+    let customer = || book_trip(&airline, &hotel);
+
+    let [alice, bob] = together([role("alice", customer), role("bob", customer)]);
+
+    let trips = usize::from(alice) + usize::from(bob);
+    let possible = seats.min(rooms);
+    assert!(trips == possible, "{trips} of {possible} possible trips are booked");
     for (company, before) in [(airline, seats), (hotel, rooms)] {
         let free = company.free.into_inner();
         let expected = before - trips;

@@ -1,3 +1,8 @@
+//! Solves the exercise `trip-booking`: booking a flight and a room, or neither.
+//!
+//! The two services share no transaction, so `book_trip` books one after the other. If the hotel is
+//! full, it compensates by cancelling the flight.
+
 /// An airline or a hotel. Each runs on its own machine, and serves other customers too.
 pub trait Service {
     fn is_available(&self) -> bool;

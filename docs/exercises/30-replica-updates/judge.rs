@@ -1,3 +1,9 @@
+//! Judges the exercise `replica-updates`: all replicas must end up with the value that was written
+//! last, in whichever order the updates arrive.
+//!
+//! The runner compiles this file with the reader's `replica_updates.rs`. Each scenario runs under
+//! many thread schedules, and fails if one of them panics or deadlocks.
+
 use exercises::{Judge, note, role, together};
 
 use super::replica_updates::{Primary, Replica, Update};
@@ -11,6 +17,7 @@ pub(crate) fn scenarios(judge: &mut Judge) {
             assert!(values[0] == values[1], "the replicas have different values: {values:?}");
         },
     );
+
     judge.check(
         "The primary writes 'red' and then 'blue'. They may arrive in either order.",
         || {
@@ -20,7 +27,8 @@ pub(crate) fn scenarios(judge: &mut Judge) {
     );
 }
 
-/// Returns the values with which the two replicas end up.
+/// Delivers two updates concurrently to two replicas, which they visit in opposite orders. Returns
+/// the values with which the replicas end up.
 fn replicate() -> [String; 2] {
     let mut primary = Primary::default();
     let red = primary.write("red".to_owned());
@@ -32,6 +40,7 @@ fn replicate() -> [String; 2] {
             note!("has reached replica {}", index + 1);
         }
     };
+
     together([role("red", || deliver(red, [0, 1])), role("blue", || deliver(blue, [1, 0]))]);
     replicas.map(|replica| replica.read().unwrap_or_default())
 }

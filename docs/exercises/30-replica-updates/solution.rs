@@ -1,3 +1,8 @@
+//! Solves the exercise `replica-updates`: replicas that agree although updates arrive out of order.
+//!
+//! The primary numbers its updates, and a replica keeps the one with the highest number. The result
+//! therefore depends only on which updates have arrived, not on their order.
+
 use std::sync::Mutex;
 
 /// A message from the primary to the replicas.

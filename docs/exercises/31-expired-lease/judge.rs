@@ -1,3 +1,9 @@
+//! Judges the exercise `expired-lease`: the owner of the lease must be able to write, but an
+//! earlier owner must not overwrite its data.
+//!
+//! The runner compiles this file with the reader's `expired_lease.rs`. Each scenario runs under
+//! many thread schedules, and fails if one of them panics or deadlocks.
+
 use std::thread;
 use std::time::Duration;
 
@@ -13,6 +19,7 @@ pub(crate) fn scenarios(judge: &mut Judge) {
             let mut service = LockService::default();
             let storage = Storage::default();
             let first_lease = service.acquire().expect("node 1 does not get the lease");
+
             together([
                 role("node-1", || storage.write(&first_lease, "old".to_owned())),
                 role("node-2", || {
@@ -23,10 +30,12 @@ pub(crate) fn scenarios(judge: &mut Judge) {
                     storage.write(&lease, "new".to_owned());
                 }),
             ]);
+
             let text = storage.read();
             assert!(text == "new", "node 2 has written 'new', but the storage has '{text}'");
         },
     );
+
     judge.check("One node has the lease, and writes twice.", || {
         let mut service = LockService::default();
         let storage = Storage::default();

@@ -1,3 +1,9 @@
+//! Solves the exercise `expired-lease`: a storage that ignores writes from outdated leases.
+//!
+//! Each lease carries a fencing token, a number that grows with every grant. The storage ignores a
+//! write with a lower token than one it has seen, so a paused node cannot overwrite a later owner's
+//! data.
+
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 

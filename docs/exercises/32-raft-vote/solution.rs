@@ -1,3 +1,8 @@
+//! Solves the exercise `raft-vote`: how a Raft node decides on its vote.
+//!
+//! A node remembers its last vote, and refuses earlier terms as well as other candidates in the
+//! same term. Any two majorities share a node, so at most one candidate wins a term.
+
 use std::sync::Mutex;
 
 #[derive(Default)]

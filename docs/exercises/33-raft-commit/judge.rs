@@ -1,8 +1,17 @@
+//! Judges the exercise `raft-commit`: a committed entry must survive a change of leader, and the
+//! leader must commit as much as is safe.
+//!
+//! The runner compiles this file with the reader's `raft_commit.rs`. Each scenario runs under many
+//! thread schedules, and fails if one of them panics or deadlocks.
+
 use std::sync::Mutex;
 
 use exercises::{Judge, note, role, together};
 
 use super::raft_commit::Leader;
+
+/// The number of votes that wins an election among five nodes.
+const MAJORITY: usize = 3;
 
 pub(crate) fn scenarios(judge: &mut Judge) {
     judge.check(
@@ -25,30 +34,37 @@ pub(crate) fn scenarios(judge: &mut Judge) {
             );
         },
     );
+
     judge.check(
         "The leader of term 4 has the log [1, 2, 4, 4], in which each entry is shown as its \
          term.",
         || {
-            for (copied, expected) in
-                [([4, 3, 3, 1, 1], 3), ([4, 1, 4, 2, 4], 4), ([4, 4, 0, 0, 0], 0)]
-            {
-                let committed = Leader { term: 4, log: vec![1, 2, 4, 4], copied }.committed();
-                assert!(
-                    committed == expected,
-                    "for {copied:?} copies, it commits {committed} instead of {expected}"
-                );
-            }
+            assert_commits([4, 3, 3, 1, 1], 3);
+            assert_commits([4, 1, 4, 2, 4], 4);
+            assert_commits([4, 4, 0, 0, 0], 0);
         },
+    );
+}
+
+/// Checks how many entries the leader commits if each node has `copied` this many of them.
+fn assert_commits(copied: [usize; 5], expected: usize) {
+    let leader = Leader { term: 4, log: vec![1, 2, 4, 4], copied };
+    let committed = leader.committed();
+    assert!(
+        committed == expected,
+        "for {copied:?} copies, it commits {committed} instead of {expected}"
     );
 }
 
 /// One of the nodes 2, 3 and 4.
 struct Follower {
     term: u64,
+    /// The term of each entry.
     log: Vec<u64>,
 }
 
-/// Returns the entries that node 1 has declared committed.
+/// Plays node 1, which copies its log to nodes 2 and 3, adds an entry, and copies it again. Returns
+/// the entries that it has declared committed.
 fn lead(followers: &[Mutex<Follower>; 3]) -> Vec<u64> {
     let mut leader = Leader { term: 4, log: Vec::new(), copied: [2, 2, 1, 1, 1] };
     let mut committed = 0;
@@ -56,6 +72,7 @@ fn lead(followers: &[Mutex<Follower>; 3]) -> Vec<u64> {
         leader.copied[0] = log.len();
         for (index, follower) in (1..).zip(&followers[..2]) {
             let mut follower = follower.lock().unwrap();
+            // A follower that has heard of node 5's election ignores the old leader.
             if follower.term == leader.term {
                 note!("copies {log:?} to node {}", index + 1);
                 follower.log.clone_from(&log);
@@ -69,19 +86,22 @@ fn lead(followers: &[Mutex<Follower>; 3]) -> Vec<u64> {
     leader.log[..committed].to_vec()
 }
 
-/// Returns whether node 5 wins the election.
+/// Plays node 5, which has the log `[1, 3]` and asks for votes in term 5. Returns whether it wins.
 fn campaign(followers: &[Mutex<Follower>; 3]) -> bool {
-    let mut votes = 1;
+    let mut votes = 1; // It votes for itself.
     for (number, follower) in (2..).zip(followers) {
         let mut follower = follower.lock().unwrap();
         follower.term = 5;
+        // A node refuses if its last entry is from a higher term than the candidate's.
         if follower.log.last() <= Some(&3) {
             note!("gets the vote of node {number}, which has {:?}", follower.log);
             votes += 1;
         }
     }
-    if votes >= 3 {
+
+    let has_won = votes >= MAJORITY;
+    if has_won {
         note!("becomes leader, and copies [1, 3] to all nodes");
     }
-    votes >= 3
+    has_won
 }

@@ -1,3 +1,9 @@
+//! Solves the exercise `raft-commit`: how a Raft leader decides which entries are committed.
+//!
+//! It commits up to the last entry that is from its own term and that a majority has. That majority
+//! refuses to vote for a candidate without the entry, so every later leader has it and all entries
+//! before it.
+
 pub struct Leader {
     /// The term in which this node is the leader.
     pub term: u64,

@@ -1,4 +1,9 @@
 //! What a judge tells the runner.
+//!
+//! A judge is the program that runs the reader's code under many schedules. If one of them fails, the
+//! checker's trace is translated here into a shorter one that has only the lines of the reader's file.
+
+use std::collections::HashMap;
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use interleave::Schedule;
@@ -12,6 +17,9 @@ pub const RUN_MARKER: &str = "-- the judge starts a run --";
 
 /// A note that starts with this says what its thread waits for from now on, and is not shown.
 pub(crate) const WAIT_MARKER: &str = "waits: ";
+
+/// This note ends the effect of a [`WAIT_MARKER`], and is not shown either.
+pub(crate) const END_OF_WAIT_MARKER: &str = "-- the wait has ended --";
 
 /// The checker's message for a run that does not end starts with this.
 const ENDLESS: &str = "no end after";
@@ -58,27 +66,45 @@ impl Failure {
     pub(crate) fn new(scenario: &str, schedule: &Schedule, file: &str, spawned: &str) -> Self {
         let names = Names { threads: schedule.threads(), spawned };
         let trace = schedule.steps_in(file);
+
         let mut steps = translate(&trace, &names);
         if schedule.message().starts_with(ENDLESS) {
-            steps.truncate(STEPS_AT_EACH_END);
-            steps.push(Step { remark: "and so on".to_owned(), ..Step::default() });
-        } else if steps.len() > 2 * STEPS_AT_EACH_END + 1 {
-            let middle = STEPS_AT_EACH_END..steps.len() - STEPS_AT_EACH_END;
-            let remark = format!("{} steps are not shown", middle.len());
-            steps.splice(middle, [Step { remark, ..Step::default() }]);
+            keep_the_start(&mut steps);
+        } else {
+            keep_both_ends(&mut steps);
         }
+
         let conclusion = conclusion(schedule.message(), &trace, &names);
         Self { scenario: scenario.to_owned(), steps, conclusion }
     }
 }
 
+/// Shortens the trace of a run that does not end.
+fn keep_the_start(steps: &mut Vec<Step>) {
+    steps.truncate(STEPS_AT_EACH_END);
+    steps.push(Step { remark: "and so on".to_owned(), ..Step::default() });
+}
+
+/// Replaces the middle of a long trace with a remark, if that makes it shorter.
+fn keep_both_ends(steps: &mut Vec<Step>) {
+    let middle = STEPS_AT_EACH_END..steps.len().saturating_sub(STEPS_AT_EACH_END);
+    if middle.len() > 1 {
+        let remark = format!("{} steps are not shown", middle.len());
+        steps.splice(middle, [Step { remark, ..Step::default() }]);
+    }
+}
+
 /// Names the threads that the checker could only number.
 struct Names<'a> {
+    /// The checker's name for each thread. It calls an unnamed thread `T` and its index, as in `T2`.
     threads: &'a [String],
+    /// What to call the unnamed threads instead, such as `worker`.
     spawned: &'a str,
 }
 
 impl Names<'_> {
+    /// Returns the name that the reader sees. A named thread keeps its name. An unnamed one becomes
+    /// `worker` if it is the only one, and otherwise `worker-1`, `worker-2` and so on.
     fn of(&self, thread: &str) -> String {
         let threads = self.threads.iter().enumerate();
         let unnamed: Vec<_> = threads.filter(|(id, name)| **name == format!("T{id}")).collect();
@@ -89,57 +115,105 @@ impl Names<'_> {
         }
     }
 
-    fn describe(&self, wait: &Wait) -> String {
+    /// Renames the threads that a wait mentions, which are the holders of a lock.
+    fn rename_holders(&self, wait: &Wait) -> Wait {
         match wait {
-            Wait::Lock(holders) => {
-                Wait::Lock(holders.iter().map(|holder| self.of(holder)).collect()).to_string()
-            }
-            _ => wait.to_string(),
+            Wait::Lock(holders) => Wait::Lock(holders.iter().map(|name| self.of(name)).collect()),
+            _ => wait.clone(),
         }
     }
 }
 
 /// Keeps the steps in the reader's file, the preemptions and the judge's notes.
 fn translate(trace: &[trace::Step], names: &Names<'_>) -> Vec<Step> {
-    let mut steps: Vec<Step> = Vec::new();
-    let mut reasons = vec![""; names.threads.len()];
-    for trace::Step { thread, name, location, event } in trace {
-        let reason = |wait| match reasons[*thread] {
-            "" => names.describe(wait),
-            reason => reason.to_owned(),
+    let mut translation = Translation { names, wait_reasons: HashMap::new(), steps: Vec::new() };
+    for step in trace {
+        match &step.event {
+            Event::Note(note) => translation.add_note(step, note),
+            event if event.is_preemption() => translation.add_remark(step),
+            _ => translation.add_line(step),
+        }
+    }
+    translation.steps
+}
+
+/// The part of a trace that has been translated so far.
+struct Translation<'a> {
+    names: &'a Names<'a>,
+    /// What the threads wait for according to their [`WAIT_MARKER`]s, by their numbers.
+    wait_reasons: HashMap<usize, String>,
+    steps: Vec<Step>,
+}
+
+impl Translation<'_> {
+    /// Shows one of the judge's notes, unless it only marks the start or the end of a wait.
+    fn add_note(&mut self, step: &trace::Step, note: &str) {
+        if let Some(reason) = note.strip_prefix(WAIT_MARKER) {
+            self.wait_reasons.insert(step.thread, reason.to_owned());
+        } else if note == END_OF_WAIT_MARKER {
+            self.wait_reasons.remove(&step.thread);
+        } else {
+            self.add_remark(step);
+        }
+    }
+
+    /// Shows a step without any code.
+    fn add_remark(&mut self, step: &trace::Step) {
+        self.steps.push(Step {
+            thread: self.names.of(&step.name),
+            remark: step.event.to_string(),
+            is_preemption: step.event.is_preemption(),
+            ..Step::default()
+        });
+    }
+
+    /// Shows a step with its code, if that is in the reader's file.
+    fn add_line(&mut self, step: &trace::Step) {
+        let Some(location) = &step.location else { return };
+        let new = Step {
+            thread: self.names.of(&step.name),
+            line: Some(location.line),
+            code: location.code.clone(),
+            remark: self.remark(step),
+            is_preemption: false,
         };
-        let remark = match event {
-            Event::Note(note) if note.starts_with(WAIT_MARKER) => {
-                reasons[*thread] = &note[WAIT_MARKER.len()..];
-                continue;
-            }
+
+        let only_runs = matches!(step.event, Event::Runs | Event::Starts(_) | Event::Continues(_));
+        let last_in_same_line =
+            self.steps.last_mut().filter(|last| last.thread == new.thread && last.line == new.line);
+        match last_in_same_line {
+            // The line was just shown, and there is nothing new to say about it.
+            Some(_) if only_runs => {}
+            // A thread that runs a line and then blocks in it, for example, needs only one step.
+            Some(last) if last.remark.is_empty() => *last = new,
+            _ => self.steps.push(new),
+        }
+    }
+
+    /// Returns the comment next to a line of code, if it needs one.
+    fn remark(&self, step: &trace::Step) -> String {
+        match &step.event {
             Event::Runs | Event::Starts(_) => String::new(),
             Event::Continues(_) => "continues".to_owned(),
             Event::Panics(_) => "panics".to_owned(),
-            Event::Waits(wait) => format!("waits {}", reason(wait)),
-            Event::WaitsForever(wait) => format!("waits forever {}", reason(wait)),
-            _ => event.to_string(),
-        };
-        let is_preemption = event.is_preemption();
-        let mut step = Step { thread: names.of(name), remark, is_preemption, ..Step::default() };
-        if !is_preemption && !matches!(event, Event::Note(_)) {
-            let Some(location) = location else { continue };
-            step.line = Some(location.line);
-            step.code.clone_from(&location.code);
-            // A line is shown once, unless something else happens in between.
-            let is_same_line = |last: &Step| last.thread == step.thread && last.line == step.line;
-            if matches!(event, Event::Runs | Event::Starts(_) | Event::Continues(_))
-                && steps.last().is_some_and(is_same_line)
-            {
-                continue;
+            Event::Waits(wait) => format!("waits {}", self.reason(step.thread, wait)),
+            Event::WaitsForever(wait) => {
+                format!("waits forever {}", self.reason(step.thread, wait))
             }
-            steps.pop_if(|last| is_same_line(last) && last.remark.is_empty());
+            event => event.to_string(),
         }
-        steps.push(step);
     }
-    steps
+
+    /// Says what a thread waits for, in the judge's words if it has given any.
+    fn reason(&self, thread: usize, wait: &Wait) -> String {
+        match self.wait_reasons.get(&thread) {
+            Some(reason) => reason.clone(),
+            None => self.names.rename_holders(wait).to_string(),
+        }
+    }
 }
 
+/// Says what went wrong: which of the reader's threads block forever, or else the checker's `message`.
 fn conclusion(message: &str, trace: &[trace::Step], names: &Names<'_>) -> String {
     // The judge's own threads are blocked too, but only because they wait for these.
     let blocked: Vec<_> = trace

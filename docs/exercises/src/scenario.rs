@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use interleave::sync::{Condvar, Mutex};
 use interleave::{note, thread};
 
-use crate::report::WAIT_MARKER;
+use crate::report::{END_OF_WAIT_MARKER, WAIT_MARKER};
 
 /// A thread that has not been started yet.
 pub struct Role<'a, T> {
@@ -95,6 +95,6 @@ impl Signal {
     pub fn wait(&self, reason: &str) {
         note!("{WAIT_MARKER}{reason}");
         drop(self.changed.wait_while(self.is_set.lock().unwrap(), |is_set| !*is_set));
-        note!("{WAIT_MARKER}");
+        note!("{END_OF_WAIT_MARKER}");
     }
 }

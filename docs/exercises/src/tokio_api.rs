@@ -32,7 +32,7 @@ pub mod sync {
     #[doc(no_inline)]
     pub use tokio::sync::*;
 
-    use crate::report::WAIT_MARKER;
+    use crate::report::{END_OF_WAIT_MARKER, WAIT_MARKER};
 
     /// Tokio's mutex, with a switch point in `lock` so that traces show the call.
     #[derive(Debug, Default)]
@@ -53,7 +53,7 @@ pub mod sync {
             crate::take_time();
             note!("{WAIT_MARKER}for the lock");
             let guard = self.0.lock().await;
-            note!("{WAIT_MARKER}");
+            note!("{END_OF_WAIT_MARKER}");
             guard
         }
     }

@@ -51,10 +51,8 @@ struct Session<'a> {
 pub(crate) fn run(exercises: &[Exercise], first: Option<&Exercise>) -> io::Result<String> {
     let mut watcher = SaveWatcher::new(exercises);
     let checker = Checker::new()?;
-    let solved = checker.solved(exercises)?;
-    let first_unsolved = solved.iter().position(|is_solved| !is_solved);
-    let default_index = first_unsolved.unwrap_or(exercises.len() - 1);
-    let current = first.unwrap_or(&exercises[default_index]);
+    let unsolved = first_unsolved_or_last(exercises, &checker)?;
+    let current = first.unwrap_or(unsolved);
 
     let (events, inbox) = mpsc::sync_channel(EVENT_CAPACITY);
     let server = Server::start(events.clone())?;
@@ -70,6 +68,7 @@ pub(crate) fn run(exercises: &[Exercise], first: Option<&Exercise>) -> io::Resul
         events,
     };
     session.open(current)?;
+
     loop {
         match inbox.recv_timeout(POLL_INTERVAL) {
             Ok(Event::Typed(line)) if ["q", "quit"].contains(&line.trim()) => break,
@@ -78,20 +77,35 @@ pub(crate) fn run(exercises: &[Exercise], first: Option<&Exercise>) -> io::Resul
             Ok(Event::Checked(cancel, verdict)) if !cancel.is_cancelled() => {
                 session.show(&verdict?)?;
             }
+            // The verdict is out of date, or no event has arrived.
             Ok(Event::Checked(..)) | Err(_) => {}
         }
-
-        // If several files were saved at once, stay with the current exercise if it is among them.
         let saved = watcher.poll();
-        let saved_current = saved.iter().find(|exercise| exercise.number == session.current.number);
-        if let Some(&exercise) = saved_current.or(saved.first()) {
-            session.open(exercise)?;
-        }
+        session.open_saved(&saved)?;
     }
     Ok("Your work is in the files. Start again to continue with it.\n".to_owned())
 }
 
+/// Returns the exercise to start with if the reader names none.
+fn first_unsolved_or_last<'a>(
+    exercises: &'a [Exercise],
+    checker: &Checker,
+) -> io::Result<&'a Exercise> {
+    let solved = checker.solved(exercises)?;
+    let first_unsolved = solved.iter().position(|is_solved| !is_solved);
+    Ok(&exercises[first_unsolved.unwrap_or(exercises.len() - 1)])
+}
+
 impl<'a> Session<'a> {
+    /// Opens one of the exercises that were just saved, if any. It prefers the current one.
+    fn open_saved(&mut self, saved: &[&'a Exercise]) -> io::Result<()> {
+        let saved_current = saved.iter().find(|exercise| exercise.number == self.current.number);
+        match saved_current.or(saved.first()) {
+            Some(&exercise) => self.open(exercise),
+            None => Ok(()),
+        }
+    }
+
     /// Makes an exercise the current one, and starts to check it.
     fn open(&mut self, exercise: &'a Exercise) -> io::Result<()> {
         if exercise.number != self.current.number {
@@ -150,8 +164,9 @@ impl<'a> Session<'a> {
         match command {
             "" => self.open(self.current),
             "h" | "hint" => {
+                let hint = terminal::hint(self.current, self.hints_shown);
                 self.hints_shown += 1;
-                reply(&terminal::hint(self.current, self.hints_shown - 1))
+                reply(&hint)
             }
             "s" | "solution" => reply(&terminal::solution(self.current)),
             "l" | "list" => {

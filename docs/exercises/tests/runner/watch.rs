@@ -25,6 +25,8 @@ const BUFFERED_LINES: usize = 1000;
 fn a_reader_solves_an_exercise_and_continues_with_the_next_after_a_restart() {
     let sandbox = Sandbox::new(&[COUNTER, SEAT_BOOKING]);
     let mut runner = Runner::start(&sandbox);
+
+    // The broken program fails, and the reader asks for both hints and the solution.
     runner.wait_for("counter.rs:18  worker-1  let before = self.bytes.load(Ordering::SeqCst);");
     runner.wait_for("worker-1  ---- preempted ----");
     runner.wait_for("=> the total should be 25");
@@ -32,6 +34,8 @@ fn a_reader_solves_an_exercise_and_continues_with_the_next_after_a_restart() {
         runner.enter(command);
         runner.wait_for(reply);
     }
+
+    // The reader fixes it, goes on to the next exercise, and quits.
     sandbox.save(COUNTER, &read(COUNTER, "solution.rs"));
     runner.wait_for("passes under all");
     runner.enter("n");
@@ -40,7 +44,8 @@ fn a_reader_solves_an_exercise_and_continues_with_the_next_after_a_restart() {
     assert!(runner.child.wait().unwrap().success());
 
     let restarted = Runner::start(&sandbox);
-    assert!(restarted.wait_for("Exercise ").contains("seat-booking"));
+    let heading = restarted.wait_for("Exercise ");
+    assert!(heading.contains("seat-booking"), "{heading}");
 }
 
 #[test]
@@ -51,7 +56,9 @@ fn only_the_content_of_a_file_says_whether_it_is_solved() {
     sandbox.save(SEAT_BOOKING, &(read(SEAT_BOOKING, "original.rs") + &unique));
     assert!(sandbox.run(&["list"]).text.contains("1 of 2 are solved"));
 
-    assert!(sandbox.run(&["reset", "counter"]).text.contains("Your version is in"));
+    let reset = sandbox.run(&["reset", "counter"]);
+
+    assert!(reset.text.contains("Your version is in"), "{reset:?}");
     assert_eq!(fs::read_to_string(sandbox.path(COUNTER)).unwrap(), read(COUNTER, "original.rs"));
     assert!(sandbox.run(&["list"]).text.contains("0 of 2 are solved"));
 }
@@ -101,26 +108,45 @@ fn the_page_shows_errors_at_their_lines_and_refuses_other_sites() {
     let line = runner.wait_for("http://");
     let address = line.split("http://").nth(1).unwrap();
 
+    check_the_error_on_the_page(address);
+    check_that_unsafe_requests_are_refused(address);
+    check_that_links_only_open_exercises(address, &runner);
+}
+
+/// The compile error must be shown below line 18, and the reader's code must be escaped.
+fn check_the_error_on_the_page(address: &str) {
     let view = request(address, "GET /view HTTP/1.1\r\nHost: localhost");
     let after_line = view.split(r#"id="line-18""#).nth(1).unwrap();
     let before_next_line = after_line.split("line-19").next().unwrap();
     assert!(before_next_line.contains("mismatched types"), "{view}");
     assert!(view.contains("&lt;script&gt;") && !view.contains("<script>"), "{view}");
+}
 
+fn check_that_unsafe_requests_are_refused(address: &str) {
     for (head, status) in [
         ("GET / HTTP/1.1\r\nHost: localhost.example.com", "403"),
         ("GET / HTTP/1.1", "403"),
         ("GET /open/next HTTP/1.1\r\nHost: localhost\r\nSec-Fetch-Site: cross-site", "403"),
         ("POST /view HTTP/1.1\r\nHost: localhost", "405"),
         ("GET /../Cargo.toml HTTP/1.1\r\nHost: localhost", "404"),
-        ("GET /open/reset HTTP/1.1\r\nHost: localhost", "303"),
-        ("GET /open/next HTTP/1.1\r\nHost: localhost\r\nSec-Fetch-Site: same-origin", "303"),
     ] {
-        let response = request(address, head);
-        assert!(response.starts_with(&format!("HTTP/1.1 {status}")), "{head}");
+        assert_status(address, head, status);
     }
+}
+
+/// A link must not run a command such as `reset`, which would discard the reader's work.
+fn check_that_links_only_open_exercises(address: &str, runner: &Runner) {
+    assert_status(address, "GET /open/reset HTTP/1.1\r\nHost: localhost", "303");
     runner.wait_for("there is no exercise `reset`");
+
+    let next = "GET /open/next HTTP/1.1\r\nHost: localhost\r\nSec-Fetch-Site: same-origin";
+    assert_status(address, next, "303");
     runner.wait_for("Exercise 2");
+}
+
+fn assert_status(address: &str, head: &str, status: &str) {
+    let response = request(address, head);
+    assert!(response.starts_with(&format!("HTTP/1.1 {status}")), "{head}");
 }
 
 /// Sends a request that consists of `head` and no body, and returns the whole response.
