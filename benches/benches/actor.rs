@@ -35,14 +35,15 @@ fn call(criterion: &mut Criterion) {
 
 /// `actor/send` by tasks: tasks on two threads increment a counter without waiting for replies.
 fn send(criterion: &mut Criterion) {
+    let tasks = 4;
     let contenders = vec![
-        contender::<channel::Handle<Counter>>("channel", 4, Mode::Send),
-        contender::<lock::Handle<Counter>>("lock", 4, Mode::Send),
-        contender::<HandWritten>("hand-written", 4, Mode::Send),
+        contender::<channel::Handle<Counter>>("channel", tasks, Mode::Send),
+        contender::<lock::Handle<Counter>>("lock", tasks, Mode::Send),
+        contender::<HandWritten>("hand-written", tasks, Mode::Send),
         #[cfg(feature = "competitors")]
-        contender::<kameo::actor::ActorRef<Counter>>("kameo", 4, Mode::Send),
+        contender::<kameo::actor::ActorRef<Counter>>("kameo", tasks, Mode::Send),
     ];
-    Scenario::new(criterion, "actor/send").compare(4, contenders);
+    Scenario::new(criterion, "actor/send").compare(tasks, contenders);
 }
 
 #[derive(Clone, Copy)]
@@ -70,7 +71,8 @@ fn contender<C: SharedCounter>(name: &'static str, tasks: usize, mode: Mode) -> 
             }
         });
 
-        assert_eq!(runtime.block_on(counter.add(0)), race.calls);
+        let total = runtime.block_on(counter.add(0));
+        assert_eq!(total, race.calls);
         race.time_of(operations)
     })
 }
@@ -82,7 +84,10 @@ trait SharedCounter: Clone + Send + Sync + 'static {
     fn add_without_reply(&self, amount: u64) -> impl Future<Output = ()> + Send;
 }
 
-struct Counter(u64);
+#[derive(Default)]
+struct Counter {
+    total: u64,
+}
 
 macro_rules! impl_for_variant {
     ($variant:ident, $spawn:expr) => {
@@ -91,8 +96,8 @@ macro_rules! impl_for_variant {
             type Reply = u64;
 
             async fn handle(&mut self, amount: u64) -> u64 {
-                self.0 += amount;
-                self.0
+                self.total += amount;
+                self.total
             }
         }
 
@@ -113,11 +118,13 @@ macro_rules! impl_for_variant {
     };
 }
 
-impl_for_variant!(channel, channel::spawn(Counter(0), CAPACITY));
-impl_for_variant!(lock, lock::spawn(Counter(0)));
+impl_for_variant!(channel, channel::spawn(Counter::default(), CAPACITY));
+impl_for_variant!(lock, lock::spawn(Counter::default()));
 
 #[derive(Clone)]
-struct HandWritten(mpsc::Sender<Request>);
+struct HandWritten {
+    sender: mpsc::Sender<Request>,
+}
 
 struct Request {
     amount: u64,
@@ -136,17 +143,17 @@ impl SharedCounter for HandWritten {
                 }
             }
         });
-        Self(sender)
+        Self { sender }
     }
 
     async fn add(&self, amount: u64) -> u64 {
         let (reply_to, reply) = oneshot::channel();
-        self.0.send(Request { amount, reply_to: Some(reply_to) }).await.unwrap();
+        self.sender.send(Request { amount, reply_to: Some(reply_to) }).await.unwrap();
         reply.await.unwrap()
     }
 
     async fn add_without_reply(&self, amount: u64) {
-        self.0.send(Request { amount, reply_to: None }).await.unwrap();
+        self.sender.send(Request { amount, reply_to: None }).await.unwrap();
     }
 }
 
@@ -186,14 +193,14 @@ mod competitors {
         type Reply = u64;
 
         async fn handle(&mut self, amount: u64, _: &mut Context<Self, u64>) -> u64 {
-            self.0 += amount;
-            self.0
+            self.total += amount;
+            self.total
         }
     }
 
     impl SharedCounter for ActorRef<Counter> {
         fn start() -> Self {
-            Counter::spawn_with_mailbox(Counter(0), mailbox::bounded(CAPACITY))
+            Counter::spawn_with_mailbox(Counter::default(), mailbox::bounded(CAPACITY))
         }
 
         async fn add(&self, amount: u64) -> u64 {

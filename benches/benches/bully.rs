@@ -23,6 +23,8 @@ pub(crate) fn run(criterion: &mut Criterion) {
 }
 
 /// Crashes and restarts the leader repeatedly, and adds up the time until all follow its successor.
+///
+/// The nodes have the ids 1 to `$size`, and the highest one that is running leads.
 macro_rules! failovers {
     ($algorithm:ident, $size:expr) => {
         |crashes| {
@@ -126,41 +128,62 @@ macro_rules! messages_per_failover {
     ($algorithm:ident, $size:expr) => {{
         use $algorithm::{Core, NodeId, Outgoing};
 
-        let mut now = Duration::ZERO;
-        let mut in_flight = Vec::<(NodeId, Outgoing)>::new();
-        // Runs until all nodes follow `leader` and the network is idle, and returns the count.
-        let mut elect = |cores: &mut BTreeMap<NodeId, Core>, leader| {
-            let follows = |core: &Core| core.leader().is_some_and(|token| token.id == leader);
-            let mut sent = 0;
-            while !(in_flight.is_empty() && cores.values().all(follows)) {
-                now += Duration::from_millis(1);
-                assert!(now < Duration::from_mins(1), "node {leader} was not elected");
+        struct Simulation {
+            now: Duration,
+            cores: BTreeMap<NodeId, Core>,
+            /// The messages that arrive in the next step, each with its sender.
+            in_flight: Vec<(NodeId, Outgoing)>,
+        }
 
-                for (from, Outgoing { to, message }) in mem::take(&mut in_flight) {
-                    if let Some(core) = cores.get_mut(&to) {
-                        core.receive(now, from, message);
+        impl Simulation {
+            /// Runs until `leader` is elected, and returns the number of messages that were sent.
+            fn elect(&mut self, leader: NodeId) -> usize {
+                let mut sent = 0;
+                while !self.has_settled_on(leader) {
+                    self.now += Duration::from_millis(1);
+                    assert!(self.now < Duration::from_mins(1), "node {leader} was not elected");
+                    self.deliver();
+                    self.tick();
+                    sent += self.in_flight.len();
+                }
+                sent
+            }
+
+            fn has_settled_on(&self, leader: NodeId) -> bool {
+                let follows = |core: &Core| core.leader().is_some_and(|token| token.id == leader);
+                self.in_flight.is_empty() && self.cores.values().all(follows)
+            }
+
+            /// Delivers the messages in flight, except those to a crashed node.
+            fn deliver(&mut self) {
+                for (from, Outgoing { to, message }) in mem::take(&mut self.in_flight) {
+                    if let Some(core) = self.cores.get_mut(&to) {
+                        core.receive(self.now, from, message);
                     }
                 }
-                for (&id, core) in cores.iter_mut() {
-                    core.tick(now);
+            }
+
+            /// Lets every node handle its timeouts, save its epoch and send its messages.
+            fn tick(&mut self) {
+                for (&id, core) in &mut self.cores {
+                    core.tick(self.now);
                     if let Some(epoch) = core.take_epoch_to_save() {
-                        core.epoch_saved(now, epoch);
+                        core.epoch_saved(self.now, epoch);
                     }
                     for outgoing in core.take_messages() {
-                        in_flight.push((id, outgoing));
+                        self.in_flight.push((id, outgoing));
                     }
                 }
-                sent += in_flight.len();
             }
-            sent
-        };
+        }
 
         let new_core = |id| (id, Core::new(id, 1..=$size, MAX_DELAY, 0));
-        let mut cores = (1..=$size).map(new_core).collect();
-        elect(&mut cores, $size);
+        let cores = (1..=$size).map(new_core).collect();
+        let mut simulation = Simulation { now: Duration::ZERO, cores, in_flight: Vec::new() };
+        simulation.elect($size);
 
-        cores.remove(&$size);
-        elect(&mut cores, $size - 1) as f64
+        simulation.cores.remove(&$size);
+        simulation.elect($size - 1) as f64
     }};
 }
 

@@ -19,26 +19,35 @@ pub(crate) fn run(criterion: &mut Criterion) {
 
 /// `fan-out/eight-at-once` by items: each item yields once, and eight run at a time.
 fn eight_at_once(criterion: &mut Criterion) {
-    Scenario::new(criterion, "fan-out/eight-at-once").compare(4096, contenders(4096, 8));
+    let items = 4096;
+    let limit = 8;
+    let mut scenario = Scenario::new(criterion, "fan-out/eight-at-once");
+    scenario.compare(items, contenders(items as u64, limit));
 }
 
 /// `fan-out/all-at-once` by items: each item yields once, and all run at the same time.
 fn all_at_once(criterion: &mut Criterion) {
-    Scenario::new(criterion, "fan-out/all-at-once").compare(256, contenders(256, 256));
+    let items = 256;
+    let mut scenario = Scenario::new(criterion, "fan-out/all-at-once");
+    scenario.compare(items, contenders(items as u64, items));
 }
 
 /// `fan-out/computing` by items: each item computes for about ten microseconds and never waits.
 fn computing(criterion: &mut Criterion) {
-    let lock = || async { values(lock::fan_out(0..256, 2, async |item| compute(item)).await) };
+    const ITEMS: u64 = 256;
+    const LIMIT: usize = 2;
+
+    let lock =
+        || async { values(lock::fan_out(0..ITEMS, LIMIT, async |item| compute(item)).await) };
 
     let contenders = vec![
-        contender("lock", 256, lock),
+        contender("lock", ITEMS, lock),
         #[cfg(feature = "competitors")]
-        contender("rayon", 256, || async { competitors::with_rayon(256) }),
+        contender("rayon", ITEMS, || async { competitors::with_rayon(ITEMS) }),
         #[cfg(feature = "competitors")]
-        contender("sequential", 256, || async { (0..256).map(compute).collect() }),
+        contender("sequential", ITEMS, || async { (0..ITEMS).map(compute).collect() }),
     ];
-    Scenario::new(criterion, "fan-out/computing").compare(256, contenders);
+    Scenario::new(criterion, "fan-out/computing").compare(ITEMS as usize, contenders);
 }
 
 /// Returns the contenders that run `items` futures, at most `limit` of them at a time.
@@ -167,6 +176,7 @@ mod competitors {
         in_item_order(results.collect().await)
     }
 
+    /// Sorts the results of [`indexed`], and removes their indexes.
     fn in_item_order(mut results: Vec<(u64, u64)>) -> Vec<u64> {
         results.sort_unstable();
         results.into_iter().map(|(_, result)| result).collect()

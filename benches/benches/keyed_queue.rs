@@ -32,7 +32,7 @@ pub(crate) fn run(criterion: &mut Criterion) {
 fn empty_jobs(criterion: &mut Criterion) {
     let mut scenario = Scenario::new(criterion, "keyed-queue/empty-jobs");
     for keys in [1, 1000] {
-        let workload = Workload::new(keys, 5000, |_| Duration::ZERO);
+        let workload = Workload { keys: key_names(keys), jobs: 5000, duration: |_| Duration::ZERO };
         scenario.compare(keys, contenders(workload));
     }
 }
@@ -42,8 +42,9 @@ fn empty_jobs(criterion: &mut Criterion) {
 fn uneven(criterion: &mut Criterion) {
     // Every sixteenth key is slow, and `hashing` gives all of those to worker 0.
     let duration = |key| Duration::from_millis(if key % 16 == 0 { 10 } else { 1 });
-    let workload = Workload::new(64, 128, duration);
-    Scenario::new(criterion, "keyed-queue/uneven").compare(64, contenders(workload));
+    let keys = 64;
+    let workload = Workload { keys: key_names(keys), jobs: 128, duration };
+    Scenario::new(criterion, "keyed-queue/uneven").compare(keys, contenders(workload));
 }
 
 /// Runs the workload on a variant. This is a macro because the variants share no trait.
@@ -158,11 +159,12 @@ async fn work(duration: Duration) {
     }
 }
 
-impl Workload {
-    fn new(keys: usize, jobs: usize, duration: fn(usize) -> Duration) -> Self {
-        Self { keys: (0..keys).map(|key| key.to_string()).collect(), jobs, duration }
-    }
+fn key_names(count: usize) -> Vec<String> {
+    (0..count).map(|key| key.to_string()).collect()
+}
 
+impl Workload {
+    /// Returns the index of each job's key.
     fn key_indexes(&self) -> impl Iterator<Item = usize> + use<> {
         (0..self.keys.len()).cycle().take(self.jobs)
     }

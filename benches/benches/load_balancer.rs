@@ -20,7 +20,7 @@ pub(crate) fn run(criterion: &mut Criterion) {
 fn servers(criterion: &mut Criterion) {
     let mut scenario = Scenario::new(criterion, "load-balancer/servers");
     for servers in [5, 1_000] {
-        compare(&mut scenario, servers, 1, servers);
+        compare(&mut scenario, servers, Setup { threads: 1, servers });
     }
 }
 
@@ -29,17 +29,26 @@ fn servers(criterion: &mut Criterion) {
 fn threads(criterion: &mut Criterion) {
     let mut scenario = Scenario::new(criterion, "load-balancer/threads");
     for threads in [1, 2] {
-        compare(&mut scenario, threads, threads, 5);
+        compare(&mut scenario, threads, Setup { threads, servers: 5 });
     }
 }
 
-fn compare(scenario: &mut Scenario<'_>, parameter: usize, threads: usize, servers: usize) {
+#[derive(Clone, Copy)]
+struct Setup {
+    threads: usize,
+    servers: usize,
+}
+
+/// Measures both balancers, and reports the result under `parameter`.
+fn compare(scenario: &mut Scenario<'_>, parameter: usize, setup: Setup) {
+    let Setup { threads, servers } = setup;
     let runtime = Runtime::new().expect("the runtime starts");
     let _context = runtime.enter();
 
     let balancer = LoadBalancer::new(0..servers, Duration::from_hours(1), async |_| true);
     let call_balancer = || {
         let server = balancer.pick();
+        // This stands for the call, which tower makes as part of picking a server.
         let response = ready(Ok::<_, Infallible>(())).now_or_never();
         server.is_ok() && response.is_some()
     };

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use benches::{Contender, Scenario};
 use criterion::Criterion;
+use pub_sub::{channel, lock};
 use tokio::runtime::Runtime;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -22,56 +23,94 @@ pub(crate) fn run(criterion: &mut Criterion) {
     many_topics(criterion);
 }
 
-/// Spreads the subscribers evenly over the topics, and publishes to each topic in turn. This is a
-/// macro because the variants share no trait.
-macro_rules! deliveries {
-    ($variant:ident, $subscribers:expr, $topics:expr) => {
-        move |messages: u64| {
-            let bursts = messages.div_ceil(BURST as u64);
-            let topics: Vec<_> = (0..$topics).map(|number| format!("rooms/{number}")).collect();
-            let share = BURST / topics.len();
+/// `pub-sub/one-topic` by subscribers: all subscribers follow the same topic, so each of them
+/// receives every message.
+fn one_topic(criterion: &mut Criterion) {
+    let mut scenario = Scenario::new(criterion, "pub-sub/one-topic");
+    for subscribers in [1, 64] {
+        scenario.compare(subscribers, contenders(Audience { subscribers, topics: 1 }));
+    }
+}
 
-            let measure = async move {
-                let pub_sub = pub_sub::$variant::PubSub::new(CAPACITY);
-                let (caught_up, mut reports) = mpsc::channel($subscribers);
-                let mut tasks = JoinSet::new();
-                for index in (0..topics.len()).cycle().take($subscribers) {
-                    let mut subscriber = pub_sub.subscribe(&topics[index]).expect("a valid topic");
-                    let caught_up = caught_up.clone();
-                    tasks.spawn(async move {
-                        let mut correct = 0;
-                        loop {
-                            caught_up.send(()).await.expect("the publisher is running");
-                            for _ in 0..share {
-                                let Some((missed, message)) = subscriber.recv().await else {
-                                    return correct;
-                                };
-                                correct += u64::from(missed == 0 && message.body == index);
-                            }
-                        }
-                    });
-                }
-                wait_for_reports(&mut reports, $subscribers).await;
+/// `pub-sub/many-topics` by subscribers: each subscriber follows a topic of its own, so every
+/// message is meant for only one of them.
+fn many_topics(criterion: &mut Criterion) {
+    let mut scenario = Scenario::new(criterion, "pub-sub/many-topics");
+    for subscribers in [4, 64] {
+        scenario.compare(subscribers, contenders(Audience { subscribers, topics: subscribers }));
+    }
+}
 
-                let start = Instant::now();
-                for _ in 0..bursts {
-                    for (index, topic) in topics.iter().enumerate().cycle().take(BURST) {
-                        pub_sub.publish(topic, index);
-                    }
-                    wait_for_reports(&mut reports, $subscribers).await;
-                }
-                let elapsed = start.elapsed();
+/// The number of subscribers, and the number of topics over which they are spread evenly.
+#[derive(Clone, Copy)]
+struct Audience {
+    subscribers: usize,
+    topics: usize,
+}
 
-                drop(pub_sub);
-                for correct in tasks.join_all().await {
-                    assert_eq!(correct, bursts * share as u64);
-                }
-                elapsed
-            };
-            let published = bursts * BURST as u64;
-            run_as_task(measure).mul_f64(messages as f64 / published as f64)
+fn contenders(audience: Audience) -> Vec<Contender<'static>> {
+    vec![
+        contender::<lock::PubSub<usize>>("lock", audience),
+        contender::<channel::PubSub<usize>>("channel", audience),
+    ]
+}
+
+fn contender<B: Broker>(name: &'static str, audience: Audience) -> Contender<'static> {
+    Contender::new(name, move |messages| {
+        let bursts = messages.div_ceil(BURST as u64);
+        let published = bursts * BURST as u64;
+        let elapsed = run_as_task(measure::<B>(audience, bursts));
+        elapsed.mul_f64(messages as f64 / published as f64)
+    })
+}
+
+/// Times the bursts, which go to each topic in turn. A message's body is the index of its topic.
+async fn measure<B: Broker>(audience: Audience, bursts: u64) -> Duration {
+    let topics: Vec<_> = (0..audience.topics).map(|index| format!("rooms/{index}")).collect();
+    let share = BURST / topics.len();
+
+    let broker = B::start();
+    let (caught_up, mut reports) = mpsc::channel(audience.subscribers);
+    let mut tasks = JoinSet::new();
+    for index in (0..topics.len()).cycle().take(audience.subscribers) {
+        let subscription = broker.follow(&topics[index]);
+        tasks.spawn(receive_bursts(subscription, index, share, caught_up.clone()));
+    }
+    wait_for_reports(&mut reports, audience.subscribers).await;
+
+    let start = Instant::now();
+    for _ in 0..bursts {
+        for (index, topic) in topics.iter().enumerate().cycle().take(BURST) {
+            broker.send(topic, index);
         }
-    };
+        wait_for_reports(&mut reports, audience.subscribers).await;
+    }
+    let elapsed = start.elapsed();
+
+    drop(broker);
+    for correct in tasks.join_all().await {
+        assert_eq!(correct, bursts * share as u64);
+    }
+    elapsed
+}
+
+/// Receives `share` messages of each burst, and reports whenever it is ready for the next burst.
+///
+/// Once the broker is dropped, it returns the number of messages that were delivered correctly.
+async fn receive_bursts<S: Subscription>(
+    mut subscription: S,
+    topic_index: usize,
+    share: usize,
+    caught_up: mpsc::Sender<()>,
+) -> u64 {
+    let mut correct = 0;
+    loop {
+        caught_up.send(()).await.expect("the publisher is running");
+        for _ in 0..share {
+            let Some(delivery) = subscription.next_delivery().await else { return correct };
+            correct += u64::from(delivery.missed == 0 && delivery.body == topic_index);
+        }
+    }
 }
 
 async fn wait_for_reports(reports: &mut mpsc::Receiver<()>, subscribers: usize) {
@@ -87,24 +126,51 @@ fn run_as_task(measure: impl Future<Output = Duration> + Send + 'static) -> Dura
     runtime.block_on(task).expect("the checks pass").expect("every message is delivered")
 }
 
-/// `pub-sub/one-topic` by subscribers: all subscribers follow the same topic, so each of them
-/// receives every message.
-fn one_topic(criterion: &mut Criterion) {
-    let mut scenario = Scenario::new(criterion, "pub-sub/one-topic");
-    for subscribers in [1, 64] {
-        let lock = Contender::new("lock", deliveries!(lock, subscribers, 1));
-        let channel = Contender::new("channel", deliveries!(channel, subscribers, 1));
-        scenario.compare(subscribers, vec![lock, channel]);
-    }
+/// What the benchmark needs from a variant.
+trait Broker: Send + 'static {
+    type Subscriber: Subscription;
+
+    fn start() -> Self;
+    fn follow(&self, topic: &str) -> Self::Subscriber;
+    fn send(&self, topic: &str, body: usize);
 }
 
-/// `pub-sub/many-topics` by subscribers: each subscriber follows a topic of its own, so every
-/// message is meant for only one of them.
-fn many_topics(criterion: &mut Criterion) {
-    let mut scenario = Scenario::new(criterion, "pub-sub/many-topics");
-    for subscribers in [4, 64] {
-        let lock = Contender::new("lock", deliveries!(lock, subscribers, subscribers));
-        let channel = Contender::new("channel", deliveries!(channel, subscribers, subscribers));
-        scenario.compare(subscribers, vec![lock, channel]);
-    }
+trait Subscription: Send + 'static {
+    fn next_delivery(&mut self) -> impl Future<Output = Option<Delivery>> + Send;
 }
+
+struct Delivery {
+    /// The number of messages that the subscriber missed before this one.
+    missed: u64,
+    body: usize,
+}
+
+macro_rules! impl_for_variant {
+    ($variant:ident) => {
+        impl Broker for $variant::PubSub<usize> {
+            type Subscriber = $variant::Subscriber<usize>;
+
+            fn start() -> Self {
+                Self::new(CAPACITY)
+            }
+
+            fn follow(&self, topic: &str) -> Self::Subscriber {
+                self.subscribe(topic).expect("a valid topic")
+            }
+
+            fn send(&self, topic: &str, body: usize) {
+                self.publish(topic, body);
+            }
+        }
+
+        impl Subscription for $variant::Subscriber<usize> {
+            async fn next_delivery(&mut self) -> Option<Delivery> {
+                let (missed, message) = self.recv().await?;
+                Some(Delivery { missed, body: message.body })
+            }
+        }
+    };
+}
+
+impl_for_variant!(lock);
+impl_for_variant!(channel);

@@ -14,6 +14,15 @@ use tokio::task::JoinSet;
 
 const SECOND: Duration = Duration::from_secs(1);
 
+/// The number of keys that the callers use in turn.
+const KEYS: u64 = 1_000;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Outcome {
+    Passes,
+    Refused,
+}
+
 #[derive(Clone, Copy)]
 struct Limit {
     tokens: u32,
@@ -37,13 +46,13 @@ pub(crate) fn run(criterion: &mut Criterion) {
 /// `rate-limiter/passes` by tasks: tasks call `try_acquire` on one limiter, and every call
 /// passes.
 fn passes(criterion: &mut Criterion) {
-    compare_checks(criterion, "rate-limiter/passes", GENEROUS, true);
+    compare_checks(criterion, "rate-limiter/passes", GENEROUS, Outcome::Passes);
 }
 
 /// `rate-limiter/refused` by tasks: tasks call `try_acquire` on one limiter, and every call is
 /// refused.
 fn refused(criterion: &mut Criterion) {
-    compare_checks(criterion, "rate-limiter/refused", STRICT, false);
+    compare_checks(criterion, "rate-limiter/refused", STRICT, Outcome::Refused);
 }
 
 /// `rate-limiter/keys` by tasks: tasks call `try_acquire` for 1,000 keys in turn, and every
@@ -58,11 +67,11 @@ fn keys(criterion: &mut Criterion) {
         let governor = DefaultKeyedRateLimiter::keyed(quota(GENEROUS));
 
         let contenders = vec![
-            checks("keyed", &runtime, tasks, true, move |key| {
+            checks("keyed", &runtime, tasks, Outcome::Passes, move |key| {
                 ready(keyed.try_acquire(key).is_ok())
             }),
             #[cfg(feature = "competitors")]
-            checks("governor", &runtime, tasks, true, move |key| {
+            checks("governor", &runtime, tasks, Outcome::Passes, move |key| {
                 ready(governor.check_key(&key).is_ok())
             }),
         ];
@@ -94,7 +103,8 @@ fn waits(criterion: &mut Criterion) {
     }
 }
 
-fn compare_checks(criterion: &mut Criterion, name: &str, limit: Limit, expected: bool) {
+/// Compares the cost of `try_acquire` under a limit at which every call has the same outcome.
+fn compare_checks(criterion: &mut Criterion, name: &str, limit: Limit, expected: Outcome) {
     let runtime = Runtime::new().unwrap();
     let _context = runtime.enter();
 
@@ -125,7 +135,7 @@ fn compare_checks(criterion: &mut Criterion, name: &str, limit: Limit, expected:
     }
 }
 
-/// Times tasks that call `check` with the keys 0 to 999 in turn. It must return `expected`.
+/// Times tasks that call `check` with each key in turn. It returns whether the call passed.
 ///
 /// The callers are tasks, as in a server. Threads outside the runtime would have to wake one of its
 /// workers for every call to the channel variant.
@@ -133,10 +143,11 @@ fn checks<'a, F: Future<Output = bool> + Send>(
     name: &'static str,
     runtime: &'a Runtime,
     tasks: usize,
-    expected: bool,
+    expected: Outcome,
     check: impl Fn(u32) -> F + Send + Sync + 'static,
 ) -> Contender<'a> {
     let check = Arc::new(check);
+    let should_pass = expected == Outcome::Passes;
     Contender::new(name, move |operations| {
         let share = operations.div_ceil(tasks as u64);
         let mut callers = JoinSet::new();
@@ -146,8 +157,8 @@ fn checks<'a, F: Future<Output = bool> + Send>(
             let check = Arc::clone(&check);
             let caller = async move {
                 for call in 0..share {
-                    let passed = check((call % 1_000) as u32).await;
-                    assert_eq!(passed, expected);
+                    let passed = check((call % KEYS) as u32).await;
+                    assert_eq!(passed, should_pass);
                 }
             };
             callers.spawn_on(caller, runtime.handle());

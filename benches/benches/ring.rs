@@ -19,37 +19,55 @@ pub(crate) fn run(criterion: &mut Criterion) {
     elect(criterion);
 }
 
-/// Makes the leader run for one new token after another. This is a macro because the variants share
-/// no trait.
-macro_rules! elections {
-    ($variant:ident, $size:expr) => {
-        |elections| {
+/// Defines a module that measures one variant. This is a macro because the variants share no trait.
+macro_rules! benchmark_module {
+    ($variant:ident) => {
+        mod $variant {
             use ring::$variant::Node;
 
-            // With a second thread, much of the time would go into waking it.
-            let runtime = Builder::new_current_thread().enable_time().build().expect("a runtime");
-            let _context = runtime.enter();
+            use super::{Arc, Builder, Core, Duration, Instant, OnceLock, Token};
+            use super::{MAX_DELAY, TIMEOUT, ready, timeout};
 
-            let network = Arc::new(OnceLock::<Vec<Node>>::new());
-            let mut nodes = Vec::new();
-            for id in 0..$size {
-                let peers = Arc::clone(&network);
-                let send = move |to, message| peers.wait()[to as usize].receive(id, message);
-                nodes.push(Node::start(Core::new(id, 0..$size, MAX_DELAY, 0), send, |_| ready(())));
+            /// The nodes in order of their ids. They can send once all of them have started.
+            type Network = Arc<OnceLock<Vec<Node>>>;
+
+            pub(super) fn measure(size: u64, elections: u64) -> Duration {
+                // With a second thread, much of the time would go into waking it.
+                let runtime =
+                    Builder::new_current_thread().enable_time().build().expect("a runtime");
+                let _context = runtime.enter();
+
+                let network = start_ring(size);
+                let task = timeout(TIMEOUT, runtime.spawn(reelect(network, size, elections)));
+                runtime.block_on(task).expect("every election ends").expect("the checks pass")
             }
-            network.set(nodes).expect("the network is set only once");
 
-            let measure = async move {
+            fn start_ring(size: u64) -> Network {
+                let network = Network::default();
+                let mut nodes = Vec::new();
+                for id in 0..size {
+                    let peers = Arc::clone(&network);
+                    let send = move |to, message| peers.wait()[to as usize].receive(id, message);
+                    let core = Core::new(id, 0..size, MAX_DELAY, 0);
+                    nodes.push(Node::start(core, send, |_| ready(())));
+                }
+                network.set(nodes).expect("the network is set only once");
+                network
+            }
+
+            /// Waits for the first leader, and then times how it wins one new token after another.
+            async fn reelect(network: Network, size: u64, elections: u64) -> Duration {
                 let nodes = network.wait();
                 let [.., predecessor, leader] = &nodes[..] else { panic!("too few nodes") };
-                let token = |epoch| Some(Token { epoch, id: $size - 1 });
+                let token = |epoch| Some(Token { epoch, id: size - 1 });
                 // The leader's predecessor is the last node to hear the result.
                 let mut result = predecessor.leader();
                 result.wait_for(|known| *known == token(1)).await.expect("the node is running");
 
                 let start = Instant::now();
                 for epoch in 1..=elections {
-                    leader.token_rejected(Token { epoch, id: $size });
+                    // A token with a higher id outranks the leader's, which needs a new epoch.
+                    leader.token_rejected(Token { epoch, id: size });
                     let elected = result.wait_for(|known| *known == token(epoch + 1));
                     elected.await.expect("the node is running");
                 }
@@ -59,20 +77,21 @@ macro_rules! elections {
                     assert_eq!(*node.leader().borrow(), token(elections + 1));
                 }
                 elapsed
-            };
-            let task = timeout(TIMEOUT, runtime.spawn(measure));
-            runtime.block_on(task).expect("every election ends").expect("the checks pass")
+            }
         }
     };
 }
+
+benchmark_module!(channel);
+benchmark_module!(lock);
 
 /// `ring/elect` by nodes: the leader's token is rejected, and it wins a new one, which takes one
 /// lap of the ring for the election and one to announce the result.
 fn elect(criterion: &mut Criterion) {
     let mut scenario = Scenario::new(criterion, "ring/elect");
     for size in [3, 27] {
-        let channel = Contender::new("channel", elections!(channel, size));
-        let lock = Contender::new("lock", elections!(lock, size));
+        let channel = Contender::new("channel", |elections| channel::measure(size, elections));
+        let lock = Contender::new("lock", |elections| lock::measure(size, elections));
         scenario.compare(size as usize, vec![channel, lock]);
     }
 }

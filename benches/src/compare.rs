@@ -6,7 +6,7 @@
 use std::time::Instant;
 
 use crate::Contender;
-use crate::race::observe;
+use crate::race::{Timing, observe};
 use crate::results::{Costs, Measured, Ratio, median};
 use crate::usage::{Usage, count_allocations};
 
@@ -56,11 +56,8 @@ fn costs(contender: &Contender<'_>, samples: &[Sample]) -> Costs {
 
     let (sample, allocations) = count_allocations(|| Sample::take(contender));
 
-    let time_each_call = |_| {
-        let (_time, contention) = observe(true, || contender.nanoseconds_per_operation());
-        contention?.p99
-    };
-    let p99 = slowest_share.and_then(|_| median_of((0..LATENCY_ROUNDS).map(time_each_call)));
+    let is_race = slowest_share.is_some();
+    let p99 = if is_race { measure_p99(contender) } else { None };
 
     Costs {
         cpu: usage(|usage| usage.cpu_nanoseconds),
@@ -70,6 +67,17 @@ fn costs(contender: &Contender<'_>, samples: &[Sample]) -> Costs {
         p99,
         slowest_share,
     }
+}
+
+/// Runs extra rounds in which each call is timed.
+fn measure_p99(contender: &Contender<'_>) -> Option<f64> {
+    let mut rounds = Vec::new();
+    for _ in 0..LATENCY_ROUNDS {
+        let (_time, contention) =
+            observe(Timing::EachCall, || contender.nanoseconds_per_operation());
+        rounds.push(contention?.p99?);
+    }
+    Some(median(&rounds))
 }
 
 /// Returns the median, or `None` if any of the values is missing.
@@ -93,7 +101,8 @@ impl Sample {
     fn take(contender: &Contender<'_>) -> Self {
         let before = Usage::now();
         let start = Instant::now();
-        let (time, contention) = observe(false, || contender.nanoseconds_per_operation());
+        let (time, contention) =
+            observe(Timing::TotalOnly, || contender.nanoseconds_per_operation());
         let elapsed = start.elapsed();
         let after = Usage::now();
 

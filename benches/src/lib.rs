@@ -45,6 +45,10 @@ impl<'a> Contender<'a> {
         (self.time)(operations)
     }
 
+    fn was_measured(&self) -> bool {
+        self.sample_size.get().is_some()
+    }
+
     /// Takes one more sample of the size that criterion chose.
     fn nanoseconds_per_operation(&self) -> f64 {
         // The study runs without criterion. Its contenders are races, which only scale their time.
@@ -100,12 +104,15 @@ impl<'c> Scenario<'c> {
     ///
     /// If two of them are named `channel` and `lock`, this also adds a row to the [`summary`].
     pub fn compare(&mut self, parameter: usize, mut contenders: Vec<Contender<'_>>) {
+        // The record holds only comparisons of the two variants.
         if record_path().is_some() {
             contenders.retain(|contender| matches!(contender.name, "channel" | "lock"));
             if contenders.len() < 2 {
                 return;
             }
         }
+
+        // Each round starts with another contender, so that none always runs first.
         let shift = round().unwrap_or(0) % contenders.len();
         contenders.rotate_left(shift);
         for contender in &contenders {
@@ -114,10 +121,14 @@ impl<'c> Scenario<'c> {
             });
         }
 
-        if is_test() || round().is_some() {
-            return;
+        if !is_test() && round().is_none() {
+            contenders.retain(Contender::was_measured);
+            self.add_to_summary(parameter, &contenders);
         }
-        contenders.retain(|contender| contender.sample_size.get().is_some());
+    }
+
+    /// Compares the two variants with each other, if both are among the contenders.
+    fn add_to_summary(&self, parameter: usize, contenders: &[Contender<'_>]) {
         let named = |name| contenders.iter().find(|contender| contender.name == name);
         if let Some(channel) = named("channel")
             && let Some(lock) = named("lock")

@@ -25,13 +25,17 @@ pub(crate) struct Contention {
     pub(crate) p99: Option<f64>,
 }
 
+/// What a race measures. Timing each call is needed for the p99, but distorts the total.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Timing {
+    TotalOnly,
+    EachCall,
+}
+
 /// Runs `sample`. If that runs a race of several callers, this also returns how they were treated.
-pub(crate) fn observe<T>(
-    time_each_call: bool,
-    sample: impl FnOnce() -> T,
-) -> (T, Option<Contention>) {
+pub(crate) fn observe<T>(timing: Timing, sample: impl FnOnce() -> T) -> (T, Option<Contention>) {
     *CONTENTION.lock().unwrap() = None;
-    TIME_EACH_CALL.store(time_each_call, Relaxed);
+    TIME_EACH_CALL.store(timing == Timing::EachCall, Relaxed);
     let result = sample();
     TIME_EACH_CALL.store(false, Relaxed);
     (result, CONTENTION.lock().unwrap().take())
@@ -92,6 +96,7 @@ impl Race {
         self.time.mul_f64(calls as f64 / self.calls.max(1) as f64)
     }
 
+    /// Adds up the calls, and stores for [`observe`] how several callers were treated.
     fn finish(callers: &[Caller], time: Duration) -> Self {
         let calls: u64 = callers.iter().map(Caller::calls).sum();
         if callers.len() > 1 {
@@ -103,6 +108,7 @@ impl Race {
     }
 }
 
+/// Returns the p99 in nanoseconds, if calls were timed. A call lasts until the next one starts.
 fn p99(callers: &[Caller]) -> Option<f64> {
     let starts = callers.iter().filter_map(|caller| caller.call_starts.as_ref());
     let pairs = starts.flat_map(|starts| starts.windows(2));

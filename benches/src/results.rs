@@ -139,7 +139,12 @@ pub fn format_time(nanoseconds: f64) -> String {
         ..1e6 => (nanoseconds / 1e3, "us"),
         _ => (nanoseconds / 1e6, "ms"),
     };
-    let digits = if value < 9.995 { 2 } else { usize::from(value < 99.95) };
+    // These are the values from which rounding would add a fourth digit.
+    let digits = match value {
+        ..9.995 => 2,
+        ..99.95 => 1,
+        _ => 0,
+    };
     format!("{value:.digits$} {unit}")
 }
 

@@ -20,7 +20,7 @@ pub(crate) fn add_row(id: &str, parameter: usize, lock: &Contender<'_>, channel:
     let comparison = Comparison {
         group: recipe.to_owned(),
         scenario: scenario.to_owned(),
-        by: parameter_name(recipe, id),
+        by: parameter_name(recipe, id).unwrap_or_else(|| "n".to_owned()),
         parameter,
         contenders: compare(&[lock, channel]),
     };
@@ -94,6 +94,7 @@ fn winner(lock: &Measured, channel: &Measured) -> String {
     text
 }
 
+/// Lists the costs in which the faster variant is notably worse than the slower one.
 fn drawbacks(faster: &Measured, slower: &Measured) -> Vec<&'static str> {
     let exceeds = |one: Option<f64>, other: Option<f64>| {
         one.zip(other).is_some_and(|(one, other)| one > other * NOTABLE)
@@ -112,14 +113,13 @@ fn drawbacks(faster: &Measured, slower: &Measured) -> Vec<&'static str> {
 }
 
 /// Reads what the parameter counts from the scenario's comment: `` `recipe/scenario` by tasks: ``.
-fn parameter_name(recipe: &str, id: &str) -> String {
+fn parameter_name(recipe: &str, id: &str) -> Option<String> {
     let file = format!("benches/{}.rs", recipe.replace('-', "_"));
-    let source = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(file));
-    let source = source.unwrap_or_default();
+    let source = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(file)).ok()?;
 
-    let comment = source.split_once(&format!("`{id}` by "));
-    let name = comment.and_then(|(_, rest)| rest.split(':').next());
-    name.unwrap_or("n").to_owned()
+    let (_, comment) = source.split_once(&format!("`{id}` by "))?;
+    let (name, _) = comment.split_once(':')?;
+    Some(name.to_owned())
 }
 
 #[cfg(test)]

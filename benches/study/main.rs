@@ -102,6 +102,7 @@ fn sweep<'a>(
     }
 
     let (group, scenario) = id.split_once('/').expect("a sweep is named `group/scenario`");
+    // A test runs only the second parameter, because the first may be a single caller.
     let parameters = if is_test() { &parameters[1..2] } else { parameters };
     for &parameter in parameters {
         let contenders = contenders(parameter);

@@ -41,20 +41,28 @@ fn contender<'a, S: Shared>(
                     // takes a std lock would keep its worker thread to itself.
                     yield_now().await;
                 }
-                shared.call(Request::FLUSH, true).await;
+                flush(&*shared).await;
                 caller
             }
         });
 
-        let writes = runtime.block_on(shared.call(Request::FLUSH, true));
-        workload.check(result.calls, writes.expect("a reply was requested"));
+        let writes = runtime.block_on(flush(&*shared));
+        workload.check(result.calls, writes);
         result.time_of(calls)
     })
+}
+
+/// Waits until all earlier requests have been handled, and returns the number of writes.
+async fn flush<S: Shared>(shared: &S) -> u64 {
+    let waits_for_reply = true;
+    shared.call(Request::FLUSH, waits_for_reply).await.expect("a reply was requested")
 }
 
 /// One way for tasks to share the state.
 trait Shared: Send + Sync + 'static {
     fn start() -> Self;
+
+    /// Returns the reply, or `None` if the request went to an owner without waiting for one.
     fn call(
         &self,
         request: Request,
@@ -102,6 +110,7 @@ struct Message {
 }
 
 impl Message {
+    /// Returns the message, and the receiver for its reply if the caller waits for one.
     fn new(request: Request, waits_for_reply: bool) -> (Self, Option<oneshot::Receiver<u64>>) {
         let (reply, receiver) = waits_for_reply.then(oneshot::channel).unzip();
         (Self { request, reply }, receiver)

@@ -10,15 +10,18 @@ use benches::{Contender, race};
 use crate::state::{Request, State, Workload, compute};
 use crate::{CAPACITY, round_length};
 
+/// The `own_steps` of a caller that computes nothing between its calls.
+const NO_OWN_WORK: u64 = 0;
+
 /// Callers that do nothing but make one call after another.
 pub(crate) fn contenders(workload: Workload) -> Vec<Contender<'static>> {
     vec![
-        mutex(workload, 0),
+        mutex(workload, NO_OWN_WORK),
         rw_lock(workload),
-        owner::<Std>(workload, 0),
-        owner::<Crossbeam>(workload, 0),
-        owner::<Flume>(workload, 0),
-        owner::<Tokio>(workload, 0),
+        owner::<Std>(workload, NO_OWN_WORK),
+        owner::<Crossbeam>(workload, NO_OWN_WORK),
+        owner::<Flume>(workload, NO_OWN_WORK),
+        owner::<Tokio>(workload, NO_OWN_WORK),
     ]
 }
 
@@ -47,12 +50,12 @@ pub(crate) fn counters(workload: Workload) -> Vec<Contender<'static>> {
         result.time_of(calls)
     });
     vec![
-        mutex(workload, 0),
+        mutex(workload, NO_OWN_WORK),
         atomic,
-        owner::<Std>(workload, 0),
-        owner::<Crossbeam>(workload, 0),
-        owner::<Flume>(workload, 0),
-        owner::<Tokio>(workload, 0),
+        owner::<Std>(workload, NO_OWN_WORK),
+        owner::<Crossbeam>(workload, NO_OWN_WORK),
+        owner::<Flume>(workload, NO_OWN_WORK),
+        owner::<Tokio>(workload, NO_OWN_WORK),
     ]
 }
 
@@ -99,23 +102,15 @@ fn do_own_work(steps: u64) {
 
 struct Message<C: Channel> {
     request: Request,
+    /// `None` if the caller does not wait for a reply.
     reply: Option<C::Sender<u64>>,
 }
 
 fn owner<C: Channel>(workload: Workload, own_steps: u64) -> Contender<'static> {
     let request_for = workload.requests();
     Contender::new(C::NAME, move |calls| {
-        let (mailbox, mut messages) = C::bounded::<Message<C>>(CAPACITY);
-        let owner = thread::spawn(move || {
-            let mut state = State::default();
-            while let Some(message) = C::recv(&mut messages) {
-                let value = state.handle(message.request);
-                if let Some(reply) = message.reply {
-                    C::send(&reply, value);
-                }
-            }
-            state
-        });
+        let (mailbox, messages) = C::bounded::<Message<C>>(CAPACITY);
+        let owner = thread::spawn(move || run_owner::<C>(messages));
 
         let result = race(workload.callers, round_length(), |caller| {
             // As is usual, each call creates its own channel for the reply.
@@ -137,9 +132,22 @@ fn owner<C: Channel>(workload: Workload, own_steps: u64) -> Contender<'static> {
         });
 
         drop(mailbox);
-        workload.check(result.calls, owner.join().expect("the owner does not panic").writes);
+        let state = owner.join().expect("the owner does not panic");
+        workload.check(result.calls, state.writes);
         result.time_of(calls)
     })
+}
+
+/// Handles messages until the channel is closed, and returns the final state.
+fn run_owner<C: Channel>(mut messages: C::Receiver<Message<C>>) -> State {
+    let mut state = State::default();
+    while let Some(message) = C::recv(&mut messages) {
+        let value = state.handle(message.request);
+        if let Some(reply) = message.reply {
+            C::send(&reply, value);
+        }
+    }
+    state
 }
 
 /// A bounded channel with blocking calls.
@@ -155,7 +163,7 @@ trait Channel: 'static {
 
 /// Implements [`Channel`] for a crate that has the same methods as the standard library.
 macro_rules! channel_like_std {
-    ($type:ident, $name:literal, $module:ident, $sender:ident, $bounded:ident) => {
+    ($type:ident { name: $name:literal, module: $module:ident, sender: $sender:ident, new: $bounded:ident }) => {
         struct $type;
 
         impl Channel for $type {
@@ -178,9 +186,14 @@ macro_rules! channel_like_std {
     };
 }
 
-channel_like_std!(Std, "std channel", mpsc, SyncSender, sync_channel);
-channel_like_std!(Crossbeam, "crossbeam", crossbeam_channel, Sender, bounded);
-channel_like_std!(Flume, "flume", flume, Sender, bounded);
+channel_like_std!(Std { name: "std channel", module: mpsc, sender: SyncSender, new: sync_channel });
+channel_like_std!(Crossbeam {
+    name: "crossbeam",
+    module: crossbeam_channel,
+    sender: Sender,
+    new: bounded
+});
+channel_like_std!(Flume { name: "flume", module: flume, sender: Sender, new: bounded });
 
 struct Tokio;
 

@@ -17,6 +17,8 @@ const REPORT_PREFIX: &str = "> ";
 const MAX_UNREAD_LINES: usize = 1_000;
 /// How long a test waits before it concludes that a process hangs.
 const HANG_TIMEOUT: Duration = Duration::from_mins(2);
+/// How long a test waits for one particular line, however many others arrive.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Sends a line from a child process to the test that started it.
 pub fn report(line: &str) {
@@ -83,21 +85,22 @@ impl Process {
     /// Blocks until a line contains `marker`, and returns the letters and digits that follow it.
     #[track_caller]
     pub fn word_after(&mut self, marker: &str) -> String {
-        let word = poll(|| {
-            loop {
-                let line = match self.lines.try_recv() {
-                    Ok(line) => line,
-                    Err(TryRecvError::Empty) => return None,
-                    Err(TryRecvError::Disconnected) => {
-                        panic!("the process exited before {marker:?}")
-                    }
-                };
-                if let Some((_, rest)) = line.split_once(marker) {
-                    return Some(rest.chars().take_while(char::is_ascii_alphanumeric).collect());
-                }
-            }
-        });
+        let word = poll(|| self.try_word_after(marker));
         word.unwrap_or_else(|| panic!("the process did not print {marker:?}"))
+    }
+
+    /// Like [`word_after`](Self::word_after), but reads only the lines that have already arrived.
+    fn try_word_after(&mut self, marker: &str) -> Option<String> {
+        loop {
+            let line = match self.lines.try_recv() {
+                Ok(line) => line,
+                Err(TryRecvError::Empty) => return None,
+                Err(TryRecvError::Disconnected) => panic!("the process exited before {marker:?}"),
+            };
+            if let Some((_, rest)) = line.split_once(marker) {
+                return Some(rest.chars().take_while(char::is_ascii_alphanumeric).collect());
+            }
+        }
     }
 
     /// Blocks until the process exits.
@@ -121,8 +124,10 @@ impl Process {
                 }
             }
         };
-        let found = timeout(Duration::from_secs(30), search).await.ok().flatten();
-        found.unwrap_or_else(|| panic!("the process did not report {prefix:?}"))
+        let Ok(Some(rest)) = timeout(REPORT_TIMEOUT, search).await else {
+            panic!("the process did not report {prefix:?}");
+        };
+        rest
     }
 
     /// Returns the unread lines that have arrived so far.

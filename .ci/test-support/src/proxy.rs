@@ -15,7 +15,9 @@ use crate::postgres::{Postgres, postgres_url};
 pub struct Proxy {
     port: u16,
     server_port: watch::Sender<u16>,
+    /// Each connection subscribes when it opens, so a signal reaches only those that are open.
     hang: watch::Sender<()>,
+    /// Dropping the set aborts the task that accepts connections and owns them.
     _acceptor: JoinSet<()>,
 }
 
@@ -61,6 +63,7 @@ impl Proxy {
 async fn accept(listener: TcpListener, server_port: watch::Receiver<u16>, hang: watch::Sender<()>) {
     let mut connections = JoinSet::new();
     while let Ok((client, _)) = listener.accept().await {
+        // Finished tasks stay in the set until they are joined.
         while connections.try_join_next().is_some() {}
 
         let port = *server_port.borrow();
@@ -71,6 +74,7 @@ async fn accept(listener: TcpListener, server_port: watch::Receiver<u16>, hang: 
     }
 }
 
+/// Copies bytes in both directions. After a `hang` signal, it only keeps the sockets open.
 async fn forward(mut client: TcpStream, mut server: TcpStream, mut hang: watch::Receiver<()>) {
     let _ = client.set_nodelay(true);
     let _ = server.set_nodelay(true);

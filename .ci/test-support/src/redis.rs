@@ -52,15 +52,18 @@ impl Redis {
     /// Runs a command without TLS as soon as the server is up, and returns the reply.
     pub async fn command(&mut self, arguments: &[&str]) -> String {
         self.server.wait_until_listening().await;
-        let mut reply = Err(String::new());
+        let mut reply = None;
         wait_until("Redis has loaded its data", async || {
             let mut client = Command::new("redis-cli");
             client.args(["-e", "-p", &self.server.port.to_string()]).args(arguments);
-            reply = run(client).await;
-            !reply.as_ref().is_err_and(|error| error.starts_with("LOADING"))
+            match run(client).await {
+                Err(error) if error.starts_with("LOADING") => {}
+                result => reply = Some(result.unwrap()),
+            }
+            reply.is_some()
         })
         .await;
-        reply.unwrap()
+        reply.expect("the wait ends with a reply")
     }
 
     /// Kills the server with `SIGKILL`, and starts a new, empty one.

@@ -15,17 +15,23 @@ const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 #[tokio::test]
 #[ignore = "compiles the clients from scratch"]
 async fn the_documented_dependencies_connect_with_tls() {
+    assert_rate_limiter_connects().await;
+    assert_pub_sub_connects().await;
+    assert_two_phase_commit_connects().await;
+    assert_sql_recipes_connect().await;
+}
+
+async fn assert_rate_limiter_connects() {
     let code = "let second = std::time::Duration::from_secs(1);
         let limiter = redis::RateLimiter::open(&url, \"api\", 1, second, 1).await.unwrap();
         limiter.acquire().await.unwrap();";
     assert_redis_variant_connects("rate-limiter", &["redis"], code).await;
+}
 
+async fn assert_pub_sub_connects() {
     let code = "let shop = redis::PubSub::open(&url, \"shop\", 1).await.unwrap();
         shop.publish(\"orders\", 1).await.unwrap();";
     assert_redis_variant_connects("pub-sub", &["lock", "redis", "topic"], code).await;
-
-    assert_two_phase_commit_connects().await;
-    assert_sql_recipes_connect().await;
 }
 
 /// Copies the `modules` of a recipe, and runs `code` with the `url` of a Redis server.
@@ -61,13 +67,18 @@ async fn assert_sql_recipes_connect() {
     let root_certificate = postgres.require_tls().await;
     let url = format!("{}?sslmode=verify-full", postgres.url());
 
-    // The three pages have the same line for sqlx, and the same file connects for all of them.
-    let pages = ["election/lease", "patterns/event-log", "patterns/job-queue"]
-        .map(|recipe| read(&format!("{recipe}/README.md")));
-    let lines = code_spans(&pages[0]).filter_map(|code| code.strip_prefix("cargo add "));
-    let dependencies: Vec<_> = lines.filter(|line| !line.starts_with("lease")).collect();
+    let lease_page = read("election/lease/README.md");
+    // The program copies the recipe's source, so it needs every crate but the recipe itself.
+    let dependencies: Vec<_> =
+        cargo_add_arguments(&lease_page).filter(|line| !line.starts_with("lease")).collect();
+
+    // The other two recipes connect with the same file and the same line for sqlx, so one program
+    // covers all three.
     let sqlx = dependencies.iter().find(|line| line.starts_with("sqlx")).unwrap();
-    assert!(pages.iter().all(|page| page.contains(sqlx)));
+    for recipe in ["event-log", "job-queue"] {
+        let page = read(&format!("patterns/{recipe}/README.md"));
+        assert!(page.contains(sqlx), "the page of {recipe} has a different line for sqlx");
+    }
 
     let main = "mod connection; pub mod lease;
         #[tokio::main(flavor = \"current_thread\")]
@@ -84,7 +95,7 @@ async fn assert_sql_recipes_connect() {
 
 async fn assert_two_phase_commit_connects() {
     let page = read("consensus/two-phase-commit/README.md");
-    let dependency = code_spans(&page).find_map(|code| code.strip_prefix("cargo add ")).unwrap();
+    let dependency = cargo_add_arguments(&page).next().unwrap();
     let main = "fn main() {
         let url = std::env::args().nth(1).unwrap();
         if url.starts_with(\"mysql\") {
@@ -134,10 +145,8 @@ impl NewCrate {
 
         let output = self.cargo("run").arg(url).output().unwrap();
         let error = String::from_utf8_lossy(&output.stderr);
-        assert!(
-            !output.status.success() && error.to_lowercase().contains("certificate"),
-            "{error}"
-        );
+        assert!(!output.status.success(), "it connected without trusting the certificate");
+        assert!(error.to_lowercase().contains("certificate"), "{error}");
     }
 
     fn cargo(&self, subcommand: &str) -> Command {
@@ -156,6 +165,11 @@ fn assert_succeeds(command: &mut Command) {
 /// Reads a file of this repository.
 fn read(path: &str) -> String {
     fs::read_to_string(Path::new(ROOT).join(path)).unwrap()
+}
+
+/// Returns the arguments of each `cargo add` command on a page.
+fn cargo_add_arguments(page: &str) -> impl Iterator<Item = &str> {
+    code_spans(page).filter_map(|code| code.strip_prefix("cargo add "))
 }
 
 /// Returns the pieces of text that are between backticks.

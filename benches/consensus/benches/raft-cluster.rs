@@ -49,11 +49,14 @@ fn compare(criterion: &mut Criterion, name: &str, parent: &str) {
     });
 
     for in_flight in [1, 64, 1_024] {
-        let ours =
+        let time_cluster =
             pipelined(in_flight, || leader.submit(COMMAND), |command| command.wait().unwrap());
-        let theirs = pipelined(in_flight, &propose_to_raft_rs, |applied| applied.recv().unwrap());
-        let contenders =
-            vec![Contender::new("raft-cluster", ours), Contender::new("raft_rs", theirs)];
+        let time_raft_rs =
+            pipelined(in_flight, &propose_to_raft_rs, |applied| applied.recv().unwrap());
+        let contenders = vec![
+            Contender::new("raft-cluster", time_cluster),
+            Contender::new("raft_rs", time_raft_rs),
+        ];
         scenario.compare(in_flight, contenders);
     }
 }

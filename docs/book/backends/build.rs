@@ -1,9 +1,12 @@
-//! Makes types, clients and servers from the `.proto` files. `protox` reads them, so that nobody has to install `protoc`.
+//! Generates the gRPC types, clients and servers from the `.proto` files.
+//!
+//! `protox` parses the files, so `protoc` does not have to be installed.
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     for file in ["etcd.proto", "shop.proto"] {
         println!("cargo::rerun-if-changed={file}");
-        tonic_prost_build::configure().compile_fds(protox::compile([file], ["."])?)?;
+        let descriptors = protox::compile([file], ["."])?;
+        tonic_prost_build::configure().compile_fds(descriptors)?;
     }
     Ok(())
 }

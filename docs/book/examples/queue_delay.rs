@@ -27,6 +27,7 @@ fn main() -> io::Result<()> {
     for Run { load_percent, mean_latency, p99_latency, in_system, requests_per_ms } in &runs {
         println!("{load_percent:3}% {mean_latency:4.0} ms {p99_latency:7.0} ms {in_system:18.1}");
 
+        // Little's law: the number of requests in the system is the throughput times the latency.
         let predicted = requests_per_ms * mean_latency;
         assert!((in_system / predicted - 1.0).abs() < 0.05, "Little's law predicts {predicted}");
     }
@@ -87,7 +88,9 @@ const CHART_HEADER: &str = "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"
          <text x=\"4\" y=\"16\" class=\"cb-ink\">latency in ms</text>\n\
          <text x=\"356\" y=\"226\" text-anchor=\"end\" class=\"cb-ink\">percent of the time that the server is busy</text>\n";
 
+/// Returns an SVG chart of the mean and the 99th percentile of the latency against the load.
 fn draw(runs: &[Run]) -> String {
+    // The plot starts at (40, 190), and is 300 pixels wide for 100% and 160 high for 1,000 ms.
     let x = |load_percent: u32| 40 + load_percent * 3;
     let y = |latency: f64| 190.0 - latency.min(1_000.0) * 0.16;
 

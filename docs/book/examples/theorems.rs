@@ -18,6 +18,10 @@ const TEN_MINUTES: Duration = Duration::from_mins(10);
 
 const NODES: [NodeId; 5] = [1, 2, 3, 4, 5];
 
+/// Replication numbers its primaries with epochs, and the log of a later epoch wins.
+const FIRST_EPOCH: u64 = 1;
+const SECOND_EPOCH: u64 = 2;
+
 type Command = &'static str;
 
 fn main() {
@@ -26,12 +30,14 @@ fn main() {
     flp();
 }
 
+/// Asynchronous replicas lag behind while writes arrive, and converge once the writes stop.
 fn eventual_consistency() {
     println!("Eventual consistency: one writer, and a third of all messages are lost");
     let mut world = start_cluster(1);
     world.set_links(Link::with_delay(MS..=50 * MS).loss(333));
+    let primary = NODES[0];
     for _ in 0..100 {
-        write_to_primary(&mut world, 1, 1, "a write");
+        write_to_primary(&mut world, primary, FIRST_EPOCH, "a write");
         world.run_for(5 * MS);
     }
 
@@ -43,17 +49,20 @@ fn eventual_consistency() {
     println!("  {} ms later all have 100", elapsed.expect("the logs converge").as_millis());
 }
 
+/// The CAP theorem: during a partition, a log is either available or consistent.
+///
+/// Replication accepts a write in the minority and later loses it. Raft never commits that write.
 fn cap() {
     println!("CAP: the leader and one follower are cut off from the other three nodes");
     let mut world = start_cluster(2);
     world.run_for(SECOND);
     let old_leader = latest_leader(&world).expect("a second is enough for an election");
-    write_to_both_logs(&mut world, old_leader, 1, "before");
+    write_to_both_logs(&mut world, old_leader, FIRST_EPOCH, "before");
     world.run_for(SECOND);
 
-    let follower = old_leader % 5 + 1;
+    let follower = old_leader % 5 + 1; // The next node will do.
     world.partition(&[old_leader, follower]);
-    write_to_both_logs(&mut world, old_leader, 1, "minority");
+    write_to_both_logs(&mut world, old_leader, FIRST_EPOCH, "minority");
     world.run_for(TEN_MINUTES);
     println!("  minority, replication: {:?}", replicated_log(&world, old_leader));
     println!("  minority, Raft: {:?}, after ten minutes", raft_log(&world, old_leader));
@@ -61,7 +70,7 @@ fn cap() {
     assert_eq!(raft_log(&world, old_leader), ["before"]);
 
     let new_leader = latest_leader(&world).expect("three nodes are a majority");
-    write_to_both_logs(&mut world, new_leader, 2, "majority");
+    write_to_both_logs(&mut world, new_leader, SECOND_EPOCH, "majority");
     world.run_for(SECOND);
     println!("  majority: {:?} in both logs", raft_log(&world, new_leader));
     assert_eq!(raft_log(&world, new_leader), replicated_log(&world, new_leader));
@@ -73,6 +82,7 @@ fn cap() {
     assert_eq!(raft_log(&world, old_leader), ["before", "majority"]);
 }
 
+/// The result of Fischer, Lynch and Paterson: with unbounded delays, consensus may never finish.
 fn flp() {
     println!("FLP: messages take longer than Raft's election timeout");
     let mut world = start_cluster(3);

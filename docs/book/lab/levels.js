@@ -61,7 +61,7 @@ const escape = text => text.replaceAll('&', '&amp;').replaceAll('<', '&lt;');
 // Returns the lines of a file that the game shows, each with its number in the file.
 function visibleLines(source) {
     const lines = source.trimEnd().split('\n').map((text, index) => ({ text, inFile: index + 1 }));
-    const shown = lines.filter(({ text }) => !/^use |^\s*note!/.test(text));
+    const shown = lines.filter(({ text }) => !/^\/\/!|^use |^\s*note!/.test(text));
     return shown.slice(shown.findIndex(({ text }) => text));
 }
 

@@ -1,4 +1,6 @@
-//! Checks that the pages agree with the recipes and examples that exist.
+//! Checks that the Markdown pages agree with the recipes and examples that exist.
+//!
+//! Every folder in `patterns`, `consensus` and `election` is a recipe, and its README is its page.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -35,8 +37,11 @@ fn every_recipe_is_in_every_list_of_recipes() {
             assert!(read(list).contains(&page), "{list} does not link to {page}");
         }
 
-        let card = format!("]({page}) | ");
-        assert!(read("README.md").contains(&card), "no table in README.md has a row for {page}");
+        let table_row = format!("]({page}) | ");
+        assert!(
+            read("README.md").contains(&table_row),
+            "no table in README.md has a row for {page}"
+        );
     }
 }
 
@@ -51,6 +56,8 @@ fn every_recipe_shows_a_picture() {
     }
 }
 
+/// For each `cargo run -p PACKAGE --example NAME` on a page, the example must exist, and the command
+/// must enable features if the example requires any. Nothing is run.
 #[test]
 fn every_command_that_runs_an_example_works_as_written() {
     let mut packages = entries(&GROUPS);
@@ -84,6 +91,7 @@ fn every_command_that_runs_an_example_works_as_written() {
     assert!(checked > 50, "only {checked} commands were found");
 }
 
+/// Returns the word that follows `option` in a command.
 fn option_value<'a>(command: &'a str, option: &str) -> Option<&'a str> {
     let (_, rest) = command.split_once(option)?;
     rest.split(' ').next()

@@ -9,6 +9,9 @@
 
 // The folders next to `src` contain symbolic links to the recipes, which `cargo package` replaces
 // with copies. They mirror the workspace, so that one recipe can reach the files of another.
+//
+// rustdoc joins each summary below with the recipe's own module documentation. The empty `///` line
+// keeps the summary a paragraph of its own.
 
 /// State that handles one message at a time, behind cloneable handles. Feature: `actor`.
 ///

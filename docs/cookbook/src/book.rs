@@ -25,25 +25,24 @@ const FILES: &str = "Linked files";
 pub(crate) fn render(root: &Path) -> anyhow::Result<Site> {
     let mut linked = LinkedFiles::default();
     let mut items = Vec::new();
-    let mut urls = Vec::new();
-    let mut llms = LLMS_INTRODUCTION.to_owned();
+    let mut listed = Vec::new();
     for part in contents::parts(root) {
         items.extend(part.title.map(|title| BookItem::PartTitle(title.to_owned())));
         for path in part.pages {
             let chapter = chapter(root, &path, &mut linked);
             let chapter = chapter.with_context(|| format!("cannot show {}", path.display()))?;
             let url = path.with_extension("html").display().to_string();
-            writeln!(llms, "- [{}]({url})", chapter.name)?;
-            urls.push(url);
+            listed.push(ListedPage { title: chapter.name.clone(), url });
             items.push(chapter.into());
         }
     }
     items.push(BookItem::PartTitle(FILES.to_owned()));
     items.extend(linked.pages.into_values().map(BookItem::from));
 
+    let urls: Vec<_> = listed.iter().map(|page| page.url.clone()).collect();
     let mut site = run_mdbook(root, items)?;
     hide_linked_files(&mut site, urls.last().context("the book has no pages")?)?;
-    site.insert("llms.txt".to_owned(), llms.into_bytes());
+    site.insert("llms.txt".to_owned(), llms_txt(&listed).into_bytes());
     for picture in linked.pictures {
         let bytes = fs::read(root.join(&picture))?;
         site.insert(picture, bytes);
@@ -55,7 +54,21 @@ pub(crate) fn render(root: &Path) -> anyhow::Result<Site> {
     Ok(site)
 }
 
-/// The start of the list of pages for language models: see llmstxt.org.
+/// A page in the table of contents.
+struct ListedPage {
+    title: String,
+    url: String,
+}
+
+/// Returns the list of pages for language models: see llmstxt.org.
+fn llms_txt(pages: &[ListedPage]) -> String {
+    let mut text = LLMS_INTRODUCTION.to_owned();
+    for ListedPage { title, url } in pages {
+        text += &format!("- [{title}]({url})\n");
+    }
+    text
+}
+
 const LLMS_INTRODUCTION: &str = "# Concurrency Cookbook
 
 > Concurrency patterns in Rust: each as one file to copy, with its guarantees, common mistakes and alternatives.
@@ -118,22 +131,12 @@ fn mistakes(root: &Path) -> anyhow::Result<String> {
 /// Reads a page, fills in its generated parts, and collects the files that it links to.
 fn chapter(root: &Path, path: &Path, linked: &mut LinkedFiles) -> anyhow::Result<Chapter> {
     let text = line_links::with_names(&fs::read_to_string(root.join(path))?)?;
-    // The front matter of a skill is for agents.
-    let front_matter = text.strip_prefix("---\n").and_then(|text| text.split_once("\n---\n"));
-    let text = front_matter.map_or(&*text, |(_, text)| text);
+    let text = without_front_matter(&text);
     let title = text.lines().find_map(|line| line.strip_prefix("# ")).unwrap_or("Untitled");
     let folder = path.parent().unwrap_or(Path::new(""));
 
-    let mut content = html::without(text, "<!-- github only -->", "<!-- end -->");
-    for (placeholder, generate) in [
-        ("<!-- measured -->", record::tables as fn(&Path) -> _),
-        ("<!-- costs -->", comparisons::all_costs),
-        ("<!-- mistakes -->", mistakes),
-    ] {
-        if content.contains(placeholder) {
-            content = content.replace(placeholder, &generate(root)?);
-        }
-    }
+    let content = html::without(text, "<!-- github only -->", "<!-- end -->");
+    let mut content = fill_placeholders(root, content)?;
     if path == Path::new(FRONT_PAGE) {
         content = front::cards(root, &content);
     }
@@ -143,6 +146,29 @@ fn chapter(root: &Path, path: &Path, linked: &mut LinkedFiles) -> anyhow::Result
         linked.add(root, file, &format!("[{title}](ROOT/{})", path.display()))?;
     }
     Ok(Chapter::new(&title.replace('`', ""), content, path, Vec::new()))
+}
+
+/// Removes the front matter of a skill, which is only for agents.
+fn without_front_matter(page: &str) -> &str {
+    let parts = page.strip_prefix("---\n").and_then(|rest| rest.split_once("\n---\n"));
+    parts.map_or(page, |(_front_matter, body)| body)
+}
+
+/// Replaces the comments that stand for generated text.
+fn fill_placeholders(root: &Path, mut content: String) -> anyhow::Result<String> {
+    type Generator = fn(&Path) -> anyhow::Result<String>;
+
+    let generators: [(&str, Generator); 3] = [
+        ("<!-- measured -->", record::tables),
+        ("<!-- costs -->", comparisons::all_costs),
+        ("<!-- mistakes -->", mistakes),
+    ];
+    for (placeholder, generate) in generators {
+        if content.contains(placeholder) {
+            content = content.replace(placeholder, &generate(root)?);
+        }
+    }
+    Ok(content)
 }
 
 /// The files that pages link to, by their paths.
@@ -161,7 +187,7 @@ impl LinkedFiles {
             return Ok(());
         }
         let Ok(code) = fs::read_to_string(root.join(&file)) else {
-            self.pictures.insert(file);
+            self.pictures.insert(file); // Only pictures are not text.
             return Ok(());
         };
         let mut pages = trace::pages(root, &file, &code)?;

@@ -113,7 +113,7 @@ fn patterns(root: &Path, variants: &Comparisons) -> anyhow::Result<String> {
     Ok(format!("{table}\n{}", variants.origin()))
 }
 
-/// Returns the second sentence below the chart in a page's section "Benchmarks".
+/// Returns why a variant wins, which is the second sentence below the chart in "Benchmarks".
 fn why(page: &str) -> Option<String> {
     let (_, section) = page.split_once("\n## Benchmarks\n")?;
     let mut paragraphs = section.trim().split("\n\n");
@@ -124,19 +124,13 @@ fn why(page: &str) -> Option<String> {
 
 /// Says how often each variant wins and by how much, as in `**lock** 1.4x to 2.7x (3), neither (1)`.
 fn winners(rows: &[Comparison]) -> String {
-    // The second contender is the channel, and its ratio is relative to the lock.
-    let ratios = rows.iter().map(|row| row.contenders[1].ratio);
     let mut parts = Vec::new();
     let mut undecided = rows.len();
     for (name, verdict) in [("channel", Verdict::Faster), ("lock", Verdict::Slower)] {
-        let wins = ratios.clone().filter(|ratio| ratio.verdict() == verdict);
-        let mut factors: Vec<_> = wins.map(|ratio| ratio.magnitude().median).collect();
-        factors.sort_by(f64::total_cmp);
-        let (Some(&lowest), Some(&highest)) = (factors.first(), factors.last()) else { continue };
-
-        let mut range = vec![format_factor(lowest), format_factor(highest)];
-        range.dedup();
-        parts.push(format!("**{name}** {} ({})", range.join(" to "), factors.len()));
+        let factors = sorted_factors(rows, verdict);
+        if let (Some(&lowest), Some(&highest)) = (factors.first(), factors.last()) {
+            parts.push(format!("**{name}** {} ({})", format_range(lowest, highest), factors.len()));
+        }
         undecided -= factors.len();
     }
     if undecided > 0 {
@@ -145,6 +139,23 @@ fn winners(rows: &[Comparison]) -> String {
     parts.join(", ")
 }
 
+/// Returns the factor between the variants for each scenario in which the channel has this verdict.
+fn sorted_factors(rows: &[Comparison], verdict: Verdict) -> Vec<f64> {
+    // The second contender is the channel, and its ratio is relative to the lock.
+    let ratios = rows.iter().map(|row| row.contenders[1].ratio);
+    let matching = ratios.filter(|ratio| ratio.verdict() == verdict);
+    let mut factors: Vec<_> = matching.map(|ratio| ratio.magnitude().median).collect();
+    factors.sort_by(f64::total_cmp);
+    factors
+}
+
+fn format_range(lowest: f64, highest: f64) -> String {
+    let lowest = format_factor(lowest);
+    let highest = format_factor(highest);
+    if lowest == highest { lowest } else { format!("{lowest} to {highest}") }
+}
+
+/// Shows one decimal, unless the factor rounds to 10 or more.
 fn format_factor(factor: f64) -> String {
     if factor < 9.95 { format!("{factor:.1}x") } else { format!("{factor:.0}x") }
 }

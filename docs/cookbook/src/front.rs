@@ -8,40 +8,71 @@ use crate::html::HIDE_SIDEBAR;
 /// `search.js` makes this button open the search.
 const SEARCH: &str = "<button class=\"cb-open-search\"></button>\n\n";
 
+/// The search button goes below the title and the first paragraph.
+const PARAGRAPHS_ABOVE_SEARCH: usize = 2;
+
+/// Lines that start like this are only for readers outside the book: table headers, galleries and the
+/// command that starts the book.
+const HIDDEN: &[&str] = &[
+    "<a ",
+    "<p>",
+    "</p>",
+    "[![",
+    "|--",
+    "| Pattern |",
+    "| Tool |",
+    "| Program |",
+    "cargo run --release ",
+];
+
+/// A part of the front page.
+enum Block {
+    Card(String),
+    Text(String),
+}
+
+impl Block {
+    fn content(&self) -> &str {
+        match self {
+            Self::Card(content) | Self::Text(content) => content,
+        }
+    }
+}
+
 /// Turns each table row of the form `| [Name](page.md) | problem |` into a card.
 pub(crate) fn cards(root: &Path, text: &str) -> String {
-    // Table headers, galleries and the command that starts the book are only for readers outside it.
-    const HIDDEN: &[&str] = &[
-        "<a ",
-        "<p>",
-        "</p>",
-        "[![",
-        "|--",
-        "| Pattern |",
-        "| Tool |",
-        "| Program |",
-        "cargo run --release ",
-    ];
+    let text = with_search_button(text);
     let is_shown = |line: &&str| !HIDDEN.iter().any(|start| line.starts_with(start));
 
-    // The search button goes below the title and the first paragraph.
-    let mut paragraphs: Vec<_> = text.split_inclusive("\n\n").collect();
-    paragraphs.insert(2, SEARCH);
-    let text = &paragraphs.concat();
-
-    let mut page = HIDE_SIDEBAR.to_owned();
-    let mut is_in_grid = false;
+    let mut blocks = Vec::new();
     for line in text.lines().filter(is_shown) {
-        let card = card(root, line);
-        match (is_in_grid, card.is_some()) {
-            (false, true) => page += "<div class=\"cb-cards\">\n",
-            (true, false) => page += "</div>\n",
-            _ => {}
-        }
-        is_in_grid = card.is_some();
-        page += &card.unwrap_or_else(|| format!("{line}\n"));
+        blocks.push(match card(root, line) {
+            Some(card) => Block::Card(card),
+            None => Block::Text(format!("{line}\n")),
+        });
         if line == "## More patterns" {
-            page += &group_links(text);
+            blocks.push(Block::Text(group_links(&text)));
+        }
+    }
+    format!("{HIDE_SIDEBAR}{}", join_with_grids(&blocks))
+}
+
+fn with_search_button(text: &str) -> String {
+    let mut paragraphs: Vec<_> = text.split_inclusive("\n\n").collect();
+    paragraphs.insert(PARAGRAPHS_ABOVE_SEARCH, SEARCH);
+    paragraphs.concat()
+}
+
+/// Joins the blocks, and puts cards that follow each other into one grid.
+fn join_with_grids(blocks: &[Block]) -> String {
+    let is_card = |block: &Block| matches!(block, Block::Card(_));
+    let mut page = String::new();
+    for group in blocks.chunk_by(|one, next| is_card(one) == is_card(next)) {
+        let content: String = group.iter().map(Block::content).collect();
+        if is_card(&group[0]) {
+            page += &format!("<div class=\"cb-cards\">\n{content}</div>\n");
+        } else {
+            page += &content;
         }
     }
     page
@@ -57,6 +88,7 @@ fn group_links(text: &str) -> String {
     format!("\n<nav class=\"cb-groups\">\n{links}</nav>\n")
 }
 
+/// Returns the HTML of a card, or `None` if the line is not a table row that links to a page.
 fn card(root: &Path, line: &str) -> Option<String> {
     let row = line.strip_prefix("| [")?.strip_suffix(" |")?;
     let (name, rest) = row.split_once("](")?;

@@ -261,21 +261,26 @@ impl Cluster {
             && first.key().time <= self.now
         {
             let (arrival, message) = first.remove_entry();
-            let Message { from, to, term, .. } = message;
-            let is_vote_request = matches!(message.body, Body::RequestVote { .. });
-            let Some(node) = &mut self.machine(to).node else { continue };
-            node.receive(message);
-            self.handle_output(to);
+            self.deliver(message, arrival.packet);
+        }
+    }
 
-            // A node refuses its vote silently, so the reason is deduced from its disk.
-            let disk = &self.machines[&to].disk;
-            if is_vote_request && disk.current_term == term {
-                self.recording.packets[arrival.packet].refusal = match disk.voted_for {
-                    None => Some("newer log"),
-                    Some(candidate) if candidate != from => Some("already voted"),
-                    Some(_) => None,
-                };
-            }
+    /// Hands a message to its receiver, unless that is stopped. `packet` is its index in the recording.
+    fn deliver(&mut self, message: Message<u32>, packet: usize) {
+        let Message { from, to, term, .. } = message;
+        let is_vote_request = matches!(message.body, Body::RequestVote { .. });
+        let Some(node) = &mut self.machine(to).node else { return };
+        node.receive(message);
+        self.handle_output(to);
+
+        // A node refuses its vote silently, so the reason is deduced from its disk.
+        let disk = &self.machines[&to].disk;
+        if is_vote_request && disk.current_term == term {
+            self.recording.packets[packet].refusal = match disk.voted_for {
+                None => Some("newer log"),
+                Some(candidate) if candidate != from => Some("already voted"),
+                Some(_) => None,
+            };
         }
     }
 
@@ -292,30 +297,34 @@ impl Cluster {
 
     /// The nodes' clocks are staggered, so that they do not tick at the same moment.
     fn time_since_tick(&self, id: NodeId) -> u32 {
-        (self.now + TICK / NODES.len() as u32 * id as u32) % TICK
+        let gap_between_nodes = TICK / NODES.len() as u32;
+        (self.now + gap_between_nodes * id as u32) % TICK
     }
 
-    /// Saves a node's changes to its disk, records its state, and sends its messages.
+    /// Saves a node's changes to its disk, sends its messages, and records its state.
     fn handle_output(&mut self, id: NodeId) {
         let machine = self.machine(id);
-        let mut messages = Vec::new();
         if let Some(output) = machine.node.as_mut().map(Node::take_output) {
             if let Some(change) = output.change {
                 machine.save(change);
             }
-            messages = output.messages;
+            for message in output.messages {
+                self.send(message);
+            }
         }
-
-        let state = machine.state();
-        let ticks_left = machine.node.as_ref().and_then(Node::ticks_until_election);
-        let expires = ticks_left.map(|ticks| self.now + TICK * ticks - self.time_since_tick(id));
-        self.recording.states.entry(id).or_default().set(self.now, state);
-        self.recording.timers.entry(id).or_default().set(self.now, expires);
-        for message in messages {
-            self.send(message);
-        }
+        self.record_state(id);
     }
 
+    /// Records a node's state, and when its election timeout will expire.
+    fn record_state(&mut self, id: NodeId) {
+        let machine = &self.machines[&id];
+        let ticks_left = machine.node.as_ref().and_then(Node::ticks_until_election);
+        let expires = ticks_left.map(|ticks| self.now + TICK * ticks - self.time_since_tick(id));
+        self.recording.states.entry(id).or_default().set(self.now, machine.state());
+        self.recording.timers.entry(id).or_default().set(self.now, expires);
+    }
+
+    /// Puts a message on the network and records it. On a cut link, it is lost halfway.
     fn send(&mut self, message: Message<u32>) {
         let sent = self.now;
         let arrival = sent + self.rng.u32(NETWORK_DELAY);
@@ -386,6 +395,7 @@ mod tests {
     /// Erasing disks breaks Raft's assumptions, but it must not make a node panic.
     #[test]
     fn any_sequence_of_actions_can_be_played() {
+        // Some kinds occur twice, so that the cluster keeps running and has commands to lose.
         let kinds = "stop start start erase timeout cut heal heal propose propose";
         let kinds: Vec<_> = kinds.split(' ').collect();
         let mut rng = fastrand::Rng::with_seed(1);
@@ -394,7 +404,9 @@ mod tests {
             for _ in 0..100 {
                 let kind = kinds[rng.usize(..kinds.len())];
                 let node = rng.u64(1..=5);
-                run += &format!("{}.{kind}.{node}.{},", rng.u32(..2000), node % 5 + 1);
+                let time = rng.u32(..2000);
+                let next_node = node % 5 + 1; // This is valid both as a peer and as a command.
+                run += &format!("{time}.{kind}.{node}.{next_node},");
             }
             assert!(play(&run).is_some(), "{run}");
         }

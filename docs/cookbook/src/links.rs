@@ -1,6 +1,7 @@
 //! Turns links between the repository's files into links between the book's pages, and checks them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::path::Path;
 
 use anyhow::ensure;
@@ -53,11 +54,11 @@ pub(crate) fn rewrite_and_check(site: &mut Site) -> anyhow::Result<()> {
     let mut broken = BTreeSet::new();
     for (path, html) in &pages {
         let rewritten = replace_urls(html, |url| {
-            let Some(target) = target(site, &ids, path, url) else {
+            let Some(link) = link_in_book(site, &ids, path, url) else {
                 broken.insert(format!("{path}: {url}"));
                 return url.to_owned();
             };
-            target
+            link
         });
         site.insert(path.clone(), rewritten.into_bytes());
     }
@@ -71,26 +72,29 @@ pub(crate) fn rewrite_and_check(site: &mut Site) -> anyhow::Result<()> {
 
 /// Replaces the `href` of every `<a>` tag.
 fn replace_urls(html: &str, mut replace: impl FnMut(&str) -> String) -> String {
-    let mut result = String::with_capacity(html.len());
-    let mut rest = html;
-    // A `<` in text is escaped, so this finds only tags.
-    while let Some((before, tag)) = rest.split_once("<a ") {
-        result += before;
-        result += "<a ";
-        rest = tag;
-
-        let (attributes, _) = tag.split_once('>').unwrap_or_default();
-        let Some((others, value)) = attributes.split_once("href=\"") else { continue };
-        let Some((url, _)) = value.split_once('"') else { continue };
-        let original = format!("{others}href=\"{url}");
-        result += &format!("{others}href=\"{}", replace(url));
-        rest = &tag[original.len()..];
+    // A `<` in text is escaped, so every piece but the first starts inside a tag.
+    let mut pieces: Vec<_> = html.split("<a ").map(str::to_owned).collect();
+    for piece in &mut pieces[1..] {
+        if let Some(range) = url_range(piece) {
+            let url = replace(&piece[range.clone()]);
+            piece.replace_range(range, &url);
+        }
     }
-    result + rest
+    pieces.join("<a ")
+}
+
+/// Finds the value of `href` in HTML that starts with the attributes of a tag.
+fn url_range(html: &str) -> Option<Range<usize>> {
+    const HREF: &str = "href=\"";
+
+    let (attributes, _) = html.split_once('>')?;
+    let start = attributes.find(HREF)? + HREF.len();
+    let length = attributes[start..].find('"')?;
+    Some(start..start + length)
 }
 
 /// Returns the link that `url` becomes on the page `from`, or `None` if it is broken.
-fn target(site: &Site, ids: &Ids<'_>, from: &str, url: &str) -> Option<String> {
+fn link_in_book(site: &Site, ids: &Ids<'_>, from: &str, url: &str) -> Option<String> {
     if url.contains("://") || url.starts_with("mailto:") {
         return Some(url.to_owned());
     }
@@ -106,6 +110,7 @@ fn target(site: &Site, ids: &Ids<'_>, from: &str, url: &str) -> Option<String> {
         return Some(test_page(relative));
     }
 
+    // The link may lead to a page, to a file that has a page, to a folder, or to the root.
     let suffixes = ["", ".html", "/README.html", "README.html"];
     let suffix =
         suffixes.iter().find(|suffix| site.contains_key(&format!("{absolute}{suffix}")))?;
@@ -149,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn links_linked_files_and_folders_lead_to_their_pages() {
+    fn links_to_files_and_folders_lead_to_their_pages() {
         for (link, page) in [
             ("a", "a/README.html"),
             ("./a/", "./a/README.html"),

@@ -17,32 +17,43 @@ pub(crate) fn pages(path: &str, code: &str, existing: &[Page]) -> Vec<Page> {
     for item in &items {
         let Some(test) = Test::parse(&lines, item) else { continue };
         let page_path = format!("{folder}/{}.md", test.name);
-        if existing.iter().any(|page| page.path == page_path) {
-            continue;
+        if !existing.iter().any(|page| page.path == page_path) {
+            let excerpts = excerpts(code, &items, item, &test);
+            let introduction = doc_comment(&lines[..test.attribute_line]);
+            let markdown = markdown(path, &test, &introduction, &excerpts);
+            pages.push(Page { path: page_path, title: title_of_test(test.name), markdown });
         }
-
-        let assertion = last_assertion(&lines, item);
-        let mut excerpts = String::new();
-        for used in used_items(&lines, &items, item) {
-            // The test's comment becomes the page's introduction.
-            let shown = if used == *item { test.attribute_line..used.end } else { used };
-            excerpts += &excerpt(code, 0, shown, assertion.clone());
-        }
-
-        let title = title_of_test(test.name);
-        let markdown = format!(
-            "# {title}\n\n{introduction}\n\n\
-             The highlighted assertion shows the bug. The test passes, so this is what really happens.\n\n\
-             <div class=\"trace-code is-alone\">\n\n{excerpts}</div>\n\n\
-             [The whole file](mistakes.rs#L{first_line})\n\n\
-             <link rel=\"stylesheet\" href=\"{root}docs/book/lab/trace.css\">\n",
-            introduction = doc_comment(&lines[..test.attribute_line]),
-            first_line = test.signature_line + 1,
-            root = path_to_root(path),
-        );
-        pages.push(Page { path: page_path, title, markdown });
     }
     pages
+}
+
+/// Renders a test, which is in the lines `item`, and those of the `items` that it uses.
+fn excerpts(code: &str, items: &[Range<usize>], item: &Range<usize>, test: &Test<'_>) -> String {
+    /// The page shows only one file.
+    const FILE_INDEX: usize = 0;
+
+    let lines: Vec<_> = code.lines().collect();
+    let assertion = last_assertion(&lines, item);
+    let mut html = String::new();
+    for used in used_items(&lines, items, item) {
+        // The test's comment is left out, because it becomes the page's introduction.
+        let shown = if used == *item { test.attribute_line..used.end } else { used };
+        html += &excerpt(code, FILE_INDEX, shown, assertion.clone());
+    }
+    html
+}
+
+fn markdown(path: &str, test: &Test<'_>, introduction: &str, excerpts: &str) -> String {
+    format!(
+        "# {title}\n\n{introduction}\n\n\
+         The highlighted assertion shows the bug. The test passes, so this is what really happens.\n\n\
+         <div class=\"trace-code is-alone\">\n\n{excerpts}</div>\n\n\
+         [The whole file](mistakes.rs#L{first_line})\n\n\
+         <link rel=\"stylesheet\" href=\"{root}docs/book/lab/trace.css\">\n",
+        title = title_of_test(test.name),
+        first_line = test.signature_line + 1,
+        root = path_to_root(path),
+    )
 }
 
 struct Test<'a> {
@@ -71,6 +82,7 @@ fn items(lines: &[&str]) -> Vec<Range<usize>> {
             && lines[index].starts_with(|first: char| !first.is_whitespace() && first != '}')
     };
     let starts: Vec<_> = (0..lines.len()).filter(is_start).collect();
+    // An item ends at the empty line before the next one.
     let ends = starts.iter().skip(1).map(|start| start - 1).chain([lines.len()]);
     starts.iter().zip(ends).map(|(start, end)| *start..end).collect()
 }
@@ -108,10 +120,10 @@ fn defined_name(line: &str) -> Option<&str> {
     identifiers(self_type).next()
 }
 
-/// Returns the lines of a test's last assertion.
+/// Returns the lines of a test's last assertion, or an empty range if it has none.
 fn last_assertion(lines: &[&str], test: &Range<usize>) -> Range<usize> {
     let start = test.clone().rfind(|&index| lines[index].trim().starts_with("assert"));
-    let start = start.unwrap_or(test.end);
+    let Some(start) = start else { return test.end..test.end };
     let last = (start..test.end).find(|&index| lines[index].ends_with(';'));
     start..last.map_or(test.end, |last| last + 1)
 }
@@ -157,6 +169,7 @@ fn it_fails() {
             assert!(markdown.contains(part), "{part}: {markdown}");
         }
         assert!(!markdown.contains("Other") && !markdown.contains("use x"), "{markdown}");
-        assert_eq!(markdown.matches("is-bad").count(), 3, "{markdown}");
+        let highlighted_lines = markdown.matches("is-bad").count();
+        assert_eq!(highlighted_lines, 3, "`assert_eq!` has three lines: {markdown}");
     }
 }

@@ -7,22 +7,39 @@ use crate::results::{Comparison, TIE, Verdict, format_time};
 
 const GRID: &str = "class=\"cb-s-grid\" stroke-width=\"0.5\"";
 
+/// The space to the left of all text.
+const MARGIN: f64 = 4.0;
+
+/// Text looks centered on a line if its baseline is this far below it.
+const BASELINE_OFFSET: f64 = 4.0;
+
+// The plot area of the overview leaves space for the patterns' names on the left.
+const OVERVIEW_LEFT: f64 = 114.0;
+const OVERVIEW_RIGHT: f64 = WIDTH - 8.0;
+const OVERVIEW_TOP: f64 = 66.0;
+
 /// The height of a pattern's row in the overview, and of a row in a legend.
 const ROW: f64 = 17.0;
 
 const LEGEND_COLUMNS: usize = 3;
 const LEGEND_COLUMN_WIDTH: f64 = 116.0;
 
-/// The height of a sweep's plot area.
+// The plot area of a sweep. Its top moves down if the legend has more than one row.
+const SWEEP_LEFT: f64 = 50.0;
+const SWEEP_RIGHT: f64 = WIDTH - 26.0;
+const SWEEP_TOP: f64 = 70.0;
 const SWEEP_HEIGHT: f64 = 180.0;
+
+/// The space below a sweep's plot area, for the labels of its parameters.
+const SWEEP_FOOTER: f64 = 82.0;
 
 /// More labels than this would overlap below a sweep.
 const MAX_PARAMETER_LABELS: usize = 5;
 
 /// Draws a line for each pattern, with a dot for each of its scenarios.
 pub(crate) fn overview(variants: &Comparisons) -> String {
-    let axis = ratio_axis(&variants.rows, 114.0, WIDTH - 8.0);
-    let top = 66.0;
+    let axis = ratio_axis(&variants.rows, OVERVIEW_LEFT, OVERVIEW_RIGHT);
+    let top = OVERVIEW_TOP;
     let bottom = top + ROW * variants.groups().count() as f64;
 
     let mut svg = band(axis.at(1.0 / TIE), top, axis.at(TIE), bottom);
@@ -35,7 +52,7 @@ pub(crate) fn overview(variants: &Comparisons) -> String {
 
     let mut y = top + ROW / 2.0;
     for rows in variants.groups() {
-        svg += &text(4.0, y + 4.0, "start", "cb-ink", &rows[0].group);
+        svg += &text(MARGIN, y + BASELINE_OFFSET, "start", "cb-ink", &rows[0].group);
         svg += &horizontal_line(axis.start, axis.end, y, GRID);
         for row in rows {
             svg += &dot(row, axis, y);
@@ -43,7 +60,7 @@ pub(crate) fn overview(variants: &Comparisons) -> String {
         y += ROW;
     }
     let caption = "Each dot is a scenario. Grey dots have no winner.";
-    svg += &text(4.0, bottom + 16.0, "start", "cb-soft", caption);
+    svg += &text(MARGIN, bottom + 16.0, "start", "cb-soft", caption);
     document("Channel or lock, pattern by pattern", bottom + 24.0, &svg)
 }
 
@@ -66,7 +83,7 @@ pub(crate) fn sweep(rows: &[Comparison]) -> String {
             marks += &plot.mark(&crossing, &stroke);
         }
     }
-    document(&title(group, scenario), plot.bottom + 82.0, &(svg + &marks))
+    document(&title(group, scenario), plot.bottom + SWEEP_FOOTER, &(svg + &marks))
 }
 
 /// The plot area of a sweep. Parameters run from left to right, and ratios from bottom to top.
@@ -82,10 +99,10 @@ struct SweepPlot<'a> {
 impl<'a> SweepPlot<'a> {
     fn new(rows: &'a [Comparison]) -> Self {
         let extra_legend_rows = (rows[0].contenders.len() - 1) / LEGEND_COLUMNS;
-        let top = 70.0 + ROW * extra_legend_rows as f64;
+        let top = SWEEP_TOP + ROW * extra_legend_rows as f64;
         let bottom = top + SWEEP_HEIGHT;
         let axis = ratio_axis(rows, bottom, top);
-        Self { rows, left: 50.0, right: WIDTH - 26.0, top, bottom, axis }
+        Self { rows, left: SWEEP_LEFT, right: SWEEP_RIGHT, top, bottom, axis }
     }
 
     /// Returns the horizontal position for an index into the rows, which are equally spaced.
@@ -100,10 +117,10 @@ impl<'a> SweepPlot<'a> {
         let mut svg = band(left, axis.at(TIE), right, axis.at(1.0 / TIE));
         for (ratio, label) in axis.ticks() {
             svg += &horizontal_line(left, right, axis.at(ratio), GRID);
-            svg += &text(left - 8.0, axis.at(ratio) + 4.0, "end", "cb-soft", &label);
+            svg += &text(left - 8.0, axis.at(ratio) + BASELINE_OFFSET, "end", "cb-soft", &label);
         }
-        svg += &text(4.0, top - 7.0, "start", "cb-soft", "&#8593; slower");
-        svg += &text(4.0, bottom + 13.0, "start", "cb-soft", "&#8595; faster");
+        svg += &text(MARGIN, top - 7.0, "start", "cb-soft", "&#8593; slower");
+        svg += &text(MARGIN, bottom + 13.0, "start", "cb-soft", "&#8595; faster");
         svg
     }
 
@@ -143,6 +160,7 @@ impl<'a> SweepPlot<'a> {
     fn mark(&self, crossing: &Crossing, stroke: &str) -> String {
         let x = self.x(crossing.position);
         let y = self.axis.at(crossing.ratio);
+        // Renaming the attribute disables it, because an offset has no effect without dashes.
         let solid = stroke.replace("dasharray", "dashoffset");
         format!("<circle cx=\"{x:.1}\" cy=\"{y:.1}\" r=\"4.5\" {solid}/>\n")
     }
@@ -170,7 +188,7 @@ fn legend_entry(index: usize, name: &str, stroke: &str) -> String {
     let x = 6.0 + LEGEND_COLUMN_WIDTH * (index % LEGEND_COLUMNS) as f64;
     let y = 36.0 + ROW * (index / LEGEND_COLUMNS) as f64;
     let sample = horizontal_line(x, x + 18.0, y, stroke);
-    sample + &text(x + 24.0, y + 4.0, "start", "cb-ink", name)
+    sample + &text(x + 24.0, y + BASELINE_OFFSET, "start", "cb-ink", name)
 }
 
 /// Returns the attributes of a contender's line.
@@ -220,14 +238,17 @@ struct Crossing {
 ///
 /// These are the edges of the tie band. Inside it, lines cross the baseline at random.
 fn crossing(ratios: &[f64]) -> Option<Crossing> {
-    let falls_below = |ratio: f64| {
-        let last_above = ratios.iter().rposition(|&other| other > ratio)?;
-        let before = ratios[last_above];
-        let after = *ratios.get(last_above + 1)?;
-        let fraction = (before / ratio).ln() / (before / after).ln();
-        (ratios[0] > ratio).then_some(Crossing { position: last_above as f64 + fraction, ratio })
-    };
-    falls_below(1.0 / TIE).or_else(|| falls_below(TIE))
+    falls_below(ratios, 1.0 / TIE).or_else(|| falls_below(ratios, TIE))
+}
+
+/// Finds where a line falls below `edge` for the last time, if it starts above it and ends below it.
+fn falls_below(ratios: &[f64], edge: f64) -> Option<Crossing> {
+    let last_above = ratios.iter().rposition(|&ratio| ratio > edge)?;
+    let before = ratios[last_above];
+    let after = *ratios.get(last_above + 1)?;
+    // The line is straight on a logarithmic axis.
+    let fraction = (before / edge).ln() / (before / after).ln();
+    (ratios[0] > edge).then_some(Crossing { position: last_above as f64 + fraction, ratio: edge })
 }
 
 /// Maps values to coordinates on a logarithmic axis.
@@ -247,6 +268,7 @@ impl Axis {
 
     /// Returns the round ratios on the axis, with their labels.
     fn ticks(self) -> impl Iterator<Item = (f64, String)> {
+        // A wider range has its ticks further apart, so that their labels do not overlap.
         let factors: &[u32] = match self.highest / self.lowest {
             ..12.0 => &[2, 3, 5],
             ..400.0 => &[3, 10, 30, 100],
@@ -263,10 +285,15 @@ impl Axis {
 
 /// Returns an axis that holds the tie band and all the ratios.
 fn ratio_axis(rows: &[Comparison], start: f64, end: f64) -> Axis {
+    /// The axis reaches at least this factor in both directions.
+    const MIN_FACTOR: f64 = 2.0;
+    /// It extends by this factor beyond the extremes, so that no point lies on its edge.
+    const PADDING: f64 = 1.15;
+
     let contenders = rows.iter().flat_map(|row| &row.contenders);
     let ratios = contenders.map(|contender| contender.ratio.median);
-    let lowest = ratios.clone().fold(0.5, f64::min) / 1.15;
-    let highest = ratios.fold(2.0, f64::max) * 1.15;
+    let lowest = ratios.clone().fold(1.0 / MIN_FACTOR, f64::min) / PADDING;
+    let highest = ratios.fold(MIN_FACTOR, f64::max) * PADDING;
     Axis { lowest, highest, start, end }
 }
 

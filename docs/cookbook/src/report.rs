@@ -118,17 +118,25 @@ fn measure(root: &Path, recipe: &str) -> anyhow::Result<()> {
         "no scenario has a comment of the form that CONTRIBUTING.md describes"
     );
 
-    // Keep the order of the benchmark's source, in which the default variant comes first.
-    let position = |text: String| benchmark.source.find(&text).unwrap_or(usize::MAX);
-    measurements.sort_by_cached_key(|Measurement { scenario, parameter, contender, .. }| {
-        let scenario_position = position(format!("/// `{recipe}/{scenario}` by"));
-        let is_competitor = !is_ours(root, recipe, contender);
-        (scenario_position, *parameter, is_competitor, position(format!("\"{contender}\"")))
-    });
+    sort_in_source_order(&mut measurements, root, recipe, &benchmark.source);
 
     let versions = versions(root, &benchmark)?;
     let header = Header { date: today()?, machine: machine(), versions, scenarios };
     Record { header, measurements }.save(root, recipe)
+}
+
+/// Sorts by scenario, by parameter, and then by contender, with the recipe's own variants first.
+///
+/// Scenarios and contenders keep their order in the benchmark's `source`, where the default variant
+/// comes first. One that is not found there goes last.
+fn sort_in_source_order(measurements: &mut [Measurement], root: &Path, recipe: &str, source: &str) {
+    let position = |text: &str| source.find(text).unwrap_or(usize::MAX);
+    measurements.sort_by_cached_key(|Measurement { scenario, parameter, contender, .. }| {
+        let scenario_position = position(&format!("/// `{recipe}/{scenario}` by"));
+        let is_competitor = !is_ours(root, recipe, contender);
+        let contender_position = position(&format!("\"{contender}\""));
+        (scenario_position, *parameter, is_competitor, contender_position)
+    });
 }
 
 /// Runs the benchmark [`ROUNDS`] times, and merges the rounds of each contender into one measurement.
@@ -189,6 +197,7 @@ fn read_measurement(estimates_file: &Path) -> anyhow::Result<Measurement> {
     let id: Value = serde_json::from_slice(&fs::read(id_file)?)?;
     let field = |name: &str| id[name].as_str().unwrap_or_default();
     Ok(Measurement {
+        // A group is named `recipe/scenario`.
         scenario: field("group_id").split('/').skip(1).collect(),
         parameter: field("value_str").parse().context("a parameter is not a number")?,
         contender: field("function_id").to_owned(),

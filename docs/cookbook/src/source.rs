@@ -18,7 +18,9 @@ pub(crate) fn page(path: &str, text: &str) -> String {
     let mut seen_names = BTreeSet::new();
     for (number, line) in (1..).zip(text.lines()) {
         let mut anchors = format!("<a id=\"L{number}\" href=\"#L{number}\">{number}</a>");
-        if let Some(name) = declared(line).filter(|name| !seen_names.contains(name)) {
+        if let Some(name) = declared(line)
+            && !seen_names.contains(name)
+        {
             seen_names.insert(name);
             anchors = format!("<b id=\"{name}\"></b>{anchors}");
         }
@@ -74,11 +76,18 @@ pub(crate) fn doc_comment(lines: &[&str]) -> String {
 }
 
 /// Returns the name that a line of Rust declares, such as `acquire` for `pub(crate) async fn acquire(`.
+///
+/// A keyword counts only with whitespace around it, which rules out `&'static str` and `fn(u8)`. It
+/// need not start the line, because macros declare items too.
 pub(crate) fn declared(line: &str) -> Option<&str> {
-    const KINDS: [&str; 9] =
-        ["const", "static", "fn", "struct", "enum", "trait", "type", "mod", "macro_rules"];
-    let line = line.split("//").next()?;
-    identifiers(line).skip_while(|word| !KINDS.contains(word)).find(|word| !KINDS.contains(word))
+    const KEYWORDS: [&str; 9] =
+        ["const", "static", "fn", "struct", "enum", "trait", "type", "mod", "macro_rules!"];
+
+    let code = line.split("//").next()?;
+    let mut words = code.split_whitespace().skip_while(|word| !KEYWORDS.contains(word));
+    // Keywords can follow each other, as in `const unsafe fn`.
+    let after_keywords = words.find(|word| !KEYWORDS.contains(word) && *word != "unsafe")?;
+    identifiers(after_keywords).next()
 }
 
 /// Splits code into its identifiers, keywords and numbers.
@@ -96,10 +105,13 @@ mod tests {
         for (line, name) in [
             ("    pub(crate) async fn acquire(&self) {", Some("acquire")),
             ("const fn zero() -> u8 {", Some("zero")),
+            ("pub const unsafe fn from_ptr<'a>(", Some("from_ptr")),
             ("struct Waiter {", Some("Waiter")),
             ("macro_rules! ours {", Some("ours")),
             ("// fn acquire() comes later", None),
             ("    let permit = acquire();", None),
+            ("    let name: &'static str = name();", None),
+            ("    run: fn(&Scenario),", None),
         ] {
             assert_eq!(declared(line), name, "{line}");
         }

@@ -98,6 +98,7 @@ impl<'a> Test<'a> {
 
         let mut end =
             (start..line).find(|&index| lines[index].contains("schedule.")).unwrap_or(line);
+        // A long assertion starts in the line above its arguments.
         if lines[end - 1].trim() == "assert_eq!(" {
             end -= 1;
         }
@@ -119,16 +120,22 @@ struct Thread<'a> {
 /// A line of a stored trace.
 struct Step<'a> {
     thread: Thread<'a>,
-    /// This is empty in a closure.
-    function: &'a str,
+    /// The path of the function that the step is in. A step in a closure has none.
+    function: Option<&'a str>,
     text: &'a str,
 }
 
 impl<'a> Step<'a> {
+    /// Parses the columns `FUNCTION  THREAD TEXT`, of which the first may be blank.
+    ///
     /// Returns `None` for the line that says that steps were omitted.
     fn parse(line: &'a str) -> Option<Self> {
-        let (function, rest) =
-            if line.starts_with(' ') { ("", line) } else { line.split_once("  ")? };
+        let (function, rest) = if line.starts_with(' ') {
+            (None, line)
+        } else {
+            let (function, rest) = line.split_once("  ")?;
+            (Some(function), rest)
+        };
         let rest = rest.trim_start();
         let (name, text) = rest.split_once(' ')?;
         if name == "..." {
@@ -152,8 +159,15 @@ struct Listing<'a> {
     files: &'a [File],
     test: &'a Test<'a>,
     threads: BTreeSet<Thread<'a>>,
-    /// The key is the index of a file and a function's first line, and the value is where it ends.
-    functions: BTreeMap<(usize, usize), usize>,
+    /// The functions to show, each with the index of the line after it.
+    functions: BTreeMap<FunctionStart, usize>,
+}
+
+/// The indexes of a file and of a line in it. Functions are shown in this order.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct FunctionStart {
+    file: usize,
+    line: usize,
 }
 
 /// Where the code of a step is. The ranges hold indexes of lines.
@@ -188,13 +202,14 @@ impl<'a> Listing<'a> {
         }
 
         let (code, remark) = step.text.split_once("  // ").unwrap_or((step.text, ""));
-        let Location { file, function, step: lines } = self
-            .locate(step.function, code)
-            .with_context(|| format!("no line of {} has `{code}`", step.function))?;
+        let Location { file, function, step: lines } =
+            self.locate(step.function, code).with_context(|| {
+                format!("no line of {} has `{code}`", step.function.unwrap_or("a closure"))
+            })?;
         if self.files[file].path.contains("/src/") {
             return Ok(String::new()); // The steps inside a variant are not part of the mistake.
         }
-        self.functions.insert((file, function.start), function.end);
+        self.functions.insert(FunctionStart { file, line: function.start }, function.end);
 
         let tag = if code.starts_with("// ") { "i" } else { "code" };
         Ok(format!(
@@ -211,10 +226,12 @@ impl<'a> Listing<'a> {
     /// Renders the functions that contain the steps.
     fn code(&self) -> String {
         let mut html = String::new();
-        for (&(index, start), &end) in &self.functions {
-            let File { path, text } = &self.files[index];
+        for (start, &end) in &self.functions {
+            let File { path, text } = &self.files[start.file];
             let name = path.rsplit('/').next().unwrap_or(path);
-            html += &format!("<p>{name}</p>\n{}", excerpt(text, index, start..end, 0..0));
+            let no_highlight = 0..0;
+            let function = excerpt(text, start.file, start.line..end, no_highlight);
+            html += &format!("<p>{name}</p>\n{function}");
         }
         html
     }
@@ -226,9 +243,10 @@ impl<'a> Listing<'a> {
         format!("class=\"t{column}\" style=\"--column: {position}\"")
     }
 
-    /// Finds `code` in the test, or else in a function with the given path.
-    fn locate(&self, function_path: &str, code: &str) -> Option<Location> {
-        let name = function_path.rsplit("::").next().filter(|name| !name.is_empty());
+    /// Finds `code` in the test, or else in a function with the given path. Without a path, in any function.
+    fn locate(&self, function_path: Option<&str>, code: &str) -> Option<Location> {
+        let name =
+            function_path.and_then(|path| path.rsplit("::").next()).filter(|name| !name.is_empty());
         for (file, File { text, .. }) in self.files.iter().enumerate() {
             let lines: Vec<_> = text.lines().collect();
             let test = (file == 0).then(|| self.test.lines.clone());
@@ -278,13 +296,9 @@ fn matching_lines(lines: &[&str], code: &str) -> Option<usize> {
 
     let code = squeeze(code);
     let first = squeeze(first);
-    // A trace has only the body of a one-line closure or async block.
-    let body_starts = first.match_indices(['|', '{']).map(|(index, _)| index + 1);
-    let suffixes = iter::once(0).chain(body_starts).map(|start| &first[start..]);
-    let mut suffixes = suffixes.filter(|suffix| !suffix.is_empty());
-    let start = suffixes.find(|suffix| code.starts_with(suffix) || suffix.starts_with(&code))?;
+    let mut joined = start_of_code(&first, &code)?.to_owned();
 
-    let mut joined = start.to_owned();
+    // A trace joins the lines of a statement, so add lines for as long as they agree with it.
     let mut count = 1;
     while joined.len() < code.len() && code.starts_with(&joined) {
         joined += &squeeze(lines.get(count)?);
@@ -293,11 +307,21 @@ fn matching_lines(lines: &[&str], code: &str) -> Option<usize> {
     joined.starts_with(&code).then_some(count)
 }
 
+/// Returns the rest of `line` from where `code` may start in it. Both have been squeezed.
+///
+/// A trace has only the body of a one-line closure or async block, so it can start after `|` or `{`.
+fn start_of_code<'a>(line: &'a str, code: &str) -> Option<&'a str> {
+    let bodies = line.match_indices(['|', '{']).map(|(index, _)| &line[index + 1..]);
+    let mut candidates = iter::once(line).chain(bodies).filter(|rest| !rest.is_empty());
+    candidates.find(|&rest| code.starts_with(rest) || rest.starts_with(code))
+}
+
 /// Returns whether a line such as `note!("reads {seen}")` can print a note such as "reads 0".
 fn prints_note(line: &str, note: &str) -> bool {
     let Some((_, arguments)) = line.split_once("note!(\"") else { return false };
     let template = arguments.split('"').next().unwrap_or_default();
 
+    // Literal text and placeholders alternate. The note must contain the literals in their order.
     let mut rest = note;
     for literal in template.split(['{', '}']).step_by(2) {
         let Some((_, after)) = rest.split_once(literal) else { return false };
@@ -337,7 +361,8 @@ fn it_fails() {
 
     fn page(trace: &str) -> anyhow::Result<String> {
         let file = File { path: "x/tests/t.rs".to_owned(), text: TEST.to_owned() };
-        Ok(render(&[file], 15, trace)?.markdown)
+        let matches_line = TEST.lines().position(|line| line.contains("schedule.matches")).unwrap();
+        Ok(render(&[file], matches_line, trace)?.markdown)
     }
 
     #[test]

@@ -6,6 +6,9 @@ use tempfile::TempDir;
 
 use crate::{PgBouncer, Postgres, Proxy, ReplicatedPostgres, Replication};
 
+/// The number of server connections that pgbouncer shares among its clients.
+const POOL_SIZE: usize = 8;
+
 /// A database, and whatever is between it and its clients.
 #[derive(Debug)]
 pub enum Deployment {
@@ -33,7 +36,7 @@ impl Deployment {
     /// Starts a primary, a standby and a pooler.
     pub async fn replicated() -> Self {
         let servers = Box::new(ReplicatedPostgres::start(Replication::Synchronous).await);
-        let pooler = Box::new(PgBouncer::start(servers.port(), 8).await);
+        let pooler = Box::new(PgBouncer::start(servers.port(), POOL_SIZE).await);
         Self::Replicated { servers, pooler, failovers: 0 }
     }
 

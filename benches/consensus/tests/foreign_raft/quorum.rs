@@ -19,10 +19,10 @@ const INFINITY_SIGN: char = '\u{221e}';
 
 /// Runs one case, and returns its result as text. These cases share no state.
 pub(crate) fn outcome((): &mut (), mut case: TestCase) -> String {
-    let voter_ids = take_list(&mut case, "cfg");
-    let outgoing_ids = take_list(&mut case, "cfgj");
-    let voters: Nodes = voter_ids.iter().map(|id| id.parse().expect("a number")).collect();
-    let outgoing: Nodes = outgoing_ids.iter().filter_map(|id| id.parse().ok()).collect();
+    let voter_ids = take_ids(&mut case, "cfg");
+    let outgoing_ids = take_ids(&mut case, "cfgj");
+    let voters: Nodes = voter_ids.iter().copied().collect();
+    let outgoing: Nodes = outgoing_ids.iter().copied().collect();
     let nodes = distinct_nodes(&[voter_ids, outgoing_ids].concat());
 
     match case.directive.as_str() {
@@ -32,8 +32,12 @@ pub(crate) fn outcome((): &mut (), mut case: TestCase) -> String {
             describe_election(&voters, &outgoing, &votes)
         }
         "committed" => {
-            let indexes = nodes.into_iter().zip(take_list(&mut case, "idx"));
-            let known = indexes.filter_map(|(id, index)| Some((id, index.parse().ok()?))).collect();
+            let mut known = BTreeMap::new();
+            for (id, index) in nodes.into_iter().zip(take_list(&mut case, "idx")) {
+                if index != "_" {
+                    known.insert(id, index.parse::<Index>().expect("a number"));
+                }
+            }
             describe_commit(&voters, &outgoing, &known)
         }
         other => panic!("unknown directive {other}"),
@@ -45,10 +49,16 @@ fn take_list(case: &mut TestCase, key: &str) -> Vec<String> {
     case.try_take_args(key).expect("a list").unwrap_or_default()
 }
 
+/// Removes a list of node ids from the case. The word `zero` stands for an empty list.
+fn take_ids(case: &mut TestCase, key: &str) -> Vec<NodeId> {
+    let words = take_list(case, key);
+    words.iter().filter(|word| *word != "zero").map(|id| id.parse().expect("a number")).collect()
+}
+
 /// Returns the nodes in the order of their first mention, which is the order of their values.
-fn distinct_nodes(ids: &[String]) -> Vec<NodeId> {
+fn distinct_nodes(ids: &[NodeId]) -> Vec<NodeId> {
     let mut nodes: Vec<NodeId> = Vec::new();
-    for id in ids.iter().filter_map(|id| id.parse().ok()) {
+    for &id in ids {
         if !nodes.contains(&id) {
             nodes.push(id);
         }

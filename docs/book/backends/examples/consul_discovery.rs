@@ -44,8 +44,11 @@ async fn main() -> Result<(), Box<dyn Error>> {
     for second in 0..20 {
         seconds.tick().await;
         if second == 5 {
-            println!("stopping {}", servers.remove(0).address);
+            let server = servers.remove(0);
+            println!("stopping {}", server.address);
         }
+
+        // Count the calls of this second by the server that answered, or by their error.
         let mut outcomes = BTreeMap::<String, u32>::new();
         for _ in 0..30 {
             let outcome = call(&client, &balancer).await.unwrap_or_else(|error| error.to_string());
@@ -109,6 +112,7 @@ pub(crate) async fn follow(client: Client, consul: String, balancer: LoadBalance
     }
 }
 
+/// Consul's list of the healthy servers.
 pub(crate) struct Listing {
     /// The version of the list.
     pub(crate) index: u64,
@@ -141,5 +145,6 @@ pub(crate) async fn call(
     balancer: &LoadBalancer<String>,
 ) -> Result<String, Box<dyn Error>> {
     let server = balancer.pick()?;
-    Ok(client.get(format!("http://{}/", *server)).send().await?.text().await?)
+    let response = client.get(format!("http://{}/", *server)).send().await?;
+    Ok(response.text().await?)
 }

@@ -26,11 +26,14 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let consul = env::var("CONSUL_URL").unwrap_or_else(|_| "http://127.0.0.1:8500".to_owned());
     let first = Session::create(&consul).await;
     let first = first.map_err(|error| format!("is `consul agent -dev` running? {error}"))?;
-    println!("The first worker has the lock, with token {}.", first.lock().await?);
+    let token = first.lock().await?;
+    println!("The first worker has the lock, with token {token}.");
 
     let second = Session::create(&consul).await?;
     println!("It stops renewing its session. The second worker is waiting.");
-    println!("The second worker has the lock, with token {}.", second.lock().await?);
+    let token = second.lock().await?;
+    println!("The second worker has the lock, with token {token}.");
+
     second.put(&format!("kv/{KEY}?release={}", second.id)).await?;
     Ok(())
 }

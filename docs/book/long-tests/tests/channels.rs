@@ -1,4 +1,7 @@
-//! Backs the claim about kanal on the page "Which channel should I use?".
+//! Backs the claim on the page "Which channel should I use?" that kanal's `recv` is not cancel safe.
+//!
+//! Both tests poll a `recv` once so that it waits, send a message, and drop the `recv` at the end of
+//! the block without polling it again.
 
 use std::pin::pin;
 use std::task::{Context, Waker};
@@ -9,8 +12,11 @@ fn kanal_loses_a_message() {
     let (sender, receiver) = kanal::bounded_async(1);
     {
         let mut cancelled = pin!(receiver.recv());
-        assert!(cancelled.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending());
-        assert!(sender.try_send("for Anna").unwrap());
+        let poll = cancelled.as_mut().poll(&mut Context::from_waker(Waker::noop()));
+        assert!(poll.is_pending());
+
+        let is_sent = sender.try_send("for Anna").unwrap();
+        assert!(is_sent);
     }
     assert_eq!(receiver.try_recv().unwrap(), None);
 }
@@ -21,7 +27,9 @@ fn tokio_keeps_the_message() {
     let (sender, mut receiver) = tokio::sync::mpsc::channel(1);
     {
         let mut cancelled = pin!(receiver.recv());
-        assert!(cancelled.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending());
+        let poll = cancelled.as_mut().poll(&mut Context::from_waker(Waker::noop()));
+        assert!(poll.is_pending());
+
         sender.try_send("for Anna").unwrap();
     }
     assert_eq!(receiver.try_recv(), Ok("for Anna"));

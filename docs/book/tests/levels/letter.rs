@@ -1,3 +1,7 @@
+//! One thread waits for mail, and the other delivers it.
+//!
+//! The game "You are the scheduler" shows this code as a level, so its bug is deliberate.
+
 use std::sync::{Condvar, Mutex};
 
 pub fn wait(mail: &Mutex<bool>, bell: &Condvar) {

@@ -1,3 +1,7 @@
+//! The last guest to leave a room switches the light off.
+//!
+//! The game "You are the scheduler" shows this code as a level, so its bug is deliberate.
+
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::SeqCst};
 
 pub fn leave(guests: &AtomicU32, light: &AtomicBool) {

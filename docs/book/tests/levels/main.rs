@@ -1,5 +1,8 @@
 //! The levels of the game "You are the scheduler": small programs, recorded under every schedule.
 //!
+//! Each module but `recorder` is the code that the player sees in one level. The functions here run
+//! it on two threads and assert what should hold, and the player wins by breaking that.
+//!
 //! `DRAW=1 cargo test -p book --test levels` writes `levels.json`, which the page loads.
 
 #![allow(unreachable_pub, reason = "the programs are shown as a reader would write them")]
@@ -26,6 +29,7 @@ use std::sync::{Condvar, Mutex};
 
 use recorder::{Level, record, run_two_threads, watch};
 
+/// Both threads try to sell the only seat.
 fn last_seat(sell: fn(&AtomicU32) -> bool) {
     let seats = Arc::new(AtomicU32::new(1));
     watch(&seats, |seats| format!("seats = {seats:?}"));
@@ -37,6 +41,7 @@ fn last_seat(sell: fn(&AtomicU32) -> bool) {
     assert!(sold != [true, true], "the last seat was sold twice");
 }
 
+/// Both guests leave, and the last one should switch the light off.
 fn last_guest() {
     struct Room {
         guests: AtomicU32,
@@ -48,6 +53,7 @@ fn last_guest() {
     assert!(!room.light.load(SeqCst), "the switch was pressed twice, so the light is on again");
 }
 
+/// The threads transfer in opposite directions. This needs no assertion, because it fails by hanging.
 fn two_transfers() {
     let accounts = ['A', 'B'].map(|name| transfer::Account { name, balance: Mutex::new(100) });
     run_two_threads(&Arc::new(accounts), |accounts, thread| {
@@ -55,6 +61,7 @@ fn two_transfers() {
     });
 }
 
+/// One thread waits for the letter that the other delivers. A lost wakeup makes it hang.
 fn one_letter() {
     let mailbox = Arc::new((Mutex::new(false), Condvar::new()));
     run_two_threads(&mailbox, |(mail, bell), thread| match thread {

@@ -1,6 +1,10 @@
 //! Runs a program with two threads under every schedule, and records the state between any two steps.
 //!
-//! A step is one line that uses shared memory, together with the local work after it.
+//! A step is one line that uses shared memory, together with the local work after it. The game
+//! "You are the scheduler" loads these states, so that a player can choose which thread runs next.
+//!
+//! The threads are tasks of shuttle, which asks this module's scheduler before every operation on a
+//! lock or an atomic. In this crate `std` is shuttle too, and `real` is the standard library.
 
 use real::any::Any;
 use real::cell::RefCell;
@@ -47,6 +51,7 @@ pub fn run_two_threads<S: Send + Sync + 'static, T: Send + 'static>(
     threads.map(|thread| thread.join().unwrap())
 }
 
+/// What the player sees between two steps.
 #[derive(Clone, PartialEq)]
 struct State {
     /// The line that each thread runs next, or 0 if it has finished.
@@ -62,6 +67,7 @@ struct State {
 /// The state after each sequence of steps, where a step is named by its task.
 type Tree = BTreeMap<Vec<usize>, State>;
 
+/// Every state that one program can reach.
 pub struct Level {
     name: &'static str,
     /// The last state is the initial one.
@@ -83,6 +89,7 @@ pub fn record(name: &'static str, program: fn()) -> Level {
     Level { name, states }
 }
 
+/// Runs the program once, starting with the steps in `prefix`.
 fn run_once(name: &'static str, program: fn(), prefix: Vec<usize>) -> Run {
     let run = Rc::new(RefCell::new(Run { name, prefix, ..Run::default() }));
     let mut config = Config::new();
@@ -101,7 +108,9 @@ fn run_once(name: &'static str, program: fn(), prefix: Vec<usize>) -> Run {
 fn describe_failure(panic: &dyn Any) -> String {
     let formatted = panic.downcast_ref::<String>().map(String::as_str);
     let message = formatted.or_else(|| panic.downcast_ref().copied()).unwrap();
-    if message.starts_with("deadlock") { "the program hangs forever" } else { message }.to_owned()
+    let is_deadlock = message.starts_with("deadlock");
+    let description = if is_deadlock { "the program hangs forever" } else { message };
+    description.to_owned()
 }
 
 /// Adds the state after `steps` and all later ones to `states`, without duplicates, and returns its index.
@@ -109,7 +118,9 @@ fn flatten(tree: &Tree, steps: &[usize], states: &mut Vec<State>) -> usize {
     let mut state = tree[steps].clone();
     for (thread, next) in state.next.iter_mut().enumerate() {
         if next.is_some() {
-            *next = Some(flatten(tree, &[steps, &[thread + 1]].concat(), states));
+            let task = thread + 1;
+            let next_steps = [steps, &[task]].concat();
+            *next = Some(flatten(tree, &next_steps, states));
         }
     }
     if let Some(index) = states.iter().position(|known| *known == state) {
@@ -135,6 +146,8 @@ struct Run {
 }
 
 impl Run {
+    /// Picks the task that runs next. Where the player has a choice, it also records the state and
+    /// the choices that are left for later runs.
     fn choose(&mut self, runnable: &[usize], current: Option<usize>) -> usize {
         let mut is_within_line = false;
         if let Some(task) = current {
@@ -152,6 +165,7 @@ impl Run {
         }
 
         self.tree.insert(self.steps.clone(), self.state(runnable));
+
         let task = self.prefix.get(self.steps.len()).copied().unwrap_or(runnable[0]);
         if self.steps.len() >= self.prefix.len() {
             for &other in &runnable[1..] {

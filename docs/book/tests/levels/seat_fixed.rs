@@ -1,3 +1,7 @@
+//! Two threads try to sell the last seat. This is `seat.rs` without its bug.
+//!
+//! The game "You are the scheduler" shows this code as its last level, which no schedule can break.
+
 use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
 
 pub fn sell(seats: &AtomicU32) -> bool {

@@ -1,3 +1,7 @@
+//! Two threads transfer money between the same two accounts, in opposite directions.
+//!
+//! The game "You are the scheduler" shows this code as a level, so its bug is deliberate.
+
 use std::sync::Mutex;
 
 pub struct Account {

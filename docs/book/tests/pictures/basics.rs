@@ -1,4 +1,8 @@
 //! The pictures on the five pages for beginners.
+//!
+//! Each test runs a small scenario on a paused clock, and records its events in named lanes. `draw`
+//! then turns them into a timeline, and fails if that differs from the stored SVG file. Times are in
+//! milliseconds, and are chosen only to make the picture clear.
 
 use std::sync::{Arc, Mutex, mpsc};
 use std::thread;
@@ -12,6 +16,7 @@ use super::threads::{with_paused_clock, work};
 use super::timeline::Shape::{Bar, Dot, DottedLine};
 use super::timeline::{add_lanes, draw, now, record, record_while};
 
+/// The main thread spawns three threads, and waits for the slowest.
 #[test]
 fn threads() {
     with_paused_clock(|| {
@@ -32,6 +37,7 @@ fn threads() {
     });
 }
 
+/// Three threads take turns with one mutex, twice each.
 #[test]
 fn arc_mutex() {
     with_paused_clock(|| {
@@ -60,6 +66,7 @@ fn arc_mutex() {
     });
 }
 
+/// A fast producer fills a bounded channel, and then has to keep the pace of the consumer.
 #[test]
 fn message_passing() {
     with_paused_clock(|| {
@@ -84,33 +91,43 @@ fn message_passing() {
     });
 }
 
-/// These are tasks, because a timeout can end a deadlock between tasks but not one between threads.
+/// Ann and Ben lock the same two accounts in opposite orders.
+///
+/// They are tasks, because a timeout can end a deadlock between tasks but not one between threads.
 #[tokio::test(start_paused = true)]
 async fn deadlock() {
-    type Account = tokio::sync::Mutex<&'static str>;
+    struct Account {
+        name: &'static str,
+        lock: tokio::sync::Mutex<()>,
+    }
 
-    async fn transfer(name: &str, delay: u64, from: &Account, to: &Account, wanted: &str) {
+    async fn transfer(name: &str, delay: u64, from: &Account, to: &Account) {
         sleep(ms(delay)).await;
         let start = now();
-        let from = from.lock().await;
+        let _first_lock = from.lock.lock().await;
         sleep(ms(160)).await;
 
         let remaining = ms(600).saturating_sub(now());
-        let second_lock = timeout(remaining, to.lock());
-        let result = record_while(format!("{name}, lock {wanted}"), DottedLine, second_lock).await;
+        let second_lock = timeout(remaining, to.lock.lock());
+        let lane = format!("{name}, lock {}", to.name);
+        let result = record_while(lane, DottedLine, second_lock).await;
         assert!(result.is_err(), "the transfers did not deadlock");
-        record(format!("{name}, lock {from}"), Bar, start);
+        record(format!("{name}, lock {}", from.name), Bar, start);
         // Keep the first lock until the other transfer has timed out too.
         sleep(ms(1)).await;
     }
 
     add_lanes(["Ann, lock A", "Ann, lock B", "Ben, lock B", "Ben, lock A"]);
-    let a = Account::new("A");
-    let b = Account::new("B");
-    tokio::join!(transfer("Ann", 0, &a, &b, "B"), transfer("Ben", 80, &b, &a, "A"));
+    let account_a = Account { name: "A", lock: tokio::sync::Mutex::new(()) };
+    let account_b = Account { name: "B", lock: tokio::sync::Mutex::new(()) };
+    tokio::join!(
+        transfer("Ann", 0, &account_a, &account_b),
+        transfer("Ben", 80, &account_b, &account_a)
+    );
     draw("deadlock", &[(Bar, "holding the lock"), (DottedLine, "waiting for the lock")]);
 }
 
+/// Three tasks share one thread, which each needs only briefly before and after its wait.
 #[tokio::test(start_paused = true)]
 async fn async_basics() {
     /// Lets time pass without yielding to another task, as a computation does.

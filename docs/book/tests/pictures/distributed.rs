@@ -1,4 +1,9 @@
-//! The pictures of the recipes for several machines. A message takes a few milliseconds to arrive.
+//! The pictures of the recipes for several machines.
+//!
+//! Each test runs a small scenario on a paused clock, and records its events in named lanes. `draw`
+//! then turns them into a timeline, and fails if that differs from the stored SVG file. Times are in
+//! milliseconds, and are chosen only to make the picture clear. The tests also play the network,
+//! in which a message takes some milliseconds to arrive.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -59,6 +64,7 @@ macro_rules! record_election {
         let crash = ms(1000);
         add_lanes((1..=5).map(|id| format!("node {id}")));
 
+        // Start the nodes. Only the messages that they send after the crash are drawn.
         for from in 1..=5_u64 {
             let network = Arc::clone(&nodes);
             let first_message = Arc::clone(&first_message);
@@ -83,6 +89,8 @@ macro_rules! record_election {
             let node = $algorithm::Node::start(core, send, |_| sleep(ms(2)));
             nodes.lock().await.insert(from, node);
         }
+
+        // Crash the leader. The picture begins when another node has noticed that.
         sleep(crash.saturating_sub(now())).await;
         nodes.lock().await.remove(&5);
         first_message.notified().await;
@@ -102,6 +110,7 @@ macro_rules! record_election {
     };
 }
 
+/// The leader crashes. Each node challenges the higher ones, and the highest that is left wins.
 #[tokio::test(start_paused = true)]
 async fn bully() {
     let shape = |message: &bully::Message| match message {
@@ -115,6 +124,7 @@ async fn bully() {
     draw("bully", &[&messages[..], &ELECTION_ROLES].concat());
 }
 
+/// The leader crashes. Claims travel around the ring, and only the highest one completes the circle.
 #[tokio::test(start_paused = true)]
 async fn ring() {
     let shape = |message: &ring::Message| match message {
@@ -127,6 +137,7 @@ async fn ring() {
     draw("ring", &[&messages[..], &ELECTION_ROLES].concat());
 }
 
+/// A long outage makes the detector suspect a node, but one missed heartbeat does not.
 #[tokio::test(start_paused = true)]
 async fn failure_detector() {
     let mut detector = failure_detector::Detector::new(ms(300));
@@ -156,11 +167,15 @@ async fn failure_detector() {
     draw("failure-detector", &[(Dot, "heartbeat"), (RedBar, "suspected")]);
 }
 
+/// A client keeps writing while the leader stops, another is elected, and the old one returns.
 #[tokio::test(start_paused = true)]
 async fn raft() {
     use raft::figure2::{Message, Node, Role};
 
     const CLUSTER: [u64; 5] = [1, 2, 3, 4, 5];
+    const CRASH: u32 = 55;
+    const RESTART: u32 = 95;
+
     let start = |id, saved| Node::new(id, &CLUSTER, saved, fastrand::Rng::with_seed(id));
     let mut nodes = BTreeMap::from(CLUSTER.map(|id| (id, start(id, Vec::new()))));
     let mut disks = BTreeMap::from(CLUSTER.map(|id| (id, Vec::new())));
@@ -173,10 +188,10 @@ async fn raft() {
     add_lanes(["client", "node 1", "node 2", "node 3", "node 4", "node 5"]);
     for step in 0..130 {
         sleep(ms(10)).await;
-        if step == 55 {
+        if step == CRASH {
             nodes.remove(&leader);
             record("the leader stops", Moment, now());
-        } else if step == 95 {
+        } else if step == RESTART {
             let stopped = CLUSTER.into_iter().find(|id| !nodes.contains_key(id)).unwrap();
             nodes.insert(stopped, start(stopped, disks[&stopped].clone()));
         }
@@ -206,7 +221,10 @@ async fn raft() {
             } else {
                 roles.set(id, Some(ThinLine));
             }
-            if node.committed().iter().any(|entry| entry.command == command) {
+
+            // Once its command is committed, the client pauses and then proposes the next one.
+            let is_committed = node.committed().iter().any(|entry| entry.command == command);
+            if is_committed {
                 record("client", DottedLine, proposed_at);
                 record("client", Dot, now());
                 command += 1;
@@ -224,6 +242,7 @@ async fn raft() {
     draw("raft", &legend);
 }
 
+/// The primary fails and node 2 takes over. Node 3 is far away, so it gets every write late.
 #[tokio::test(start_paused = true)]
 async fn replication() {
     use replication::{Message, Node, NodeId};
@@ -250,7 +269,11 @@ async fn replication() {
         } else if tick == FAILOVER {
             nodes[1].promote(2, [1, 2, 3]).unwrap();
         }
-        if tick % 7 == 0 && tick < 120 && !(CRASH..FAILOVER).contains(&tick) {
+
+        // The writes end early, so that the last one still reaches every node.
+        let is_write_due = tick % 7 == 0 && tick < 120;
+        let has_primary = !(CRASH..FAILOVER).contains(&tick);
+        if is_write_due && has_primary {
             let primary = usize::from(tick >= FAILOVER);
             nodes[primary].write(tick).unwrap();
         }
@@ -278,6 +301,7 @@ async fn replication() {
     draw("replication", &[(Dot, "write added to the node's log")]);
 }
 
+/// Two transactions: both participants vote yes on the first, and one votes no on the second.
 #[tokio::test(start_paused = true)]
 async fn two_phase_commit() {
     use two_phase_commit::TxId;

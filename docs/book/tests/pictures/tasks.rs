@@ -1,4 +1,9 @@
 //! The pictures of the recipes whose callers are tasks.
+//!
+//! Each test runs a small scenario on a paused clock, and records its events in named lanes. `draw`
+//! then turns them into a timeline, and fails if that differs from the stored SVG file. Times are in
+//! milliseconds, and are chosen only to make the picture clear. An expression such as
+//! `number * 73 % 190` makes them uneven, but the same in every run.
 
 use core::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::cell::Cell;
@@ -21,6 +26,7 @@ async fn work(lane: &str, millis: u64) {
     record_while(lane, Bar, sleep(ms(millis))).await;
 }
 
+/// Eight downloads share three permits.
 #[tokio::test(start_paused = true)]
 async fn semaphore() {
     let limit = &semaphore::Semaphore::new(3);
@@ -33,6 +39,7 @@ async fn semaphore() {
     draw("semaphore", &[(DottedLine, "waiting for a permit"), (Bar, "downloading")]);
 }
 
+/// Eight calls arrive at once. A burst of three passes, and the rest follow at ten per second.
 #[tokio::test(start_paused = true)]
 async fn rate_limiter() {
     let limiter = &rate_limiter::RateLimiter::new(10, ms(1000), 3);
@@ -45,6 +52,7 @@ async fn rate_limiter() {
     draw("rate-limiter", &[(DottedLine, "waiting for a token"), (Dot, "call allowed")]);
 }
 
+/// Six pages are downloaded three at a time. One download panics, and the others continue.
 #[tokio::test(start_paused = true)]
 async fn fan_out() {
     let pages = (1..=6).map(|number| format!("page {number}"));
@@ -52,7 +60,8 @@ async fn fan_out() {
     let download = |page: String| async move {
         let start = now();
         let is_bad = page == "page 3";
-        sleep(ms(150 + u64::from(page.as_bytes()[5]) * 97 % 260)).await;
+        let last_byte = page.bytes().next_back().unwrap();
+        sleep(ms(150 + u64::from(last_byte) * 97 % 260)).await;
         record(&page, if is_bad { RedBar } else { Bar }, start);
         assert!(!is_bad, "this page breaks the parser");
     };
@@ -64,6 +73,7 @@ async fn fan_out() {
     draw("fan-out", &legend);
 }
 
+/// The same computation delays a heartbeat when it runs in a task, but not when it runs on the pool.
 #[tokio::test(start_paused = true)]
 async fn fork_join() {
     let pool = fork_join::CpuPool::new(1, 1).unwrap();
@@ -94,6 +104,7 @@ async fn fork_join() {
     draw("fork-join", &[(Bar, "computing"), (Dot, "timer fires"), (DottedLine, "timer is late")]);
 }
 
+/// Three callers share an actor, which handles one message at a time.
 #[tokio::test(start_paused = true)]
 async fn actor() {
     struct Connection;
@@ -122,6 +133,7 @@ async fn actor() {
     draw("actor", &[(DottedLine, "waiting"), (Dot, "reply"), (Bar, "handling a message")]);
 }
 
+/// A batch is written when it has five rows, or when its first row is 300 ms old.
 #[tokio::test(start_paused = true)]
 async fn batcher() {
     let limits = batcher::Limits { items: 5, bytes: 1 << 20, age: ms(300) };
@@ -149,6 +161,7 @@ async fn batcher() {
     draw("batcher", &[(Dot, "row added"), (Bar, "writing the batch")]);
 }
 
+/// A slow key and a busy key occupy one worker each, which leaves the third for the other keys.
 #[tokio::test(start_paused = true)]
 async fn keyed_queue() {
     let limits = keyed_queue::Limits { total: 20, per_key: 10 };
@@ -176,10 +189,17 @@ async fn keyed_queue() {
     draw("keyed-queue", &[(Bar, "one of three workers runs a job of this key")]);
 }
 
+/// Two waves of callers share one query each. When a query is cancelled, a waiter takes over.
 #[tokio::test(start_paused = true)]
 async fn single_flight() {
+    struct Caller {
+        number: u32,
+        arrival: u64,
+        timeout_ms: u64,
+    }
+
     let queries = &single_flight::SingleFlight::new();
-    let call = async |number: u32, arrival: u64, timeout_ms: u64| {
+    let call = async |Caller { number, arrival, timeout_ms }: Caller| {
         sleep(ms(arrival)).await;
         let name = format!("caller {number}");
         let started = Cell::new(None);
@@ -195,11 +215,19 @@ async fn single_flight() {
         }
         record(&name, if result.is_ok() { Dot } else { Cross }, now());
     };
+
     add_lanes((1..=6).map(|number| format!("caller {number}")));
-    // Caller 4 times out while it runs the second query.
-    let first_wave = [call(1, 0, 1000), call(2, 70, 1000), call(3, 160, 1000)];
-    let second_wave = [call(4, 420, 200), call(5, 480, 1000), call(6, 550, 1000)];
-    join_all(first_wave.into_iter().chain(second_wave)).await;
+    let callers = [
+        Caller { number: 1, arrival: 0, timeout_ms: 1000 },
+        Caller { number: 2, arrival: 70, timeout_ms: 1000 },
+        Caller { number: 3, arrival: 160, timeout_ms: 1000 },
+        // This one times out while it runs the second query.
+        Caller { number: 4, arrival: 420, timeout_ms: 200 },
+        Caller { number: 5, arrival: 480, timeout_ms: 1000 },
+        Caller { number: 6, arrival: 550, timeout_ms: 1000 },
+    ];
+    join_all(callers.map(call)).await;
+
     let legend = [
         (Bar, "running the query"),
         (DottedLine, "waiting for it"),
@@ -210,6 +238,7 @@ async fn single_flight() {
     draw("single-flight", &legend);
 }
 
+/// A slow subscriber misses messages, and delays neither the publisher nor the fast subscriber.
 #[tokio::test(start_paused = true)]
 async fn broadcast_hub() {
     let prices = broadcast_hub::Hub::new(3);
@@ -218,6 +247,7 @@ async fn broadcast_hub() {
         let mut subscriber = prices.subscribe();
         async move {
             while let Some((missed, number)) = subscriber.recv().await {
+                // A missed message is drawn at the time at which it was published.
                 for skipped in number - missed..number {
                     record("slow missed", Cross, ms(80 * skipped));
                 }
@@ -241,6 +271,7 @@ async fn broadcast_hub() {
     draw("broadcast-hub", &legend);
 }
 
+/// Each subscriber receives the messages whose topic matches its pattern.
 #[tokio::test(start_paused = true)]
 async fn pub_sub() {
     let orders = pub_sub::PubSub::new(10);
@@ -262,6 +293,7 @@ async fn pub_sub() {
     draw("pub-sub", &[(Dot, "message published or received")]);
 }
 
+/// An urgent job overtakes the queued letters, and a failed job is retried later.
 #[tokio::test(start_paused = true)]
 async fn job_queue() {
     use job_queue::Priority::{High, Normal};
@@ -303,6 +335,7 @@ async fn job_queue() {
     draw("job-queue", &[(DottedLine, "queued"), (Bar, "running"), (RedBar, "failed attempt")]);
 }
 
+/// Requests share two connections. One connection breaks, and the pool replaces it.
 #[tokio::test(start_paused = true)]
 async fn pool() {
     static NEXT_ID: AtomicU64 = AtomicU64::new(1);
@@ -328,13 +361,16 @@ async fn pool() {
     draw("pool", &[(DottedLine, "connecting"), (Bar, "in use"), (RedBar, "breaks")]);
 }
 
+/// After the signal, idle tasks stop at once and busy ones finish their work first.
 #[tokio::test(start_paused = true)]
 async fn shutdown() {
     let shutdown = shutdown::Shutdown::new();
     for (name, idle, busy) in [("orders", 60, 90), ("emails", 90, 180), ("report", 60, 420)] {
         let signal = shutdown.clone();
         shutdown.spawn(name, async move {
-            while let Some(()) = record_while(name, DottedLine, signal.run(sleep(ms(idle)))).await {
+            loop {
+                let next_job = signal.run(sleep(ms(idle)));
+                let Some(()) = record_while(name, DottedLine, next_job).await else { break };
                 work(name, busy).await;
             }
         });
@@ -347,6 +383,7 @@ async fn shutdown() {
     draw("shutdown", &[(DottedLine, "waiting for work"), (Bar, "working")]);
 }
 
+/// Three steps share one deadline. The second runs into it, so the third never starts.
 #[tokio::test(start_paused = true)]
 async fn deadline() {
     let deadline = deadline::Deadline::after(ms(1000));
@@ -363,6 +400,7 @@ async fn deadline() {
     draw("deadline", &[(Bar, "running"), (RedBar, "timed out"), (Cross, "not started")]);
 }
 
+/// Five callers retry with backoff and jitter until the service recovers.
 #[tokio::test(start_paused = true)]
 async fn retry() {
     fastrand::seed(3);
@@ -372,11 +410,12 @@ async fn retry() {
         max_backoff: ms(2000),
         budget_percent: 100,
     });
+    let recovery = ms(900);
     let call = async |number| {
         let name = &format!("caller {number}");
         let attempt = || async move {
             let start = now();
-            let is_up = start > ms(900);
+            let is_up = start > recovery;
             sleep(ms(40)).await;
             record(name, if is_up { Bar } else { RedBar }, start);
             is_up
@@ -385,10 +424,11 @@ async fn retry() {
         record_while(name, DottedLine, retry.run(attempt, classify)).await;
     };
     join_all((1..=5).map(call)).await;
-    record("recovery", Moment, ms(900));
+    record("recovery", Moment, recovery);
     draw("retry", &[(RedBar, "failed attempt"), (DottedLine, "backoff"), (Bar, "success")]);
 }
 
+/// During an outage the breaker rejects most calls, and lets probes through until one succeeds.
 #[tokio::test(start_paused = true)]
 async fn circuit_breaker() {
     let policy =
@@ -419,6 +459,7 @@ async fn circuit_breaker() {
     draw("circuit-breaker", &legend);
 }
 
+/// Two clients call three servers. Server 2 has an outage, and server 3 is slow.
 #[tokio::test(start_paused = true)]
 async fn load_balancer() {
     fastrand::seed(1);
@@ -446,6 +487,7 @@ async fn load_balancer() {
     draw("load-balancer", &[(Bar, "successful call"), (RedBar, "failed call")]);
 }
 
+/// One job runs every ten minutes, and another at 2:30.
 #[tokio::test(start_paused = true)]
 async fn scheduler() {
     let minute = 60_000;
@@ -463,6 +505,7 @@ async fn scheduler() {
     draw("scheduler", &[(Bar, "job running")]);
 }
 
+/// One task never fails, one fails once, and one fails repeatedly and is restarted with backoff.
 #[tokio::test(start_paused = true)]
 async fn supervisor() {
     fastrand::seed(2);
@@ -486,6 +529,7 @@ async fn supervisor() {
     draw("supervisor", &[(Bar, "running"), (RedBar, "panic")]);
 }
 
+/// Five requests share one connection, and their replies arrive in another order.
 #[tokio::test(start_paused = true)]
 async fn request_reply() {
     let (client_end, server_end) = tokio::io::duplex(1 << 10);
@@ -501,10 +545,12 @@ async fn request_reply() {
         client.call(json!({ "name": format!("request {number}"), "time": time })).await.unwrap();
         record("connection", Dot, now());
     };
-    join_all((1..).zip([420, 90, 230, 60, 150]).map(call)).await;
+    let server_times = [420, 90, 230, 60, 150];
+    join_all((1..).zip(server_times).map(call)).await;
     draw("request-reply", &[(Dot, "request or reply sent"), (Bar, "server working")]);
 }
 
+/// Four tasks, drawn as threads, increment one counter while Prometheus reads it.
 #[tokio::test(start_paused = true)]
 async fn metrics() {
     fastrand::seed(1);

@@ -1,4 +1,11 @@
 //! The pictures of the recipes whose callers are threads.
+//!
+//! Each test runs a small scenario on a paused clock, and records its events in named lanes. `draw`
+//! then turns them into a timeline, and fails if that differs from the stored SVG file. Times are in
+//! milliseconds, and are chosen only to make the picture clear.
+//!
+//! In this crate `std` is `interleave`, which provides the paused clock. The recipes' source files
+//! are included as modules so that they use it too.
 
 use std::sync::Arc;
 use std::thread;
@@ -31,6 +38,7 @@ pub(crate) fn work(lane: &str, millis: u64) {
     record(lane, Bar, start);
 }
 
+/// A caller submits jobs faster than three workers can run them, so the queue of two blocks it.
 #[test]
 fn worker_pool() {
     with_paused_clock(|| {
@@ -41,7 +49,8 @@ fn worker_pool() {
             let start = now();
             pool.submit(move || {
                 let worker = thread::current();
-                work(worker.name().unwrap(), 100 + number * 53 % 130);
+                let uneven_millis = 100 + number * 53 % 130;
+                work(worker.name().unwrap(), uneven_millis);
             });
             record("caller", DottedLine, start);
             record("caller", Dot, now());
@@ -53,6 +62,7 @@ fn worker_pool() {
     });
 }
 
+/// Eight photos pass through three stages, which work at the same time.
 #[test]
 fn pipeline() {
     with_paused_clock(|| {
@@ -62,7 +72,8 @@ fn pipeline() {
             Ok(number)
         });
         let thumbnails = pipeline::stage(photos, 1, 1, |number| {
-            work("shrink", 90 + number * 37 % 50);
+            let uneven_millis = 90 + number * 37 % 50;
+            work("shrink", uneven_millis);
             Ok(number)
         });
 
@@ -73,6 +84,7 @@ fn pipeline() {
     });
 }
 
+/// Readers share the lock, but those that arrive after a waiting writer queue behind it.
 #[test]
 fn rw_lock() {
     struct Caller {
@@ -121,6 +133,7 @@ fn rw_lock() {
     });
 }
 
+/// A burst of packets waits in the queue while a slower thread writes them to disk.
 #[test]
 fn byte_queue() {
     with_paused_clock(|| {
@@ -130,9 +143,9 @@ fn byte_queue() {
         // Each packet contains the time at which it arrived.
         let socket = thread::spawn(move || {
             for number in 1..=8 {
-                let mut grant = writer.grant(8).unwrap();
+                let mut grant = writer.grant(size_of::<f64>()).unwrap();
                 grant.as_mut().copy_from_slice(&now().as_secs_f64().to_be_bytes());
-                grant.commit(8).unwrap();
+                grant.commit(size_of::<f64>()).unwrap();
                 thread::sleep(ms(if number < 6 { 20 } else { 130 }));
             }
         });
@@ -153,6 +166,7 @@ fn byte_queue() {
     });
 }
 
+/// One view follows the log from the start. Another starts late and catches up.
 #[test]
 fn event_log() {
     with_paused_clock(|| {

@@ -1,4 +1,7 @@
 //! Records what happens in a run, and draws it with one lane per participant and time from left to right.
+//!
+//! A test calls `record` and its variants while it runs on a paused clock, and `draw` at the end.
+//! The events are kept in thread locals, so tests that run in parallel do not mix.
 
 use std::cell::RefCell;
 use std::fmt::{Display, Write as _};
@@ -129,10 +132,10 @@ fn title(root: &Path, name: &str) -> String {
 /// This is the width of a phone's screen, so text appears there at its real size.
 const WIDTH: f64 = 360.0;
 /// Generous estimates of a letter's width, in a label and in the legend.
-const LETTER: f64 = 7.8;
-const SMALL_LETTER: f64 = 6.2;
+const LETTER_WIDTH: f64 = 7.8;
+const SMALL_LETTER_WIDTH: f64 = 6.2;
 const TITLE_HEIGHT: f64 = 25.0;
-const LEGEND_ROW: f64 = 17.0;
+const LEGEND_ROW_HEIGHT: f64 = 17.0;
 /// The colors for readers outside the book, which has its own.
 const STYLE: &str = "<style>
 svg { --ink: #1f2328; --soft: #59636e; --muted: #8c959f; --c1: #0969da; --c2: #bc4c00; --bad: #cf222e }
@@ -185,6 +188,7 @@ fn path(shape: Shape, start: Point, end: Point, half_height: f64) -> String {
             )
         }
         GrayArrow | OrangeArrow | BlueArrow => {
+            // The head is two strokes of 6 pixels, each at 0.45 radians to the shaft.
             let direction = (end.y - y).atan2(end.x - x);
             let mut arrow = format!("M{x:.1} {y:.1}L{:.1} {:.1}", end.x, end.y);
             for angle in [direction - 0.45, direction + 0.45] {
@@ -196,6 +200,7 @@ fn path(shape: Shape, start: Point, end: Point, half_height: f64) -> String {
     }
 }
 
+/// Returns an SVG text element. `anchor` says whether its start, middle or end is at the point.
 fn text(class: &str, anchor: &str, Point { x, y }: Point, content: &str) -> String {
     format!(
         "<text class=\"{class}\" text-anchor=\"{anchor}\" x=\"{x:.0}\" y=\"{y:.0}\">{content}</text>\n"
@@ -205,27 +210,25 @@ fn text(class: &str, anchor: &str, Point { x, y }: Point, content: &str) -> Stri
 /// Draws the legend in as many rows as it needs, starting at `top`. Also returns where it ends.
 fn draw_legend(legend: &[(Shape, &str)], top: f64) -> (String, f64) {
     let mut svg = String::new();
-    let mut cursor = Point { x: 2.0, y: top + LEGEND_ROW / 2.0 };
+    let mut cursor = Point { x: 2.0, y: top + LEGEND_ROW_HEIGHT / 2.0 };
     for &(shape, meaning) in legend {
         let is_point = matches!(shape, Dot | Cross);
         let sample_width = if is_point { 13.0 } else { 22.0 };
-        let width = sample_width + meaning.len() as f64 * SMALL_LETTER;
+        let width = sample_width + meaning.len() as f64 * SMALL_LETTER_WIDTH;
         if cursor.x + width > WIDTH {
-            cursor = Point { x: 2.0, y: cursor.y + LEGEND_ROW };
+            cursor = Point { x: 2.0, y: cursor.y + LEGEND_ROW_HEIGHT };
         }
+
         let start = Point { x: if is_point { cursor.x + 4.5 } else { cursor.x }, ..cursor };
         let sample = path(shape, start, Point { x: cursor.x + 18.0, ..cursor }, 2.5);
         let (_, attributes) = ATTRIBUTES.iter().find(|(known, _)| *known == shape).unwrap();
         writeln!(svg, "<path {attributes} d=\"{sample}\"/>").unwrap();
-        svg += &text(
-            "cb-soft",
-            "start",
-            Point { x: cursor.x + sample_width, y: cursor.y + 4.0 },
-            meaning,
-        );
+
+        let label_position = Point { x: cursor.x + sample_width, y: cursor.y + 4.0 };
+        svg += &text("cb-soft", "start", label_position, meaning);
         cursor.x += width + 10.0;
     }
-    (svg, cursor.y + LEGEND_ROW / 2.0)
+    (svg, cursor.y + LEGEND_ROW_HEIGHT / 2.0)
 }
 
 /// Maps times to x coordinates and lanes to y coordinates.
@@ -250,7 +253,7 @@ impl Layout {
         let lane_height = (150.0 / lanes.len() as f64).clamp(19.0, 30.0);
         Self {
             seconds: start.as_secs_f64()..end.as_secs_f64(),
-            left: longest_label as f64 * LETTER + 14.0,
+            left: longest_label as f64 * LETTER_WIDTH + 14.0,
             top,
             bottom: top + lane_height * lanes.len() as f64,
             lane_height,
@@ -286,7 +289,7 @@ impl Layout {
             svg += &text("cb-soft", "end", position, lane);
         }
         for moment in events.iter().filter(|event| event.shape == Moment) {
-            let half_width = moment.lane.len() as f64 * LETTER / 2.0;
+            let half_width = moment.lane.len() as f64 * LETTER_WIDTH / 2.0;
             let x = self.x(moment.start).clamp(half_width, WIDTH - half_width);
             svg += &text("cb-c2", "middle", Point { x, y: self.top - 8.0 }, &moment.lane);
         }

@@ -69,26 +69,13 @@ const LEVELS: [Level; 5] = [
 
 pub(crate) async fn play_every_level(reader: &Reader<'_>) -> anyhow::Result<()> {
     reader.open(PAGE).await?;
-    // Neither a harmless order nor the demonstration solves a level.
-    play(reader, &[0, 0, 1]).await?;
-    reader.sees(".game-result", "The program worked").await?;
-    reader.press("[data-control=demonstrate]").await?;
-    reader.sees(".game-result", "This order breaks it").await?;
-    ensure!(reader.texts("#game .is-solved").await?.is_empty(), "a level is solved too early");
-    reader.press("[data-control=restart]").await?;
+    check_that_only_a_solution_counts(reader).await?;
 
     for (index, level) in LEVELS.iter().enumerate() {
         if index > 0 {
             reader.press(".game-next").await?;
         }
-        let tab = format!("#game .cb-tabs .is-on:nth-child({})", index + 1);
-        reader.find(&tab).await?;
-        check_code(reader, level.file).await?;
-
-        play(reader, level.solution).await?;
-        check_result(reader, level).await?;
-        reader.find(&format!("{tab}.is-solved")).await?;
-        reader.screenshot(level.file).await?;
+        solve(reader, level, index + 1).await?;
     }
 
     reader.client.refresh().await?;
@@ -96,6 +83,32 @@ pub(crate) async fn play_every_level(reader: &Reader<'_>) -> anyhow::Result<()> 
     let solved = reader.texts("#game .is-solved").await?;
     ensure!(solved.len() == LEVELS.len(), "after a reload, only {solved:?} are solved");
     Ok(())
+}
+
+/// Neither a harmless order nor the demonstration solves the first level. This restarts it afterwards.
+async fn check_that_only_a_solution_counts(reader: &Reader<'_>) -> anyhow::Result<()> {
+    play(reader, &[0, 0, 1]).await?;
+    reader.sees(".game-result", "The program worked").await?;
+
+    reader.press("[data-control=demonstrate]").await?;
+    reader.sees(".game-result", "This order breaks it").await?;
+
+    let solved = reader.texts("#game .is-solved").await?;
+    ensure!(solved.is_empty(), "a level is solved too early");
+    reader.press("[data-control=restart]").await
+}
+
+/// Solves the level that is open. Its `number` starts at 1.
+async fn solve(reader: &Reader<'_>, level: &Level, number: usize) -> anyhow::Result<()> {
+    let tab = format!("#game .cb-tabs .is-on:nth-child({number})");
+    reader.find(&tab).await?;
+    check_code(reader, level.file).await?;
+
+    play(reader, level.solution).await?;
+
+    check_result(reader, level).await?;
+    reader.find(&format!("{tab}.is-solved")).await?;
+    reader.screenshot(level.file).await
 }
 
 /// Lets each of `threads` take one step, in this order.

@@ -16,6 +16,9 @@ const EVENTS: &str = ".lab-events";
 const BELOW_NODE_1: f64 = -0.27;
 const ABOVE_NODES_3_AND_4: f64 = 0.07;
 
+/// Where a swipe starts and ends, in the same unit: just inside the left and right edges.
+const SWIPE_ENDS: [f64; 2] = [-0.45, 0.45];
+
 /// Checks that each scene reaches its turning point, and that watching alone solves no challenge.
 pub(crate) async fn watch_every_scene(reader: &Reader<'_>) -> anyhow::Result<()> {
     reader.open(PAGE).await?;
@@ -40,29 +43,10 @@ pub(crate) async fn watch_every_scene(reader: &Reader<'_>) -> anyhow::Result<()>
 /// Solves all four challenges, and checks that they stay solved after a reload.
 pub(crate) async fn solve_challenges(reader: &Reader<'_>) -> anyhow::Result<()> {
     reader.open(PAGE).await?;
-
-    pause_at(reader, "figure-8", "B is on a majority").await?;
-    reader.press("[value=propose] + span").await?;
-    act(reader, "[data-node='1']", "Node 1 appends D").await?;
-    expect_solved(reader, "save-b").await?;
-
-    // After any action, the rest of the scene counts as the reader's own.
-    pause_at(reader, "a-lost-disk", "Node 5 appends C").await?;
-    act(reader, "[data-link='1-2']", "Node 1 is cut off from 2").await?;
-    expect_solved(reader, "lost-command").await?;
-
-    pause_at(reader, "a-network-partition", "A is committed").await?;
-    swipe(reader, BELOW_NODE_1).await?;
-    reader.sees(EVENTS, "Node 1 is cut off from 2, 3, 4 and 5").await?;
-    expect_solved(reader, "two-leaders").await?;
-
-    pause_at(reader, "an-election", "asks for votes in term 1").await?;
-    swipe(reader, BELOW_NODE_1).await?;
-    reader.sees(EVENTS, "Node 1 is cut off").await?;
-    rewind_to(reader, "Node 1 is cut off").await?;
-    swipe(reader, ABOVE_NODES_3_AND_4).await?;
-    reader.sees(EVENTS, "4 links are cut").await?;
-    expect_solved(reader, "no-leader").await?;
+    solve_save_b(reader).await?;
+    solve_lost_command(reader).await?;
+    solve_two_leaders(reader).await?;
+    solve_no_leader(reader).await?;
 
     // The address holds the whole run, and the browser remembers the challenges.
     reader.client.refresh().await?;
@@ -70,6 +54,40 @@ pub(crate) async fn solve_challenges(reader: &Reader<'_>) -> anyhow::Result<()> 
     let solved = reader.texts("[data-challenge].is-solved").await?;
     ensure!(solved.len() == 4, "after a reload, only {solved:?} are solved");
     Ok(())
+}
+
+/// A new command from the leader's own term commits B too.
+async fn solve_save_b(reader: &Reader<'_>) -> anyhow::Result<()> {
+    pause_at(reader, "figure-8", "B is on a majority").await?;
+    reader.press("[value=propose] + span").await?;
+    act(reader, "[data-node='1']", "Node 1 appends D").await?;
+    expect_solved(reader, "save-b").await
+}
+
+/// The scene loses a command by itself. After any action, the rest of it counts as the reader's own.
+async fn solve_lost_command(reader: &Reader<'_>) -> anyhow::Result<()> {
+    pause_at(reader, "a-lost-disk", "Node 5 appends C").await?;
+    act(reader, "[data-link='1-2']", "Node 1 is cut off from 2").await?;
+    expect_solved(reader, "lost-command").await
+}
+
+/// The isolated leader does not learn that the others elect a new one.
+async fn solve_two_leaders(reader: &Reader<'_>) -> anyhow::Result<()> {
+    pause_at(reader, "a-network-partition", "A is committed").await?;
+    swipe(reader, BELOW_NODE_1).await?;
+    reader.sees(EVENTS, "Node 1 is cut off from 2, 3, 4 and 5").await?;
+    expect_solved(reader, "two-leaders").await
+}
+
+/// Two swipes split the cluster so that no part has a majority.
+async fn solve_no_leader(reader: &Reader<'_>) -> anyhow::Result<()> {
+    pause_at(reader, "an-election", "asks for votes in term 1").await?;
+    swipe(reader, BELOW_NODE_1).await?;
+    reader.sees(EVENTS, "Node 1 is cut off").await?;
+    rewind_to(reader, "Node 1 is cut off").await?;
+    swipe(reader, ABOVE_NODES_3_AND_4).await?;
+    reader.sees(EVENTS, "4 links are cut").await?;
+    expect_solved(reader, "no-leader").await
 }
 
 async fn choose_scene(reader: &Reader<'_>, scene: &str) -> anyhow::Result<()> {
@@ -114,7 +132,7 @@ async fn act(reader: &Reader<'_>, selector: &str, event: &str) -> anyhow::Result
 async fn swipe(reader: &Reader<'_>, height: f64) -> anyhow::Result<()> {
     let picture = ".lab-stage svg";
     let (_x, _y, _width, size) = reader.find(picture).await?.rectangle().await?;
-    reader.drag(picture, [-0.45, 0.45].map(|x| [x * size, height * size])).await
+    reader.drag(picture, SWIPE_ENDS.map(|x| [x * size, height * size])).await
 }
 
 async fn expect_solved(reader: &Reader<'_>, challenge: &str) -> anyhow::Result<()> {

@@ -14,8 +14,14 @@ const INPUT: &str = "#search input";
 /// Small batches stay within the browser's timeout for a script on a slow machine.
 const QUERIES_PER_SCRIPT: usize = 10;
 
-/// Searches with a typo, for a section, with an unknown word, and for something that is not there.
 pub(crate) async fn use_the_dialog(reader: &Reader<'_>) -> anyhow::Result<()> {
+    a_typo_is_corrected(reader).await?;
+    a_result_leads_to_the_matching_section(reader).await?;
+    an_unknown_word_is_left_out(reader).await?;
+    a_search_without_matches_suggests_pages(reader).await
+}
+
+async fn a_typo_is_corrected(reader: &Reader<'_>) -> anyhow::Result<()> {
     reader.open("patterns/retry/README.html").await?;
     reader.press(".cb-open-search").await?;
     reader.find(INPUT).await?.send_keys("circut breaker").await?;
@@ -23,17 +29,22 @@ pub(crate) async fn use_the_dialog(reader: &Reader<'_>) -> anyhow::Result<()> {
     reader.sees("#search li:first-child b", "Circuit breaker").await?;
     reader.screenshot("search").await?;
     reader.find(INPUT).await?.send_keys(&Key::Enter).await?;
-    reader.sees("main h1", "Circuit breaker").await?;
+    reader.sees("main h1", "Circuit breaker").await
+}
 
-    // A result leads to the section that matches, if the page as a whole does not.
+async fn a_result_leads_to_the_matching_section(reader: &Reader<'_>) -> anyhow::Result<()> {
     reader.open("?search=cannot+start+a+runtime+from+within+a+runtime").await?;
     reader.press("#search a[href*='symptoms.html#cannot-start']").await?;
-    reader.sees(":target", "Cannot start a runtime").await?;
+    reader.sees(":target", "Cannot start a runtime").await
+}
 
+async fn an_unknown_word_is_left_out(reader: &Reader<'_>) -> anyhow::Result<()> {
     reader.open("?search=semaphore+xylophonist").await?;
     reader.sees("#search p", "No page contains \"xylophonist\"").await?;
-    reader.sees("#search li:first-child b", "Semaphore").await?;
+    reader.sees("#search li:first-child b", "Semaphore").await
+}
 
+async fn a_search_without_matches_suggests_pages(reader: &Reader<'_>) -> anyhow::Result<()> {
     reader.open("?search=semmafoorz").await?;
     reader.sees("#search p", "Nothing matches").await?;
     reader.sees("#search ol", "Semaphore").await

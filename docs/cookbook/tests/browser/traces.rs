@@ -26,21 +26,30 @@ pub(crate) async fn step_through(reader: &Reader<'_>) -> anyhow::Result<()> {
         reader.sees(".trace-bar", "1 of").await?;
 
         let count = reader.texts(".trace li:not(.threads)").await?.len();
-        let mut steps_with_code = 0;
-        for step in 1..count {
-            let [code, lines]: [String; 2] = reader.run(STEP_AND_LINES, json!(null)).await?;
-            ensure!(lines.contains(&code), "{recipe}: the step `{code}` highlights `{lines}`");
-            steps_with_code += usize::from(!code.is_empty());
-            reader.press(NEXT).await?;
-            reader.sees(".trace-bar span", &format!("{} of {count}", step + 1)).await?;
-        }
-        ensure!(steps_with_code > 0, "{recipe}: no step has code");
+        step_to_the_end(reader, recipe, count).await?;
         reader.find(".trace li.end.is-on").await?;
         reader.find(&format!("{NEXT}:disabled")).await?;
         reader.screenshot(&format!("trace-{recipe}")).await?;
 
+        // The left arrow key goes back one step.
         reader.find("body").await?.send_keys(&Key::Left).await?;
         reader.sees(".trace-bar span", &format!("{} of {count}", count - 1)).await?;
     }
+    Ok(())
+}
+
+/// Goes from the first of `count` steps to the last, and checks that each highlights its own code.
+async fn step_to_the_end(reader: &Reader<'_>, recipe: &str, count: usize) -> anyhow::Result<()> {
+    // A preemption has no code, and passes the check trivially. So some step must have code.
+    let mut has_seen_code = false;
+    for next_step in 2..=count {
+        let [code, lines]: [String; 2] = reader.run(STEP_AND_LINES, json!(null)).await?;
+        ensure!(lines.contains(&code), "{recipe}: the step `{code}` highlights `{lines}`");
+        has_seen_code |= !code.is_empty();
+
+        reader.press(NEXT).await?;
+        reader.sees(".trace-bar span", &format!("{next_step} of {count}")).await?;
+    }
+    ensure!(has_seen_code, "{recipe}: no step has code");
     Ok(())
 }

@@ -1,4 +1,7 @@
-//! The examples `consul_discovery` and `consul_lock`.
+//! Tests the examples `consul_discovery` and `consul_lock` against a real Consul.
+//!
+//! The examples are included as modules. Each test starts an agent of its own, so `consul` must be on
+//! the `PATH`.
 
 #[expect(dead_code, reason = "the tests call the example's functions, but not its `main`")]
 #[path = "../../examples/consul_discovery.rs"]
@@ -21,6 +24,7 @@ use lock::Session;
 
 const SECOND: Duration = Duration::from_secs(1);
 
+/// A Consul agent in development mode, which runs until this is dropped.
 struct Consul {
     url: String,
     _process: Process,
@@ -30,7 +34,9 @@ impl Consul {
     async fn start(host: &str) -> Self {
         let mut command = Command::new("consul");
         command.args(["agent", "-dev", "-bind", host, "-client", host, "-advertise", host]);
-        let process = Process::spawn(command.args(["-hcl", "disable_update_check = true"]));
+        command.args(["-hcl", "disable_update_check = true"]);
+        let process = Process::spawn(&mut command);
+
         let url = format!("http://{host}:8500");
         // A session can be created once the agent has elected and registered itself.
         wait_until("Consul is ready", async || Session::create(&url).await.is_ok()).await;
@@ -40,8 +46,8 @@ impl Consul {
 
 /// Returns a random loopback address, on which Consul's usual ports are free.
 fn private_host() -> String {
-    let [a, b, c] = [(); 3].map(|()| fastrand::u8(1..255));
-    format!("127.{a}.{b}.{c}")
+    let octet = || fastrand::u8(1..255);
+    format!("127.{}.{}.{}", octet(), octet(), octet())
 }
 
 /// Whether a hundred calls all succeed, and reach exactly these servers.
@@ -97,7 +103,8 @@ async fn a_blocking_query_waits_for_a_change() {
 
     let index = query(0).await.index;
     let mut blocked = Box::pin(query(index));
-    assert!(timeout(2 * SECOND, &mut blocked).await.is_err(), "nothing has changed");
+    let early_answer = timeout(2 * SECOND, &mut blocked).await;
+    assert!(early_answer.is_err(), "the query returned although nothing has changed");
 
     let _second = start_server(&client, &consul.url).await.unwrap();
     assert!(blocked.await.index > index);
@@ -119,6 +126,7 @@ async fn a_lock_passes_on_with_a_higher_token_only_when_its_session_ends() {
         sleep(SECOND).await;
     }
 
+    // The first session is no longer renewed, so it ends.
     let second_token = timeout(120 * SECOND, second.lock()).await.unwrap().unwrap();
     assert!(second_token > first_token);
     assert!(first.renew().await.is_err(), "the former holder learns that its session has ended");
