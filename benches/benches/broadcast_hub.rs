@@ -23,6 +23,9 @@ pub(crate) fn run(criterion: &mut Criterion) {
     cores(criterion);
 }
 
+/// The operations that the benchmark needs, under the same names for every contender.
+///
+/// In the implementations, a call such as `self.publish(..)` reaches the inherent method.
 trait Hub: Send + Sync + 'static {
     type Subscriber: Send + 'static;
     fn new() -> Self;
@@ -94,7 +97,8 @@ impl Hub for broadcast::Sender<u64> {
     }
 }
 
-/// Publishes bursts of messages, each after all subscribers have received the previous one.
+/// Publishes bursts of messages, each after all subscribers have received the previous one, and
+/// returns how long that took.
 async fn deliver<H: Hub>(subscribers: u64, burst_size: u64, bursts: u64) -> Duration {
     let hub = H::new();
     let bursts_received = Arc::new(AtomicU64::new(0));
@@ -118,6 +122,7 @@ async fn deliver<H: Hub>(subscribers: u64, burst_size: u64, bursts: u64) -> Dura
     }
     ready.wait().await;
 
+    // `block_on` does not run on a worker thread, so the publisher is a task too.
     let publisher = tokio::spawn(async move {
         let start = Instant::now();
         for burst in 0..bursts {
@@ -130,6 +135,8 @@ async fn deliver<H: Hub>(subscribers: u64, burst_size: u64, bursts: u64) -> Dura
         }
         start.elapsed()
     });
+    // If a reader fails its check, this panics instead of leaving the publisher to wait forever.
+    readers.join_all().await;
     publisher.await.expect("the publisher does not panic")
 }
 
@@ -173,6 +180,7 @@ fn timer<H: Hub>(runtime: &Runtime, subscribers: u64, burst_size: u64) -> impl F
         let per_burst = subscribers * burst_size;
         let bursts = deliveries.div_ceil(per_burst);
         let elapsed = runtime.block_on(deliver::<H>(subscribers, burst_size, bursts));
+        // Only whole bursts are published, so scale the time to the requested number.
         elapsed.mul_f64(deliveries as f64 / (per_burst * bursts) as f64)
     }
 }

@@ -78,6 +78,10 @@ const OTHERS: &[Recipe] = &[
     ("single-flight", single_flight::run),
 ];
 
+/// Criterion's options whose value is the name of a baseline, which may look like a recipe's name.
+const BASELINE_OPTIONS: &[&str] =
+    &["-s", "--save-baseline", "-b", "--baseline", "--baseline-lenient", "--load-baseline"];
+
 fn main() {
     let mut criterion = settings().configure_from_args();
     let recipes = selected_recipes();
@@ -105,7 +109,11 @@ fn main() {
 /// Criterion applies the same argument as a filter, so this only decides what is set up at all.
 fn selected_recipes() -> Vec<Recipe> {
     let all = [CORE, OTHERS].concat();
-    for argument in env::args().skip(1) {
+    let arguments: Vec<_> = env::args().collect();
+    for [previous, argument] in arguments.array_windows() {
+        if BASELINE_OPTIONS.contains(&previous.as_str()) {
+            continue;
+        }
         let prefix = argument.split('/').next();
         if let Some(recipe) = all.iter().find(|(name, _)| Some(*name) == prefix) {
             return vec![*recipe];
