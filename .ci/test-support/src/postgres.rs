@@ -227,7 +227,9 @@ fn program(name: &str) -> Command {
 
 /// Finds the programs of the newest PostgreSQL version, which Debian does not put on the `PATH`.
 fn programs_folder() -> Option<PathBuf> {
-    let versions = fs::read_dir("/usr/lib/postgresql").ok()?;
-    let newest = versions.flatten().map(|entry| entry.path()).max()?;
-    Some(newest.join("bin"))
+    let versions = fs::read_dir("/usr/lib/postgresql").ok()?.flatten();
+    // A version of which only the client is installed has a folder too.
+    let servers = versions.filter(|entry| entry.path().join("bin/initdb").exists());
+    let newest = servers.max_by_key(|entry| entry.file_name().to_str()?.parse::<u32>().ok())?;
+    Some(newest.path().join("bin"))
 }
