@@ -106,3 +106,22 @@ fn header_text(value: &AMQPValue) -> String {
         other => format!("{other:?}"),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_ordering_key_does_not_depend_on_its_amqp_type() {
+        let sevens = [
+            AMQPValue::ShortShortUInt(7),
+            AMQPValue::ShortInt(7),
+            AMQPValue::LongInt(7),
+            AMQPValue::LongLongInt(7),
+            AMQPValue::LongString("7".into()),
+        ];
+        for value in &sevens {
+            assert_eq!(header_text(value), "7", "{value:?}");
+        }
+    }
+}
