@@ -11,7 +11,8 @@ const README: &str = include_str!("../../README.md");
 #[tokio::test(flavor = "multi_thread")]
 async fn the_examples_in_the_readme_work() {
     let config = format!("listen = '127.0.0.1:0'\n{}", code_blocks("toml")[0]);
-    drop(Program::start_with(&config, &[]));
+    assert!(refusal(&config).contains("token"), "the token from the README was accepted");
+    drop(Program::start_with(&config.replace("CHANGE-ME", TOKEN), &[]));
     start_with_brokers(&format!("listen = '127.0.0.1:0'\n{}", code_blocks("toml")[1]));
 
     let mut hook = Hook::working().await;
@@ -85,6 +86,7 @@ fn code_blocks(language: &str) -> Vec<&'static str> {
 fn start_with_brokers(config: &str) {
     // The ports are replaced, so that the test does not consume from a broker that really runs here.
     let config = config.replace(":5672", ":1").replace(":9092", ":1");
+    let config = config.replace("CHANGE-ME", TOKEN);
     if cfg!(feature = "kafka") {
         Program::start_with(&config, &[]);
     } else {

@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 use std::process::Stdio;
 
-use crate::harness::{FULL_DISK, Program, eventually, filler, numbered};
+use crate::harness::{FULL_DISK, Program, TOKEN, eventually, filler, numbered};
 
 #[test]
 fn a_flood_neither_delays_nor_evicts_another_source() {
@@ -96,6 +96,7 @@ fn the_documented_configurations_are_accepted() {
         let mut program = Program::prepare("");
         // Keep the example away from the machine's real ports, logs and journal.
         let mut config = example
+            .replace("CHANGE-ME", TOKEN)
             .replace("0.0.0.0:5514", "127.0.0.1:0")
             .replace("/var/log", "in")
             .replace("journal = true", "journal = false")

@@ -147,16 +147,15 @@ async fn check_example(config: &str, commands: &str) {
     for name in ["photo.jpg", "1.jpg", "2.jpg", "3.jpg"] {
         fs::write(folder.path().join(name), noise()).unwrap();
     }
-    // Without local workers, a tag proves that the command for another machine works too.
+    let config = config.replace("CHANGE-ME", TOKEN);
     let config = config.replace("0.0.0.0", "127.0.0.1").replace(":8060", ":0");
+    // Without local workers, a tag proves that the command for another machine works too.
     let config = format!("workers = 0\n{}", config.replace("workers =", "# workers ="));
     fs::write(folder.path().join("photos.toml"), &config).unwrap();
     let mut command = Command::new(PHOTOS);
     let (_program, port) = Process::spawn_server(command.arg("photos.toml").current_dir(&folder));
 
-    let from_token = config.split("token = \"").nth(1).unwrap();
-    let token = from_token.split('"').next().unwrap();
-    let start = |line: &str| spawn_documented_command(line, folder.path(), &port, token);
+    let start = |line: &str| spawn_documented_command(line, folder.path(), &port);
     let lines_with = |word: &'static str| commands.lines().filter(move |line| line.contains(word));
 
     let _worker = start(lines_with("photos work http").next().unwrap());
@@ -173,12 +172,12 @@ async fn check_example(config: &str, commands: &str) {
 }
 
 /// Runs a line from the documentation in a shell, with this test's port, token and executable.
-fn spawn_documented_command(line: &str, folder: &Path, port: &str, token: &str) -> Process {
+fn spawn_documented_command(line: &str, folder: &Path, port: &str) -> Process {
     let line = line.replace("first:8060", "127.0.0.1:8060").replace("8060", port);
     let line = line.replace(":TOKEN", ":$TOKEN").replace("=TOKEN", "=$TOKEN");
     let script = format!("exec env {}", line.replace(" photos ", " \"$0\" "));
     let mut shell = Command::new("sh");
-    shell.args(["-c", &script, PHOTOS]).env("TOKEN", token).current_dir(folder);
+    shell.args(["-c", &script, PHOTOS]).env("TOKEN", TOKEN).current_dir(folder);
     Process::spawn(&mut shell)
 }
 

@@ -17,6 +17,7 @@ fn the_examples_in_the_readme_and_the_help_are_valid() {
     examples.push(&help[help.find("    title =").unwrap()..]);
     assert!(examples.len() >= 2);
     for example in examples {
+        let example = example.replace("CHANGE-ME", "hunter2hunter2hunter2");
         fs::write(program.path("example.toml"), example).unwrap();
         let output = program.run(&["--check", "example.toml"]);
         assert!(output.status.success(), "{output:?}");
