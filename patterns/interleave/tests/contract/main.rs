@@ -58,31 +58,31 @@ fn each_schedule_within_the_bound_is_tried_once() {
     }
 }
 
-/// A keeper opens and closes a canal gate, and then floods the basin behind it. The boat fails only
-/// if it sees the open gate and enters after the flooding, which takes two preemptions.
+/// A check-then-act race. The user fails only if it checks while the file is open and uses it after
+/// it was deleted, which takes two preemptions.
 #[test]
 fn the_first_failure_has_the_fewest_preemptions() {
-    struct Canal {
+    struct File {
         is_open: AtomicBool,
-        is_flooded: AtomicBool,
+        is_deleted: AtomicBool,
     }
 
     let schedule = fails(|| {
-        let canal =
-            Arc::new(Canal { is_open: AtomicBool::new(false), is_flooded: AtomicBool::new(false) });
-        let theirs = Arc::clone(&canal);
-        let keeper = thread::spawn(move || {
-            theirs.is_open.store(true, SeqCst);
-            theirs.is_open.store(false, SeqCst);
-            theirs.is_flooded.store(true, SeqCst);
+        let file =
+            Arc::new(File { is_open: AtomicBool::new(false), is_deleted: AtomicBool::new(false) });
+        let owners_file = Arc::clone(&file);
+        let owner = thread::spawn(move || {
+            owners_file.is_open.store(true, SeqCst);
+            owners_file.is_open.store(false, SeqCst);
+            owners_file.is_deleted.store(true, SeqCst);
         });
-        let boat = thread::spawn(move || {
-            if canal.is_open.load(SeqCst) {
-                assert!(!canal.is_flooded.load(SeqCst), "the boat enters a flooded basin");
+        let user = thread::spawn(move || {
+            if file.is_open.load(SeqCst) {
+                assert!(!file.is_deleted.load(SeqCst), "the file is used after it was deleted");
             }
         });
-        keeper.join().unwrap();
-        boat.join().unwrap();
+        owner.join().unwrap();
+        user.join().unwrap();
     });
 
     assert_eq!(schedule.preemptions(), 2);
