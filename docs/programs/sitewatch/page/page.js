@@ -8,11 +8,12 @@ follow((parts) => {
   for (const part of parts) {
     const old = document.getElementById(part.id);
     if (part.id === 'layout' && part.content !== old.content) return location.reload();
-    // Keeping the loaded charts avoids a flicker.
+    old?.replaceWith(part);
+    // Keeping the loaded charts avoids a flicker. They are moved only now that `part` is in this
+    // document, because an image that moves to another document starts loading again.
     const oldCharts = old?.querySelector('.charts');
     const newCharts = part.querySelector('.charts');
     if (oldCharts && oldCharts.children.length === newCharts.children.length) newCharts.replaceWith(oldCharts);
-    old?.replaceWith(part);
   }
   if (Date.now() - lastRedraw > 1000) redrawCharts();
 });

@@ -80,10 +80,6 @@ async fn a_visitor_behind_nginx_sees_a_site_go_down_and_come_back() {
         wait_for_heading(client, "All sites are up").await;
         // A script finds and clicks in one step, so no update can replace the element in between.
         client.execute("document.querySelector('#s0 summary').click()", vec![]).await.unwrap();
-        let chart = wait_for_element(client, Locator::Css("#s0 img[src*='?']")).await;
-        let source = chart.attr("src").await.unwrap().unwrap();
-        let redrawn = format!("#s0 figure:first-child img:not([src='{source}'])");
-        wait_for_element(client, Locator::Css(&redrawn)).await;
 
         is_up.store(false, SeqCst);
         wait_for_heading(client, "Shop is down").await;
@@ -91,6 +87,13 @@ async fn a_visitor_behind_nginx_sees_a_site_go_down_and_come_back() {
         wait_for_heading(client, "All sites are up").await;
         let is_open = client.execute("return document.getElementById('s0').open", vec![]).await;
         assert_eq!(is_open.unwrap(), json!(true), "an update closed the card");
+
+        // While the bars show a failed check, every update replaces the card. Its chart must still
+        // be redrawn, which gives the image a new address.
+        let script = "return document.querySelector('#s0 img').getAttribute('src')";
+        let address = client.execute(script, vec![]).await.unwrap();
+        let redrawn = format!("#s0:has(i:not(.good)) figure:first-child img:not([src={address}])");
+        wait_for_element(client, Locator::Css(&redrawn)).await;
     })
     .await;
 }
