@@ -136,8 +136,9 @@ async fn check_result(reader: &Reader<'_>, level: &Level) -> anyhow::Result<()> 
 /// Checks that the game shows the level's own file, without its imports and notes.
 async fn check_code(reader: &Reader<'_>, file: &str) -> anyhow::Result<()> {
     let source = fs::read_to_string(format!("../book/tests/levels/{file}.rs"))?;
-    let is_hidden =
-        |line: &str| line.is_empty() || line.starts_with("use ") || line.starts_with("note!");
+    let is_hidden = |line: &str| {
+        line.is_empty() || ["//!", "use ", "note!"].iter().any(|prefix| line.starts_with(prefix))
+    };
     let expected: Vec<_> = source.lines().map(str::trim).filter(|line| !is_hidden(line)).collect();
     let shown = reader.texts(".game-code code:not(:empty)").await?;
     ensure!(shown == expected, "instead of {file}.rs the game shows {shown:#?}");
