@@ -1,4 +1,7 @@
-//! The tables that the benchmarks print, and the record that the book is made from.
+//! Prints the costs of each comparison, and the final table "Channel or lock?".
+//!
+//! If `COOKBOOK_RECORD` names a file, each comparison is also appended to it as a line of JSON. The
+//! book's tables and charts are generated from that record.
 
 use std::fs::{self, File};
 use std::io::Write as _;
@@ -9,9 +12,14 @@ use crate::compare::{ROUNDS, compare};
 use crate::results::{Comparison, Measured, TIE, Verdict, format_time};
 use crate::{Contender, record_path};
 
-/// A cost other than time is pointed out if the faster variant's is this many times the other's.
-const NOTABLE: f64 = 1.5;
+/// The table mentions a drawback of the faster variant only if it is worse by more than this ratio.
+const DRAWBACK_RATIO: f64 = 1.5;
 
+/// The widths of the columns in the table of one comparison, in characters.
+const NAME_WIDTH: usize = 18;
+const MIN_COST_WIDTH: usize = 7;
+
+/// The comparisons so far, for the final table.
 static ROWS: Mutex<Vec<Comparison>> = Mutex::new(Vec::new());
 
 /// Compares the two variants in the scenario `id`, which has the form `recipe/scenario`.
@@ -31,16 +39,10 @@ pub(crate) fn add_row(id: &str, parameter: usize, lock: &Contender<'_>, channel:
 /// Prints everything that was measured in a comparison, and appends it to the record if there is one.
 pub fn report(comparison: &Comparison) {
     let Comparison { group, scenario, by, parameter, contenders } = comparison;
-    let print_line = |name: &str, cells: [String; 7]| {
-        let widths = Measured::COLUMNS.map(|column| column.len().max(7) + 2);
-        let cells = cells.iter().zip(widths).map(|(cell, width)| format!("{cell:>width$}"));
-        println!("  {name:18}{}", cells.collect::<String>());
-    };
-
     println!("{group}/{scenario}, {by} = {parameter}");
-    print_line("per operation", Measured::COLUMNS.map(str::to_owned));
+    print_costs("per operation", &Measured::COLUMNS.map(str::to_owned));
     for contender in contenders {
-        print_line(&contender.name, contender.cells());
+        print_costs(&contender.name, &contender.cells());
     }
     println!();
 
@@ -54,22 +56,18 @@ pub fn report(comparison: &Comparison) {
 /// Returns the table of winners, or `None` if no scenario with both variants was measured.
 pub fn table() -> Option<String> {
     let rows = ROWS.lock().unwrap();
-    let label = |row: &Comparison| format!("{}, {} = {}", row.scenario, row.by, row.parameter);
-    let recipe_width = rows.iter().map(|row| row.group.len()).max()?.max("pattern".len());
-    let scenario_width = rows.iter().map(|row| label(row).len()).max()?;
-    let line = |recipe: &str, scenario: &str, channel: &str, lock: &str, faster: &str| {
-        format!(
-            "{recipe:recipe_width$}  {scenario:scenario_width$}  {channel:>8}  {lock:>8}  {faster}\n"
-        )
-    };
+    if rows.is_empty() {
+        return None;
+    }
+    let mut lines = vec![Line::header()];
+    lines.extend(rows.iter().map(Line::new));
+    let recipe_width = lines.iter().map(|line| line.recipe.len()).max()?;
+    let scenario_width = lines.iter().map(|line| line.scenario.len()).max()?;
 
     let mut table = String::from("Channel or lock? Time per operation on this machine:\n\n");
-    table += &line("pattern", "scenario", "channel", "lock", "faster");
-    for row in rows.iter() {
-        let [lock, channel] = &row.contenders[..] else { unreachable!("a row has two variants") };
-        let channel_time = format_time(channel.time);
-        let lock_time = format_time(lock.time);
-        table += &line(&row.group, &label(row), &channel_time, &lock_time, &winner(lock, channel));
+    for Line { recipe, scenario, channel, lock, faster } in lines {
+        table += &format!("{recipe:recipe_width$}  {scenario:scenario_width$}");
+        table += &format!("  {channel:>8}  {lock:>8}  {faster}\n");
     }
     table += &format!(
         "\nEach ratio is the median of {ROUNDS} alternating rounds, followed by the lowest and \
@@ -77,6 +75,48 @@ pub fn table() -> Option<String> {
          CPU time, p99 latency and fairness are printed above, after each scenario.\n"
     );
     Some(table)
+}
+
+/// The cells of one line of the final table.
+struct Line {
+    recipe: String,
+    scenario: String,
+    channel: String,
+    lock: String,
+    faster: String,
+}
+
+impl Line {
+    fn header() -> Self {
+        Self {
+            recipe: "pattern".to_owned(),
+            scenario: "scenario".to_owned(),
+            channel: "channel".to_owned(),
+            lock: "lock".to_owned(),
+            faster: "faster".to_owned(),
+        }
+    }
+
+    fn new(row: &Comparison) -> Self {
+        let [lock, channel] = &row.contenders[..] else { unreachable!("a row has two variants") };
+        Self {
+            recipe: row.group.clone(),
+            scenario: format!("{}, {} = {}", row.scenario, row.by, row.parameter),
+            channel: format_time(channel.time),
+            lock: format_time(lock.time),
+            faster: winner(lock, channel),
+        }
+    }
+}
+
+/// Prints a name, followed by one cell for each of [`Measured::COLUMNS`].
+fn print_costs(name: &str, cells: &[String]) {
+    print!("  {name:NAME_WIDTH$}");
+    for (cell, heading) in cells.iter().zip(Measured::COLUMNS) {
+        let width = heading.len().max(MIN_COST_WIDTH);
+        print!("  {cell:>width$}");
+    }
+    println!();
 }
 
 /// Names the faster variant, and says how many times as fast it is and what that costs.
@@ -97,7 +137,7 @@ fn winner(lock: &Measured, channel: &Measured) -> String {
 /// Lists the costs in which the faster variant is notably worse than the slower one.
 fn drawbacks(faster: &Measured, slower: &Measured) -> Vec<&'static str> {
     let exceeds = |one: Option<f64>, other: Option<f64>| {
-        one.zip(other).is_some_and(|(one, other)| one > other * NOTABLE)
+        one.zip(other).is_some_and(|(one, other)| one > other * DRAWBACK_RATIO)
     };
     let mut drawbacks = Vec::new();
     if exceeds(faster.costs.cpu, slower.costs.cpu) {
@@ -106,6 +146,7 @@ fn drawbacks(faster: &Measured, slower: &Measured) -> Vec<&'static str> {
     if exceeds(faster.costs.p99, slower.costs.p99) {
         drawbacks.push("worse p99");
     }
+    // Unlike the costs above, a higher share is better.
     if exceeds(slower.costs.slowest_share, faster.costs.slowest_share) {
         drawbacks.push("less fair");
     }
@@ -113,6 +154,8 @@ fn drawbacks(faster: &Measured, slower: &Measured) -> Vec<&'static str> {
 }
 
 /// Reads what the parameter counts from the scenario's comment: `` `recipe/scenario` by tasks: ``.
+///
+/// The book labels its charts from the same comment, so the two cannot disagree.
 fn parameter_name(recipe: &str, id: &str) -> Option<String> {
     let file = format!("benches/{}.rs", recipe.replace('-', "_"));
     let source = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(file)).ok()?;

@@ -1,4 +1,4 @@
-//! Includes the pages that contain Rust code, so that `cargo test -p book` runs it as doctests.
+//! Includes pages of the book, so that `cargo test -p book` runs their Rust code as doctests.
 
 #[doc = include_str!("src/from-go.md")]
 pub mod from_go {}

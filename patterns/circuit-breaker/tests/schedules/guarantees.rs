@@ -52,7 +52,9 @@ fn only_one_of_two_callers_becomes_the_probe() {
         let counter = Arc::clone(&calls);
         on_two_threads(move || {
             let service = async { counter.fetch_add(1, SeqCst) };
-            let _ = block_on(breaker.call(service, |_| true));
+            // The probe must fail. A success would close the circuit, and admit the second caller.
+            let is_failure = |_: &u32| true;
+            let _ = block_on(breaker.call(service, is_failure));
         });
         assert_eq!(calls.load(SeqCst), 1);
     });
@@ -60,8 +62,10 @@ fn only_one_of_two_callers_becomes_the_probe() {
 }
 
 /// Two concurrent failures count as one if the calls overlap, and otherwise as two.
+///
+/// The threshold is three. So they alone must not reach it, but two more failures must.
 #[test]
-fn concurrent_failures_are_neither_lost_nor_counted_twice() {
+fn two_concurrent_failures_count_as_one_or_two() {
     let schedules = holds(PREEMPTIONS, || {
         let breaker = CircuitBreaker::new(POLICY);
         let shared = breaker.clone();

@@ -1,7 +1,11 @@
 //! The checker's replacement for `std::sync::mpsc`.
 //!
 //! Each operation first calls `step()`, where the checker may run other threads. After that it is not
-//! interrupted unless it blocks, so a real mutex can guard the channel's state.
+//! preempted unless it blocks, so a real mutex can guard the channel's state.
+//!
+//! In a rendezvous channel, which has a capacity of zero, a send completes only together with a
+//! receive. So this model gives it space for one message, but only while the receiver is receiving.
+//!
 //! Items without documentation behave like their originals in std.
 
 use std::cell::Cell;
@@ -16,29 +20,6 @@ use std::{fmt, mem};
 use super::clock::Instant;
 use super::thread::idle;
 use super::waiters::{Waiters, step};
-
-struct Channel<T> {
-    capacity: usize,
-    state: Mutex<State<T>>,
-    blocked_senders: Waiters,
-    blocked_receiver: Waiters,
-}
-
-struct State<T> {
-    messages: VecDeque<T>,
-    senders: usize,
-    receiver: ReceiverState,
-    /// The number of senders that are blocked in `send`.
-    sending: usize,
-}
-
-#[derive(Clone, Copy, PartialEq)]
-enum ReceiverState {
-    Idle,
-    /// It is in `recv`. A channel without capacity accepts one message in this state.
-    Receiving,
-    Dropped,
-}
 
 /// Creates a channel that is never full.
 pub fn channel<T>() -> (Sender<T>, Receiver<T>) {
@@ -58,54 +39,6 @@ pub fn sync_channel<T>(capacity: usize) -> (SyncSender<T>, Receiver<T>) {
     });
     let sender = SyncSender { channel: Arc::clone(&channel) };
     (sender, Receiver { channel, not_sync: PhantomData })
-}
-
-impl<T> Channel<T> {
-    fn state(&self) -> MutexGuard<'_, State<T>> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Moves the message out of `slot` if the channel accepts it. Returns `None` if it is full.
-    fn push(&self, slot: &mut Option<T>) -> Option<Result<(), SendError<T>>> {
-        let mut state = self.state();
-        if state.receiver == ReceiverState::Dropped {
-            return slot.take().map(|message| Err(SendError(message)));
-        }
-        let is_receiving = state.receiver == ReceiverState::Receiving;
-        let capacity = if is_receiving { self.capacity.max(1) } else { self.capacity };
-        if state.messages.len() >= capacity {
-            return None;
-        }
-
-        state.messages.extend(slot.take());
-        drop(state);
-        self.blocked_receiver.wake_all();
-        Some(Ok(()))
-    }
-
-    /// Takes the oldest message. Returns `None` if there is none yet.
-    fn pop(&self) -> Option<Result<T, RecvError>> {
-        let mut state = self.state();
-        let Some(message) = state.messages.pop_front() else {
-            return (state.senders == 0).then_some(Err(RecvError));
-        };
-        drop(state);
-        if self.capacity > 0 {
-            self.blocked_senders.wake_all();
-        }
-        Some(Ok(message))
-    }
-
-    /// Blocks until there is a message or no sender. Returns `None` at the deadline.
-    fn receive(&self, deadline: Option<Instant>) -> Option<Result<T, RecvError>> {
-        self.state().receiver = ReceiverState::Receiving;
-        if self.capacity == 0 {
-            self.blocked_senders.wake_all();
-        }
-        let received = idle(|| self.blocked_receiver.wait_until(deadline, || self.pop()));
-        self.state().receiver = ReceiverState::Idle;
-        received
-    }
 }
 
 /// The checker's [`std::sync::mpsc::Sender`].
@@ -131,23 +64,28 @@ pub struct SyncSender<T> {
 impl<T> SyncSender<T> {
     pub fn send(&self, message: T) -> Result<(), SendError<T>> {
         step();
-        let mut slot = Some(message);
+        let mut unsent = Some(message);
+        let try_push = || {
+            let message =
+                unsent.take().expect("only a send that found the channel full is retried");
+            match self.channel.push(message) {
+                Ok(()) => Some(Ok(())),
+                Err(TrySendError::Disconnected(message)) => Some(Err(SendError(message))),
+                Err(TrySendError::Full(message)) => {
+                    unsent = Some(message);
+                    None
+                }
+            }
+        };
         self.channel.state().sending += 1;
-        let result = self.channel.blocked_senders.wait(|| self.channel.push(&mut slot));
+        let result = self.channel.blocked_senders.wait(try_push);
         self.channel.state().sending -= 1;
         result
     }
 
     pub fn try_send(&self, message: T) -> Result<(), TrySendError<T>> {
         step();
-        let mut slot = Some(message);
-        let pushed = self.channel.push(&mut slot);
-        match pushed {
-            Some(result) => result.map_err(TrySendError::from),
-            None => {
-                Err(TrySendError::Full(slot.expect("a full channel does not take the message")))
-            }
-        }
+        self.channel.push(message)
     }
 }
 
@@ -160,7 +98,7 @@ impl<T> Clone for SyncSender<T> {
 
 impl<T> Drop for SyncSender<T> {
     fn drop(&mut self) {
-        // Other threads can only notice the end of the last sender.
+        // Only dropping the last sender affects another thread, so the others need no step.
         if self.channel.state().senders == 1 {
             step();
         }
@@ -197,8 +135,9 @@ impl<T> Receiver<T> {
 
     pub fn try_recv(&self) -> Result<T, TryRecvError> {
         step();
-        // Without capacity, the message is still with its blocked sender.
-        let must_fetch = self.channel.capacity == 0 && self.channel.state().sending > 0;
+        // In a rendezvous channel, the message is still with its blocked sender. Waiting for it
+        // cannot hang, because that sender continues as soon as the receiver is receiving.
+        let must_fetch = self.channel.is_rendezvous() && self.channel.state().sending > 0;
         let received = if must_fetch { self.channel.receive(None) } else { self.channel.pop() };
         let result = received.ok_or(TryRecvError::Empty)?;
         result.map_err(TryRecvError::from)
@@ -215,7 +154,7 @@ impl<T> Receiver<T> {
 
 impl<T> Drop for Receiver<T> {
     fn drop(&mut self) {
-        // Only a sender can notice the end of the receiver.
+        // Without senders, no other thread is affected, so no step is needed.
         if self.channel.state().senders > 0 {
             step();
         }
@@ -298,5 +237,85 @@ impl<T> fmt::Debug for SyncSender<T> {
 impl<T> fmt::Debug for Receiver<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Receiver").finish_non_exhaustive()
+    }
+}
+
+/// What the senders and the receiver share.
+struct Channel<T> {
+    capacity: usize,
+    state: Mutex<State<T>>,
+    blocked_senders: Waiters,
+    blocked_receiver: Waiters,
+}
+
+struct State<T> {
+    messages: VecDeque<T>,
+    senders: usize,
+    receiver: ReceiverState,
+    /// The number of senders that are blocked in `send`.
+    sending: usize,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum ReceiverState {
+    Idle,
+    /// It is in `recv`. A channel without capacity accepts one message in this state.
+    Receiving,
+    Dropped,
+}
+
+impl<T> Channel<T> {
+    fn state(&self) -> MutexGuard<'_, State<T>> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn is_rendezvous(&self) -> bool {
+        self.capacity == 0
+    }
+
+    /// Appends a message, or returns it if the channel is full or the receiver was dropped.
+    fn push(&self, message: T) -> Result<(), TrySendError<T>> {
+        let mut state = self.state();
+        let capacity = match state.receiver {
+            ReceiverState::Dropped => return Err(TrySendError::Disconnected(message)),
+            ReceiverState::Receiving if self.is_rendezvous() => 1,
+            ReceiverState::Receiving | ReceiverState::Idle => self.capacity,
+        };
+        if state.messages.len() >= capacity {
+            return Err(TrySendError::Full(message));
+        }
+
+        state.messages.push_back(message);
+        drop(state);
+        self.blocked_receiver.wake_all();
+        Ok(())
+    }
+
+    /// Takes the oldest message. Returns `None` if there is none yet.
+    fn pop(&self) -> Option<Result<T, RecvError>> {
+        let mut state = self.state();
+        let Some(message) = state.messages.pop_front() else {
+            return (state.senders == 0).then_some(Err(RecvError));
+        };
+        drop(state);
+        // A rendezvous channel has no free space until the next call of `receive`.
+        if !self.is_rendezvous() {
+            self.blocked_senders.wake_all();
+        }
+        Some(Ok(message))
+    }
+
+    /// Blocks until there is a message or no sender. Returns `None` at the deadline.
+    fn receive(&self, deadline: Option<Instant>) -> Option<Result<T, RecvError>> {
+        self.state().receiver = ReceiverState::Receiving;
+        // That has made space for one message in a rendezvous channel.
+        if self.is_rendezvous() {
+            self.blocked_senders.wake_all();
+        }
+        let wait = || self.blocked_receiver.wait_until(deadline, || self.pop());
+        // A thread that is idle here is waiting for work, so it may outlive the test.
+        let received = idle(wait);
+        self.state().receiver = ReceiverState::Idle;
+        received
     }
 }
