@@ -2,6 +2,9 @@
 //!
 //! The body of a record is its own position, `[partition, offset]`, so a test can tell from the
 //! bodies that arrive whether a record was lost or reordered.
+//!
+//! Tansu 0.6.0 has a bug that two tests work around. It removes a member whose session has expired,
+//! but does not reassign that member's partitions until another one joins or leaves.
 
 use std::collections::BTreeSet;
 use std::net::{TcpListener, TcpStream};
@@ -25,6 +28,8 @@ use crate::harness::{CLIENT, Hook, Program, Store, TIMEOUT, streams};
 const TOPIC: &str = "orders";
 const GROUP: &str = "couriers";
 const PARTITIONS: usize = 4;
+/// The same as courier's.
+const SESSION_TIMEOUT: Duration = Duration::from_secs(10);
 /// The environment variable that passes the broker's address to a child process.
 const BROKER_VARIABLE: &str = "MISTAKEN_CONSUMER_BROKER";
 
@@ -95,7 +100,9 @@ async fn two_programs_share_the_partitions_and_take_over_from_each_other() {
     })
     .await;
 
-    first.process.kill().await;
+    // After a kill, Tansu would not reassign the partitions; see the module comment.
+    first.process.signal("TERM");
+    assert!(first.process.exit_status().success());
     broker.produce(3, Duration::ZERO).await;
     broker.verify(&mut hook).await;
 }
@@ -125,6 +132,10 @@ async fn nothing_is_lost_while_programs_and_the_broker_are_killed() {
     }
 
     let arrived_during_chaos = hook.delivered.len();
+
+    // Once the killed programs' sessions have expired, a new member makes Tansu reassign their partitions.
+    sleep(2 * SESSION_TIMEOUT).await;
+    let _new_member = Program::start(&store, &broker.settings(&hook));
     broker.verify(&mut hook).await;
     let count = broker.records_per_partition * PARTITIONS;
     assert!(arrived_during_chaos > count / 3, "the programs hardly ran between the kills");
@@ -305,7 +316,7 @@ async fn join_group(address: &str) -> Consumer {
     let kafka = Kafka::builder(address).connect().await.unwrap();
     let builder = kafka.consumer(GROUP).enable_auto_commit(false);
     let builder = builder.auto_offset_reset(AutoOffsetReset::Earliest);
-    let consumer = builder.session_timeout(Duration::from_secs(10)).build().await.unwrap();
+    let consumer = builder.session_timeout(SESSION_TIMEOUT).build().await.unwrap();
     consumer.subscribe([TOPIC]).await.unwrap();
     consumer
 }
