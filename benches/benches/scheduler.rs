@@ -96,7 +96,7 @@ fn time_per_run<'a, Jobs>(
 
 /// `scheduler/late` by jobs: how late a job starts that is due every second.
 fn late(criterion: &mut Criterion) {
-    let contenders = vec![
+    let mut contenders = vec![
         lateness("channel", async |sender| {
             let mut jobs = channel::Scheduler::new();
             let work = move || send_lateness(sender.clone());
@@ -112,7 +112,7 @@ fn late(criterion: &mut Criterion) {
         #[cfg(feature = "competitors")]
         lateness("tokio-cron-scheduler", competitors::start_cron_job),
     ];
-    Scenario::new(criterion, "scheduler/late").compare(1, contenders);
+    Scenario::new(criterion, "scheduler/late").measure(1, &mut contenders);
 }
 
 /// Sends the time since the current second began.

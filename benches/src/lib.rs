@@ -1,5 +1,8 @@
-//! What the benchmarks share: criterion's settings, scenarios with several contenders, threads that
-//! start together, and the final summary.
+//! The benchmark harness, built on criterion.
+//!
+//! A [`Scenario`] is a workload, and a [`Contender`] is an implementation that runs it: a variant
+//! of a recipe, or another crate. [`race()`] runs a contender on several threads at once, and
+//! [`summary`] prints whether the channel or the lock variant was faster.
 //!
 //! `cargo run --release -- report NAME` runs a benchmark several times and passes the number of the
 //! round in `COOKBOOK_ROUND`. Samples are then shorter, and the order of the contenders rotates.
@@ -35,6 +38,8 @@ pub struct Contender<'a> {
 }
 
 impl<'a> Contender<'a> {
+    /// Creates a contender that is measured by calling `time`.
+    ///
     /// `time` performs a number of operations, checks their result and returns how long they took.
     pub fn new(name: &'static str, time: impl Fn(u64) -> Duration + 'a) -> Self {
         Self { name, time: Box::new(time), sample_size: Cell::new(None) }
@@ -51,7 +56,8 @@ impl<'a> Contender<'a> {
 
     /// Takes one more sample of the size that criterion chose.
     fn nanoseconds_per_operation(&self) -> f64 {
-        // The study runs without criterion. Its contenders are races, which only scale their time.
+        // The benchmark in `benches/study` does not use criterion, so it has no sample size. Any
+        // number will do there, because its contenders run for a fixed time and scale the result.
         let operations = self.sample_size.get().unwrap_or(1_000);
         (self.time)(operations).as_nanos() as f64 / operations as f64
     }
@@ -92,7 +98,7 @@ pub struct Scenario<'c> {
 }
 
 impl<'c> Scenario<'c> {
-    /// `id` has the form `recipe/scenario`.
+    /// Starts a scenario whose `id` has the form `recipe/scenario`.
     pub fn new(criterion: &'c mut Criterion, id: &str) -> Self {
         let mut group = criterion.benchmark_group(id);
         // All samples get the same size, so that none is too short for threads to contend.
@@ -104,7 +110,7 @@ impl<'c> Scenario<'c> {
     ///
     /// If two of them are named `channel` and `lock`, this also adds a row to the [`summary`].
     pub fn compare(&mut self, parameter: usize, mut contenders: Vec<Contender<'_>>) {
-        // The record holds only comparisons of the two variants.
+        // When recording for the book, measure only the channel and lock variants.
         if record_path().is_some() {
             contenders.retain(|contender| matches!(contender.name, "channel" | "lock"));
             if contenders.len() < 2 {
@@ -112,18 +118,26 @@ impl<'c> Scenario<'c> {
             }
         }
 
-        // Each round starts with another contender, so that none always runs first.
-        let shift = round().unwrap_or(0) % contenders.len();
-        contenders.rotate_left(shift);
-        for contender in &contenders {
-            self.group.bench_function(BenchmarkId::new(contender.name, parameter), |bencher| {
-                bencher.iter_custom(|operations| contender.sample(operations));
-            });
-        }
+        self.measure(parameter, &mut contenders);
 
         if !is_test() && round().is_none() {
             contenders.retain(Contender::was_measured);
             self.add_to_summary(parameter, &contenders);
+        }
+    }
+
+    /// Measures the contenders without adding a row to the [`summary`].
+    ///
+    /// Use it if they report another duration than the time that an operation takes, because the
+    /// summary derives all costs per operation from that time.
+    pub fn measure(&mut self, parameter: usize, contenders: &mut [Contender<'_>]) {
+        // Each round starts with another contender, so that none always runs first.
+        let shift = round().unwrap_or(0) % contenders.len();
+        contenders.rotate_left(shift);
+        for contender in contenders {
+            self.group.bench_function(BenchmarkId::new(contender.name, parameter), |bencher| {
+                bencher.iter_custom(|operations| contender.sample(operations));
+            });
         }
     }
 

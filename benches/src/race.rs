@@ -1,7 +1,8 @@
-//! Threads or tasks that compete for a fixed time.
+//! Measures throughput under contention: threads or tasks repeat a call for a fixed time.
 //!
-//! A fixed number of calls would be over before the last thread has started, and would measure
-//! threads that never met.
+//! Such a run is called a race here, which has nothing to do with race conditions. It lasts for a
+//! fixed time because, with a fixed number of calls, the first thread could finish before the last
+//! one starts, and they would never contend.
 
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Barrier, Mutex};
@@ -10,13 +11,14 @@ use std::time::{Duration, Instant};
 
 use tokio::runtime::Runtime;
 
-/// Reading the clock can cost more than the call itself, so this is normally off.
+/// Whether callers time each call. This is normally off, because reading the clock can cost more
+/// than the call itself.
 static TIME_EACH_CALL: AtomicBool = AtomicBool::new(false);
 
-/// What the latest race observed, for [`observe`].
+/// The statistics of the latest race. [`Race::finish`] stores them, and [`observe`] takes them.
 static CONTENTION: Mutex<Option<Contention>> = Mutex::new(None);
 
-/// How the callers of a race were treated.
+/// The fairness and tail latency of a race with several callers.
 #[derive(Debug)]
 pub(crate) struct Contention {
     /// The calls of the slowest caller, as a fraction of an equal share.
@@ -32,7 +34,7 @@ pub(crate) enum Timing {
     EachCall,
 }
 
-/// Runs `sample`. If that runs a race of several callers, this also returns how they were treated.
+/// Runs `sample`, and returns its result with the [`Contention`] of the race that it ran, if any.
 pub(crate) fn observe<T>(timing: Timing, sample: impl FnOnce() -> T) -> (T, Option<Contention>) {
     *CONTENTION.lock().unwrap() = None;
     TIME_EACH_CALL.store(timing == Timing::EachCall, Relaxed);
@@ -96,7 +98,7 @@ impl Race {
         self.time.mul_f64(calls as f64 / self.calls.max(1) as f64)
     }
 
-    /// Adds up the calls, and stores for [`observe`] how several callers were treated.
+    /// Adds up the calls. With several callers, it also stores their [`Contention`].
     fn finish(callers: &[Caller], time: Duration) -> Self {
         let calls: u64 = callers.iter().map(Caller::calls).sum();
         if callers.len() > 1 {
@@ -118,14 +120,15 @@ fn p99(callers: &[Caller]) -> Option<f64> {
     Some(p99.as_nanos() as f64)
 }
 
-/// Runs `work` on several threads that start together, and tells them to stop after `limit`.
-pub fn race(threads: usize, limit: Duration, work: impl Fn(&mut Caller) + Sync) -> Race {
+/// Runs `work` on several threads that start together, and tells them to stop after `duration`.
+pub fn race(threads: usize, duration: Duration, work: impl Fn(&mut Caller) + Sync) -> Race {
     let ready = Barrier::new(threads + 1);
     let stop = Arc::default();
     let start = Mutex::new(None);
     let run = || {
         let mut caller = Caller::new(&stop);
         ready.wait();
+        // The first thread to pass the barrier starts the clock.
         start.lock().unwrap().get_or_insert_with(Instant::now);
         work(&mut caller);
         (caller, Instant::now())
@@ -134,7 +137,7 @@ pub fn race(threads: usize, limit: Duration, work: impl Fn(&mut Caller) + Sync) 
     let (callers, ends): (Vec<_>, Vec<_>) = thread::scope(|scope| {
         let handles: Vec<_> = (0..threads).map(|_| scope.spawn(run)).collect();
         ready.wait();
-        stop_after(limit, &stop);
+        stop_after(duration, &stop);
         handles.into_iter().map(|handle| handle.join().expect("the work does not panic")).unzip()
     });
 
@@ -162,11 +165,13 @@ pub fn race_in_batches<const BATCH_SIZE: u64>(
     result.time_of(operations)
 }
 
-/// Runs `work` in several tasks, and tells them to stop after `limit`. Each returns its caller.
+/// Runs `work` in several tasks, and tells them to stop after `duration`.
+///
+/// Each task must return the [`Caller`] that it was given, which holds its number of calls.
 pub fn race_tasks<F>(
     runtime: &Runtime,
     tasks: usize,
-    limit: Duration,
+    duration: Duration,
     work: impl Fn(Caller) -> F,
 ) -> Race
 where
@@ -175,7 +180,7 @@ where
     let stop = Arc::default();
     let start = Instant::now();
     let handles: Vec<_> = (0..tasks).map(|_| runtime.spawn(work(Caller::new(&stop)))).collect();
-    stop_after(limit, &stop);
+    stop_after(duration, &stop);
 
     let join = |handle| runtime.block_on(handle);
     let callers: Result<Vec<Caller>, _> = handles.into_iter().map(join).collect();
@@ -183,7 +188,7 @@ where
 }
 
 #[expect(clippy::disallowed_methods, reason = "a race lasts for a fixed time")]
-fn stop_after(limit: Duration, stop: &AtomicBool) {
-    thread::sleep(limit);
+fn stop_after(duration: Duration, stop: &AtomicBool) {
+    thread::sleep(duration);
     stop.store(true, Relaxed);
 }

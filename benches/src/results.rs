@@ -1,4 +1,4 @@
-//! The results of a comparison, and how they are put into words.
+//! The data types for benchmark results, and the functions that format them.
 //!
 //! The program in `docs/cookbook` includes this file too, to read the results and draw them.
 
@@ -9,10 +9,10 @@ use serde::{Deserialize, Serialize};
 /// Two contenders are tied unless one takes this many times as long as the other.
 pub const TIE: f64 = 1.2;
 
-/// One scenario at one parameter.
+/// The results of all contenders in one scenario, at one value of its parameter.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Comparison {
-    /// The recipe, or in the study the kind of caller.
+    /// The name of the recipe. In `benches/study`, it is `threads` or `tasks`.
     pub group: String,
     pub scenario: String,
     /// What the parameter counts, such as `threads`.
@@ -22,7 +22,7 @@ pub struct Comparison {
     pub contenders: Vec<Measured>,
 }
 
-/// One contender in a comparison.
+/// The time and the other costs that were measured for one contender.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Measured {
     pub name: String,
@@ -37,12 +37,14 @@ pub struct Measured {
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Costs {
     pub cpu: Option<f64>,
+    /// The number of context switches.
     pub switches: Option<f64>,
+    /// The number of context switches in which a thread blocked and had to be woken.
     pub wakeups: Option<f64>,
     pub allocations: f64,
-    /// This and the share exist only for scenarios in which several callers compete.
+    /// The 99th percentile of a call's duration. It is `None` unless several callers compete.
     pub p99: Option<f64>,
-    /// The calls of the slowest caller, as a fraction of an equal share.
+    /// The calls of the slowest of several callers, as a fraction of an equal share.
     pub slowest_share: Option<f64>,
 }
 
@@ -65,7 +67,7 @@ impl Measured {
     }
 }
 
-/// The ratios of several rounds.
+/// One contender's time divided by another's, summarized over several rounds.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Ratio {
     pub median: f64,
@@ -139,7 +141,7 @@ pub fn format_time(nanoseconds: f64) -> String {
         ..1e6 => (nanoseconds / 1e3, "us"),
         _ => (nanoseconds / 1e6, "ms"),
     };
-    // These are the values from which rounding would add a fourth digit.
+    // Choose the number of decimals. The limits are just below 10 and 100 to allow for rounding up.
     let digits = match value {
         ..9.995 => 2,
         ..99.95 => 1,

@@ -56,8 +56,9 @@ impl Process {
     /// Runs an ignored test of the current test binary, with additional environment variables.
     /// Only the lines that it [`report`]s can be read.
     pub fn start(test: &str, variables: &[(&str, &str)]) -> Self {
+        // With one thread, the harness would print the test's name in front of the first report.
         let mut child = Command::new(env::current_exe().unwrap())
-            .args(["--exact", test, "--ignored", "--nocapture"])
+            .args(["--exact", test, "--ignored", "--nocapture", "--test-threads=2"])
             .envs(variables.iter().copied())
             .stdout(Stdio::piped())
             .spawn()

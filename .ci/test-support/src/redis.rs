@@ -69,7 +69,8 @@ impl Redis {
     /// Kills the server with `SIGKILL`, and starts a new, empty one.
     pub fn crash_and_restart(&mut self) {
         self.server.kill();
-        // A server that was a replica has stored the copy that it started from.
+        // A former replica has saved the snapshot that its primary sent. Delete it, or the new
+        // server would load it. Other servers have no such file, so an error is ignored.
         let _ = std::fs::remove_file(self.server.folder().join("dump.rdb"));
         self.server.spawn_if_stopped();
     }

@@ -1,4 +1,6 @@
-//! What all servers have in common: a folder, a port, and a process that can be restarted.
+//! Starts, kills and restarts a server process that has its own temporary folder and port.
+//!
+//! The PostgreSQL, pgbouncer, MariaDB and Redis helpers are built on this module.
 
 use std::ffi::OsStr;
 use std::fs::{self, File};
@@ -51,7 +53,8 @@ impl Server {
 
     pub(crate) fn kill(&mut self) {
         let Some(mut child) = self.child.take() else { return };
-        // The ID of a process that has been waited for may already belong to another one.
+        // Send the signal only if the process is still running. Once it has exited and been waited
+        // for, its ID may belong to another process.
         if matches!(child.try_wait(), Ok(None)) {
             let pid = child.id().to_string();
             let _ = Command::new("kill").args(["-s", self.crash_signal, &pid]).status();
@@ -138,7 +141,10 @@ pub(crate) async fn create_certificate(folder: &Path) -> PathBuf {
     folder.join("ca.crt")
 }
 
-/// Picks a port below those of outgoing connections, which could take it during a restart.
+/// Returns a random TCP port that is free at the moment.
+///
+/// It is below the ephemeral range, so that no outgoing connection takes it while a server
+/// restarts.
 pub fn free_port() -> u16 {
     let mut candidates = (0..100).map(|_| fastrand::u16(10_000..20_000));
     let is_free = |port: &u16| TcpListener::bind((Ipv4Addr::LOCALHOST, *port)).is_ok();

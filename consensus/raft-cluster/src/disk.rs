@@ -4,7 +4,8 @@
 //! covers a whole save, and the log's checksums detect a torn write. Nothing is overwritten. A
 //! follower that truncates its Raft log appends a record with the replacement, and recovery replays
 //! the records in order. A snapshot is followed by all later entries, so everything before it can
-//! be deleted.
+//! be deleted. That is the only reason to delete records, so if some are missing and no complete
+//! snapshot follows them, data has been lost.
 
 use std::fmt;
 use std::io;
@@ -19,31 +20,36 @@ use crate::stored::{Save, Stored, Tail};
 use crate::traits::Disk;
 use crate::types::{Index, Position};
 
-/// The term and vote. The last such record is copied into each new segment, so it is never deleted.
+/// The kind of record that holds the term and vote. The latest one is copied into each new segment
+/// of the log, so it is never deleted.
 const VOTE: u8 = 1;
-/// A [`Tail`], or a part of one.
+/// The kind of record that holds a [`Tail`]. A long tail is split into several.
 const TAIL: u8 = 2;
-/// A [`Piece`] of a snapshot.
+/// The kind of record that holds a [`Piece`] of a snapshot.
 const PIECE: u8 = 3;
 
-/// The limit on a record's size, unless a single entry is larger.
-const MAX_RECORD_BYTES: usize = 4 << 20;
-/// The limit on a record that consists of one large entry.
-const MAX_ENTRY_BYTES: usize = 256 << 20;
-/// How much of a snapshot is written at a time, while other saves wait.
-const PIECE_BYTES: usize = 256 << 10;
+/// Entries and snapshots are split into records that hold at most this many bytes of them, plus a
+/// small header. An entry is never split, so a larger one gets a record of its own.
+const SPLIT_BYTES: usize = 4 << 20;
+/// The write-ahead log rejects any larger record, which limits the size of a single entry.
+const MAX_RECORD_BYTES: usize = 256 << 20;
+/// How much of a snapshot one call of [`Disk::prepare`] writes. It is small, because saves wait for
+/// that call.
+const PREPARE_BYTES: usize = 256 << 10;
 
-/// A folder in which a node keeps its term, vote, log and snapshot.
+/// A [`Disk`] that stores a node's term, vote, log and snapshot in a folder of the file system.
 pub struct Folder {
     log: Wal,
-    /// The sequence number of the last record.
-    end: u64,
+    /// How many records have ever been written, which is also the latest one's sequence number.
+    records_written: u64,
     /// The snapshot that is being written piece by piece.
     partial: Option<PartialSnapshot>,
 }
 
+/// How much of a snapshot has been written.
 #[derive(Clone, Copy)]
 struct PartialSnapshot {
+    /// The last entry that the snapshot covers, which identifies it.
     last: Position,
     bytes_written: usize,
     /// The sequence number of its first record.
@@ -53,39 +59,63 @@ struct PartialSnapshot {
 /// Why a folder could not be opened.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
+    /// The write-ahead log could not be opened.
     #[error(transparent)]
     Log(#[from] wal::OpenError),
-    /// The log is intact, but this version of the crate did not write it.
-    #[error("record {sequence}: {what}; the folder is not that of a node, or of a later version")]
-    Foreign { sequence: u64, what: io::Error },
+    /// Records or entries are missing and no snapshot replaces them, for example because the oldest
+    /// file of the log has been deleted.
+    #[error(
+        "the log ends with record {last}, but earlier data is missing and no snapshot replaces it; \
+         acknowledged entries may be lost"
+    )]
+    Gap {
+        /// The sequence number of the last record.
+        last: u64,
+    },
+    /// The write-ahead log has valid checksums, but one of its records cannot be decoded.
+    #[error(
+        "cannot replay record {sequence}: {what}; the log was not written by a Raft node, or was \
+         written by a newer version of this crate"
+    )]
+    Foreign {
+        /// The sequence number of the unreadable record.
+        sequence: u64,
+        /// Why the record could not be replayed.
+        what: io::Error,
+    },
 }
 
 impl OpenError {
-    /// Returns whether the log is this node's, but is damaged or partly missing.
+    /// Returns whether files of the write-ahead log are corrupted or missing.
+    ///
+    /// Such an error is always a [loss of data](Self::is_loss) too.
     pub fn is_damage(&self) -> bool {
-        matches!(self, Self::Log(wal::OpenError::Corrupt { .. }))
+        matches!(self, Self::Log(wal::OpenError::Corrupt { .. }) | Self::Gap { .. })
     }
 
-    /// Returns whether votes or entries that the node acknowledged are lost. The node must then not
-    /// continue under its ID, not even from an older copy of the folder. Remove it from the
-    /// cluster, and add a node with a new ID and an empty folder.
+    /// Returns whether votes or entries that the node acknowledged may be lost, because its log is
+    /// [damaged](Self::is_damage) or has been replaced by another log.
+    ///
+    /// The node must then not continue under its ID, not even from an older copy of the folder.
+    /// Remove it from the cluster, and add a node with a new ID and an empty folder.
     pub fn is_loss(&self) -> bool {
-        use wal::OpenError::{Corrupt, OtherLog};
-        matches!(self, Self::Log(Corrupt { .. } | OtherLog { .. }))
+        self.is_damage() || matches!(self, Self::Log(wal::OpenError::OtherLog { .. }))
     }
 }
 
 impl Folder {
-    /// Opens or creates a folder, and reads its contents. `disk` is a random number that identifies
-    /// the log; choose it when the node is new, and store it elsewhere. A log with another number
-    /// is refused. Pass the same number to the [network](super::net::Options::disk).
+    /// Opens or creates a folder, and reads its contents.
+    ///
+    /// `disk_id` is a random number that identifies the log. Choose it when the node is new, and
+    /// store it elsewhere. A log that was created with another ID is refused. Pass the same ID to
+    /// the [network](super::net::Options::disk).
     ///
     /// # Errors
     ///
     /// If the folder is in use or belongs to another node, durable data is damaged, or there is an
     /// I/O error.
-    pub fn open(folder: impl AsRef<Path>, disk: u64) -> Result<(Self, Stored), OpenError> {
-        Self::open_with(folder, &options(disk))
+    pub fn open(folder: impl AsRef<Path>, disk_id: u64) -> Result<(Self, Stored), OpenError> {
+        Self::open_with(folder, &log_options(disk_id))
     }
 
     /// Like [`open`](Self::open), but fails if the log is missing. Use it for every start but the
@@ -95,8 +125,8 @@ impl Folder {
     /// # Errors
     ///
     /// The same as for [`open`](Self::open), and if the log is missing.
-    pub fn reopen(folder: impl AsRef<Path>, disk: u64) -> Result<(Self, Stored), OpenError> {
-        Self::open_with(folder, &Options { must_exist: true, ..options(disk) })
+    pub fn reopen(folder: impl AsRef<Path>, disk_id: u64) -> Result<(Self, Stored), OpenError> {
+        Self::open_with(folder, &Options { must_exist: true, ..log_options(disk_id) })
     }
 
     /// Like [`open`](Self::open), with other options for the log.
@@ -109,60 +139,61 @@ impl Folder {
         options: &Options,
     ) -> Result<(Self, Stored), OpenError> {
         let mut replay = Replay::default();
+        // The callback cannot fail, so it keeps the first error and skips the remaining records.
         let mut first_error = None;
         let (log, recovery) = Wal::open(folder, options, |record| {
             if first_error.is_some() {
                 return;
             }
-            if let Err(what) = replay.read(record.kind, record.body) {
+            if let Err(what) = replay.apply(record.sequence, record.kind, record.body) {
                 first_error = Some(OpenError::Foreign { sequence: record.sequence, what });
             }
         })?;
         if let Some(error) = first_error {
             return Err(error);
         }
-        if replay.has_gap {
-            let what = io::Error::other("entries before it are missing");
-            return Err(OpenError::Foreign { sequence: recovery.last, what });
+        // If only an empty segment is left, no later record reveals the gap.
+        if replay.has_gap || replay.last_record != recovery.last {
+            return Err(OpenError::Gap { last: recovery.last });
         }
-        Ok((Self { log, end: recovery.last, partial: None }, replay.stored))
+        Ok((Self { log, records_written: recovery.last, partial: None }, replay.stored))
     }
 
     /// Returns how many records have ever been written to this log. All of them are durable.
     pub(crate) fn records_written(&self) -> u64 {
-        self.end
+        self.records_written
     }
 
     /// Returns how much of this snapshot has already been written.
     fn progress_of(&self, snapshot: &Snapshot) -> PartialSnapshot {
-        let new =
-            PartialSnapshot { last: snapshot.last, bytes_written: 0, first_record: self.end + 1 };
+        let new = PartialSnapshot {
+            last: snapshot.last,
+            bytes_written: 0,
+            first_record: self.records_written + 1,
+        };
         self.partial.filter(|partial| partial.last == snapshot.last).unwrap_or(new)
     }
 
-    /// Writes the rest of a snapshot, except for the last piece. That piece is returned, because it
-    /// must be written atomically with the entries that follow it.
+    /// Writes a snapshot from `offset` on, except for the last piece. That piece is returned,
+    /// because it must be written atomically with the entries that follow it. Even an empty
+    /// snapshot has a last piece.
     fn write_all_but_last_piece(
         &mut self,
         snapshot: &Snapshot,
-        bytes_written: usize,
-    ) -> io::Result<Option<Encoded>> {
-        // Even an empty snapshot has one piece.
-        let end = snapshot.bytes.len().max(1);
-        let mut unwritten = None;
-        for offset in (bytes_written..end).step_by(MAX_RECORD_BYTES) {
-            if let Some(previous) = unwritten {
-                self.force(&[previous])?;
-            }
-            unwritten = Some(Encoded::new(PIECE, &snapshot.piece(offset, MAX_RECORD_BYTES))?);
+        mut offset: usize,
+    ) -> io::Result<Encoded> {
+        while offset + SPLIT_BYTES < snapshot.bytes.len() {
+            let piece = snapshot.piece(offset, SPLIT_BYTES);
+            self.force(&[Encoded::new(PIECE, &piece)?])?;
+            offset += SPLIT_BYTES;
         }
-        Ok(unwritten)
+        Encoded::new(PIECE, &snapshot.piece(offset, SPLIT_BYTES))
     }
 
     /// Appends records, and blocks until they are durable.
     fn force(&mut self, records: &[Encoded]) -> io::Result<()> {
         let records: Vec<_> = records.iter().map(Encoded::as_record).collect();
-        self.end = self.log.force(&records).map_err(io::Error::other)?;
+        self.records_written = self.log.force(&records).map_err(io::Error::other)?;
         Ok(())
     }
 }
@@ -176,7 +207,7 @@ impl Disk for Folder {
             self.partial = None;
             keep_from = Some(partial.first_record);
             let last_piece = self.write_all_but_last_piece(snapshot, partial.bytes_written)?;
-            records.extend(last_piece);
+            records.push(last_piece);
         }
         if let Some(state) = &save.hard_state {
             records.push(Encoded::new(VOTE, state)?);
@@ -186,6 +217,7 @@ impl Disk for Folder {
         }
         self.force(&records)?;
         if let Some(sequence) = keep_from {
+            // The snapshot is durable, so the records before it can be deleted.
             self.log.release(sequence).map_err(io::Error::other)?;
         }
         Ok(())
@@ -193,11 +225,11 @@ impl Disk for Folder {
 
     fn prepare(&mut self, snapshot: &Snapshot) -> io::Result<bool> {
         let partial = self.progress_of(snapshot);
-        let next = partial.bytes_written + PIECE_BYTES;
-        // The last piece is written by the save.
+        let next = partial.bytes_written + PREPARE_BYTES;
+        // The last piece is left to `write`, which stores it together with the later entries.
         let is_ready = next >= snapshot.bytes.len();
         if !is_ready {
-            let piece = snapshot.piece(partial.bytes_written, PIECE_BYTES);
+            let piece = snapshot.piece(partial.bytes_written, PREPARE_BYTES);
             self.force(&[Encoded::new(PIECE, &piece)?])?;
             self.partial = Some(PartialSnapshot { bytes_written: next, ..partial });
         }
@@ -224,26 +256,28 @@ impl Encoded {
     }
 }
 
-/// Splits a tail into records of limited size, each of which is read back as a [`Tail`].
+/// Splits a tail into records of limited size, each of which is itself a [`Tail`].
+///
+/// There is always at least one record, because a tail without entries still truncates the log.
 fn encode_tail(tail: &Tail) -> io::Result<Vec<Encoded>> {
     let mut records = Vec::new();
     let mut from = tail.from;
     let mut rest = &tail.entries[..];
-    while !rest.is_empty() {
+    while records.is_empty() || !rest.is_empty() {
         let (part, later) = rest.split_at(entries_per_record(rest));
-        records.push(Encoded::new(TAIL, &(from, part))?);
+        records.push(Encoded::new(TAIL, &Tail { from, entries: part.to_vec() })?);
         from += part.len() as Index;
         rest = later;
     }
     Ok(records)
 }
 
-/// Returns how many of these entries fit into one record.
+/// Returns how many of these entries go into the next record. The first one always does.
 fn entries_per_record(entries: &[Entry]) -> usize {
     let mut size = 0;
     for (count, entry) in entries.iter().enumerate() {
         size += entry.size();
-        if size > MAX_RECORD_BYTES {
+        if size > SPLIT_BYTES {
             return count.max(1);
         }
     }
@@ -256,20 +290,30 @@ struct Replay {
     stored: Stored,
     /// The pieces of an incomplete snapshot.
     pieces: Vec<u8>,
-    /// Earlier entries were deleted, so a snapshot must follow.
+    /// The sequence number of the last record that was replayed.
+    last_record: u64,
+    /// Whether records or entries are missing before those that were replayed. That is normal once
+    /// old records have been deleted, but only if the snapshot that replaces them follows.
     has_gap: bool,
 }
 
 impl Replay {
     /// Applies the next record of the log.
-    fn read(&mut self, kind: u8, body: &[u8]) -> io::Result<()> {
+    fn apply(&mut self, sequence: u64, kind: u8, body: &[u8]) -> io::Result<()> {
+        // Checking the first record would not be enough. A vote that was copied from a deleted
+        // segment keeps its sequence number, which can be 1.
+        if sequence != self.last_record + 1 {
+            self.has_gap = true;
+        }
+        self.last_record = sequence;
+
         let mut save = Save::default();
         match kind {
             VOTE => save.hard_state = Some(from_slice(body)?),
             TAIL => {
                 let tail: Tail = from_slice(body)?;
-                let end = self.stored.base() + self.stored.entries.len() as Index;
-                if tail.from > end + 1 {
+                let last_index = self.stored.base() + self.stored.entries.len() as Index;
+                if tail.from > last_index + 1 {
                     self.has_gap = true;
                 }
                 save.tail = Some(tail);
@@ -287,12 +331,15 @@ impl Replay {
     }
 }
 
-fn options(disk: u64) -> Options {
-    Options { max_record: MAX_ENTRY_BYTES, ..Options::new(disk) }
+/// Returns the default settings of the write-ahead log.
+fn log_options(disk_id: u64) -> Options {
+    Options { max_record: MAX_RECORD_BYTES, ..Options::new(disk_id) }
 }
 
 impl fmt::Debug for Folder {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Folder").field("last", &self.end).finish_non_exhaustive()
+        f.debug_struct("Folder")
+            .field("records_written", &self.records_written)
+            .finish_non_exhaustive()
     }
 }

@@ -70,7 +70,7 @@ pub(crate) enum Repair {
     Join,
 }
 
-/// The record of a running node.
+/// A running node's copy of its identity file, which its connections check and update.
 #[derive(Debug)]
 pub(crate) struct Identity {
     folder: PathBuf,
@@ -91,7 +91,7 @@ impl Record {
         Self { node, disk: random_id(), ..Self::default() }
     }
 
-    /// Returns `None` if the folder has no identity file.
+    /// Reads the folder's identity file, or returns `None` if it has none.
     pub(crate) fn read(folder: &Path) -> io::Result<Option<Self>> {
         let bytes = match fs::read(folder.join(FILE)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -189,7 +189,8 @@ impl Identity {
         self.progress.load(SeqCst)
     }
 
-    /// Must be called once the records are durable, and before they are acknowledged.
+    /// Sets the number of records in the log. Must be called once the records are durable, and
+    /// before they are acknowledged.
     pub(crate) fn set_progress(&self, progress: u64) {
         self.progress.store(progress, SeqCst);
     }

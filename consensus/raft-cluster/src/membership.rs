@@ -103,7 +103,8 @@ impl Membership {
         Ok(Self { learners, ..Self::new(self.voters.iter().copied()) })
     }
 
-    /// Changes to node 0 are ignored.
+    /// Applies the changes, and fails if no voter is left. Changes to node 0 are ignored, because
+    /// that is not a valid ID.
     fn changed(mut self, changes: &[Change]) -> Result<Self, ChangeError> {
         for change in changes {
             let (Change::Voter(id) | Change::Learner(id) | Change::Remove(id)) = *change;
@@ -150,7 +151,8 @@ impl Membership {
     }
 
     /// Returns the highest index that a quorum has stored, given each node's last stored index.
-    pub fn committed(&self, holds: impl Fn(NodeId) -> Index) -> Index {
-        quorum::committed(&self.voters, &holds).min(quorum::committed(&self.outgoing, &holds))
+    pub fn committed(&self, last_stored: impl Fn(NodeId) -> Index) -> Index {
+        quorum::committed(&self.voters, &last_stored)
+            .min(quorum::committed(&self.outgoing, &last_stored))
     }
 }

@@ -24,9 +24,11 @@ pub enum Request {
     TimeoutNow { term: Term },
 }
 
+/// A candidate's request for a vote.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, BorshSerialize, BorshDeserialize)]
 pub struct VoteRequest {
     pub term: Term,
+    /// The last entry in the candidate's log.
     pub last: Position,
     pub ballot: Ballot,
 }
@@ -36,11 +38,13 @@ pub struct VoteRequest {
 pub enum Ballot {
     /// A trial that changes no node's term (dissertation, 9.6).
     PreVote,
+    /// An ordinary election, which follows a successful pre-vote.
     Real,
     /// An election that the leader asked for. Nodes vote in it although they have a live leader.
     Handed,
 }
 
+/// A leader's request to append entries to a follower's log.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, BorshSerialize, BorshDeserialize)]
 pub struct AppendRequest {
     pub term: Term,
@@ -52,7 +56,7 @@ pub struct AppendRequest {
     pub commit: Index,
 }
 
-/// The answer to a request.
+/// The message that a node sends back for a [`Request`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, BorshSerialize, BorshDeserialize)]
 pub struct Reply {
     /// The term of the node that answers. If it is higher than its own, the sender steps down.
@@ -60,6 +64,7 @@ pub struct Reply {
     pub answer: Answer,
 }
 
+/// The outcome of a request, as reported in its [`Reply`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, BorshSerialize, BorshDeserialize)]
 pub enum Answer {
     /// The vote is granted, the entries are durable, or the election has been started.
@@ -86,6 +91,7 @@ pub struct Context {
     pub asked: Asked,
 }
 
+/// A summary of a [`Request`], with only what is needed to interpret its reply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Asked {
     Vote(Ballot),

@@ -42,6 +42,7 @@ use endpoint::Endpoint;
 pub(crate) use endpoint::Hooks;
 pub(crate) use local::IncomingCall;
 pub use local::Local;
+pub(crate) use options::MAX_PAYLOAD_BYTES;
 pub use options::Options;
 pub(crate) use outbox::CallError;
 pub use stream::Stream;

@@ -89,7 +89,8 @@ impl Core {
         self.config.seed = seed;
     }
 
-    /// The timeout is random, so that two nodes seldom start an election at the same time.
+    /// Restarts the election timeout. Its length is random, so that two nodes seldom start an
+    /// election at the same time.
     fn reset_election_timer(&mut self, now: Duration) {
         let mut rng = fastrand::Rng::with_seed(self.config.seed);
         let election = self.config.election.as_micros() as u64;

@@ -41,7 +41,7 @@ pub trait Machine: Send + 'static {
     fn restore(&mut self, snapshot: &[u8]);
 }
 
-/// See [`Machine::freeze`].
+/// A function that serializes the state that [`Machine::freeze`] has captured.
 pub type Frozen = Box<dyn FnOnce() -> Vec<u8> + Send>;
 
 /// A node's durable storage. Only one thread calls it.

@@ -10,7 +10,8 @@
 //!
 //! The coordinator forgets a commit once it is acknowledged. If the transaction then turns up as
 //! prepared on a promoted standby, it is presumed aborted. So a transaction that is missing from
-//! the server's list counts as finished only if the server is the primary, and its standby agrees.
+//! the server's list counts as finished only if the server is the primary, and its standby has
+//! received everything up to that point.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -27,6 +28,8 @@ const MAX_IDLE_SESSIONS: usize = 8;
 /// The version of the table's layout and of the names of prepared transactions.
 const FORMAT_VERSION: &str = "1";
 
+/// The table has one row per forced outcome. The special row with `tx = 'format'` holds the format
+/// version in its `outcome` column.
 const CREATE_TABLE: &str =
     "CREATE TABLE two_phase_commit (tx varchar(64) PRIMARY KEY, outcome varchar(9) NOT NULL)";
 const READ_FORMAT_VERSION: &str = "SELECT outcome FROM two_phase_commit WHERE tx = 'format'";
@@ -150,7 +153,8 @@ impl<S: Session> Database<S> {
 
         let owner = self.owners.lock().remove(&tx);
         if let Some(mut owner) = owner {
-            // An error closes the connection, which lets the next attempt use another one.
+            // Only the connection that prepared the transaction can decide it. On an error we drop
+            // that connection, after which the next attempt can use any other.
             owner.run(&sql)?;
             self.return_session(owner);
             return Ok(true);
@@ -160,8 +164,10 @@ impl<S: Session> Database<S> {
         let result = session.run(&sql);
         let was_prepared = result.is_ok();
         if let Err(error) = result {
-            // An earlier attempt may have taken effect without reaching the standby. The statements
-            // are sent together, so that a pooler cannot send them to different servers.
+            // The error is harmless if an earlier attempt has already finished the transaction, so
+            // check whether it is still prepared. That attempt may not have reached the standby
+            // yet, so wait for the standby first. Both statements go in one request, so that a
+            // connection pooler cannot send them to different servers.
             let prepared = session.run(&format!("{WAIT_FOR_STANDBY}; {}", S::LIST_PREPARED))?;
             if prepared.contains(&name) {
                 return Err(error);
@@ -221,16 +227,15 @@ impl<S: Session> Participant for Database<S> {
 
     fn decide(&self, tx: TxId, outcome: Outcome) -> Result<(), BoxError> {
         let was_prepared = self.finish(tx, outcome)?;
-        if was_prepared {
-            return Ok(());
-        }
 
-        // This is a repeated decision, unless an operator got there first.
+        // If an operator has forced an outcome, report a conflict or delete the operator's row.
+        // There is no conflict if the transaction was still prepared, because `force_outcome` then
+        // stored its row but did not get to finish the transaction.
         let mut session = self.take_session()?;
         let forced =
             session.run(&format!("SELECT outcome FROM two_phase_commit WHERE tx = '{tx}'"))?;
         if let Some(forced) = forced.first() {
-            if *forced != outcome.to_string() {
+            if !was_prepared && *forced != outcome.to_string() {
                 return Err(forced_outcome_conflict(outcome));
             }
             session.run(&format!("DELETE FROM two_phase_commit WHERE tx = '{tx}'"))?;
@@ -257,8 +262,9 @@ impl<S> fmt::Debug for Database<S> {
     }
 }
 
+/// Checks that the server is a primary, and that its settings cannot lose a transaction.
 fn check_server<S: Session>(session: &mut S) -> Result<(), BoxError> {
-    // This fails on a standby.
+    // The list is not needed. The query is run because it fails on a standby.
     session.run(S::LIST_PREPARED)?;
 
     let changes = session.run(S::CHECK_SETTINGS)?;
@@ -268,8 +274,10 @@ fn check_server<S: Session>(session: &mut S) -> Result<(), BoxError> {
     Ok(())
 }
 
+/// Creates the table `two_phase_commit` if it is missing, and checks its format version.
 fn set_up_table(session: &mut impl Session) -> Result<(), BoxError> {
-    // Looking first lets an existing table work without the privilege to create one.
+    // Query the table to see whether it exists. Unlike `CREATE TABLE IF NOT EXISTS`, this does not
+    // need the privilege to create tables.
     let existing = session.run(LIST_FORCED);
     if existing.is_err() {
         let created = session.run(CREATE_TABLE);
@@ -284,7 +292,7 @@ fn set_up_table(session: &mut impl Session) -> Result<(), BoxError> {
         let insert = format!("INSERT INTO two_phase_commit VALUES ('format', '{FORMAT_VERSION}')");
         let inserted = session.run(&insert);
         version = session.run(READ_FORMAT_VERSION)?;
-        // Here too, another process may have been faster.
+        // A failed insert does not matter if another process has just inserted the row.
         if version.is_empty() {
             inserted?;
         }

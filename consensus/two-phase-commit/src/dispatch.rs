@@ -72,6 +72,8 @@ pub(crate) struct Workers {
     stop_timer: Receiver<()>,
 }
 
+/// The request queues of one participant.
+///
 /// Decisions have their own queue. In a shared one, a commit could be stuck behind prepare requests
 /// that are waiting for the very lock which the commit would release.
 #[derive(Debug)]
@@ -141,7 +143,8 @@ impl Dispatcher {
         Ok(())
     }
 
-    /// Sends *commit* or *abort*. A full queue drops the message, which `retry` makes up for.
+    /// Sends *commit* or *abort*. If a queue is full, the message is dropped, and a later
+    /// [`retry`](Self::retry) causes it to be sent again.
     pub(crate) fn send_outcome(&self, tx: TxId, outcome: Outcome, to: &BTreeSet<ParticipantId>) {
         for id in to {
             if let Some(queues) = self.queues.get(id) {
@@ -226,7 +229,7 @@ impl Worker {
             Request::ListInDoubt => match catch_panic(|| participant.in_doubt()) {
                 Ok(in_doubt) => in_doubt.into_iter().map(Reply::InDoubt).collect(),
                 Err(error) => {
-                    tracing::warn!(%error, "participant {id} could not list what is in doubt");
+                    tracing::warn!(%error, "participant {id} could not list in-doubt transactions");
                     Vec::new()
                 }
             },
@@ -234,7 +237,9 @@ impl Worker {
     }
 }
 
-/// Turns yes votes into no votes and drops acknowledgements, because a crash could undo both.
+/// Corrects a participant's replies after its `sync` has failed.
+///
+/// Yes votes become no votes and acknowledgements are dropped, because a crash could undo both.
 fn retract(replies: Vec<Reply>, error: &BoxError) -> Vec<Reply> {
     let retracted = replies.into_iter().filter_map(|reply| match reply {
         Reply::Yes(tx) => Some(Reply::No(tx, error.to_string())),

@@ -1,6 +1,7 @@
 //! The text encoding of transaction IDs and log records.
 //!
 //! This text is stored in logs and databases, so it must stay stable even if the types are renamed.
+//! That is why `Record::Prepared` is stored as `promised`, and `Record::Snapshot` as `saved`.
 
 use std::fmt;
 use std::str::FromStr;

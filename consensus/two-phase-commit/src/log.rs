@@ -25,6 +25,9 @@ pub trait Log: Send + Sync + fmt::Debug {
 
     /// Appends records, and blocks until they and all earlier records are durable.
     ///
+    /// If the records begin with a [`Record::Snapshot`], a crash must leave all of them or none.
+    /// The snapshot replaces all earlier records, and the rest restore the transactions in doubt.
+    ///
     /// # Errors
     ///
     /// If the records may not be durable. The log must then reject all further writes.

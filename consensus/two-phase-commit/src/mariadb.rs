@@ -74,7 +74,8 @@ impl Session for Conn {
     }
 
     fn prepare(&mut self, name: &str, operation: &str) -> Result<(), BoxError> {
-        // This leaves no row behind, only a lock for `confirm_finished`.
+        // Start the transaction, then insert a row and delete it again. This changes no data, but
+        // the row stays locked until the transaction ends, which `confirm_finished` tests for.
         self.run(&format!(
             "XA START '{name}'; \
              INSERT INTO two_phase_commit VALUES ('{name}', ''); \
@@ -82,8 +83,8 @@ impl Session for Conn {
         ))?;
         self.run(operation)?;
 
-        // This rollback undoes nothing, but it warns if the transaction made a change that cannot
-        // be rolled back.
+        // Check that all of the operation's changes can be rolled back. Rolling back to a new
+        // savepoint undoes nothing, but raises a warning if some change is not transactional.
         self.run("SAVEPOINT two_phase_commit; ROLLBACK TO SAVEPOINT two_phase_commit")?;
         if self.warnings() > 0 {
             return Err(
@@ -95,14 +96,19 @@ impl Session for Conn {
         Ok(())
     }
 
-    /// If `XA COMMIT` arrives while the connection that prepared the transaction is closing, MariaDB
-    /// can report success and commit nothing. The transaction keeps its locks, but `XA RECOVER`
-    /// does not list it until the server is restarted.
+    /// Checks that the transaction has released the row lock that it took in `prepare`.
+    ///
+    /// If `XA COMMIT` arrives while the connection that prepared the transaction is closing,
+    /// MariaDB can report success and commit nothing. The transaction keeps its locks, but
+    /// `XA RECOVER` does not list it until the server is restarted.
     fn confirm_finished(&mut self, name: &str) -> Result<(), BoxError> {
         let probe =
             format!("SELECT tx FROM two_phase_commit WHERE tx = '{name}' FOR UPDATE NOWAIT");
         self.run(&probe).map_err(|error| {
-            format!("it may still hold its locks: if this persists, restart MariaDB ({error})")
+            format!(
+                "the transaction may still hold its locks: if this persists, restart MariaDB \
+                 ({error})"
+            )
         })?;
         Ok(())
     }
@@ -112,6 +118,8 @@ impl Session for Conn {
     }
 }
 
+/// Returns whether the version string is that of MariaDB 10.5.2 or later.
+///
 /// Before 10.5.2, MariaDB rolls back a prepared transaction when its connection closes.
 fn is_supported(version: &str) -> bool {
     let numbers: Vec<u32> = version.split(['.', '-']).map_while(|part| part.parse().ok()).collect();

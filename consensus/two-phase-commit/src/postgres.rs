@@ -62,7 +62,8 @@ impl Session for Client {
             IF pg_is_in_recovery() THEN RAISE 'the server is a standby: use the primary'; END IF;
         END $$;
         SELECT gid FROM pg_prepared_xacts";
-    // A statement timeout ends the wait for the standby, and `COMMIT PREPARED` still succeeds.
+    // With a synchronous standby, `statement_timeout` must be off. It would end the wait for the
+    // standby early, and `COMMIT PREPARED` would still report success.
     const CHECK_SETTINGS: &'static str = "
         SELECT 'set max_prepared_transactions above 0'
             WHERE current_setting('max_prepared_transactions') = '0'
@@ -100,8 +101,9 @@ impl Session for Client {
     }
 
     fn prepare(&mut self, name: &str, operation: &str) -> Result<(), BoxError> {
-        // A local setting ends with its transaction. If this marker is gone afterwards, the
-        // operation committed or rolled back on its own.
+        // Begin the transaction, and set `two_phase_commit.name` as a marker. A local setting ends
+        // with its transaction, so if the marker is gone afterwards, the operation committed or
+        // rolled back on its own.
         self.run(&format!(
             "BEGIN; SET LOCAL lock_timeout = '3s'; SET LOCAL two_phase_commit.name = '{name}'"
         ))?;
@@ -111,7 +113,8 @@ impl Session for Client {
             return Err("an operation must not contain BEGIN, COMMIT or ROLLBACK".into());
         }
 
-        // One request does both, because a pooler hands the connection to another client next.
+        // Prepare the transaction and reset the settings in one request, because a pooler may hand
+        // the connection to another client as soon as the request ends.
         self.run(&format!("PREPARE TRANSACTION '{name}'; {RESET_SETTINGS}"))?;
         Ok(())
     }
@@ -122,7 +125,8 @@ impl Session for Client {
     }
 }
 
-/// Adds the cause, such as the server's message, which the client's error does not display.
+/// Converts an error to a message that includes its cause, such as the server's own message.
+/// `postgres::Error` does not display the cause.
 fn describe(error: &postgres::Error) -> BoxError {
     match error.source() {
         Some(cause) => format!("{error}: {cause}").into(),

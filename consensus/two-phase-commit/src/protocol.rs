@@ -286,12 +286,18 @@ pub struct ParticipantState<R> {
 impl<R: Resource> ParticipantState<R> {
     /// Rebuilds the state by replaying the log on a resource that is in its initial state.
     ///
+    /// The replay starts at the last snapshot. A log may have deleted only some of the records
+    /// before it, and the resource could reject the others without the history that led to them.
+    ///
     /// # Errors
     ///
     /// If the log belongs to a coordinator, or the resource rejects an operation in it.
     pub fn recover(log: &[Record], resource: R) -> Result<Self, BoxError> {
+        let last_snapshot = log.iter().rposition(|record| matches!(record, Record::Snapshot(_)));
+        let start = last_snapshot.unwrap_or(0);
+
         let mut state = Self { resource, prepared: BTreeMap::new(), forced: BTreeMap::new() };
-        for record in log {
+        for record in &log[start..] {
             state.apply(record)?;
         }
         Ok(state)

@@ -1,8 +1,9 @@
-//! The file format of a segment.
+//! The format of the files that make up a log, which are called *segments*.
 //!
-//! The first sector is the segment's header. It is followed by one batch with the carried records,
-//! and then by one batch per commit. Every batch starts a new sector, so a torn write can never
-//! damage a sector that contains durable data.
+//! The first sector is the segment's header. The rest consists of *batches*, which are groups of
+//! records with one checksum. The first batch holds copies of the [carried](Record::carried)
+//! records, which must outlive older segments, and each commit adds another batch. Every batch
+//! starts a new sector, so a torn write can never damage a sector that contains durable data.
 //!
 //! | Offset | Field of the header |
 //! |---|---|

@@ -1,4 +1,4 @@
-//! Group commit: concurrent callers share one write and one fsync.
+//! A write-ahead log in which concurrent callers share one write and one fsync (group commit).
 //!
 //! There is no background thread. A caller that finds the writer idle takes it, releases the lock,
 //! and commits everything that has been appended so far. Records that arrive in the meantime go into
@@ -26,8 +26,9 @@ const MAX_APPEND_BYTES: usize = 1 << 31;
 pub struct Wal {
     max_record: usize,
     state: Mutex<State>,
-    /// Callers wait for the current commit or for the next one. Each group has its own condition
-    /// variable, so a commit can wake all of its own callers, but only one caller of the next.
+    /// One condition variable for the callers that wait for the current commit, and one for those
+    /// that wait for the next. The two swap roles after each commit. A finished commit wakes all of
+    /// its own callers, but only one caller of the next commit, which then takes the writer.
     waiters: [Condvar; 2],
 }
 
@@ -209,7 +210,8 @@ impl Wal {
                 state.commits = number;
                 state.counts = writer.counts;
                 state.writer = WriterState::Idle(writer);
-                // This comes first, so that the disk is not idle while the other callers wake up.
+                // Wake one caller to start the next commit. It is woken first, so that the disk is
+                // not idle while the callers of this commit wake up.
                 self.waiters_for(number + 1).notify_one();
             }
             Err(failed) => {
@@ -224,6 +226,8 @@ impl Wal {
         &self.waiters[commit % 2]
     }
 
+    /// Commits the pending batch, seals the log and drops the writer.
+    ///
     /// The caller must own the log, so that no commit can be in progress.
     fn close(&self) -> Result<(), Failed> {
         let state = &mut *self.state.lock();

@@ -14,13 +14,14 @@ pub(crate) const NEWEST: &str = "newest";
 /// New files are written under this name, and renamed when they are complete.
 const TEMPORARY: &str = "next.new";
 
-/// Each later segment is twice as large, up to the configured size, so a small log stays small.
+/// The size of the first segment, which is low so that a small log takes little disk space. Each
+/// later segment is twice as large, up to the configured size.
 const FIRST_SEGMENT_BYTES: u64 = 64 << 10;
 
 /// A segment's disk space is allocated in steps, so that no commit has to wait for all of it.
 const ALLOCATION_STEP: usize = 256 << 10;
 
-/// A busy log deletes a released segment after every this many commits.
+/// The number of commits between two attempts to delete a released segment while the log is busy.
 const COMMITS_PER_DELETION: u64 = 8;
 
 /// The progress of a log.
@@ -64,8 +65,8 @@ impl Writer {
             self.write_batch()?;
         }
 
-        // Deleting is slow and delays the callers, so it is done rarely. It must still keep up with
-        // the creation of segments.
+        // Deleting a segment is slow and delays the callers, so most commits skip it. A commit that
+        // has created a segment always tries, so that deletion keeps up with creation.
         let has_new_segment = self.current.header.number != previous_segment;
         if is_idle || has_new_segment || self.counts.syncs.is_multiple_of(COMMITS_PER_DELETION) {
             self.delete_oldest_segment(released)?;
@@ -132,8 +133,9 @@ impl Segment {
         let mut carried = carried.to_batch();
         let end = SECTOR + carried.size();
 
-        // The file gets its final size now, so that later syncs need not update its length. Half of
-        // the usual size stays free, or large carried records would force a new segment per commit.
+        // The file gets its final size now, so that later syncs need not update its length. At
+        // least half of the usual size is left free after the carried records. Otherwise, large
+        // carried records could fill the segment, and every commit would need a new one.
         let usual_size = usual_segment_size(options, number);
         let free = batch_size.max(usual_size / 2);
         let size = usual_size.max(end + free).next_multiple_of(SECTOR);

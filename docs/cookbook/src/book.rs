@@ -1,5 +1,7 @@
-//! Builds the book. Its pages are the repository's Markdown files, each at its own path, and every file
-//! that one of them links to gets a page too. mdBook renders them.
+//! Builds the book's website with mdBook.
+//!
+//! Its pages are the repository's Markdown files, each at the same path as in the repository. Every
+//! source file that one of them links to gets a page too, so that those links work in the book.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -19,7 +21,7 @@ use crate::source::{self, Page};
 use crate::{comparisons, front, lab, line_links, links, mistake, record, search, trace};
 
 /// The title of the last part, which holds the pages of linked files.
-const FILES: &str = "Linked files";
+const LINKED_FILES_TITLE: &str = "Linked files";
 
 /// Renders the book. Broken links are an error, which lists them all.
 pub(crate) fn render(root: &Path) -> anyhow::Result<Site> {
@@ -36,7 +38,7 @@ pub(crate) fn render(root: &Path) -> anyhow::Result<Site> {
             items.push(chapter.into());
         }
     }
-    items.push(BookItem::PartTitle(FILES.to_owned()));
+    items.push(BookItem::PartTitle(LINKED_FILES_TITLE.to_owned()));
     items.extend(linked.pages.into_values().map(BookItem::from));
 
     let urls: Vec<_> = listed.iter().map(|page| page.url.clone()).collect();
@@ -92,10 +94,11 @@ fn run_mdbook(root: &Path, items: Vec<BookItem>) -> anyhow::Result<Site> {
     Ok(site)
 }
 
-/// mdBook lists every page that it renders. This takes the linked files out of the sidebar again, and
-/// removes the link from the book's last page to the first of them.
+/// Removes the pages of linked files from the navigation, where mdBook lists every page it renders.
+///
+/// They are cut out of the sidebar, and the book's last page loses its link to the next page.
 fn hide_linked_files(site: &mut Site, last_page: &str) -> anyhow::Result<()> {
-    let title = format!("<li class=\"part-title\">{FILES}</li>");
+    let title = format!("<li class=\"part-title\">{LINKED_FILES_TITLE}</li>");
     for (path, bytes) in site {
         if path.starts_with("toc") {
             let sidebar = str::from_utf8(bytes)?;
@@ -179,8 +182,10 @@ struct LinkedFiles {
 }
 
 impl LinkedFiles {
-    /// Adds a page for a file, and one for each mistake that its tests show. They lead back to the
-    /// file's recipe, or else to `referrer`, a Markdown link that starts at `ROOT/`.
+    /// Adds a page for a file, and one for each mistake that its tests show.
+    ///
+    /// Each page starts with a link back to the file's recipe, or with the Markdown link `referrer`
+    /// if the file is in no recipe. In both, `ROOT/` is a placeholder for the path to the root.
     fn add(&mut self, root: &Path, file: String, referrer: &str) -> anyhow::Result<()> {
         let path = format!("{file}.md");
         if self.pages.contains_key(&path) {
@@ -230,7 +235,8 @@ fn inline_svg_images(folder: &Path, text: &str) -> anyhow::Result<String> {
         let file = folder.join(path).with_extension("svg");
         let svg =
             fs::read_to_string(&file).with_context(|| format!("cannot read {}", file.display()))?;
-        // Its own style is for readers outside the book. A blank line would end the block of HTML.
+        // Remove the image's own colors, which would override the theme's. Remove blank lines too,
+        // because Markdown ends a block of HTML at the first one.
         let svg = html::without(&svg, "<style>", "</style>");
         let lines: Vec<_> = svg.lines().filter(|line| !line.trim().is_empty()).collect();
         writeln!(page, "<figure aria-label=\"{label}\">\n{}\n</figure>", lines.join("\n"))?;

@@ -1,8 +1,13 @@
-//! The records behind the chapter "Channel or lock?", and the text that is generated from them.
+//! Generates the tables of the chapter "Channel or lock?" from stored benchmark results.
 //!
-//! `benches/record/channel-or-lock.jsonl` compares the variants of each recipe, and `study.jsonl`
-//! holds the study. The first line of each says where it was measured, and every other line is one
-//! comparison.
+//! The results are in two files of JSON lines, called records, in `benches/record`:
+//!
+//! - `channel-or-lock.jsonl` compares the channel variant of each recipe with its lock variant.
+//! - `study.jsonl` compares plain locks and channels while one parameter varies, such as the number
+//!   of threads. That benchmark is called the study, and its code is in `benches/study`.
+//!
+//! A record starts with a line that says when and where it was measured. Each further line is one
+//! [`Comparison`].
 
 use std::fs;
 use std::path::Path;
@@ -60,17 +65,17 @@ impl Comparisons {
         self.rows.chunk_by(|one, next| one.group == next.group)
     }
 
-    /// Returns the comparisons of each scenario.
+    /// Returns the comparisons of each scenario, one for each value of its parameter.
     pub(crate) fn sweeps(&self) -> impl Iterator<Item = &[Comparison]> {
         self.rows.chunk_by(|one, next| one.group == next.group && one.scenario == next.scenario)
     }
 
-    fn origin(&self) -> String {
+    fn describe_origin(&self) -> String {
         format!("Measured on {} ({}).\n", self.origin.date, self.origin.machine)
     }
 }
 
-/// Returns the chapter with fresh text between each `<!-- generated: WHAT -->` and `<!-- end -->`.
+/// Returns the chapter with fresh text between each `<!-- generated: NAME -->` and `<!-- end -->`.
 ///
 /// The text is stored in the file, so that it can also be read outside the book.
 pub(crate) fn chapter(
@@ -82,20 +87,21 @@ pub(crate) fn chapter(
     let mut parts = old.split("<!-- generated: ");
     let mut new = parts.next().unwrap_or_default().to_owned();
     for part in parts {
-        let (what, rest) = part.split_once(" -->").context("a comment is not closed")?;
-        let (_, rest) = rest.split_once("<!-- end -->").context("`<!-- end -->` is missing")?;
-        let text = match what {
-            "patterns" => patterns(root, variants)?,
-            "study's origin" => study.origin(),
-            _ => study_costs(study, what)?,
+        let (name, rest) = part.split_once(" -->").context("a comment is not closed")?;
+        let (_old_text, rest) =
+            rest.split_once("<!-- end -->").context("`<!-- end -->` is missing")?;
+        let text = match name {
+            "patterns" => patterns_table(root, variants)?,
+            "study's origin" => study.describe_origin(),
+            _ => study_costs(study, name)?,
         };
-        new += &format!("<!-- generated: {what} -->\n\n{text}\n<!-- end -->{rest}");
+        new += &format!("<!-- generated: {name} -->\n\n{text}\n<!-- end -->{rest}");
     }
     Ok(new)
 }
 
-/// Returns the table with one row for each pattern.
-fn patterns(root: &Path, variants: &Comparisons) -> anyhow::Result<String> {
+/// Returns a table that says for each pattern which variant is faster, and why.
+fn patterns_table(root: &Path, variants: &Comparisons) -> anyhow::Result<String> {
     let pages = recipes(root, &GROUPS);
     let mut table =
         String::from("| Pattern | Faster (in how many scenarios) | Why |\n|---|---|---|\n");
@@ -104,17 +110,22 @@ fn patterns(root: &Path, variants: &Comparisons) -> anyhow::Result<String> {
         let page = pages.iter().find(|page| page.ends_with(format!("{recipe}/README.md")));
         let page = page.with_context(|| format!("there is no recipe {recipe}"))?;
         let text = fs::read_to_string(root.join(page))?;
-        let why = why(&text).with_context(|| {
-            format!("{} needs two sentences below its chart: who wins, and why", page.display())
+        let reason = reason_for_winner(&text).with_context(|| {
+            format!(
+                "{} needs two sentences below its chart: which is faster, and why",
+                page.display()
+            )
         })?;
         let link = format!("[{recipe}](../../../{}#benchmarks)", page.display());
-        table += &format!("| {link} | {} | {why} |\n", winners(rows));
+        table += &format!("| {link} | {} | {reason} |\n", winners(rows));
     }
-    Ok(format!("{table}\n{}", variants.origin()))
+    Ok(format!("{table}\n{}", variants.describe_origin()))
 }
 
-/// Returns why a variant wins, which is the second sentence below the chart in "Benchmarks".
-fn why(page: &str) -> Option<String> {
+/// Extracts from a recipe's page why its faster variant wins.
+///
+/// By convention, that is the second sentence below the chart in the section "Benchmarks".
+fn reason_for_winner(page: &str) -> Option<String> {
     let (_, section) = page.split_once("\n## Benchmarks\n")?;
     let mut paragraphs = section.trim().split("\n\n");
     let paragraph = paragraphs.find(|paragraph| !paragraph.starts_with("!["))?.replace('\n', " ");
@@ -139,7 +150,7 @@ fn winners(rows: &[Comparison]) -> String {
     parts.join(", ")
 }
 
-/// Returns the factor between the variants for each scenario in which the channel has this verdict.
+/// Returns how many times as fast the winner is, for each row where the channel has this verdict.
 fn sorted_factors(rows: &[Comparison], verdict: Verdict) -> Vec<f64> {
     // The second contender is the channel, and its ratio is relative to the lock.
     let ratios = rows.iter().map(|row| row.contenders[1].ratio);
@@ -160,20 +171,22 @@ fn format_factor(factor: f64) -> String {
     if factor < 9.95 { format!("{factor:.1}x") } else { format!("{factor:.0}x") }
 }
 
-/// Returns the costs at one point of the study, which `what` names as in `threads/reply 100`.
-fn study_costs(study: &Comparisons, what: &str) -> anyhow::Result<String> {
+/// Returns a table of the costs in one comparison of the study.
+///
+/// `point` has the form `GROUP/SCENARIO PARAMETER`, such as `threads/reply 100`.
+fn study_costs(study: &Comparisons, point: &str) -> anyhow::Result<String> {
     let name = |row: &Comparison| format!("{}/{} {}", row.group, row.scenario, row.parameter);
-    let Some(row) = study.rows.iter().find(|row| name(row) == what) else {
-        bail!("the study has no point `{what}`");
+    let Some(row) = study.rows.iter().find(|row| name(row) == point) else {
+        bail!("the study has no point `{point}`");
     };
     let lines = row.contenders.iter().map(|contender| costs_line(&contender.name, contender));
     Ok(costs_header() + &lines.collect::<String>())
 }
 
-/// Returns a table for each recipe with everything that was counted in both variants.
+/// Returns a table for each recipe with the costs of both variants, such as CPU time and wakeups.
 pub(crate) fn all_costs(root: &Path) -> anyhow::Result<String> {
     let variants = Comparisons::read(root, "channel-or-lock")?;
-    let mut text = variants.origin();
+    let mut text = variants.describe_origin();
     for rows in variants.groups() {
         text += &format!("\n## {}\n\n{}", rows[0].group, costs_header());
         for Comparison { scenario, by, parameter, contenders, .. } in rows {

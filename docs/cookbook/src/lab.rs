@@ -1,7 +1,7 @@
 //! The simulator behind the page "Break Raft yourself": five nodes that run `figure2.rs`.
 //!
-//! A run is determined by a seed and by the reader's actions. Every request replays its run from the start,
-//! so the server keeps no state, and a link can hold a whole run.
+//! A run is determined by a seed and by the reader's actions. Every request replays its run from
+//! the start, so the server keeps no state, and a link can hold a whole run.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -29,7 +29,7 @@ const MAX_COMMAND: u32 = 26;
 const EMPTY_DISK: StateChange<u32> =
     StateChange { current_term: 0, voted_for: None, kept_entries: 0, new_entries: Vec::new() };
 
-/// The run of each scene, by the id of its heading on the page.
+/// The prepared examples on the page: the id of a heading, and a run in the format of [`play`].
 const SCENES: [(&str, &str); 5] = [
     ("an-election", "9/800/"),
     (
@@ -273,7 +273,8 @@ impl Cluster {
         node.receive(message);
         self.handle_output(to);
 
-        // A node refuses its vote silently, so the reason is deduced from its disk.
+        // Record why a vote was refused. The node sends no reply in that case, so the reason is
+        // deduced from the vote on its disk.
         let disk = &self.machines[&to].disk;
         if is_vote_request && disk.current_term == term {
             self.recording.packets[packet].refusal = match disk.voted_for {
@@ -295,7 +296,7 @@ impl Cluster {
         }
     }
 
-    /// The nodes' clocks are staggered, so that they do not tick at the same moment.
+    /// Returns the time since a node's last tick. The ticks are staggered, so no two coincide.
     fn time_since_tick(&self, id: NodeId) -> u32 {
         let gap_between_nodes = TICK / NODES.len() as u32;
         (self.now + gap_between_nodes * id as u32) % TICK

@@ -1,10 +1,18 @@
-//! The charts of the chapter "Channel or lock?". Both kinds show ratios on a logarithmic axis, with
-//! a gray band for ties. Locks are blue.
+//! Draws the SVG charts of the chapter "Channel or lock?".
+//!
+//! The [`overview`] is a dot plot that compares the channel and lock variants of every pattern. A
+//! [`sweep`] is a line chart that follows one scenario while a parameter varies, such as the number
+//! of threads. Both show ratios of times on a logarithmic axis. A gray band, the tie band, covers
+//! the ratios that are too close to 1 to have a winner.
+//!
+//! Colors are CSS classes that [`crate::chart`] defines. For example, `cb-c1` is the blue fill
+//! of locks, `cb-c2` is the orange fill of channels, and the `cb-s-` classes color strokes.
 
 use crate::chart::{WIDTH, document, text};
 use crate::comparisons::Comparisons;
 use crate::results::{Comparison, TIE, Verdict, format_time};
 
+/// The SVG attributes of a grid line.
 const GRID: &str = "class=\"cb-s-grid\" stroke-width=\"0.5\"";
 
 /// The space to the left of all text.
@@ -19,7 +27,7 @@ const OVERVIEW_RIGHT: f64 = WIDTH - 8.0;
 const OVERVIEW_TOP: f64 = 66.0;
 
 /// The height of a pattern's row in the overview, and of a row in a legend.
-const ROW: f64 = 17.0;
+const ROW_HEIGHT: f64 = 17.0;
 
 const LEGEND_COLUMNS: usize = 3;
 const LEGEND_COLUMN_WIDTH: f64 = 116.0;
@@ -40,7 +48,7 @@ const MAX_PARAMETER_LABELS: usize = 5;
 pub(crate) fn overview(variants: &Comparisons) -> String {
     let axis = ratio_axis(&variants.rows, OVERVIEW_LEFT, OVERVIEW_RIGHT);
     let top = OVERVIEW_TOP;
-    let bottom = top + ROW * variants.groups().count() as f64;
+    let bottom = top + ROW_HEIGHT * variants.groups().count() as f64;
 
     let mut svg = band(axis.at(1.0 / TIE), top, axis.at(TIE), bottom);
     svg += &text(axis.at(1.0) - 8.0, 42.0, "end", "cb-c2", "&#8592; channel is faster");
@@ -50,21 +58,21 @@ pub(crate) fn overview(variants: &Comparisons) -> String {
         svg += &text(axis.at(ratio), top - 6.0, "middle", "cb-soft", &label);
     }
 
-    let mut y = top + ROW / 2.0;
+    let mut y = top + ROW_HEIGHT / 2.0;
     for rows in variants.groups() {
         svg += &text(MARGIN, y + BASELINE_OFFSET, "start", "cb-ink", &rows[0].group);
         svg += &horizontal_line(axis.start, axis.end, y, GRID);
         for row in rows {
             svg += &dot(row, axis, y);
         }
-        y += ROW;
+        y += ROW_HEIGHT;
     }
     let caption = "Each dot is a scenario. Grey dots have no winner.";
     svg += &text(MARGIN, bottom + 16.0, "start", "cb-soft", caption);
     document("Channel or lock, pattern by pattern", bottom + 24.0, &svg)
 }
 
-/// Draws one sweep of the study: each contender's time relative to the first, by parameter.
+/// Draws a line for each contender: its time divided by the first contender's, at each parameter.
 pub(crate) fn sweep(rows: &[Comparison]) -> String {
     let Comparison { group, scenario, contenders, .. } = &rows[0];
     let plot = SweepPlot::new(rows);
@@ -99,7 +107,7 @@ struct SweepPlot<'a> {
 impl<'a> SweepPlot<'a> {
     fn new(rows: &'a [Comparison]) -> Self {
         let extra_legend_rows = (rows[0].contenders.len() - 1) / LEGEND_COLUMNS;
-        let top = SWEEP_TOP + ROW * extra_legend_rows as f64;
+        let top = SWEEP_TOP + ROW_HEIGHT * extra_legend_rows as f64;
         let bottom = top + SWEEP_HEIGHT;
         let axis = ratio_axis(rows, bottom, top);
         Self { rows, left: SWEEP_LEFT, right: SWEEP_RIGHT, top, bottom, axis }
@@ -160,7 +168,8 @@ impl<'a> SweepPlot<'a> {
     fn mark(&self, crossing: &Crossing, stroke: &str) -> String {
         let x = self.x(crossing.position);
         let y = self.axis.at(crossing.ratio);
-        // Renaming the attribute disables it, because an offset has no effect without dashes.
+        // Make the stroke solid by turning its dash pattern into a dash offset, which has no effect
+        // on a line without dashes.
         let solid = stroke.replace("dasharray", "dashoffset");
         format!("<circle cx=\"{x:.1}\" cy=\"{y:.1}\" r=\"4.5\" {solid}/>\n")
     }
@@ -186,7 +195,7 @@ fn dot(row: &Comparison, axis: Axis, y: f64) -> String {
 /// Draws a sample of a contender's line next to its name.
 fn legend_entry(index: usize, name: &str, stroke: &str) -> String {
     let x = 6.0 + LEGEND_COLUMN_WIDTH * (index % LEGEND_COLUMNS) as f64;
-    let y = 36.0 + ROW * (index / LEGEND_COLUMNS) as f64;
+    let y = 36.0 + ROW_HEIGHT * (index / LEGEND_COLUMNS) as f64;
     let sample = horizontal_line(x, x + 18.0, y, stroke);
     sample + &text(x + 24.0, y + BASELINE_OFFSET, "start", "cb-ink", name)
 }
@@ -208,6 +217,7 @@ fn stroke(contender: &str, is_baseline: bool) -> String {
     )
 }
 
+/// Returns the title of a sweep. `callers` is `threads` or `tasks`.
 fn title(callers: &str, scenario: &str) -> String {
     match scenario {
         "reply" => format!("Time per call: {callers} that wait for a reply"),
@@ -234,9 +244,10 @@ struct Crossing {
     ratio: f64,
 }
 
-/// Finds where a line becomes clearly faster for good, or else where it stops being clearly slower.
+/// Finds the point to mark on a line, where the contender catches up with the baseline.
 ///
-/// These are the edges of the tie band. Inside it, lines cross the baseline at random.
+/// That is where it falls below the tie band and stays there, or else where it stops being above
+/// the band. Crossings of the baseline itself are not marked, because those are often just noise.
 fn crossing(ratios: &[f64]) -> Option<Crossing> {
     falls_below(ratios, 1.0 / TIE).or_else(|| falls_below(ratios, TIE))
 }
@@ -261,6 +272,7 @@ struct Axis {
 }
 
 impl Axis {
+    /// Returns the coordinate of a value.
     fn at(self, value: f64) -> f64 {
         let fraction = (value / self.lowest).ln() / (self.highest / self.lowest).ln();
         self.start + fraction * (self.end - self.start)

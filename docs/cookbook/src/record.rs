@@ -1,4 +1,4 @@
-//! The stored benchmark results in `benches/record`, from which tables and charts are generated.
+//! Reads and writes the benchmark results in `benches/record`, and formats them as tables.
 //!
 //! Each recipe has one file of JSON lines. The first says what was measured and where, and every
 //! other line is one measurement.
@@ -33,10 +33,13 @@ pub(crate) struct Scenario {
     pub(crate) name: String,
     /// What the parameter counts, such as `threads`.
     pub(crate) by: String,
+    /// A sentence that says what the scenario measures.
     pub(crate) about: String,
 }
 
-/// One contender of a scenario at one parameter. The default variant comes first in its scenario.
+/// The times of one contender, which is a variant or another crate, in a scenario at one parameter.
+///
+/// In a record, the recipe's default variant comes before the contenders that it is compared with.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Measurement {
     pub(crate) scenario: String,
@@ -135,17 +138,15 @@ pub(crate) fn path(root: &Path, name: &str) -> PathBuf {
 
 /// Compares the fastest competitor with the default variant, if there is a competitor.
 fn describe_fastest(competitors: &[&Measurement], default: &Measurement) -> String {
-    // A contender called `limit` is a theoretical bound.
-    let crates = competitors.iter().filter(|competitor| competitor.contender != "limit");
-    let Some(fastest) = crates.min_by(|one, other| one.time().total_cmp(&other.time())) else {
-        return String::new();
-    };
+    let fastest = competitors.iter().min_by(|one, other| one.time().total_cmp(&other.time()));
+    let Some(fastest) = fastest else { return String::new() };
     format!("{} {}, {}", fastest.contender, format_time(fastest.time()), fastest.ratio_to(default))
 }
 
 /// Returns whether a contender is a variant of this recipe, or another recipe.
 pub(crate) fn is_ours(root: &Path, recipe: &str, contender: &str) -> bool {
-    // The ring has no files of these names, because it shares Bully's.
+    // These are always variants, even without a file of that name. The recipe `ring` has no such
+    // files, because it reuses those of `bully`.
     if matches!(contender, "channel" | "lock") {
         return true;
     }
@@ -207,7 +208,6 @@ mod tests {
             measurement("channel", [2_000.0, 1_500.0, 1_000.0]),
             measurement("slow", [90.0, 90.0, 90.0]),
             measurement("rival", [5.0, 20.0, 10.0]),
-            measurement("limit", [1.0, 1.0, 1.0]),
         ];
         let table =
             Record { header, measurements }.table(|name| ["lock", "channel"].contains(&name));

@@ -65,7 +65,9 @@ fn outdated_files(root: &Path) -> anyhow::Result<Vec<(PathBuf, String)>> {
     Ok(files)
 }
 
-/// Runs a bench `target` that appends its comparisons to a file, and keeps that as the record `name`.
+/// Runs the bench `target`, and saves its comparisons as `benches/record/{name}.jsonl`.
+///
+/// The benchmark appends to a temporary file, so a failed run leaves the old record intact.
 fn record_comparisons(root: &Path, name: &str, target: &str) -> anyhow::Result<()> {
     let folder = tempfile::tempdir()?;
     let record = folder.path().join("record");
@@ -84,8 +86,10 @@ fn record_comparisons(root: &Path, name: &str, target: &str) -> anyhow::Result<(
 /// Where a recipe's benchmark is, and how to run it.
 struct Benchmark {
     /// The arguments that select its package and features.
-    package: &'static [&'static str],
+    package_args: &'static [&'static str],
+    /// The name to pass to `cargo bench --bench`.
     target: String,
+    /// The benchmark's Rust code, whose doc comments describe its scenarios.
     source: String,
 }
 
@@ -93,13 +97,17 @@ impl Benchmark {
     fn find(root: &Path, recipe: &str) -> anyhow::Result<Self> {
         let module = root.join(format!("benches/benches/{}.rs", recipe.replace('-', "_")));
         if let Ok(source) = fs::read_to_string(module) {
-            let package = &["--package=benches", "--features=competitors"];
-            return Ok(Self { package, target: "recipes".to_owned(), source });
+            let package_args = &["--package=benches", "--features=competitors"];
+            return Ok(Self { package_args, target: "recipes".to_owned(), source });
         }
 
         let program = root.join(format!("benches/consensus/benches/{recipe}.rs"));
         let Ok(source) = fs::read_to_string(program) else { bail!("it has no benchmark") };
-        Ok(Self { package: &["--package=benches-consensus"], target: recipe.to_owned(), source })
+        Ok(Self {
+            package_args: &["--package=benches-consensus"],
+            target: recipe.to_owned(),
+            source,
+        })
     }
 }
 
@@ -109,6 +117,7 @@ fn measure(root: &Path, recipe: &str) -> anyhow::Result<()> {
 
     let mut measurements = run_all_rounds(root, &benchmark, recipe)?;
 
+    // Keep only the scenarios that this recipe documents.
     let scenarios = scenarios(&benchmark.source, recipe);
     measurements.retain(|measurement| {
         scenarios.iter().any(|scenario| scenario.name == measurement.scenario)
@@ -170,7 +179,7 @@ fn run_round(
 ) -> anyhow::Result<Vec<Measurement>> {
     let results = tempfile::tempdir()?;
     let mut cargo = cargo(root);
-    cargo.arg("bench").args(benchmark.package).args(["--bench", &benchmark.target]);
+    cargo.arg("bench").args(benchmark.package_args).args(["--bench", &benchmark.target]);
     cargo.args(["--", recipe, "--quiet", "--noplot"]);
     cargo.env("COOKBOOK_ROUND", round.to_string()).env("CRITERION_HOME", results.path());
     run_benchmark(cargo)?;
@@ -190,7 +199,7 @@ fn run_benchmark(mut cargo: Command) -> anyhow::Result<()> {
 fn read_measurement(estimates_file: &Path) -> anyhow::Result<Measurement> {
     let estimates: Value = serde_json::from_slice(&fs::read(estimates_file)?)?;
     let median = estimates["median"]["point_estimate"].as_f64().context("the median is missing")?;
-    // Anything beyond four digits is noise.
+    // Round to four significant digits, because the rest is noise.
     let median = format!("{median:.3e}").parse()?;
 
     let id_file = estimates_file.with_file_name("benchmark.json");
@@ -237,7 +246,7 @@ fn versions(root: &Path, benchmark: &Benchmark) -> anyhow::Result<Vec<String>> {
     let mut versions = vec![rustc.to_owned()];
 
     let mut tree = cargo(root);
-    tree.arg("tree").args(benchmark.package);
+    tree.arg("tree").args(benchmark.package_args);
     tree.args(["--depth=1", "--edges=normal,dev", "--prefix=none"]);
     for line in output_of(&mut tree)?.lines() {
         let Some((name, version)) = line.split_once(" v") else { continue };
@@ -252,6 +261,9 @@ fn versions(root: &Path, benchmark: &Benchmark) -> anyhow::Result<Vec<String>> {
 }
 
 /// Runs a command, and returns its trimmed standard output.
+///
+/// The exit status is ignored. The output only fills in a record's header, and an incomplete header
+/// is better than losing minutes of measurements.
 fn output_of(command: &mut Command) -> anyhow::Result<String> {
     let output = command.output().with_context(|| format!("cannot start {command:?}"))?;
     Ok(String::from_utf8(output.stdout)?.trim().to_owned())

@@ -38,7 +38,9 @@ struct File {
     text: String,
 }
 
-/// Reads all Rust files of a package, because a step may be in any of them. The test's comes first.
+/// Reads all Rust files of a package, because a step may be in any of them.
+///
+/// The file at `test_path` comes first in the result.
 fn source_files(root: &Path, package: &str, test_path: &str) -> anyhow::Result<Vec<File>> {
     let mut files = Vec::new();
     for file in repository::files(&root.join(package))? {
@@ -51,7 +53,9 @@ fn source_files(root: &Path, package: &str, test_path: &str) -> anyhow::Result<V
     Ok(files)
 }
 
-/// Returns the page of the test that names its trace in line `matches_line` of the first file.
+/// Renders the page of one test and its trace.
+///
+/// The test is in `files[0]`, and `matches_line` is the index of its call to `schedule.matches`.
 fn render(files: &[File], matches_line: usize, trace: &str) -> anyhow::Result<Page> {
     let File { path, text } = &files[0];
     let (folder, file_name) = path.rsplit_once('/').context("the test is in no folder")?;
@@ -85,11 +89,13 @@ fn render(files: &[File], matches_line: usize, trace: &str) -> anyhow::Result<Pa
 struct Test<'a> {
     name: &'a str,
     comment: String,
-    /// The lines from `fn` to the first assertion about the schedule, which the page makes redundant.
+    /// The indexes of the lines to show. They start at `fn` and stop before the assertions about
+    /// the schedule, because the page shows the schedule itself.
     lines: Range<usize>,
 }
 
 impl<'a> Test<'a> {
+    /// Finds the test that contains the line with this index.
     fn containing(code: &'a str, line: usize) -> anyhow::Result<Self> {
         let lines: Vec<_> = code.lines().collect();
         let attribute = lines[..line].iter().rposition(|line| *line == "#[test]");
@@ -110,7 +116,7 @@ impl<'a> Test<'a> {
     }
 }
 
-/// Threads are ordered by their columns in the trace.
+/// A thread of a trace. Each has its own column, so sorting by `indent` gives the column order.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Thread<'a> {
     indent: usize,
@@ -207,7 +213,8 @@ impl<'a> Listing<'a> {
                 format!("no line of {} has `{code}`", step.function.unwrap_or("a closure"))
             })?;
         if self.files[file].path.contains("/src/") {
-            return Ok(String::new()); // The steps inside a variant are not part of the mistake.
+            // Omit the steps inside the library, because the mistake is in the test's code.
+            return Ok(String::new());
         }
         self.functions.insert(FunctionStart { file, line: function.start }, function.end);
 
@@ -243,7 +250,10 @@ impl<'a> Listing<'a> {
         format!("class=\"t{column}\" style=\"--column: {position}\"")
     }
 
-    /// Finds `code` in the test, or else in a function with the given path. Without a path, in any function.
+    /// Finds the lines that contain the `code` of a step.
+    ///
+    /// It searches the test first, and then the functions named like the last segment of
+    /// `function_path`. If there is no path, it searches all functions.
     fn locate(&self, function_path: Option<&str>, code: &str) -> Option<Location> {
         let name =
             function_path.and_then(|path| path.rsplit("::").next()).filter(|name| !name.is_empty());
@@ -262,7 +272,9 @@ impl<'a> Listing<'a> {
     }
 }
 
-/// Returns the lines of each function with this name, or of all functions. It relies on rustfmt.
+/// Returns the line ranges of the functions with this name, or of all functions if it is `None`.
+///
+/// This relies on rustfmt, which gives the closing brace the same indent as the signature.
 fn functions(lines: &[&str], name: Option<&str>) -> Vec<Range<usize>> {
     let mut found = Vec::new();
     for (start, line) in lines.iter().enumerate() {
@@ -294,20 +306,20 @@ fn matching_lines(lines: &[&str], code: &str) -> Option<usize> {
         return prints_note(first, note).then_some(1);
     }
 
-    let code = squeeze(code);
-    let first = squeeze(first);
+    let code = without_spaces_and_comments(code);
+    let first = without_spaces_and_comments(first);
     let mut joined = start_of_code(&first, &code)?.to_owned();
 
     // A trace joins the lines of a statement, so add lines for as long as they agree with it.
     let mut count = 1;
     while joined.len() < code.len() && code.starts_with(&joined) {
-        joined += &squeeze(lines.get(count)?);
+        joined += &without_spaces_and_comments(lines.get(count)?);
         count += 1;
     }
     joined.starts_with(&code).then_some(count)
 }
 
-/// Returns the rest of `line` from where `code` may start in it. Both have been squeezed.
+/// Returns the rest of `line` from where `code` may start in it. Neither may contain whitespace.
 ///
 /// A trace has only the body of a one-line closure or async block, so it can start after `|` or `{`.
 fn start_of_code<'a>(line: &'a str, code: &str) -> Option<&'a str> {
@@ -330,8 +342,8 @@ fn prints_note(line: &str, note: &str) -> bool {
     true
 }
 
-/// Removes whitespace and comments.
-fn squeeze(line: &str) -> String {
+/// Normalizes code, so that it can be compared regardless of its formatting.
+fn without_spaces_and_comments(line: &str) -> String {
     line.split("// ").next().unwrap_or_default().split_whitespace().collect()
 }
 

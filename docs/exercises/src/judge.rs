@@ -1,4 +1,5 @@
-//! Explores the scenarios of one exercise.
+//! Runs the test scenarios of one exercise under many thread schedules, and writes the result to a
+//! file for the runner.
 
 use std::{fs, io, process, thread};
 
@@ -7,10 +8,10 @@ use crate::report::{Failure, REPORT_FILE, RUN_MARKER, Report};
 /// Checks scenarios one after the other, until one of them fails.
 #[derive(Debug)]
 pub struct Judge {
-    /// The bound for the following scenarios. It is 2 at first, and a large scenario lowers it so
-    /// that the reader does not wait.
+    /// The maximum number of preemptions per schedule in later calls of [`check`](Self::check). It
+    /// is 2 at first. Lower it before a large scenario, to keep the check fast.
     pub preemptions: usize,
-    /// What traces call the threads that the exercise spawns itself.
+    /// The name that traces use for the threads that the exercise spawns itself, such as `worker`.
     pub spawned_threads: &'static str,
     file: &'static str,
     schedules: usize,
@@ -42,7 +43,8 @@ impl Judge {
 
 /// Judges the exercise in `file`, and writes the report into the current directory.
 pub fn run(file: &'static str, scenarios: fn(&mut Judge)) {
-    // The runner holds the other end of stdin. If it is killed, an endless loop must not live on.
+    // Exit when stdin closes, which means that the runner has ended. Otherwise an endless loop in
+    // the reader's code would keep running after the runner is killed.
     thread::spawn(|| {
         _ = io::copy(&mut io::stdin(), &mut io::sink());
         process::exit(1);

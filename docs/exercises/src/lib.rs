@@ -1,4 +1,4 @@
-//! What the judges of the exercises are written with.
+//! The library for writing judges, the tests that decide whether an exercise is solved.
 //!
 //! The runner compiles an exercise and its `judge.rs` into a program in which this crate takes the
 //! place of `std`. It re-exports interleave, so the exercise's threads, locks and channels are the

@@ -1,7 +1,8 @@
-//! What a judge tells the runner.
+//! The result of checking an exercise, which a judge writes to a file and the runner displays.
 //!
-//! A judge is the program that runs the reader's code under many schedules. If one of them fails, the
-//! checker's trace is translated here into a shorter one that has only the lines of the reader's file.
+//! A judge is the program that runs the reader's code under many schedules. If one of them fails,
+//! the checker's trace is translated here into a shorter one that has only the lines of the
+//! reader's file.
 
 use std::collections::HashMap;
 
@@ -96,7 +97,8 @@ fn keep_both_ends(steps: &mut Vec<Step>) {
 
 /// Names the threads that the checker could only number.
 struct Names<'a> {
-    /// The checker's name for each thread. It calls an unnamed thread `T` and its index, as in `T2`.
+    /// The checker's name for each thread. It calls an unnamed thread `T` and its index, as in
+    /// `T2`.
     threads: &'a [String],
     /// What to call the unnamed threads instead, such as `worker`.
     spawned: &'a str,
@@ -213,7 +215,8 @@ impl Translation<'_> {
     }
 }
 
-/// Says what went wrong: which of the reader's threads block forever, or else the checker's `message`.
+/// Says what went wrong: which of the reader's threads block forever, or else the checker's
+/// `message`.
 fn conclusion(message: &str, trace: &[trace::Step], names: &Names<'_>) -> String {
     // The judge's own threads are blocked too, but only because they wait for these.
     let blocked: Vec<_> = trace

@@ -1,4 +1,4 @@
-//! The parts of a scenario: named threads, and ways to observe and to delay them.
+//! Helpers for a judge's test scenarios: named threads, and ways to observe and to delay them.
 
 use std::fmt;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -36,7 +36,10 @@ pub fn together<T: Send, const N: usize>(roles: [Role<'_, T>; N]) -> [T; N] {
     results.map(|result| result.expect("the thread has ended"))
 }
 
-/// This part of [`together`] is not generic, so that it is not compiled again at every save.
+/// Spawns a thread for each role, and waits for all of them.
+///
+/// This is separate from [`together`] and not generic, so that it is compiled once with this
+/// library, and not again whenever the reader saves an exercise.
 fn run_all(roles: Vec<Role<'_, ()>>) {
     thread::scope(|scope| {
         interleave::calm(|| {
@@ -48,12 +51,13 @@ fn run_all(roles: Vec<Role<'_, ()>>) {
     });
 }
 
-/// Stands for work during which other threads may run.
+/// Simulates slow work, by giving the checker a point at which it can switch to another thread.
 pub fn take_time() {
+    // The value is irrelevant. The checker can switch threads at any operation on its atomics.
     interleave::sync::atomic::AtomicBool::new(false).load(Ordering::SeqCst);
 }
 
-/// A count that the judge keeps. The checker does not see it, so it adds no schedules.
+/// A counter for the judge's own bookkeeping. The checker does not see it, so it adds no schedules.
 #[derive(Debug, Default)]
 pub struct Tally(AtomicUsize);
 
@@ -74,10 +78,11 @@ impl Tally {
     }
 }
 
-/// Makes a call slow: it lasts until another thread has got something done.
+/// A flag that threads can block on until another thread sets it.
 ///
-/// If that thread has to wait for the slow call, the scenario deadlocks, and so a needless wait
-/// becomes a failure.
+/// A judge uses it to simulate a slow call, which lasts until another thread has finished some
+/// work. If the reader's code makes that thread wait for the slow call, the scenario deadlocks, and
+/// so a needless wait becomes a failure.
 #[derive(Debug, Default)]
 pub struct Signal {
     is_set: Mutex<bool>,

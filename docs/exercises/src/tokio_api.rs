@@ -1,7 +1,7 @@
-//! What the async exercises get under the name `tokio`.
+//! A replacement for the `tokio` crate, against which the async exercises are compiled.
 //!
-//! Tokio's locks and channels work on any executor, so they are the real ones. Tasks and time are
-//! the checker's.
+//! Tokio's locks and channels work on any executor, so they are the real ones. Spawning and timers
+//! come from the checker, so that it controls the order in which tasks run.
 
 pub use interleave::models::time;
 pub use shuttle::future::spawn;
@@ -19,12 +19,12 @@ macro_rules! select {
 #[doc(hidden)]
 pub use tokio::select as real_select;
 
-/// `tokio::task`.
+/// Replaces `tokio::task` with tasks that the checker schedules.
 pub mod task {
     pub use shuttle::future::{JoinHandle, spawn, yield_now};
 }
 
-/// `tokio::sync`.
+/// Re-exports `tokio::sync`, with a `Mutex` whose `lock` calls appear in traces.
 pub mod sync {
     use std::ops::Deref;
 

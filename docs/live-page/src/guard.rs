@@ -36,6 +36,7 @@ pub fn header(headers: &HeaderMap, name: &str) -> Option<String> {
     Some(String::from_utf8_lossy(value.as_bytes()).into_owned())
 }
 
+/// Returns the bearer token, or the password of basic authentication.
 fn password(headers: &HeaderMap) -> Option<Vec<u8>> {
     let authorization = header(headers, "authorization")?;
     let (scheme, credentials) = authorization.split_once(' ')?;
@@ -47,6 +48,8 @@ fn password(headers: &HeaderMap) -> Option<Vec<u8>> {
     Some(user_and_password[colon + 1..].into())
 }
 
+/// Returns whether a page of another site made the browser send this request.
+///
 /// Current browsers send `Sec-Fetch-Site`, and older ones at least `Origin`.
 fn is_cross_site(headers: &HeaderMap) -> bool {
     if let Some(site) = header(headers, "sec-fetch-site") {

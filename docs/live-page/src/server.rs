@@ -31,7 +31,7 @@ use tower::ServiceExt as _;
 const HEADER_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a response may still take after shutdown has begun.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
-/// Proxies close a stream that stays silent for too long.
+/// How often an idle event stream gets a keep-alive event, so that proxies do not close it.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(20);
 /// File descriptors that are left for the rest of the program.
 const RESERVED_FILES: usize = 300;
@@ -39,7 +39,7 @@ const RESERVED_FILES: usize = 300;
 const WANTED_FILES: u64 = 1 << 16;
 /// This many connections are allowed even if the limit on open files is very low.
 const MIN_CONNECTIONS: usize = 100;
-/// This many entries of closed connections are never worth a scan of the queue.
+/// The queue of connections is pruned only if it has more entries of closed ones than this.
 const MIN_STALE_ENTRIES: usize = 100;
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 

@@ -36,7 +36,7 @@ pub struct Token {
     pub id: NodeId,
 }
 
-/// Nodes send each other these messages.
+/// A message from one node to another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Message {
     /// Asks a higher node whether it is running.
@@ -58,8 +58,9 @@ pub struct Outgoing {
 
 /// The election state of one node.
 ///
-/// After each call that changes it, the driver must check [`take_messages`](Self::take_messages)
-/// and [`take_epoch_to_save`](Self::take_epoch_to_save). `now` is the time since the node started.
+/// It does no I/O, which is the job of a *driver* such as `channel::Node`. After
+/// each call that changes it, the driver must check [`take_messages`](Self::take_messages) and
+/// [`take_epoch_to_save`](Self::take_epoch_to_save). `now` is the time since the node started.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Core {
     id: NodeId,
@@ -134,7 +135,7 @@ impl Core {
         match self.role {
             Role::Follower | Role::AwaitingCoordinator => self.start_election(now),
             Role::AwaitingOk => self.start_new_epoch(now),
-            // Starting over would only give a slow disk more to write.
+            // Keep waiting for the disk. A new election would only give it another epoch to write.
             Role::SavingEpoch => self.set_timeout(now, COORDINATOR_TIMEOUT),
             Role::Leader => self.lead(now),
         }

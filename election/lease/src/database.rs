@@ -8,7 +8,10 @@
 //! it has seen that heartbeat, so the holder always gives up first. Both only measure elapsed time,
 //! so their clocks do not need to agree.
 
+use std::future::poll_fn;
+use std::pin::pin;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 
 use sqlx::any::AnyRow;
@@ -106,7 +109,8 @@ impl Lease {
             placeholders: &[],
             postgres_settings: "",
         };
-        // A statement times out early enough to try a new connection within the lease.
+        // Statements time out after a quarter of the duration, which leaves time to retry on a new
+        // connection before the lease expires.
         let database = Database::open(url, table, duration / 4).await?;
         Ok(Self { database: Arc::new(database), name: name.to_owned(), duration })
     }
@@ -192,7 +196,7 @@ impl LeaseGuard {
                         return;
                     }
                 }
-                () = sleep_until(deadline) => return,
+                () = wait_until(deadline) => return,
             }
         }
     }
@@ -218,6 +222,7 @@ struct Observation {
     since: Instant,
 }
 
+/// The fencing token and the expiry time of a lease that has just been acquired.
 struct Acquired {
     token: i64,
     expiry: Instant,
@@ -265,12 +270,13 @@ impl Keeper {
             *observation = Observation { holder, since: Instant::now() };
         }
 
-        // No row has these values, because tokens start at 1.
+        // `ACQUIRE` takes over a held lease only if the row still has this token and heartbeat
+        // count. If we saw no holder, they stay 0, which matches no held lease.
         let mut token = 0;
         let mut heartbeats = 0;
         if let Some(holder) = &observation.holder {
-            // It is the holder's duration that counts, because it may differ from ours. The extra
-            // tenth allows for clocks that run at slightly different speeds.
+            // Wait until the holder has been silent for its own duration, which may differ from
+            // ours. The extra tenth allows for clocks that run at slightly different speeds.
             if observation.since.elapsed() <= holder.duration + holder.duration / 10 {
                 return Ok(None);
             }
@@ -319,7 +325,11 @@ impl Keeper {
     async fn release(&self, token: i64) {
         let duration = self.lease.duration;
         let retry_until_released = async {
-            while let Err(_error) = self.update(RELEASE, token).await {
+            loop {
+                let released = self.update(RELEASE, token).await;
+                if released.is_ok() {
+                    break;
+                }
                 sleep(self.retry_interval()).await;
             }
         };
@@ -333,4 +343,19 @@ impl Keeper {
     async fn update(&self, statement: &str, token: i64) -> Result<Option<AnyRow>, Error> {
         self.lease.execute(Access::Write, statement, &[&self.lease.name, &token.to_string()]).await
     }
+}
+
+/// Waits like [`sleep_until`], but also reads the clock every time it is polled.
+///
+/// A timer fires only when the runtime gets to process it. If the runtime was blocked past the
+/// deadline, `sleep_until` alone would still be pending.
+async fn wait_until(deadline: Instant) {
+    let mut timer = pin!(sleep_until(deadline));
+    poll_fn(|context| {
+        if Instant::now() >= deadline {
+            return Poll::Ready(());
+        }
+        timer.as_mut().poll(context)
+    })
+    .await;
 }

@@ -1,8 +1,9 @@
 //! Ring election (Chang and Roberts) as a state machine, without a clock, disk or network.
 //!
-//! A node forwards a claim only if it is greater than every claim that the node has seen. So no
-//! claim circles the ring twice, and only the highest node gets its own claim back. That node saves
-//! its epoch before it leads, so it never uses a token twice, even after a restart.
+//! A node that wants to lead sends a *claim* around the ring. A node forwards a claim only if it is
+//! greater than every claim that the node has seen. So no claim circles the ring twice, and only
+//! the highest node gets its own claim back. That node saves its epoch before it leads, so it never
+//! uses a fencing token twice, even after a restart.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -40,7 +41,7 @@ pub struct Claim {
     pub sequence: u64,
 }
 
-/// Nodes send each other these messages.
+/// A message from one node to another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Message {
     /// Passes a claim to the next running node.
@@ -58,8 +59,9 @@ pub struct Outgoing {
 
 /// The election state of one node.
 ///
-/// After each call that changes it, the driver must check [`take_messages`](Self::take_messages)
-/// and [`take_epoch_to_save`](Self::take_epoch_to_save). `now` is the time since the node started.
+/// It does no I/O, which is the job of a *driver* such as `channel::Node`. After
+/// each call that changes it, the driver must check [`take_messages`](Self::take_messages) and
+/// [`take_epoch_to_save`](Self::take_epoch_to_save). `now` is the time since the node started.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Core {
     id: NodeId,
@@ -250,7 +252,8 @@ impl Core {
         }
     }
 
-    /// If the claim that has circled the ring is ours, no higher node is running and we have won.
+    /// Handles a claim that has circled the ring. If it is ours, no higher node is running, so we
+    /// have won and ask the driver to save the epoch.
     fn complete_lap(&mut self) {
         let epoch = self.greatest.token.epoch;
         // Heartbeats complete laps too, but each epoch is saved only once.

@@ -85,7 +85,8 @@ impl<A: Actor> Handle<A> {
     ///
     /// # Errors
     ///
-    /// If the actor has stopped. After `Ok`, it can still panic on this message.
+    /// If the actor has stopped. After `Ok`, it can still panic on this message. If the runtime
+    /// shut down while the actor was idle, the first message is lost without an error.
     ///
     /// # Cancel safety
     ///

@@ -16,6 +16,7 @@ const UNLIMITED: usize = 256;
 
 /// Returns the number of operations that the task can still do in this poll.
 pub(crate) fn remaining() -> usize {
+    // Count the units by spending them. Dropping `_restore` gives them all back.
     let Some(_restore) = take_unit() else { return 0 };
     let mut count = 1;
     while count < UNLIMITED && coop::has_budget_remaining() {
@@ -32,6 +33,7 @@ pub(crate) fn limited<T>(limit: usize, work: impl FnOnce() -> T) -> T {
         return work();
     }
 
+    // Spend the excess. `_restore` holds the first unit, and resets the budget when it is dropped.
     let _restore = take_unit();
     for _ in 1..excess {
         spend_unit();
@@ -39,6 +41,8 @@ pub(crate) fn limited<T>(limit: usize, work: impl FnOnce() -> T) -> T {
     work()
 }
 
+/// Takes one unit if any is left. Dropping the guard resets the budget to its value before the
+/// call.
 fn take_unit() -> Option<RestoreOnPending> {
     match coop::poll_proceed(&mut Context::from_waker(Waker::noop())) {
         Poll::Ready(unit) => Some(unit),
@@ -46,6 +50,7 @@ fn take_unit() -> Option<RestoreOnPending> {
     }
 }
 
+/// Takes one unit without giving it back.
 fn spend_unit() {
     if let Some(unit) = take_unit() {
         unit.made_progress();

@@ -1,6 +1,7 @@
-//! Searches for a failing run.
+//! Runs a test repeatedly, cancelling its marked futures at a different point each time.
 //!
-//! A *stop* cancels or stalls a marked future at one point, and a *plan* lists the stops of one run.
+//! A *stop* cancels or stalls a marked future at one point, and a *plan* lists the stops of one
+//! run.
 //!
 //! The first run stops nothing, and reports every stop that it could have made. Each of those
 //! becomes the plan of another run, which reports the stops that could follow, and so on up to the
@@ -21,7 +22,8 @@ const BOUND_VARIABLE: &str = "CANCEL_ANYWHERE_BOUND";
 const REPLAY_VARIABLE: &str = "CANCEL_ANYWHERE_REPLAY";
 
 /// On the real clock, a fast reply can make an await ready in one run although it waits in most.
-/// So the first run is made this often, and so is a run whose future did not wait as planned.
+/// So the first run is made this number of times, and a run whose future did not wait as planned
+/// gets up to this number of attempts.
 const REAL_CLOCK_ATTEMPTS: usize = 5;
 
 /// Runs the test once for every point at which a marked future can stop, on a paused clock.
@@ -89,8 +91,8 @@ impl Checker {
 
     /// Uses the real clock, for a test that waits for sockets or for other threads.
     ///
-    /// A paused clock jumps ahead whenever all tasks are waiting, so such a test would seem to hang.
-    /// Whether an await waits now depends on timing, so some runs are made several times.
+    /// A paused clock jumps ahead whenever all tasks are waiting, so such a test would seem to
+    /// hang. Whether an await waits now depends on timing, so some runs are made several times.
     pub fn real_clock(self) -> Self {
         Self { paused: false, ..self }
     }
@@ -138,7 +140,7 @@ impl Checker {
         let mut queue =
             VecDeque::from([QueuedRun { plan: replay.unwrap_or_default(), attempt: 1 }]);
         let mut known_plans = HashSet::new();
-        let mut stops = HashSet::new();
+        let mut stacks_at_stops = HashSet::new();
         let mut runs = 0;
         while let Some(QueuedRun { plan, attempt }) = queue.pop_front() {
             let record = run::execute(Arc::clone(&test), plan.clone(), self.paused, self.timeout);
@@ -150,7 +152,8 @@ impl Checker {
                 return Err(Failure::nothing_marked());
             }
 
-            // If the future finished instead of stopping, this run repeated an earlier one.
+            // Queue one longer plan for each stop that could follow. Skip that if a future finished
+            // instead of stopping as planned, because this run then only repeated an earlier one.
             let followed_plan = record.events.len() == plan.stops.len();
             if followed_plan && plan.stops.len() < bound {
                 for next in record.offered.iter().filter_map(|&stop| plan.followed_by(stop)) {
@@ -161,20 +164,25 @@ impl Checker {
                 }
             }
 
-            // Many forced yields are offered where there is no await, so those are not repeated.
-            let repeats =
-                plan.stops.last().is_none_or(|stop| !followed_plan && stop.budget.is_none());
-            if repeats && attempt < attempts {
+            // On the real clock, the same plan can reach other awaits when it runs again.
+            let should_repeat = match plan.stops.last() {
+                // Repeating the run without stops finds the awaits that wait only sometimes.
+                None => true,
+                // Retry a missed stop, unless it is a forced yield. Many of those are offered where
+                // there is no await, so they can never be reached.
+                Some(stop) => !followed_plan && stop.budget.is_none(),
+            };
+            if should_repeat && attempt < attempts {
                 queue.push_front(QueuedRun { plan, attempt: attempt + 1 });
             }
 
             for event in record.events {
                 if event.stop.moment != Moment::BeforeFirstPoll && !event.stacks.is_empty() {
-                    stops.insert(event.stacks);
+                    stacks_at_stops.insert(event.stacks);
                 }
             }
         }
-        Ok(Coverage { runs, await_points: await_points(&stops) })
+        Ok(Coverage { runs, await_points: await_points(&stacks_at_stops) })
     }
 }
 

@@ -1,7 +1,9 @@
-//! The two functions that mark a future.
+//! [`cancel_anywhere`] and [`stall_anywhere`], which mark the futures that the checker may stop.
 //!
-//! A marked future is polled as usual, and after each poll the run is told how it could have been
-//! stopped there. If the run's plan has a stop for a poll, that poll is the future's last.
+//! To *stop* a future is to cancel it or to stall it. A marked future is polled as usual, and each
+//! poll *offers* the stops that would have been possible there: it records them, so that later runs
+//! of the test can try them. If the current run's plan has a stop for a poll, that poll is the
+//! last.
 
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
@@ -18,7 +20,7 @@ use crate::run::{Action, Run};
 use crate::stack::Stack;
 use crate::waker::{Observer, observe};
 
-/// How often a task yields before a late stop. Every yield lets all runnable tasks run.
+/// The number of yields before a stop at [`Moment::Late`]. Each lets all runnable tasks run.
 const LATE_YIELDS: usize = 10;
 
 /// Awaits the future, or drops it part of the way through and returns `None`.
@@ -57,11 +59,13 @@ pub async fn stall_anywhere<F: Future + Unpin>(future: &mut F) -> Option<F::Outp
     drive(Pin::new(future), Action::Stall).await
 }
 
+/// How the polling of a marked future ended.
 enum Outcome<T> {
     Finished(T),
     Stopped(Stop, Arc<Observer>),
 }
 
+/// The step number and the time of a marked future's most recent poll.
 #[derive(Clone, Copy)]
 struct LastPoll {
     step: usize,
@@ -121,9 +125,10 @@ async fn wait_for(moment: Moment, observer: &Observer) {
     }
 }
 
-/// Offers stops early and late in the wait that has just ended.
+/// Offers two stops between `poll` and the current poll: near the start and the end of the wait.
 ///
-/// By then other callers may be queued behind the future, and it has not been given its turn yet.
+/// At those moments the future has not been woken yet, but other tasks may have queued behind it,
+/// for example on a lock.
 fn offer_while_waiting(run: &Run, poll: LastPoll) {
     let offer = |time| {
         run.offer(Stop { step: poll.step, moment: Moment::Waiting(time), budget: None });
@@ -170,9 +175,11 @@ fn poll_and_offer<F: Future>(
     let poll = future.poll(cx);
     let operations = budget_before.saturating_sub(budget::remaining());
 
-    // The range includes its end because an await can need budget without using any up, as
-    // `select!` does, and a lock that has to wait.
+    // A later run can force a yield after any number of this poll's operations, by lowering tokio's
+    // budget to that number. The range includes its end because an await can need budget without
+    // using any up, as `select!` does, and a lock that has to wait.
     let forced = (0..=operations).map(Some);
+    // If the future returned `Pending` by itself, it can also be stopped without a budget limit.
     let unforced = poll.is_pending().then_some(None);
     for budget in unforced.into_iter().chain(forced) {
         for moment in [Moment::Pending, Moment::Woken, Moment::Late] {

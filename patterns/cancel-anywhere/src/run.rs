@@ -1,4 +1,4 @@
-//! Runs the test once, following one plan.
+//! Runs the test once, and cancels or stalls its marked futures where a [`Plan`] says so.
 //!
 //! Every run has a new runtime on a new thread. The calling thread only waits for it, and so it can
 //! report a hang even if the test blocks its thread.
@@ -42,7 +42,9 @@ pub(crate) struct Run {
 /// What has happened in a run.
 #[derive(Clone, Default)]
 pub(crate) struct Record {
+    /// The number of starts and polls of marked futures so far.
     steps: usize,
+    /// Whether the run uses a paused clock.
     pub(crate) paused: bool,
     /// The stops that this run could have made.
     pub(crate) offered: Vec<Stop>,
@@ -161,7 +163,8 @@ impl Run {
             let mut idle = pin!(tokio::time::sleep(IDLE_DEADLINE));
             let mut last_observer: Option<Arc<Observer>> = None;
 
-            // `timeout` would poll the test once more at the deadline, which hides a lost wakeup.
+            // Check for a failure before each poll of the test. `tokio::time::timeout` would poll
+            // the test once more at the deadline, which hides a lost wakeup.
             poll_fn(|cx| {
                 if idle.as_mut().poll(cx).is_ready() {
                     self.fail(Problem::Idle);

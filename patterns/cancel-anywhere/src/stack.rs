@@ -72,7 +72,9 @@ pub(crate) fn location(file: &str, number: u32) -> String {
     format!("{}:{number}", path_in_dependency(&file).unwrap_or(name))
 }
 
-/// Keeps all of the user's lines and the awaits of dependencies, except for tokio's.
+/// Returns the trace line for a stack frame, or `None` if the frame is not worth showing.
+///
+/// Traces show all of the user's lines, and the awaits in dependencies other than tokio.
 fn source_line(file: &str, number: u32) -> Option<Line> {
     let file = file.replace('\\', "/");
     let this_crate = concat!(env!("CARGO_MANIFEST_DIR"), "/src/").replace('\\', "/");

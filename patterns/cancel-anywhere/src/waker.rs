@@ -58,7 +58,8 @@ impl Observer {
         self.woken.notified().await;
     }
 
-    /// Makes the next poll, and ignores it if that poll wakes this older waker.
+    /// Calls `poll`, which polls the future with a newer waker. If it wakes this older waker, that
+    /// wakeup is ignored.
     ///
     /// Some futures wake the waker that they replace. With a new waker for every poll, they would
     /// be polled forever.

@@ -12,7 +12,8 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use parking_lot::{Condvar, Mutex};
 use rusqlite::{
-    Connection, Error, OptionalExtension as _, Result, Row, ToSql, TransactionBehavior, ffi, params,
+    Connection, Error, ErrorCode, OptionalExtension as _, Result, Row, ToSql, TransactionBehavior,
+    ffi, params,
 };
 
 /// How often a waiting reader checks for events that another process has appended.
@@ -92,9 +93,7 @@ impl EventLog {
         let mut writer = connect(path.as_ref())?;
         writer.execute_batch("PRAGMA synchronous = FULL")?;
         create_table_if_missing(&mut writer)?;
-        // WAL mode lets readers run during a write. Switching fails if another process is opening
-        // the same new file, but the mode is stored in the file, so one success is enough.
-        let _ = writer.execute_batch("PRAGMA journal_mode = WAL");
+        enable_wal(&writer)?;
 
         let is_file = writer.path().is_some_and(|path| !path.is_empty());
         let reader = if is_file { Some(connect(path.as_ref())?) } else { None };
@@ -223,6 +222,20 @@ fn create_table_if_missing(connection: &mut Connection) -> Result<()> {
     }
     check_format(&transaction)?;
     transaction.commit()
+}
+
+/// Switches the file to WAL mode, which lets readers run during a write.
+fn enable_wal(connection: &Connection) -> Result<()> {
+    let deadline = Instant::now() + BUSY_TIMEOUT;
+    while let Err(error) = connection.execute_batch("PRAGMA journal_mode = WAL") {
+        let is_busy = error.sqlite_error_code() == Some(ErrorCode::DatabaseBusy);
+        if !is_busy || Instant::now() >= deadline {
+            return Err(error);
+        }
+        // The pragma does not wait for another process's write lock, but a transaction does.
+        connection.execute_batch("BEGIN IMMEDIATE; ROLLBACK")?;
+    }
+    Ok(())
 }
 
 /// Every call checks this, because a newer program may convert the file while this one has it open.

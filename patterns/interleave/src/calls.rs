@@ -16,7 +16,7 @@ use crate::models::panics::message_of;
 use crate::models::turns::{end_run, until_others_wait};
 use crate::record::note;
 
-/// The result of a call that has not returned.
+/// The text that is recorded as the result of a call that has not returned.
 const BLOCKED: &str = "blocks forever";
 
 /// The number of threads that make calls.
@@ -26,7 +26,7 @@ const THREADS: usize = 2;
 /// thread ends, and drops its results, before the main thread has compared them.
 const PERMITS_TO_END: usize = 9;
 
-/// In a longer result, the text after the first brace is ignored.
+/// If the `Debug` text of a result is longer than this, the part after its first brace is ignored.
 const MAX_RESULT_LENGTH: usize = 40;
 
 /// The calls that [`calls!`](crate::calls!) lists, each with its source text.
@@ -96,6 +96,7 @@ fn lists_of_one_or_two(count: usize) -> Vec<Vec<usize>> {
     lists
 }
 
+/// Whether the threads make their calls one at a time, or may be preempted during them.
 #[derive(Clone, Copy, PartialEq)]
 enum Order {
     Sequential,
@@ -129,6 +130,7 @@ impl<T: Send + Sync + 'static, N: Fn() -> T + Send + Sync + 'static> Test<T, N> 
             }
         });
 
+        // Allow one call at a time. Each runs until it returns or blocks.
         if order == Order::Sequential {
             for _ in self.lists.iter().flatten() {
                 permits.release(1);
@@ -145,7 +147,8 @@ impl<T: Send + Sync + 'static, N: Fn() -> T + Send + Sync + 'static> Test<T, N> 
             Order::Concurrent => self.assert_allowed(&results),
         }
 
-        // A thread that is blocked in a call cannot end, and would be reported as a deadlock.
+        // Let the threads end. If one is blocked in a call, end the run instead, because it would
+        // otherwise be reported as a deadlock.
         permits.release(THREADS * PERMITS_TO_END);
         if is_blocked { end_run() } else { calm(until_others_wait) }
     }
@@ -189,7 +192,8 @@ impl<T: Send + Sync + 'static, N: Fn() -> T + Send + Sync + 'static> Test<T, N> 
             Ok(result) => format!("{result:?}"),
             Err(payload) => format!("a panic: {}", message_of(&**payload)),
         };
-        // The fields of a long result, such as a guard, often show state that other threads change.
+        // Leave out the fields of a long result, such as a guard. They often show state that other
+        // threads change.
         if text.len() > MAX_RESULT_LENGTH
             && let Some((start, _)) = text.split_once('{')
         {

@@ -11,7 +11,7 @@ use std::{env, thread};
 
 use crate::environment;
 use crate::executor::{Executor, Limit, Scenario};
-use crate::plan::Plan;
+use crate::plan::{ExtraPoints, Plan};
 use crate::record::Mode;
 use crate::schedule::Schedule;
 use crate::scheduler::{Rules, Run};
@@ -27,7 +27,7 @@ const MAX_PREEMPTIONS: usize = 4;
 /// How many random schedules [`holds`] tries after the systematic search.
 const RANDOM_SCHEDULES: usize = 200;
 
-/// How many schedules are tried to shrink a failure that one of those found.
+/// How many schedules are tried to shrink a failure that a random schedule has found.
 const SHRINK_SCHEDULES: usize = 20_000;
 
 /// The variable that selects one schedule: the number of its search, a colon, and its ID.
@@ -43,7 +43,8 @@ thread_local! {
 pub(crate) enum Extent {
     /// All schedules within the bound.
     WithinBound,
-    /// Those, and then a random sample with more preemptions, unless the bound is zero.
+    /// All schedules within the bound, and then a random sample with more preemptions, unless the
+    /// bound is zero.
     WithRandomSample,
 }
 
@@ -134,7 +135,7 @@ fn search(bound: usize, extent: Extent, scenario: Scenario) -> Result<usize, Box
     }
 
     if extent == Extent::WithRandomSample && bound > 0 && systematic.is_bounded {
-        let mut random = Random::new(bound, systematic.choices, systematic.preempts_unlock);
+        let mut random = Random::new(bound, systematic.choices, systematic.extra_points);
         let failed = executor.run(&mut random, Limit::runs(RANDOM_SCHEDULES));
         if let Some(run) = failed {
             let run = shrink(&executor, run, Some(bound), Limit::runs(SHRINK_SCHEDULES));
@@ -148,8 +149,7 @@ fn search(bound: usize, extent: Extent, scenario: Scenario) -> Result<usize, Box
 #[track_caller]
 fn search_within_bound(executor: &Executor, bound: usize) -> Result<Systematic, Box<Schedule>> {
     let max_schedules = environment::number("INTERLEAVE_SCHEDULES", MAX_SCHEDULES);
-    let preempts_unlock = false; // The search turns this on if it sees a `try_lock`.
-    let mut systematic = Systematic::new(bound, max_schedules, preempts_unlock);
+    let mut systematic = Systematic::new(bound, max_schedules, ExtraPoints::default());
 
     let failed = run_with_progress(executor, &mut systematic, max_schedules);
 

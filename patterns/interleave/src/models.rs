@@ -30,12 +30,19 @@ pub(crate) mod waiters;
 
 pub use iter::{Iter, Receives};
 
+use crate::plan::ExtraPoints;
+
 /// Resets the state of the models at the start of a run.
-pub(crate) fn reset(is_adversarial: bool, preempts_unlock: bool) {
+pub(crate) fn reset(is_adversarial: bool, extra_points: ExtraPoints) {
     calm::reset();
     clock::reset();
-    locks::reset(preempts_unlock);
+    locks::reset(extra_points.before_unlock);
     panics::reset();
-    thread::reset();
+    thread::reset(extra_points.before_end);
     turns::reset(is_adversarial);
+}
+
+/// Returns the extra switch points that the run started with or has turned on since.
+pub(crate) fn extra_points() -> ExtraPoints {
+    ExtraPoints { before_unlock: locks::preempts_unlock(), before_end: thread::preempts_end() }
 }

@@ -16,9 +16,17 @@ pub(crate) struct Plan {
     pub(crate) switches: Vec<Switch>,
     /// If this is set, it chooses the threads, and `switches` is empty.
     pub(crate) random: Option<Seed>,
-    /// Whether a thread can be preempted just before it unlocks a mutex. Only `try_lock` can observe
-    /// that, so a search leaves these schedules out until it has seen a `try_lock`.
-    pub(crate) preempts_unlock: bool,
+    pub(crate) extra_points: ExtraPoints,
+}
+
+/// Switch points that only one function can observe. A search leaves them out until it has seen a
+/// call of that function, so that other scenarios have fewer schedules.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct ExtraPoints {
+    /// Whether a thread can be preempted just before it unlocks a mutex, for `try_lock`.
+    pub(crate) before_unlock: bool,
+    /// Whether a thread can be preempted just before it ends, for `JoinHandle::is_finished`.
+    pub(crate) before_end: bool,
 }
 
 /// A deviation from the default schedule: at the `nth` switch point of thread `from`, `to` runs next.
@@ -42,19 +50,23 @@ pub(crate) struct Seed {
     pub(crate) choices: usize,
 }
 
-encode!(Plan { switches, random, preempts_unlock });
+encode!(Plan { switches, random, extra_points });
+encode!(ExtraPoints { before_unlock, before_end });
 encode!(Switch { from, nth, to });
 encode!(Seed { value, demotions, choices });
 
 /// Writes the schedule's ID, such as `0.3.1-1.2.0`.
 ///
-/// Its parts are `u` for `preempts_unlock`, `r` followed by the three numbers of a seed, and the
-/// three numbers of each switch. An ID without parts is written as `default`.
+/// Its parts are `u` and `e` for the [`ExtraPoints`], `r` followed by the three numbers of a seed,
+/// and the three numbers of each switch. An ID without parts is written as `default`.
 impl fmt::Display for Plan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut parts = Vec::new();
-        if self.preempts_unlock {
+        if self.extra_points.before_unlock {
             parts.push("u".to_owned());
+        }
+        if self.extra_points.before_end {
+            parts.push("e".to_owned());
         }
         if let Some(Seed { value, demotions, choices }) = self.random {
             parts.push(format!("r{value}.{demotions}.{choices}"));
@@ -74,7 +86,9 @@ impl FromStr for Plan {
         let mut plan = Self::default();
         for part in id.split('-').filter(|part| *part != "default") {
             if part == "u" {
-                plan.preempts_unlock = true;
+                plan.extra_points.before_unlock = true;
+            } else if part == "e" {
+                plan.extra_points.before_end = true;
             } else if let Some(seed) = part.strip_prefix('r') {
                 let [value, demotions, choices] = three_numbers(seed).ok_or_else(invalid)?;
                 plan.random = Some(Seed { value, demotions, choices });

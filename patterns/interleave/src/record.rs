@@ -94,7 +94,7 @@ encode!(
     }
 );
 
-/// What an OS thread is doing.
+/// Whether an OS thread is running a scenario, and whether it records that run.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) enum Mode {
     /// It runs no scenario.
@@ -111,9 +111,11 @@ pub(crate) enum Mode {
 thread_local! {
     static MODE: Cell<Mode> = const { Cell::new(Mode::Outside) };
     static LOG: RefCell<Vec<Entry>> = const { RefCell::new(Vec::new()) };
-    /// While any thread unwinds, shuttle leaves the current thread's stack before it calls the
-    /// scheduler. This is the stack with which that thread entered its operation.
-    static LEFT_STACK: RefCell<Stack> = const { RefCell::new(Stack::new()) };
+    /// The backtrace with which the current thread entered its operation, saved for the scheduler.
+    ///
+    /// It is only needed while some thread unwinds. Shuttle then switches away from the current
+    /// thread's stack before it calls the scheduler, which therefore cannot capture it.
+    static SAVED_STACK: RefCell<Stack> = const { RefCell::new(Stack::new()) };
 }
 
 pub(crate) fn mode() -> Mode {
@@ -154,7 +156,7 @@ pub(crate) fn record(action: Action) {
     {
         let stack = stack();
         if matches!(action, Action::Waits | Action::WaitsForLock(_)) && panicking() {
-            LEFT_STACK.set(stack.clone());
+            SAVED_STACK.set(stack.clone());
         }
         LOG.with_borrow_mut(|log| log.push(Entry { thread, stack, action }));
     }
@@ -163,11 +165,12 @@ pub(crate) fn record(action: Action) {
 /// Records an action for the scheduler, which is called on the stack of the thread that stops.
 pub(crate) fn record_for(thread: usize, action: Action) {
     if is_recording() {
-        // A preemption is followed by a `Stops` entry, which needs the same stack.
+        // Use the saved stack while a thread unwinds. A preemption only copies it, because the
+        // `Stops` entry that follows needs it too.
         let stack = match action {
             _ if !panicking() => stack(),
-            Action::Preemption(_) => LEFT_STACK.with_borrow(Stack::clone),
-            _ => LEFT_STACK.take(),
+            Action::Preemption(_) => SAVED_STACK.with_borrow(Stack::clone),
+            _ => SAVED_STACK.take(),
         };
         LOG.with_borrow_mut(|log| log.push(Entry { thread, stack, action }));
     }

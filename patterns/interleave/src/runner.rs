@@ -81,7 +81,8 @@ pub fn run<T: TestResult + 'static>(test: fn() -> T, expected_panic: Option<&'st
     };
     process::prepare(&config);
 
-    // The checker allocates too, and cannot switch threads or be counted while it does.
+    // Make one allocation to see whether the global allocator uses the checker's primitives. The
+    // checker's own allocations would then switch threads, or change what the allocator counts.
     let allocator_is_instrumented = tasks::is_instrumented(|| drop(black_box(Box::new(0_u8))));
     if allocator_is_instrumented {
         skip("its global allocator uses atomics or thread-locals");
@@ -89,7 +90,8 @@ pub fn run<T: TestResult + 'static>(test: fn() -> T, expected_panic: Option<&'st
 
     search_in_one_process(&config, &scenario);
 
-    // That has returned instead of ending the process, so every run needs a child of its own.
+    // A conclusive search ends the process. This one has returned, so search again with a new child
+    // for every run.
     config.isolate = Some(in_child);
     let start = stopwatch::now();
     let outcome = search::explore(&config, &scenario);
@@ -126,7 +128,8 @@ fn search_in_one_process(config: &Config, scenario: &Scenario) {
         return;
     }
 
-    // The failure may be due to what earlier runs left behind, so it must also occur in a new process.
+    // Replay the failure in a new process, because it may be due to state that earlier runs left
+    // behind. If it occurs again, the child reports it and this call does not return.
     _ = in_child(&mut || match search::replay(config, &id, scenario) {
         Ok(Some(schedule)) => report_failure(&schedule),
         _ => Vec::new(),

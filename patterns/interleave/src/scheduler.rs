@@ -13,8 +13,8 @@ use shuttle::scheduler::{Task, TaskId};
 
 use crate::encode::encode;
 use crate::models::turns::{self, Candidates};
-use crate::models::{self, calm, locks};
-use crate::plan::{Plan, Switch};
+use crate::models::{self, calm};
+use crate::plan::{ExtraPoints, Plan, Switch};
 use crate::priorities::{Priorities, Rng};
 use crate::record::{self, Action, Entry, Mode, Stack, State};
 use crate::stopwatch;
@@ -76,8 +76,8 @@ pub(crate) struct Run {
     pub(crate) is_concurrent: bool,
     /// A hash of the candidates at all steps.
     pub(crate) fingerprint: u64,
-    /// Whether the scenario is known to call `try_lock`. See [`Plan::preempts_unlock`].
-    pub(crate) has_tried_lock: bool,
+    /// The extra switch points of the plan, and those that this run has turned out to need.
+    pub(crate) extra_points: ExtraPoints,
     pub(crate) branches: Vec<Branch>,
     /// Whether a branch was left out because it exceeds the bound.
     pub(crate) is_bounded: bool,
@@ -110,7 +110,7 @@ encode!(Run {
     threads,
     is_concurrent,
     fingerprint,
-    has_tried_lock,
+    extra_points,
     branches,
     is_bounded,
     deadlocked,
@@ -140,8 +140,8 @@ impl Scheduler {
     /// Starts a run on the current OS thread.
     pub(crate) fn start(mut request: Request, rules: Rules) -> Self {
         record::set_mode(request.mode);
-        let preempts_unlock = request.plan.preempts_unlock;
-        models::reset(rules.is_adversarial, preempts_unlock);
+        let extra_points = request.plan.extra_points;
+        models::reset(rules.is_adversarial, extra_points);
         request.plan.switches.sort_unstable();
 
         Self {
@@ -152,7 +152,7 @@ impl Scheduler {
             points: Vec::new(),
             candidates: Candidates::default(),
             rng: Rng::default(),
-            run: Run { plan: Plan { preempts_unlock, ..Plan::default() }, ..Run::default() },
+            run: Run { plan: Plan { extra_points, ..Plan::default() }, ..Run::default() },
         }
     }
 
@@ -169,7 +169,7 @@ impl Scheduler {
                 run.ending = Ending::Failed(message);
             }
         }
-        run.has_tried_lock = locks::preempts_unlock();
+        run.extra_points = models::extra_points();
         run.log = record::take_log();
         run
     }

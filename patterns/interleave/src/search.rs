@@ -45,14 +45,16 @@ use systematic::Systematic;
 /// With more threads than this, random schedules are tried first.
 const FEW_THREADS: usize = 3;
 
-/// A systematic search that gets no further than this number of preemptions says little.
+/// A systematic search must complete this number of preemptions, or the configured bound if that is
+/// lower, for the outcome to be reported as exhaustive.
 const MIN_PREEMPTIONS: usize = 2;
 
-/// A search exceeds its budget to try this number of random schedules.
+/// The number of random schedules that a search tries even if that exceeds its budget.
 const MIN_RANDOM_SCHEDULES: usize = 100;
 
-/// How many budgets those schedules may take, and how many shrinking a failure may take.
-const OVERTIME: f64 = 10.0;
+/// The time allowed for reaching [`MIN_RANDOM_SCHEDULES`], and again for shrinking a failure, as a
+/// multiple of the budget.
+const EXTENDED_BUDGET: f64 = 10.0;
 
 /// With many threads, the first random phase ends after this fraction of the budget.
 const FIRST_RANDOM_PHASE_END: f64 = 0.5;
@@ -60,9 +62,10 @@ const FIRST_RANDOM_PHASE_END: f64 = 0.5;
 /// The systematic phase ends after this fraction of the budget.
 const SYSTEMATIC_PHASE_END: f64 = 0.75;
 
+/// The random phase that follows the systematic one ends when the whole budget is used up.
 const WHOLE_BUDGET: f64 = 1.0;
 
-/// The number of runs for a phase that only its deadline ends.
+/// The run limit for a phase that ends only at its deadline.
 const UNLIMITED_RUNS: usize = usize::MAX;
 
 /// A generous estimate of how much faster a run is in a batch than on its own.
@@ -120,9 +123,9 @@ impl Config {
         Executor { scenario: Arc::clone(scenario), rules, isolate: self.isolate }
     }
 
-    /// Returns the limit that is reached `budgets` times the budget after `start`.
-    fn limit(&self, start: Duration, budgets: f64, runs: usize) -> Limit {
-        let time = Duration::try_from_secs_f64(self.budget.as_secs_f64() * budgets);
+    /// Returns a limit of `runs` runs, with a deadline of `start + budget * budget_factor`.
+    fn limit(&self, start: Duration, budget_factor: f64, runs: usize) -> Limit {
+        let time = Duration::try_from_secs_f64(self.budget.as_secs_f64() * budget_factor);
         Limit { runs, deadline: time.ok().and_then(|time| start.checked_add(time)) }
     }
 }
@@ -178,6 +181,7 @@ pub fn explore(config: &Config, scenario: &Scenario) -> Outcome {
         return Outcome::Nondeterministic("its second run differs from its first".to_owned());
     }
 
+    // Do not queue more schedules than there is time to run.
     let runs_in_budget = BATCH_SPEEDUP * config.budget.div_duration_f64(stopwatch::since(start));
     let capacity = (runs_in_budget as usize).clamp(MIN_QUEUE_CAPACITY, MAX_SCHEDULES);
     let min_demotions = 0;
@@ -185,8 +189,8 @@ pub fn explore(config: &Config, scenario: &Scenario) -> Outcome {
         config,
         executor: &executor,
         start,
-        systematic: Systematic::new(config.preemptions, capacity, first.has_tried_lock),
-        random: Random::new(min_demotions, first.choices, first.has_tried_lock),
+        systematic: Systematic::new(config.preemptions, capacity, first.extra_points),
+        random: Random::new(min_demotions, first.choices, first.extra_points),
     };
     match search.run(first.threads) {
         Ok(()) => search.summary(),
@@ -227,9 +231,10 @@ struct Search<'a> {
 impl Search<'_> {
     /// Divides the budget between the two strategies. The error is a run that did not pass.
     fn run(&mut self, threads: usize) -> Result<(), Box<Run>> {
-        // Each phase makes at least one run, which a slow scenario cannot afford.
+        // If the budget is already used up, go straight to the minimum random sample. Every other
+        // phase would make at least one more slow run.
         if self.config.limit(self.start, WHOLE_BUDGET, UNLIMITED_RUNS).is_reached(0) {
-            return self.run_random(OVERTIME, MIN_RANDOM_SCHEDULES);
+            return self.run_random(EXTENDED_BUDGET, MIN_RANDOM_SCHEDULES);
         }
         if threads > FEW_THREADS {
             self.run_random(FIRST_RANDOM_PHASE_END, UNLIMITED_RUNS)?;
@@ -248,18 +253,19 @@ impl Search<'_> {
         }
         match MIN_RANDOM_SCHEDULES.saturating_sub(self.random.passed) {
             0 => Ok(()),
-            missing => self.run_random(OVERTIME, missing),
+            missing => self.run_random(EXTENDED_BUDGET, missing),
         }
     }
 
-    /// Tries up to `runs` random schedules until `budgets` budgets are used up, and shrinks a failure.
-    fn run_random(&mut self, budgets: f64, runs: usize) -> Result<(), Box<Run>> {
-        let limit = self.config.limit(self.start, budgets, runs);
+    /// Tries up to `runs` random schedules, and shrinks a failure. It stops early once the whole
+    /// search has taken `budget_factor` times the budget.
+    fn run_random(&mut self, budget_factor: f64, runs: usize) -> Result<(), Box<Run>> {
+        let limit = self.config.limit(self.start, budget_factor, runs);
         let failed = self.executor.run(&mut self.random, limit);
         let Some(mut run) = failed else { return Ok(()) };
 
         if matches!(run.ending, Ending::Failed(_)) {
-            let limit = self.config.limit(stopwatch::now(), OVERTIME, MAX_SHRINK_SCHEDULES);
+            let limit = self.config.limit(stopwatch::now(), EXTENDED_BUDGET, MAX_SHRINK_SCHEDULES);
             run = shrink(self.executor, run, self.systematic.completed(), limit);
         }
         Err(Box::new(run))

@@ -11,8 +11,8 @@ use std::{fmt, fs};
 
 use crate::record::{Action, Entry, Stack};
 
-/// The folders that do not contain the user's code: std, dependencies and this crate.
-const FOREIGN: [&str; 5] = [
+/// Path fragments that identify library code: std, dependencies and this crate.
+const LIBRARY_FOLDERS: [&str; 5] = [
     "/rustc/",
     "/rustlib/",
     "/registry/src/",
@@ -20,7 +20,8 @@ const FOREIGN: [&str; 5] = [
     concat!(env!("CARGO_MANIFEST_DIR"), "/src/"),
 ];
 
-/// `#[tokio::test]` adds these calls, and attributes them to the last statement of the test.
+/// The functions that `#[tokio::test]` calls to start its runtime. The debug information attributes
+/// these calls to the last statement of the test.
 const RUNTIME_CALLS: [&str; 2] = ["build", "block_on"];
 
 /// A statement that spans several lines is cut off once it is longer than this.
@@ -76,7 +77,7 @@ impl Site {
     }
 }
 
-/// Looks up sites, and caches them.
+/// Finds the [`Site`] of a stack, and caches the result because resolving addresses is slow.
 #[derive(Debug, Default)]
 pub(crate) struct Sources {
     /// Code in this folder is treated like a dependency.
@@ -105,6 +106,7 @@ impl Sources {
         site
     }
 
+    /// Walks the stack outwards until it reaches a line of the user's code that is worth showing.
     fn find(&self, stack: &Stack) -> Option<Site> {
         let mut calls: Vec<String> = Vec::new();
         let mut has_reached_user = false;
@@ -112,8 +114,9 @@ impl Sources {
         for (depth, address) in stack.iter().enumerate() {
             for mut location in resolve(*address) {
                 if location.function == "run_in_process" {
-                    // Only the executor is further out. Resolving libc's frames there can mean
-                    // decompressing its debug information, which takes longer than most searches.
+                    // Stop at the executor, because no user code is further out. Resolving libc's
+                    // frames there can mean decompressing its debug information, which takes longer
+                    // than most searches.
                     return None;
                 }
                 if !self.is_visible(&location.file) {
@@ -133,7 +136,7 @@ impl Sources {
                     return None;
                 }
 
-                // The caller of a trivial line says more, unless the line drops a value.
+                // Skip a trivial line in favor of its caller, unless the line drops a value.
                 let is_trivial = is_trivial(&location.code);
                 if !is_trivial || calls.last().is_some_and(|call| call == "drop") {
                     location.call = calls.last().cloned().unwrap_or_default();
@@ -153,7 +156,7 @@ impl Sources {
     /// Returns whether a file counts as the user's code.
     fn is_visible(&self, file: &Path) -> bool {
         let path = file.to_string_lossy().replace('\\', "/");
-        if path.is_empty() || FOREIGN.iter().any(|folder| path.contains(folder)) {
+        if path.is_empty() || LIBRARY_FOLDERS.iter().any(|folder| path.contains(folder)) {
             return false;
         }
         if let Some(only) = &self.only {

@@ -35,19 +35,20 @@ pub(super) struct LeaseId {
     pub(super) fencing_token: i64,
 }
 
-/// One row for a statement.
+/// A request to run an SQL statement with one row of arguments.
 pub(super) struct Call {
     pub(super) statement: &'static str,
-    /// The row as JSON.
+    /// The arguments as JSON, which the statement reads from the table `ROWS`.
     pub(super) row: String,
-    /// Calls in the same lane never overtake each other.
+    /// Calls with the same lane run in order of arrival, even if one of them has to be retried. The
+    /// lane of a push is its ordering key, and that of a custom write is its statement.
     pub(super) lane: Option<String>,
-    /// The lease that the call renews or ends. Such calls are urgent, so they fit into any batch.
+    /// The lease that the call renews or ends. Such a call is urgent, so it may join a full batch.
     pub(super) lease: Option<LeaseId>,
     /// The ordering key whose next job may be able to start after this call.
     pub(super) ordering_key: Option<String>,
     /// If this is set, the call gets a transaction of its own, at that time or later.
-    pub(super) alone_at: Option<Instant>,
+    pub(super) run_alone_at: Option<Instant>,
     /// Receives the rows that the statement returned for this call.
     pub(super) reply: Option<oneshot::Sender<Result<Vec<AnyRow>>>>,
     /// After this, an error is returned instead of being retried.
@@ -62,12 +63,13 @@ impl Call {
             lane: None,
             lease: None,
             ordering_key: None,
-            alone_at: None,
+            run_alone_at: None,
             reply: None,
             deadline: Instant::now() + timeout.min(MAX_TIMEOUT),
         }
     }
 
+    /// Sends the result to the caller, if one is still waiting for it.
     pub(super) fn complete(self, result: Result<Vec<AnyRow>>) {
         if let Some(reply) = self.reply {
             let _ = reply.send(result);
@@ -79,7 +81,7 @@ impl Call {
     }
 }
 
-/// Calls by their number in order of arrival. A call stays here until it has a result.
+/// The calls that have no result yet. Each is identified by a number, in order of arrival.
 #[derive(Default)]
 pub(super) struct Backlog {
     calls: BTreeMap<u64, Call>,
@@ -104,19 +106,21 @@ impl Backlog {
         self.calls.is_empty()
     }
 
-    /// Returns the calls that share the next transaction.
+    /// Returns the numbers of the calls that share the next transaction.
+    ///
+    /// A call that must run alone is left out, and it blocks the later calls in its lane.
     pub(super) fn next_batch(&self) -> Vec<u64> {
         let mut batch = Vec::new();
         let mut bytes = 0;
-        let mut held_lanes = HashSet::new();
+        let mut blocked_lanes = HashSet::new();
 
         for (&number, call) in &self.calls {
             let is_full = batch.len() >= MAX_BATCH_CALLS || bytes >= MAX_BATCH_BYTES;
             let fits = !is_full || call.lease.is_some();
-            let is_held = call.lane.as_ref().is_some_and(|lane| held_lanes.contains(lane));
-            if call.alone_at.is_some() {
-                held_lanes.extend(&call.lane);
-            } else if fits && !is_held {
+            let is_blocked = call.lane.as_ref().is_some_and(|lane| blocked_lanes.contains(lane));
+            if call.run_alone_at.is_some() {
+                blocked_lanes.extend(&call.lane);
+            } else if fits && !is_blocked {
                 batch.push(number);
                 bytes += call.row.len();
             }
@@ -125,48 +129,57 @@ impl Backlog {
     }
 
     /// Returns the next call that needs a transaction of its own, if its time has come.
-    pub(super) fn next_single(&self) -> Option<u64> {
-        let (time, number) = self.earliest_single()?;
+    pub(super) fn next_to_run_alone(&self) -> Option<u64> {
+        let (time, number) = self.earliest_to_run_alone()?;
         (time <= Instant::now()).then_some(number)
     }
 
+    /// Returns how long it is until a call can run, or `Duration::MAX` if there is none.
     pub(super) fn time_until_next_call(&self) -> Duration {
         if !self.next_batch().is_empty() {
             return Duration::ZERO;
         }
-        self.earliest_single().map_or(Duration::MAX, |(time, _)| time - Instant::now())
+        self.earliest_to_run_alone().map_or(Duration::MAX, |(time, _)| time - Instant::now())
     }
 
-    /// Handles an error that this call may have caused. It is certain only if the call ran alone.
-    pub(super) fn suspect(&mut self, number: u64, error: &Arc<Error>) {
+    /// Retries or fails a call that may have caused `error`.
+    ///
+    /// If the call shared its transaction, another one may be to blame, so it is repeated alone. If
+    /// it already ran alone, it is retried after a delay, unless the error is permanent or the
+    /// call's deadline has passed.
+    pub(super) fn retry_or_fail(&mut self, number: u64, error: &Arc<Error>) {
         let mut call = self.remove(number);
-        match call.alone_at {
-            None => call.alone_at = Some(Instant::now()),
+        match call.run_alone_at {
+            None => call.run_alone_at = Some(Instant::now()),
             Some(_) if call.gives_up_after(error) => return call.complete(Err(Arc::clone(error))),
-            Some(_) => call.alone_at = Some(Instant::now() + RETRY_DELAY),
+            Some(_) => call.run_alone_at = Some(Instant::now() + RETRY_DELAY),
         }
         self.calls.insert(number, call);
     }
 
     /// Handles an error that affects all calls, such as an outage.
+    ///
+    /// A permanent error fails all of them. Any other fails only those whose deadline has passed.
     pub(super) fn fail(&mut self, error: &Arc<Error>) {
         for (_, call) in self.calls.extract_if(.., |_, call| call.gives_up_after(error)) {
             call.complete(Err(Arc::clone(error)));
         }
     }
 
-    fn earliest_single(&self) -> Option<(Instant, u64)> {
-        let mut singles = Vec::new();
+    /// Returns the due time and the number of the earliest call that must run alone, among those
+    /// that are first in their lane.
+    fn earliest_to_run_alone(&self) -> Option<(Instant, u64)> {
+        let mut candidates = Vec::new();
         let mut seen_lanes = HashSet::new();
         for (&number, call) in &self.calls {
-            let is_held = call.lane.as_ref().is_some_and(|lane| seen_lanes.contains(lane));
+            let is_blocked = call.lane.as_ref().is_some_and(|lane| seen_lanes.contains(lane));
             seen_lanes.extend(&call.lane);
-            if let Some(time) = call.alone_at
-                && !is_held
+            if let Some(time) = call.run_alone_at
+                && !is_blocked
             {
-                singles.push((time, number));
+                candidates.push((time, number));
             }
         }
-        singles.into_iter().min()
+        candidates.into_iter().min()
     }
 }

@@ -43,8 +43,11 @@ impl Policy {
     }
 }
 
+/// A message to the writer, the background task that runs the queue's transactions.
 pub(super) enum Request {
+    /// Asks it to run a statement.
     Call(Call),
+    /// Asks it to lease a job as soon as one is ready.
     Claim(oneshot::Sender<Result<Claim>>),
 }
 
@@ -92,7 +95,9 @@ pub(super) struct Claim {
     pub(super) attempt: u32,
     pub(super) last_error: Option<String>,
     pub(super) ordering_key: Option<String>,
+    /// The job's body, which has not been decoded yet.
     pub(super) json: String,
+    /// The outcome that dropping the claim submits, or `None` if the caller ends the lease itself.
     pub(super) on_drop: Option<Outcome>,
     failures: u32,
     leased_at: Instant,
@@ -112,6 +117,8 @@ pub(super) enum Outcome {
 }
 
 impl Claim {
+    /// Creates a claim from a row that [`sql::CLAIM_JOBS`] returned.
+    ///
     /// `leased_at` must be a time before the lease was written to the database.
     pub(super) fn new(
         lease: LeaseId,
@@ -159,6 +166,7 @@ impl Claim {
             _ => None,
         };
         let is_undecodable = matches!(outcome, Outcome::Undecodable(_));
+        let is_unused = matches!(outcome, Outcome::Undecodable(_) | Outcome::Unused);
         let row = json!({
             "id": self.lease.job,
             "token": self.lease.fencing_token,
@@ -166,7 +174,7 @@ impl Claim {
             "delay": millis(delay),
             "error": error,
             "failures": i64::from(matches!(outcome, Outcome::Failed(_))),
-            "unused_attempts": i64::from(state == "ready"),
+            "unused_attempts": i64::from(is_unused),
             "skipped_by": is_undecodable.then(|| format!("{} ", self.writer.process_id)),
         });
 
@@ -187,19 +195,24 @@ impl Claim {
 impl Drop for Claim {
     fn drop(&mut self) {
         if let Some(outcome) = &self.on_drop {
-            // If the update fails, the job comes back when its lease expires.
+            // `end` submits the update at once, so its future need not be awaited. If the update
+            // fails, the job comes back when its lease expires.
             drop(self.end(outcome));
         }
     }
 }
 
+/// Sends a heartbeat whenever a third of the lease has passed, and publishes the new expiry time.
+///
+/// It returns, which closes `expiry`, when the lease is dropped or could not be renewed in time.
 async fn keep_renewing(writer: WriterHandle, lease: LeaseId, expiry: watch::Sender<Instant>) {
     let duration = writer.policy.lease;
     loop {
         let deadline = *expiry.borrow();
-        let lease_dropped = timeout_at(deadline - duration * 2 / 3, expiry.closed()).await;
+        let renew_at = deadline - duration * 2 / 3;
+        let is_dropped = timeout_at(renew_at, expiry.closed()).await.is_ok();
         let sent_at = Instant::now();
-        if lease_dropped.is_ok() || sent_at >= deadline {
+        if is_dropped || sent_at >= deadline {
             return;
         }
 

@@ -287,7 +287,7 @@ impl<T: Serialize + DeserializeOwned> JobQueue<T> {
     /// Runs a statement whose output must not be shared with other callers.
     async fn run_alone(&self, statement: &'static str) -> Result<Vec<AnyRow>> {
         let mut call = self.call(statement, &Value::Null)?;
-        call.alone_at = Some(Instant::now());
+        call.run_alone_at = Some(Instant::now());
         self.writer.submit(call).await
     }
 
@@ -397,7 +397,7 @@ fn dead_letter(row: &AnyRow) -> Result<DeadLetter> {
     Ok(DeadLetter { body: row.try_get("body")?, last_error: last_error.unwrap_or_default() })
 }
 
-/// The name becomes part of the statements, so it must not need quotes.
+/// Returns whether a queue's name is safe to use in SQL statements without quotes.
 fn is_valid_name(name: &str) -> bool {
     name.len() <= 40
         && name.starts_with(|first: char| first.is_ascii_lowercase())

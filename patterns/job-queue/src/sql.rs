@@ -1,4 +1,4 @@
-//! The schema and the statements. Every queue has its own table, named `NAME_jobs`.
+//! The SQL schema and statements of the durable queue. Each queue has its own table, `NAME_jobs`.
 //!
 //! A job's `state` is one of these:
 //!
@@ -10,6 +10,11 @@
 //! | `leased`  | A worker has it, and increments `heartbeats` while it works.     |
 //! | `dead`    | It is in the dead-letter queue.                                  |
 //! | `done`    | It is finished, and kept until `due_at` for its idempotency key. |
+//!
+//! A job that is `delayed`, `ready` or `leased` is called *active*.
+//!
+//! The writer runs a statement once for a whole batch of calls. In the statement, `ROWS` is a table
+//! with one row for each call, whose column `value` holds the call's arguments as JSON.
 //!
 //! Times are milliseconds since 1970 on the database's clock. Leases do not depend on it. Without
 //! a delay, `due_at` is zero, so that setting the clock back does not hold up the job.
@@ -44,9 +49,14 @@ const PLACEHOLDERS: [Placeholder; 3] = [
     },
 ];
 
-/// A call that waits for a lock holds up its whole batch, so it soon fails and is retried alone.
-/// The planner's statistics may date from a moment when the queue was almost empty, so it is told
-/// to use the indexes, and not to compile a statement because that makes it look expensive.
+/// The settings for every transaction on PostgreSQL.
+///
+/// - `lock_timeout`: a call that waits for a lock holds up its whole batch, so it fails after 250
+///   milliseconds and is retried alone.
+/// - `enable_seqscan`: the planner must use the indexes, even if its statistics date from a moment
+///   when the queue was almost empty.
+/// - `jit`: disabling sequential scans inflates the estimated cost of some plans, which would
+///   trigger a slow just-in-time compilation.
 const POSTGRES_SETTINGS: &str =
     "SET LOCAL lock_timeout = 250; SET LOCAL enable_seqscan = off; SET LOCAL jit = off;";
 
@@ -107,6 +117,7 @@ pub(super) const CLAIM_JOBS: &str = "
     FROM chosen WHERE id = job AND bytes_before < 1000000
     RETURNING id + priority AS turn, id, token, attempts, failures, last_error, ordering_key, body";
 
+/// Counts a heartbeat for each given lease that is still current, and returns those leases.
 pub(super) const RENEW_LEASES: &str = "
     UPDATE {table} SET heartbeats = heartbeats + 1
     FROM ROWS
@@ -114,8 +125,10 @@ pub(super) const RENEW_LEASES: &str = "
         AND state = 'leased'
     RETURNING {table}.id, token";
 
-/// Ends the leases whose fencing token is current. Only `done` applies to a job in any state, so
-/// it can be repeated, and it still counts if the lease has expired but has no successor yet.
+/// Ends each given lease whose fencing token is current, and moves its job to the given state.
+///
+/// The job must still be leased, unless the new state is `done`. Marking a job as done can thus be
+/// repeated, and it still counts after the lease has expired, until another worker leases the job.
 pub(super) const END_LEASES: &str = "
     UPDATE {table}
     SET state = value ->> 'state',
@@ -142,6 +155,7 @@ pub(super) const EXPIRE_LEASES: &str = "
     WHERE {table}.id = CAST(value ->> 'id' AS BIGINT) AND token = CAST(value ->> 'token' AS BIGINT)
         AND heartbeats = CAST(value ->> 'heartbeats' AS BIGINT) AND state = 'leased'";
 
+/// Makes up to 1,000 delayed jobs ready whose time has come.
 pub(super) const END_DELAYS: &str = "
     WITH due AS MATERIALIZED (
         SELECT id AS job FROM {table} WHERE state = 'delayed' AND due_at <= {now}
@@ -175,6 +189,7 @@ pub(super) const LIST_STALLED_KEYS: &str = "
         WHERE state IN ('delayed', 'ready', 'leased') AND ordering_key = waiting.ordering_key
     )";
 
+/// Deletes up to 10,000 finished jobs whose idempotency keys need not be kept any longer.
 pub(super) const DELETE_FINISHED_JOBS: &str = "
     DELETE FROM {table} WHERE id IN (
         SELECT id FROM {table} WHERE state = 'done' AND due_at <= {now}
@@ -202,7 +217,10 @@ pub(super) const REPLAY_DEAD_LETTERS: &str = "
 pub(super) const DELETE_DEAD_LETTERS: &str =
     "DELETE FROM {table} WHERE state = 'dead' RETURNING body, last_error";
 
-/// Naming every state lets the database use the indexes instead of reading the finished jobs.
+/// Counts the unfinished jobs and the dead letters, and finds the age of the oldest unfinished job.
+///
+/// The `WHERE` compares with each state separately, so that the database can use the partial index
+/// of each one instead of also reading the finished jobs.
 pub(super) const STATS: &str = "
     SELECT count(*) AS length,
         count(*) FILTER (WHERE skipped_by <> '') AS undecodable,

@@ -24,12 +24,15 @@ use super::connection::{Access, Database, Transaction, is_permanent};
 use super::sql::{self, millis};
 
 const RECONNECT_DELAY: Duration = Duration::from_millis(100);
-/// How often idle workers check for jobs that another process has added.
+/// How often the writer checks for jobs that another process has added, while workers are idle.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// A job can look ready while another process is claiming it. This keeps us from spinning on it.
+/// The shortest time between two checks. A job can look ready while another process is claiming it,
+/// and the writer would otherwise spin on it.
 const MIN_POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// How often a busy writer looks for expired leases. With a short lease, it looks more often.
 const MAX_SWEEP_INTERVAL: Duration = Duration::from_secs(1);
-/// The search for stalled ordering keys reads all blocked jobs, so it is done less often.
+/// How often to search for ordering keys that have blocked jobs but no active one, as after a
+/// crash. The search reads all blocked jobs, so it is not part of every sweep.
 const KEY_SEARCH_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Connects to the database and spawns the writer, which exits when all handles are gone and its
@@ -72,7 +75,9 @@ struct Writer {
 
 /// What a transaction returned.
 struct Committed {
+    /// The rows that each statement returned.
     outputs: HashMap<&'static str, Vec<AnyRow>>,
+    /// The jobs that were leased for the idle workers.
     claimed_rows: Vec<AnyRow>,
 }
 
@@ -90,6 +95,7 @@ impl From<Error> for Failure {
 }
 
 impl Writer {
+    /// Handles requests until all handles are gone and every call has a result.
     async fn run(mut self, mut inbox: mpsc::UnboundedReceiver<Request>) {
         let mut idle_time = Duration::ZERO;
         loop {
@@ -99,6 +105,7 @@ impl Writer {
             if is_closed && self.backlog.is_empty() {
                 return;
             } else if is_closed {
+                // A closed inbox returns at once, so the wait for the next retry happens here.
                 sleep(idle_time).await;
             }
 
@@ -122,12 +129,15 @@ impl Writer {
         }
     }
 
-    /// Gives each kind of work one turn. Returns how long to wait unless a request arrives.
+    /// Runs the next batch, one call that must run alone, and the sweep, each only if it is due.
+    ///
+    /// Returns how long to wait before the next step, unless a request arrives first.
     async fn step(&mut self, was_woken: bool) -> Result<Duration, Error> {
         let batch = self.backlog.next_batch();
         let next_job_in = if self.idle_workers.is_empty() {
             Duration::MAX
         } else if was_woken || !batch.is_empty() {
+            // There may be a new worker or a new job, so try to claim jobs without polling first.
             Duration::ZERO
         } else {
             self.poll().await?
@@ -136,7 +146,7 @@ impl Writer {
         if !batch.is_empty() || next_job_in.is_zero() {
             self.run_batch(batch).await?;
         }
-        if let Some(call) = self.backlog.next_single() {
+        if let Some(call) = self.backlog.next_to_run_alone() {
             self.run_batch(vec![call]).await?;
         }
         if self.next_sweep <= Instant::now() {
@@ -159,13 +169,14 @@ impl Writer {
                     batch.retain(|number| !suspects.contains(number));
                     let error = Arc::new(error);
                     for number in suspects {
-                        self.backlog.suspect(number, &error);
+                        self.backlog.retry_or_fail(number, &error);
                     }
                 }
             }
         }
     }
 
+    /// Runs the calls of `batch`, leases jobs for the idle workers, and commits.
     async fn run_transaction(&self, batch: &[u64]) -> Result<Committed, Failure> {
         let mut transaction = self.database.begin(Access::Write).await?;
 
@@ -205,6 +216,7 @@ impl Writer {
         transaction.query(sql::CLAIM_JOBS, &[&count, &lease, &self.process_id.to_string()]).await
     }
 
+    /// Sends each call of a committed batch its result, and schedules the work that follows it.
     fn complete_calls(&mut self, batch: &[u64], outputs: &HashMap<&'static str, Vec<AnyRow>>) {
         for &number in batch {
             let mut call = self.backlog.remove(number);
@@ -213,17 +225,20 @@ impl Writer {
             if let Some(key) = call.ordering_key.take() {
                 self.advance_key(&key);
             }
+            // Replayed jobs with an ordering key are blocked until the search finds their key.
             if call.statement == sql::REPLAY_DEAD_LETTERS {
                 self.next_sweep = Instant::now();
                 self.next_key_search = Instant::now();
             }
 
+            // The statement ran for several calls, so a call about a lease gets only its own row.
             let is_ours = |row: &&AnyRow| call.lease.is_none() || call.lease == lease_id(row).ok();
             let output = outputs[call.statement].iter().filter(is_ours).cloned().collect();
             call.complete(Ok(output));
         }
     }
 
+    /// Sends the jobs that have just been leased to the idle workers, in queue order.
     fn hand_out_jobs(&mut self, rows: &[AnyRow], leased_at: Instant) -> Result<(), Error> {
         let Some(requests) = self.requests.upgrade() else { return Ok(()) };
         let writer = WriterHandle { policy: self.policy, process_id: self.process_id, requests };
@@ -268,8 +283,10 @@ impl Writer {
         Ok(())
     }
 
-    /// A worker starts its timer before it sends a heartbeat, and this one starts after the
-    /// heartbeat has been seen, so the worker always gives up first.
+    /// Expires the leases whose heartbeat count has not changed for the length of the lease.
+    ///
+    /// A worker measures its lease from before it sends a heartbeat, and the writer from after it
+    /// has seen that heartbeat. The worker therefore always gives up before its job is taken away.
     async fn expire_silent_leases(&mut self) -> Result<(), Error> {
         let mut heartbeats = HashMap::new();
         for row in self.read(sql::LIST_LEASES, &[]).await? {
@@ -297,6 +314,7 @@ impl Writer {
         Ok(())
     }
 
+    /// Queues a call that unblocks the oldest job with this ordering key, unless one is active.
     fn advance_key(&mut self, key: &str) {
         self.backlog.add(self.call(sql::ADVANCE_ORDERING_KEYS, &json!({ "ordering_key": key })));
     }

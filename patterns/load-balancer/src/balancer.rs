@@ -86,6 +86,9 @@ impl<S: Clone + Send + Sync + 'static> LoadBalancer<S> {
     /// A check that panics or takes longer than `interval` counts as `false`. Servers are assumed
     /// to be healthy until their first check has finished.
     ///
+    /// List each server only once, here and in [`set_servers`](Self::set_servers). A duplicate
+    /// counts as another server, so it keeps getting calls after a failure of the first.
+    ///
     /// # Panics
     ///
     /// If `interval` is zero, or if called outside a tokio runtime.

@@ -184,11 +184,9 @@ impl<T: Serialize + DeserializeOwned + Send + Sync + 'static> PubSub<T> {
         let mut invocation = shared.script.key(&shared.name);
         let result = invocation.arg(payload).invoke_async::<()>(&mut connection).await;
 
-        // A connection that has stalled may never recover, and one that gets `READONLY` leads to a
-        // former primary. In both cases the next call gets a new one.
-        if let Err(error) = &result
-            && (error.is_timeout() || error.code() == Some("READONLY"))
-        {
+        // After an error, the next call gets a new connection. `ConnectionManager` would keep one
+        // that has stalled or leads to a former primary, and it never retries a refused login.
+        if result.is_err() {
             let fresh = ConnectionManager::new_lazy_with_config(shared.client.clone(), config())?;
             *shared.connection.lock() = fresh;
         }
@@ -256,8 +254,9 @@ impl<T: DeserializeOwned> Listener<T> {
                 }
                 Ok(None) => return,
                 Err(_idle) => {
-                    // Only a ping can tell a quiet channel from a dead connection.
-                    let pong = timeout(TIMEOUT, commands.ping::<String>()).await;
+                    // Only a ping can tell a quiet channel from a dead connection. A subscribed
+                    // connection answers with an array, not with the usual string.
+                    let pong = timeout(TIMEOUT, commands.ping::<redis::Value>()).await;
                     if !matches!(pong, Ok(Ok(_))) {
                         return;
                     }

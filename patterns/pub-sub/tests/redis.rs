@@ -7,6 +7,7 @@
 
 use std::future::pending;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::time::Duration;
 use std::{env, process};
 
@@ -15,6 +16,7 @@ use redis::Commands as _;
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Mutex, Notify};
+use tokio::task::yield_now;
 use tokio::time::timeout;
 
 /// Large enough that no subscriber misses a message by being slow.
@@ -183,18 +185,12 @@ async fn a_key_in_an_unknown_format_is_refused_and_left_alone() {
 async fn stalled_connections_are_replaced() {
     let Some(url) = redis_url() else { return };
     let _turn = SERVER.lock().await;
-
-    let server = host_and_port(&url);
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let proxy_url = url.replace(server, &listener.local_addr().unwrap().to_string());
-    let stall = Arc::new(Notify::new());
-    tokio::spawn(run_proxy(listener, server.to_owned(), Arc::clone(&stall)));
-
+    let proxy = Proxy::start(&url).await;
     let name = format!("test:stalled:{}", process::id());
-    let shop = PubSub::open(&proxy_url, &name, CAPACITY).await.unwrap();
+    let shop = PubSub::open(&proxy.url, &name, CAPACITY).await.unwrap();
     let mut subscriber = shop.subscribe("*").unwrap();
 
-    stall.notify_waiters();
+    proxy.stall.notify_waiters();
     let while_stalled = shop.publish("orders", 0).await;
     assert!(while_stalled.is_err());
 
@@ -211,6 +207,57 @@ async fn stalled_connections_are_replaced() {
     assert!(missed > 0);
 }
 
+#[tokio::test]
+async fn an_idle_connection_is_kept() {
+    /// The listener sends a ping after two seconds without a message.
+    const IDLE_TIME: Duration = Duration::from_secs(3);
+
+    let Some(url) = redis_url() else { return };
+    let _turn = SERVER.lock().await;
+    let proxy = Proxy::start(&url).await;
+    let name = format!("test:idle:{}", process::id());
+    let shop = PubSub::<u64>::open(&proxy.url, &name, CAPACITY).await.unwrap();
+    let mut subscriber = shop.subscribe("*").unwrap();
+
+    timeout(IDLE_TIME, subscriber.recv()).await.unwrap_err();
+
+    assert_eq!(proxy.connections.load(SeqCst), 2, "one to publish and one to listen");
+}
+
+#[tokio::test]
+async fn publishing_resumes_after_a_refused_login() {
+    let Some(url) = redis_url() else { return };
+    let _turn = SERVER.lock().await;
+    let user = format!("pub-sub-test-{}", process::id());
+    let mut admin = connect(&url);
+    redis::cmd("ACL")
+        .arg(&["SETUSER", &user, "on", ">secret", "~*", "&*", "+@all"])
+        .exec(&mut admin)
+        .unwrap();
+    let user_url = format!("redis://{user}:secret@{}", host_and_port(&url));
+    let name = format!("test:login:{}", process::id());
+    let shop = PubSub::open(&user_url, &name, CAPACITY).await.unwrap();
+
+    // The first call finds its connection closed, and the second is refused a new one.
+    redis::cmd("ACL").arg(&["SETUSER", &user, "off"]).exec(&mut admin).unwrap();
+    redis::cmd("CLIENT").arg(&["KILL", "USER", &user]).exec(&mut admin).unwrap();
+    let disconnected = shop.publish("orders", 1).await;
+    let refused = shop.publish("orders", 1).await;
+
+    redis::cmd("ACL").arg(&["SETUSER", &user, "on"]).exec(&mut admin).unwrap();
+    let recovery = async {
+        while shop.publish("orders", 1).await.is_err() {
+            yield_now().await;
+        }
+    };
+    let recovered = timeout(TIMEOUT, recovery).await;
+    redis::cmd("ACL").arg(&["DELUSER", &user]).exec(&mut admin).unwrap();
+
+    assert!(disconnected.is_err());
+    assert!(refused.is_err());
+    recovered.expect("the client does not reconnect");
+}
+
 /// Returns the `host:port` part of a URL such as `redis://:password@host:port/database`.
 fn host_and_port(url: &str) -> &str {
     let (_scheme, rest) = url.split_once("://").unwrap();
@@ -218,18 +265,41 @@ fn host_and_port(url: &str) -> &str {
     without_password.split('/').next().unwrap()
 }
 
-/// Forwards connections to `server`. On `stall`, the open ones go silent without being closed.
-async fn run_proxy(listener: TcpListener, server: String, stall: Arc<Notify>) {
-    loop {
-        let (mut client, _) = listener.accept().await.unwrap();
-        let server = server.clone();
-        let stall = Arc::clone(&stall);
-        tokio::spawn(async move {
-            let mut server = TcpStream::connect(server).await.unwrap();
-            tokio::select! {
-                _ = copy_bidirectional(&mut client, &mut server) => {}
-                () = stall.notified() => pending().await,
-            }
+/// Forwards connections to Redis.
+struct Proxy {
+    url: String,
+    /// Makes the open connections go silent without being closed.
+    stall: Notify,
+    /// The number of connections accepted so far.
+    connections: AtomicUsize,
+}
+
+impl Proxy {
+    async fn start(url: &str) -> Arc<Self> {
+        let server = host_and_port(url);
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let proxy = Arc::new(Self {
+            url: url.replace(server, &listener.local_addr().unwrap().to_string()),
+            stall: Notify::new(),
+            connections: AtomicUsize::new(0),
         });
+        tokio::spawn(Arc::clone(&proxy).run(listener, server.to_owned()));
+        proxy
+    }
+
+    async fn run(self: Arc<Self>, listener: TcpListener, server: String) {
+        loop {
+            let (mut client, _) = listener.accept().await.unwrap();
+            self.connections.fetch_add(1, SeqCst);
+            let server = server.clone();
+            let proxy = Arc::clone(&self);
+            tokio::spawn(async move {
+                let mut server = TcpStream::connect(server).await.unwrap();
+                tokio::select! {
+                    _ = copy_bidirectional(&mut client, &mut server) => {}
+                    () = proxy.stall.notified() => pending().await,
+                }
+            });
+        }
     }
 }

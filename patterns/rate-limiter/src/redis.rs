@@ -76,7 +76,7 @@ const TAKE_SCRIPT: &str = "
 /// A token bucket shared by all processes that open it under the same name.
 ///
 /// Clones share one queue of waiters, which is served in order of arrival. There is no order
-/// between separately opened limiters.
+/// between limiters from separate calls to [`open`](Self::open) or [`for_key`](Self::for_key).
 #[derive(Clone, Debug)]
 pub struct RateLimiter {
     server: Arc<Server>,
@@ -152,6 +152,11 @@ impl RateLimiter {
     }
 
     /// Returns a limiter with the same rate and a separate bucket for `key`, such as a user.
+    ///
+    /// Each call creates a new queue of waiters, so fairness holds only among the clones of one
+    /// returned limiter. Two calls with the same key share the bucket, but a newcomer on one
+    /// limiter can take the tokens that a waiter on the other needs, and its `retry_after` ignores
+    /// that waiter. To serve a key's callers in order, keep its limiter and clone it.
     #[must_use]
     pub fn for_key(&self, key: impl fmt::Display) -> Self {
         Self { name: format!("{}:{key}", self.name), queue: Arc::default(), ..self.clone() }
@@ -348,14 +353,13 @@ impl Server {
         }
     }
 
-    /// Records a timeout, and replaces a connection that is open but of no further use.
+    /// Records a timeout, and replaces the connection after any error.
     ///
-    /// One that timed out may hang forever. One that gets `READONLY` leads to a former primary.
+    /// `ConnectionManager` would keep a connection that has stalled or leads to a former primary,
+    /// and it never retries a refused login.
     fn handle_error(&self, error: &RedisError) {
         if error.is_timeout() {
             *self.last_timeout.lock() = Some(Timeout { at: Instant::now(), error: error.clone() });
-        } else if error.code() != Some("READONLY") {
-            return;
         }
 
         let client = self.client.clone();

@@ -16,7 +16,7 @@ use redis::Commands as _;
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
-use tokio::task::JoinSet;
+use tokio::task::{JoinSet, yield_now};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_test::{assert_pending, task::spawn};
 
@@ -285,10 +285,48 @@ async fn calls_fail_quickly_while_redis_hangs_and_succeed_afterwards() {
     timeout(5 * SECOND, recovery).await.expect("the limiter does not reconnect");
 }
 
+#[tokio::test]
+async fn calls_resume_after_a_refused_login() {
+    let Some(url) = redis_url() else { return };
+    let user = format!("rate-limiter-test-{}", process::id());
+    let mut admin = connect(&url);
+    redis::cmd("ACL")
+        .arg(&["SETUSER", &user, "on", ">secret", "~*", "&*", "+@all"])
+        .exec(&mut admin)
+        .unwrap();
+    let user_url = format!("redis://{user}:secret@{}", server_address(&url));
+    let name = unique_name("login");
+    let limiter = RateLimiter::open(&user_url, &name, 100, SECOND, 1).await.unwrap();
+
+    // The first call finds its connection closed, and the second is refused a new one.
+    redis::cmd("ACL").arg(&["SETUSER", &user, "off"]).exec(&mut admin).unwrap();
+    redis::cmd("CLIENT").arg(&["KILL", "USER", &user]).exec(&mut admin).unwrap();
+    let disconnected = limiter.acquire().await;
+    let refused = limiter.acquire().await;
+
+    redis::cmd("ACL").arg(&["SETUSER", &user, "on"]).exec(&mut admin).unwrap();
+    let recovery = async {
+        while limiter.acquire().await.is_err() {
+            yield_now().await;
+        }
+    };
+    let recovered = timeout(10 * SECOND, recovery).await;
+    redis::cmd("ACL").arg(&["DELUSER", &user]).exec(&mut admin).unwrap();
+
+    assert!(disconnected.is_err());
+    assert!(refused.is_err());
+    recovered.expect("the client does not reconnect");
+}
+
+/// Returns the `host:port` of the Redis at `url`.
+fn server_address(url: &str) -> String {
+    let client = redis::Client::open(url).unwrap();
+    client.get_connection_info().addr().to_string()
+}
+
 /// Starts a proxy in front of the Redis at `url`, and returns the proxy's URL.
 async fn start_proxy(url: &str, healthy: watch::Receiver<bool>) -> String {
-    let client = redis::Client::open(url).unwrap();
-    let server = client.get_connection_info().addr().to_string();
+    let server = server_address(url);
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let proxy = listener.local_addr().unwrap().to_string();
 

@@ -22,6 +22,9 @@ use tokio_util::codec::{FramedRead, FramedWrite, LinesCodec};
 /// The limit that stops a peer from filling our memory with one endless line.
 const MAX_LINE_LENGTH: usize = 1 << 20;
 
+/// How deeply a body may be nested. `serde_json` decodes 127 levels, and the message uses one.
+const MAX_DEPTH: usize = 126;
+
 /// The connection is closed, for the given reason.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the connection is closed: {0}")]
@@ -30,7 +33,8 @@ pub struct Closed(pub String);
 /// The reason why a call got no reply.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CallError {
-    /// The handler panicked, or the request or reply was too long. Other calls are not affected.
+    /// The handler panicked, or the request or reply was too long or nested too deeply. Other calls
+    /// are not affected.
     #[error("{0}")]
     Failed(String),
     /// The connection closed before the reply arrived. The server may have handled the request.
@@ -52,6 +56,9 @@ pub(super) struct Reply {
 }
 
 pub(super) fn encode_request(id: u64, body: &Value) -> Result<String, CallError> {
+    if is_deeper_than(body, MAX_DEPTH) {
+        return Err(CallError::Failed("the request is nested more than 126 levels deep".into()));
+    }
     let line = json!({ "id": id, "ask": body }).to_string();
     if line.len() > MAX_LINE_LENGTH {
         return Err(CallError::Failed("the request is longer than 1 MiB".into()));
@@ -60,6 +67,9 @@ pub(super) fn encode_request(id: u64, body: &Value) -> Result<String, CallError>
 }
 
 pub(super) fn encode_reply(id: u64, body: &Value) -> String {
+    if is_deeper_than(body, MAX_DEPTH) {
+        return encode_failure(id, "the reply is nested more than 126 levels deep");
+    }
     let line = json!({ "id": id, "answer": body }).to_string();
     if line.len() > MAX_LINE_LENGTH {
         return encode_failure(id, "the reply is longer than 1 MiB");
@@ -73,6 +83,16 @@ pub(super) fn encode_failure(id: u64, reason: &str) -> String {
 
 pub(super) fn encode_closed(Closed(reason): &Closed) -> String {
     json!({ "error": reason }).to_string()
+}
+
+/// Returns whether `value` has more than `levels` levels of arrays and objects.
+fn is_deeper_than(value: &Value, levels: usize) -> bool {
+    match value {
+        Value::Array(_) | Value::Object(_) if levels == 0 => true,
+        Value::Array(items) => items.iter().any(|item| is_deeper_than(item, levels - 1)),
+        Value::Object(fields) => fields.values().any(|field| is_deeper_than(field, levels - 1)),
+        _ => false,
+    }
 }
 
 /// Reads messages. Its methods are cancel safe, because a partial line stays in its buffer.

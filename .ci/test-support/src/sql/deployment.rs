@@ -60,7 +60,8 @@ impl Deployment {
             Self::Replicated { servers, pooler, failovers } => match fastrand::u8(..5) {
                 0 => {
                     servers.primary.crash_and_restart().await;
-                    // A restart reveals commits that were still waiting for the standby.
+                    // A restart makes commits visible that were still waiting for the standby. Let
+                    // it catch up, so that a following failover does not lose them.
                     servers.wait_for_standby().await;
                 }
                 1 => servers.standby.crash_and_restart().await,

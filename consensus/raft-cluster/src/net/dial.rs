@@ -70,6 +70,7 @@ pub(super) async fn connect(
 ) -> Result<Connection, String> {
     let limit = endpoint.options.timeout;
     let socket = within(limit, "the peer cannot be reached", TcpStream::connect(address)).await?;
+    // Send small messages at once. If this fails, the connection is only slower.
     let _ = socket.set_nodelay(true);
     let mut stream: Box<dyn Stream> = match &endpoint.options.tls {
         None => Box::new(socket),

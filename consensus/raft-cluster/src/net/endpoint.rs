@@ -77,8 +77,8 @@ impl Known {
 pub(super) struct Connection {
     pub(super) peer: NodeId,
     pub(super) stream: Box<dyn Stream>,
-    /// Identifies the peer's process, if it is a `Service`.
-    pub(super) run: Option<u64>,
+    /// The random token that the peer chose when it started, if it is a `Service`.
+    pub(super) run_token: Option<u64>,
 }
 
 impl Endpoint {
@@ -181,11 +181,11 @@ impl Endpoint {
         peer: &Greeting,
         mut stream: Box<dyn Stream>,
     ) -> io::Result<Connection> {
-        let run = match &self.hooks {
+        let run_token = match &self.hooks {
             Some(hooks) => Some(handshake::verify(&hooks.identity, peer, &mut stream).await?.token),
             None => None,
         };
-        Ok(Connection { peer: peer.node, stream, run })
+        Ok(Connection { peer: peer.node, stream, run_token })
     }
 
     /// Writes `outgoing` to a connection and passes incoming frames to `handle`, until it closes.
@@ -195,16 +195,16 @@ impl Endpoint {
         outgoing: mpsc::Receiver<Vec<u8>>,
         handle: impl Fn(Frame) -> io::Result<()>,
     ) -> io::Result<()> {
-        let Connection { peer, stream, run } = connection;
+        let Connection { peer, stream, run_token } = connection;
         let identity = self.hooks.as_ref().map(|hooks| &*hooks.identity);
         let own_progress = || identity.map_or(0, Identity::progress);
         let handle = |frame| match frame {
             Frame::KeepAlive => Ok(()),
             Frame::Progress(progress) => {
-                let (identity, run) = identity
-                    .zip(run)
+                let (identity, run_token) = identity
+                    .zip(run_token)
                     .ok_or_else(|| frame::invalid("only services send progress"))?;
-                identity.note_progress(peer, run, progress);
+                identity.note_progress(peer, run_token, progress);
                 Ok(())
             }
             other => handle(other),

@@ -18,7 +18,8 @@ use crate::identity::{Identity, Mark};
 /// The version of everything that services send each other in addition to Raft's own messages.
 const VERSION: u16 = 1;
 
-/// Returns the peer's current mark, which is on this node's disk by then.
+/// Checks that neither side has lost data. Saves the peer's current mark in this node's identity
+/// file, and returns it.
 pub(super) async fn verify(
     identity: &Arc<Identity>,
     peer: &Greeting,

@@ -1,4 +1,7 @@
-//! Replaces `tls.rs` when the `tls` feature is off. The type has no values.
+//! A placeholder for [`Tls`] in builds without the `tls` feature.
+//!
+//! The enum has no variants, so an `Option<Tls>` is always `None`, and the code that uses it
+//! compiles without `cfg` attributes.
 
 use std::future::Ready;
 use std::io;

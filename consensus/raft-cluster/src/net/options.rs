@@ -1,4 +1,4 @@
-//! A node's name on the network, and its limits.
+//! The network settings of a node: its IDs, its certificate, and its timeouts and limits.
 
 use std::io;
 use std::time::Duration;
@@ -7,6 +7,9 @@ use super::tls::Tls;
 use crate::types::NodeId;
 
 const MAX_INFO_BYTES: usize = 1024;
+
+/// The largest command, batch of entries or piece of a snapshot that the default options can carry.
+pub(crate) const MAX_PAYLOAD_BYTES: usize = 64 << 20;
 
 /// The settings of a [`Wire`](super::Wire). Create them with [`Options::new`], then change fields.
 #[derive(Debug, Clone)]
@@ -24,7 +27,9 @@ pub struct Options {
     /// This node's certificate. Either all nodes of a cluster have one, or none has.
     pub tls: Option<Tls>,
     /// The limit on the bytes of unanswered requests to one peer. A larger request is neither sent
-    /// nor accepted, so all nodes must use the same value.
+    /// nor accepted, so all nodes must use the same value. Keep it about 1 MiB above the
+    /// `uncommitted`, `batch` and `chunk` of the node's [`Config`](crate::Config), because an entry
+    /// that cannot be sent blocks all later ones.
     pub max_pending_bytes: usize,
     /// A connection is closed if it stays silent this long, or has not sent its greeting by then.
     pub timeout: Duration,
@@ -41,8 +46,8 @@ impl Options {
             disk,
             info: String::new(),
             tls: None,
-            // The largest command, and its headers.
-            max_pending_bytes: 65 << 20,
+            // The largest payload, and its headers.
+            max_pending_bytes: MAX_PAYLOAD_BYTES + (1 << 20),
             timeout: Duration::from_secs(5),
             retry: Duration::from_millis(200),
         }

@@ -87,6 +87,7 @@ async fn handle(endpoint: Arc<Endpoint>, socket: TcpStream, evicted: oneshot::Re
 /// Reads the greeting, and answers with this node's own or with the reason for refusing. Returns
 /// `None` if the connection was refused or has failed.
 async fn accept(endpoint: &Endpoint, socket: TcpStream) -> Option<Accepted> {
+    // Send small messages at once. If this fails, the connection is only slower.
     let _ = socket.set_nodelay(true);
     let mut stream: Box<dyn Stream> = match &endpoint.options.tls {
         None => Box::new(socket),
@@ -128,7 +129,7 @@ async fn check_greeting(
         return Err("0 is not a valid node ID".into());
     }
     if !stream.may_be(greeting.node) {
-        return Err("the certificate is that of another node; node 7 has one for node-7".into());
+        return Err("the certificate is that of another node; node N needs one for node-N".into());
     }
     let raft_connection = (greeting.purpose == Purpose::Raft).then_some(keep_open);
     endpoint.admit(&greeting, raft_connection).await?;

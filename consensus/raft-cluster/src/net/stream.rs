@@ -1,4 +1,4 @@
-//! What plain and encrypted connections have in common.
+//! The [`Stream`] trait, which lets the same code use a plain TCP connection or a TLS connection.
 
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;

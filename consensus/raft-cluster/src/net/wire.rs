@@ -87,8 +87,7 @@ impl Wire {
     /// may already have received the other end.
     pub async fn open(&self, peer: NodeId) -> io::Result<Box<dyn Stream>> {
         let address = self.endpoint.address_of(peer);
-        let address =
-            address.ok_or_else(|| io::Error::other("no address of this node is known"))?;
+        let address = address.ok_or_else(|| io::Error::other("the peer's address is not known"))?;
         let connection = dial::connect(&self.endpoint, peer, &address, Purpose::Application).await;
         Ok(connection.map_err(io::Error::other)?.stream)
     }

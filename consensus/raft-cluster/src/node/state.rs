@@ -1,4 +1,5 @@
-//! What a node's lock protects: the rules, and everything that waits for them.
+//! The state behind a node's mutex: the Raft [`Core`], and the proposals, reads and replies that
+//! are waiting for it to make progress.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::mem;
@@ -21,7 +22,7 @@ pub(super) struct State<M: Machine> {
     pub(super) core: Core,
     /// The callers that wait until their entry, or another one at its index, is applied.
     proposals: BTreeMap<(Index, Term), OutcomeSender<M::Answer>>,
-    /// Oldest first, which is the order in which they are confirmed.
+    /// The reads that wait for a majority, oldest first. They are confirmed in that order.
     pub(super) unconfirmed: VecDeque<UnconfirmedRead<M>>,
     pub(super) confirmed: Vec<ConfirmedRead<M>>,
     pub(super) held: Vec<HeldReply>,
@@ -30,13 +31,13 @@ pub(super) struct State<M: Machine> {
     pub(super) snapshot: SnapshotStep,
     /// Commands are being collected for one write. Nothing is sent to the peers until it begins.
     pub(super) is_batching: bool,
-    /// The standing that was last reported.
-    standing: Standing,
+    /// The role, term and leader that were last reported to the observer.
+    role_status: RoleStatus,
 }
 
 /// The machine's answer, which is `None` if the entry was not a command.
 type Outcome<A> = Result<Option<A>, Error>;
-/// Dropping it tells the caller that the outcome is unknown.
+/// Delivers a proposal's outcome. Dropping it tells the caller that the outcome is unknown.
 pub(super) type OutcomeSender<A> = Sender<Outcome<A>>;
 pub(super) type OutcomeReceiver<A> = Receiver<Outcome<A>>;
 
@@ -78,7 +79,7 @@ pub(super) enum SnapshotStep {
 
 /// The part of the state whose changes are logged and reported to the observer.
 #[derive(Clone, Copy, PartialEq)]
-pub(super) struct Standing {
+pub(super) struct RoleStatus {
     pub(super) role: RoleName,
     pub(super) term: Term,
     pub(super) leader: Option<NodeId>,
@@ -89,8 +90,8 @@ pub(super) struct Standing {
 pub(super) struct Effects<M> {
     pub(super) replies: Vec<HeldReply>,
     pub(super) requests: Vec<(NodeId, Context, Request)>,
-    pub(super) new_standing: Option<Standing>,
-    /// These only have to be dropped.
+    pub(super) new_role_status: Option<RoleStatus>,
+    /// Dropping these queries tells their callers that the reads have failed.
     _failed_reads: Vec<Query<M>>,
 }
 
@@ -109,7 +110,7 @@ pub(super) struct MachineJob<M: Machine> {
     pub(super) queries: Vec<Query<M>>,
 }
 
-impl Standing {
+impl RoleStatus {
     fn of(core: &Core) -> Self {
         Self {
             role: core.role(),
@@ -123,7 +124,7 @@ impl Standing {
 impl<M: Machine> State<M> {
     pub(super) fn new(core: Core) -> Self {
         Self {
-            standing: Standing::of(&core),
+            role_status: RoleStatus::of(&core),
             core,
             proposals: BTreeMap::new(),
             unconfirmed: VecDeque::new(),
@@ -147,9 +148,9 @@ impl<M: Machine> State<M> {
         let failed_reads = self.advance_reads();
         let requests = if self.is_batching { Vec::new() } else { self.take_requests(now) };
         let replies = self.held.extract_if(.., |held| self.core.is_saved(held.save)).collect();
-        let previous = mem::replace(&mut self.standing, Standing::of(&self.core));
-        let new_standing = (self.standing != previous).then_some(self.standing);
-        Effects { replies, requests, new_standing, _failed_reads: failed_reads }
+        let previous = mem::replace(&mut self.role_status, RoleStatus::of(&self.core));
+        let new_role_status = (self.role_status != previous).then_some(self.role_status);
+        Effects { replies, requests, new_role_status, _failed_reads: failed_reads }
     }
 
     /// Moves newly confirmed reads to `confirmed`, and returns the reads that have failed.

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use scopeguard::{ScopeGuard, defer, guard};
 
-use super::state::{DiskJob, Effects, MachineJob, Proposal, SnapshotStep, Standing, State};
+use super::state::{DiskJob, Effects, MachineJob, Proposal, RoleStatus, SnapshotStep, State};
 use crate::error::Error;
 use crate::log::Payload;
 use crate::rules::{Committed, Core};
@@ -17,10 +17,10 @@ use crate::snapshot::Snapshot;
 use crate::traits::{Answerer, Disk, Machine, Network};
 use crate::types::{Index, NodeId, Position};
 
-/// How often a thread yields before it blocks. Yielding a few times is cheaper than blocking and
-/// being woken, and is often enough.
+/// How many times a thread yields before it blocks. Yielding a few times is cheaper than blocking
+/// and being woken, and is often enough.
 pub(super) const YIELDS_BEFORE_BLOCKING: u32 = 10;
-/// How often the disk's thread yields without seeing a new command before it writes a batch.
+/// How many times the disk's thread yields without seeing a new command before it writes a batch.
 const MAX_IDLE_YIELDS: u32 = 5;
 
 /// What a node's handle and its threads share.
@@ -86,7 +86,8 @@ impl<M: Machine> Shared<M> {
         Some(result)
     }
 
-    /// Must be called without the lock.
+    /// Sends the replies and requests, and reports a change of role. Must be called without the
+    /// lock, because the network and the observer may call back into the node.
     fn carry_out(self: &Arc<Self>, effects: Effects<M>) {
         for held in effects.replies {
             held.answer.answer(held.reply);
@@ -103,7 +104,7 @@ impl<M: Machine> Shared<M> {
             };
             self.network.ask(peer, request, Answerer::new(on_reply));
         }
-        if let Some(Standing { role, term, leader, .. }) = effects.new_standing {
+        if let Some(RoleStatus { role, term, leader, .. }) = effects.new_role_status {
             tracing::info!(node = self.id, ?role, term, leader, "the role or leader changed");
             self.notify_observer();
         }
@@ -115,6 +116,7 @@ impl<M: Machine> Shared<M> {
         }
     }
 
+    /// Stops the node: fails all waiting callers, and wakes the threads so that they exit.
     pub(super) fn close(&self) {
         let state = self.state.lock().take();
         // Dropped without the lock, because the callbacks in it may call the node.
@@ -220,6 +222,7 @@ impl<M: Machine> Shared<M> {
         }
     }
 
+    /// Writes the job's save, and then the next piece of its snapshot.
     fn write(self: &Arc<Self>, disk: &mut impl Disk, job: DiskJob) -> io::Result<()> {
         // An empty event sends the new entries first, so that all disks write at the same time.
         self.with(|_, _| {});

@@ -26,7 +26,8 @@ pub(super) enum Command<'a> {
 }
 
 impl<'a> Command<'a> {
-    /// The layout is the ID, an optional edit, and then the user's command if there is no edit.
+    /// Serializes the command as the ID, an optional edit, and then the user's bytes if there is no
+    /// edit.
     pub(super) fn encode(&self, id: RequestId) -> Vec<u8> {
         let (edit, body) = match self {
             Self::User(body) => (None, *body),
@@ -44,8 +45,8 @@ impl<'a> Command<'a> {
     }
 }
 
-/// Appends the directory to the machine's snapshot, which avoids copying that. `None` stands for
-/// the machine's initial state.
+/// Combines the machine's snapshot and the directory into one snapshot. The directory goes at the
+/// end, so that the machine's bytes need not be moved. `None` stands for its initial state.
 pub(super) fn encode_snapshot(directory: &Directory, machine: Option<Vec<u8>>) -> Vec<u8> {
     let trailer = serialize(&(directory, machine.is_some()));
     let mut bytes = machine.unwrap_or_default();
@@ -55,6 +56,7 @@ pub(super) fn encode_snapshot(directory: &Directory, machine: Option<Vec<u8>>) -
     bytes
 }
 
+/// Splits a snapshot into the directory and the machine's bytes, if it has any.
 pub(super) fn decode_snapshot(bytes: &[u8]) -> (Directory, Option<&[u8]>) {
     let (rest, length) = bytes.split_last_chunk().expect(OWN_DATA);
     let (machine, trailer) = rest.split_at(rest.len() - u32::from_le_bytes(*length) as usize);

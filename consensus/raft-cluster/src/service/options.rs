@@ -12,7 +12,7 @@ use super::directory::is_valid_member;
 use super::error::StartError;
 use crate::config::{Config, ConfigError};
 use crate::identity::random_id;
-use crate::net::Tls;
+use crate::net::{MAX_PAYLOAD_BYTES, Tls};
 use crate::types::{Index, NodeId};
 
 /// The settings of one node. Create them with [`Options::new`], then change fields.
@@ -27,7 +27,8 @@ pub struct Options {
     /// A [snapshot](crate::Machine::snapshot) to found the cluster with, such as a backup. All
     /// founders need the same one, and an empty folder.
     pub initial_snapshot: Option<Vec<u8>>,
-    /// Raft's timeouts and limits. The election timeout defaults to 500 ms here.
+    /// Raft's timeouts and limits. The election timeout defaults to 500 ms here. `uncommitted`,
+    /// `batch` and `chunk` can be at most 64 MiB, which is what the network carries in one message.
     pub raft: Config,
     /// How long a request may wait in total, including retries. The default is 5 seconds.
     pub request_timeout: Duration,
@@ -94,6 +95,16 @@ impl Options {
 
     pub(super) fn check(&self) -> Result<(), StartError> {
         self.raft.check()?;
+        let Config { uncommitted, batch, chunk, .. } = self.raft;
+        for (name, bytes) in [("uncommitted", uncommitted), ("batch", batch), ("chunk", chunk)] {
+            if bytes > MAX_PAYLOAD_BYTES {
+                return Err(StartError::Options(format!(
+                    "`raft.{name}` is {bytes} bytes, which is more than the network can carry in \
+                     one message; set it to at most {} MiB",
+                    MAX_PAYLOAD_BYTES >> 20
+                )));
+            }
+        }
         for (id, address) in &self.founders {
             if !is_valid_member(*id, address) {
                 return Err(StartError::Options(format!(

@@ -41,6 +41,8 @@ impl<A> Outputs<A> {
 }
 
 impl<M: Machine> Replica<M> {
+    /// Applies a command to the user's machine.
+    ///
     /// A panic may leave the machine half updated, and may not happen on other nodes. Continuing
     /// could make the replicas diverge, so the panic is recorded and then stops the node.
     fn apply_user_command(&mut self, index: Index, command: &[u8]) -> M::Answer {

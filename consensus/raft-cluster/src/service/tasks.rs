@@ -85,7 +85,8 @@ async fn answer_calls<M: Machine>(
     }
 }
 
-/// A restarted node has its log, but does not know how much of it is committed.
+/// Repeats a read barrier until one succeeds, which marks the node as caught up. A restarted node
+/// has its log, but must learn from the leader how much of it is committed.
 async fn catch_up<M: Machine>(router: &Router<M>) {
     while router.read_barrier().await.is_err() {}
     tracing::info!(node = router.id, "caught up with the leader");
@@ -136,7 +137,8 @@ async fn change_membership<M: Machine>(router: &Router<M>) {
     }
 }
 
-/// Raft accepts one change at a time. The steps that it rejects are tried again on the next tick.
+/// Proposes the next step for each member whose role in Raft differs from its listing. Raft accepts
+/// one change at a time, so errors are ignored, and those steps are tried again on the next tick.
 fn take_membership_steps<M: Machine>(router: &Router<M>, status: &Status, directory: &Directory) {
     for (&id, listing) in &directory.members {
         if listing.is_leaving && is_gone(router, status, id) {

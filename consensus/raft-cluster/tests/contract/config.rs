@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use raft_cluster::rules::Core;
-use raft_cluster::{Config, ConfigError, NodeId, Stored};
+use raft_cluster::service::{Options, Service, StartError};
+use raft_cluster::{Config, ConfigError, Index, Machine, NodeId, Stored};
+use tempfile::TempDir;
 
 use crate::test_node::ms;
 
@@ -64,4 +66,45 @@ fn invalid_timeouts_are_rejected() {
 fn a_message_size_of_zero_is_rejected() {
     assert_eq!(start(|config| config.batch = 0).unwrap_err(), ConfigError::ZeroLimit);
     assert_eq!(start(|config| config.chunk = 0).unwrap_err(), ConfigError::ZeroLimit);
+}
+
+struct Stateless;
+
+impl Machine for Stateless {
+    type Answer = ();
+
+    fn apply(&mut self, _: Index, _: &[u8]) {}
+
+    fn snapshot(&self) -> Vec<u8> {
+        Vec::new()
+    }
+
+    fn restore(&mut self, _: &[u8]) {}
+}
+
+fn start_service(configure: impl FnOnce(&mut Config)) -> Result<(), StartError> {
+    let directory = TempDir::new().unwrap();
+    let mut options = Options::new(1, directory.path(), "127.0.0.1:0".parse().unwrap());
+    configure(&mut options.raft);
+    Service::start(options, Stateless).map(drop)
+}
+
+/// An entry that the network cannot carry would block all later ones.
+#[test]
+fn a_service_rejects_limits_that_its_network_cannot_carry() {
+    const LIMIT: usize = 64 << 20;
+    for (name, result) in [
+        ("uncommitted", start_service(|config| config.uncommitted = LIMIT + 1)),
+        ("batch", start_service(|config| config.batch = LIMIT + 1)),
+        ("chunk", start_service(|config| config.chunk = LIMIT + 1)),
+    ] {
+        let error = result.unwrap_err().to_string();
+        assert!(error.contains(name) && error.contains("at most 64 MiB"), "{error}");
+    }
+    let at_the_limit = start_service(|config| {
+        config.uncommitted = LIMIT;
+        config.batch = LIMIT;
+        config.chunk = LIMIT;
+    });
+    at_the_limit.unwrap();
 }

@@ -229,6 +229,21 @@ fn a_wrongly_forced_outcome_is_reported_until_it_is_corrected<S: Server>(bank: &
     assert_eq!(participant.in_doubt().unwrap(), []);
 }
 
+fn a_forced_outcome_that_never_took_effect_is_forgotten<S: Server>(bank: &Bank<S>) {
+    let participant = bank.participant();
+    for (number, forced) in [(1, Outcome::Committed), (2, Outcome::Aborted)] {
+        let tx = tx(number);
+        participant.prepare(tx, &add(-30)).unwrap();
+        // `force_outcome` leaves this row if it loses its connection before it ends the transaction.
+        let insert = format!("INSERT INTO two_phase_commit VALUES ('{tx}', '{forced}')");
+        S::connect(&bank.url).run(&insert).unwrap();
+
+        participant.decide(tx, Outcome::Committed).unwrap();
+        assert_eq!(participant.in_doubt().unwrap(), [], "{forced}");
+    }
+    assert_eq!(bank.balance(), 40);
+}
+
 fn two_databases_on_one_server_are_separate_participants<S: Server>(bank: &Bank<S>) {
     let other_bank = Bank::<S>::create().unwrap();
     let first = bank.participant();
@@ -278,6 +293,7 @@ test_on_both_servers! {
     a_failed_prepare_leaves_nothing_behind
     session_settings_do_not_leak_into_the_next_operation
     a_wrongly_forced_outcome_is_reported_until_it_is_corrected
+    a_forced_outcome_that_never_took_effect_is_forgotten
     two_databases_on_one_server_are_separate_participants
     a_table_in_an_unknown_format_is_refused
 }

@@ -135,6 +135,32 @@ fn a_snapshot_replaces_the_earlier_records_on_disk() {
     assert_eq!(recovered, records[1..]);
 }
 
+/// The log deletes only whole files, so some withdrawals from before the snapshot outlive the
+/// deposit that paid for them. Replaying them on the initial balance would fail.
+#[test]
+fn recovery_ignores_the_records_that_are_left_from_before_a_snapshot() {
+    let directory = tempfile::tempdir().unwrap();
+    let bank = open_bank(DiskLog::open(&directory).unwrap());
+    bank.prepare(tx(0), "-30").unwrap();
+    bank.prepare(tx(1), "1000000").unwrap();
+    bank.decide(tx(1), Outcome::Committed).unwrap();
+
+    for number in 2..5_002 {
+        bank.prepare(tx(number), "-200").unwrap();
+        bank.decide(tx(number), Outcome::Committed).unwrap();
+        if number % 100 == 0 {
+            bank.sync().unwrap();
+        }
+    }
+    bank.sync().unwrap();
+    drop(bank);
+
+    let bank = open_bank(DiskLog::open(&directory).unwrap());
+    assert_eq!(bank.in_doubt().unwrap(), [tx(0)]);
+    assert_eq!(bank.read(|account| account.balance), 100);
+    assert_eq!(bank.read(|account| account.reserved), 30);
+}
+
 /// A log in which forcing a commit record blocks until a second thread does the same.
 #[derive(Debug, Default)]
 struct RendezvousLog {

@@ -137,7 +137,8 @@ impl Checker {
     pub(crate) fn reset(&self, exercise: &Exercise) -> io::Result<String> {
         let mut message =
             format!("{} is the broken program again.\n", display_path(&exercise.path()));
-        if exercise.read().is_ok_and(|source| source != exercise.original) {
+        // Bytes are compared, so that a file that is not valid UTF-8 is saved too.
+        if fs::read(exercise.path()).is_ok_and(|bytes| bytes != exercise.original.as_bytes()) {
             let backup = self.cache.join("before-reset").join(exercise.file_name());
             fs::copy(exercise.path(), &backup)?;
             message += &format!("Your version is in {}.\n", display_path(&backup));

@@ -1,7 +1,7 @@
 //! Runs a program that may never end, and may print without end.
 //!
-//! A background thread reads the program's output and keeps only its tail. The caller waits for that
-//! thread in short intervals, and kills the program after a timeout or a cancellation.
+//! A background thread reads the program's output and keeps only its tail. The caller waits for
+//! that thread in short intervals, and kills the program after a timeout or a cancellation.
 
 use std::io::{self, Read};
 use std::process::{Command, ExitStatus, Stdio};
@@ -16,6 +16,9 @@ const TAIL_BYTES: usize = 64 * 1024;
 
 /// How often the deadline and the cancellation are checked.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// How long to wait for the output of a killed program, whose children may keep the pipe open.
+const OUTPUT_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Stops a check whose result is no longer wanted.
 #[derive(Clone, Debug, Default)]
@@ -47,8 +50,10 @@ pub(crate) fn run(mut command: Command, timeout: Duration, cancel: &Cancel) -> i
     let mut child = command.spawn().map_err(|error| {
         io::Error::other(format!("cannot start {}: {error}", command.get_program().display()))
     })?;
-    drop(command); // It holds the pipe open.
-    let _stdin = child.stdin.take(); // A judge exits when this is closed.
+    // `command` still owns write ends of the pipe, which would keep the reader from seeing its end.
+    drop(command);
+    // Keep stdin open until this function returns, because a judge exits when it is closed.
+    let _stdin = child.stdin.take();
 
     let (sender, receiver) = mpsc::sync_channel(1);
     thread::spawn(move || sender.send(read_tail(reader)));
@@ -62,7 +67,8 @@ pub(crate) fn run(mut command: Command, timeout: Duration, cancel: &Cancel) -> i
     }
     child.kill()?;
     child.wait()?;
-    Ok(Ended { status: None, output: String::new() })
+    let output = receiver.recv_timeout(OUTPUT_TIMEOUT).unwrap_or_default();
+    Ok(Ended { status: None, output })
 }
 
 /// Reads to the end, and returns at most twice [`TAIL_BYTES`] of the latest output.

@@ -1,7 +1,7 @@
-//! Serves the page on loopback.
+//! A local HTTP server for the web page that shows the current exercise and its verdict.
 //!
-//! A request can choose which exercise is open, and nothing else. It carries no code, and no request
-//! changes a file of the reader. Requests that come from other sites are refused.
+//! A request can choose which exercise is open, and nothing else. It carries no code, and no
+//! request changes a file of the reader. Requests that come from other sites are refused.
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{Ipv4Addr, TcpListener, TcpStream};

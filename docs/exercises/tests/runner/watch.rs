@@ -64,6 +64,14 @@ fn only_the_content_of_a_file_says_whether_it_is_solved() {
 }
 
 #[test]
+fn reset_saves_a_file_that_is_not_valid_utf8() {
+    let sandbox = Sandbox::new(&[COUNTER]);
+    fs::write(sandbox.path(COUNTER), b"// caf\xe9").unwrap();
+    let reset = sandbox.run(&["reset", "1"]);
+    assert!(reset.text.contains("Your version is in"), "{reset:?}");
+}
+
+#[test]
 fn a_save_replaces_a_check_that_never_ends() {
     let sandbox = Sandbox::new(&[COUNTER]);
     let runner = Runner::start(&sandbox);
@@ -81,6 +89,7 @@ fn an_endless_loop_is_stopped_even_if_it_prints() {
     sandbox.save(COUNTER, &counter_with(r#"loop { println!("again"); }"#));
     let outcome = Outcome::of(sandbox.command(&["check", "1"]).env("EXERCISES_TIMEOUT", "1"));
     assert!(outcome.status == Some(1) && outcome.text.contains("stopped after 1 s"), "{outcome:?}");
+    assert!(outcome.text.contains("It printed:"), "{outcome:?}");
 }
 
 #[test]

@@ -30,7 +30,8 @@ impl Event {
         }
     }
 
-    /// `Down` and `Up` must not be swapped, nor wait behind thousands of failures.
+    /// Returns the alert's ordering key. `Down` and `Up` share one, so that they arrive in order.
+    /// `Failed` has none, so that thousands of those alerts cannot hold up the other two.
     fn ordering_key(self) -> Option<String> {
         match self {
             Self::Failed => None,
@@ -84,14 +85,16 @@ pub(crate) async fn watch_receiver(courier: Arc<Courier>, name: String) {
     }
 }
 
-/// Reports that a receiver is down if it was up `before`. Otherwise reports that it has recovered,
-/// and resends the deliveries that are waiting for a retry.
-async fn report_change(courier: &Courier, name: &str, before: Health, key: &str) -> Result<()> {
-    if before == Health::Up {
+/// Reports that a receiver has gone down or has recovered.
+///
+/// `worst` is `Up` if the receiver has just gone down. Otherwise it is the worst health during the
+/// outage that has just ended, and the deliveries that are waiting for a retry are resent.
+async fn report_change(courier: &Courier, name: &str, worst: Health, key: &str) -> Result<()> {
+    if worst == Health::Up {
         return announce(courier, name, Event::Down, key).await;
     }
     announce(courier, name, Event::Up, key).await?;
-    resend_after_outage(courier, name, before).await
+    resend_after_outage(courier, name, worst).await
 }
 
 /// Sends and logs an alert about a receiver's health.

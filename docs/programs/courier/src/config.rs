@@ -142,7 +142,10 @@ impl KafkaConfig {
             !self.brokers().is_empty() && !self.brokers().contains(['@', '/', '?']),
             "`kafka` needs a URL such as kafka://one:9092,two:9092; TLS and SASL are not supported"
         );
-        ensure!(!self.topic.is_empty() && !self.group.is_empty(), "`kafka` has an empty name");
+        ensure!(
+            !self.topic.is_empty() && !self.group.is_empty(),
+            "`kafka` needs a `topic` and a `group` that are not empty"
+        );
         if cfg!(not(feature = "kafka")) {
             anyhow::bail!("this courier was built without Kafka: build it with `--features kafka`");
         }
@@ -151,6 +154,8 @@ impl KafkaConfig {
 }
 
 impl ReceiverConfig {
+    /// Returns whether messages with this topic go to this receiver.
+    ///
     /// A receiver without a list of topics wants all of them, except for the alerts.
     pub(crate) fn wants(&self, topic: &str) -> bool {
         if self.topics.is_empty() {

@@ -19,6 +19,8 @@ const INSERT_MESSAGES: BatchInsert = batch_insert!(
         item.value ->> 'body'"
 );
 
+/// Records each idempotency key that is not in use yet.
+///
 /// Without `WHERE true`, SQLite would parse the `ON` as part of a join.
 const INSERT_KEYS: &str = "
     INSERT INTO courier_keys (key_hash, message_id, used_at)
@@ -97,9 +99,9 @@ async fn read_winners(
     let hashes: Vec<&str> = claims.iter().map(|claim| claim.key_hash.as_str()).collect();
     let json_array = json!(hashes).to_string();
     // The store replaces `{elements}` with a table of the elements of the JSON array.
-    let source = "courier_keys WHERE key_hash IN (SELECT value FROM {elements})";
+    let clauses = "WHERE key_hash IN (SELECT value FROM {elements})";
     let rows: Vec<(String, String)> =
-        courier.store.read("key_hash, message_id", source, &[&json_array]).await?;
+        courier.store.read("key_hash, message_id", "courier_keys", clauses, &[&json_array]).await?;
     Ok(rows.into_iter().collect())
 }
 

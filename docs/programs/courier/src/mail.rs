@@ -24,11 +24,7 @@ struct Email {
     html: Option<String>,
 }
 
-pub(crate) async fn send(relay: &Relay, id: &str, body: &str) -> Attempt {
-    let email = match compose(id, body) {
-        Ok(email) => email,
-        Err(error) => return Attempt::new(Outcome::Rejected, format!("invalid email: {error}")),
-    };
+pub(crate) async fn send(relay: &Relay, email: Message) -> Attempt {
     match relay.send(email).await {
         Ok(response) => Attempt::new(Outcome::Delivered, response.message().collect()),
         Err(error) => Attempt::from_error(classify(&error), &error),
@@ -47,7 +43,8 @@ fn classify(error: &smtp::Error) -> Outcome {
     }
 }
 
-fn compose(id: &str, body: &str) -> anyhow::Result<Message> {
+/// Builds an email from the JSON body of a message.
+pub(crate) fn compose(id: &str, body: &str) -> anyhow::Result<Message> {
     let Email { from, to, subject, text, html } = serde_json::from_str(body)?;
     // The ID is the same in every attempt, so that mail programs can recognize a duplicate.
     let builder = Message::builder()

@@ -41,7 +41,7 @@ async fn main() {
     live_page::program(env!("CARGO_PKG_NAME"), include_str!("../help.txt"), run).await;
 }
 
-/// Returns the names of the tasks that did not stop in time.
+/// Runs the program until shutdown, and returns the names of the tasks that did not stop in time.
 async fn run(file: Option<PathBuf>) -> anyhow::Result<Vec<String>> {
     // Without a configuration file, the program runs a demo whose store is in a temporary folder.
     let mut demo_folder = None;
@@ -75,7 +75,8 @@ async fn run(file: Option<PathBuf>) -> anyhow::Result<Vec<String>> {
 
     let got_signal = courier.shutdown.run(signal()).await.is_some();
     let unfinished = courier.shutdown.finish(GRACE_PERIOD).await;
-    // The queue handles calls in order, so this waits until it has taken back the unfinished jobs.
+    // Wait until the queue has taken back the unfinished jobs. It handles calls in order, so any
+    // call will do for that, and the dead letters themselves are not needed.
     let _ = timeout(Duration::from_secs(1), courier.store.queue.dead_letters()).await;
     anyhow::ensure!(got_signal, "stopped, because a task kept failing");
     Ok(unfinished)

@@ -1,7 +1,7 @@
 //! A receiver, and everything that limits the requests to it.
 //!
-//! A request needs a permit of the semaphore, waits for the end of any `Retry-After` and for the rate
-//! limiter, and then goes through the circuit breaker.
+//! A request needs a permit of the semaphore, waits for the rate limiter and for the end of any
+//! `Retry-After`, and then goes through the circuit breaker.
 
 use std::error::Error;
 use std::time::Duration;
@@ -94,7 +94,7 @@ impl Receiver {
             .map(|limit| RateLimiter::new(limit, Duration::from_secs(1), limit.div_ceil(100)));
         let breaker = CircuitBreaker::new(Policy {
             failure_threshold: FAILURE_THRESHOLD,
-            // `request` has its own timeout, which turns a hang into an attempt for the page.
+            // `with_timeout` is used instead, because it turns a hang into an attempt for the page.
             call_timeout: Duration::MAX,
             cooldown: Duration::from_secs_f64(config.cooldown),
         });
@@ -119,26 +119,27 @@ impl Receiver {
         }
     }
 
-    /// Returns a channel that changes after every attempt.
+    /// Returns a channel that changes after every request.
     pub(crate) fn subscribe(&self) -> watch::Receiver<u32> {
         self.consecutive_failures.subscribe()
     }
 
-    /// Waits until the concurrency limit, `Retry-After` and the rate limit allow a request.
+    /// Waits until the concurrency limit, the rate limit and `Retry-After` allow a request.
     #[expect(clippy::disallowed_methods, reason = "the receiver asked for this pause")]
     pub(crate) async fn wait_for_turn(&self) -> Permit {
         let permit = self.permits.acquire().await;
         loop {
+            if let Some(limiter) = &self.limiter {
+                limiter.acquire().await;
+            }
+            // This is checked last, because a pause may begin during any of the waits. After a
+            // pause, the requests go through the limiter again, or they would all start at once.
             let paused_until = *self.paused_until.lock();
             if paused_until <= Instant::now() {
-                break;
+                return permit;
             }
             sleep_until(paused_until).await;
         }
-        if let Some(limiter) = &self.limiter {
-            limiter.acquire().await;
-        }
-        permit
     }
 
     /// Waits until the circuit closes, or until it may be time for another probe.
@@ -152,8 +153,24 @@ impl Receiver {
 
     /// Sends a message, unless the circuit is open.
     pub(crate) async fn send(&self, _turn: Permit, id: &str, body: &str) -> Option<Attempt> {
+        match &self.transport {
+            Transport::Webhook(client) => {
+                self.call(webhook::send(client, &self.config, id, body)).await
+            }
+            Transport::Mail(relay) => match mail::compose(id, body) {
+                Ok(email) => self.call(mail::send(relay, email)).await,
+                // The relay was not contacted, so this must not affect its health.
+                Err(error) => {
+                    Some(Attempt::new(Outcome::Rejected, format!("invalid email: {error}")))
+                }
+            },
+        }
+    }
+
+    /// Makes a request unless the circuit is open, and updates the receiver's health.
+    async fn call(&self, request: impl Future<Output = Attempt>) -> Option<Attempt> {
         let is_unreachable = |attempt: &Attempt| matches!(attempt.outcome, Outcome::Unreachable(_));
-        let attempt = self.breaker.call(self.request(id, body), is_unreachable).await.ok()?;
+        let attempt = self.breaker.call(with_timeout(request), is_unreachable).await.ok()?;
 
         if let Outcome::Unreachable(pause) = attempt.outcome {
             // Requests overlap, so a late failure must not shorten another one's `Retry-After`.
@@ -166,27 +183,23 @@ impl Receiver {
         });
         Some(attempt)
     }
-
-    async fn request(&self, id: &str, body: &str) -> Attempt {
-        let start = Instant::now();
-        let request = async {
-            match &self.transport {
-                Transport::Webhook(client) => webhook::send(client, &self.config, id, body).await,
-                Transport::Mail(relay) => mail::send(relay, id, body).await,
-            }
-        };
-        let attempt = timeout(REQUEST_TIMEOUT, request).await.unwrap_or_else(|_| {
-            let response = format!("no response within {REQUEST_TIMEOUT:?}");
-            Attempt::new(Outcome::Unreachable(Duration::ZERO), response)
-        });
-        Attempt { duration: start.elapsed(), ..attempt }
-    }
 }
 
-/// Tests of overlapping probes, which are the requests that an open circuit lets through. They
-/// overlap if the cooldown is shorter than the request timeout.
+/// Runs a request with a timeout, and measures how long it takes.
+async fn with_timeout(request: impl Future<Output = Attempt>) -> Attempt {
+    let start = Instant::now();
+    let attempt = timeout(REQUEST_TIMEOUT, request).await.unwrap_or_else(|_| {
+        let response = format!("no response within {REQUEST_TIMEOUT:?}");
+        Attempt::new(Outcome::Unreachable(Duration::ZERO), response)
+    });
+    Attempt { duration: start.elapsed(), ..attempt }
+}
+
+/// Tests of `Retry-After` and of probes, which are the requests that an open circuit lets through.
+/// Probes overlap if the cooldown is shorter than the request timeout.
 #[cfg(test)]
 mod tests {
+    use std::pin::pin;
     use std::sync::Arc;
 
     use axum::Router;
@@ -207,7 +220,7 @@ mod tests {
     /// A request that has reached the server, and hangs until it is answered.
     struct Request {
         reply: oneshot::Sender<Response>,
-        delivery: JoinHandle<()>,
+        delivery: JoinHandle<Attempt>,
     }
 
     impl DeadReceiver {
@@ -222,9 +235,7 @@ mod tests {
             let address = listener.local_addr().unwrap();
             tokio::spawn(async { axum::serve(listener, app).await });
 
-            let config = format!("name = 'shop'\nurl = 'http://{address}'\ncooldown = 0.01");
-            let client = Client::builder().no_proxy().build().unwrap();
-            let receiver = Receiver::new(toml::from_str(&config).unwrap(), client).unwrap();
+            let receiver = new_receiver(&format!("url = 'http://{address}'\ncooldown = 0.01"));
             let mut dead = Self { receiver: Arc::new(receiver), requests };
             for _ in 0..FAILURE_THRESHOLD {
                 dead.request().await.answer(StatusCode::BAD_GATEWAY).await;
@@ -236,16 +247,7 @@ mod tests {
         /// Tries to deliver a message until the breaker lets it through.
         async fn request(&mut self) -> Request {
             let receiver = Arc::clone(&self.receiver);
-            let delivery = tokio::spawn(async move {
-                loop {
-                    let turn = receiver.wait_for_turn().await;
-                    let attempt = receiver.send(turn, "id", "1").await;
-                    if attempt.is_some() {
-                        return;
-                    }
-                    receiver.wait_for_circuit().await;
-                }
-            });
+            let delivery = tokio::spawn(async move { attempt(&receiver, "1").await });
             let reply = timeout(REQUEST_TIMEOUT, self.requests.recv()).await;
             Request { reply: reply.expect("no request arrived").unwrap(), delivery }
         }
@@ -255,6 +257,22 @@ mod tests {
         async fn answer(self, response: impl IntoResponse) {
             self.reply.send(response.into_response()).unwrap();
             self.delivery.await.unwrap();
+        }
+    }
+
+    fn new_receiver(settings: &str) -> Receiver {
+        let config = toml::from_str(&format!("name = 'shop'\n{settings}")).unwrap();
+        Receiver::new(config, Client::builder().no_proxy().build().unwrap()).unwrap()
+    }
+
+    /// Makes one attempt, as soon as the receiver allows it.
+    async fn attempt(receiver: &Receiver, body: &str) -> Attempt {
+        loop {
+            let turn = receiver.wait_for_turn().await;
+            if let Some(attempt) = receiver.send(turn, "id", body).await {
+                return attempt;
+            }
+            receiver.wait_for_circuit().await;
         }
     }
 
@@ -284,5 +302,34 @@ mod tests {
         assert!(within_the_hour.is_err());
         let after_the_hour = timeout(Duration::from_mins(3), dead.receiver.wait_for_turn()).await;
         assert!(after_the_hour.is_ok());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn retry_after_applies_to_a_request_that_waits_for_the_rate_limiter() {
+        let receiver = new_receiver("url = 'http://shop.example.org'\nlimit = 1");
+        let _first = receiver.wait_for_turn().await;
+        let mut second = pin!(receiver.wait_for_turn());
+        assert!(timeout(Duration::from_millis(100), &mut second).await.is_err());
+
+        *receiver.paused_until.lock() = Instant::now() + Duration::from_hours(1);
+
+        assert!(timeout(Duration::from_mins(58), &mut second).await.is_err());
+        assert!(timeout(Duration::from_mins(3), &mut second).await.is_ok());
+    }
+
+    #[tokio::test]
+    async fn an_invalid_email_does_not_close_the_circuit_of_a_dead_relay() {
+        // Nothing listens on port 1.
+        let receiver = new_receiver("url = 'smtp://127.0.0.1:1'\ncooldown = 0.01");
+        let email =
+            r#"{"from": "a@example.org", "to": "b@example.org", "subject": "", "text": ""}"#;
+        for _ in 0..FAILURE_THRESHOLD {
+            attempt(&receiver, email).await;
+        }
+        assert_eq!(receiver.health(), Health::Unreachable);
+
+        let invalid = attempt(&receiver, "{}").await;
+        assert!(invalid.outcome == Outcome::Rejected, "{}", invalid.response);
+        assert_eq!(receiver.health(), Health::Unreachable);
     }
 }

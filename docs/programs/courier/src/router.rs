@@ -38,7 +38,7 @@ const DELETE_ROWS: &str = "
 struct Candidate {
     number: i64,
     topic: Bytes,
-    bytes: usize,
+    body_bytes: usize,
     /// The number of the oldest row with the same ordering key.
     first_with_key: Option<i64>,
 }
@@ -96,8 +96,8 @@ async fn route_next(courier: &Courier, last_topic: &mut String) -> anyhow::Resul
 
 /// Routes a batch of rows whose topics sort after `last_topic`, and advances `last_topic`.
 async fn route_next_topics(courier: &Courier, last_topic: &mut String) -> anyhow::Result<()> {
-    let clause = "WHERE topic > $1 ORDER BY topic, number";
-    let mut next = candidates(courier, clause, &[last_topic.as_str()]).await?;
+    let clauses = "WHERE topic > $1 ORDER BY topic, number";
+    let mut next = candidates(courier, clauses, &[last_topic.as_str()]).await?;
     next.truncate(first_batch(&next).len());
     *last_topic = match next.last() {
         Some(row) => row.topic.to_text(),
@@ -110,10 +110,10 @@ async fn route_next_topics(courier: &Courier, last_topic: &mut String) -> anyhow
     route(courier, &next).await
 }
 
-/// Lists up to one batch of rows, which the SQL `clause` selects and orders.
+/// Lists up to one batch of rows, which the SQL `clauses` select and order.
 async fn candidates(
     courier: &Courier,
-    clause: &str,
+    clauses: &str,
     parameters: &[&str],
 ) -> anyhow::Result<Vec<Candidate>> {
     let topic = courier.store.bytes("topic", MAX_NAME_BYTES);
@@ -121,15 +121,15 @@ async fn candidates(
         "number, {topic}, octet_length(body),
         (SELECT min(number) FROM courier_outbox WHERE ordering_key = candidate.ordering_key)"
     );
-    let source = format!("courier_outbox AS candidate {clause} LIMIT {BATCH_ROWS}");
-    courier.store.read(&columns, &source, parameters).await
+    let clauses = format!("{clauses} LIMIT {BATCH_ROWS}");
+    courier.store.read(&columns, "courier_outbox AS candidate", &clauses, parameters).await
 }
 
 /// Returns as many rows as fit into a batch, but at least one.
 fn first_batch(rows: &[Candidate]) -> &[Candidate] {
     let mut bytes = 0;
     for (index, row) in rows.iter().enumerate() {
-        bytes += row.bytes;
+        bytes += row.body_bytes;
         if bytes >= MAX_BATCH_BYTES {
             return &rows[..=index];
         }
@@ -159,10 +159,10 @@ async fn read_rows(courier: &Courier, candidates: &[Candidate]) -> anyhow::Resul
     let names = names.map(|name| store.bytes(name, MAX_NAME_BYTES + 1)).join(", ");
     let columns = format!("number, {names}, {}", store.bytes("body", MAX_BODY_BYTES + 1));
     // The store replaces `{elements}` with a table of the elements of the JSON array.
-    let source = "courier_outbox WHERE number IN (SELECT CAST(value AS BIGINT) FROM {elements})
-        ORDER BY number";
+    let clauses = "WHERE number IN (SELECT CAST(value AS BIGINT) FROM {elements}) ORDER BY number";
     let numbers: Vec<i64> = candidates.iter().map(|row| row.number).collect();
-    let rows: Vec<RawRow> = store.read(&columns, source, &[&json!(numbers).to_string()]).await?;
+    let rows: Vec<RawRow> =
+        store.read(&columns, "courier_outbox", clauses, &[&json!(numbers).to_string()]).await?;
 
     let convert = |row: RawRow| {
         let Bytes(body) = &row.body;
@@ -240,10 +240,10 @@ fn delivery_row(id: &str, receiver: &str, message: &Message) -> serde_json::Valu
 mod tests {
     use super::*;
 
-    /// Returns how many of `BATCH_ROWS` rows fit into a batch if each has a body of `bytes`.
-    fn batch_length(bytes: usize) -> usize {
+    /// Returns how many of `BATCH_ROWS` rows fit into a batch if each has a body of `body_bytes`.
+    fn batch_length(body_bytes: usize) -> usize {
         let row =
-            |_| Candidate { number: 0, topic: Bytes(Vec::new()), bytes, first_with_key: None };
+            |_| Candidate { number: 0, topic: Bytes(Vec::new()), body_bytes, first_with_key: None };
         let rows: Vec<Candidate> = (0..BATCH_ROWS).map(row).collect();
         first_batch(&rows).len()
     }

@@ -1,8 +1,8 @@
-//! The connection to SQLite or PostgreSQL.
+//! Reads from and writes to the database, which is either SQLite or PostgreSQL.
 //!
 //! Writes go through the job queue, which combines all concurrent ones into one transaction. Reads
-//! use a pool of connections. Nothing on those outlives a transaction, neither a setting nor a
-//! prepared statement, so they work behind a pooler such as pgbouncer.
+//! use a pool of connections. No setting or prepared statement outlives its transaction, so the
+//! connections also work behind a pooler such as pgbouncer.
 
 use std::mem;
 use std::num::ParseIntError;
@@ -28,6 +28,7 @@ const FORMAT_VERSION: i64 = 1;
 const CREATE_LOCK: i64 = 7879;
 const READ_VERSION: &str = "SELECT version FROM format_versions WHERE name = 'courier'";
 const TIMEOUT: Duration = Duration::from_secs(10);
+/// The number of connections in the pool for reads.
 const READERS: usize = 4;
 /// A batch ends at one of these limits. A larger one might time out every time.
 const MAX_BATCH_ROWS: usize = 200;
@@ -69,6 +70,7 @@ const BEGIN_POSTGRES: &str = "
     SET LOCAL enable_seqscan = off;
     SET LOCAL jit = off;";
 
+/// The database that holds the outbox, the deliveries and the job queue.
 pub(crate) struct Store {
     pub(crate) queue: JobQueue<Job>,
     readers: Pool<Connection, anyhow::Error>,
@@ -169,9 +171,10 @@ impl Store {
         Batch { store: self, statement, rows: Vec::new(), bytes: 0 }
     }
 
-    /// Returns an expression that reads at most `limit` bytes of a column as [`Bytes`].
+    /// Returns an SQL expression that reads at most `limit` bytes of a column as [`Bytes`].
     ///
-    /// SQLite lets an application put anything into a text column, which could not be read as text.
+    /// The bytes are transferred in hexadecimal, because SQLite lets an application store invalid
+    /// UTF-8 in a text column, and reading that as text would fail.
     pub(crate) fn bytes(&self, column: &str, limit: usize) -> String {
         if self.is_postgres {
             format!("encode(substr(convert_to({column}, 'UTF8'), 1, {limit}), 'hex')")
@@ -180,14 +183,18 @@ impl Store {
         }
     }
 
-    /// Runs `SELECT columns FROM source`. The columns become the fields of `T`, in order.
+    /// Runs `SELECT columns FROM table clauses`, and converts each row into a `T`.
+    ///
+    /// `clauses` is the rest of the query, such as `WHERE .. ORDER BY ..`, and may be empty. Each
+    /// row is read as a JSON array, so the columns become the fields of `T` by position.
     pub(crate) async fn read<T: DeserializeOwned>(
         &self,
         columns: &str,
-        source: &str,
+        table: &str,
+        clauses: &str,
         parameters: &[&str],
     ) -> anyhow::Result<Vec<T>> {
-        let statement = format!("SELECT CAST({{array}}({columns}) AS TEXT) FROM {source}");
+        let statement = format!("SELECT CAST({{array}}({columns}) AS TEXT) FROM {table} {clauses}");
         let read = self.readers.run(async |reader| reader.read(&statement, parameters).await);
         let rows = timeout(TIMEOUT, read).await.context("the database does not respond")??;
         rows.iter().map(|row| Ok(serde_json::from_str(row.try_get(0)?)?)).collect()
@@ -205,6 +212,7 @@ impl Batch<'_> {
         Ok(())
     }
 
+    /// Inserts the rows that have been collected so far.
     pub(crate) async fn flush(&mut self) -> anyhow::Result<()> {
         let rows = mem::take(&mut self.rows);
         self.bytes = 0;
@@ -235,7 +243,8 @@ impl Connection {
 
     /// Runs a query in a transaction that first checks the format version.
     async fn read(&mut self, statement: &str, parameters: &[&str]) -> anyhow::Result<Vec<AnyRow>> {
-        // A standby may lack the row that a job refers to. It is rejected by finding no version there.
+        // A PostgreSQL standby may lag behind, and lack the row that a job refers to. On a standby,
+        // `NOT pg_is_in_recovery()` hides the version row, so that `check_version` fails.
         let begin = if self.is_postgres {
             format!("{BEGIN_POSTGRES} {READ_VERSION} AND NOT pg_is_in_recovery()")
         } else {

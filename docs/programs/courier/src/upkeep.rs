@@ -22,10 +22,13 @@ const MILLISECONDS_PER_DAY: i64 = 86_400_000;
 /// The total size of the bodies at which one round of deletions ends.
 const MAX_DELETED_BYTES: usize = 10 * MAX_BATCH_BYTES;
 
+/// A write whose only purpose is to find out whether the store accepts writes. The `WHERE` is
+/// always true. It is there to use `ROWS`, which the store passes to every statement.
 const HEARTBEAT: &str =
     "UPDATE courier_heartbeat SET beats = beats + 1 WHERE EXISTS (SELECT 1 FROM ROWS)";
 
-/// A delivery may have been resent since it was selected, so its state is checked again.
+/// Deletes finished deliveries. One may have been resent since it was selected, so the state is
+/// checked again.
 const DELETE_DELIVERIES: &str = "
     DELETE FROM courier_deliveries
     WHERE number IN (SELECT CAST(value ->> 'number' AS BIGINT) FROM ROWS)
@@ -67,13 +70,15 @@ pub(crate) async fn expire(courier: Arc<Courier>, days: u32) {
 /// Deletes in small transactions, so that other writes get their turn, until nothing is left.
 async fn delete_old_rows(store: &Store, days: u32) -> Result<()> {
     let cutoff = (now() - i64::from(days) * MILLISECONDS_PER_DAY).to_string();
-    let old_deliveries = "courier_deliveries WHERE state <> 'waiting' AND time < CAST($1 AS BIGINT)
-        ORDER BY time LIMIT 500";
-    let old_keys = "courier_keys WHERE used_at < CAST($1 AS BIGINT) ORDER BY used_at LIMIT 500";
+    let old_deliveries =
+        "WHERE state <> 'waiting' AND time < CAST($1 AS BIGINT) ORDER BY time LIMIT 500";
+    let old_keys = "WHERE used_at < CAST($1 AS BIGINT) ORDER BY used_at LIMIT 500";
     loop {
+        let columns = "number, octet_length(body)";
         let deliveries: Vec<OldDelivery> =
-            store.read("number, octet_length(body)", old_deliveries, &[&cutoff]).await?;
-        let keys: Vec<[String; 1]> = store.read("key_hash", old_keys, &[&cutoff]).await?;
+            store.read(columns, "courier_deliveries", old_deliveries, &[&cutoff]).await?;
+        let keys: Vec<[String; 1]> =
+            store.read("key_hash", "courier_keys", old_keys, &[&cutoff]).await?;
         if deliveries.is_empty() && keys.is_empty() {
             return Ok(());
         }
@@ -115,12 +120,12 @@ pub(crate) async fn adopt_backlogs(courier: &Courier) -> Result<()> {
 /// Changes the receiver of all undelivered messages, in small transactions.
 async fn rename_backlog(store: &Store, former_name: &str, name: &str) -> Result<()> {
     // A message that was routed to both names keeps its two rows, which must stay unique.
-    let backlog = "state <> 'delivered' AND receiver = $1 AND NOT EXISTS (
+    let clauses = "WHERE state <> 'delivered' AND receiver = $1 AND NOT EXISTS (
             SELECT 1 FROM courier_deliveries AS twin
             WHERE twin.message_id = courier_deliveries.message_id AND twin.receiver = $2
         ) LIMIT 100";
     loop {
-        let found = deliveries::find(store, backlog, &[former_name, name]).await?;
+        let found = deliveries::find(store, clauses, &[former_name, name]).await?;
         if found.is_empty() {
             return Ok(());
         }

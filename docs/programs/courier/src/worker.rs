@@ -1,14 +1,14 @@
 //! Attempts each delivery until it has arrived or failed.
 //!
-//! The job queue knows what to do next, and the table of deliveries knows what has happened. A job
-//! ends only after it has pushed the jobs that follow it, and repeating it is harmless, so every
-//! waiting delivery is either in the queue or behind one that is.
+//! The job queue schedules the attempts, and the table of deliveries records their results. A job
+//! ends only after it has pushed the jobs that follow it, and repeating it is harmless. Every
+//! waiting delivery therefore either has a job, or waits for an older delivery that has one.
 //!
 //! Three rules prevent head-of-line blocking:
 //!
 //! - Each receiver has a fixed number of *lanes*, which are ordering keys of the job queue. A lane
 //!   runs one job at a time, in a task of its own, so a receiver can only ever hold up its own lanes.
-//! - A delivery that has failed leaves its lane, and a timer job brings it back.
+//! - After a failed attempt, a delivery leaves its lane. A timer job brings it back for the retry.
 //! - Of the deliveries with the same ordering key, only the oldest has a job.
 
 use std::sync::Arc;
@@ -35,9 +35,10 @@ pub(crate) const QUEUE_POLICY: Policy = Policy {
     retry_delay: Duration::from_secs(1),
     key_retention: Duration::from_mins(10),
 };
-/// The number of jobs that one transaction can hand out.
+/// The number of tasks that take jobs from the queue. One transaction can lease a job to each.
 pub(crate) const WORKERS: usize = 64;
-/// The lanes per receiver. They outnumber its concurrent requests, as they mostly wait for the store.
+/// The number of lanes per receiver. It exceeds the limit on concurrent requests, because a job
+/// spends most of its time waiting for the store.
 const LANES: u128 = 32;
 const RESEND_PAGE_SIZE: usize = 100;
 /// How long a request may still take after shutdown has begun.
@@ -46,6 +47,7 @@ const GRACE_PERIOD: Duration = Duration::from_secs(4);
 /// One attempt of one delivery, or the timer that precedes a retry.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Job {
+    /// The number of the delivery.
     delivery: i64,
     /// The number of attempts before this one. If the delivery has more, the job is out of date.
     attempts: i64,
@@ -91,13 +93,13 @@ pub(crate) async fn resend(courier: &Courier, delivery: &Delivery) -> Result<()>
 
 /// Resends all deliveries that match an SQL condition with one parameter.
 pub(crate) async fn resend_all(courier: &Courier, condition: &str, parameter: &str) -> Result<()> {
-    let page = format!(
-        "{condition} AND number > CAST($2 AS BIGINT) ORDER BY number LIMIT {RESEND_PAGE_SIZE}"
+    let next_page = format!(
+        "WHERE {condition} AND number > CAST($2 AS BIGINT) ORDER BY number LIMIT {RESEND_PAGE_SIZE}"
     );
     let mut after = 0;
     loop {
         let found =
-            deliveries::find(&courier.store, &page, &[parameter, &after.to_string()]).await?;
+            deliveries::find(&courier.store, &next_page, &[parameter, &after.to_string()]).await?;
         let Some(last) = found.last() else { return Ok(()) };
         after = last.number;
         try_join_all(found.iter().map(|delivery| resend(courier, delivery))).await?;
@@ -109,7 +111,8 @@ pub(crate) async fn run(courier: Arc<Courier>) -> Result<()> {
     while let Some(job) = courier.shutdown.run(courier.store.queue.next()).await {
         let job = job?;
         if job.is_timer {
-            // Lanes limit the number of tasks, but nothing limits the number of timers.
+            // A timer runs in this task. Any number of them may be due at once, whereas the lanes
+            // limit how many tasks the other branch spawns.
             process(Arc::clone(&courier), job).await;
         } else {
             courier.shutdown.spawn("a delivery", process(Arc::clone(&courier), job));
@@ -136,7 +139,8 @@ async fn process(courier: Arc<Courier>, job: Lease<Job>) {
         () = grace_period_over => Ok(Progress::Interrupted),
     };
     match progress {
-        // The queue keeps trying after the timeout. At worst the job comes back, and has nothing to do.
+        // The result of `done` is not needed, because the queue keeps trying after the timeout. If
+        // that fails too, the job runs again and finds that its attempt is already recorded.
         Ok(Progress::Finished) => drop(timeout(STORE_RETRY_DELAY, job.done()).await),
         Ok(Progress::Interrupted) => job.retry_after(Duration::ZERO),
         Err(error) => {
@@ -155,20 +159,21 @@ async fn advance(courier: &Courier, job: &Lease<Job>) -> Result<Progress> {
         return Ok(Progress::Finished);
     }
 
-    let delivery = deliveries::get(&courier.store, job.delivery).await?;
-    if let Some(delivery) = delivery
-        && delivery.attempts == job.attempts
-        && let Some(message) = deliveries::message(&courier.store, job.delivery).await?
-    {
+    let Some(delivery) = deliveries::get(&courier.store, job.delivery).await? else {
+        return Ok(Progress::Finished);
+    };
+    if delivery.attempts != job.attempts {
+        push_next_job(courier, &delivery).await?;
+        return Ok(Progress::Finished);
+    }
+
+    if let Some(message) = deliveries::message(&courier.store, job.delivery).await? {
         let Some(attempt) = attempt(courier, job, &delivery, message).await? else {
             return Ok(Progress::Interrupted);
         };
-        record(courier, delivery, attempt).await;
-    }
-
-    // The row is read again, because another worker may have recorded a different outcome first.
-    if let Some(delivery) = deliveries::get(&courier.store, job.delivery).await? {
-        push_next_job(courier, &delivery).await?;
+        if let Some(stored) = record(courier, delivery, attempt).await {
+            push_next_job(courier, &stored).await?;
+        }
     }
     Ok(Progress::Finished)
 }
@@ -224,8 +229,11 @@ async fn unless_interrupted<T>(
 }
 
 /// Stores the outcome, however long that takes. Giving up would send the message again.
+///
+/// Returns the stored row, unless it has been deleted. It may have a different outcome, if another
+/// worker recorded the same attempt first.
 #[expect(clippy::disallowed_methods, reason = "nothing announces that the store is back")]
-async fn record(courier: &Courier, mut delivery: Delivery, attempt: Attempt) {
+async fn record(courier: &Courier, mut delivery: Delivery, attempt: Attempt) -> Option<Delivery> {
     apply_outcome(courier, &mut delivery, attempt.outcome);
     let entry = LogEntry {
         time: now(),
@@ -233,18 +241,28 @@ async fn record(courier: &Courier, mut delivery: Delivery, attempt: Attempt) {
         delivered: delivery.state == State::Delivered,
         response: attempt.response,
     };
-    while deliveries::record(&courier.store, &delivery, &entry).await.is_err() {
-        sleep(STORE_RETRY_DELAY).await;
-    }
+    let stored = loop {
+        match deliveries::record(&courier.store, &delivery, &entry).await {
+            // Nothing was recorded, because the retry schedule was restarted during the attempt.
+            Ok(Some(restarted)) if restarted.attempts == delivery.attempts => {
+                delivery = restarted;
+                apply_outcome(courier, &mut delivery, attempt.outcome);
+            }
+            Ok(stored) => break stored,
+            Err(_) => sleep(STORE_RETRY_DELAY).await,
+        }
+    };
 
     let labels = [("receiver", delivery.receiver.as_str()), ("result", delivery.state.name())];
     courier.metrics.counter("courier_attempts_total", &labels).add(1);
+    stored
 }
 
 /// Decides whether a delivery has arrived, has failed for good, or when it is retried.
 fn apply_outcome(courier: &Courier, delivery: &mut Delivery, outcome: Outcome) {
     if delivery.state != State::Waiting {
-        // It is being resent, and this job has overtaken `restart_schedule`.
+        // The delivery is being resent, and this job read it before `restart_schedule` had run.
+        // The retry schedule is therefore restarted here.
         delivery.earlier_attempts = delivery.attempts;
     }
     let receiver = courier.receiver(&delivery.receiver);
@@ -276,8 +294,9 @@ async fn push_next_job(courier: &Courier, delivery: &Delivery) -> Result<()> {
         alerts::report_failure(courier, delivery).await?;
     }
 
-    // The router may be adding the next delivery right now. Both sides write before they read, so
-    // at least one of them sees that it can start. One that was attempted has a job already.
+    // The router may be adding the next delivery right now. The router and this job each write
+    // their own row before they read the other's, so at least one of them starts that delivery. If
+    // it has been attempted before, it already has a job.
     match deliveries::first_in_order(&courier.store, delivery).await? {
         Some(next) if next.attempts == 0 => start(courier, &next).await,
         _ => Ok(()),

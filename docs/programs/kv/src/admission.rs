@@ -25,17 +25,17 @@ use crate::gateway;
 use crate::node::Node;
 use crate::server::Activity;
 
-/// The number of requests in progress. Streams have a second limit of the same size, so that they
-/// cannot take all the capacity for good.
+/// The maximum number of requests in progress. Streams can stay open indefinitely, so they have a
+/// separate limit of the same size and cannot starve ordinary requests.
 const MAX_REQUESTS: usize = 4096;
-/// Enough for the largest write in base64.
+/// The maximum size of a request body, which is enough for the largest write in base64.
 const MAX_BODY_BYTES: usize = 3 << 20;
 /// The memory for all request bodies together.
 const BODY_BUDGET_BYTES: usize = 128 << 20;
 /// What a request is charged in addition to its body, for its task and its headers.
 const REQUEST_OVERHEAD_BYTES: u32 = 8 << 10;
-/// Calls that need no token have their own budget. It is enough for only an eighth of the request
-/// slots, so these calls cannot lock out the others.
+/// The memory for all [`PUBLIC_CALLS`] together. It covers the overhead of only an eighth of
+/// [`MAX_REQUESTS`], so clients that have not logged in cannot lock out those that have.
 const PUBLIC_BODY_BUDGET_BYTES: usize = 4 << 20;
 const MAX_PUBLIC_BODY_BYTES: usize = 4 << 10;
 const BODY_TIMEOUT: Duration = Duration::from_secs(30);
@@ -51,6 +51,7 @@ const PUBLIC_CALLS: [&str; 6] = [
     "/v3/maintenance/status",
 ];
 
+/// The node's limits. A request holds permits of these semaphores until its response has been sent.
 pub(crate) struct Admission {
     node: Arc<Node>,
     requests: Arc<Semaphore>,
@@ -60,7 +61,7 @@ pub(crate) struct Admission {
     latency: Histogram,
 }
 
-/// The middleware in front of every call.
+/// Middleware that passes an API call on to its handler, or refuses it with an error.
 pub(crate) async fn admit(
     State(admission): State<Arc<Admission>>,
     request: Request,
@@ -98,7 +99,7 @@ impl Admission {
         let (head, mut body) = request.into_parts();
         let uri = head.uri.clone();
         let path = uri.path();
-        self.check_site(&head.headers)?;
+        self.reject_web_pages(&head.headers)?;
         let is_public = PUBLIC_CALLS.contains(&path);
         if !is_public {
             self.check_token(&head.headers)?;
@@ -117,7 +118,8 @@ impl Admission {
 
         let is_stream = is_grpc_stream || path == "/v3/watch";
         let slot = acquire(if is_stream { &self.streams } else { &self.requests }, 1)?;
-        // A busy connection is never closed to admit a new one, so that takes a token too.
+        // Mark the connection as busy, so that the server does not close it to admit a new one.
+        // Public calls are excluded, or clients without a token could occupy every connection.
         let activity = head.extensions.get::<Activity>().filter(|_| !is_public);
         let busy = activity.map(Activity::begin);
 
@@ -139,19 +141,19 @@ impl Admission {
     ///
     /// A browser sends `Origin` with every POST. A site can also point its own name at this machine
     /// (DNS rebinding); then that name is in `Host`. With TLS the browser itself refuses that.
-    fn check_site(&self, headers: &HeaderMap) -> Result<(), Status> {
+    fn reject_web_pages(&self, headers: &HeaderMap) -> Result<(), Status> {
         if headers.contains_key(ORIGIN) {
             return Err(Status::permission_denied("kv does not serve web pages"));
         }
         let Some(host) = headers.get(HOST) else { return Ok(()) };
         let own_url = self.node.client_url.parse::<Uri>().unwrap_or_default();
-        let is_own = Authority::try_from(host.as_bytes()).is_ok_and(|authority| {
+        let is_allowed_host = Authority::try_from(host.as_bytes()).is_ok_and(|authority| {
             let name = authority.host();
             name.trim_matches(['[', ']']).parse::<IpAddr>().is_ok()
                 || name.eq_ignore_ascii_case("localhost")
                 || name.eq_ignore_ascii_case(own_url.host().unwrap_or_default())
         });
-        if is_own || own_url.scheme_str() == Some("https") {
+        if is_allowed_host || own_url.scheme_str() == Some("https") {
             return Ok(());
         }
         Err(Status::permission_denied("unknown host name: start the node with --advertise-client"))
@@ -189,7 +191,7 @@ fn hold_until_sent(response: Response, guards: impl Send + 'static) -> Response 
     Response::from_parts(head, Body::new(body))
 }
 
-/// tonic answers a path that it does not know with `Unimplemented` and no message.
+/// Returns whether this is tonic's response to an unknown path: `Unimplemented` with no message.
 fn is_unknown_call(response: &Response) -> bool {
     let status = Status::from_header_map(response.headers());
     status.is_some_and(|status| status.code() == Code::Unimplemented && status.message().is_empty())

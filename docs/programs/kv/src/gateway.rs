@@ -1,4 +1,7 @@
-//! The HTTP side: etcd's JSON gateway, which Patroni and curl use, and the pages for monitoring.
+//! Serves etcd's API as JSON over HTTP, for clients such as Patroni and curl.
+//!
+//! Each route parses a JSON request and calls the same code as the corresponding gRPC method. The
+//! monitoring endpoints `/version`, `/health` and `/metrics` are also defined here.
 
 use std::convert::Infallible;
 use std::iter;
@@ -27,7 +30,7 @@ use crate::proto::etcd::maintenance_server::Maintenance as _;
 use crate::watch::MAX_WATCHES;
 use crate::{backup, watch};
 
-/// The same calls as over gRPC.
+/// Returns the routes of the JSON API.
 pub(crate) fn calls(api: Api) -> Router {
     Router::new()
         .route("/v3/kv/range", unary(|api, request| api.range(request)))
@@ -58,7 +61,9 @@ pub(crate) fn calls(api: Api) -> Router {
         .with_state(api)
 }
 
-/// These need no login and are exempt from the limits, so that an overloaded node can be observed.
+/// Returns the routes of the monitoring endpoints.
+///
+/// They need no login and bypass admission control, so that an overloaded node can be observed.
 pub(crate) fn monitoring(api: Api) -> Router {
     let version = json!({ "etcdserver": ETCD_VERSION, "etcdcluster": "3.5.0" });
     Router::new()
@@ -68,6 +73,7 @@ pub(crate) fn monitoring(api: Api) -> Router {
         .with_state(api)
 }
 
+/// Converts a gRPC error into the HTTP response that etcd's gateway would send.
 pub(crate) fn error_response(status: &Status) -> Response {
     let message = status.message();
     let body = json!({ "error": message, "message": message, "code": i32::from(status.code()) });
@@ -111,7 +117,7 @@ async fn snapshot(State(api): State<Api>) -> Response {
     }
 }
 
-/// A node is healthy if it can serve a linearizable read.
+/// Reports the node as healthy if it can serve a linearizable read.
 async fn health(State(api): State<Api>) -> Response {
     let is_healthy = api.node.read().await.is_ok();
     let status = if is_healthy { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
@@ -135,8 +141,10 @@ async fn metrics(State(Api { node }): State<Api>) -> Response {
     ([(CONTENT_TYPE, "text/plain; version=0.0.4")], node.metrics.text()).into_response()
 }
 
-/// The body of a streaming call is a sequence of JSON objects. Each is parsed only when it is
-/// needed, because a parsed request can be fifty times as large as its text.
+/// Parses the body of a streaming call, a sequence of JSON objects, into a stream of requests.
+///
+/// Each object is parsed only when it is needed, because a parsed request can be fifty times as
+/// large as its text.
 fn requests<T: DeserializeOwned>(mut body: Bytes) -> impl Stream<Item = Result<T, Status>> {
     stream::iter(iter::from_fn(move || {
         let mut objects = Deserializer::from_slice(&body).into_iter();
@@ -148,6 +156,7 @@ fn requests<T: DeserializeOwned>(mut body: Bytes) -> impl Stream<Item = Result<T
     }))
 }
 
+/// Streams the responses to the client, as one JSON object per line.
 fn respond_with_lines<T: Serialize + 'static>(responses: Replies<T>) -> Response {
     let lines = responses.map(|response| {
         let line = match response {

@@ -8,9 +8,11 @@
 //! leader confirms with a majority that it still leads before it renews a lease.
 
 use std::collections::HashMap;
+use std::pin::pin;
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::FutureExt as _;
+use futures_util::future::{Fuse, FusedFuture as _, join_all};
 use prost::Message as _;
 use raft_cluster::Term;
 use raft_cluster::service::Call;
@@ -46,21 +48,35 @@ pub(crate) async fn ask_leader(
 
 /// Answers calls and expires leases. It runs on every node, but has work to do only on the leader.
 ///
-/// Calls wait while expirations are being committed, so slow commits can make a renewal miss its
-/// deadline. That is safe: the client is told that the lease has ended, so it does not rely on it.
+/// Calls are answered while expirations are being committed, so a slow commit does not make a
+/// renewal miss its deadline. That is safe because a lease whose deadline has passed is never
+/// renewed. The next check waits until those proposals are done, so that they do not pile up.
 pub(crate) async fn run_clock(node: &Node, mut calls: mpsc::Receiver<Call>) {
     let mut clock = Clock::default();
     let mut timer = interval(CHECK_INTERVAL);
     timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    // The proposals of the last check. A `Fuse` that has terminated stays pending when it is polled.
+    let mut proposals = pin!(Fuse::terminated());
     loop {
         let mut batch = Vec::new();
         select! {
             // `recv_many` returns 0 if the channel is closed. The pattern then disables this branch,
             // so that the loop does not spin.
             1.. = calls.recv_many(&mut batch, BATCH) => clock.answer(node, batch).await,
-            _ = timer.tick() => clock.expire_leases(node).await,
+            _ = timer.tick(), if proposals.is_terminated() => {
+                let commands = clock.expirations(node);
+                proposals.set(propose_all(node, clock.term, commands).fuse());
+            }
+            () = &mut proposals => {}
         }
     }
+}
+
+/// Proposes the commands as the leader of `term`, and waits for their outcomes.
+async fn propose_all(node: &Node, term: Term, commands: Vec<Vec<u8>>) {
+    // These are not forwarded if this node has been deposed. The next check repeats any that fail.
+    let proposals = commands.iter().map(|command| node.raft.propose_as_leader(term, command));
+    join_all(proposals).await;
 }
 
 /// The leader's record of when each lease runs out.
@@ -109,19 +125,14 @@ impl Clock {
         }
     }
 
-    /// Proposes to end the leases that have run out, and waits for the outcome.
-    async fn expire_leases(&mut self, node: &Node) {
+    /// Returns the commands that end overdue leases, or none if this node does not lead.
+    fn expirations(&mut self, node: &Node) -> Vec<Vec<u8>> {
         let leadership = *node.raft.leadership().borrow();
         if leadership.leader != Some(node.raft.id()) {
-            return;
+            return Vec::new();
         }
         self.reset_if_new_term(leadership.term);
-        let commands = self.check_deadlines(&node.store());
-
-        // These are not forwarded if this node has been deposed. The next check repeats any that fail.
-        let term = self.term;
-        let proposals = commands.iter().map(|command| node.raft.propose_as_leader(term, command));
-        join_all(proposals).await;
+        self.check_deadlines(&node.store())
     }
 
     /// Returns the encoded commands that end up to [`BATCH`] overdue leases.

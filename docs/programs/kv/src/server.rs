@@ -30,12 +30,14 @@ use tokio::select;
 use tokio::task::JoinHandle;
 use tokio_rustls::TlsAcceptor;
 
-/// Leaves file descriptors for the log and for other nodes under the usual limit of 1,024.
+/// The maximum number of client connections. Of the usual 1,024 file descriptors, this leaves
+/// enough for the Raft log and for connections to other nodes.
 const MAX_CONNECTIONS: usize = 800;
-/// HTTP/2 pings detect clients that have vanished, which releases their watches.
+/// How often HTTP/2 clients are pinged, so that the watches of a dead client are released.
 const PING_INTERVAL: Duration = Duration::from_mins(1);
 const MAX_HTTP1_BUFFER_BYTES: usize = 64 << 10;
-/// `admission.rs` limits the streams. A low limit here would make clients wait without an error.
+/// The maximum number of concurrent streams on one connection. It is high because clients wait
+/// silently at this limit, whereas `admission.rs` refuses excess streams with an error.
 const MAX_HTTP2_STREAMS: u32 = 10_000;
 
 /// Tracks whether a connection is serving requests. Each request has it as an extension.
@@ -49,7 +51,7 @@ struct Usage {
     last_used: Instant,
 }
 
-/// Protects a connection from being replaced until it is dropped.
+/// A guard that keeps a connection from being closed to admit a new one.
 pub(crate) struct Busy {
     activity: Activity,
 }
@@ -59,7 +61,7 @@ struct Connection {
     task: JoinHandle<()>,
 }
 
-/// Accepts connections until it is dropped. Each connection is a task of `shutdown`.
+/// Accepts connections until the future is dropped, and spawns a task on `shutdown` for each.
 pub(crate) async fn serve(
     mut listener: TcpListener,
     tls: Option<TlsAcceptor>,
@@ -80,8 +82,13 @@ pub(crate) async fn serve(
         }
         let usage = Usage { requests: 0, last_used: Instant::now() };
         let activity = Activity { usage: Arc::new(Mutex::new(usage)) };
-        let connection =
-            accept(socket, tls.clone(), router.clone(), activity.clone(), shutdown.stopped());
+        let connection = serve_connection(
+            socket,
+            tls.clone(),
+            router.clone(),
+            activity.clone(),
+            shutdown.stopped(),
+        );
         let task = shutdown.spawn(client.to_string(), connection);
         connections.push(Connection { activity, task });
     }
@@ -96,7 +103,8 @@ fn longest_idle(connections: &[Connection]) -> Option<usize> {
     idle.min().map(|(_, index)| index)
 }
 
-async fn accept(
+/// Performs the TLS handshake if TLS is enabled, and then serves the connection's requests.
+async fn serve_connection(
     socket: TcpStream,
     tls: Option<TlsAcceptor>,
     router: Router,
@@ -107,11 +115,18 @@ async fn accept(
     // client has acknowledged the previous one.
     let _ = socket.set_nodelay(true);
     let Some(tls) = tls else { return serve_http(socket, router, activity, stopped).await };
-    if let Ok(stream) = tls.accept(socket).await {
+    let mut stopped = pin!(stopped);
+    let handshake = select! {
+        handshake = tls.accept(socket) => handshake,
+        // No request is in progress yet, so shutdown need not wait for this client.
+        () = &mut stopped => return,
+    };
+    if let Ok(stream) = handshake {
         serve_http(stream, router, activity, stopped).await;
     }
 }
 
+/// Serves requests until the client disconnects, or shuts down gracefully once `stopped` completes.
 async fn serve_http(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     router: Router,

@@ -29,12 +29,13 @@ use crate::store::{Change, KeyRange, Store};
 
 /// The number of watches that one node serves.
 pub(crate) const MAX_WATCHES: usize = 10_000;
-/// A watch keeps its request in memory.
+/// The maximum size of the request that creates a watch, which the watch keeps in memory.
 const MAX_REQUEST_BYTES: usize = 8 << 10;
 /// How often a watch that asked for it is told the current revision. Without that, the client of a
 /// quiet watch would resume at an old revision, which may have been compacted.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
-/// A response ends with the revision that makes it larger than this. Revisions are never split.
+/// The size at which a response stops taking events from further revisions. The events of one
+/// revision are never split, so a response can be larger.
 const RESPONSE_BYTES: usize = 256 << 10;
 /// The ID in a response that is about the whole stream, or about a watch that was refused.
 const NO_WATCH: i64 = -1;
@@ -76,7 +77,8 @@ async fn serve(
     let mut timer = interval_at(Instant::now() + PROGRESS_INTERVAL, PROGRESS_INTERVAL);
     timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut may_have_more = false;
-    // Waiting for the client comes first, so that a slow client keeps no old store alive.
+    // Each iteration sends at most one response. It waits for capacity in the channel before it
+    // takes a clone of the store, so that a slow client does not keep an old store in memory.
     while let Ok(slot) = responses.reserve().await {
         let mut reply = None;
         select! {
@@ -103,21 +105,22 @@ struct Watches<'a> {
     next_id: i64,
     /// The watches take turns, so that a busy one cannot starve the others. This ID is next.
     turn: i64,
-    /// The client has asked how far the whole stream is.
-    owes_progress: bool,
+    /// Whether the client is waiting for a progress notification that covers all its watches.
+    progress_pending: bool,
 }
 
 struct Watch<'a> {
     request: WatchCreateRequest,
     /// All events before this revision have been sent.
     next_revision: i64,
-    owes_progress: bool,
+    /// Whether the periodic progress notification of this watch is waiting to be sent.
+    progress_pending: bool,
     _permit: SemaphorePermit<'a>,
 }
 
 impl<'a> Watches<'a> {
     fn new(node: &'a Node) -> Self {
-        Self { node, by_id: BTreeMap::new(), next_id: 0, turn: 0, owes_progress: false }
+        Self { node, by_id: BTreeMap::new(), next_id: 0, turn: 0, progress_pending: false }
     }
 
     /// Handles a request, and returns the reply if one is due at once.
@@ -140,7 +143,7 @@ impl<'a> Watches<'a> {
                 Some(WatchResponse { canceled: true, ..self.response(request.watch_id, revision) })
             }
             Action::ProgressRequest(_) => {
-                self.owes_progress = true;
+                self.progress_pending = true;
                 None
             }
         }
@@ -167,7 +170,7 @@ impl<'a> Watches<'a> {
         let id = self.assign_id(request.watch_id)?;
         let next_revision =
             if request.start_revision > 0 { request.start_revision } else { revision + 1 };
-        let watch = Watch { request, next_revision, owes_progress: false, _permit: permit };
+        let watch = Watch { request, next_revision, progress_pending: false, _permit: permit };
         self.by_id.insert(id, watch);
         Ok(id)
     }
@@ -188,9 +191,10 @@ impl<'a> Watches<'a> {
         Ok(id)
     }
 
+    /// Schedules a progress notification for each watch that asked for periodic ones.
     fn schedule_progress(&mut self) {
         for watch in self.by_id.values_mut() {
-            watch.owes_progress = watch.request.progress_notify;
+            watch.progress_pending = watch.request.progress_notify;
         }
     }
 
@@ -205,10 +209,11 @@ impl<'a> Watches<'a> {
             }
             return Some(response);
         }
-        // Progress tells the client that it has all events up to a revision, and Kubernetes serves
-        // lists from its cache on that word. So it is sent only here, after all those events.
-        if self.owes_progress && self.by_id.values().all(|watch| watch.is_level_with(store)) {
-            self.owes_progress = false;
+        // A progress notification tells the client that it has all events up to a revision, and
+        // Kubernetes relies on that to serve lists from its cache. It is therefore sent only when
+        // no watch has events left.
+        if self.progress_pending && self.by_id.values().all(|watch| watch.is_in_sync_with(store)) {
+            self.progress_pending = false;
             return Some(self.response(NO_WATCH, store.revision()));
         }
         None
@@ -225,9 +230,9 @@ impl<'a> Watches<'a> {
                 return Some(response);
             }
             response.events = watch.read_events(store);
-            let is_progress_due = watch.owes_progress && watch.is_level_with(store);
+            let is_progress_due = watch.progress_pending && watch.is_in_sync_with(store);
             if !response.events.is_empty() || is_progress_due {
-                watch.owes_progress = false;
+                watch.progress_pending = false;
                 response.header = Some(self.node.header(watch.next_revision - 1));
                 return Some(response);
             }
@@ -270,9 +275,11 @@ impl Watch<'_> {
             && !self.request.filters.contains(&filter.into())
     }
 
+    /// Returns whether the watch has sent all events in `store`, and is not ahead of it.
+    ///
     /// A watch that a client has moved here from another node can be ahead of this node. Reporting
-    /// progress to it would move the client back, and it would receive events twice.
-    fn is_level_with(&self, store: &Store) -> bool {
+    /// this node's older revision would make the client resume there and receive events twice.
+    fn is_in_sync_with(&self, store: &Store) -> bool {
         self.next_revision == store.revision() + 1
     }
 }

@@ -99,7 +99,10 @@ async fn read(headers: &HeaderMap, body: Body) -> Result<String, Rejection> {
     }
 }
 
-/// A bad document fails alone. A bad action fails the request, since its extent is unknown.
+/// Parses a body in which lines with an action alternate with lines with a document.
+///
+/// An invalid document is rejected on its own. An invalid action fails the whole request, because
+/// it is unknown whether a document follows it.
 fn parse(body: &str, default_index: &str) -> anyhow::Result<Parsed> {
     let mut parsed = Parsed::default();
     let mut lines = body.lines().filter(|line| !line.trim().is_empty());
@@ -134,7 +137,8 @@ fn entry(index: &str, document: &str) -> anyhow::Result<Entry> {
         serde_json::from_str(document).context("the document is not a JSON object")?;
 
     let mut entry = Entry::new(&format!("index={index}").into(), document.trim(), None);
-    // This is where rsyslog puts the level. As in syslog, the text knows better than the default.
+    // rsyslog puts the level in the field `priority`. It overrides the level found in the text,
+    // unless it is `info`, which is only the default.
     let priority = fields.get("priority").and_then(Value::as_str).and_then(Level::from_word);
     entry.level = priority.filter(|level| *level != Level::Info).unwrap_or(entry.level);
     Ok(entry)

@@ -17,7 +17,7 @@ pub(crate) struct Config {
     pub(crate) store: PathBuf,
     /// The maximum size of the compressed lines, in megabytes.
     pub(crate) keep: u32,
-    /// The maximum age of the compressed lines.
+    /// The maximum age of the compressed lines, in days.
     pub(crate) days: u32,
     /// Files, or folders with everything in them.
     pub(crate) files: Vec<PathBuf>,
@@ -51,7 +51,9 @@ impl Config {
         })
     }
 
-    /// Stores into a temporary folder. Other users of this machine do not know the token.
+    /// The settings for a run without a configuration file, with the store inside `folder`.
+    ///
+    /// The token is random, so that other users of this machine cannot read the lines.
     pub(crate) fn temporary(folder: &Path) -> anyhow::Result<Self> {
         let token = token_or_generate(None)?;
         Ok(Self { token, store: folder.join("logs"), ..Self::default() })
@@ -61,8 +63,11 @@ impl Config {
     pub(crate) fn demo(folder: &Path) -> anyhow::Result<Self> {
         let shop = folder.join("shop");
         fs::create_dir(&shop)?;
+        // The script writes the shop's logs in the background. It is not waited for, because it
+        // exits by itself when this program ends.
         Command::new("sh").args(["-c", include_str!("../demo.sh")]).current_dir(&shop).spawn()?;
         let has_journal = Path::new("/run/systemd/journal/socket").exists();
+        // Where a syslog file exists, it has a copy of the journal, so only the file is read.
         let journal = has_journal && !Path::new("/var/log/syslog").exists();
         Ok(Self { files: vec!["/var/log".into(), shop], journal, ..Self::temporary(folder)? })
     }

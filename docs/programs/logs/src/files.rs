@@ -35,7 +35,7 @@ pub(crate) struct Files {
     output: Output,
 }
 
-/// Passes on entries, and problems once per path.
+/// Sends what was read to the intake, and reports at most one problem for each path.
 struct Output {
     intake: Intake,
     reported: HashSet<PathBuf>,
@@ -98,7 +98,8 @@ impl Files {
                 self.output.report_unless_gone(&path, &error);
             }
         }
-        // The writer of a deleted file may still have it open.
+        // Close a deleted file only when it is read to its end and has stopped changing, because
+        // its writer may still have it open.
         self.tails.retain(|inode, tail| {
             present.contains(inode) || !tail.is_done || tail.changed.elapsed() < LINE_TIMEOUT
         });
@@ -131,7 +132,9 @@ impl Files {
         }
     }
 
-    /// Returns `None` while a file or archive is not recognized yet, since it may need any position.
+    /// Returns the ids of the positions that open files and archives are using.
+    ///
+    /// Returns `None` while one of them is not recognized yet, since it may need any position.
     fn positions_in_use(&self) -> Option<Vec<u64>> {
         let mut in_use = Vec::new();
         for tail in self.tails.values() {
@@ -141,7 +144,7 @@ impl Files {
                 None => return None,
             }
         }
-        for archive in self.archives.values() {
+        for archive in self.archives.values().filter(|archive| !archive.is_invalid()) {
             in_use.push(archive.position()?);
         }
         Some(in_use)
@@ -166,7 +169,7 @@ impl Files {
 }
 
 impl Output {
-    /// Returns whether the file has more to read.
+    /// Queues the entries of a turn, or reports its problem. Returns whether the file has more.
     fn send(&mut self, turn: io::Result<Turn>, path: &Path) -> bool {
         match turn {
             Ok(Turn::Read { chunk, has_more }) => {
@@ -186,7 +189,7 @@ impl Output {
         false
     }
 
-    /// Files being deleted or truncated under us is normal.
+    /// Reports an error, unless it means that the file was deleted or truncated, which is normal.
     fn report_unless_gone(&mut self, path: &Path, error: &io::Error) {
         if !matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::UnexpectedEof) {
             self.report(path, error);
@@ -238,6 +241,7 @@ fn inode(metadata: &Metadata) -> u64 {
     metadata.dev().rotate_left(32) ^ metadata.ino()
 }
 
+/// Derives from a path which log the file belongs to, and whether it is a rotated version.
 fn name(path: PathBuf, inode: u64) -> Name {
     let text = path.to_string_lossy();
     let log = without_rotation_suffix(&text);
@@ -262,11 +266,17 @@ fn without_rotation_suffix(path: &str) -> &str {
     }
 }
 
-/// Kubernetes keeps logs in `NAMESPACE_POD_ID/CONTAINER/0.log`.
+/// Returns the source of a Kubernetes log, whose path is `NAMESPACE_POD_ID/CONTAINER/0.log`.
+///
+/// The number counts the container's restarts. `path` must not have a rotation suffix.
 fn kubernetes_source(path: &str) -> Option<String> {
-    let mut folders = path.rsplit('/').skip(1);
-    let container = folders.next()?;
-    let [namespace, pod, _] = folders.next()?.split('_').collect::<Vec<_>>()[..] else {
+    let mut components = path.rsplit('/');
+    let restarts = components.next()?.strip_suffix(".log")?;
+    if restarts.parse::<u32>().is_err() {
+        return None;
+    }
+    let container = components.next()?;
+    let [namespace, pod, _] = components.next()?.split('_').collect::<Vec<_>>()[..] else {
         return None;
     };
     Some(format!("namespace={namespace} pod={pod} container={container}"))

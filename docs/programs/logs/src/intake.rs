@@ -1,4 +1,6 @@
-//! All sources send their entries through one batcher, and wait while the disk is busy.
+//! Collects the entries of all sources into batches, and writes each batch to the store.
+//!
+//! All sources share one batcher. While the disk is busy it fills up and they wait (backpressure).
 
 use std::future::pending;
 use std::sync::Arc;
@@ -64,7 +66,9 @@ impl Intake {
         Self { batcher, runtime: Handle::current(), logs }
     }
 
-    /// Queues a chunk without its blank entries and trailing whitespace. Waits if the queue is full.
+    /// Queues a chunk, waiting while the queue is full.
+    ///
+    /// Trailing whitespace is removed from the entries, and blank ones are dropped.
     pub(crate) async fn add(&self, mut chunk: Chunk) {
         for entry in &mut chunk.entries {
             entry.text.truncate(entry.text.trim_end().len());
@@ -76,11 +80,13 @@ impl Intake {
         }
     }
 
-    /// Returns when the entries are on the disk, and never if the program stops before that.
+    /// Stores entries, and returns once they are on the disk.
+    ///
+    /// If the program stops first, this never returns, so the caller cannot acknowledge them.
     pub(crate) async fn store(&self, entries: Vec<Entry>) {
         let (sender, stored) = oneshot::channel();
         let item = Item { chunk: Chunk { entries, update: None }, stored: Some(sender) };
-        // A failure drops the item, and with it the sender.
+        // If this fails, the item is dropped with its sender, which the wait below detects.
         let _ = self.batcher.add(item).await;
         if stored.await.is_err() {
             pending::<()>().await;
@@ -121,7 +127,7 @@ async fn write_batches(logs: Arc<Logs>, mut batches: Batches<Item>) {
     }
 }
 
-/// Returns false if the program stops before the batch is stored.
+/// Stores a batch, retrying after errors. Returns false if the program stops first.
 ///
 /// While this retries, the batcher fills up and the sources stop reading.
 async fn append_with_retries(logs: &Logs, batch: &[Chunk]) -> bool {

@@ -13,7 +13,9 @@ use crate::syslog;
 
 const FIELDS: &str = "--output-fields=MESSAGE,PRIORITY,SYSLOG_IDENTIFIER,_HOSTNAME";
 
-/// Resumes after the last stored message, and fails when `journalctl` ends.
+/// Stores the journal's messages, starting after the last one that is already stored.
+///
+/// Returns an error when `journalctl` ends, so that the supervisor restarts it.
 pub(crate) async fn follow(intake: Intake) -> anyhow::Result<()> {
     let progress = intake.logs.store.progress().context("the store is waiting for disk space")?;
     let mut command = Command::new("journalctl");
@@ -30,6 +32,8 @@ pub(crate) async fn follow(intake: Intake) -> anyhow::Result<()> {
     bail!("journalctl ended: {:?}", child.try_wait())
 }
 
+/// Parses a line of JSON from `journalctl`.
+///
 /// Returns `None` for the message at `resumed_at`, which is already stored.
 fn parse(line: &str, resumed_at: Option<u64>) -> Option<Message> {
     // A very long message arrives in pieces, which are not valid JSON and are stored as they are.
@@ -49,7 +53,8 @@ fn parse(line: &str, resumed_at: Option<u64>) -> Option<Message> {
     Some(Message { entry, tag_length: 0, update: Some(Update::Journal(micros)) })
 }
 
-/// A message that is not plain text, such as a coloured one, is an array of bytes.
+/// Decodes the `MESSAGE` field, which is an array of bytes if it is not plain text, for example
+/// because it has colours.
 fn message_text(message: &Value) -> String {
     if let Some(text) = message.as_str() {
         return text.to_owned();

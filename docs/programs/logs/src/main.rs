@@ -52,6 +52,8 @@ async fn main() {
     live_page::program(env!("CARGO_PKG_NAME"), include_str!("../help.txt"), run).await;
 }
 
+/// Runs the collector until a signal arrives or a task panics.
+///
 /// Returns the names of the tasks that did not stop in time.
 async fn run(argument: Option<PathBuf>) -> anyhow::Result<Vec<String>> {
     let reads_stdin = argument.as_ref().is_some_and(|argument| argument == "-");

@@ -19,8 +19,9 @@ const ICON: &str = "data:image/svg+xml,<svg xmlns='http://www.w3.org/2000/svg' v
     <path stroke='%230f9d8a' stroke-width='2.5' stroke-linecap='round' d='M2 3h12M2 8h8M2 13h10'/></svg>";
 const LEVEL_TABS: [(&str, &str); 3] =
     [("All", ""), ("Warnings", "level=warn"), ("Errors", "level=error")];
-/// The fields of a JSON line that hold its message, and those that the row shows anyway.
+/// The fields of a JSON line that may hold its message.
 const MESSAGE_FIELDS: [&str; 4] = ["msg", "message", "event", "log"];
+/// The fields that a summary leaves out, because the row already shows the time and the level.
 const SHOWN_FIELDS: [&str; 5] = ["time", "ts", "timestamp", "@timestamp", "level"];
 /// A closed row shows at most this many characters of a plain line.
 const MAX_SUMMARY_LENGTH: usize = 500;
@@ -77,6 +78,8 @@ pub(crate) fn error(error: &anyhow::Error) -> String {
     html! { p.warning { (error.to_string()) } }.into_string()
 }
 
+/// Renders the status line: the size of the store, or the reason why nothing can be stored.
+///
 /// `last_number` tells the script where to resume after a lost connection.
 pub(crate) fn status(logs: &Logs, last_number: u64) -> String {
     let contents = logs.store.contents();
@@ -104,6 +107,7 @@ fn search_link(query: &str) -> String {
     format!("./?q={}", utf8_percent_encode(query, NON_ALPHANUMERIC))
 }
 
+/// Replaces the query's `level=` term with `level`, which may be empty.
 fn with_level(query: &str, level: &str) -> String {
     let others = query.split(' ').filter(|word| !word.starts_with("level="));
     others.chain([level]).collect::<Vec<_>>().join(" ").trim().to_owned()

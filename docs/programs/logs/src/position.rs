@@ -14,11 +14,12 @@ use borsh::{BorshDeserialize, BorshSerialize};
 
 /// A file is recognized by this many bytes at its start.
 const HEAD_LENGTH: u64 = 1024;
-/// It must also match the checksum of this many bytes just before the position.
+/// A file must also match the checksum of this many bytes just before the position.
 const MARK_LENGTH: u64 = 256;
 /// How long a position is kept after its last file disappeared. A compressed copy may still come.
-const GRACE: Duration = Duration::from_mins(5);
+const RETENTION: Duration = Duration::from_mins(5);
 
+/// How far a file was read, with enough of its contents to recognize it under another name.
 #[derive(Clone, Debug, BorshSerialize, BorshDeserialize)]
 pub(crate) struct Position {
     pub(crate) id: u64,
@@ -26,13 +27,15 @@ pub(crate) struct Position {
     pub(crate) origin: Origin,
     /// The number of bytes that were read.
     pub(crate) offset: u64,
-    /// The first of those bytes.
+    /// The start of what was read, up to [`HEAD_LENGTH`] bytes.
     pub(crate) head: Vec<u8>,
-    /// The checksum of the last of those bytes.
+    /// The checksum of the end of what was read, up to [`MARK_LENGTH`] bytes.
     mark: u32,
 }
 
-/// Two different logs may have equal contents, so a file must also match one of these.
+/// The log and the inode that a position was read from.
+///
+/// Two different logs may have equal contents, so a file must also match one of these fields.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub(crate) struct Origin {
     /// A hash of the path without its rotation suffix.
@@ -59,7 +62,10 @@ pub(crate) struct Positions {
 }
 
 impl<'a> Snapshot<'a> {
-    /// `padding` is that of the previous snapshot, which saves searching for it again.
+    /// Skips the leading zeros of a file of `size` bytes, and reads the bytes that identify it.
+    ///
+    /// `padding` is that of the previous snapshot. If it is still valid, the zeros are not read
+    /// again.
     pub(crate) fn new(file: &'a File, size: u64, mut padding: u64) -> io::Result<Self> {
         if !is_end_of_padding(file, size, padding) {
             padding = 0;
@@ -75,7 +81,9 @@ impl<'a> Snapshot<'a> {
         }
     }
 
-    /// A text file may have a hole of zeros, which a crash can leave. Binary files have many.
+    /// Guesses from the first bytes whether the file is binary.
+    ///
+    /// A crash can leave a run of zeros (a hole) in a text file, but binary files have many.
     pub(crate) fn is_binary(&self) -> bool {
         let holes = self.head.windows(2).filter(|pair| matches!(pair, [1..=255, 0])).count();
         let is_invalid = str::from_utf8(&self.head).is_err_and(|error| error.error_len().is_some());
@@ -84,7 +92,8 @@ impl<'a> Snapshot<'a> {
 
     /// Reads up to `limit` bytes from `position` on, together with the bytes just before it.
     ///
-    /// Those show whether the file was replaced since it was recognized, which is an error.
+    /// The earlier bytes show whether the file was replaced since it was recognized. In that case
+    /// this fails with `UnexpectedEof`, just as if the file had been truncated.
     pub(crate) fn read(&self, position: &Position, limit: usize) -> io::Result<Excerpt> {
         let before = position.offset.min(MARK_LENGTH);
         let after = (self.length - position.offset).min(limit as u64);
@@ -204,7 +213,7 @@ impl Positions {
         for id in in_use {
             self.seen.entry(id).and_modify(|seen| *seen = Instant::now());
         }
-        let expired = self.seen.extract_if(.., |_, seen| seen.elapsed() > GRACE);
+        let expired = self.seen.extract_if(.., |_, seen| seen.elapsed() > RETENTION);
         let ids: Vec<u64> = expired.map(|(id, _)| id).collect();
         for id in &ids {
             self.by_id.remove(id);

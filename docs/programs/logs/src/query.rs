@@ -106,18 +106,21 @@ impl Term {
     }
 
     fn is_in_text(&self, text: &str) -> bool {
-        // This uses SIMD, and rules out most lines far faster than the exact test below.
+        // A substring search uses SIMD, and rules out most lines far faster than the exact test
+        // below.
         if !text.to_ascii_lowercase().contains(&self.phrase) {
             return false;
         }
         match &self.key {
             None => words::find(text, &self.phrase, self.is_prefix).next().is_some(),
-            Some(key) => words::field_values(text, key).any(|value| self.is_value(value)),
+            Some(key) => words::field_values(text, key).any(|value| self.matches_value(value)),
         }
     }
 
-    /// `host=db1` does not match `db1-replica`, but a value may end a sentence.
-    fn is_value(&self, value: &str) -> bool {
+    /// Whether a field's value equals the phrase, or starts with it if the term is a prefix.
+    ///
+    /// `host=db1` does not match `db1-replica`, but a trailing `.` or `:` is ignored.
+    fn matches_value(&self, value: &str) -> bool {
         let Some((start, rest)) = value.split_at_checked(self.phrase.len()) else { return false };
         start.eq_ignore_ascii_case(&self.phrase)
             && (self.is_prefix || matches!(rest, "" | "." | ":"))
@@ -142,6 +145,8 @@ fn tokens(text: &str) -> Vec<String> {
     tokens
 }
 
+/// Whether `token` is `since=` or `until=` with a date, and `rest` starts with a clock time.
+///
 /// The page shows `2026-12-21 17:57:46.123`, which should work when pasted without quotes.
 fn continues_time(token: &str, rest: &str) -> bool {
     let date = token.strip_prefix("since=").or_else(|| token.strip_prefix("until="));
@@ -163,7 +168,7 @@ fn parse_time(value: &str, now: DateTime<Local>) -> anyhow::Result<i64> {
     })
 }
 
-/// A date means its start, and a clock time means today.
+/// Parses a time without a zone. A date alone means its midnight, and a clock time alone is today.
 fn parse_wall_clock(value: &str, today: NaiveDate) -> Option<NaiveDateTime> {
     if let Some((date, clock)) = value.split_once(['T', ' ']) {
         return Some(NaiveDateTime::new(date.parse().ok()?, clock.parse().ok()?));

@@ -5,8 +5,10 @@
 //!
 //! When enough lines have collected, they are written to blocks, and then a checkpoint record says
 //! so. Blocks without their checkpoint are deleted on recovery, because the log still has the
-//! lines. A source with many lines gets blocks of its own, and a full store evicts from the owner
-//! that takes the most space. A flood therefore pushes out its own lines and not the others'.
+//! lines.
+//!
+//! A source with many lines gets blocks of its own, and is called their owner. A full store evicts
+//! from the owner that takes the most space, so a source that floods it evicts only its own lines.
 
 use std::collections::{BTreeMap, HashMap};
 use std::fs::{self, File, Permissions};
@@ -53,7 +55,8 @@ pub(crate) struct Store {
 struct Writer {
     /// `None` after an error, when only recovery can tell what reached the disk.
     wal: Option<Wal>,
-    /// The first line number of a batch whose write failed, and may have succeeded nevertheless.
+    /// The first line number of a batch whose write returned an error. The batch may have reached
+    /// the disk nevertheless.
     in_doubt: Option<u64>,
 }
 
@@ -84,6 +87,7 @@ pub(crate) struct Chunk {
     pub(crate) update: Option<Update>,
 }
 
+/// A change to the [`Progress`].
 #[derive(Clone, Debug, BorshSerialize, BorshDeserialize)]
 pub(crate) enum Update {
     File(Position),
@@ -116,6 +120,7 @@ impl Store {
             Self { folder: folder.to_owned(), max_size, writer, contents: RwLock::default() };
         match store.recover() {
             Ok(wal) => store.writer.lock().wal = Some(wal),
+            // A disk operation failed, probably for lack of space. `append` retries the recovery.
             Err(error) if matches!(error.downcast_ref(), Some(OpenError::Failed(_))) => {}
             Err(error) => return Err(error),
         }
@@ -202,7 +207,8 @@ impl Store {
                 fs::remove_file(&block.path)?;
             }
         }
-        // What a failed recovery has read is good enough for searching, if there is nothing else.
+        // Publish the new contents. After a failed recovery they may be incomplete, so they are
+        // used for searching only if no earlier recovery has succeeded.
         if opened.is_ok() || !self.contents().is_recovered {
             *self.contents.write() = contents;
         }
@@ -211,7 +217,8 @@ impl Store {
 
     /// Writes the blocks and then their checkpoint, after which the log can drop the lines.
     fn move_recent_to_blocks(&self, wal: &Wal) -> anyhow::Result<()> {
-        // This read lock delays no search: a writer would first need the lock that we hold.
+        // Holding the read lock while writing the blocks delays no search. Only a waiting writer
+        // could do that, and every writer first needs `self.writer`, which the caller holds.
         let contents = self.contents();
         let mut blocks = Vec::new();
         for (owner, lines) in by_owner(&contents.recent) {
@@ -310,11 +317,11 @@ impl Contents {
 impl Chunk {
     /// Roughly how many bytes the chunk takes in the log.
     pub(crate) fn size(&self) -> usize {
-        let update = match &self.update {
+        let head_size = match &self.update {
             Some(Update::File(position)) => position.head.len(),
             _ => 0,
         };
-        self.entries.iter().map(Entry::size).sum::<usize>() + update + CHUNK_OVERHEAD
+        self.entries.iter().map(Entry::size).sum::<usize>() + head_size + CHUNK_OVERHEAD
     }
 }
 

@@ -1,6 +1,7 @@
-//! Sources that cannot be read again: syslog, systemd's journal and standard input.
+//! Reads the sources that are streams of lines: syslog, systemd's journal and standard input.
 //!
-//! They deliver a stack trace line by line, perhaps mixed with the lines of other programs.
+//! They deliver a stack trace line by line, perhaps mixed with the lines of other programs, so a
+//! [`Joiner`] puts the lines of each entry together again.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -15,7 +16,8 @@ use crate::intake::Intake;
 use crate::store::{Chunk, Update};
 use crate::tail::ENTRY_TIMEOUT;
 
-/// A stream that never pauses is passed on after this time or size, even in a stack trace.
+/// If a stream never pauses, its entries are stored after this time or size, even if that splits a
+/// stack trace.
 const MAX_DELAY: Duration = Duration::from_secs(1);
 const MAX_SIZE: usize = 256 << 10;
 

@@ -47,7 +47,9 @@ pub(crate) async fn listen(address: &str, intake: &Intake) -> anyhow::Result<Soc
     Ok(address)
 }
 
-/// Receives straight into the queue. A pause is queued as an empty line.
+/// Receives UDP packets directly into the queue, until shutdown.
+///
+/// If no packet arrives within the read timeout, an empty line is queued to signal the pause.
 fn receive_packets(socket: &UdpSocket, mut queue: Writer, shutdown: &shutdown::Shutdown) {
     while !shutdown.is_stopping() {
         let Ok(mut grant) = queue.grant(MAX_LENGTH) else { return };
@@ -101,7 +103,7 @@ impl Losses {
     }
 }
 
-/// Linux counts the packets that did not fit into a socket's buffer.
+/// Returns how many packets for `port` did not fit into the socket's buffer, as counted by Linux.
 fn dropped_by_kernel(port: u16) -> u64 {
     let suffix = format!(":{port:04X}");
     let mut dropped = 0;
@@ -119,15 +121,27 @@ fn dropped_by_kernel(port: u16) -> u64 {
 
 /// Parses `<34>Dec 21 17:57:46 db1 postgres[7]: text` (RFC 3164) or
 /// `<34>1 2026-12-21T17:57:46Z db1 postgres 7 - - text` (RFC 5424).
+///
+/// A message that does not start with a timestamp has no host either, so all of it is text.
+/// Python's `SysLogHandler` sends such messages: `<34>text`.
 fn parse(line: &str) -> Message {
-    let Some((priority, rest)) = line.strip_prefix('<').and_then(|rest| rest.split_once('>'))
+    let Some((priority, content)) = line.strip_prefix('<').and_then(|rest| rest.split_once('>'))
     else {
         return Message::plain("from=syslog", line);
     };
-    let is_rfc_5424 = rest.starts_with("1 ");
-    let rest = rest.strip_prefix("1 ").unwrap_or(rest);
-    let timestamp = timestamp::find(rest, Local::now()).filter(|found| found.span.start == 0);
-    let rest = rest[timestamp.as_ref().map_or(0, |found| found.span.end)..].trim_start();
+    let is_rfc_5424 = content.starts_with("1 ");
+    let rest = content.strip_prefix("1 ").unwrap_or(content);
+    let timestamp = timestamp::find(rest, Local::now()).filter(|found| found.span.contains(&0));
+    let rest = match &timestamp {
+        Some(found) => rest[found.span.end..].trim_start(),
+        // In RFC 5424, a sender that does not know the time writes `-`.
+        None if is_rfc_5424 && rest.starts_with("- ") => &rest["- ".len()..],
+        None => {
+            let mut message = Message::plain("from=syslog", content);
+            apply_priority(&mut message.entry, priority);
+            return message;
+        }
+    };
     let (host, rest) = rest.split_once(' ').unwrap_or(("", rest));
     let app = rest.split([':', '[', ' ']).next().unwrap_or_default();
 
@@ -156,13 +170,19 @@ fn length_of_tag(text: &str) -> usize {
 /// Builds an entry from the fields of syslog or the journal.
 pub(crate) fn entry(host: &str, app: &str, priority: &str, text: &str, time: Option<i64>) -> Entry {
     let mut entry = Entry::new(&format!("host={host} app={app}").into(), text, time);
+    apply_priority(&mut entry, priority);
+    entry
+}
+
+/// Sets the level of an entry from its syslog priority.
+fn apply_priority(entry: &mut Entry, priority: &str) {
     // The priority is 8 * facility + severity. Severities go from 0 (emergency) to 7 (debug).
     match priority.parse::<u8>().map(|priority| priority % 8) {
         Ok(0..=3) => entry.level = Level::Error,
         Ok(4) => entry.level = Level::Warn,
         Ok(7) => entry.level = Level::Debug,
-        // Everything that a service prints has the default priority, so the text knows better.
+        // Keep the level found in the text, because everything that a service prints gets the
+        // default priority.
         _ => {}
     }
-    entry
 }

@@ -1,5 +1,7 @@
 //! Reads one file as it grows.
 //!
+//! Files are read in turns, and each call of [`Tail::read`] is one turn of limited size.
+//!
 //! A tail buffers nothing. If the last entry may still continue, the position stays at its start
 //! and it is read again next time, so the stored position never passes a line that is not stored.
 
@@ -20,12 +22,13 @@ use crate::store::{Chunk, Update};
 const TURN_BYTES: usize = 2 * MAX_LENGTH;
 const TURN_ENTRIES: usize = 2000;
 /// How much is read of a file that existed before the program's very first start.
-const HISTORY: u64 = 64 << 10;
+const HISTORY_BYTES: u64 = 64 << 10;
 /// How long to wait for the next line of a stack trace.
 pub(crate) const ENTRY_TIMEOUT: Duration = Duration::from_millis(200);
 /// How long to wait for the rest of a line.
 pub(crate) const LINE_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// An open file that is being followed, as with `tail -f`.
 pub(crate) struct Tail {
     file: File,
     pub(crate) name: Name,
@@ -36,6 +39,7 @@ pub(crate) struct Tail {
     /// The number of leading zero bytes that the last [`Snapshot`] found.
     padding: u64,
     version: Option<Version>,
+    /// When the file was last seen to change.
     pub(crate) changed: Instant,
     /// Whether there is nothing to do until the file changes.
     pub(crate) is_done: bool,
@@ -50,7 +54,7 @@ pub(crate) struct Name {
     pub(crate) is_rotated: bool,
 }
 
-/// Changes whenever a file is written to.
+/// A file's modification time and size, which show whether it has been written to.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Version {
     pub(crate) modified: Option<SystemTime>,
@@ -117,7 +121,8 @@ impl Tail {
         snapshot.advance(&mut position, &excerpt, count);
         self.is_done = position.offset == snapshot.length;
 
-        // A file that was renamed to another log has a new position even without new lines.
+        // There is nothing to store unless the position has moved, or the file was renamed to
+        // another log.
         if position.offset == known.offset && position.origin.log == known.origin.log {
             return Ok(Turn::Idle);
         }
@@ -138,10 +143,10 @@ impl Tail {
     }
 }
 
-/// Moves `position` to the first whole line in the last [`HISTORY`] bytes of a long file.
+/// Moves `position` to the first whole line in the last [`HISTORY_BYTES`] bytes of a long file.
 fn skip_history(snapshot: &Snapshot<'_>, position: &mut Position) -> io::Result<()> {
-    let Some(start) = snapshot.length.checked_sub(HISTORY) else { return Ok(()) };
-    let history = snapshot.read_exact(start, HISTORY)?;
+    let Some(start) = snapshot.length.checked_sub(HISTORY_BYTES) else { return Ok(()) };
+    let history = snapshot.read_exact(start, HISTORY_BYTES)?;
     let partial_line = history.iter().position(|byte| *byte == b'\n').map_or(0, |end| end + 1);
     snapshot.skip_to(position, start + partial_line as u64)
 }
@@ -159,13 +164,13 @@ fn split_entries(
     // The last entry takes the bytes `last_start..end`.
     let mut last_start = 0;
     let mut end = 0;
-    let mut is_cut = false;
+    let mut previous_is_partial = false;
     for raw in complete_lines(bytes, is_silent_for(LINE_TIMEOUT)) {
         let text = decode(raw);
         let line = ContainerLine::parse(text.trim_end_matches(['\r', '\n']));
         match entries.last_mut() {
             // The container runtime has cut one line into pieces.
-            Some(last) if is_cut && last.text.len() + line.text.len() < MAX_LENGTH => {
+            Some(last) if previous_is_partial && last.text.len() + line.text.len() < MAX_LENGTH => {
                 *last = Entry::new(source, &(last.text.clone() + line.text), Some(last.time));
             }
             Some(last) if last.is_continued_by(line.text) => last.push_line(line.text),
@@ -177,7 +182,7 @@ fn split_entries(
                 entries.push(Entry::new(source, line.text, line.time));
             }
         }
-        is_cut = line.is_cut;
+        previous_is_partial = line.is_partial;
         end += raw.len();
     }
     // An entry that fills a whole turn is cut there, or the file would never advance.
@@ -207,24 +212,26 @@ fn decode(line: &[u8]) -> Cow<'_, str> {
     if line.contains(&0) { text.replace('\0', "").into() } else { text }
 }
 
-/// Kubernetes writes `2026-12-21T17:57:46.123Z stdout F ` before each line. `P` instead of `F`
-/// marks a line that is continued by the next.
+/// A line without the prefix that a container runtime adds.
+///
+/// Kubernetes writes `2026-12-21T17:57:46.123Z stdout F ` before each line. `P` (partial) instead
+/// of `F` marks a line that is continued by the next.
 struct ContainerLine<'a> {
     time: Option<i64>,
-    is_cut: bool,
+    is_partial: bool,
     text: &'a str,
 }
 
 impl<'a> ContainerLine<'a> {
-    /// Passes any other line through.
+    /// Splits off the prefix. A line without one is returned unchanged.
     fn parse(line: &'a str) -> Self {
         let parse = || {
             let (time, rest) = line.split_once(' ')?;
             let rest = rest.strip_prefix("stdout ").or_else(|| rest.strip_prefix("stderr "))?;
             let (tag, text) = rest.split_once(' ')?;
             let time = DateTime::parse_from_rfc3339(time).ok()?.timestamp_millis();
-            Some(Self { time: Some(time), is_cut: tag == "P", text })
+            Some(Self { time: Some(time), is_partial: tag == "P", text })
         };
-        parse().unwrap_or(Self { time: None, is_cut: false, text: line })
+        parse().unwrap_or(Self { time: None, is_partial: false, text: line })
     }
 }

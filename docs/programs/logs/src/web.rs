@@ -44,7 +44,7 @@ pub(crate) struct App {
     logs: Arc<Logs>,
     server: Server,
     searches: Semaphore,
-    /// By query.
+    /// The live searches, by the text of their query.
     feeds: Arc<Mutex<HashMap<String, Arc<Feed>>>>,
 }
 
@@ -130,6 +130,8 @@ impl App {
         }
     }
 
+    /// Sends the new lines and the status to a feed's viewers.
+    ///
     /// Returns whether more lines arrived than one update holds.
     fn update(&self, feed: &Feed) -> bool {
         let mut sent = feed.sent.lock();
@@ -143,7 +145,9 @@ impl App {
         found.has_more
     }
 
-    /// The query is parsed each time, because `since=15m` moves.
+    /// Finds the newest matches among the lines that arrived after the line `after_number`.
+    ///
+    /// The query is parsed each time, because `since=15m` is relative to the current time.
     fn arrived_after(&self, query: &str, after_number: u64) -> Found {
         let Ok(query) = Query::parse(query) else { return Found::default() };
         let search = Search { query, window: Window::Newest, after_number, limit: PAGE_LINES };
@@ -200,7 +204,9 @@ async fn page(
     live_page::uncached(page::whole(&parameters.q, &status, &results, is_live))
 }
 
-/// The lines for `curl`. If they are not all that match, lines that start with `#` say so.
+/// Responds with the matching lines as plain text, for `curl`.
+///
+/// If the result is incomplete, it ends with lines that start with `#` and say why.
 async fn text(
     State(app): State<App>,
     extract::Query(parameters): extract::Query<Parameters>,

@@ -1,7 +1,8 @@
-//! What counts as a word, for both the search and the Bloom filter that speeds it up.
+//! Finds words and fields in a line, and builds the Bloom filter of a block's words.
 //!
-//! A word is a run of ASCII letters and digits. One in camel case also counts from each of its
-//! parts on, so `IllegalStateException` contains `StateException` and `Exception`.
+//! The search and the filter must agree on what a word is: a run of ASCII letters and digits. In a
+//! camel-case word, each suffix that starts at a capital letter counts too, so
+//! `IllegalStateException` contains `StateException` and `Exception`.
 
 use borsh::{BorshDeserialize, BorshSerialize};
 
@@ -35,10 +36,11 @@ pub(crate) fn find<'a>(
 
 /// The values of a field, written as `user=7`, `user: "7"` or `{"user":7}`.
 pub(crate) fn field_values<'a>(text: &'a str, key: &'a str) -> impl Iterator<Item = &'a str> {
-    // Skipping keys inside the previous value keeps a line like `t:t:t:..` from taking quadratic time.
+    // Keys inside the previous value are skipped. Otherwise a line like `t:t:t:..` would take
+    // quadratic time.
     let mut previous_end = 0;
     find(text, key, false).filter_map(move |start| {
-        // `id` is neither `user_id` nor `userIdentity`.
+        // Skip a key that is only the end of a longer one, such as `id` in `user_id`.
         let is_suffix =
             text[..start].ends_with(|c: char| c.is_ascii_alphanumeric() || c == '_' || c == '-');
         if is_suffix || start < previous_end {
@@ -67,7 +69,8 @@ impl Filter {
         let mut filter = Self { bytes: vec![0; (size / 8).next_power_of_two()] };
         for word in texts.flat_map(words) {
             filter.insert(word);
-            // Only the parts near the end, so that a huge word does not take quadratic time.
+            // Also insert the camel-case suffixes. Their length is limited, so that a huge word
+            // does not take quadratic time.
             for start in word.len().saturating_sub(MAX_SUFFIX).max(1)..word.len() {
                 if starts_camel_case_part(word, start) {
                     filter.insert(&word[start..]);
@@ -129,7 +132,9 @@ fn is_inside_word(text: &[u8], position: usize) -> bool {
         && text.get(position).is_some_and(u8::is_ascii_alphanumeric)
 }
 
-/// Requiring two lowercase letters keeps most of base64 out of the filter.
+/// Whether a capital letter and two lowercase letters start at `position`.
+///
+/// Requiring two keeps most of base64 out of the filter.
 fn starts_camel_case_part(text: &[u8], position: usize) -> bool {
     matches!(text[position..], [b'A'..=b'Z', b'a'..=b'z', b'a'..=b'z', ..])
 }

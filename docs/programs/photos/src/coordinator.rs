@@ -43,7 +43,8 @@ pub(crate) struct Coordinator {
     /// Shared while files and the row that names them are written, and exclusive during a removal.
     /// Otherwise a removal could delete a file that an identical picture is about to name.
     files: RwLock<()>,
-    /// The same for originals. It is a separate lock so that a slow output does not block uploads.
+    /// Protects the originals from removals, as `files` does the converted files. It is a separate
+    /// lock so that a slow output does not block uploads.
     originals: RwLock<()>,
     /// The numbers of the pictures that were removed last.
     removed: Mutex<VecDeque<i64>>,
@@ -171,8 +172,8 @@ impl Coordinator {
         let _files = self.files.read().await;
         let Some(mut picture) = self.store.picture_of(&lease).await? else { return Ok(false) };
 
-        let files = results.files.iter().zip(&results.contents);
-        let writes = files.map(|(file, content)| self.output.put(&file.name, content.clone()));
+        let converted = results.files.iter().zip(&results.contents);
+        let writes = converted.map(|(file, content)| self.output.put(&file.name, content.clone()));
         self.run_write(try_join_all(writes)).await?;
 
         picture.finish_step(results);
@@ -205,12 +206,16 @@ impl Coordinator {
     /// Returns all jobs to their queues at shutdown, so that they need not wait for a timeout.
     pub(crate) async fn release_leases(&self) {
         self.assignments.lock().clear();
-        // A queue answers this only after it has written what was submitted before.
+        // Wait until the releases are written. The dead letters are not needed, but a queue answers
+        // that query only after it has written everything that was submitted before.
         let flush = [&self.store.urgent, &self.store.background].map(JobQueue::dead_letters);
         let _ = timeout(Duration::from_secs(1), try_join_all(flush)).await;
     }
 
-    /// Returns `None` if the job is obsolete, or if the original is missing, which fails the picture.
+    /// Looks up a job's picture.
+    ///
+    /// Returns `None` if the job is obsolete, or if the original is missing. In the latter case,
+    /// the picture is marked as failed.
     async fn picture_to_convert(&self, job: &Job) -> Result<Option<Picture>> {
         let Some(mut picture) = self.store.picture_of(job).await? else { return Ok(None) };
         if self.store.originals.join(&picture.hash).try_exists()? {
@@ -234,7 +239,8 @@ impl Coordinator {
     /// Takes the lease of a worker that is reporting back, unless it has expired.
     async fn redeem(&self, ticket: &str) -> Option<Lease<Job>> {
         let lease = self.assignments.lock().remove(ticket)?.lease;
-        // `run` returns `None` if another worker may have the job by now.
+        // Running an empty future only checks the lease: `run` returns `None` if another worker may
+        // have the job by now.
         lease.run(async {}).await?;
         Some(lease)
     }

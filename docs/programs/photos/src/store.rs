@@ -28,6 +28,8 @@ const READERS: u32 = 4;
 const READ_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Adds a picture, or only its name if the picture is already known.
+///
+/// Without `WHERE true`, SQLite would parse the `ON` of `ON CONFLICT` as part of a join.
 const INSERT: &str = "
     INSERT INTO pictures (hash, names, bytes, plan, output, changed)
     SELECT value ->> 'hash', json_array(value ->> 'name'), value ->> 'bytes', value ->> 'plan',
@@ -37,7 +39,7 @@ const INSERT: &str = "
     SET names = json_insert(names, '$[#]', excluded.names ->> 0), changed = excluded.changed
     WHERE excluded.names ->> 0 NOT IN (SELECT known.value FROM json_each(pictures.names) AS known)";
 
-/// Comparing the revision lets only one of two racing updates succeed.
+/// Writes the next revision of a picture. Of two racing updates, only one finds its revision.
 const UPDATE: &str = "
     UPDATE pictures
     SET width = value ->> 'width', height = value ->> 'height', colour = value ->> 'colour',
@@ -46,8 +48,10 @@ const UPDATE: &str = "
         changed = (SELECT max(changed) + 1 FROM pictures)
     FROM ROWS WHERE number = value ->> 'number' AND revision = value ->> 'revision'";
 
-/// Files made with other settings are served until they are replaced. Those in another output are
-/// forgotten, because no tag may refer to a file that is not there.
+/// Sends the pictures that were converted with other settings back to their first step.
+///
+/// Their files are served until they are replaced. Files in another output are forgotten, because
+/// no tag may refer to a file that is not there.
 const APPLY_SETTINGS: &str = "
     UPDATE pictures
     SET step = iif(step IN ('Failed', 'Removing'), step, 'Quick'),
@@ -107,6 +111,7 @@ pub(crate) struct Store {
 impl Store {
     pub(crate) async fn open(config: &Config) -> Result<Self> {
         let folder = &config.store;
+        // Only stores of an earlier version of this program have this file.
         ensure!(
             !folder.join("later.db").exists(),
             "it has an older format: use an empty folder, and add the pictures again"
@@ -174,7 +179,7 @@ impl Store {
         Ok(found.pop())
     }
 
-    /// Returns `None` if the job is obsolete.
+    /// Returns a job's picture, or `None` if the picture has changed since the job was queued.
     pub(crate) async fn picture_of(&self, job: &Job) -> Result<Option<Picture>> {
         let Job { number, revision } = job;
         let clause = format!("WHERE number = {number} AND revision = {revision}");

@@ -35,9 +35,10 @@ const RESERVED_BYTES: usize = 64 << 10;
 const RESERVED_BYTES_PER_SITE: usize = 1 << 10;
 const FIRST_BACKOFF: Duration = Duration::from_millis(500);
 const MAX_BACKOFF: Duration = Duration::from_mins(1);
-/// After this many rejections, a message is dropped as soon as it holds up another.
+/// After this many rejections in a row, a message is dropped once other alerts wait behind it.
 const MAX_REJECTIONS: u32 = 3;
 
+/// Queues each alert for all configured receivers.
 #[derive(Debug)]
 pub(crate) struct Alerts {
     channels: Vec<Channel>,
@@ -50,6 +51,7 @@ struct Channel {
     saver: actor::Handle<Saver>,
 }
 
+/// The state of one receiver that the checks, its delivery task and its [`Saver`] share.
 #[derive(Debug)]
 struct Shared {
     receiver: Receiver,
@@ -59,7 +61,9 @@ struct Shared {
     last_save_failed: AtomicBool,
 }
 
-/// Owns the file. The first of many queued requests saves the changes of all of them.
+/// The actor that writes an outbox to its file.
+///
+/// Each request saves all changes so far, so requests queued behind it often have nothing to write.
 #[derive(Debug)]
 struct Saver {
     shared: Arc<Shared>,
@@ -67,7 +71,9 @@ struct Saver {
 }
 
 impl Alerts {
-    /// Opens the outboxes, which are next to an SQLite file or else in the working directory.
+    /// Opens each receiver's outbox, and starts the tasks that deliver and save its alerts.
+    ///
+    /// The outboxes are next to the SQLite file, or in the working directory if there is none.
     pub(crate) fn start(
         config: &Config,
         client: &Client,
@@ -178,7 +184,8 @@ impl Channel {
             let _ = timeout(group_delay.saturating_sub(age), shutdown.stopped()).await;
             let group = self.shared.outbox.lock().next_group();
 
-            // If "is down" were sent before it is saved, a crash could lose the "is back".
+            // Save before sending. Otherwise a crash could make the outbox forget that it reported
+            // a site as down, and the receiver would never be told of the recovery.
             self.save().await;
             let Some(()) = shutdown.run(self.send(&client, &group)).await else { return };
             self.shared.outbox.lock().remove(&group);

@@ -133,8 +133,9 @@ impl Board {
             let written = rows.len();
             let was_new = mem::take(&mut store.is_new);
             if was_new {
-                // The piece stays in the backlog, so that no older record can replace it.
-                self.add_everything_shown(backlog);
+                // The tables were just recreated, so the whole history must be written again. The
+                // piece stays in the backlog, or older records from memory would overwrite it.
+                self.add_all_records(backlog);
             } else {
                 for _ in 0..written {
                     backlog.pop_first();
@@ -144,8 +145,8 @@ impl Board {
         Ok(())
     }
 
-    /// Refills a store that has lost its contents.
-    fn add_everything_shown(&self, backlog: &mut Backlog) {
+    /// Adds every record in memory to the backlog, unless that has a newer one for the same slot.
+    fn add_all_records(&self, backlog: &mut Backlog) {
         for (site, history) in self.histories.read().iter().enumerate() {
             for record in history.records() {
                 backlog.entry((site, record.slot())).or_insert_with(|| record.clone());

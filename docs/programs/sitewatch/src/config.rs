@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
+use chrono::Local;
 use reqwest::Url;
 use reqwest::header::HeaderMap;
 use serde::de::Error as _;
@@ -202,6 +203,9 @@ fn url<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Url>, D::Err
 
 fn cron<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D::Error> {
     let expression = String::deserialize(deserializer)?;
-    expression.parse::<croner::Cron>().map_err(D::Error::custom)?;
+    let schedule = expression.parse::<croner::Cron>().map_err(D::Error::custom)?;
+    if schedule.find_next_occurrence(&Local::now(), false).is_err() {
+        return Err(D::Error::custom("no future time matches this schedule"));
+    }
     Ok(Some(expression))
 }

@@ -1,8 +1,8 @@
-//! Monitors jobs that call sitewatch, and raises the alarm when one stays silent.
+//! Monitors external jobs that send heartbeats, and raises an alert when the heartbeats stop.
 //!
 //! The failure detector does not count time in which sitewatch was paused, since no heartbeat
-//! could have arrived then. The silence so far is stored with every check, so frequent restarts
-//! cannot postpone the alarm forever.
+//! could have arrived then. The time since the last heartbeat, called the *silence*, is stored with
+//! every check, so frequent restarts cannot postpone the alert forever.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ pub(crate) struct Heartbeats {
     jobs: HashMap<Vec<u8>, Arc<Mutex<Job>>>,
 }
 
-/// What became of a heartbeat.
+/// The result of receiving a heartbeat.
 #[derive(Debug)]
 pub(crate) enum Receipt {
     Stored,
@@ -34,17 +34,18 @@ pub(crate) enum Receipt {
 
 /// An external job, such as a nightly backup, that is expected to send heartbeats.
 ///
-/// Its lock is held while a result is recorded, so an alarm cannot overtake a later heartbeat.
+/// Its lock is held while a result is recorded, so checks and heartbeats are recorded in order.
 #[derive(Debug)]
 struct Job {
     monitor: Monitor,
     detector: Detector<()>,
-    /// The detector's clock read `earlier_silence` at this instant.
+    /// When this process began to monitor the job.
     start: Instant,
     /// The silence that had been stored when sitewatch started.
     earlier_silence: Duration,
-    /// This and `last_check` are times on the detector's clock.
+    /// The time of the last heartbeat, as measured by [`Self::clock`].
     last_heartbeat: Duration,
+    /// The time of the last check, as measured by [`Self::clock`].
     last_check: Duration,
     is_suspected: bool,
 }
@@ -62,7 +63,8 @@ impl Heartbeats {
         let earlier_silence =
             Duration::try_from_secs_f64(seconds.unwrap_or(0.0)).unwrap_or_default();
         let mut detector = Detector::new(site.silence);
-        // Advancing the empty detector first keeps it from taking the silence for a pause.
+        // Restore the stored silence: the last heartbeat was at time zero, and the clock now reads
+        // `earlier_silence`. The check comes first, or that gap would count as a pause.
         detector.check(earlier_silence);
         detector.heartbeat((), Duration::ZERO);
         let job = Arc::new(Mutex::new(Job {
@@ -77,7 +79,8 @@ impl Heartbeats {
 
         let secret = site.heartbeat.as_deref().expect("a site without a URL has a heartbeat");
         self.jobs.insert(Sha256::digest(secret).to_vec(), Arc::clone(&job));
-        // The detector must be asked at least four times per timeout.
+        // Check at least five times per timeout, because the detector treats a gap of more than a
+        // quarter of its timeout as a pause.
         scheduler.every(site.every.min(site.silence / 5), move || {
             let job = Arc::clone(&job);
             async move { job.lock().await.check().await }
@@ -127,9 +130,11 @@ impl Job {
             let limit = text::duration(self.monitor.site().silence.as_millis() as i64);
             outcome.problem = Some(format!("no heartbeat for {limit}"));
         }
+        // Dropping the returned channel skips the wait until the result is stored.
         drop(self.monitor.record(outcome, Source::SilenceCheck).await);
     }
 
+    /// Returns the detector's current time, which starts at `earlier_silence` instead of zero.
     fn clock(&self) -> Duration {
         self.earlier_silence + self.start.elapsed()
     }

@@ -41,7 +41,7 @@ use board::Board;
 use config::Config;
 use monitor::Context;
 use probe::Clients;
-use store::Store;
+use store::{Backend, Store};
 
 const MAX_CONCURRENT_CHECKS: usize = 200;
 /// The results that arrive within 200 ms become one write and one update of the page.
@@ -65,6 +65,7 @@ async fn main() -> ExitCode {
 fn check_config(file: &Path) -> anyhow::Result<()> {
     let config = Config::read(file)?;
     Clients::new(&config)?;
+    Backend::parse(&config.store)?;
     println!("{} is valid", file.display());
     Ok(())
 }

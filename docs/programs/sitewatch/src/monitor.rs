@@ -64,7 +64,7 @@ pub(crate) fn start(context: &Arc<Context>, jobs: &mut Scheduler) -> anyhow::Res
         let threshold = if site.heartbeat.is_some() { 1 } else { DEFAULT_FAILURES };
         let tracker = Tracker::new(site.failures.unwrap_or(threshold), history);
         let monitor = Monitor { context: Arc::clone(context), index, tracker };
-        // Prometheus sees the first increment of a counter only if it has seen the zero.
+        // Register both counters at zero, or Prometheus would miss their first increment.
         monitor.counter("up");
         monitor.counter("down");
 
@@ -97,7 +97,7 @@ fn schedule_probes(
     };
 
     // A site that was failing is checked at once, because its next cron time may be far away.
-    // The history misses a failure if the disk was full, but the outboxes do not.
+    // The outboxes are consulted too, because the history misses a failure if the disk was full.
     let failed = history.last_check.as_ref().is_some_and(|last| last.outcome.problem.is_some());
     if failed || context.alerts.is_down(&site.name) {
         context.shutdown.spawn("a check after a restart", job());
@@ -138,7 +138,10 @@ impl Monitor {
         is_stored
     }
 
-    /// Checks once. If the schedule is slow, repeats a failed check until it succeeds.
+    /// Checks the site and records the result.
+    ///
+    /// If the next scheduled check may be more than [`RECHECK_INTERVAL`] away, a failed check is
+    /// repeated until it succeeds.
     async fn check_until_up(&mut self, url: &Url) {
         let shutdown = self.context.shutdown.clone();
         let every = self.site().every;
@@ -148,10 +151,12 @@ impl Monitor {
             if let Some(expiry) = outcome.certificate_expiry {
                 self.watch_certificate(expiry).await;
             }
+            // Dropping the returned channel skips the wait until the result is stored.
             drop(self.record(outcome, Source::Probe).await);
             if is_up || !is_slow {
                 return;
             }
+            // This sleeps until the next attempt, but wakes up early at shutdown.
             let _ = timeout(every.min(RECHECK_INTERVAL), shutdown.stopped()).await;
         }
     }
@@ -169,6 +174,7 @@ impl Monitor {
         outcome
     }
 
+    /// Updates the certificate's metric, and raises an alert if the certificate expires soon.
     async fn watch_certificate(&self, expiry: i64) {
         let Context { alerts, board, .. } = &*self.context;
         let name = self.site().name.as_str();

@@ -62,7 +62,7 @@ pub(crate) fn document(board: &Board, selection: &Selection) -> String {
     let histories = board.histories.read();
     let entries = entries(board, &histories);
     if selection.site.is_some() || selection.find.is_some() {
-        return selected(board, &entries, selection);
+        return selection_page(board, &entries, selection);
     }
     let head = html! { (layout(board)) (title(board, &entries)) (icon(&entries)) };
     let body = html! {
@@ -106,8 +106,8 @@ fn entries<'a>(board: &'a Board, histories: &'a [History]) -> Vec<Entry<'a>> {
     pairs.map(|(index, (site, history))| Entry { index, site, history }).collect()
 }
 
-/// A page with the selected cards. It reloads itself instead of following the event stream.
-fn selected(board: &Board, entries: &[Entry<'_>], selection: &Selection) -> String {
+/// Renders a page with the selected cards. It reloads itself instead of following the event stream.
+fn selection_page(board: &Board, entries: &[Entry<'_>], selection: &Selection) -> String {
     let find = selection.find.as_deref().unwrap_or_default();
     let lowercase = find.to_lowercase();
     let is_selected = |entry: &&Entry<'_>| {
@@ -135,22 +135,22 @@ fn selected(board: &Board, entries: &[Entry<'_>], selection: &Selection) -> Stri
     live_page::document(&head, &body, is_live)
 }
 
-/// Changes with the number of sites, which makes open pages reload after a restart.
+/// Renders a tag with the number of sites. Open pages reload if a restart changes that number.
 fn layout(board: &Board) -> Markup {
     html! { meta id="layout" name="sites" content=(board.sites.len()); }
 }
 
-fn down<'a>(entries: &'a [Entry<'a>]) -> Vec<&'a Entry<'a>> {
+fn down_sites<'a>(entries: &'a [Entry<'a>]) -> Vec<&'a Entry<'a>> {
     entries.iter().filter(|entry| entry.history.open_incident().is_some()).collect()
 }
 
 fn title(board: &Board, entries: &[Entry<'_>]) -> Markup {
-    let count = down(entries).len();
+    let count = down_sites(entries).len();
     html! { title id="title" { @if count > 0 { (count) " down - " } (board.title) } }
 }
 
 fn icon(entries: &[Entry<'_>]) -> Markup {
-    let color = if down(entries).is_empty() { GREEN } else { RED };
+    let color = if down_sites(entries).is_empty() { GREEN } else { RED };
     let icon = format!(
         "data:image/svg+xml,<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 16 16'>\
          <circle cx='8' cy='8' r='7' fill='%23{color}'/></svg>"
@@ -158,11 +158,12 @@ fn icon(entries: &[Entry<'_>]) -> Markup {
     html! { link id="icon" rel="icon" href=(icon); }
 }
 
+/// Renders the banner that says whether all sites are up.
 fn summary(entries: &[Entry<'_>]) -> Markup {
     let checks = entries.iter().filter_map(|entry| entry.history.last_check.as_ref());
     let last_check = checks.map(|check| check.at).max();
     let is_unsure = entries.iter().any(|entry| last_check_failed(entry.history));
-    let (class, heading) = match &down(entries)[..] {
+    let (class, heading) = match &down_sites(entries)[..] {
         [] if entries.is_empty() => ("none", "No sites yet".to_owned()),
         [] if last_check.is_none() => ("none", "Waiting for the first checks".to_owned()),
         [] if is_unsure => ("none", "A check has failed, and will be repeated".to_owned()),
@@ -260,6 +261,7 @@ fn last_check_failed(history: &History) -> bool {
     history.last_check.as_ref().is_some_and(|check| check.outcome.problem.is_some())
 }
 
+/// Renders a site's card: its state and its bars, and charts and facts that show when it is open.
 fn card(entry: &Entry<'_>, is_open: bool) -> Markup {
     let Entry { index, site, history } = *entry;
     let Badge { class, label } = badge(history);
@@ -298,7 +300,7 @@ fn card(entry: &Entry<'_>, is_open: bool) -> Markup {
     }
 }
 
-/// The images are loaded when the card is opened.
+/// Renders a card's charts, as images that the browser loads only when the card is opened.
 fn charts(entry: &Entry<'_>) -> Markup {
     let figure = |range: &str, caption: &str| {
         html! {
@@ -317,6 +319,7 @@ fn charts(entry: &Entry<'_>) -> Markup {
     }
 }
 
+/// Renders a card's details: the problem, the host, the certificate and recent days with downtime.
 fn facts(entry: &Entry<'_>, days: &[Option<Summary>]) -> Markup {
     let Entry { site, history, .. } = entry;
     let outcome = history.last_check.as_ref().map(|check| &check.outcome);

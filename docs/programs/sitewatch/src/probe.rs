@@ -98,7 +98,8 @@ async fn fetch(clients: &Clients, site: &Site, url: &Url) -> Result<Outcome, Str
         return Err(problem::status(status));
     }
 
-    let certificate_expiry = certificate_expiry(&response);
+    let final_expiry = certificate_expiry(&response);
+    let is_other_origin = response.url().origin() != url.origin();
     let body = read_body(response).await?;
     if site.word.as_ref().is_some_and(|word| !body.contains(word)) {
         return Err("the expected text is missing".to_owned());
@@ -108,7 +109,22 @@ async fn fetch(clients: &Clients, site: &Site, url: &Url) -> Result<Outcome, Str
         Some(metric) => check_metric(site, metric, &body)?,
         None => Outcome::default(),
     };
+
+    // After a redirect, the response has only the last server's certificate. Visitors also need
+    // that of the configured host, so the one that expires first counts.
+    let own_expiry = if is_other_origin { fetch_expiry(clients, url).await? } else { None };
+    let certificate_expiry = own_expiry.into_iter().chain(final_expiry).min();
     Ok(Outcome { certificate_expiry, ..outcome })
+}
+
+/// Returns when the certificate of the URL's own host expires, without following a redirect.
+async fn fetch_expiry(clients: &Clients, url: &Url) -> Result<Option<i64>, String> {
+    if url.scheme() != "https" {
+        return Ok(None);
+    }
+    let request = clients.direct.get(url.clone());
+    let response = request.send().await.map_err(|error| problem::describe(&error))?;
+    Ok(certificate_expiry(&response))
 }
 
 /// Reads the site's metric. A value that is too high is a problem, but is still recorded.

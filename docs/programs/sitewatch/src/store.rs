@@ -27,8 +27,9 @@ pub(crate) struct Store {
     pub(crate) is_new: bool,
 }
 
+/// The database that the setting `store` names.
 #[derive(Debug)]
-enum Backend {
+pub(crate) enum Backend {
     Memory,
     File(PathBuf),
     Postgres(Url),
@@ -40,18 +41,24 @@ pub(crate) struct Row<'a> {
     pub(crate) record: &'a Record,
 }
 
+impl Backend {
+    pub(crate) fn parse(location: &str) -> anyhow::Result<Self> {
+        match Url::parse(location) {
+            Ok(url) if matches!(url.scheme(), "postgres" | "postgresql") => Ok(Self::Postgres(url)),
+            _ if location.contains("://") => bail!("`store` must be a file or a postgres:// URL"),
+            _ if location == ":memory:" => Ok(Self::Memory),
+            _ => Ok(Self::File(location.into())),
+        }
+    }
+}
+
 impl Store {
     pub(crate) async fn open(location: &str) -> anyhow::Result<Self> {
         sqlx::any::install_default_drivers();
-        let mut public_name = location.to_owned();
-        let backend = match Url::parse(location) {
-            Ok(url) if matches!(url.scheme(), "postgres" | "postgresql") => {
-                public_name = origin(&url);
-                Backend::Postgres(url)
-            }
-            _ if location.contains("://") => bail!("`store` must be a file or a postgres:// URL"),
-            _ if location == ":memory:" => Backend::Memory,
-            _ => Backend::File(location.into()),
+        let backend = Backend::parse(location)?;
+        let public_name = match &backend {
+            Backend::Postgres(url) => origin(url),
+            Backend::Memory | Backend::File(_) => location.to_owned(),
         };
         let mut store = Self { backend, connection: None, is_new: false };
         let connect = async { Deadline::after(STARTUP_TIMEOUT).run(store.connect()).await? };
@@ -90,6 +97,7 @@ impl Store {
             Backend::Postgres(_) => "json_array_elements(CAST($1 AS json))",
             Backend::Memory | Backend::File(_) => "json_each($1)",
         };
+        // Without `WHERE true`, SQLite would parse the `ON` of `ON CONFLICT` as part of a join.
         let upsert = format!(
             "INSERT INTO sitewatch_history
              SELECT value ->> 0, CAST(value ->> 1 AS BIGINT), value ->> 2 FROM {elements} WHERE true
@@ -103,7 +111,9 @@ impl Store {
         Ok(())
     }
 
-    /// Takes the connection or opens a new one. The caller puts it back only if its statement succeeds.
+    /// Takes the connection, or opens a new one if there is none or the SQLite file was deleted.
+    ///
+    /// The caller puts it back only if its statement succeeds.
     async fn take_connection(&mut self) -> anyhow::Result<AnyConnection> {
         let is_deleted = matches!(&self.backend, Backend::File(path) if !path.exists());
         match self.connection.take() {
@@ -121,9 +131,10 @@ impl Store {
         };
         let mut connection = AnyConnection::connect(&url).await?;
         let mut transaction = connection.begin().await?;
-        let mut layout = "WITHOUT ROWID";
+        // Only SQLite has this option. It stores the rows in the index of their primary key.
+        let mut table_options = "WITHOUT ROWID";
         if let Backend::Postgres(_) = self.backend {
-            layout = "";
+            table_options = "";
             // The server would otherwise keep running statements that have timed out here.
             query("SET statement_timeout = 5000").execute(&mut *transaction).await?;
             // Two programs that start at once must not both create the tables. The key is arbitrary.
@@ -140,7 +151,7 @@ impl Store {
             self.is_new = true;
             let create = format!(
                 "CREATE TABLE sitewatch_history (site TEXT NOT NULL, slot BIGINT NOT NULL,
-                 record TEXT NOT NULL, PRIMARY KEY (site, slot)) {layout}"
+                 record TEXT NOT NULL, PRIMARY KEY (site, slot)) {table_options}"
             );
             query(AssertSqlSafe(create)).execute(&mut *transaction).await?;
             let insert = query("INSERT INTO sitewatch_format VALUES ($1)").bind(FORMAT);

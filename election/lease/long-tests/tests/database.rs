@@ -7,8 +7,9 @@
 //! the real tests pause and kill, and whose `report` lines they read.
 
 use std::collections::BTreeMap;
+use std::pin::pin;
 use std::time::Duration;
-use std::{env, process};
+use std::{env, process, thread};
 
 use cancel_anywhere::cancel_anywhere;
 use lease::{Lease, LeaseGuard};
@@ -21,7 +22,7 @@ use test_support::{
     ClockShift, Postgres, Process, Proxy, chaos_duration, open_with_retries, report, sleep,
     unix_time, wait_until,
 };
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, timeout};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -75,6 +76,24 @@ async fn a_live_holder_keeps_the_lease() {
         let stolen = timeout(5 * SECOND, lease.acquire("test")).await;
         assert!(stolen.is_err(), "there are two holders");
         assert!(is_held(&guard).await);
+    })
+    .await;
+}
+
+/// Blocking the runtime's only thread stops both the heartbeats and tokio's timers.
+#[tokio::test]
+#[expect(clippy::disallowed_methods, reason = "the test must block the runtime")]
+async fn work_neither_starts_nor_resumes_after_the_runtime_was_blocked_past_the_expiry() {
+    for_each_backend("a_blocked_runtime", async |url| {
+        let guard = acquire(&open(&url, 3 * SECOND).await).await;
+        let (sender, receiver) = oneshot::channel();
+        let mut started = pin!(guard.run(receiver));
+        timeout(Duration::ZERO, &mut started).await.expect_err("the work waits for a message");
+
+        sender.send(()).unwrap();
+        thread::sleep(3 * SECOND);
+        assert_eq!(guard.run(async {}).await, None);
+        assert_eq!(started.await, None);
     })
     .await;
 }

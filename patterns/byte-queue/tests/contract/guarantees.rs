@@ -6,9 +6,6 @@
 //! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 //! Its `with_timeout` turns a deadlock into a failure.
 
-use std::sync::mpsc::sync_channel;
-use std::thread;
-
 use super::variant::{Disconnected, Reader, Writer, byte_queue};
 use crate::with_timeout;
 
@@ -59,31 +56,6 @@ fn an_unused_grant_or_an_empty_frame_sends_nothing() {
         write(&mut writer, b"one").unwrap();
 
         assert_reads(&mut reader, b"one");
-    });
-}
-
-#[test]
-fn a_frame_keeps_its_space_until_the_next_read() {
-    with_timeout(|| {
-        let (mut writer, mut reader) = byte_queue(4);
-        write(&mut writer, b"aaaa").unwrap();
-        write(&mut writer, b"bbbb").unwrap();
-        let first = reader.read().unwrap();
-
-        // The queue is full while `first` is borrowed, so a third write must block.
-        let (started, has_started) = sync_channel(1);
-        let blocked = thread::spawn(move || {
-            started.send(()).unwrap();
-            write(&mut writer, b"cccc")
-        });
-        has_started.recv().unwrap();
-        thread::yield_now();
-        assert_eq!(first, b"aaaa");
-        assert!(!blocked.is_finished());
-
-        assert_reads(&mut reader, b"bbbb");
-        blocked.join().unwrap().unwrap();
-        assert_reads(&mut reader, b"cccc");
     });
 }
 

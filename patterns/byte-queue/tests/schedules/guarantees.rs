@@ -42,6 +42,26 @@ fn no_wakeup_is_lost_when_the_queue_runs_full_or_empty() {
 }
 
 #[test]
+fn a_frame_keeps_its_space_until_the_next_read() {
+    holds(2, || {
+        let (mut writer, mut reader) = byte_queue(1);
+        write(&mut writer, &[1]).unwrap();
+        write(&mut writer, &[2]).unwrap();
+        let first = reader.read().unwrap();
+
+        // The queue is full while `first` is borrowed, so the third write must block.
+        let writing = thread::spawn(move || write(&mut writer, &[3]));
+        until_others_wait();
+        assert!(!writing.is_finished());
+        assert_eq!(first, [1]);
+
+        assert_eq!(reader.read().unwrap(), [2]);
+        writing.join().unwrap().unwrap();
+        assert_eq!(reader.read().unwrap(), [3]);
+    });
+}
+
+#[test]
 fn the_writer_reuses_the_first_frame_while_the_reader_holds_the_second() {
     let schedules = holds(2, || {
         let (mut writer, mut reader) = byte_queue(1);

@@ -4,6 +4,7 @@
 //! events so far. `read_after(position, timeout)` returns the events of all streams after that
 //! position, where 0 is the start of the log.
 
+use std::path::Path;
 use std::sync::Barrier;
 use std::time::{Duration, Instant, SystemTime};
 use std::{fs, thread};
@@ -16,6 +17,12 @@ const TIMEOUT: Duration = Duration::from_mins(1);
 
 fn in_memory() -> EventLog {
     EventLog::open(":memory:").unwrap()
+}
+
+fn journal_mode(path: &Path) -> String {
+    let connection = Connection::open(path).unwrap();
+    connection.busy_timeout(TIMEOUT).unwrap();
+    connection.query_row("PRAGMA journal_mode", [], |row| row.get(0)).unwrap()
 }
 
 /// Reads from the start of the log until it has seen `count` events.
@@ -156,6 +163,7 @@ fn logs_that_open_a_new_file_at_once_see_each_others_events() {
                 scope.spawn(move || {
                     start.wait();
                     let log = EventLog::open(path).unwrap();
+                    assert_eq!(journal_mode(path), "wal", "readers would wait for writers");
                     log.append(&format!("process {process}"), 0, &["started"]).unwrap();
                     assert_eq!(follow(&log, PROCESSES).len(), PROCESSES);
                 });

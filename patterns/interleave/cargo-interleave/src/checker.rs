@@ -18,12 +18,13 @@ use crate::{output, tool};
 /// The variable that tells the wrapper where the checker is.
 pub(crate) const DIRECTORY: &str = "INTERLEAVE_CHECKER";
 
-/// The variable that tells the wrapper, and cargo, which version of the checker it is.
+/// The variable that holds the checker's version. Cargo rebuilds the tests when it changes.
 const STAMP: &str = "INTERLEAVE_STAMP";
 
 /// The name and the text of each file of the checker.
 const SOURCES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/sources.rs"));
 
+/// The location and the version of the compiled checker.
 pub(crate) struct Checker {
     directory: PathBuf,
     /// Changes whenever the checker, this program or the compiler does.
@@ -52,7 +53,8 @@ impl Checker {
         for (name, text) in SOURCES {
             write_if_changed(&checker.directory.join(name), text)?;
         }
-        // The library includes its page as documentation, which is not needed here.
+        // The library includes its README as documentation, so the file must exist. It can be
+        // empty.
         write_if_changed(&checker.directory.join("README.md"), "")?;
         let mut cargo = tool("CARGO", "cargo");
         cargo.args(["rustc", "--profile=checker", "--target", target]);
@@ -85,6 +87,7 @@ impl Checker {
         Ok(writeln!(file, "# env-dep:{STAMP}={}", self.stamp)?)
     }
 
+    /// Returns the path of the compiled library.
     pub(crate) fn library(&self, target: &str) -> PathBuf {
         self.directory.join(format!("target/{target}/checker/libinterleave.rlib"))
     }

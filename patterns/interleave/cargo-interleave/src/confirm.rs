@@ -1,4 +1,5 @@
-//! Reproduces a failure without the checker: on real threads, with sleeps where threads were preempted.
+//! Reproduces a failure without the checker: on real threads, with sleeps where threads were
+//! preempted.
 //!
 //! The user's files are not touched. The workspace is compiled from a mirror under `target/`, which
 //! consists of edited copies of the files with sleeps and symbolic links to everything else.
@@ -27,8 +28,8 @@ pub(crate) const MIRROR: &str = "INTERLEAVE_MIRROR";
 /// The variable with a hash of the edited files. Cargo rebuilds the workspace when it changes.
 const EDITS: &str = "INTERLEAVE_EDITS";
 
-/// The statement that is inserted. It sleeps half of the time, for up to 8 ms. If every thread always
-/// slept equally long, they would keep their usual order.
+/// The statement that is inserted. It sleeps half of the time, for up to 8 ms. If every thread
+/// always slept equally long, they would keep their usual order.
 const SLEEP: &str = "{ extern crate std; \
     let random = std::hash::BuildHasher::hash_one(&std::hash::RandomState::new(), 0); \
     std::thread::sleep(std::time::Duration::from_micros((random % 16_000).saturating_sub(8_000))); };";
@@ -57,7 +58,8 @@ pub(crate) fn prepare(
     let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(&edited);
     cargo.env("RUSTC_WORKSPACE_WRAPPER", env::current_exe()?);
     cargo.env(MIRROR, sources).env(EDITS, hash.to_string());
-    // In the user's own target directory, binaries and cdylibs would be replaced by ones that sleep.
+    // In the user's own target directory, binaries and cdylibs would be replaced by ones that
+    // sleep.
     cargo.env("CARGO_TARGET_DIR", directory.join("target"));
     cargo.env("CARGO_BUILD_BUILD_DIR", directory.join("target"));
     eprintln!("Compiling the test with sleeps in {}.", directory.display());
@@ -100,7 +102,9 @@ fn lock(directory: &Path) -> io::Result<File> {
     Ok(file)
 }
 
-/// Runs rustc in the mirror. Cargo names the workspace's source files by relative paths.
+/// Compiles a crate of the workspace from the mirror instead of from the user's files.
+///
+/// Cargo passes relative paths to rustc, so it is enough to change the working directory.
 pub(crate) fn compile(rustc: &str, args: &[String]) -> Result<ExitCode> {
     let mut rustc = Command::new(rustc);
     rustc.args(args).arg("--cap-lints=allow").current_dir(env::var(MIRROR)?);
@@ -108,6 +112,7 @@ pub(crate) fn compile(rustc: &str, args: &[String]) -> Result<ExitCode> {
     if status.success()
         && let Some(output) = wrapper::output_path(args)
     {
+        // This line in the dependency file makes cargo rebuild the crate when the sleeps change.
         let mut dependencies = File::options().append(true).open(output.with_extension("d"))?;
         writeln!(dependencies, "# env-dep:{EDITS}={}", env::var(EDITS)?)?;
     }
@@ -156,8 +161,8 @@ struct Position {
 }
 
 impl Position {
-    /// Converts to the parser's form, whose columns start at 0. Without a column, this is the start of
-    /// the line's code.
+    /// Converts to the parser's form, whose columns start at 0. Without a column, this is the start
+    /// of the line's code.
     fn in_source(self, source: &str) -> LineColumn {
         let column = match self.column {
             Some(column) => column.saturating_sub(1),
@@ -227,7 +232,7 @@ fn find_sites(source: &str, positions: &[Position]) -> Result<BTreeSet<Site>> {
     let file = syn::parse_file(source)?;
     let mut sites = BTreeSet::new();
     for position in positions {
-        let mut finder = Finder { position: position.in_source(source), sites: Vec::new() };
+        let mut finder = SiteFinder { position: position.in_source(source), sites: Vec::new() };
         finder.visit_file(&file);
         ensure!(!finder.sites.is_empty(), "line {} is not in a function", position.line);
         sites.extend(finder.sites);
@@ -244,13 +249,15 @@ enum Site {
     Around(usize, usize),
 }
 
-/// Finds the places for sleeps that are closest to a position. Inner ones replace outer ones.
-struct Finder {
+/// Walks the syntax tree to find the places for sleeps that are closest to a position.
+///
+/// A nested block, closure or match arm that contains the position replaces the sites found so far.
+struct SiteFinder {
     position: LineColumn,
     sites: Vec<Site>,
 }
 
-impl Finder {
+impl SiteFinder {
     fn is_in(&self, span: Span) -> bool {
         span.start() <= self.position && self.position < span.end()
     }
@@ -268,9 +275,11 @@ fn around(expression: &Expr) -> Site {
     Site::Around(range.start, range.end)
 }
 
-impl Visit<'_> for Finder {
-    /// A thread can be preempted before a statement's operation or after it, as when it has unlocked
-    /// a mutex. So the following statement gets a sleep too.
+impl Visit<'_> for SiteFinder {
+    /// Selects the statement that contains the position, and the one after it.
+    ///
+    /// A thread can be preempted before a statement's operation or after it, as when it has
+    /// unlocked a mutex. So the following statement gets a sleep too.
     fn visit_block(&mut self, block: &Block) {
         if let Some(index) = block.stmts.iter().position(|statement| self.is_in(statement.span())) {
             let before = |statement: &Stmt| Site::Before(statement.span().byte_range().start);
@@ -289,8 +298,10 @@ impl Visit<'_> for Finder {
         visit::visit_arm(self, arm);
     }
 
-    /// In `x.store(x.load(SeqCst) + 1, SeqCst)`, only a sleep in the last argument separates the two
-    /// operations.
+    /// Also selects the last argument of a call at the position, if it is a path such as `SeqCst`.
+    ///
+    /// In `x.store(x.load(SeqCst) + 1, SeqCst)`, only a sleep in the last argument separates the
+    /// two operations.
     fn visit_expr_method_call(&mut self, call: &ExprMethodCall) {
         if let Some(last @ Expr::Path(_)) = call.args.last()
             && call.args.len() > 1

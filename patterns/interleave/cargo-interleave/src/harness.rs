@@ -1,6 +1,7 @@
 //! Runs the tests of one binary, each in a process of its own, and prints the results.
 //!
-//! The other side is `interleave::runner`, which explores the test and writes a report to stderr.
+//! In each of those processes, `interleave::runner` explores the test's schedules and writes a
+//! report to stderr. The *budget* is the CPU time that it normally spends on one test.
 
 use std::fs::File;
 use std::io::Write as _;
@@ -21,14 +22,15 @@ use crate::{ARGS, FAILED, STATUS, confirm, miri, status_byte, watchdog, wrapper}
 /// Longer test names do not move the column of results further to the right.
 const MAX_NAME_WIDTH: usize = 56;
 
-/// To reach [`FEW_SCHEDULES`], the search may take this many budgets. So may a single run.
+/// A slow test may use this multiple of its budget to reach [`FEW_SCHEDULES`]. A test counts as too
+/// slow if a single run takes longer than that.
 const MAX_BUDGETS: u32 = 10;
 
 /// How much real time a test binary gets to start and to list its tests.
 const START_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// After this many budgets of real time and the [`START_TIMEOUT`], a test is killed. The runner
-/// has shorter timeouts, but they rely on a process that the test may have broken.
+/// A test is killed after this multiple of its budget in real time, plus [`START_TIMEOUT`]. The
+/// runner has shorter timeouts, but they work inside the test's process, which the test can break.
 const WATCHDOG_BUDGETS: u32 = 500;
 
 /// Runs the test binary that cargo names in `words`.
@@ -47,18 +49,19 @@ pub(crate) fn run(words: &[String]) -> Result<ExitCode> {
         }
         (Mode::Test, None) => explore_all(&binary, &args),
         (Mode::Replay { test, schedule }, _) => match binary.find(test)? {
-            Some(name) => leave_status(replay(&binary, name, schedule)?),
+            Some(name) => record_status(replay(&binary, name, schedule)?),
             None => Ok(ExitCode::SUCCESS),
         },
         (Mode::Confirm { test, .. }, _) => match binary.find(test)? {
-            Some(name) => leave_status(confirm::repeat(binary.command(name))?),
+            Some(name) => record_status(confirm::repeat(binary.command(name))?),
             None => Ok(ExitCode::SUCCESS),
         },
     }
 }
 
-/// Passes the exit status of `replay` or `confirm` to the command, and not to cargo.
-fn leave_status(status: u8) -> Result<ExitCode> {
+/// Appends the exit status of `replay` or `confirm` to the [`STATUS`] file, which the parent
+/// `cargo interleave` process reads. Returns success, so that cargo prints no error of its own.
+fn record_status(status: u8) -> Result<ExitCode> {
     let mut file = File::options().create(true).append(true).open(env::var(STATUS)?)?;
     file.write_all(&[status])?;
     Ok(ExitCode::SUCCESS)
@@ -142,7 +145,7 @@ impl Binary {
 /// Runs a test under one schedule, and returns its exit status.
 fn replay(binary: &Binary, name: &str, schedule: &str) -> Result<u8> {
     if let Some(schedule) = schedule.strip_prefix(miri::SCHEDULE_PREFIX) {
-        return replay(&Binary::new(&miri::binary(&binary.path))?, name, schedule);
+        return replay(&Binary::new(&miri::binary_path(&binary.path))?, name, schedule);
     }
     let status = binary.command(name).env("INTERLEAVE_REPLAY", schedule).status()?;
 
@@ -229,23 +232,29 @@ fn test_threads_option(test_options: &[String]) -> Option<String> {
     words.get(position + 1).copied().map(str::to_owned)
 }
 
-/// Explores a test at its full size if possible, and otherwise at its size for [`miri`].
+/// Explores a test in the normal binary first, and in the `cfg(miri)` binary if that is too slow.
+///
+/// Many tests do fewer iterations under `cfg(miri)`. See [`miri`].
 struct Explorer<'a> {
     budget: Duration,
+    /// The normal binary, in which tests have their full size.
     full: &'a Binary,
+    /// The `cfg(miri)` binary, which may not exist.
     small: Binary,
+    /// The selected tests in `small`. Empty if that binary does not exist.
     small_tests: Vec<String>,
 }
 
+/// The result of exploring one test.
 struct Explored {
     report: Report,
-    /// Whether the test was too slow at its full size, so that the report is about the smaller one.
+    /// Whether the report comes from the `cfg(miri)` binary.
     is_small: bool,
 }
 
 impl<'a> Explorer<'a> {
     fn new(full: &'a Binary, args: &Args) -> Result<Self> {
-        let small = Binary::new(&miri::binary(&full.path))?;
+        let small = Binary::new(&miri::binary_path(&full.path))?;
         let small_tests =
             if small.path.exists() { small.tests_to_run(&args.test_options)? } else { Vec::new() };
         Ok(Self { budget: args.budget, full, small, small_tests })
@@ -254,7 +263,7 @@ impl<'a> Explorer<'a> {
     fn explore(&self, name: &str) -> Result<Explored> {
         let longest_run = MAX_BUDGETS * self.budget;
         let has_small = self.small_tests.iter().any(|test| test == name);
-        // If there is a smaller size, the full one must be fast enough to run many schedules.
+        // If there is a fallback, give up on the full size unless it is fast enough for many runs.
         let run_timeout = if has_small { longest_run / FEW_SCHEDULES } else { longest_run };
         let report = self.full.explore(name, self.budget, run_timeout)?;
         if !has_small || !matches!(report, Report::TooSlow { .. }) {

@@ -1,8 +1,8 @@
 //! `cargo interleave` runs existing tests under many thread schedules.
 //!
-//! It builds the checker ([`checker`]) and starts `cargo test`, which calls this program back in two
-//! roles: in place of rustc, to substitute the checker for `std` ([`wrapper`]), and to run each test
-//! binary ([`harness`]). Selecting packages, targets and features is therefore left to cargo.
+//! It builds the checker ([`checker`]) and starts `cargo test`, which calls this program back in
+//! two roles: in place of rustc, to substitute the checker for `std` ([`wrapper`]), and to run each
+//! test binary ([`harness`]). Selecting packages, targets and features is therefore left to cargo.
 
 mod args;
 mod checker;
@@ -30,8 +30,8 @@ const RUN_TESTS: &str = "run-tests";
 /// The variable that passes the user's arguments on to the harness, as a JSON array.
 const ARGS: &str = "INTERLEAVE_ARGS";
 
-/// The variable with the name of a file in which the harness leaves the exit status of `replay` or
-/// `confirm`. If the harness itself failed, cargo would add advice that does not apply to them.
+/// The variable that names the file to which the harness writes the exit status of `replay` or
+/// `confirm`. If the harness exited with that status, cargo would print advice that does not apply.
 const STATUS: &str = "INTERLEAVE_STATUS";
 
 /// The variable that tells the harness where the workspace is.
@@ -117,12 +117,14 @@ fn use_as_rustc_wrapper(cargo: &mut Command, program: &Path, workspace: &Workspa
     // `cargo test` must never pick up an instrumented crate.
     cargo.env("CARGO_TARGET_DIR", workspace.scratch.join("tests"));
     cargo.env("CARGO_BUILD_BUILD_DIR", workspace.scratch.join("tests"));
-    // With an explicit target, rustc's arguments tell build scripts and macros from the rest.
+    // With an explicit target, cargo passes `--target` to rustc for every crate except build
+    // scripts, procedural macros and their dependencies. That tells the wrapper which crates to
+    // leave alone.
     cargo.env("CARGO_BUILD_TARGET", target);
 }
 
-/// Combines cargo's exit status with those that the harness left in the [`STATUS`] file, and removes
-/// that file.
+/// Combines cargo's exit status with those that the harness left in the [`STATUS`] file, and
+/// removes that file.
 fn final_exit_code(
     mode: &Mode,
     cargo_status: process::ExitStatus,

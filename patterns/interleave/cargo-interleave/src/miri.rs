@@ -1,8 +1,11 @@
-//! The smaller versions of long tests.
+//! Builds an extra copy of a test binary with `--cfg=miri`, to shorten tests that run too long.
 //!
-//! Many stress tests say `if cfg!(miri) { 100 } else { 100_000 }`, and the smaller size suits the
-//! checker too. But `cfg(miri)` also hides tests and changes code. So a test crate that mentions it
-//! is compiled a second time, and that binary runs only the tests that are otherwise too long.
+//! Many stress tests choose their size with `if cfg!(miri) { 100 } else { 100_000 }`, because Miri
+//! is slow. The checker runs each test many times, so it benefits from the smaller size too. Miri
+//! itself is not involved.
+//!
+//! `cfg(miri)` can also disable tests and change the code under test. So the harness tries the
+//! normal binary first, and falls back to the `cfg(miri)` binary only for a test that is too slow.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -10,34 +13,46 @@ use std::process::Command;
 
 use anyhow::Result;
 
+/// Appended to the file name of the normal test binary to name the `cfg(miri)` binary.
 const SUFFIX: &str = "_miri";
 
-/// Marks the schedules of the second binary, so that `replay` uses that one.
+/// Prefixes a schedule that failed in the `cfg(miri)` binary, so that `replay` runs that binary.
 pub(crate) const SCHEDULE_PREFIX: &str = "miri:";
 
-/// Returns the path of the second binary, which may not exist.
-pub(crate) fn binary(original: &Path) -> PathBuf {
-    let mut path = original.as_os_str().to_owned();
+/// Returns the path of the `cfg(miri)` copy of `test_binary`. The file may not exist.
+pub(crate) fn binary_path(test_binary: &Path) -> PathBuf {
+    let mut path = test_binary.as_os_str().to_owned();
     path.push(SUFFIX);
     path.into()
 }
 
-/// Compiles the second binary if it could differ from `original`, which `args` have just built.
-pub(crate) fn compile(rustc: &str, args: &[String], original: &Path) -> Result<()> {
-    if binary(original).exists() {
-        fs::remove_file(binary(original))?;
+/// Compiles a test crate again with `--cfg=miri`, if its source mentions Miri.
+///
+/// `args` are the arguments with which `rustc` has just built `test_binary`.
+pub(crate) fn compile(rustc: &str, args: &[String], test_binary: &Path) -> Result<()> {
+    // The harness uses this file whenever it exists, so remove the one from an earlier build.
+    let miri_binary = binary_path(test_binary);
+    if miri_binary.exists() {
+        fs::remove_file(miri_binary)?;
     }
-    if !mentions_miri(original)? {
+    if !mentions_miri(test_binary)? {
         return Ok(());
     }
 
-    let mut rustc = Command::new(rustc);
+    let mut command = Command::new(rustc);
     for arg in args {
-        let is_output = arg.starts_with("extra-filename=") || arg.starts_with("incremental=");
-        rustc.arg(if is_output { format!("{arg}{SUFFIX}") } else { arg.clone() });
+        // Rename the binary and the incremental cache, so that the normal ones are not overwritten.
+        if arg.starts_with("extra-filename=") || arg.starts_with("incremental=") {
+            command.arg(format!("{arg}{SUFFIX}"));
+        } else {
+            command.arg(arg);
+        }
     }
-    // Code that calls Miri's own functions does not link. Then there is no second binary.
-    rustc.arg("--cfg=miri").output()?;
+    command.arg("--cfg=miri");
+
+    // Rustc's exit status and messages are ignored on purpose. The build can fail, for example if
+    // the code calls functions that only Miri provides. The harness then uses the normal binary.
+    command.output()?;
     Ok(())
 }
 

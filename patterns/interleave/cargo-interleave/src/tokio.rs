@@ -3,7 +3,8 @@
 //! Tests run on the real tokio, which is compiled against the checker like any other crate. So its
 //! channels, locks, timers and schedulers behave as they do in `cargo test`. A few of its functions
 //! need one more statement, which mostly calls `interleave::runner::tokio`, where the reasons are
-//! given. The statements are inserted into a mirror of the source, and all lines keep their numbers.
+//! given. The statements are inserted into a mirror of the source, and all lines keep their
+//! numbers.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -35,7 +36,7 @@ const fn hook(
 const SCHEDULER: &str = "let _section = ::std::runner::tokio::enter_scheduler();";
 const TASK: &str = "let _section = ::std::runner::tokio::enter_task();";
 const SKIP_IO: &str = r#"::std::runner::skip("it waits for sockets, pipes or signals");"#;
-/// Older versions store the ID as a `u64`.
+/// The `into` is needed because the type of a task ID differs between versions of tokio.
 const NEXT_ID: &str = "return Self(::std::runner::tokio::next_task_id().into());";
 const CHOOSE_FLAVOR: &str = "\
     let can_switch = matches!(self.kind, Kind::CurrentThread) && !self.start_paused; \
@@ -66,7 +67,8 @@ const HOOKS: &[Hook] = &[
     hook("time/clock.rs", &["pause"], "::std::runner::tokio::before_pause();"),
 ];
 
-/// Writes the mirror to `directory`, and changes rustc's arguments so that they compile it.
+/// Mirrors tokio's source to `directory` with the hooks inserted, and makes rustc's `args` compile
+/// the mirror. An error completes the sentence "this version of tokio is not explored, because".
 pub(crate) fn add_hooks(args: &mut Vec<String>, directory: &Path) -> Result<()> {
     let root = args.iter_mut().find(|arg| arg.ends_with("lib.rs")).context("it has no lib.rs")?;
     let source = Path::new(root).canonicalize()?.with_file_name("");
@@ -76,7 +78,8 @@ pub(crate) fn add_hooks(args: &mut Vec<String>, directory: &Path) -> Result<()> 
     }
     mirror(&source, directory, &edited)?;
     for file in edited.keys() {
-        // Cargo compiles a crate again if a file was written after the compilation began.
+        // Backdate the copy. Cargo would rebuild tokio every time if a source file were newer than
+        // the start of the compilation.
         let copy = File::open(directory.join(file.strip_prefix(&source)?))?;
         copy.set_modified(SystemTime::UNIX_EPOCH)?;
     }

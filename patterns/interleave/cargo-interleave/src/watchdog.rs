@@ -31,6 +31,8 @@ pub(crate) fn run(command: &mut Command, timeout: Duration) -> io::Result<Option
     Ok(None)
 }
 
+/// Reads `pipe` to its end on a new thread, and sends the bytes to the returned channel.
+///
 /// The thread is never joined, because a process that the test has started may keep the pipe open.
 fn read_in_background(pipe: Option<impl Read + Send + 'static>) -> Receiver<io::Result<Vec<u8>>> {
     let (sender, receiver) = mpsc::sync_channel(1);

@@ -1,8 +1,8 @@
-//! Stands in for rustc, and compiles each crate with the checker in place of `std`.
+//! A `RUSTC_WRAPPER` that compiles each crate with the checker in place of `std`.
 //!
-//! `--extern std=libinterleave.rlib` makes every path that starts with `std` resolve in the checker.
-//! The checker re-exports the real `std`, apart from threads, locks, atomics, channels, the clock and
-//! `#[test]`.
+//! `--extern std=libinterleave.rlib` makes every path that starts with `std` resolve in the
+//! checker. The checker re-exports the real `std`, apart from threads, locks, atomics, channels,
+//! the clock and `#[test]`.
 
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
@@ -18,7 +18,8 @@ use crate::{exit_code, miri, tokio};
 /// Crates that keep the real `std`, including those whose names continue with an underscore.
 ///
 /// They use atomics and thread-locals for caches, seeds and logging. Those operations would add
-/// schedules that say nothing about the test, and would differ between the first run and later ones.
+/// schedules that say nothing about the test, and would differ between the first run and later
+/// ones.
 const UNINSTRUMENTED: &str = "ahash aho_corasick anyhow backtrace env_logger fastrand foldhash \
     getrandom libc log memchr num_cpus ppv_lite86 rand regex rustix serde tracing zerocopy";
 
@@ -45,7 +46,9 @@ struct Unit<'a> {
 }
 
 impl<'a> Unit<'a> {
-    /// Build scripts, macros and their dependencies have no `--target`.
+    /// Parses rustc's arguments. Returns `None` if they do not build a part of a test binary.
+    ///
+    /// Build scripts, macros and their dependencies are recognized by having no `--target`.
     fn parse(args: &'a [String]) -> Option<Self> {
         let name = value_of(args, "--crate-name")?;
         Some(Self { args, name, target: value_of(args, "--target")?, output: output_path(args)? })
@@ -62,9 +65,11 @@ impl<'a> Unit<'a> {
     }
 }
 
-/// Returns the path, without an extension, of the files that rustc writes for one of cargo's crates.
+/// Returns the path, without an extension, of the files that rustc writes for one of cargo's
+/// crates.
 ///
-/// Cargo's queries have no `--out-dir`, and the compiler probes of build scripts have no `--json`.
+/// Returns `None` for other calls of rustc: cargo's queries, which have no `--out-dir`, and the
+/// compiler probes of build scripts, which have no `--json`.
 pub(crate) fn output_path(args: &[String]) -> Option<PathBuf> {
     let name = value_of(args, "--crate-name")?;
     if !args.iter().any(|arg| arg.starts_with("--json=")) {
@@ -123,9 +128,10 @@ fn compile_unit(rustc: &str, unit: &Unit<'_>, checker: &Checker) -> Result<ExitS
     Ok(status)
 }
 
-/// Tells the user why a crate was compiled without the checker. `stderr` has rustc's errors with it.
+/// Tells the user why a crate was compiled without the checker.
 ///
-/// For a test binary, the harness prints the reason later, in place of the tests' results.
+/// `stderr` holds rustc's errors from the attempt with the checker. For a test binary, the harness
+/// prints the reason later, in place of the tests' results.
 fn explain_fallback(unit: &Unit<'_>, stderr: &[u8]) -> Result<()> {
     let reason = format!("it does not compile with the checker: {}", first_error(stderr));
     if unit.has_harness() {

@@ -216,10 +216,9 @@ fn search_with_interleave(scenario: &Scenario) {
         run_once();
     });
 
-    // The last run only repeats the failing one to record its trace.
+    // The last run only repeats the failing one to record its trace, so the search ends at its start.
     let run_starts = run_starts.lock().expect("pushing does not panic");
-    let failing_run = run_starts.len().saturating_sub(2);
-    report_and_exit(schedule.index(), run_starts[failing_run]);
+    report_and_exit(schedule.index(), *run_starts.last().expect("a run has failed"));
 }
 
 /// Wraps a scenario for shuttle or loom, to count its runs and report the first panic.

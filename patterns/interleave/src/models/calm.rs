@@ -1,13 +1,14 @@
 //! Parts of a scenario that are not explored.
 //!
-//! [`calm`] sets a flag. While it is set, the scheduler makes only its default choice and the trace
+//! While any thread is inside [`calm`], the scheduler makes only its default choice and the trace
 //! leaves the steps out.
 
 use std::cell::Cell;
 
 thread_local! {
-    /// All threads of a scenario run on one OS thread, so they share this flag.
-    static IS_CALM: Cell<bool> = const { Cell::new(false) };
+    /// The number of calls of [`calm`] that have not returned. All threads of a scenario run on one
+    /// OS thread, so they share this count.
+    static ACTIVE_CALLS: Cell<usize> = const { Cell::new(0) };
 }
 
 /// Runs a part of a scenario under the default schedule only, in which a thread runs until it blocks.
@@ -29,26 +30,24 @@ thread_local! {
 /// assert_eq!(interleave::holds(2, move || interleave::calm(race)), 1);
 /// ```
 pub fn calm<R>(setup: impl FnOnce() -> R) -> R {
-    let was_calm = IS_CALM.replace(true);
-    let _restore = Restore { was_calm };
+    ACTIVE_CALLS.set(ACTIVE_CALLS.get() + 1);
+    let _guard = CalmGuard;
     setup()
 }
 
-/// Restores the flag, even if the setup panics.
-struct Restore {
-    was_calm: bool,
-}
+/// Undoes the count, even if the setup panics.
+struct CalmGuard;
 
-impl Drop for Restore {
+impl Drop for CalmGuard {
     fn drop(&mut self) {
-        IS_CALM.set(self.was_calm);
+        ACTIVE_CALLS.set(ACTIVE_CALLS.get() - 1);
     }
 }
 
 pub(crate) fn is_calm() -> bool {
-    IS_CALM.get()
+    ACTIVE_CALLS.get() > 0
 }
 
 pub(super) fn reset() {
-    IS_CALM.set(false);
+    ACTIVE_CALLS.set(0);
 }

@@ -18,8 +18,10 @@ use crate::record::{Action, record};
 use crate::tasks::assert_in_scenario;
 
 thread_local! {
-    /// Whether there is also a switch point before an unlock. Only `try_lock` can observe it, so the
-    /// first call of that sets the flag, and the search then starts again with it.
+    /// Whether a thread can also be preempted just before it unlocks a mutex.
+    ///
+    /// Only `try_lock` can observe the difference, so these schedules are left out at first. The
+    /// first `try_lock` sets this flag, and the search then restarts with it set.
     static PREEMPTS_UNLOCK: Cell<bool> = const { Cell::new(false) };
 }
 
@@ -27,7 +29,7 @@ pub(super) fn reset(preempts_unlock: bool) {
     PREEMPTS_UNLOCK.set(preempts_unlock);
 }
 
-pub(crate) fn preempts_unlock() -> bool {
+pub(super) fn preempts_unlock() -> bool {
     PREEMPTS_UNLOCK.get()
 }
 

@@ -128,17 +128,18 @@ impl<T> Receiver<T> {
 
     pub fn recv_timeout(&self, timeout: Duration) -> Result<T, RecvTimeoutError> {
         step();
-        let received = self.channel.receive(Instant::now().checked_add(timeout));
+        // Even a timeout of zero receives a message that is already on offer.
+        let deadline =
+            if self.channel.has_offer() { None } else { Instant::now().checked_add(timeout) };
+        let received = self.channel.receive(deadline);
         let result = received.ok_or(RecvTimeoutError::Timeout)?;
         result.map_err(RecvTimeoutError::from)
     }
 
     pub fn try_recv(&self) -> Result<T, TryRecvError> {
         step();
-        // In a rendezvous channel, the message is still with its blocked sender. Waiting for it
-        // cannot hang, because that sender continues as soon as the receiver is receiving.
-        let must_fetch = self.channel.is_rendezvous() && self.channel.state().sending > 0;
-        let received = if must_fetch { self.channel.receive(None) } else { self.channel.pop() };
+        let received =
+            if self.channel.has_offer() { self.channel.receive(None) } else { self.channel.pop() };
         let result = received.ok_or(TryRecvError::Empty)?;
         result.map_err(TryRecvError::from)
     }
@@ -271,6 +272,13 @@ impl<T> Channel<T> {
 
     fn is_rendezvous(&self) -> bool {
         self.capacity == 0
+    }
+
+    /// Returns whether a sender is blocked on a rendezvous channel, and so still holds its message.
+    ///
+    /// Waiting for that message cannot hang: the sender continues once the receiver is receiving.
+    fn has_offer(&self) -> bool {
+        self.is_rendezvous() && self.state().sending > 0
     }
 
     /// Appends a message, or returns it if the channel is full or the receiver was dropped.

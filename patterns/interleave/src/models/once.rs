@@ -73,7 +73,11 @@ impl Once {
 
         *self.state() = State::Running;
         let state = OnceState { is_poisoned: before == State::Poisoned };
-        let result = catch_unwind(AssertUnwindSafe(|| init(&state)));
+        let result = catch_unwind(AssertUnwindSafe(|| {
+            init(&state);
+            // Other threads can see the initializer's last operation before the `Once` is complete.
+            step();
+        }));
         *self.state() = if result.is_ok() { State::Complete } else { State::Poisoned };
         self.waiters.wake_all();
         result.unwrap_or_else(|panic| resume_unwind(panic));

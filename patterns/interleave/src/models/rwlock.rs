@@ -212,7 +212,13 @@ impl<T> From<T> for RwLock<T> {
 
 impl<T: ?Sized + fmt::Debug> fmt::Debug for RwLock<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.value.fmt(f)
+        // The inner lock would print its own poison flag, which is not the one that counts.
+        let mut fields = f.debug_struct("RwLock");
+        match self.value.try_read() {
+            Err(TryLockError::WouldBlock) => fields.field("data", &"<locked>"),
+            readable => fields.field("data", &already_acquired(readable)),
+        };
+        fields.field("poisoned", &self.is_poisoned.load(Relaxed)).finish_non_exhaustive()
     }
 }
 

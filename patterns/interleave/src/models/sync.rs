@@ -168,7 +168,7 @@ impl Condvar {
 
     /// Blocks until the thread is notified.
     pub fn wait<T>(&self, guard: &mut MutexGuard<'_, T>) {
-        self.wait_as(Waiter::Parked(current()), guard, park);
+        self.wait_as(Waiter::Parked(current()), guard, Instant::NEVER, park);
     }
 
     /// Blocks until the thread is notified or the deadline has come.
@@ -179,19 +179,17 @@ impl Condvar {
     ) -> WaitTimeoutResult {
         let me = current();
         let id = me.id();
-        let was_notified = if deadline <= Instant::now() {
-            // Other threads can still take the lock in between.
-            self.wait_as(Waiter::Timed(id), guard, || ())
+        if deadline <= Instant::now() {
+            // Other threads can still take the lock and notify this one in between.
+            self.wait_as(Waiter::Timed(id), guard, deadline, turns::switch_point)
         } else if clock::is_paused() {
             // Only `clock::advance` can make the timeout expire.
             deadline.set_timer(clock::unparker());
-            self.wait_as(Waiter::Parked(me), guard, park)
+            self.wait_as(Waiter::Parked(me), guard, deadline, park)
         } else {
             let block = || _ = idle(|| clock::wait_until(deadline, || !self.is_waiting(id)));
-            self.wait_as(Waiter::Timed(id), guard, block)
-        };
-        let timed_out = !was_notified && deadline <= Instant::now();
-        WaitTimeoutResult(timed_out)
+            self.wait_as(Waiter::Timed(id), guard, deadline, block)
+        }
     }
 
     /// Blocks until the thread is notified or the timeout has expired.
@@ -236,20 +234,34 @@ impl Condvar {
         self.waiters().iter().any(|waiter| waiter.id() == id)
     }
 
-    /// Calls `block` with the mutex unlocked, and returns whether the thread was notified.
+    fn remove(&self, id: ThreadId) {
+        self.waiters().retain(|waiter| waiter.id() != id);
+    }
+
+    /// Calls `block` with the mutex unlocked, and returns whether the wait has timed out.
     fn wait_as<T>(
         &self,
         waiter: Waiter,
         guard: &mut MutexGuard<'_, T>,
+        deadline: Instant,
         block: impl FnOnce(),
-    ) -> bool {
+    ) -> WaitTimeoutResult {
         let id = waiter.id();
         self.waiters().push(waiter);
-        MutexGuard::unlocked(guard, block);
+        let timed_out = MutexGuard::unlocked(guard, || {
+            block();
 
-        // A notification removes the waiter from the list.
-        let was_notified = !self.is_waiting(id);
-        self.waiters().retain(|waiter| waiter.id() != id);
-        was_notified
+            // A notification removes the waiter from the list. As in `parking_lot`, one that has
+            // timed out cannot be notified while it locks the mutex again.
+            let timed_out = self.is_waiting(id) && deadline <= Instant::now();
+            if timed_out {
+                self.remove(id);
+            }
+            timed_out
+        });
+
+        // After a spurious wakeup it stays in the list until now, because a real one would still wait.
+        self.remove(id);
+        WaitTimeoutResult(timed_out)
     }
 }

@@ -33,47 +33,64 @@ pub(crate) const STACK_SIZE: usize = 2 * 1024 * 1024;
 const MAX_STACK_SIZE: u64 = 1 << 40;
 
 thread_local! {
-    /// The threads that were unparked and have not noticed yet.
+    /// The threads that were unparked and have not returned from `park` since.
     static UNPARKED: RefCell<Vec<usize>> = const { RefCell::new(Vec::new()) };
     /// The number of spawned threads that have not ended.
-    static THREADS: Cell<usize> = const { Cell::new(0) };
-    /// How many of them wait for work: parked, on a `Condvar` or on a channel.
-    static IDLE: Cell<usize> = const { Cell::new(0) };
+    static LIVE_THREADS: Cell<usize> = const { Cell::new(0) };
+    /// The number of threads that are inside [`idle`]: parked, sleeping, joining a thread, or
+    /// waiting on std's `Condvar` or `mpsc` channel.
+    static IDLE_THREADS: Cell<usize> = const { Cell::new(0) };
+    /// Whether a thread can also be preempted between its last operation and its end.
+    ///
+    /// These schedules are left out until the first `is_finished` sets this flag. The search then
+    /// restarts with it set.
+    static PREEMPTS_END: Cell<bool> = const { Cell::new(false) };
 }
 
-pub(super) fn reset() {
+pub(super) fn reset(preempts_end: bool) {
     UNPARKED.take();
-    THREADS.set(0);
-    IDLE.set(0);
+    LIVE_THREADS.set(0);
+    IDLE_THREADS.set(0);
+    PREEMPTS_END.set(preempts_end);
+}
+
+pub(super) fn preempts_end() -> bool {
+    PREEMPTS_END.get()
 }
 
 /// Ends a run whose scenario has returned.
 ///
-/// Under adversarial rules the other threads run on. Those that end up waiting for work are left
-/// there, but one that waits for a lock is a deadlock. Otherwise the run ends as a process would.
+/// Under adversarial rules, which `holds` uses, the other threads first run until they end or
+/// block. The run passes if all remaining threads are [`idle`], but one that waits for a lock is a
+/// deadlock. Under the default rules the run ends at once, as a process does when `main` returns.
 pub(crate) fn end_scenario() {
-    // The threads share std's count of panics, so one that is unwinding must not be left behind.
-    if THREADS.get() > 0 && (turns::is_adversarial() || std::thread::panicking()) {
+    // Under any rules, let a thread that is unwinding finish. All threads share std's panic count,
+    // so abandoning it would leave `std::thread::panicking` true.
+    if LIVE_THREADS.get() > 0 && (turns::is_adversarial() || std::thread::panicking()) {
         until_others_wait();
     }
-    if THREADS.get() > 0 && (THREADS.get() == IDLE.get() || !turns::is_adversarial()) {
+    if LIVE_THREADS.get() > 0
+        && (LIVE_THREADS.get() == IDLE_THREADS.get() || !turns::is_adversarial())
+    {
         end_run();
     }
 }
 
-/// Counts the current thread as waiting for work while it calls `wait`.
+/// Calls `wait`, and counts the current thread as idle until it returns.
+///
+/// An idle thread is waiting for work, so it may outlive the scenario without being a deadlock.
 pub(super) fn idle<R>(wait: impl FnOnce() -> R) -> R {
     /// Undoes the count, even if `wait` panics.
     struct IdleGuard;
 
     impl Drop for IdleGuard {
         fn drop(&mut self) {
-            IDLE.set(IDLE.get() - 1);
+            IDLE_THREADS.set(IDLE_THREADS.get() - 1);
         }
     }
 
     record(Action::Waits);
-    IDLE.set(IDLE.get() + 1);
+    IDLE_THREADS.set(IDLE_THREADS.get() + 1);
     let _guard = IdleGuard;
     wait()
 }
@@ -129,7 +146,7 @@ pub fn sleep(time: Duration) {
     idle(|| wait_until(Instant::now() + time, || false));
 }
 
-/// Older crates still use this deprecated function.
+/// Sleeps for a number of milliseconds. Std has deprecated this, but older crates still use it.
 pub fn sleep_ms(milliseconds: u32) {
     sleep(Duration::from_millis(milliseconds.into()));
 }
@@ -164,6 +181,7 @@ impl<T> JoinHandle<T> {
 
     /// Returns whether the thread has ended.
     pub fn is_finished(&self) -> bool {
+        PREEMPTS_END.set(true);
         switch_point();
         self.has_ended.load(Relaxed)
     }
@@ -237,11 +255,14 @@ impl Builder {
         let end_flag = Arc::clone(&has_ended);
         let handle = builder.spawn(move || {
             let result = catch_panic(body);
+            if preempts_end() {
+                switch_point();
+            }
             end_flag.store(true, Relaxed);
-            THREADS.set(THREADS.get() - 1);
+            LIVE_THREADS.set(LIVE_THREADS.get() - 1);
             result
         })?;
-        THREADS.set(THREADS.get() + 1);
+        LIVE_THREADS.set(LIVE_THREADS.get() + 1);
 
         let thread = Thread(handle.thread().clone());
         Ok(JoinHandle { handle, thread, has_ended })

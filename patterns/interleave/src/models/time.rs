@@ -47,9 +47,9 @@ pub async fn sleep_until(deadline: Instant) {
     }
 }
 
-/// Waits until `time` has passed.
-pub async fn sleep(time: Duration) {
-    sleep_until(Instant::now() + time).await;
+/// Waits until `time` has passed. As in tokio, it counts from the call, not from the first poll.
+pub fn sleep(time: Duration) -> impl Future<Output = ()> {
+    sleep_until(Instant::now() + time)
 }
 
 /// Runs a future until it completes or the deadline has come.
@@ -70,13 +70,16 @@ pub async fn timeout_at<F: Future>(
     .await
 }
 
-/// Runs a future until it completes or `time` has passed.
+/// Runs a future until it completes or `time` has passed since this call.
 ///
 /// # Errors
 ///
 /// Fails if the future does not complete in time.
-pub async fn timeout<F: Future>(time: Duration, future: F) -> Result<F::Output, error::Elapsed> {
-    timeout_at(Instant::now() + time, future).await
+pub fn timeout<F: Future>(
+    time: Duration,
+    future: F,
+) -> impl Future<Output = Result<F::Output, error::Elapsed>> {
+    timeout_at(Instant::now() + time, future)
 }
 
 /// The error types, at the same path as in tokio.

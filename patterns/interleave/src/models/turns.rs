@@ -1,12 +1,13 @@
 //! Decides which threads may run next, and which of these choices count as a preemption.
 //!
 //! A step is one decision of the scheduler, which calls [`find_candidates`] and then [`resume`].
-//! Continuing the current thread is free, and so is switching when it blocks or yields. Any other
-//! choice is a preemption.
+//! A search limits the number of preemptions in a run, and a choice that does not count towards
+//! that limit is called free. Continuing the current thread is free, and so is switching when it
+//! blocks or yields. Any other choice is a preemption.
 //!
 //! The `shuttle` crate, which runs the threads, knows only runnable and blocked ones. A thread that
 //! waits with a timeout, or that lets the others run first, stays runnable for shuttle and is held
-//! back here until no other can run.
+//! back here until no other can run. Such a thread is called a waiter.
 //!
 //! Adversarial rules, which `holds` uses, also allow spurious wakeups and early timeouts.
 
@@ -25,21 +26,23 @@ const MAX_BUSY_TIME: u128 = 100_000;
 /// Under adversarial rules, a waiter is released after this number of yields.
 const MAX_ADVERSARIAL_YIELDS: u128 = 8;
 
-/// Under the other rules, a yield and an ordinary step count as these numbers of microseconds.
+/// How many microseconds of busy time a yield counts for, unless the rules are adversarial.
 const YIELD_TIME: u128 = 50;
+
+/// How many microseconds of busy time any other step counts for, unless the rules are adversarial.
 const STEP_TIME: u128 = 1;
 
 /// Unless the rules are adversarial, a thread yields after this number of consecutive steps.
 const TIME_SLICE: usize = 500;
 
-/// A thread that is held back.
+/// A thread that shuttle considers runnable, but that waits for a deadline or for the others.
 struct Waiter {
     thread: usize,
-    /// This is `None` for [`until_others_wait`].
+    /// The simulated time at which the wait ends, or `None` in [`until_others_wait`].
     deadline: Option<Duration>,
     /// Whether another thread has run since this one last checked its condition.
-    is_stale: bool,
-    /// For how many more microseconds the other threads may be busy.
+    must_recheck: bool,
+    /// How many more microseconds the other threads may be busy before this one is released.
     busy_time_left: u128,
 }
 
@@ -57,7 +60,7 @@ enum Rank {
 impl Waiter {
     fn rank(&self) -> Rank {
         match self.deadline {
-            Some(_) if self.is_stale => Rank::MustCheck,
+            Some(_) if self.must_recheck => Rank::MustCheck,
             Some(deadline) => Rank::Deadline(deadline),
             None => Rank::BeforeTimePasses,
         }
@@ -66,11 +69,11 @@ impl Waiter {
 
 /// The scheduling state of one thread.
 #[derive(Clone, Default)]
-struct Turn {
+struct ThreadState {
     /// The step in which the thread last ran. Steps are counted from 1.
-    ran: usize,
+    last_run_step: usize,
     /// The step in which it yielded, or 0 if it has run since.
-    yielded: usize,
+    yield_step: usize,
     /// Whether it was resumed only to check its condition, and must not advance the clock.
     only_checks: bool,
     /// Whether it keeps running until it blocks or yields. See [`set_preemptible`].
@@ -83,12 +86,13 @@ struct Turns {
     is_adversarial: bool,
     step: usize,
     /// Indexed by thread.
-    threads: Vec<Turn>,
+    threads: Vec<ThreadState>,
     /// The threads that can run in this step without time passing early, in ascending order.
     ready: Vec<usize>,
-    /// The oldest comes first.
+    /// The threads that are held back, starting with the one that has waited longest.
     waiters: Vec<Waiter>,
-    /// The waiter that is checking its condition. Its steps do not make the others stale.
+    /// The waiter that was resumed to check its condition. That changes nothing for the other
+    /// waiters, so they need not recheck theirs.
     checking: Option<usize>,
     /// The number of steps since the last yield or change of thread.
     slice: usize,
@@ -187,9 +191,9 @@ pub(crate) fn set_preemptible(is_preemptible: bool) -> bool {
     // The tasks of a run that was ended early are dropped outside of any thread.
     let Some(thread) = tasks::current() else { return true };
     TURNS.with_borrow_mut(|turns| {
-        let turn = &mut turns.threads[thread];
-        let was_preemptible = !turn.is_protected;
-        turn.is_protected = !is_preemptible;
+        let state = &mut turns.threads[thread];
+        let was_preemptible = !state.is_protected;
+        state.is_protected = !is_preemptible;
         was_preemptible
     })
 }
@@ -211,26 +215,28 @@ pub(crate) fn set_chosen_value(value: usize) {
     TURNS.with_borrow_mut(|turns| turns.chosen_value = value);
 }
 
-/// Holds the current thread back, and returns whether it may now advance the clock. It may not if it
-/// was woken, or if another waiter has yet to check whether it was.
+/// Makes the current thread a waiter until it is resumed, and returns whether it may then advance
+/// the clock. It may not if it was woken, or if another waiter has yet to recheck its condition.
 ///
-/// Tests that were written for real threads expect a long timeout to outlast a lot of work, so busy
-/// threads must use up `time_left` too.
+/// `time_left` is the time until the deadline. Unless the rules are adversarial, the other threads
+/// may be busy for at least that long before this one is released, because tests that were written
+/// for real threads expect a long timeout to outlast a lot of work.
 pub(super) fn wait(deadline: Option<Duration>, time_left: Duration) -> bool {
     let thread = tasks::me();
     TURNS.with_borrow_mut(|turns| {
         turns.threads[thread].only_checks = false;
         let time_left = if turns.is_adversarial { 0 } else { time_left.as_micros() };
         let busy_time_left = MAX_BUSY_TIME.max(time_left);
-        turns.waiters.push(Waiter { thread, deadline, is_stale: false, busy_time_left });
+        turns.waiters.push(Waiter { thread, deadline, must_recheck: false, busy_time_left });
     });
     switch_point();
     TURNS.with_borrow(|turns| !turns.threads[thread].only_checks)
 }
 
-/// Ends a series of waits. What the current thread does next may concern the other waiters.
+/// Records that the current thread has finished waiting. It may now change the conditions of the
+/// other waiters, so they must recheck them.
 pub(super) fn stop_checking() {
-    TURNS.with_borrow_mut(Turns::make_waiters_stale);
+    TURNS.with_borrow_mut(Turns::make_waiters_recheck);
 }
 
 /// Makes a thread that waits with a timeout ready, so that it checks its condition.
@@ -272,7 +278,9 @@ pub(crate) fn is_over() -> bool {
     TURNS.with_borrow(|turns| turns.is_over)
 }
 
-/// Starts a step, and overwrites `candidates`. `tasks` are those that are runnable or parked.
+/// Starts a step, and fills `candidates` with the threads that may run next.
+///
+/// `tasks` are the tasks that are runnable or parked.
 pub(crate) fn find_candidates(
     candidates: &mut Candidates,
     tasks: &[&Task],
@@ -284,7 +292,8 @@ pub(crate) fn find_candidates(
         turns.slice += 1;
         turns.collect_runnable(tasks);
 
-        // Shuttle also reports a yield for a thread that parks.
+        // Only a thread that could continue counts as yielding. Shuttle also reports a yield for
+        // one that parks.
         let can_continue = current.is_some_and(|current| turns.ready.contains(&current));
         let is_slice_over = !turns.is_adversarial && turns.slice > TIME_SLICE;
         candidates.is_yielding = can_continue && (is_yielding || is_slice_over);
@@ -300,6 +309,7 @@ pub(crate) fn find_candidates(
         *free = threads.len();
         *ready = threads.len();
 
+        // A thread that cannot be preempted is the only candidate.
         let must_continue = current
             .is_some_and(|current| *threads == [current] && turns.threads[current].is_protected);
         if must_continue {
@@ -314,6 +324,7 @@ pub(crate) fn find_candidates(
         }
         *ready = threads.len();
 
+        // So is a spurious wakeup or an early timeout, which only adversarial rules allow.
         if turns.is_adversarial {
             let all = tasks::threads(tasks).map(|(thread, _)| thread);
             threads.extend(all.filter(|thread| turns.can_wake_early(*thread)));
@@ -321,24 +332,26 @@ pub(crate) fn find_candidates(
     });
 }
 
-/// Ends a step, with the thread that was chosen.
+/// Ends a step by recording that `thread` was chosen to run.
 pub(crate) fn resume(thread: usize, is_preemption: bool) {
     TURNS.with_borrow_mut(|turns| {
-        let ran_in_previous_step = turns.threads[thread].ran + 1 == turns.step;
+        let ran_in_previous_step = turns.threads[thread].last_run_step + 1 == turns.step;
         if !ran_in_previous_step {
             turns.slice = 0;
         }
-        turns.threads[thread].ran = turns.step;
-        turns.threads[thread].yielded = 0;
+        turns.threads[thread].last_run_step = turns.step;
+        turns.threads[thread].yield_step = 0;
 
         if turns.waiter(thread).is_some() {
             turns.waiters.retain(|waiter| waiter.thread != thread);
             turns.checking = Some(thread);
+            // It must not advance the clock while another waiter can still run at the current time,
+            // unless the schedule makes its timeout expire early.
             let others_go_first =
                 turns.waiters.iter().any(|waiter| waiter.rank() <= Rank::BeforeTimePasses);
             turns.threads[thread].only_checks = others_go_first && !is_preemption;
         } else if turns.checking != Some(thread) {
-            turns.make_waiters_stale();
+            turns.make_waiters_recheck();
         }
     });
 }
@@ -350,7 +363,7 @@ pub(crate) fn explain_preemption(current: usize, next: usize) -> (usize, Preempt
             (next, Preemption::TimeoutExpires)
         } else if !turns.ready.contains(&next) {
             (next, Preemption::SpuriousWakeup)
-        } else if turns.ready.contains(&current) && turns.threads[current].yielded < turns.step {
+        } else if turns.ready.contains(&current) && turns.threads[current].yield_step < turns.step {
             (current, Preemption::Preempted)
         } else {
             (next, Preemption::OutOfTurn)
@@ -389,7 +402,7 @@ impl Turns {
         self.ready.clear();
         for (thread, task) in tasks::threads(tasks) {
             if thread >= self.threads.len() {
-                self.threads.resize(thread + 1, Turn::default());
+                self.threads.resize(thread + 1, ThreadState::default());
             }
             if task.runnable() {
                 self.ready.push(thread);
@@ -397,15 +410,17 @@ impl Turns {
         }
     }
 
-    fn make_waiters_stale(&mut self) {
+    fn make_waiters_recheck(&mut self) {
         self.checking = None;
         for waiter in &mut self.waiters {
-            waiter.is_stale = true;
+            waiter.must_recheck = true;
         }
     }
 
-    /// Returns how long a step keeps the waiters waiting. Adversarial rules release them after a few
-    /// yields. Otherwise it takes much longer, because tests expect a sleep to outlast a lot of work.
+    /// Returns how many microseconds of busy time the current step counts for.
+    ///
+    /// Adversarial rules release a waiter after a few yields. Otherwise it takes much longer,
+    /// because tests expect a sleep to outlast a lot of work.
     fn busy_time(&self, is_yielding: bool) -> u128 {
         match (self.is_adversarial, is_yielding) {
             (true, true) => MAX_BUSY_TIME / MAX_ADVERSARIAL_YIELDS,
@@ -415,6 +430,7 @@ impl Turns {
         }
     }
 
+    /// Charges this step's busy time to every waiter, and releases those that have none left.
     fn release_overdue_waiters(&mut self, is_yielding: bool) {
         let busy_time = self.busy_time(is_yielding);
         for waiter in &mut self.waiters {
@@ -452,14 +468,16 @@ impl Turns {
                 choices.push(current);
                 return;
             }
-            self.threads[current].yielded = self.step;
+            self.threads[current].yield_step = self.step;
         }
 
-        let is_its_turn = |thread: &usize| {
-            let yielded = self.threads[*thread].yielded;
-            let has_run = |other: &usize| other == thread || self.threads[*other].ran >= yielded;
-            yielded == 0 || self.ready.iter().all(has_run)
+        // A thread that has yielded may run again once every other ready thread has run.
+        let may_run = |thread: &usize| {
+            let yield_step = self.threads[*thread].yield_step;
+            let has_run =
+                |other: &usize| other == thread || self.threads[*other].last_run_step >= yield_step;
+            yield_step == 0 || self.ready.iter().all(has_run)
         };
-        choices.extend(self.ready.iter().copied().filter(is_its_turn));
+        choices.extend(self.ready.iter().copied().filter(may_run));
     }
 }

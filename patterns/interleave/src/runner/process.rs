@@ -20,14 +20,16 @@ const REPORTED: i32 = 77;
 /// A child that has used no CPU time for this many milliseconds is blocked.
 const IDLE_MILLISECONDS: i32 = 500;
 
-/// A child is assumed to hang after the sum of these three. That is longer than any search that
-/// keeps reaching the scheduler takes, including shrinking.
+// A child's timeout is a fixed number of seconds, plus a multiple of the run timeout, plus a
+// multiple of the budget. A search that keeps reaching the scheduler ends sooner, even if it
+// shrinks a failure, so a child that exceeds the timeout is assumed to hang.
 const TIMEOUT_BASE_SECONDS: u32 = 5;
-const TIMEOUT_IN_RUNS: u32 = 5;
-const TIMEOUT_IN_BUDGETS: u32 = 25;
+const RUN_TIMEOUT_FACTOR: u32 = 5;
+const BUDGET_FACTOR: u32 = 25;
 
+/// The state that [`prepare`] sets up, and that every child inherits.
 struct Settings {
-    /// The original stderr.
+    /// The original stderr, to which the report is written.
     report: File,
     /// After how many seconds a child is assumed to hang.
     timeout: u32,
@@ -35,13 +37,15 @@ struct Settings {
 
 static SETTINGS: OnceLock<Settings> = OnceLock::new();
 
-/// Reserves stderr for the report. What the test prints goes to stdout, which is discarded.
+/// Reserves stderr for the report, and computes the timeout for children.
+///
+/// What the test prints to stderr is redirected to stdout, which is discarded.
 pub(super) fn prepare(config: &Config) {
     let report = io::stderr().as_fd().try_clone_to_owned().expect("stderr can be duplicated");
     // SAFETY: both descriptors are open, and stay open.
     unsafe { libc::dup2(io::stdout().as_raw_fd(), io::stderr().as_raw_fd()) };
 
-    let longest_search = TIMEOUT_IN_RUNS * config.run_timeout + TIMEOUT_IN_BUDGETS * config.budget;
+    let longest_search = RUN_TIMEOUT_FACTOR * config.run_timeout + BUDGET_FACTOR * config.budget;
     let timeout = TIMEOUT_BASE_SECONDS + longest_search.as_secs() as u32;
     SETTINGS.get_or_init(|| Settings { report: report.into(), timeout });
 }
@@ -110,6 +114,7 @@ pub(super) fn in_child(work: &mut dyn FnMut() -> Vec<u8>) -> Result<Vec<u8>, Str
 
 /// Calls `work` in the child, sends its result to the parent and exits.
 fn run_child(work: &mut dyn FnMut() -> Vec<u8>, writer: &mut PipeWriter, timeout: u32) -> ! {
+    // `SIGALRM` kills this child at the timeout, and the parent then skips the test.
     // SAFETY: `alarm` has no preconditions.
     unsafe { libc::alarm(timeout) };
     // The command may kill the parent, and the child must not outlive it.
@@ -121,6 +126,7 @@ fn run_child(work: &mut dyn FnMut() -> Vec<u8>, writer: &mut PipeWriter, timeout
 
     let mut result = work();
     result.push(0); // This end marker tells an empty result from a test that called `exit(0)`.
+    // Writing fails only if the parent is gone, in which case the result is not needed.
     _ = writer.write_all(&result);
     exit(0)
 }
@@ -155,7 +161,9 @@ fn wait_unless_blocked(child: libc::pid_t, reader: &PipeReader) -> bool {
     }
 }
 
-/// Tells a blocked process from one that a busy machine gives no CPU time.
+/// Returns whether every thread of the process is sleeping in the kernel.
+///
+/// This distinguishes a blocked process from one that gets no CPU time on a busy machine.
 fn all_threads_sleep(process: libc::pid_t) -> bool {
     let Ok(threads) = fs::read_dir(format!("/proc/{process}/task")) else { return false };
     threads.flatten().all(|thread| {

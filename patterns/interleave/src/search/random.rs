@@ -4,42 +4,42 @@
 //! threads random priorities and demoting the running thread to the lowest at a few random steps.
 
 use crate::executor::Strategy;
-use crate::plan::{Plan, Seed};
+use crate::plan::{ExtraPoints, Plan, Seed};
 use crate::scheduler::{Request, Run};
 
 /// Successive runs cycle through this many different numbers of demotions.
-const DEPTHS: usize = 4;
+const DEMOTION_COUNTS: usize = 4;
 
-/// The strategy that never runs out of schedules.
+/// A strategy that produces an endless sequence of random schedules.
 #[derive(Debug, Default)]
 pub(crate) struct Random {
+    /// The fewest times that a schedule demotes the running thread.
     min_demotions: usize,
-    /// The most steps with several ready threads that a run has had. Demotions are spread over them.
+    /// The largest number of choices in any run so far, where a choice is a step with several ready
+    /// threads. The demotions are spread over this number of choices.
     choices: usize,
-    /// See [`Plan::preempts_unlock`].
-    preempts_unlock: bool,
+    extra_points: ExtraPoints,
     /// The number of runs that have passed, which is also the next seed.
     pub(crate) passed: usize,
 }
 
 impl Random {
-    pub(crate) fn new(min_demotions: usize, choices: usize, preempts_unlock: bool) -> Self {
-        Self { min_demotions, choices, preempts_unlock, passed: 0 }
+    pub(crate) fn new(min_demotions: usize, choices: usize, extra_points: ExtraPoints) -> Self {
+        Self { min_demotions, choices, extra_points, passed: 0 }
     }
 }
 
 impl Strategy for Random {
     fn next(&mut self) -> Option<Request> {
-        let demotions = self.min_demotions + self.passed % DEPTHS;
+        let demotions = self.min_demotions + self.passed % DEMOTION_COUNTS;
         let seed = Seed { value: self.passed, demotions, choices: self.choices };
-        let plan =
-            Plan { random: Some(seed), preempts_unlock: self.preempts_unlock, ..Plan::default() };
+        let plan = Plan { random: Some(seed), extra_points: self.extra_points, ..Plan::default() };
         Some(Request { plan, ..Request::default() })
     }
 
     fn passed(&mut self, run: Run) {
         self.passed += 1;
         self.choices = self.choices.max(run.choices);
-        self.preempts_unlock |= run.has_tried_lock;
+        self.extra_points = run.extra_points;
     }
 }

@@ -24,7 +24,7 @@ pub(crate) fn shrink(
     if completed.is_some_and(|completed| completed >= bound) {
         return best;
     }
-    let mut systematic = Systematic::new(bound, limit.runs, best.plan.preempts_unlock);
+    let mut systematic = Systematic::new(bound, limit.runs, best.plan.extra_points);
     let simpler = executor.run(&mut systematic, limit);
     simpler.filter(has_failed).unwrap_or(best)
 }

@@ -10,7 +10,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use crate::executor::Strategy;
-use crate::plan::{Plan, Switch};
+use crate::plan::{ExtraPoints, Plan, Switch};
 use crate::scheduler::{Branch, Prefix, Request, Run};
 
 /// A schedule that has yet to be run. The order of the fields is the order of the search.
@@ -42,8 +42,7 @@ pub(crate) struct Systematic {
     current: Queued,
     /// The number of schedules that have passed, indexed by their preemptions.
     passed: Vec<usize>,
-    /// See [`Plan::preempts_unlock`].
-    pub(crate) preempts_unlock: bool,
+    pub(crate) extra_points: ExtraPoints,
     /// Whether there are schedules with more preemptions than the bound.
     pub(crate) is_bounded: bool,
     /// Whether any run had several threads to choose from.
@@ -53,9 +52,9 @@ pub(crate) struct Systematic {
 }
 
 impl Systematic {
-    pub(crate) fn new(bound: usize, capacity: usize, preempts_unlock: bool) -> Self {
+    pub(crate) fn new(bound: usize, capacity: usize, extra_points: ExtraPoints) -> Self {
         let queue = BTreeSet::from([Queued::default()]);
-        Self { bound, capacity, queue, preempts_unlock, ..Self::default() }
+        Self { bound, capacity, queue, extra_points, ..Self::default() }
     }
 
     /// Returns how many schedules with at most this number of preemptions have passed.
@@ -107,7 +106,7 @@ impl Strategy for Systematic {
         self.current = self.queue.pop_first()?;
         let switches = self.current.switches.iter().map(|planned| planned.switch).collect();
         Some(Request {
-            plan: Plan { switches, random: None, preempts_unlock: self.preempts_unlock },
+            plan: Plan { switches, random: None, extra_points: self.extra_points },
             prefix: self.current.prefix,
             bound: Some(self.bound),
             ..Request::default()
@@ -115,9 +114,9 @@ impl Strategy for Systematic {
     }
 
     fn passed(&mut self, run: Run) {
-        if run.has_tried_lock && !self.preempts_unlock {
-            // Start again: the earlier runs lacked the switch points that `try_lock` can observe.
-            *self = Self::new(self.bound, self.capacity, run.has_tried_lock);
+        if run.extra_points != self.extra_points {
+            // Start again: the earlier runs lacked switch points that the scenario can observe.
+            *self = Self::new(self.bound, self.capacity, run.extra_points);
             return;
         }
 

@@ -19,11 +19,11 @@ struct Task {
     /// Whether its last operation asked for a lock while a lock was held.
     is_queued: bool,
     /// The user's frames in its last operation. One call consists of several operations.
-    call: Stack,
+    user_frames: Stack,
 }
 
 impl Task {
-    /// The request for which a task is queued has not been granted, so it does not count.
+    /// Returns whether the task holds a lock. A request that is still queued does not count.
     fn holds_lock(&self) -> bool {
         self.requested > usize::from(self.is_queued)
     }
@@ -34,18 +34,20 @@ impl AsyncLocks {
         Self { tasks: vec![Task::default(); tasks] }
     }
 
-    /// Takes note of an operation that a task performs.
+    /// Updates a task's state from the operation that it performs at `site`.
     pub(super) fn observe(&mut self, task: usize, site: &Site, stack: &Stack) {
         let is_release = site.calls.iter().any(|call| call == "drop");
         let state = &mut self.tasks[task];
-        let call = &stack[site.depth..];
-        if site.is_async_lock && state.call != call {
+        let user_frames = &stack[site.depth..];
+        // Count each lock or unlock call once, although it consists of several operations.
+        if site.is_async_lock && state.user_frames != user_frames {
             state.requested =
                 if is_release { state.requested.saturating_sub(1) } else { state.requested + 1 };
         }
-        state.call = call.to_vec();
+        state.user_frames = user_frames.to_vec();
 
-        // The task is first assumed to be queued, so that its own request does not count as held.
+        // A task that asks for a lock is queued if any lock is held. Mark it as queued before
+        // checking that, so that its own request does not count as a held lock.
         state.is_queued = site.is_async_lock && !is_release;
         if state.is_queued {
             let is_held = self.holders().next().is_some();

@@ -207,6 +207,23 @@ fn code_inside_calm_is_not_explored() {
     assert_eq!(schedules, holds(2, two_stores_each), "a panic should end `calm` too");
 }
 
+/// The main thread enters `calm` before the other thread, and also leaves it first.
+#[test]
+fn code_after_overlapping_calls_of_calm_is_explored() {
+    let schedules = holds(2, || {
+        let other = calm(|| {
+            let other = thread::spawn(|| calm(thread::park));
+            interleave::until_others_wait();
+            other
+        });
+        other.thread().unpark();
+        other.join().unwrap();
+        two_stores_each();
+    });
+
+    assert_eq!(schedules, holds(2, two_stores_each));
+}
+
 /// Real threads run searches at the same time, as parallel tests do. Each search must see its own
 /// notes and count its own schedules.
 #[test]

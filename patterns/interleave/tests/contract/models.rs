@@ -90,6 +90,18 @@ fn an_rwlock_is_poisoned_by_a_writer_that_panics() {
         lock.clear_poison();
         assert!(!lock.is_poisoned());
         assert_eq!(*lock.read().unwrap(), 1);
+        assert_eq!(format!("{lock:?}"), format!("{:?}", std::sync::RwLock::new(1)));
+    });
+}
+
+#[test]
+fn a_timeout_of_zero_receives_the_message_of_a_blocked_sender() {
+    holds(2, || {
+        let (sender, receiver) = interleave::sync::mpsc::sync_channel(0);
+        interleave::thread::spawn(move || sender.send(1));
+        interleave::until_others_wait();
+
+        assert_eq!(receiver.recv_timeout(Duration::ZERO), Ok(1));
     });
 }
 

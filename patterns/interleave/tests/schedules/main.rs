@@ -316,3 +316,18 @@ fn a_reply_may_arrive_before_or_after_a_timeout() {
 
     holds(2, || assert!(reply_is_in_time(Duration::MAX), "this timeout never expires"));
 }
+
+#[test]
+fn a_sleep_and_a_timeout_count_from_the_call() {
+    holds(0, || {
+        let start = tokio::time::Instant::now();
+        let sleep = tokio::time::sleep(MS * 2);
+        let timeout = tokio::time::timeout(MS * 3, std::future::pending::<()>());
+        thread::sleep(MS);
+
+        block_on(sleep);
+        assert_eq!(start.elapsed(), MS * 2);
+        assert!(block_on(timeout).is_err());
+        assert_eq!(start.elapsed(), MS * 3);
+    });
+}

@@ -9,7 +9,7 @@
 
 use core::sync::atomic::{AtomicBool, AtomicU32, Ordering::SeqCst};
 use std::sync::mpsc::{RecvTimeoutError, channel};
-use std::sync::{Arc, Condvar, Mutex};
+use std::sync::{Arc, Condvar, Mutex, OnceLock};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -350,4 +350,69 @@ fn try_read_fails_only_while_a_thread_writes() {
         let _writer = lock.write();
         assert!(lock.try_read().is_none());
     });
+}
+
+/// A waiter whose timeout has expired cannot be notified anymore, so the flag can be set while it
+/// waits to lock the mutex again.
+#[test]
+fn a_wait_of_parking_lot_may_time_out_although_the_condition_is_true() {
+    struct Shared {
+        is_set: parking_lot::Mutex<bool>,
+        changed: parking_lot::Condvar,
+    }
+
+    let schedule = fails(|| {
+        let is_set = parking_lot::Mutex::new(false);
+        let shared = Arc::new(Shared { is_set, changed: parking_lot::Condvar::new() });
+        let theirs = Arc::clone(&shared);
+        let mut is_set = shared.is_set.lock();
+        thread::spawn(move || {
+            let mut is_set = theirs.is_set.lock();
+            *is_set = true;
+            theirs.changed.notify_one();
+        });
+
+        if shared.changed.wait_for(&mut is_set, SECOND).timed_out() {
+            assert!(!*is_set, "the flag is set");
+        }
+    });
+
+    assert_eq!(schedule.message(), "the flag is set");
+}
+
+/// This needs a switch point at the thread's end, which the search adds once it sees `is_finished`.
+#[test]
+fn a_thread_may_be_unfinished_after_its_last_operation() {
+    fn check(wait: fn()) {
+        let is_done = Arc::new(AtomicBool::new(false));
+        let theirs = Arc::clone(&is_done);
+        let other = thread::spawn(move || theirs.store(true, SeqCst));
+        wait();
+        if is_done.load(SeqCst) {
+            assert!(other.is_finished(), "it is still running");
+        }
+    }
+
+    let schedule = fails(|| check(|| ()));
+    assert_eq!(schedule.message(), "it is still running");
+    assert!(schedule.id().starts_with("e-"), "a replay needs the switch point: {schedule}");
+
+    holds(0, || check(until_others_wait));
+    holds(0, || check(|| thread::sleep(SECOND)));
+}
+
+#[test]
+fn a_once_lock_may_be_empty_after_the_last_operation_of_its_initializer() {
+    let schedule = fails(|| {
+        let is_done = AtomicBool::new(false);
+        let cell = OnceLock::new();
+        thread::scope(|scope| {
+            scope.spawn(|| cell.get_or_init(|| is_done.store(true, SeqCst)));
+            if is_done.load(SeqCst) {
+                assert!(cell.get().is_some(), "it is still empty");
+            }
+        });
+    });
+
+    assert_eq!(schedule.message(), "it is still empty");
 }

@@ -19,7 +19,7 @@ use tokio_test::{assert_pending, assert_ready, task};
 
 use super::variant::Client;
 use crate::fake_server::FakeServer;
-use crate::support::with_timeout;
+use crate::support::{nested, with_timeout};
 
 const SECOND: Duration = Duration::from_secs(1);
 const KIB: usize = 1024;
@@ -187,4 +187,16 @@ async fn an_oversized_request_fails_only_its_own_call() {
 
     assert_eq!(with_timeout(client.call(json!("short"))).await, Ok(json!("short")));
     assert_pending!(other.poll());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_request_that_is_nested_too_deeply_fails_only_its_own_call() {
+    let (client_end, server_end) = duplex(KIB);
+    tokio::spawn(serve(server_end, async |request| request));
+    let client = Client::new(client_end);
+
+    let error = with_timeout(client.call(nested(127))).await.unwrap_err();
+    assert_eq!(error, CallError::Failed("the request is nested more than 126 levels deep".into()));
+
+    assert_eq!(with_timeout(client.call(nested(126))).await, Ok(nested(126)));
 }

@@ -9,7 +9,7 @@ use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
-use request_reply::{Client, Closed, serve};
+use request_reply::{CallError, Client, Closed, serve};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
 use tokio::net::{TcpListener, TcpStream};
@@ -18,7 +18,7 @@ use tokio::task::yield_now;
 use tokio::time::timeout;
 use tokio_test::{assert_pending, task};
 
-use crate::support::with_timeout;
+use crate::support::{nested, with_timeout};
 
 const SECOND: Duration = Duration::from_secs(1);
 const KIB: usize = 1024;
@@ -180,6 +180,18 @@ async fn a_panic_or_an_oversized_reply_fails_only_its_own_call() {
         assert!(error.to_string().contains(expected), "{error}");
     }
     assert_pending!(other.poll());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reply_that_is_nested_too_deeply_fails_only_its_own_call() {
+    let (client_end, server_end) = duplex(KIB);
+    tokio::spawn(serve(server_end, async |depth: Value| nested(depth.as_u64().unwrap())));
+    let client = Client::new(client_end);
+
+    let error = with_timeout(client.call(json!(127))).await.unwrap_err();
+    assert_eq!(error, CallError::Failed("the reply is nested more than 126 levels deep".into()));
+
+    assert_eq!(with_timeout(client.call(json!(126))).await, Ok(nested(126)));
 }
 
 #[tokio::test(start_paused = true)]

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use request_reply::serve;
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::io::{DuplexStream, duplex};
 use tokio::time::{sleep, timeout};
 
@@ -28,4 +28,13 @@ pub(crate) fn connect_to_echo_server() -> DuplexStream {
         request
     }));
     client_end
+}
+
+/// Returns a value that is nested `depth` levels deep, in arrays and objects by turns.
+pub(crate) fn nested(depth: u64) -> Value {
+    let mut value = Value::Null;
+    for level in 0..depth {
+        value = if level % 2 == 0 { json!([value]) } else { json!({ "inner": value }) };
+    }
+    value
 }

@@ -113,6 +113,63 @@ fn reopen_reports_a_missing_or_replaced_log_as_data_loss() {
     assert!(error.is_loss(), "{error}");
 }
 
+/// The write-ahead log cannot tell a lost first segment from one that was released. In the second
+/// round, the vote that is copied into the next segment is record 1.
+#[test]
+fn a_lost_oldest_segment_is_damage_if_only_votes_follow() {
+    for vote_first in [false, true] {
+        let directory = TempDir::new().unwrap();
+        let (mut folder, _) = Folder::open_with(directory.path(), &SMALL_SEGMENTS).unwrap();
+        if vote_first {
+            write_vote(&mut folder, 1);
+        }
+        // These entries fill the first segment.
+        write_entries(&mut folder, 1, if vote_first { 20 } else { 24 });
+        write_vote(&mut folder, 2);
+        drop(folder);
+        assert_damaged_without_oldest_segment(&directory);
+    }
+}
+
+#[test]
+fn a_lost_oldest_segment_is_damage_if_entries_follow() {
+    let directory = TempDir::new().unwrap();
+    let (mut folder, _) = Folder::open_with(directory.path(), &SMALL_SEGMENTS).unwrap();
+    for round in 0..5 {
+        write_entries(&mut folder, round * 10 + 1, 10);
+    }
+    drop(folder);
+    assert_damaged_without_oldest_segment(&directory);
+}
+
+#[test]
+fn a_lost_oldest_segment_is_damage_if_the_rest_of_a_snapshot_follows() {
+    let directory = TempDir::new().unwrap();
+    let (mut folder, _) = Folder::open(directory.path(), 1).unwrap();
+    // It has two pieces, each in its own segment. The empty first segment is released.
+    write_snapshot(&mut folder, 10, 5 << 20);
+    drop(folder);
+    assert_damaged_without_oldest_segment(&directory);
+}
+
+#[test]
+fn a_lost_oldest_segment_is_damage_if_nothing_follows() {
+    let directory = TempDir::new().unwrap();
+    let (mut folder, _) = Folder::open_with(directory.path(), &SMALL_SEGMENTS).unwrap();
+    // These entries fill the first segment, so closing the log begins a second one.
+    write_entries(&mut folder, 1, 24);
+    drop(folder);
+    assert_damaged_without_oldest_segment(&directory);
+}
+
+fn assert_damaged_without_oldest_segment(directory: &TempDir) {
+    let segments = full_segments(directory.path());
+    assert!(segments.len() > 1, "the write-ahead log itself detects the loss of its last segment");
+    fs::remove_file(&segments[0]).unwrap();
+    let error = open_error(directory);
+    assert!(error.is_damage() && error.is_loss(), "{error}");
+}
+
 fn open_error(directory: &TempDir) -> OpenError {
     Folder::open_with(directory.path(), &SMALL_SEGMENTS).unwrap_err()
 }

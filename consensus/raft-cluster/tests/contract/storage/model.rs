@@ -11,7 +11,7 @@ use raft_cluster::membership::{Change, Membership};
 use raft_cluster::{Disk, HardState, Index, NodeId, Position, Save, Snapshot, Stored, Tail};
 use tempfile::TempDir;
 
-use super::SMALL_SEGMENTS;
+use super::{SMALL_SEGMENTS, write_entries};
 
 #[derive(Debug, Clone)]
 enum Step {
@@ -41,7 +41,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     let bytes = |max_length| vec(any::<u8>(), 0..max_length);
     let vote = (0..5_u64, proptest::option::of(1..=NodeId::MAX))
         .prop_map(|(term_increase, vote)| Step::Vote { term_increase, vote });
-    let append = (0..6_u64, vec(bytes(200), 1..12))
+    let append = (0..6_u64, vec(bytes(200), 0..12))
         .prop_map(|(remove, bodies)| Step::Append { remove, bodies });
     let install = (0..4_u64, bytes(3000)).prop_map(|(gap, bytes)| Step::Install { gap, bytes });
     let compact = (any::<sample::Index>(), bytes(3000))
@@ -121,6 +121,17 @@ fn open_and_compare(directory: &TempDir, model: &Stored) -> Folder {
     let (folder, stored) = Folder::open_with(directory.path(), &SMALL_SEGMENTS).unwrap();
     assert_eq!(&stored, model);
     folder
+}
+
+#[test]
+fn a_tail_without_entries_truncates_the_log() {
+    let directory = TempDir::new().unwrap();
+    let (mut folder, _) = Folder::open_with(directory.path(), &SMALL_SEGMENTS).unwrap();
+    write_entries(&mut folder, 1, 10);
+    write_entries(&mut folder, 5, 0);
+    drop(folder);
+    let (_, stored) = Folder::open_with(directory.path(), &SMALL_SEGMENTS).unwrap();
+    assert_eq!(stored.entries.len(), 4);
 }
 
 proptest! {

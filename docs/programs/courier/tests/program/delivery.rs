@@ -5,8 +5,11 @@ use futures_util::future::join_all;
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use reqwest::Method;
 use sha2::Sha256;
+use tokio::sync::{mpsc, oneshot};
+use tokio::task::block_in_place;
+use tokio::time::timeout;
 
-use crate::harness::{Api, CLIENT, Hook, Program, Store, on_each_store, streams};
+use crate::harness::{Api, CLIENT, Hook, Program, Request, Store, TIMEOUT, on_each_store, streams};
 
 /// The key in the example of Standard Webhooks.
 const KEY: &str = "MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
@@ -68,6 +71,38 @@ async fn send_now_works_for_ordered_messages_and_keeps_the_order() {
         wait_for_failures(2).await;
         program.api.press("resend/2").await;
         assert_eq!(hook.next().await.body, "2");
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn send_now_during_the_last_attempt_restarts_the_schedule() {
+    on_each_store(async |store| {
+        // Each request hangs until the test drops its guard, and then fails.
+        let (arrived, mut guards) = mpsc::channel(1);
+        let respond = move |_: &Request| {
+            let (guard, released) = oneshot::channel::<()>();
+            drop(arrived.try_send(guard));
+            let _ = block_in_place(|| released.blocking_recv());
+            500
+        };
+        let hook = Hook::new(respond).await;
+        let program = Program::start(store, &hook.receiver("shop", "retry_delays = [0.1]"));
+        program.api.send("order", "1", &[]).await;
+
+        let first_attempt = timeout(TIMEOUT, guards.recv()).await.unwrap();
+        drop(first_attempt);
+        let second_attempt = timeout(TIMEOUT, guards.recv()).await.unwrap();
+        program.api.press("resend/1").await;
+        // Without the channel, later requests fail at once.
+        drop(guards);
+        drop(second_attempt);
+
+        // The second attempt counts as the first of the new schedule, so there is a third.
+        let metric = r#"courier_attempts_total{receiver="shop",result="#;
+        let metrics = program.api.wait_for("metrics", &format!(r#"{metric}"failed"}} 1"#)).await;
+        assert!(metrics.contains(&format!(r#"{metric}"waiting"}} 2"#)), "{metrics}");
+        assert_eq!(store.count("courier_deliveries WHERE attempts = 3").await, 1);
     })
     .await;
 }

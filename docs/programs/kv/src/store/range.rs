@@ -75,11 +75,14 @@ impl Store {
         Ok(())
     }
 
+    /// Returns the entries that are in `range` now, sorted by key.
     pub(super) fn current(&self, range: KeyRange<'_>) -> impl Iterator<Item = &KeyValue> {
         let from_start = self.keys.range(Bytes::copy_from_slice(range.start)..);
         from_start.map(|(_, entry)| &**entry).take_while(move |entry| range.contains(&entry.key))
     }
 
+    /// Returns the entries that were in `range` at `revision`, sorted by key.
+    ///
     /// A value that existed at `revision` either still exists, or a later change replaced it and
     /// holds it as `before`.
     pub(super) fn at_revision(&self, range: KeyRange<'_>, revision: i64) -> Vec<&KeyValue> {
@@ -99,7 +102,8 @@ fn filter_and_sort(entries: &mut Vec<&KeyValue>, request: &RangeRequest, limit: 
     if has_filters(request) {
         entries.retain(|entry| passes_filters(request, entry));
     } else if request.sort_order() == SortOrder::None {
-        // Without an explicit order, etcd sorts only the first keys and one more.
+        // Without an explicit order, etcd applies the limit before it sorts. The extra entry tells
+        // the caller that there are more.
         entries.truncate(limit.saturating_add(1));
     }
     // The sort is stable, so ties stay in the order of their keys.
@@ -109,7 +113,7 @@ fn filter_and_sort(entries: &mut Vec<&KeyValue>, request: &RangeRequest, limit: 
     });
 }
 
-/// A bound on a revision is zero if the request does not set it.
+/// Returns whether the request filters by revision. A bound of zero means that it is not set.
 fn has_filters(request: &RangeRequest) -> bool {
     request.min_mod_revision != 0
         || request.max_mod_revision != 0

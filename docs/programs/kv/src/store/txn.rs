@@ -28,6 +28,7 @@ const MAX_KEYS_READ: i64 = 1_000_000;
 /// committed but cannot be decoded would stop every node.
 const MAX_DEPTH: usize = 16;
 
+/// A transaction in progress. It writes to `after`, which starts as a clone of `before`.
 struct Transaction<'a> {
     before: &'a Store,
     after: Store,
@@ -54,6 +55,7 @@ impl Store {
         (succeeded, if succeeded { &request.success } else { &request.failure })
     }
 
+    /// Returns whether the comparison is true for every key in its range.
     fn holds(&self, compare: &Compare) -> bool {
         let mut entries = self.current(KeyRange::new(&compare.key, &compare.range_end)).peekable();
         if entries.peek().is_none() {
@@ -64,7 +66,8 @@ impl Store {
         entries.all(|entry| holds_for(compare, entry))
     }
 
-    /// Checks that the keys and leases exist on which the puts that will run depend.
+    /// Checks that no put in the chosen branch refers to a missing lease, or asks to keep the value
+    /// or the lease of a missing key.
     fn check_puts(&self, request: &TxnRequest) -> Result<(), Error> {
         let (_, branch) = self.branch(request);
         for op in ops(branch) {
@@ -102,7 +105,8 @@ impl Transaction<'_> {
     }
 
     fn range(&mut self, request: &RangeRequest) -> Result<RangeResponse, Error> {
-        // The history does not have this transaction's changes yet.
+        // A read at a given revision uses the original store. `after` cannot rebuild old values,
+        // because this transaction's changes are not in its history yet.
         let store = if request.revision > 0 { self.before } else { &self.after };
         let response = store.range(request)?;
         self.keys_read += response.count;
@@ -147,7 +151,7 @@ impl Transaction<'_> {
         }
     }
 
-    /// Reports the new revision from the first change on.
+    /// Returns an operation's header, which has the next revision once any key has been changed.
     fn header(&self) -> ResponseHeader {
         let revision = self.before.revision + i64::from(!self.changes.is_empty());
         ResponseHeader { revision, ..ResponseHeader::default() }
@@ -249,8 +253,10 @@ struct Writes<'a> {
 }
 
 impl<'a> Writes<'a> {
-    /// The order of the three passes is etcd's, so that both accept the same transactions. It lets
-    /// a nested transaction delete what an earlier nested one has put.
+    /// Collects the writes of a branch, and fails if two of them conflict.
+    ///
+    /// It visits the deletes, then the nested transactions, and then the puts. That is etcd's
+    /// order, which lets a nested transaction delete what an earlier nested one has put.
     fn of(branch: &'a [RequestOp]) -> Result<Self, Error> {
         let mut all = Self::default();
         for op in ops(branch) {

@@ -50,3 +50,31 @@ fn a_partitioned_leader_renews_no_lease() {
 
     assert_eq!(failure.message, "etcdserver: no leader");
 }
+
+#[test]
+fn renewals_do_not_wait_for_the_commit_of_an_expiration() {
+    let cluster = Cluster::new("--election 3000").with_faults().found();
+    let leader = cluster.leader();
+    let client = cluster.client(leader);
+    let keep_alive = grant(client, 600);
+    let expiring = client.retry("lease/grant", json!({ "TTL": 2 })).unwrap()["ID"].take();
+
+    // The followers still answer heartbeats, but nothing can be committed.
+    for follower in others(leader) {
+        cluster.hang_disk(follower, true);
+    }
+    until("the short lease is overdue", || {
+        let lease = client.retry("lease/timetolive", json!({ "ID": expiring })).unwrap();
+        number(&lease["TTL"]) == -1
+    });
+
+    // A renewal that waited for the commit would time out, although not in every attempt.
+    for _ in 0..20 {
+        pause(50);
+        let renewal = client.call("lease/keepalive", keep_alive.clone()).unwrap();
+        assert_eq!(number(&renewal["TTL"]), 600);
+    }
+    // The overdue lease is still in the store, but its expiration may be committed at any time.
+    let late_renewal = client.call("lease/keepalive", json!({ "ID": expiring })).unwrap();
+    assert_eq!(number(&late_renewal["TTL"]), 0);
+}

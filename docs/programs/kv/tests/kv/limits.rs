@@ -1,14 +1,14 @@
 //! A node stays small and responsive, whatever its clients do.
 
-use std::io::Write as _;
+use std::io::{self, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::process::Command;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
 use crate::client::{encode, number, put, watch_from};
-use crate::cluster::{Cluster, FOUNDERS, memory, until, wait_for};
+use crate::cluster::{Cluster, FOUNDERS, memory, signal, until, wait_for};
 
 const KIB: usize = 1 << 10;
 const MIB: usize = 1 << 20;
@@ -223,6 +223,35 @@ fn random_bytes_on_either_port_do_no_harm() {
     cluster.client(1).put("after", "1");
     cluster.terminate(1);
     assert!(!cluster.output(1).contains("panicked"), "{}", cluster.output(1));
+}
+
+#[test]
+fn an_unfinished_tls_handshake_does_not_delay_shutdown() {
+    const GRACE_PERIOD: Duration = Duration::from_secs(6);
+
+    let mut cluster = Cluster::new("--client-tls-cert server.pem --client-tls-key server.key");
+    cluster.issue_certificates(["server".to_owned()]);
+    cluster.start_nodes(&[1]);
+    let client = cluster.client(1);
+    let fail_handshake = || -> io::Result<usize> {
+        let mut socket = TcpStream::connect(client.address)?;
+        socket.set_read_timeout(Some(client.timeout))?;
+        socket.write_all(b"This is not TLS.")?;
+        socket.read(&mut [0])
+    };
+    until("the node answers", || fail_handshake().is_ok());
+    let mut silent = TcpStream::connect(client.address).unwrap();
+    silent.set_read_timeout(Some(client.timeout)).unwrap();
+    // Connections are accepted in order, so after this the node has accepted the silent one.
+    until("the node answers again", || fail_handshake().is_ok());
+
+    let start = Instant::now();
+    signal(cluster.pid(1), "-TERM");
+
+    // This does not time the exit of the process, which also depends on the disk.
+    assert_eq!(silent.read(&mut [0]).unwrap(), 0);
+    assert!(start.elapsed() < GRACE_PERIOD, "the connection lasted for the whole grace period");
+    assert!(cluster.wait(1).success());
 }
 
 /// Returns a transaction with `depth` levels of transactions inside it.

@@ -59,6 +59,41 @@ fn lines_that_are_compressed_before_they_were_read_are_not_lost() {
 }
 
 #[test]
+fn a_half_written_archive_is_read_when_it_is_complete() {
+    const ARCHIVE: &str = "in/app.log.1.gz";
+    let program = Program::start();
+    write_and_wait(&program, 0..100);
+    // The archive is prepared outside the folder that the program reads.
+    program.write("complete", numbered("app", 0..200));
+    gzip(&program.path("complete"));
+    let bytes = fs::read(program.path("complete.gz")).unwrap();
+    let (first_half, second_half) = bytes.split_at(bytes.len() / 2);
+
+    program.write(ARCHIVE, first_half);
+    program.wait_for("from=logs", "app.log.1.gz cannot be read");
+    program.write(ARCHIVE, second_half);
+    fs::remove_file(program.path(LIVE)).unwrap();
+
+    program.assert_each_once("app", 200);
+}
+
+#[test]
+#[ignore = "takes over five minutes, so `.ci/nightly` runs it"]
+fn invalid_archives_do_not_keep_the_positions_of_deleted_files() {
+    let program = Program::start();
+    program.write("in/empty.log.1.gz", "");
+    program.write("in/corrupt.log.1.gz", "this was not written by gzip");
+    write_and_wait(&program, 0..1);
+    fs::remove_file(program.path(LIVE)).unwrap();
+    // A deleted file stays open for ten seconds, and its position is kept for five more minutes.
+    pause(330_000);
+
+    // The same line is stored again only if its position was forgotten.
+    write_and_wait(&program, 0..2);
+    assert_eq!(program.numbers("app"), [0, 0, 1]);
+}
+
+#[test]
 fn a_copy_is_not_read_again() {
     let mut program = Program::start();
     // The steps write consecutive lines to one log.

@@ -105,6 +105,28 @@ fn the_same_port_receives_udp(program: &Program) {
 }
 
 #[test]
+fn syslog_without_a_timestamp_keeps_all_its_words() {
+    let program = Program::start();
+    let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
+    let texts = ["Payment failed for user 7", "1 item is left", r#"{"ts": 1766339866, "id": 7}"#];
+    for (number, text) in texts.into_iter().enumerate() {
+        // This is what Python's `SysLogHandler` sends.
+        socket.send_to(format!("<11>{text} #{number}\0").as_bytes(), &program.syslog).unwrap();
+        let result = program.wait_for("level=error", &format!("#{number}"));
+        assert!(result.contains(&format!("error from=syslog {text}")), "{result}");
+    }
+}
+
+#[test]
+fn syslog_with_a_nil_timestamp_keeps_its_fields() {
+    let program = Program::start();
+    let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
+    socket.send_to(b"<14>1 - db1 postgres 7 - - no clock", &program.syslog).unwrap();
+    let result = program.wait_for("clock", "no clock");
+    assert!(result.contains("info host=db1 app=postgres no clock"), "{result}");
+}
+
+#[test]
 fn the_journal_resumes_after_a_kill_and_joins_stack_traces() {
     // This script replaces journalctl, which needs a running systemd.
     const SCRIPT: &str =
@@ -157,6 +179,23 @@ fn restarted_containers_and_new_pods_are_read() {
         program.write(&path, format!("2025-12-21T17:57:47.123Z stdout F writing to {file}\n"));
         program.wait_for("namespace=shop", &format!("writing to {file}"));
     }
+}
+
+#[test]
+fn only_the_file_names_of_the_kubelet_are_container_logs() {
+    let program = Program::start();
+    fs::create_dir_all(program.path("in/my_web_app/logs")).unwrap();
+    program.write("in/my_web_app/logs/error.log", "an ordinary line\n");
+    let result = program.wait_for("ordinary", "an ordinary line");
+    assert!(result.contains("my_web_app/logs/error.log an ordinary line"), "{result}");
+
+    fs::create_dir_all(program.path("in/shop_web-1_0b5c/app")).unwrap();
+    let rotated = "in/shop_web-1_0b5c/app/10.log.20240101-120000";
+    program.process().pause();
+    program.write(rotated, "a compressed line\n");
+    gzip(&program.path(rotated));
+    program.process().resume();
+    program.wait_for("compressed", "namespace=shop pod=web-1 container=app a compressed line");
 }
 
 /// Returns the number in a report such as `.. from=logs 12 syslog packets arrived too fast`.

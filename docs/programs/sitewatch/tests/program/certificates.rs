@@ -1,6 +1,8 @@
 //! Sites with TLS, whose certificates come from a private authority.
 
 use std::fs;
+use std::io::Write as _;
+use std::net::TcpStream;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,6 +14,7 @@ use crate::harness::Program;
 use crate::servers::{Receiver, read_request, respond, serve};
 
 type Authority = CertifiedIssuer<'static, KeyPair>;
+type TlsStream = StreamOwned<ServerConnection, TcpStream>;
 
 #[test]
 fn certificate_errors_are_plain_and_name_no_host() {
@@ -59,6 +62,29 @@ fn a_certificate_that_expires_soon_is_announced_once() {
     assert!(receiver.accepted.try_recv().is_err(), "it was announced again");
 }
 
+#[test]
+fn after_a_redirect_the_certificate_that_expires_first_counts() {
+    const YEAR: i64 = 365 * 24;
+
+    let trusted = authority("trusted");
+    for (own_hours, target_hours) in [(49, YEAR), (YEAR, 49)] {
+        let target = start_site("localhost", target_hours, Some(&trusted));
+        let url = serve_tls("localhost", own_hours, Some(&trusted), move |mut stream| {
+            let head = format!("HTTP/1.1 302 X\r\nLocation: {target}\r\nContent-Length: 0\r\n\r\n");
+            let _ = stream.write_all(head.as_bytes());
+        });
+        let receiver = Receiver::start();
+        let site = format!("ca = 'ca.pem'\n[[site]]\nname = 'Shop'\nurl = '{url}'");
+        let mut program = Program::prepare(&(receiver.config() + &site));
+        fs::write(program.path("ca.pem"), trusted.pem()).unwrap();
+        program.restart();
+
+        let page = program.wait_for("/?site=0", "expires in");
+        assert!(page.contains("expires in 2 days"), "the page shows the other certificate");
+        receiver.expect("The certificate of Shop expires in 2 days");
+    }
+}
+
 fn authority(name: &str) -> Authority {
     let mut params = CertificateParams::default();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -68,6 +94,16 @@ fn authority(name: &str) -> Authority {
 
 /// Starts a site on localhost with a certificate for `host`, and returns its URL.
 fn start_site(host: &str, hours_left: i64, authority: Option<&Authority>) -> String {
+    serve_tls(host, hours_left, authority, |stream| respond(stream, 200, "Welcome"))
+}
+
+/// Like [`start_site`], but `answer` writes the response to each request.
+fn serve_tls(
+    host: &str,
+    hours_left: i64,
+    authority: Option<&Authority>,
+    answer: impl Fn(TlsStream) + Send + Sync + 'static,
+) -> String {
     let key = KeyPair::generate().unwrap();
     let certificate = issue_certificate(&key, host, hours_left, authority);
     let config = Arc::new(server_config(certificate, &key));
@@ -75,7 +111,7 @@ fn start_site(host: &str, hours_left: i64, authority: Option<&Authority>) -> Str
         let connection = ServerConnection::new(Arc::clone(&config)).unwrap();
         let mut stream = StreamOwned::new(connection, stream);
         if read_request(&mut stream).is_some() {
-            respond(stream, 200, "Welcome");
+            answer(stream);
         }
     });
     format!("https://localhost:{}", address.port())

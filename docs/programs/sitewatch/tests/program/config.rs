@@ -69,6 +69,20 @@ fn a_mistake_is_named_without_repeating_a_secret() {
 }
 
 #[test]
+fn check_rejects_an_unknown_kind_of_store() {
+    let program = Program::prepare("store = 'mysql://me:hunter2@a/b'");
+    let error = program.error_of(&["--check", "sites.toml"]);
+    assert!(error.contains("must be a file or") && !error.contains("hunter2"), "{error}");
+}
+
+#[test]
+fn check_rejects_a_schedule_that_never_matches() {
+    let program = Program::prepare("[[site]]\nname = 'a'\nurl = 'http://a'\ncron = '0 0 30 2 *'");
+    let error = program.error_of(&["--check", "sites.toml"]);
+    assert!(error.contains("no future time matches"), "{error}");
+}
+
+#[test]
 fn secrets_in_urls_appear_on_no_page_and_in_no_log_or_alert() {
     let site = Site::start();
     let receiver = Receiver::start();
