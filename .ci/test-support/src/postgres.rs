@@ -22,6 +22,10 @@ const SETTINGS: [&str; 6] = [
     "wal_retrieve_retry_interval=200ms",
 ];
 
+/// `SIGQUIT` is PostgreSQL's immediate shutdown: all of its processes exit without a checkpoint.
+/// `SIGKILL` would stop only the parent process.
+const CRASH_SIGNAL: &str = "QUIT";
+
 /// A PostgreSQL server that trusts every user. It is stopped on drop.
 #[derive(Debug)]
 pub struct Postgres {
@@ -39,6 +43,10 @@ impl Postgres {
     }
 
     /// Starts a server with settings such as `fsync=off`, and additional environment variables.
+    ///
+    /// # Panics
+    ///
+    /// If PostgreSQL is not installed or fails to start, for example because of an invalid setting.
     pub async fn start_with(settings: &[&str], variables: &[(&str, &str)]) -> Self {
         let folder = unprivileged_folder().await;
         let mut initdb = program("initdb");
@@ -60,6 +68,10 @@ impl Postgres {
     }
 
     /// Runs SQL on a new connection, and returns the rows as lines.
+    ///
+    /// # Panics
+    ///
+    /// If the server cannot be reached, or the SQL fails.
     pub async fn sql(&self, sql: &str) -> String {
         self.try_sql(sql).await.unwrap()
     }
@@ -69,17 +81,19 @@ impl Postgres {
         self.server.kill();
     }
 
-    /// Starts the server again if it was killed, and waits until it answers queries.
-    pub async fn restart(&mut self) {
+    /// Starts the server if it was killed, and in any case waits until it answers queries.
+    pub async fn ensure_running(&mut self) {
         self.server.spawn_if_stopped();
         self.server.wait_until_listening().await;
-        self.wait_for("true").await;
+        // The port is already open while the server recovers, but connections are still rejected.
+        wait_until("PostgreSQL answers queries", async || self.try_sql("SELECT 1").await.is_ok())
+            .await;
     }
 
     /// Kills the server, and waits until it has recovered.
     pub async fn crash_and_restart(&mut self) {
         self.kill();
-        self.restart().await;
+        self.ensure_running().await;
     }
 
     /// Restarts the server so that it refuses connections without TLS.
@@ -104,8 +118,8 @@ impl Postgres {
         }
         command.envs(variables.iter().copied());
 
-        let mut postgres = Self { server: Server::spawn(command, folder, port, "QUIT") };
-        postgres.restart().await;
+        let mut postgres = Self { server: Server::spawn(command, folder, port, CRASH_SIGNAL) };
+        postgres.ensure_running().await;
         postgres
     }
 
@@ -122,6 +136,7 @@ impl Postgres {
         standby
     }
 
+    /// Polls the server until the SQL expression `condition` is true.
     async fn wait_for(&self, condition: &str) {
         let query = format!("SELECT {condition}");
         wait_until(&query, async || self.try_sql(&query).await.is_ok_and(|row| row == "t")).await;
@@ -166,6 +181,10 @@ pub struct ReplicatedPostgres {
 
 impl ReplicatedPostgres {
     /// Starts both servers, and waits until the standby receives changes.
+    ///
+    /// # Panics
+    ///
+    /// If PostgreSQL is not installed, a server fails to start, or the standby does not connect.
     pub async fn start(replication: Replication) -> Self {
         let primary = Postgres::start_with(replication.settings(), &[]).await;
         let standby = primary.start_standby(replication).await;
@@ -197,7 +216,7 @@ impl ReplicatedPostgres {
 
     /// Completes the failover that [`kill_primary`](Self::kill_primary) began.
     pub async fn promote_standby(&mut self) {
-        self.standby.restart().await;
+        self.standby.ensure_running().await;
         self.standby.sql("SELECT pg_promote(wait => false)").await;
         self.standby.wait_for("NOT pg_is_in_recovery()").await;
 

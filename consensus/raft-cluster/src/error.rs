@@ -7,14 +7,14 @@ use crate::types::NodeId;
 /// [`Unknown`](Self::Unknown), the request has had no effect and never will.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    #[error("this node does not lead{}", .leader.map_or(String::new(), |id| format!("; ask node {id}")))]
+    #[error("this node is not the leader{}", .leader.map_or(String::new(), |id| format!("; try node {id}")))]
     NotLeader { leader: Option<NodeId> },
     #[error("leadership is being transferred; try again in a moment")]
     HandingOver,
     /// The limit on uncommitted entries has been reached.
     #[error("too many entries are uncommitted; try again later")]
     Full,
-    #[error("a command of {0} bytes is longer than `uncommitted` allows; split it")]
+    #[error("a command of {0} bytes exceeds the `uncommitted` limit; split it")]
     TooLong(usize),
     #[error("another entry was committed in its place; propose it again")]
     Superseded,
@@ -26,10 +26,10 @@ pub enum Error {
     TooSoon,
     #[error(transparent)]
     Members(#[from] ChangeError),
-    #[error("node {0} is not another voter; transfer leadership to a voter")]
+    #[error("node {0} is not a voter, or is already the leader")]
     NoVoter(NodeId),
-    #[error("this node has stopped; ask another")]
+    #[error("this node has stopped; try another node")]
     Stopped,
-    #[error("the request may or may not take effect; check before you repeat it")]
+    #[error("the request may or may not take effect; check before you retry it")]
     Unknown,
 }

@@ -40,13 +40,13 @@ pub enum Change {
 /// Why a membership change is invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ChangeError {
-    #[error("a joint change is in progress; wait until it has ended")]
+    #[error("a joint change is in progress; wait until it has finished")]
     Joint,
     #[error("no joint change is in progress; there is nothing to leave")]
     NotJoint,
-    #[error("no voter would be left; keep one voter")]
+    #[error("the change would remove the last voter")]
     NoVoter,
-    #[error("there is no voter yet; add the first voter by a simple change")]
+    #[error("there are no voters yet; add the first one with a simple change")]
     NoVoterYet,
     #[error("more than one voter would change; make it a joint change")]
     TooMany,

@@ -280,7 +280,7 @@ impl<M: Machine> Node<M> {
     /// and after the node has stopped.
     pub(crate) fn on_change(&self, observer: impl Fn() + Send + Sync + 'static) {
         let registered = self.shared.observer.set(Box::new(observer));
-        assert!(registered.is_ok(), "there is only one observer");
+        assert!(registered.is_ok(), "`on_change` can be called only once");
     }
 }
 

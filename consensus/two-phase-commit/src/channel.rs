@@ -88,7 +88,9 @@ impl Coordinator {
 
     /// Runs a transaction, which commits on all of its participants or on none.
     ///
-    /// This blocks until the decision is on disk. The participants apply it shortly afterwards.
+    /// This blocks until the transaction is decided. A commit is on disk by then, while an abort is
+    /// never logged. The participants apply the decision shortly afterwards.
+    ///
     /// `timeout` limits the wait for their votes, but not the wait for the log.
     ///
     /// # Errors

@@ -128,7 +128,9 @@ impl<S: Session> Database<S> {
     ///
     /// # Errors
     ///
-    /// If the transaction is not in doubt, or the server is unreachable.
+    /// If the transaction is not in doubt, or the server is unreachable. In the second case, call it
+    /// again: the outcome may be recorded without having taken effect, which can later be reported
+    /// as a conflict although the data is correct.
     pub fn force_outcome(&self, tx: TxId, outcome: Outcome) -> Result<(), BoxError> {
         let in_doubt = self.in_doubt()?;
         if !in_doubt.contains(&tx) {

@@ -312,6 +312,9 @@ impl<R: Resource> ParticipantState<R> {
     ///
     /// A crash that loses the record is harmless, because the vote has not been sent.
     ///
+    /// Call this at most once per transaction. Decided transactions are forgotten, so a duplicate
+    /// that arrives after the commit is prepared again, and could be applied a second time.
+    ///
     /// # Errors
     ///
     /// If the resource rejects the operation or `tx` is already prepared. The caller votes no.

@@ -134,7 +134,7 @@ fn search(bound: usize, extent: Extent, scenario: Scenario) -> Result<usize, Box
         environment::print(&format!("warning: {test} has several threads but only one schedule"));
     }
 
-    if extent == Extent::WithRandomSample && bound > 0 && systematic.is_bounded {
+    if extent == Extent::WithRandomSample && bound > 0 && systematic.exceeded_bound {
         let mut random = Random::new(bound, systematic.choices, systematic.extra_points);
         let failed = executor.run(&mut random, Limit::runs(RANDOM_SCHEDULES));
         if let Some(run) = failed {

@@ -32,7 +32,7 @@ pub(crate) struct ExtraPoints {
 /// A deviation from the default schedule: at the `nth` switch point of thread `from`, `to` runs next.
 ///
 /// The points are counted per thread, so that a switch keeps its meaning when shrinking removes an
-/// earlier one.
+/// earlier one. At a point that chooses a value instead of a thread, `to` is that value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Switch {
     pub(crate) from: usize,

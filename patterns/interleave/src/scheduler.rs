@@ -1,12 +1,22 @@
 //! Chooses the next thread at every switch point of one run.
 //!
-//! A switch point is an operation, such as locking, before which another thread may run. The `shuttle`
-//! crate, whose tasks are the threads, calls [`Scheduler::next_task`] at each of them. One such call is
-//! a step. [`turns`] lists the candidates, and the scheduler picks the one that its [`Request`] asks
-//! for. The resulting [`Run`] lists the choices that were not taken, which the search tries later.
+//! A switch point is an operation, such as locking, before which another thread may run. The
+//! `shuttle` crate, whose tasks are the threads, calls [`Scheduler::next_task`] at each of them.
+//! Unless the run is over or the call concerns the [watchdog](tasks), that call is a step:
+//! [`turns`] lists the candidates, and the scheduler picks the one that its [`Request`] asks for.
+//! The resulting [`Run`] lists the choices that were not taken, which the search tries later.
+//!
+//! A step can also choose a value, such as the branch that `select!` polls first. A thread asks for
+//! one with `turns::choose`. The candidates are then the numbers `0..count` instead of threads, and
+//! the same thread continues. Both kinds of choice are planned, replayed and searched in the same
+//! way, so the `to` of a [`Switch`] may be a value. Any value but 0 counts as a preemption.
+//!
+//! A scenario can exclude its setup from the search by wrapping it in [`calm`](calm::calm). While
+//! that runs, the default thread is the only candidate.
 
 use std::collections::BTreeMap;
 use std::mem;
+use std::ops::ControlFlow;
 use std::time::Duration;
 
 use shuttle::scheduler::{Task, TaskId};
@@ -68,11 +78,11 @@ pub(crate) struct Run {
     /// The switches that were really taken. This plan repeats the run.
     pub(crate) plan: Plan,
     pub(crate) preemptions: usize,
-    /// The number of steps at which several threads were ready.
+    /// The number of steps that chose among several ready threads, or among several values.
     pub(crate) choices: usize,
     /// The number of threads that were started, including the main thread.
     pub(crate) threads: usize,
-    /// Whether the scheduler had several threads to consider outside of `calm`.
+    /// Whether the scheduler had several threads to consider outside of [`calm`](calm::calm).
     pub(crate) is_concurrent: bool,
     /// A hash of the candidates at all steps.
     pub(crate) fingerprint: u64,
@@ -80,7 +90,7 @@ pub(crate) struct Run {
     pub(crate) extra_points: ExtraPoints,
     pub(crate) branches: Vec<Branch>,
     /// Whether a branch was left out because it exceeds the bound.
-    pub(crate) is_bounded: bool,
+    pub(crate) exceeded_bound: bool,
     /// The threads that are blocked forever, if the run has failed because of that.
     pub(crate) deadlocked: Vec<usize>,
     /// The log and the names that threads were given are empty unless the run was recorded.
@@ -112,7 +122,7 @@ encode!(Run {
     fingerprint,
     extra_points,
     branches,
-    is_bounded,
+    exceeded_bound,
     deadlocked,
     log,
     names
@@ -187,16 +197,11 @@ impl Scheduler {
     ) -> Option<TaskId> {
         self.observe(tasks);
 
-        // The watchdog is an extra task that runs only to report a deadlock.
-        let watchdog = TaskId::from(WATCHDOG);
-        if current == Some(watchdog) || turns::is_over() {
+        if turns::is_over() {
             return None;
         }
-        if current.is_some() && !tasks.iter().any(|task| task.id() == watchdog) {
-            return current; // The main thread is starting the watchdog.
-        }
-        if !tasks::threads(tasks).any(|(_, task)| task.runnable()) {
-            return Some(watchdog);
+        if let ControlFlow::Break(next) = schedule_watchdog(tasks, current) {
+            return next;
         }
 
         self.step += 1;
@@ -281,33 +286,50 @@ impl Scheduler {
         let value = self.choose(&candidates, current)?;
         self.run.preemptions += usize::from(candidates.is_preemption(value));
         turns::set_chosen_value(value);
+        // Log this like any other switch point. No other thread runs, so `next` is `current`.
         record::record_for(current, Action::Stops { next: current, state: State::Runnable });
         Some(current)
     }
 
-    /// Picks one of the candidates according to the plan. Returns `None` if the run has diverged.
+    /// Chooses a thread or a value at the next switch point of thread `from`. Returns `None` if the
+    /// run has diverged.
     fn choose(&mut self, candidates: &Candidates, from: usize) -> Option<usize> {
         let nth = self.points[from];
         self.points[from] += 1;
 
-        self.run.fingerprint = extend_hash(self.run.fingerprint, &candidates.threads);
+        self.run.fingerprint = extend_hash(self.run.fingerprint, &candidates.options);
         let prefix = Prefix { steps: self.step, fingerprint: self.run.fingerprint };
-        match self.request.prefix {
-            // The branches within the prefix have been reported by an earlier run.
-            Some(expected) if self.step < expected.steps => {}
-            Some(expected) if self.step == expected.steps => {
-                if prefix != expected {
-                    self.run.ending = Ending::Diverged(record::stack());
-                    return None;
-                }
-            }
-            _ => self.add_branches(candidates, prefix, from, nth),
+        if self.has_diverged(prefix) {
+            self.run.ending = Ending::Diverged(record::stack());
+            return None;
+        }
+        // The branches within the requested prefix have been reported by an earlier run.
+        if self.is_past_prefix() {
+            self.add_branches(candidates, prefix, from, nth);
         }
 
-        let to = match &mut self.priorities {
+        let to = self.pick(candidates, from, nth);
+        self.record_choice(candidates, Switch { from, nth, to });
+        Some(to)
+    }
+
+    /// Returns whether `actual` is as long as the requested prefix, but differs from it.
+    fn has_diverged(&self, actual: Prefix) -> bool {
+        self.request
+            .prefix
+            .is_some_and(|expected| actual.steps == expected.steps && actual != expected)
+    }
+
+    fn is_past_prefix(&self) -> bool {
+        self.request.prefix.is_none_or(|prefix| self.step > prefix.steps)
+    }
+
+    /// Picks a candidate: at random if the schedule is random, and otherwise as the plan says.
+    fn pick(&mut self, candidates: &Candidates, from: usize, nth: usize) -> usize {
+        match &mut self.priorities {
             None => self.planned_choice(candidates, from, nth),
             Some(priorities) if candidates.are_values => {
-                priorities.choose_value(candidates.threads.len())
+                priorities.choose_value(candidates.options.len())
             }
             Some(priorities) => priorities.choose(
                 self.run.choices,
@@ -315,22 +337,24 @@ impl Scheduler {
                 from,
                 candidates.is_yielding,
             ),
-        };
+        }
+    }
 
+    /// Counts a choice if it had alternatives, and adds it to the run's plan if not the default.
+    fn record_choice(&mut self, candidates: &Candidates, choice: Switch) {
         if candidates.ready().len() > 1 {
             self.run.choices += 1;
         }
-        if to != candidates.default_choice() {
-            self.run.plan.switches.push(Switch { from, nth, to });
+        if choice.to != candidates.default_choice() {
+            self.run.plan.switches.push(choice);
         }
-        Some(to)
     }
 
     /// Returns the candidate that the plan names for this switch point, or else the default.
     fn planned_choice(&self, candidates: &Candidates, from: usize, nth: usize) -> usize {
         let switches = &self.request.plan.switches;
         match switches.binary_search_by_key(&(from, nth), |switch| (switch.from, switch.nth)) {
-            Ok(index) if candidates.threads.contains(&switches[index].to) => switches[index].to,
+            Ok(index) if candidates.options.contains(&switches[index].to) => switches[index].to,
             _ => candidates.default_choice(),
         }
     }
@@ -338,24 +362,41 @@ impl Scheduler {
     /// Reports each candidate except the default as a branch, if it stays within the bound.
     fn add_branches(&mut self, candidates: &Candidates, prefix: Prefix, from: usize, nth: usize) {
         let Some(bound) = self.request.bound else { return };
-        for &to in &candidates.threads[1..] {
+        for &to in &candidates.options[1..] {
             let preemptions = self.run.preemptions + usize::from(candidates.is_preemption(to));
             if preemptions <= bound {
                 let switch = Switch { from, nth, to };
                 self.run.branches.push(Branch { prefix, switch, preemptions });
             } else {
-                self.run.is_bounded = true;
+                self.run.exceeded_bound = true;
             }
         }
     }
 }
 
+/// Handles the calls that concern the watchdog, an extra task that runs only to report a deadlock.
+///
+/// Breaks with the result for [`Scheduler::next_task`], or continues if this call is a step.
+fn schedule_watchdog(tasks: &[&Task], current: Option<TaskId>) -> ControlFlow<Option<TaskId>> {
+    let watchdog = TaskId::from(WATCHDOG);
+    if current == Some(watchdog) {
+        return ControlFlow::Break(None); // It has recorded the deadlock, which ends the run.
+    }
+    if current.is_some() && !tasks.iter().any(|task| task.id() == watchdog) {
+        return ControlFlow::Break(current); // The main thread is starting the watchdog.
+    }
+    if !tasks::threads(tasks).any(|(_, task)| task.runnable()) {
+        return ControlFlow::Break(Some(watchdog)); // No thread can run.
+    }
+    ControlFlow::Continue(())
+}
+
 /// Adds a list to a hash in the manner of FNV-1a. Std's hasher is too slow for every step.
-fn extend_hash(hash: u64, threads: &[usize]) -> u64 {
+fn extend_hash(hash: u64, options: &[usize]) -> u64 {
     let add = |hash: u64, number: &usize| (hash ^ *number as u64).wrapping_mul(FNV_PRIME);
-    // No thread has this number, so it separates one list from the next.
+    // No thread or value has this number, so it separates one list from the next.
     let hash = add(hash, &usize::MAX);
-    threads.iter().fold(hash, add)
+    options.iter().fold(hash, add)
 }
 
 /// Logs a step for the trace. Steps inside `calm` are logged only as waits, which a trace omits.

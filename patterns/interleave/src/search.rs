@@ -248,7 +248,7 @@ impl Search<'_> {
 
         if self.systematic.completed() != Some(self.config.preemptions) {
             self.run_random(WHOLE_BUDGET, UNLIMITED_RUNS)?;
-        } else if !self.systematic.is_bounded {
+        } else if !self.systematic.exceeded_bound {
             return Ok(()); // There are no other schedules.
         }
         match MIN_RANDOM_SCHEDULES.saturating_sub(self.random.passed) {

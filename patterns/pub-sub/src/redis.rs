@@ -184,9 +184,12 @@ impl<T: Serialize + DeserializeOwned + Send + Sync + 'static> PubSub<T> {
         let mut invocation = shared.script.key(&shared.name);
         let result = invocation.arg(payload).invoke_async::<()>(&mut connection).await;
 
-        // After an error, the next call gets a new connection. `ConnectionManager` would keep one
-        // that has stalled or leads to a former primary, and it never retries a refused login.
-        if result.is_err() {
+        // Unless the error is about the stored data, the next call gets a new connection.
+        // `ConnectionManager` would keep one that has stalled or leads to a former primary, and it
+        // never retries a refused login.
+        if let Err(error) = &result
+            && !matches!(error.code(), Some("FORMAT" | "WRONGTYPE" | "OOM"))
+        {
             let fresh = ConnectionManager::new_lazy_with_config(shared.client.clone(), config())?;
             *shared.connection.lock() = fresh;
         }

@@ -353,11 +353,14 @@ impl Server {
         }
     }
 
-    /// Records a timeout, and replaces the connection after any error.
+    /// Records a timeout, and replaces the connection unless the error is about the stored data.
     ///
     /// `ConnectionManager` would keep a connection that has stalled or leads to a former primary,
     /// and it never retries a refused login.
     fn handle_error(&self, error: &RedisError) {
+        if matches!(error.code(), Some("FORMAT" | "WRONGTYPE" | "OOM")) {
+            return;
+        }
         if error.is_timeout() {
             *self.last_timeout.lock() = Some(Timeout { at: Instant::now(), error: error.clone() });
         }

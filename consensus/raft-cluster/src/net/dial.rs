@@ -30,7 +30,7 @@ pub(super) async fn keep_connected(
             ended = carry_requests(&endpoint, peer, &address) => ended,
             _ = addresses.changed() => Err("its address was changed or removed".into()),
         };
-        let error = ended.err().unwrap_or_else(|| "the other side ended the connection".into());
+        let error = ended.err().unwrap_or_else(|| "the peer closed the connection".into());
         report(&endpoint, peer, &address, &error);
         // Try a new address at once.
         let _ = timeout(endpoint.options.retry, addresses.changed()).await;
@@ -74,9 +74,7 @@ pub(super) async fn connect(
     let _ = socket.set_nodelay(true);
     let mut stream: Box<dyn Stream> = match &endpoint.options.tls {
         None => Box::new(socket),
-        Some(tls) => {
-            within(limit, "there is no TLS with the peer", tls.connect(peer, socket)).await?
-        }
+        Some(tls) => within(limit, "the TLS handshake failed", tls.connect(peer, socket)).await?,
     };
     let greet = async {
         Greeting { purpose, ..endpoint.greeting(peer) }.write(&mut stream).await?;

@@ -170,7 +170,7 @@ impl Endpoint {
             return Err("another node listens at that address; check the addresses of the peers");
         }
         if node == self.options.node {
-            return Err("both nodes have the same ID; give each its own");
+            return Err("both nodes have the same ID; node IDs must be unique");
         }
         Ok(())
     }

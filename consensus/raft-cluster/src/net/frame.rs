@@ -59,7 +59,7 @@ fn parse_header(header: &[u8], max_bytes: usize) -> io::Result<(usize, u32)> {
 
 fn parse_body<T: BorshDeserialize>(body: &[u8], checksum: u32) -> io::Result<T> {
     if crc32fast::hash(body) != checksum {
-        return Err(invalid("a frame was damaged in transit"));
+        return Err(invalid("a frame has an invalid checksum"));
     }
     from_slice(body)
 }

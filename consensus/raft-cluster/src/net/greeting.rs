@@ -71,7 +71,9 @@ impl Greeting {
             _ => return Err(invalid("the other side is not a Raft node")),
         };
         if version != VERSION {
-            return Err(invalid("the two nodes speak different versions; upgrade the older one"));
+            return Err(invalid(
+                "the two nodes use different protocol versions; upgrade the older one",
+            ));
         }
         let mut body = vec![0; length.into()];
         from.read_exact(&mut body).await?;

@@ -26,7 +26,7 @@ pub(super) async fn verify(
     stream: &mut Box<dyn Stream>,
 ) -> io::Result<Mark> {
     if exchange(stream, VERSION).await? != VERSION {
-        return Err(invalid("the two services speak different versions; upgrade the older one"));
+        return Err(invalid("the services use different protocol versions; upgrade the older one"));
     }
     let remembered = exchange(stream, identity.mark_of(peer.node)).await?;
     let own = identity.check(peer.node, remembered);

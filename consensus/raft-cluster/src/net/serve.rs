@@ -129,7 +129,7 @@ async fn check_greeting(
         return Err("0 is not a valid node ID".into());
     }
     if !stream.may_be(greeting.node) {
-        return Err("the certificate is that of another node; node N needs one for node-N".into());
+        return Err("the certificate belongs to another node; node N needs one for node-N".into());
     }
     let raft_connection = (greeting.purpose == Purpose::Raft).then_some(keep_open);
     endpoint.admit(&greeting, raft_connection).await?;
@@ -156,7 +156,8 @@ async fn answer_requests(endpoint: &Endpoint, connection: Connection) -> io::Res
                 let answer = Answerer::new(move |reply| {
                     slot.send(Frame::Reply(number, reply).to_bytes());
                 });
-                let local = endpoint.local().ok_or_else(|| invalid("the node is gone"))?;
+                let local =
+                    endpoint.local().ok_or_else(|| invalid("the local node has been dropped"))?;
                 local.serve(from, request, answer);
             }
             (Frame::Call(number, request), Some(hooks)) => {

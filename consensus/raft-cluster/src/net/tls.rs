@@ -1,8 +1,8 @@
 //! Mutual TLS 1.3 between nodes.
 //!
-//! A certificate from the cluster's authority identifies node N by the DNS name `node-N`. The side
-//! that dials checks that name against the peer that it wants, and the side that accepts checks it
-//! against the greeting. Addresses are not checked, so a node can move.
+//! A certificate from the cluster's certificate authority (CA) identifies node N by the DNS name
+//! `node-N`. The side that dials checks that name against the peer that it wants, and the side that
+//! accepts checks it against the greeting. Addresses are not checked, so a node can move.
 
 use std::fmt;
 use std::io;
@@ -22,27 +22,27 @@ use super::frame::invalid;
 use super::stream::Stream;
 use crate::types::NodeId;
 
-/// A node's certificate and key, and the certificate authority that it trusts.
+/// A node's certificate and key, and the CA certificates that it trusts.
 #[derive(Clone)]
 pub struct Tls {
-    own: CertificateDer<'static>,
+    certificate: CertificateDer<'static>,
     client: TlsConnector,
     server: TlsAcceptor,
 }
 
 impl Tls {
     /// Reads the contents of three PEM files: the node's certificate chain, its private key, and
-    /// one or more certificates of authorities. The node's certificate must be for the DNS name
-    /// `node-N`, where N is its ID.
+    /// one or more CA certificates. The node's certificate must be for the DNS name `node-N`,
+    /// where N is its ID.
     ///
     /// # Errors
     ///
     /// If a certificate or the key is missing or unsupported, or the two do not match.
-    pub fn from_pem(chain: &[u8], key: &[u8], authority: &[u8]) -> io::Result<Self> {
-        let chain = certificates(chain, "this node's certificate")?;
+    pub fn from_pem(chain: &[u8], key: &[u8], ca_certificates: &[u8]) -> io::Result<Self> {
+        let chain = certificates(chain, "the node's certificate file")?;
         let key = private_key(key)?;
         let mut roots = RootCertStore::empty();
-        for root in certificates(authority, "the authority")? {
+        for root in certificates(ca_certificates, "the CA file")? {
             roots.add(root).map_err(invalid)?;
         }
         let roots = Arc::new(roots);
@@ -50,14 +50,14 @@ impl Tls {
         let client = client_config(&provider, Arc::clone(&roots), chain.clone(), key.clone_key())?;
         let server = server_config(provider, roots, chain.clone(), key)?;
         Ok(Self {
-            own: chain[0].clone(),
+            certificate: chain[0].clone(),
             client: Arc::new(client).into(),
             server: Arc::new(server).into(),
         })
     }
 
     pub(super) fn is_for(&self, node: NodeId) -> bool {
-        is_for(&self.own, node)
+        is_for(&self.certificate, node)
     }
 
     /// Performs the client's handshake, and checks that the server is `peer`.
@@ -82,7 +82,8 @@ impl Tls {
 impl Stream for TlsStream<TcpStream> {
     fn may_be(&self, node: NodeId) -> bool {
         let chain = self.get_ref().1.peer_certificates();
-        chain.and_then(|chain| chain.first()).is_some_and(|own| is_for(own, node))
+        let peer_certificate = chain.and_then(|chain| chain.first());
+        peer_certificate.is_some_and(|certificate| is_for(certificate, node))
     }
 }
 
@@ -100,9 +101,7 @@ fn client_config(
         .with_root_certificates(roots)
         .with_client_auth_cert(chain, key)
         .map_err(|error| match error {
-            Error::InconsistentKeys(_) => {
-                invalid("the key does not fit the certificate; give the one that it was made for")
-            }
+            Error::InconsistentKeys(_) => invalid("the private key does not match the certificate"),
             error => invalid(error),
         })?;
     config.resumption = Resumption::disabled();
@@ -129,7 +128,7 @@ fn server_config(
 
 /// Returns the DNS name in a node's certificate.
 fn name(node: NodeId) -> ServerName<'static> {
-    ServerName::try_from(format!("node-{node}")).expect("letters, a hyphen and digits")
+    ServerName::try_from(format!("node-{node}")).expect("`node-N` is a valid DNS name")
 }
 
 fn is_for(certificate: &CertificateDer<'_>, node: NodeId) -> bool {
@@ -137,22 +136,19 @@ fn is_for(certificate: &CertificateDer<'_>, node: NodeId) -> bool {
     parsed.is_ok_and(|parsed| verify_server_name(&parsed, &name(node)).is_ok())
 }
 
-/// Parses at least one certificate. `owner` describes the file in the error message.
-fn certificates(pem: &[u8], owner: &str) -> io::Result<Vec<CertificateDer<'static>>> {
+/// Parses at least one certificate. `file` describes the file in the error message.
+fn certificates(pem: &[u8], file: &str) -> io::Result<Vec<CertificateDer<'static>>> {
     let parsed: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
     match parsed {
         Ok(certificates) if !certificates.is_empty() => Ok(certificates),
-        _ => Err(invalid(format!(
-            "there is no certificate in the file of {owner}, or half of one; give it in PEM"
-        ))),
+        Ok(_) => Err(invalid(format!("{file} contains no valid PEM certificate"))),
+        Err(error) => Err(invalid(format!("{file} contains no valid PEM certificate: {error}"))),
     }
 }
 
 fn private_key(pem: &[u8]) -> io::Result<PrivateKeyDer<'static>> {
     let Some(Ok(key)) = PrivateKeyDer::pem_slice_iter(pem).next() else {
-        return Err(invalid(
-            "there is no private key in the file of this node's key; give one in PEM, not encrypted",
-        ));
+        return Err(invalid("the key file contains no unencrypted PEM private key"));
     };
     Ok(key)
 }

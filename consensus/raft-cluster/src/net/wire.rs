@@ -27,7 +27,7 @@ impl Network for Wire {
     /// Drops `answer` if there is no connection to the peer, or its queue is full.
     fn ask(&self, to: NodeId, request: Request, answer: Answerer) {
         if let Some(outbox) = self.outbox(to) {
-            outbox.ask(request, answer);
+            outbox.send_raft_request(request, answer);
         }
     }
 }
@@ -49,7 +49,11 @@ impl Wire {
             let (address, addresses) = watch::channel(None);
             // One task per peer, so there is at most one connection at a time.
             self.runtime.spawn(dial::keep_connected(Arc::clone(&self.endpoint), peer, addresses));
-            Peer { address, outbox: Weak::new(), last_error: "it was not tried yet".into() }
+            Peer {
+                address,
+                outbox: Weak::new(),
+                last_error: "no connection has been attempted yet".into(),
+            }
         });
         if *state.address.borrow() != address {
             state.address.send_replace(address);
@@ -111,8 +115,9 @@ impl Wire {
 
     /// Sends a request to a peer's service, at most once, and waits for the response.
     pub(crate) async fn call(&self, to: NodeId, request: Vec<u8>) -> Result<Vec<u8>, CallError> {
-        let response = self.outbox(to).and_then(|outbox| outbox.call(request));
-        response.ok_or(CallError::NotSent)?.await.map_err(|_| CallError::Lost)
+        // Do not keep the outbox while waiting: dropping it is what reports a lost connection.
+        let response = self.outbox(to).ok_or(CallError::NotSent)?.send_call(request)?;
+        response.await.map_err(|_| CallError::Lost)
     }
 
     /// Runs a task on the network thread, until that thread ends.

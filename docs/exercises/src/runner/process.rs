@@ -18,7 +18,7 @@ const TAIL_BYTES: usize = 64 * 1024;
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// How long to wait for the output of a killed program, whose children may keep the pipe open.
-const OUTPUT_TIMEOUT: Duration = Duration::from_millis(500);
+const OUTPUT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Stops a check whose result is no longer wanted.
 #[derive(Clone, Debug, Default)]

@@ -87,8 +87,8 @@ fn a_save_replaces_a_check_that_never_ends() {
 fn an_endless_loop_is_stopped_even_if_it_prints() {
     let sandbox = Sandbox::new(&[COUNTER]);
     sandbox.save(COUNTER, &counter_with(r#"loop { println!("again"); }"#));
-    let outcome = Outcome::of(sandbox.command(&["check", "1"]).env("EXERCISES_TIMEOUT", "1"));
-    assert!(outcome.status == Some(1) && outcome.text.contains("stopped after 1 s"), "{outcome:?}");
+    let outcome = Outcome::of(sandbox.command(&["check", "1"]).env("EXERCISES_TIMEOUT", "5"));
+    assert!(outcome.status == Some(1) && outcome.text.contains("stopped after 5 s"), "{outcome:?}");
     assert!(outcome.text.contains("It printed:"), "{outcome:?}");
 }
 

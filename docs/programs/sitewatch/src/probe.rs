@@ -50,14 +50,23 @@ impl Clients {
     }
 }
 
+/// The result of a check that has reached the site.
+#[derive(Default)]
+struct Answer {
+    outcome: Outcome,
+    /// Whether a redirect led to another scheme, host or port.
+    is_from_other_origin: bool,
+}
+
 /// Checks a site. Returns within its timeout, which also covers the body of the response.
 pub(crate) async fn check(clients: &Clients, site: &Site, url: &Url) -> Outcome {
     let start = Instant::now();
     let attempt = async {
         if url.scheme() == "tcp" { connect(url).await } else { fetch(clients, site, url).await }
     };
-    let mut outcome = match Deadline::after(site.timeout).run(attempt).await {
-        Ok(Ok(outcome)) => outcome,
+    let deadline = Deadline::after(site.timeout);
+    let Answer { mut outcome, is_from_other_origin } = match deadline.run(attempt).await {
+        Ok(Ok(answer)) => answer,
         Ok(Err(problem)) => return Outcome::failed(problem),
         Err(_) => {
             let seconds = site.timeout.as_secs_f32();
@@ -68,20 +77,29 @@ pub(crate) async fn check(clients: &Clients, site: &Site, url: &Url) -> Outcome 
         let milliseconds = start.elapsed().as_micros() as f64 / 1000.0;
         outcome.value = Some(milliseconds);
     }
+
+    // After a redirect, the response has only the last server's certificate. Visitors also need
+    // that of the configured host, so the one that expires first counts. The site is up whether or
+    // not this second request succeeds; if it fails, the expiry is unknown until the next check.
+    if is_from_other_origin && url.scheme() == "https" {
+        let last = outcome.certificate_expiry;
+        let first = deadline.run(fetch_expiry(clients, url)).await.ok().flatten();
+        outcome.certificate_expiry = first.map(|first| last.unwrap_or(first).min(first));
+    }
     outcome
 }
 
-async fn connect(url: &Url) -> Result<Outcome, String> {
+async fn connect(url: &Url) -> Result<Answer, String> {
     let host = url.host_str().expect("the configuration rejects a TCP URL without a host");
     let port = url.port().expect("the configuration rejects a TCP URL without a port");
     let addresses = lookup_host(format!("{host}:{port}")).await.map_err(|_| UNKNOWN_HOST)?;
     let addresses: Vec<SocketAddr> = addresses.collect();
     TcpStream::connect(&addresses[..]).await.map_err(|error| problem::describe(&error))?;
-    Ok(Outcome::default())
+    Ok(Answer::default())
 }
 
 /// Requests the URL, and checks the status, the expected text and the metric.
-async fn fetch(clients: &Clients, site: &Site, url: &Url) -> Result<Outcome, String> {
+async fn fetch(clients: &Clients, site: &Site, url: &Url) -> Result<Answer, String> {
     let expects_redirect = site.status.iter().any(|status| (300..400).contains(status));
     // A redirect could carry a secret header to another host.
     let may_follow = !expects_redirect && site.headers.is_empty();
@@ -98,8 +116,8 @@ async fn fetch(clients: &Clients, site: &Site, url: &Url) -> Result<Outcome, Str
         return Err(problem::status(status));
     }
 
-    let final_expiry = certificate_expiry(&response);
-    let is_other_origin = response.url().origin() != url.origin();
+    let certificate_expiry = certificate_expiry(&response);
+    let is_from_other_origin = response.url().origin() != url.origin();
     let body = read_body(response).await?;
     if site.word.as_ref().is_some_and(|word| !body.contains(word)) {
         return Err("the expected text is missing".to_owned());
@@ -109,22 +127,13 @@ async fn fetch(clients: &Clients, site: &Site, url: &Url) -> Result<Outcome, Str
         Some(metric) => check_metric(site, metric, &body)?,
         None => Outcome::default(),
     };
-
-    // After a redirect, the response has only the last server's certificate. Visitors also need
-    // that of the configured host, so the one that expires first counts.
-    let own_expiry = if is_other_origin { fetch_expiry(clients, url).await? } else { None };
-    let certificate_expiry = own_expiry.into_iter().chain(final_expiry).min();
-    Ok(Outcome { certificate_expiry, ..outcome })
+    Ok(Answer { outcome: Outcome { certificate_expiry, ..outcome }, is_from_other_origin })
 }
 
 /// Returns when the certificate of the URL's own host expires, without following a redirect.
-async fn fetch_expiry(clients: &Clients, url: &Url) -> Result<Option<i64>, String> {
-    if url.scheme() != "https" {
-        return Ok(None);
-    }
-    let request = clients.direct.get(url.clone());
-    let response = request.send().await.map_err(|error| problem::describe(&error))?;
-    Ok(certificate_expiry(&response))
+async fn fetch_expiry(clients: &Clients, url: &Url) -> Option<i64> {
+    let response = clients.direct.get(url.clone()).send().await.ok()?;
+    certificate_expiry(&response)
 }
 
 /// Reads the site's metric. A value that is too high is a problem, but is still recorded.

@@ -107,19 +107,19 @@ thread_local! {
     static TURNS: RefCell<Turns> = RefCell::default();
 }
 
-/// The threads that may run next.
+/// What a step chooses among: the threads that may run next, or the possible results of `choose`.
 #[derive(Debug, Default)]
 pub(crate) struct Candidates {
     /// The first is the default. The free choices come before the preemptions, and the ready threads
     /// before those that need a spurious wakeup or an early timeout.
-    pub(crate) threads: Vec<usize>,
-    /// How many of `threads` can be chosen without a preemption.
+    pub(crate) options: Vec<usize>,
+    /// How many of `options` can be chosen without a preemption.
     free: usize,
-    /// How many of `threads` are ready.
+    /// How many of `options` are ready.
     ready: usize,
     /// Whether the current thread could continue, but lets the others run first.
     pub(crate) is_yielding: bool,
-    /// Whether `threads` holds the possible results of `choose` instead.
+    /// Whether `options` holds values instead of threads.
     pub(crate) are_values: bool,
 }
 
@@ -127,7 +127,7 @@ impl Candidates {
     /// Returns the candidates of a step that chooses a value instead of a thread.
     pub(crate) fn values(count: usize) -> Self {
         Self {
-            threads: (0..count).collect(),
+            options: (0..count).collect(),
             free: 1,
             ready: count,
             is_yielding: false,
@@ -136,20 +136,20 @@ impl Candidates {
     }
 
     pub(crate) fn default_choice(&self) -> usize {
-        self.threads[0]
+        self.options[0]
     }
 
-    pub(crate) fn is_preemption(&self, thread: usize) -> bool {
-        !self.threads[..self.free].contains(&thread)
+    pub(crate) fn is_preemption(&self, choice: usize) -> bool {
+        !self.options[..self.free].contains(&choice)
     }
 
     pub(crate) fn ready(&self) -> &[usize] {
-        &self.threads[..self.ready]
+        &self.options[..self.ready]
     }
 
     /// Removes all candidates but the default.
     pub(crate) fn keep_default(&mut self) {
-        self.threads.truncate(1);
+        self.options.truncate(1);
         self.free = 1;
         self.ready = 1;
     }
@@ -303,7 +303,7 @@ pub(crate) fn find_candidates(
         turns.release_overdue_waiters(candidates.is_yielding);
         turns.hold_back_waiters();
 
-        let Candidates { threads, free, ready, is_yielding, .. } = candidates;
+        let Candidates { options: threads, free, ready, is_yielding, .. } = candidates;
         threads.clear();
         turns.add_free_choices(threads, current, *is_yielding);
         *free = threads.len();

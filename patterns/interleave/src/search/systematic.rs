@@ -44,7 +44,7 @@ pub(crate) struct Systematic {
     passed: Vec<usize>,
     pub(crate) extra_points: ExtraPoints,
     /// Whether there are schedules with more preemptions than the bound.
-    pub(crate) is_bounded: bool,
+    pub(crate) exceeded_bound: bool,
     /// Whether any run had several threads to choose from.
     pub(crate) is_concurrent: bool,
     /// The largest number of choices in a run.
@@ -120,7 +120,7 @@ impl Strategy for Systematic {
             return;
         }
 
-        self.is_bounded |= run.is_bounded;
+        self.exceeded_bound |= run.exceeded_bound;
         self.is_concurrent |= run.is_concurrent;
         self.choices = self.choices.max(run.choices);
         self.passed.resize(self.passed.len().max(run.preemptions + 1), 0);

@@ -79,7 +79,7 @@ fn a_failed_handshake_reports_its_reason() {
     let outdated = Peer::new(with_tls(6, authority.certify_until(6, 2020).tls(&both)));
     for (caller, peer, called, reason) in [
         (&plain, 1, &one, "speaks TLS, and this node has no certificate"),
-        (&one, 3, &plain, "there is no TLS with the peer"),
+        (&one, 3, &plain, "the TLS handshake failed"),
         (&untrusted, 1, &one, "UnknownIssuer"),
         (&one, 4, &untrusted, "UnknownIssuer"),
         (&foreign, 1, &one, "UnknownCA"),
@@ -115,7 +115,7 @@ fn a_certificate_is_only_valid_for_its_own_node_id() {
     let own = authority.certify(9);
     let mut caller = tls_client(&fresh, &authority, Some(&own));
     caller.send(&[greeting(CALLERS_CLUSTER, 2, 20, 1), request(1)].concat());
-    assert!(caller.read_greeting().contains("that of another node"));
+    assert!(caller.read_greeting().contains("belongs to another node"));
     caller.0.sock.shutdown(Shutdown::Write).unwrap();
     caller.expect_close();
     assert_eq!(fresh.wire.cluster(), NO_CLUSTER_YET);
@@ -137,15 +137,15 @@ fn each_kind_of_invalid_pem_file_has_its_own_error() {
     let ca = &*authority.pem();
     let truncated = &chain[..chain.len() / 2];
     for (chain, key, ca, expected) in [
-        ("", key, ca, "no certificate in the file of this node's"),
-        (key, key, ca, "no certificate in the file of this node's"),
-        (chain, "", ca, "no private key"),
-        (chain, chain, ca, "no private key"),
-        (chain, key, "", "no certificate in the file of the authority"),
-        (chain, key, "not PEM", "no certificate in the file of the authority"),
-        (chain, &twin.key, ca, "does not fit"),
-        (truncated, key, ca, "or half of one"),
-        (chain, key, truncated, "or half of one"),
+        ("", key, ca, "certificate file contains no valid PEM certificate"),
+        (key, key, ca, "certificate file contains no valid PEM certificate"),
+        (chain, "", ca, "no unencrypted PEM private key"),
+        (chain, chain, ca, "no unencrypted PEM private key"),
+        (chain, key, "", "CA file contains no valid PEM certificate"),
+        (chain, key, "not PEM", "CA file contains no valid PEM certificate"),
+        (chain, &twin.key, ca, "does not match"),
+        (truncated, key, ca, "no valid PEM certificate: "),
+        (chain, key, truncated, "no valid PEM certificate: "),
     ] {
         let result = Tls::from_pem(chain.as_bytes(), key.as_bytes(), ca.as_bytes());
         let error = result.expect_err(expected).to_string();
@@ -198,7 +198,7 @@ fn a_stalled_handshake_times_out() {
     // The same applies to a dialed peer.
     let peer = TcpListener::bind("127.0.0.1:0").unwrap();
     one.wire.connect(8, peer.local_addr().unwrap().to_string());
-    one.wait_for_error(8, "no TLS with the peer: timed out");
+    one.wait_for_error(8, "TLS handshake failed: timed out");
 }
 
 /// Returns the first message of a TLS handshake.

@@ -70,7 +70,7 @@ fn pending_reads_fail_when_the_leader_steps_down() {
     node.handle(2, heartbeat(2));
     assert_eq!(node.core.confirms(&read), None);
     let error = node.core.read().unwrap_err();
-    assert_eq!(error.to_string(), "this node does not lead; ask node 2");
+    assert_eq!(error.to_string(), "this node is not the leader; try node 2");
     node.become_leader();
     assert_eq!(node.core.confirms(&read), None, "the read belongs to an earlier term");
 }
