@@ -6,9 +6,16 @@ use std::collections::BTreeMap;
 pub(crate) type Site = BTreeMap<String, Vec<u8>>;
 
 /// Starts a page that needs the full width. It uses variables from mdBook's page template.
+///
+/// The page may have been laid out with its sidebar already, and must not slide sideways under the
+/// reader's pointer. The class `sidebar-resizing` turns mdBook's animation off, and measuring the
+/// page applies the change while it is off.
 pub(crate) const HIDE_SIDEBAR: &str = "<script>
+html.classList.add('sidebar-resizing');
 sidebar_toggle.checked = false;
 html.classList.remove('sidebar-visible');
+html.getBoundingClientRect();
+html.classList.remove('sidebar-resizing');
 </script>
 
 ";
