@@ -22,6 +22,8 @@ impl MariaDb {
         let common = [
             "--no-defaults".to_owned(),
             format!("--datadir={path}/data"),
+            // A server that starts deletes all temporary tables in this folder, even another's.
+            format!("--tmpdir={path}"),
             "--innodb-log-file-size=8M".to_owned(),
         ];
 
