@@ -9,6 +9,7 @@
 
 mod directory;
 mod error;
+mod export;
 mod format;
 mod options;
 mod replica;
@@ -38,6 +39,7 @@ use router::{PeerRequest, PeerResponse, Router};
 use storage::Storage;
 
 pub use error::{Error, StartError, StopReason};
+pub use export::export;
 pub use options::{Call, Options};
 pub use router::Leadership;
 

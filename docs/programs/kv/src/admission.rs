@@ -71,6 +71,21 @@ pub(crate) async fn admit(
     admission.serve(request, next).await.unwrap_or_else(|status| refuse(&headers, status))
 }
 
+/// Succeeds if the request has a valid token, or if the node requires no login.
+pub(crate) fn check_token(node: &Node, headers: &HeaderMap) -> Result<(), Error> {
+    let Some(user) = &node.user else { return Ok(()) };
+    let token = headers.get("token").or(headers.get(AUTHORIZATION));
+    user.check(token.ok_or(Error::MissingToken)?.as_bytes())
+}
+
+/// Returns whether the client would rather get an error than wait while this node has no leader.
+///
+/// That is `WithRequireLeader` in etcd's Go client. The JSON gateway uses the longer name.
+pub(crate) fn requires_leader(headers: &HeaderMap) -> bool {
+    let value = headers.get("hasleader").or(headers.get("grpc-metadata-hasleader"));
+    value.is_some_and(|value| value == "true")
+}
+
 /// Returns an error in the protocol that the client speaks.
 fn refuse(headers: &HeaderMap, status: Status) -> Response {
     let content_type = headers.get(CONTENT_TYPE);
@@ -102,7 +117,10 @@ impl Admission {
         self.reject_web_pages(&head.headers)?;
         let is_public = PUBLIC_CALLS.contains(&path);
         if !is_public {
-            self.check_token(&head.headers)?;
+            check_token(&self.node, &head.headers)?;
+        }
+        if requires_leader(&head.headers) && !self.node.has_leader() {
+            return Err(Error::NoLeader.into());
         }
 
         // The body is read first, so that a client that sends it slowly occupies no request slot.
@@ -129,12 +147,6 @@ impl Admission {
             return Err(Status::unimplemented(format!("kv does not implement {path}")));
         }
         Ok(hold_until_sent(response, (memory, slot, busy)))
-    }
-
-    fn check_token(&self, headers: &HeaderMap) -> Result<(), Error> {
-        let Some(user) = &self.node.user else { return Ok(()) };
-        let token = headers.get("token").or(headers.get(AUTHORIZATION));
-        user.check(token.ok_or(Error::MissingToken)?.as_bytes())
     }
 
     /// Refuses requests from web pages, which could otherwise reach a store on loopback.

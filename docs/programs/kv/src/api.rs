@@ -9,6 +9,7 @@ use futures_util::{FutureExt as _, Stream, StreamExt as _};
 use tokio::task::spawn_blocking;
 use tonic::{Request, Response, Status, Streaming, async_trait};
 
+use crate::admission::requires_leader;
 use crate::error::Error;
 use crate::node::Node;
 use crate::proto::etcd::kv_server::Kv;
@@ -106,7 +107,7 @@ impl Watch for Api {
     type WatchStream = Replies<WatchResponse>;
 
     async fn watch(&self, request: Request<Streaming<WatchRequest>>) -> Reply<Self::WatchStream> {
-        let requires_leader = requires_leader(&request);
+        let requires_leader = requires_leader(request.metadata().as_ref());
         let node = Arc::clone(&self.node);
         Ok(Response::new(watch::spawn(node, request.into_inner(), requires_leader)))
     }
@@ -139,7 +140,7 @@ impl Lease for Api {
         &self,
         request: Request<Streaming<LeaseKeepAliveRequest>>,
     ) -> Reply<Self::LeaseKeepAliveStream> {
-        let requires_leader = requires_leader(&request);
+        let requires_leader = requires_leader(request.metadata().as_ref());
         Ok(Response::new(self.keep_alive(request.into_inner(), requires_leader)))
     }
 
@@ -240,9 +241,4 @@ fn until_interrupted(
         }
     });
     with_error.boxed()
-}
-
-/// Returns whether the client wants its stream to end when this node has no leader.
-fn requires_leader<T>(request: &Request<T>) -> bool {
-    request.metadata().get("hasleader").is_some_and(|value| value == "true")
 }

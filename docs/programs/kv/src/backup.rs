@@ -3,7 +3,8 @@
 //! The padding and the checksum are what `etcdctl snapshot save` expects at the end of a file. The
 //! content is kv's own, so etcd cannot restore it.
 
-use std::fs;
+use std::fs::{self, File};
+use std::io::{self, Write as _};
 use std::mem::take;
 use std::path::Path;
 use std::sync::Arc;
@@ -11,6 +12,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use futures_util::{StreamExt as _, stream};
+use raft_cluster::service;
 use sha2::{Digest as _, Sha256};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
@@ -19,7 +21,7 @@ use tonic::Status;
 
 use crate::api::Replies;
 use crate::error::Error;
-use crate::node::Node;
+use crate::node::{Node, Replica};
 use crate::proto::etcd::SnapshotResponse;
 use crate::store::Store;
 
@@ -57,6 +59,17 @@ pub(crate) async fn send(node: &Node) -> Result<Replies<SnapshotResponse>, Error
     Ok(chunks.chain(failure).boxed())
 }
 
+/// Writes a backup with everything in the log of the stopped node whose data is in `folder`.
+pub(crate) fn export(folder: &Path, file: &Path) -> anyhow::Result<()> {
+    let scratch = tempfile::tempdir().context("cannot create a temporary folder")?;
+    let mut replica = Replica::new();
+    let last = service::export(folder, scratch.path(), &mut replica)?;
+    let store = replica.into_store();
+    save(&store, file).with_context(|| format!("cannot write {}", file.display()))?;
+    println!("Exported term {}, index {}, revision {}", last.term, last.index, store.revision());
+    Ok(())
+}
+
 /// Reads and checks a backup, and returns the snapshot with which a new cluster starts.
 pub(crate) fn read(file: &Path) -> anyhow::Result<Vec<u8>> {
     let name = file.display();
@@ -67,8 +80,18 @@ pub(crate) fn read(file: &Path) -> anyhow::Result<Vec<u8>> {
     Ok(snapshot)
 }
 
+/// Writes a backup durably. It never replaces a file, which could be a better backup.
+fn save(store: &Store, path: &Path) -> io::Result<()> {
+    let mut file = File::create_new(path)?;
+    write(store, |chunk| file.write_all(&chunk))?;
+    file.sync_all()?;
+    // The file's name is durable only once its folder has been synced.
+    let path = path.canonicalize()?;
+    File::open(path.parent().expect("a file is in a folder"))?.sync_all()
+}
+
 /// Encodes a backup, and passes it to `send` in chunks.
-fn write(store: &Store, mut send: impl FnMut(Vec<u8>) -> Result<(), Error>) -> Result<(), Error> {
+fn write<E>(store: &Store, mut send: impl FnMut(Vec<u8>) -> Result<(), E>) -> Result<(), E> {
     let mut checksum = Sha256::new();
     let mut chunk = Vec::new();
     let mut length = 0;

@@ -21,6 +21,7 @@ use serde_json::{Deserializer, json};
 use tonic::{Code, Request, Status};
 
 use crate::admin::ETCD_VERSION;
+use crate::admission::requires_leader;
 use crate::api::{Api, Replies, Reply};
 use crate::proto::etcd::auth_server::Auth as _;
 use crate::proto::etcd::cluster_server::Cluster as _;
@@ -100,14 +101,11 @@ where
 }
 
 async fn watch(State(api): State<Api>, headers: HeaderMap, body: Bytes) -> Response {
-    let requires_leader =
-        headers.get("grpc-metadata-hasleader").is_some_and(|value| value == "true");
-    respond_with_lines(watch::spawn(api.node, requests(body), requires_leader))
+    respond_with_lines(watch::spawn(api.node, requests(body), requires_leader(&headers)))
 }
 
-async fn keep_alive(State(api): State<Api>, body: Bytes) -> Response {
-    let requires_leader = false;
-    respond_with_lines(api.keep_alive(requests(body), requires_leader))
+async fn keep_alive(State(api): State<Api>, headers: HeaderMap, body: Bytes) -> Response {
+    respond_with_lines(api.keep_alive(requests(body), requires_leader(&headers)))
 }
 
 async fn snapshot(State(api): State<Api>) -> Response {

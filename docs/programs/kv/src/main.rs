@@ -5,6 +5,7 @@
 
 mod admin;
 mod admission;
+mod allowance;
 mod api;
 mod auth;
 mod backup;
@@ -44,6 +45,19 @@ struct Args {
 enum Command {
     /// Run one node of a cluster
     Node(Box<options::Options>),
+    /// Write a backup from the folder of a stopped node, for `kv node --restore`
+    ///
+    /// Use it when most nodes are lost for good. The backup has the node's whole log, so it may
+    /// include writes that were never acknowledged, and it lacks those that the node never received.
+    /// If several folders are left, restore the backup with the highest term, and among those the
+    /// one with the highest index.
+    Export {
+        /// The folder of the stopped node, which is only read
+        #[arg(long, value_name = "DIR")]
+        data: PathBuf,
+        /// The backup to write, which must not exist yet
+        file: PathBuf,
+    },
 }
 
 #[tokio::main]
@@ -57,6 +71,7 @@ async fn main() {
             }
             start::run(*options).await
         }
+        Some(Command::Export { data, file }) => backup::export(&data, &file),
     };
     if let Err(error) = &result {
         eprintln!("kv: {error:#}");

@@ -48,6 +48,10 @@ impl Replica {
         self.published.subscribe()
     }
 
+    pub(crate) fn into_store(self) -> Store {
+        self.store
+    }
+
     fn publish(&self) {
         self.published.send_replace(Arc::new(self.store.clone()));
     }
@@ -162,6 +166,11 @@ impl Node {
             revision,
             raft_term: self.raft.leadership().borrow().term,
         }
+    }
+
+    /// Returns whether this node currently knows of a leader.
+    pub(crate) fn has_leader(&self) -> bool {
+        self.raft.leadership().borrow().leader.is_some()
     }
 
     /// Waits until a client's stream must end, so that the client moves to another node.

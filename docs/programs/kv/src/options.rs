@@ -36,7 +36,7 @@ pub(crate) struct Options {
     /// Join a running cluster, with the ID that `etcdctl member add` printed in hexadecimal
     #[arg(long)]
     pub(crate) join: bool,
-    /// Found the cluster from a file that `etcdctl snapshot save` took from kv
+    /// Found the cluster from a backup that `etcdctl snapshot save` or `kv export` wrote
     ///
     /// All founders need the same file and an empty folder.
     #[arg(long, value_name = "FILE", requires = "peers")]

@@ -1,7 +1,8 @@
 //! Accepts the connections of clients. HTTP/1 and HTTP/2, which carries gRPC, share one port.
 //!
 //! The number of connections is limited. At the limit, a new connection replaces the one that has
-//! been idle for the longest time, so idle and slow clients cannot lock the others out.
+//! been idle for the longest time, so idle and slow clients cannot lock the others out. What each
+//! connection may send before its client has logged in is limited too, in `allowance.rs`.
 
 use std::path::Path;
 use std::pin::pin;
@@ -11,9 +12,9 @@ use std::time::{Duration, Instant};
 use anyhow::Context as _;
 use axum::Router;
 use axum::serve::Listener;
-use hyper::Request;
 use hyper::body::Incoming;
 use hyper::service::{Service as _, service_fn};
+use hyper::{Request, Version};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
 use hyper_util::service::TowerToHyperService;
@@ -23,12 +24,15 @@ use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::WebPkiClientVerifier;
 use rustls::{RootCertStore, ServerConfig};
-use shutdown::Shutdown;
-use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::io::{AsyncRead, AsyncWrite, join, split};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::select;
 use tokio::task::JoinHandle;
 use tokio_rustls::TlsAcceptor;
+
+use crate::admission::check_token;
+use crate::allowance::{Allowance, MeteredReader};
+use crate::node::Node;
 
 /// The maximum number of client connections. Of the usual 1,024 file descriptors, this leaves
 /// enough for the Raft log and for connections to other nodes.
@@ -61,12 +65,12 @@ struct Connection {
     task: JoinHandle<()>,
 }
 
-/// Accepts connections until the future is dropped, and spawns a task on `shutdown` for each.
+/// Accepts connections until the future is dropped, and spawns a task for each.
 pub(crate) async fn serve(
     mut listener: TcpListener,
     tls: Option<TlsAcceptor>,
     router: Router,
-    shutdown: &Shutdown,
+    node: &Arc<Node>,
 ) {
     let mut connections: Vec<Connection> = Vec::new();
     loop {
@@ -87,9 +91,9 @@ pub(crate) async fn serve(
             tls.clone(),
             router.clone(),
             activity.clone(),
-            shutdown.stopped(),
+            Arc::clone(node),
         );
-        let task = shutdown.spawn(client.to_string(), connection);
+        let task = node.shutdown.spawn(client.to_string(), connection);
         connections.push(Connection { activity, task });
     }
 }
@@ -109,32 +113,44 @@ async fn serve_connection(
     tls: Option<TlsAcceptor>,
     router: Router,
     activity: Activity,
-    stopped: impl Future<Output = ()>,
+    node: Arc<Node>,
 ) {
     // A gRPC response is several small writes. With Nagle's algorithm, each would wait until the
     // client has acknowledged the previous one.
     let _ = socket.set_nodelay(true);
-    let Some(tls) = tls else { return serve_http(socket, router, activity, stopped).await };
-    let mut stopped = pin!(stopped);
+    let Some(tls) = tls else { return serve_http(socket, router, activity, &node).await };
     let handshake = select! {
         handshake = tls.accept(socket) => handshake,
         // No request is in progress yet, so shutdown need not wait for this client.
-        () = &mut stopped => return,
+        () = node.shutdown.stopped() => return,
     };
     if let Ok(stream) = handshake {
-        serve_http(stream, router, activity, stopped).await;
+        serve_http(stream, router, activity, &node).await;
     }
 }
 
-/// Serves requests until the client disconnects, or shuts down gracefully once `stopped` completes.
+/// Serves requests until the client disconnects, and shuts down gracefully when the node stops.
 async fn serve_http(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     router: Router,
     activity: Activity,
-    stopped: impl Future<Output = ()>,
+    node: &Node,
 ) {
+    let allowance = Arc::new(Allowance::new());
+    let (reader, writer) = split(stream);
+    let stream = join(MeteredReader::new(reader, Arc::clone(&allowance)), writer);
+
     let router = TowerToHyperService::new(router);
-    let service = service_fn(move |mut request: Request<Incoming>| {
+    let service = service_fn(|mut request: Request<Incoming>| {
+        if allowance.is_limited() {
+            // HTTP/1 needs no limit, because it serves one request at a time.
+            let is_http1 = request.version() < Version::HTTP_2;
+            if is_http1 || check_token(node, request.headers()).is_ok() {
+                allowance.lift_limit();
+            } else {
+                allowance.charge_request();
+            }
+        }
         request.extensions_mut().insert(activity.clone());
         router.call(request)
     });
@@ -145,8 +161,10 @@ async fn serve_http(
     let mut connection = pin!(builder.serve_connection(TokioIo::new(stream), service));
     select! {
         _ = connection.as_mut() => return,
-        () = stopped => connection.as_mut().graceful_shutdown(),
+        () = node.shutdown.stopped() => {}
+        () = allowance.half_spent() => {}
     }
+    connection.as_mut().graceful_shutdown();
     let _ = connection.await;
 }
 

@@ -64,7 +64,7 @@ pub(crate) async fn run(options: Options) -> anyhow::Result<()> {
 
     let serve_clients = async {
         select! {
-            () = server::serve(listener, tls, router(&node), &node.shutdown) => {}
+            () = server::serve(listener, tls, router(&node), &node) => {}
             () = signal() => {}
             () = stdin_closed(), if options.child => {}
         }

@@ -7,6 +7,7 @@
 //! original, and a write copies only the path to the entry that it changes. Reads, watches and
 //! snapshots each work on their own clone, and therefore never block a write.
 
+mod backlog;
 mod range;
 mod snapshot;
 mod txn;
@@ -16,6 +17,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use imbl::{OrdMap, OrdSet};
 
+use self::backlog::Backlog;
 use crate::error::Error;
 use crate::proto::etcd::{KeyValue, LeaseGrantRequest, TxnResponse};
 use crate::proto::internal::Expire;
@@ -33,11 +35,13 @@ const OVERHEAD_BYTES: usize = 256;
 pub(crate) struct Store {
     /// Grows by one with each command that changes at least one key.
     revision: i64,
-    /// Revisions before this one can no longer be read or watched.
+    /// Revisions before this one can no longer be read, and no watch can start there.
     compacted: i64,
     keys: OrdMap<Bytes, Arc<KeyValue>>,
     /// What each revision changed.
     history: OrdMap<i64, Arc<[Change]>>,
+    /// The revisions that were compacted last, for the watches that are already open.
+    backlog: Backlog,
     leases: OrdMap<i64, Lease>,
     leases_granted: u64,
     highest_retired_member: u64,
@@ -68,6 +72,7 @@ impl Store {
             compacted: 0,
             keys: OrdMap::new(),
             history: OrdMap::new(),
+            backlog: Backlog::default(),
             leases: OrdMap::new(),
             leases_granted: 0,
             highest_retired_member: 0,
@@ -117,7 +122,7 @@ impl Store {
         self.key_bytes + self.leases.len() * OVERHEAD_BYTES
     }
 
-    /// Estimates the memory of the whole store.
+    /// Estimates the memory of the keys, the leases and the history.
     pub(crate) fn total_bytes(&self) -> usize {
         self.live_bytes() + self.history_bytes
     }
@@ -125,6 +130,17 @@ impl Store {
     /// Returns the changes of `revision` and of each later revision, oldest first.
     pub(crate) fn history_from(&self, revision: i64) -> impl Iterator<Item = (i64, &[Change])> {
         self.history.range(revision..).map(|(revision, changes)| (*revision, &changes[..]))
+    }
+
+    /// Like [`Self::history_from`], but includes the compacted revisions that are in the backlog.
+    /// Returns `None` if `revision` is older than those.
+    pub(crate) fn changes_from(
+        &self,
+        revision: i64,
+    ) -> Option<impl Iterator<Item = (i64, &[Change])>> {
+        let oldest = self.backlog.oldest().unwrap_or(self.compacted);
+        let changes = self.backlog.changes_from(revision).chain(self.history_from(revision));
+        (revision >= oldest).then_some(changes)
     }
 
     /// Sets or deletes a key. The caller passes the change on to [`Self::commit`].
@@ -175,6 +191,7 @@ impl Store {
         for old in self.compacted..revision {
             if let Some(changes) = self.history.remove(&old) {
                 self.history_bytes -= size_of_changes(&changes);
+                self.backlog.push(old, changes);
             }
         }
         self.compacted = revision;

@@ -3,7 +3,8 @@
 //! Nothing is pushed to a watch. It remembers the next revision that it needs, and reads the
 //! store's history from there whenever the store has changed and the client has capacity. A slow
 //! client therefore neither blocks writes nor fills a queue, and a node that skips many commands by
-//! installing a snapshot skips no event. A watch that falls behind the history is canceled.
+//! installing a snapshot skips no event. A watch is canceled if it starts at a compacted revision,
+//! or falls so far behind that the store has dropped a revision that it needs.
 
 use std::collections::BTreeMap;
 use std::future::ready;
@@ -113,6 +114,8 @@ struct Watch<'a> {
     request: WatchCreateRequest,
     /// All events before this revision have been sent.
     next_revision: i64,
+    /// Whether its first revision had already been compacted when it was created.
+    starts_too_early: bool,
     /// Whether the periodic progress notification of this watch is waiting to be sent.
     progress_pending: bool,
     _permit: SemaphorePermit<'a>,
@@ -125,10 +128,11 @@ impl<'a> Watches<'a> {
 
     /// Handles a request, and returns the reply if one is due at once.
     fn handle(&mut self, request: WatchRequest) -> Option<WatchResponse> {
-        let revision = self.node.store().revision();
+        let store = self.node.store();
+        let revision = store.revision();
         match request.action? {
             Action::CreateRequest(request) => {
-                let response = match self.create(request, revision) {
+                let response = match self.create(request, &store) {
                     Ok(id) => self.response(id, revision),
                     Err(reason) => WatchResponse {
                         canceled: true,
@@ -153,7 +157,7 @@ impl<'a> Watches<'a> {
     fn create(
         &mut self,
         mut request: WatchCreateRequest,
-        revision: i64,
+        store: &Store,
     ) -> Result<i64, &'static str> {
         // As in etcd, an empty key stands for the smallest one, a single zero byte.
         if request.key.is_empty() {
@@ -169,8 +173,14 @@ impl<'a> Watches<'a> {
             self.node.watches.try_acquire().map_err(|_| "etcdserver: too many requests")?;
         let id = self.assign_id(request.watch_id)?;
         let next_revision =
-            if request.start_revision > 0 { request.start_revision } else { revision + 1 };
-        let watch = Watch { request, next_revision, progress_pending: false, _permit: permit };
+            if request.start_revision > 0 { request.start_revision } else { store.revision() + 1 };
+        let watch = Watch {
+            request,
+            next_revision,
+            starts_too_early: next_revision < store.compacted(),
+            progress_pending: false,
+            _permit: permit,
+        };
         self.by_id.insert(id, watch);
         Ok(id)
     }
@@ -223,13 +233,13 @@ impl<'a> Watches<'a> {
     fn poll(&mut self, ids: impl RangeBounds<i64>, store: &Store) -> Option<WatchResponse> {
         for (id, watch) in self.by_id.range_mut(ids) {
             let mut response = WatchResponse { watch_id: *id, ..WatchResponse::default() };
-            if watch.next_revision < store.compacted() {
+            let Some(events) = watch.read_events(store) else {
                 response.header = Some(self.node.header(store.revision()));
                 response.canceled = true;
                 response.compact_revision = store.compacted();
                 return Some(response);
-            }
-            response.events = watch.read_events(store);
+            };
+            response.events = events;
             let is_progress_due = watch.progress_pending && watch.is_in_sync_with(store);
             if !response.events.is_empty() || is_progress_due {
                 watch.progress_pending = false;
@@ -247,11 +257,15 @@ impl<'a> Watches<'a> {
 }
 
 impl Watch<'_> {
-    /// Reads the next events from the history, and moves past them.
-    fn read_events(&mut self, store: &Store) -> Vec<Event> {
+    /// Reads the next events from the history, and moves past them. Returns `None` if they have
+    /// been compacted.
+    fn read_events(&mut self, store: &Store) -> Option<Vec<Event>> {
+        if self.starts_too_early {
+            return None;
+        }
         let mut events = Vec::new();
         let mut bytes = 0;
-        for (revision, changes) in store.history_from(self.next_revision) {
+        for (revision, changes) in store.changes_from(self.next_revision)? {
             for change in changes.iter().filter(|change| self.wants(change)) {
                 let mut event = change.event(revision);
                 if self.request.prev_kv {
@@ -262,11 +276,11 @@ impl Watch<'_> {
             }
             if bytes > RESPONSE_BYTES {
                 self.next_revision = revision + 1;
-                return events;
+                return Some(events);
             }
         }
         self.next_revision = self.next_revision.max(store.revision() + 1);
-        events
+        Some(events)
     }
 
     fn wants(&self, change: &Change) -> bool {

@@ -1,11 +1,14 @@
 //! Backups, and founding a new cluster from one.
 
+use std::collections::BTreeMap;
 use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use serde_json::json;
 
 use crate::client::{Client, RESOURCE_EXHAUSTED, bytes, encode, put, revision};
-use crate::cluster::{Cluster, FOUNDERS, until};
+use crate::cluster::{Cluster, FOUNDERS, PROGRAM, until};
 
 /// The number of backups that a node sends at once.
 const MAX_BACKUPS: usize = 4;
@@ -26,6 +29,96 @@ fn restore(backup: &[u8]) -> Cluster {
     let cluster = Cluster::new("--restore backup");
     fs::write(cluster.folder.path().join("backup"), backup).unwrap();
     cluster
+}
+
+/// What `kv export` has produced.
+struct Export {
+    /// The term and the index of the last entry.
+    position: (u64, u64),
+    backup: Vec<u8>,
+}
+
+/// Exports a node's folder into the file `ID.backup`, or returns the error message.
+fn export(cluster: &Cluster, id: u16) -> Result<Export, String> {
+    let file = cluster.data(id).with_extension("backup");
+    let mut command = Command::new(PROGRAM);
+    let output = command.args(["export", "--data"]).arg(cluster.data(id)).arg(&file).output();
+    let output = output.unwrap();
+    if !output.status.success() {
+        return Err(String::from_utf8(output.stderr).unwrap());
+    }
+    // It prints "Exported term 2, index 7, revision 5".
+    let line = String::from_utf8(output.stdout).unwrap();
+    let numbers: Vec<u64> = line.split([' ', ',']).filter_map(|word| word.parse().ok()).collect();
+    Ok(Export { position: (numbers[0], numbers[1]), backup: fs::read(file).unwrap() })
+}
+
+/// Reads all files in a folder and its subfolders.
+fn read_files(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let mut files = BTreeMap::new();
+    for entry in fs::read_dir(folder).unwrap() {
+        let path = entry.unwrap().path();
+        if path.is_dir() {
+            files.extend(read_files(&path));
+        } else {
+            files.insert(path.clone(), fs::read(path).unwrap());
+        }
+    }
+    files
+}
+
+#[test]
+fn a_cluster_that_has_lost_its_quorum_is_restored_from_the_last_folder() {
+    let mut old = Cluster::start("--snapshot-after 4");
+    // Without node 3, no write is acknowledged before it is in the log of node 2.
+    old.kill(&[3]);
+    // These keys are enough for several snapshots, and the last key is in the log after them.
+    let keys: Vec<_> = (0..40).map(|number| format!("key-{number}")).collect();
+    let value = "v".repeat(500);
+    for key in &keys {
+        old.client(1).put(key, &value);
+    }
+    old.client(1).put("last", "1");
+    old.kill(&[1, 2]);
+    let outdated = export(&old, 3).unwrap();
+    fs::remove_dir_all(old.data(1)).unwrap();
+    fs::remove_dir_all(old.data(3)).unwrap();
+
+    let newest = export(&old, 2).unwrap();
+    let mut new = restore(&newest.backup);
+    new.start_nodes(&FOUNDERS);
+
+    assert!(newest.position > outdated.position);
+    for key in &keys {
+        assert_eq!(new.client(3).get(key).as_ref(), Some(&value), "{key}");
+    }
+    assert!(new.client(3).get("first").is_some());
+    assert!(new.client(3).get("last").is_some());
+    new.client(1).put("after", "1");
+}
+
+#[test]
+fn an_export_changes_no_file_and_refuses_a_folder_that_is_in_use() {
+    let mut cluster = Cluster::start("");
+    let refusal = export(&cluster, 1).err().unwrap();
+    assert!(refusal.contains("in use"), "{refusal}");
+
+    cluster.kill(&[1]);
+    // Opening the log in place would erase this torn write.
+    let mut before = read_files(&cluster.data(1));
+    let is_segment = |path: &Path| path.extension().is_some_and(|extension| extension == "wal");
+    let (path, bytes) = before.iter_mut().rfind(|(path, _)| is_segment(path)).unwrap();
+    *bytes.last_mut().unwrap() = 1;
+    fs::write(path, bytes).unwrap();
+
+    export(&cluster, 1).unwrap();
+    assert!(read_files(&cluster.data(1)) == before, "the folder has changed");
+
+    let refusal = export(&cluster, 1).err().unwrap();
+    assert!(refusal.contains("File exists"), "{refusal}");
+    let refusal = export(&cluster, 9).err().unwrap();
+    assert!(refusal.contains("no node"), "{refusal}");
+    assert!(!cluster.data(9).exists());
 }
 
 #[test]

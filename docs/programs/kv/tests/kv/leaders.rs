@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::client::{DEADLINE_EXCEEDED, UNAVAILABLE, encode, number, put};
+use crate::client::{DEADLINE_EXCEEDED, UNAVAILABLE, encode, number, put, watch_from};
 use crate::cluster::{Cluster, FOUNDERS, others, until};
 
 /// etcd's Go client repeats a write after `DeadlineExceeded`, but not after `Unavailable`.
@@ -25,6 +25,31 @@ fn only_a_write_that_certainly_failed_gets_a_code_that_clients_retry() {
     cluster.start_nodes(&others(leader)[..1]);
     assert!(client.get("appended").is_some());
     assert!(client.get("refused").is_none());
+}
+
+#[test]
+fn a_call_that_requires_a_leader_is_refused_by_a_node_that_has_none() {
+    let mut cluster = Cluster::start("");
+    let client = cluster.client(1);
+    cluster.kill(&others(1));
+    until("the node has no leader", || number(&client.status()["leader"]) == 0);
+
+    let calls = [
+        ("kv/range", json!({ "key": encode("first"), "serializable": true })),
+        ("kv/put", put("key", "1")),
+        ("watch", watch_from(0)),
+        ("lease/keepalive", json!({ "ID": 1 })),
+        ("cluster/member/list", json!({})),
+    ];
+    // gRPC and the JSON gateway have different names for the header.
+    for header in ["hasleader: true\r\n", "Grpc-Metadata-hasleader: true\r\n"] {
+        for (path, request) in &calls {
+            let response = client.send(&format!("POST /v3/{path}"), header, &request.to_string());
+            let failure = response.unwrap().next().expect_err(path);
+            assert_eq!(failure.code, UNAVAILABLE, "{path}");
+            assert_eq!(failure.message, "etcdserver: no leader", "{path}");
+        }
+    }
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Tests kv from the outside, as real processes. They need Linux.
 
+mod anonymous;
 mod backups;
 mod chaos;
 mod client;

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use crate::chaos::SetOnDrop;
 use crate::client::{Client, Response, encode, items, number, revision, watch_from};
-use crate::cluster::{Cluster, others, pause, until};
+use crate::cluster::{Cluster, others, pause, signal, until, wait_for};
 use crate::faults::Link;
 
 /// The watch ID of a progress response that covers all watches of the stream.
@@ -123,7 +123,7 @@ fn a_client_that_does_not_read_blocks_no_write_and_is_told_what_it_lost() {
     let cluster = Cluster::start("");
     let client = cluster.client(1);
     let mut watch = client.stream("watch", &[watch_from(FIRST_REVISION)]).unwrap();
-    // This is more than the socket buffers hold.
+    // This is more than the socket buffers and the backlog of compacted revisions hold.
     let last = put_repeatedly(client, 40, &"v".repeat(500_000));
     client.retry("kv/compaction", json!({ "revision": last })).unwrap();
     let mut seen = Vec::new();
@@ -142,15 +142,49 @@ fn a_client_that_does_not_read_blocks_no_write_and_is_told_what_it_lost() {
 }
 
 #[test]
+fn a_watch_that_is_up_to_date_survives_puts_and_compactions_in_one_batch() {
+    const COMPACTIONS: usize = 50;
+
+    let cluster = Cluster::start("");
+    let leader = cluster.leader();
+    let client = cluster.client(leader);
+    let [follower, _] = others(leader);
+    let start = client.put("key", "1");
+    let mut watch = cluster.client(follower).stream("watch", &[watch_from(start)]).unwrap();
+    read_until(&mut watch, start);
+
+    // A node that was paused applies everything that it has missed at once.
+    signal(cluster.pid(follower), "-STOP");
+    let mut last = start;
+    for _ in 0..COMPACTIONS {
+        last = put_repeatedly(client, 2, "1");
+        // If an attempt succeeds but times out, the next one fails.
+        let _ = client.retry("kv/compaction", json!({ "revision": last }));
+    }
+    signal(cluster.pid(follower), "-CONT");
+
+    assert_eq!(read_until(&mut watch, last), (start + 1..=last).collect::<Vec<_>>());
+
+    // A new watch cannot start at a compacted revision, although the node still has it.
+    cluster.client(follower).get("key");
+    let mut late = cluster.client(follower).stream("watch", &[watch_from(last - 1)]).unwrap();
+    assert_eq!(late.next().unwrap()["created"], true);
+    assert_eq!(number(&late.next().unwrap()["compact_revision"]), last);
+}
+
+#[test]
 fn a_watch_that_requires_a_leader_ends_on_a_partitioned_node() {
     let cluster = Cluster::new("").with_faults().found();
     let header = "Grpc-Metadata-hasleader: true\r\n";
     let request = watch_from(FUTURE_REVISION).to_string();
-    let mut watch = cluster.client(1).send("POST /v3/watch", header, &request).unwrap();
+    // The watch is refused at once if an election happens to be in progress.
+    let mut watch = wait_for("the watch is created", || {
+        let mut watch = cluster.client(1).send("POST /v3/watch", header, &request).unwrap();
+        watch.next().is_ok().then_some(watch)
+    });
     cluster.network().impair(1, Link::Isolated);
 
-    // The response that confirms the watch may come before the error.
-    let failure = watch.next().and_then(|_created| watch.next()).unwrap_err();
+    let failure = watch.next().unwrap_err();
     assert_eq!(failure.message, "etcdserver: no leader");
 }
 
@@ -194,7 +228,9 @@ fn revisions(response: &Value) -> impl Iterator<Item = i64> {
 fn read_until(watch: &mut Response, last: i64) -> Vec<i64> {
     let mut seen = Vec::new();
     while seen.last() < Some(&last) {
-        seen.extend(revisions(&watch.next().unwrap()));
+        let response = watch.next().unwrap();
+        assert_ne!(response["canceled"], true, "the watch was canceled: {response}");
+        seen.extend(revisions(&response));
     }
     seen
 }
