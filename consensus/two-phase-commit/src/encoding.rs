@@ -64,6 +64,7 @@ impl fmt::Display for Record {
             Self::Decided(tx, outcome) => write!(f, "decided {tx} {outcome}"),
             Self::Forced(tx, outcome) => write!(f, "forced {tx} {outcome}"),
             Self::Snapshot(snapshot) => write!(f, "saved {snapshot}"),
+            Self::Reserved(tx, operation) => write!(f, "reserved {tx} {operation}"),
         }
     }
 }
@@ -89,6 +90,7 @@ impl FromStr for Record {
             "promised" => Ok(Self::Prepared(tx, rest.to_owned())),
             "decided" => Ok(Self::Decided(tx, rest.parse()?)),
             "forced" => Ok(Self::Forced(tx, rest.parse()?)),
+            "reserved" => Ok(Self::Reserved(tx, rest.to_owned())),
             _ => Err(ParseError),
         }
     }

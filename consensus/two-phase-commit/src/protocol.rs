@@ -63,6 +63,8 @@ pub enum Record {
     Forced(TxId, Outcome),
     /// A snapshot of the participant's resource, which replaces all earlier records.
     Snapshot(String),
+    /// This operation was in doubt at the last snapshot, which already includes its reservation.
+    Reserved(TxId, String),
 }
 
 /// The coordinator's side of the protocol.
@@ -263,10 +265,13 @@ pub trait Resource: Send {
     /// Releases the reservation of a prepared operation without applying it.
     fn abort(&mut self, operation: &str);
 
-    /// Serializes the committed data, without any reservations.
+    /// Serializes the whole state, including the reservations of prepared operations.
+    ///
+    /// Recovery does not prepare those operations again, because later commits may have changed
+    /// the data so that `prepare` would reject them or reserve something else.
     fn snapshot(&self) -> String;
 
-    /// Replaces the data with a snapshot and clears all reservations.
+    /// Replaces the whole state with a snapshot.
     fn restore(&mut self, snapshot: &str);
 }
 
@@ -373,7 +378,7 @@ impl<R: Resource> ParticipantState<R> {
     pub fn checkpoint(&self) -> Vec<Record> {
         let mut records = vec![Record::Snapshot(self.resource.snapshot())];
         for (tx, operation) in &self.prepared {
-            records.push(Record::Prepared(*tx, operation.clone()));
+            records.push(Record::Reserved(*tx, operation.clone()));
         }
         for (tx, outcome) in &self.forced {
             records.push(Record::Forced(*tx, *outcome));
@@ -407,6 +412,9 @@ impl<R: Resource> ParticipantState<R> {
                 self.resource.restore(snapshot);
                 self.prepared.clear();
                 self.forced.clear();
+            }
+            Record::Reserved(tx, operation) => {
+                self.prepared.insert(*tx, operation.clone());
             }
             _ => return Err("this is a coordinator's log: give the participant its own".into()),
         }

@@ -45,11 +45,13 @@ impl Resource for Account {
     }
 
     fn snapshot(&self) -> String {
-        self.balance.to_string()
+        format!("{} {}", self.balance, self.reserved)
     }
 
     fn restore(&mut self, snapshot: &str) {
-        *self = Self::new(snapshot.parse().expect("`snapshot` wrote a number"));
+        let (balance, reserved) = snapshot.split_once(' ').expect("`snapshot` wrote two fields");
+        self.balance = balance.parse().expect("`snapshot` wrote a number");
+        self.reserved = reserved.parse().expect("`snapshot` wrote a number");
     }
 }
 

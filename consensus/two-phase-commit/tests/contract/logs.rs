@@ -26,6 +26,7 @@ fn the_text_of_records_is_stable() {
         (Record::Decided(tx(5), Outcome::Committed), "decided 7-1-5 Committed"),
         (Record::Forced(tx(5), Outcome::Aborted), "forced 7-1-5 Aborted"),
         (Record::Snapshot("70 130".into()), "saved 70 130"),
+        (Record::Reserved(tx(5), "add 30".into()), "reserved 7-1-5 add 30"),
     ];
     for (record, text) in cases {
         assert_eq!(record.to_string(), text);

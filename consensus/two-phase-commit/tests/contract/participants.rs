@@ -1,11 +1,11 @@
-//! An embedded participant must not report a sync as successful after a panic has lost records.
+//! An embedded participant loses nothing in a panic or a checkpoint.
 //!
 //! An `Embedded` participant buffers its records until `sync` writes them to its log. The
 //! coordinator counts a vote or an acknowledgement only once `sync` has succeeded.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use two_phase_commit::log::MemoryLog;
+use two_phase_commit::log::{Log, MemoryLog};
 use two_phase_commit::{BoxError, Embedded, Outcome, Participant, Record, Resource, TxId};
 
 use crate::support::{PanickingLog, open_bank};
@@ -61,4 +61,71 @@ fn a_snapshot_that_panics_loses_no_records() {
 
     try_sync(&participant).expect_err("the checkpoint takes a snapshot, which panics");
     try_sync(&participant).expect_err("the records are still not in the log");
+}
+
+/// A shop that accepts no new orders once it is closed, but still delivers the accepted ones.
+#[derive(Debug, Default)]
+struct Shop {
+    is_closed: bool,
+    accepted: u64,
+    delivered: u64,
+}
+
+impl Resource for Shop {
+    fn prepare(&mut self, operation: &str) -> Result<(), BoxError> {
+        if operation == "order" {
+            if self.is_closed {
+                return Err("the shop is closed".into());
+            }
+            self.accepted += 1;
+        }
+        Ok(())
+    }
+
+    fn commit(&mut self, operation: &str) {
+        if operation == "order" {
+            self.accepted -= 1;
+            self.delivered += 1;
+        } else {
+            self.is_closed = true;
+        }
+    }
+
+    fn abort(&mut self, operation: &str) {
+        if operation == "order" {
+            self.accepted -= 1;
+        }
+    }
+
+    fn snapshot(&self) -> String {
+        format!("{} {} {}", self.is_closed, self.accepted, self.delivered)
+    }
+
+    fn restore(&mut self, snapshot: &str) {
+        let fields: Vec<_> = snapshot.split(' ').collect();
+        self.is_closed = fields[0].parse().unwrap();
+        self.accepted = fields[1].parse().unwrap();
+        self.delivered = fields[2].parse().unwrap();
+    }
+}
+
+#[test]
+fn a_checkpoint_keeps_an_operation_in_doubt_that_could_not_be_prepared_again() {
+    let log = MemoryLog::default();
+    let shop = Embedded::open(log.clone(), Shop::default()).unwrap();
+    shop.prepare(TX, "order").unwrap();
+
+    for number in 2..5_002 {
+        let tx = TxId { number, ..TX };
+        shop.prepare(tx, "close").unwrap();
+        shop.decide(tx, Outcome::Committed).unwrap();
+    }
+    shop.sync().unwrap();
+    assert!(matches!(log.records().unwrap()[0], Record::Snapshot(_)), "no checkpoint was taken");
+
+    let reopened = Embedded::open(log, Shop::default()).unwrap();
+    assert_eq!(reopened.in_doubt().unwrap(), [TX]);
+    reopened.decide(TX, Outcome::Committed).unwrap();
+    assert_eq!(reopened.read(|shop| shop.delivered), 1);
+    assert_eq!(reopened.read(|shop| shop.accepted), 0);
 }
