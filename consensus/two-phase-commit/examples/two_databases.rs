@@ -10,7 +10,7 @@ use std::{env, thread};
 
 use two_phase_commit::database::Session;
 use two_phase_commit::log::DiskLog;
-use two_phase_commit::{BoxError, Coordinator, MariaDb, Participant, Postgres};
+use two_phase_commit::{BoxError, Coordinator, MariaDb, Participant, Postgres, PostgresSession};
 
 const ORDERS: u64 = 1;
 const STOCK: u64 = 2;
@@ -25,7 +25,7 @@ fn main() -> Result<(), BoxError> {
         return Ok(());
     };
 
-    let mut postgres = postgres::Client::connect(&orders_url, postgres::NoTls)?;
+    let mut postgres = PostgresSession::connect(orders_url.parse()?, postgres::NoTls)?;
     postgres.run("DROP TABLE IF EXISTS orders; CREATE TABLE orders (item text)")?;
     let mut mariadb = mysql::Conn::new(stock_url.as_str())?;
     mariadb

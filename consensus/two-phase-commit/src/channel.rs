@@ -12,6 +12,7 @@ use std::{iter, mem};
 
 use crossbeam_channel::{Receiver, Sender, bounded};
 
+use super::admission::{Admission, Admitted};
 use super::dispatch::{AbortReason, Dispatcher, Event, Reply};
 use super::error::{BoxError, CommitError};
 use super::log::{FusedLog, Log, recover_coordinator};
@@ -29,6 +30,7 @@ const INBOX_CAPACITY: usize = 10_000;
 #[derive(Debug)]
 pub struct Coordinator {
     inbox: Sender<Message>,
+    admission: Admission,
     first_tx: TxId,
     next_number: AtomicU64,
     /// `None` only while the coordinator is being dropped.
@@ -36,7 +38,7 @@ pub struct Coordinator {
 }
 
 enum Message {
-    Begin { tx: TxId, operations: Operations, client: Client },
+    Begin { tx: TxId, operations: Vec<Admitted>, client: Client },
     Timeout(TxId),
     Event(Event),
     Shutdown,
@@ -57,11 +59,12 @@ impl Coordinator {
     ///
     /// # Panics
     ///
-    /// If two participants have the same ID, or one asks for zero threads.
+    /// If two participants have the same ID, or one has zero threads or zero capacity.
     pub fn open(log: impl Log + 'static, participants: Participants) -> Result<Self, BoxError> {
         let (dispatcher, workers) = Dispatcher::new(participants);
         let protocol = recover_coordinator(&log)?;
         let first_tx = protocol.first_tx();
+        let admission = dispatcher.admission.clone();
 
         let (inbox, messages) = bounded(INBOX_CAPACITY);
         let owner = Owner {
@@ -83,7 +86,7 @@ impl Coordinator {
             // Sending fails only after shutdown, when events do not matter.
             let _ = events.send(Message::Event(event));
         });
-        Ok(Self { inbox, first_tx, next_number: AtomicU64::new(0), owner: Some(owner) })
+        Ok(Self { inbox, admission, first_tx, next_number: AtomicU64::new(0), owner: Some(owner) })
     }
 
     /// Runs a transaction, which commits on all of its participants or on none.
@@ -91,7 +94,9 @@ impl Coordinator {
     /// This blocks until the transaction is decided. A commit is on disk by then, while an abort is
     /// never logged. The participants apply the decision shortly afterwards.
     ///
-    /// `timeout` limits the wait for their votes, but not the wait for the log.
+    /// The transaction first waits for up to `timeout` until all of its participants have free
+    /// [capacity](super::participant::Participant::capacity), and then for up to `timeout` for
+    /// their votes. The wait for the log is not limited.
     ///
     /// # Errors
     ///
@@ -99,6 +104,8 @@ impl Coordinator {
     /// or if `operations` is empty, repeats a participant or names an unknown one.
     /// [`CommitError::LogFailed`] if the log has failed, in which case the outcome is unknown.
     pub fn commit(&self, operations: Operations, timeout: Duration) -> Result<(), CommitError> {
+        let operations = self.admission.admit(operations, timeout)?;
+
         let number = self.next_number.fetch_add(1, Ordering::Relaxed);
         let tx = TxId { number, ..self.first_tx };
         let (client, response) = bounded(1);
@@ -154,8 +161,8 @@ impl Owner {
     }
 
     /// Starts phase 1 by asking the participants to prepare.
-    fn begin(&mut self, tx: TxId, operations: Operations, client: Client) {
-        let participants = operations.iter().map(|(id, _)| *id).collect();
+    fn begin(&mut self, tx: TxId, operations: Vec<Admitted>, client: Client) {
+        let participants = operations.iter().map(|operation| operation.slot.participant).collect();
         self.protocol.begin(tx, participants);
         self.clients.insert(tx, client);
 

@@ -60,7 +60,8 @@ pub trait Session: Send + Sized {
     ///
     /// # Errors
     ///
-    /// If the server rejects a statement or is unreachable.
+    /// If the server rejects a statement or is unreachable, or if a write has taken effect but
+    /// may not have reached the synchronous standby.
     fn run(&mut self, sql: &str) -> Result<Vec<String>, BoxError>;
 
     /// Runs an operation in a new transaction, and prepares that transaction under `name`.

@@ -2,6 +2,7 @@
 //!
 //! Each participant has its own bounded queues and its own threads, and sending to a queue never
 //! blocks. A slow or dead participant therefore delays only the transactions that involve it.
+//! The queues are normally short, because of [admission control](super::admission).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,8 +11,9 @@ use std::time::Duration;
 
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded};
 
+use super::admission::{Admission, Admitted, Slot};
 use super::error::{BoxError, catch_panic};
-use super::participant::{Operations, Participant, Participants};
+use super::participant::{Participant, Participants};
 use super::protocol::{Abort, Outcome, ParticipantId, TxId};
 
 const QUEUE_CAPACITY: usize = 10_000;
@@ -62,6 +64,7 @@ impl AbortReason {
 #[derive(Debug)]
 pub(crate) struct Dispatcher {
     queues: BTreeMap<ParticipantId, Queues>,
+    pub(crate) admission: Admission,
     /// Dropping this sender stops the retry timer.
     _stop_timer: Sender<()>,
 }
@@ -82,10 +85,12 @@ struct Queues {
     decisions: Sender<Request>,
 }
 
+/// A call to a participant. Dropping the request releases the slot that it holds.
 #[derive(Debug)]
 enum Request {
-    Prepare(TxId, String),
-    Decide(TxId, Outcome),
+    Prepare(TxId, Admitted),
+    Commit { tx: TxId, _slot: Slot },
+    Abort(TxId),
     ListInDoubt,
 }
 
@@ -101,11 +106,16 @@ impl Dispatcher {
     pub(crate) fn new(participants: Participants) -> (Self, Workers) {
         let mut queues = BTreeMap::new();
         let mut workers = Vec::new();
+        let mut capacities = BTreeMap::new();
 
         for (id, participant) in participants {
             let threads = participant.threads();
             assert!(threads > 0, "participant {id} needs at least one thread");
             assert!(!queues.contains_key(&id), "give each participant its own ID: {id} is taken");
+
+            let capacity = participant.capacity();
+            assert!(capacity > 0, "participant {id} needs a capacity of at least one");
+            capacities.insert(id, capacity);
 
             let mut add_queue = || {
                 let (sender, requests) = bounded(QUEUE_CAPACITY);
@@ -120,22 +130,16 @@ impl Dispatcher {
         }
 
         let (stop_sender, stop_receiver) = bounded(0);
-        let dispatcher = Self { queues, _stop_timer: stop_sender };
+        let admission = Admission::new(capacities);
+        let dispatcher = Self { queues, admission, _stop_timer: stop_sender };
         (dispatcher, Workers { workers, stop_timer: stop_receiver })
     }
 
     /// Sends *prepare* to each participant. On an error, the caller must abort the transaction.
-    pub(crate) fn send_prepares(&self, tx: TxId, operations: Operations) -> Result<(), String> {
-        let distinct: BTreeSet<_> = operations.iter().map(|(id, _)| id).collect();
-        if operations.is_empty() || distinct.len() < operations.len() {
-            return Err("list at least one participant, and each one only once".into());
-        }
-
-        for (id, operation) in operations {
-            let Some(queues) = self.queues.get(&id) else {
-                return Err(format!("there is no participant {id}"));
-            };
-            let sent = queues.prepares.try_send(Request::Prepare(tx, operation));
+    pub(crate) fn send_prepares(&self, tx: TxId, operations: Vec<Admitted>) -> Result<(), String> {
+        for operation in operations {
+            let id = operation.slot.participant;
+            let sent = self.queues[&id].prepares.try_send(Request::Prepare(tx, operation));
             if sent.is_err() {
                 return Err(format!("participant {id} is overloaded"));
             }
@@ -147,9 +151,15 @@ impl Dispatcher {
     /// [`retry`](Self::retry) causes it to be sent again.
     pub(crate) fn send_outcome(&self, tx: TxId, outcome: Outcome, to: &BTreeSet<ParticipantId>) {
         for id in to {
-            if let Some(queues) = self.queues.get(id) {
-                let _ = queues.decisions.try_send(Request::Decide(tx, outcome));
-            }
+            let Some(queues) = self.queues.get(id) else { continue };
+            let request = match outcome {
+                Outcome::Committed => {
+                    let Some(slot) = self.admission.start_commit(tx, *id) else { continue };
+                    Request::Commit { tx, _slot: slot }
+                }
+                Outcome::Aborted => Request::Abort(tx),
+            };
+            let _ = queues.decisions.try_send(request);
         }
     }
 
@@ -190,14 +200,17 @@ impl Worker {
         let is_only_worker = self.participant.threads() == 1;
 
         while let Ok(first) = self.requests.recv() {
-            let mut replies = self.call(first);
+            let mut batch = vec![first];
 
             // A lone worker also takes the backlog, so that one `sync` covers the whole batch.
             if is_only_worker {
                 let backlog = self.requests.len();
-                for request in self.requests.try_iter().take(backlog) {
-                    replies.extend(self.call(request));
-                }
+                batch.extend(self.requests.try_iter().take(backlog));
+            }
+
+            let mut replies = Vec::new();
+            for request in &batch {
+                replies.extend(self.call(request));
             }
 
             let synced = catch_panic(|| self.participant.sync());
@@ -205,27 +218,25 @@ impl Worker {
                 tracing::error!(%error, "participant {} failed to sync: reopen it", self.id);
                 replies = retract(replies, &error);
             }
+
+            // This releases the slots, now that the participant is free for more work.
+            drop(batch);
             on_event(Event::Replies { from: self.id, replies });
         }
     }
 
     /// Handles one request. Apart from `Prepare`, a request that fails is retried by the timer.
-    fn call(&self, request: Request) -> Vec<Reply> {
+    fn call(&self, request: &Request) -> Vec<Reply> {
         let Self { id, participant, .. } = self;
-        match request {
-            Request::Prepare(tx, operation) => {
-                match catch_panic(|| participant.prepare(tx, &operation)) {
+        match *request {
+            Request::Prepare(tx, Admitted { ref operation, .. }) => {
+                match catch_panic(|| participant.prepare(tx, operation)) {
                     Ok(()) => vec![Reply::Yes(tx)],
                     Err(error) => vec![Reply::No(tx, error.to_string())],
                 }
             }
-            Request::Decide(tx, outcome) => match catch_panic(|| participant.decide(tx, outcome)) {
-                Ok(()) => vec![Reply::Ack(tx)],
-                Err(error) => {
-                    tracing::warn!(%error, "participant {id} could not finish transaction {tx}");
-                    Vec::new()
-                }
-            },
+            Request::Commit { tx, .. } => self.decide(tx, Outcome::Committed),
+            Request::Abort(tx) => self.decide(tx, Outcome::Aborted),
             Request::ListInDoubt => match catch_panic(|| participant.in_doubt()) {
                 Ok(in_doubt) => in_doubt.into_iter().map(Reply::InDoubt).collect(),
                 Err(error) => {
@@ -233,6 +244,17 @@ impl Worker {
                     Vec::new()
                 }
             },
+        }
+    }
+
+    fn decide(&self, tx: TxId, outcome: Outcome) -> Vec<Reply> {
+        let Self { id, participant, .. } = self;
+        match catch_panic(|| participant.decide(tx, outcome)) {
+            Ok(()) => vec![Reply::Ack(tx)],
+            Err(error) => {
+                tracing::warn!(%error, "participant {id} could not finish transaction {tx}");
+                Vec::new()
+            }
         }
     }
 }

@@ -16,6 +16,9 @@ use super::protocol::{Outcome, ParticipantState, Record, Resource, TxId};
 /// The log is replaced by a checkpoint whenever this many records have been written.
 const CHECKPOINT_INTERVAL: usize = 10_000;
 
+/// Preparing in memory is fast and a sync is slow, so up to this many transactions share one.
+const VOTES_PER_SYNC: usize = 128;
+
 /// Turns a [`Resource`] into a [`Participant`].
 ///
 /// The resource lives in a mutex, so its methods must not call back into this participant.
@@ -104,6 +107,10 @@ impl<R: Resource> Participant for Embedded<R> {
 
     fn threads(&self) -> usize {
         1
+    }
+
+    fn capacity(&self) -> usize {
+        VOTES_PER_SYNC
     }
 }
 

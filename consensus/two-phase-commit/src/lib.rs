@@ -5,6 +5,7 @@
 #[cfg(not(feature = "wal"))]
 use ::wal;
 
+mod admission;
 pub mod channel;
 #[cfg(any(feature = "mysql", feature = "postgres"))]
 pub mod database;
@@ -28,5 +29,5 @@ pub use lock::Coordinator;
 pub use mariadb::MariaDb;
 pub use participant::{Operations, Participant, Participants};
 #[cfg(feature = "postgres")]
-pub use postgres::Postgres;
+pub use postgres::{Postgres, PostgresSession};
 pub use protocol::{Outcome, ParticipantId, Record, Resource, TxId};

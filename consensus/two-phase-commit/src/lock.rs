@@ -13,6 +13,7 @@ use std::time::Duration;
 use crossbeam_channel::{Sender, bounded};
 use parking_lot::Mutex;
 
+use super::admission::Admitted;
 use super::dispatch::{AbortReason, Dispatcher, Event, Reply};
 use super::error::{BoxError, CommitError};
 use super::log::{FusedLog, Log, recover_coordinator};
@@ -64,7 +65,7 @@ impl Coordinator {
     ///
     /// # Panics
     ///
-    /// If two participants have the same ID, or one asks for zero threads.
+    /// If two participants have the same ID, or one has zero threads or zero capacity.
     pub fn open(log: impl Log + 'static, participants: Participants) -> Result<Self, BoxError> {
         let (dispatcher, workers) = Dispatcher::new(participants);
         let protocol = recover_coordinator(&log)?;
@@ -91,7 +92,9 @@ impl Coordinator {
     /// This blocks until the transaction is decided. A commit is on disk by then, while an abort is
     /// never logged. The participants apply the decision shortly afterwards.
     ///
-    /// `timeout` limits the wait for their votes, but not the wait for the log.
+    /// The transaction first waits for up to `timeout` until all of its participants have free
+    /// [capacity](super::participant::Participant::capacity), and then for up to `timeout` for
+    /// their votes. The wait for the log is not limited.
     ///
     /// # Errors
     ///
@@ -103,6 +106,7 @@ impl Coordinator {
             return Err(CommitError::LogFailed);
         }
         let shared = &self.shared;
+        let operations = shared.dispatcher.admission.admit(operations, timeout)?;
 
         // Phase 1: ask the participants to prepare, and wait for their votes.
         let (client, votes) = bounded(1);
@@ -147,8 +151,8 @@ impl Drop for Coordinator {
 }
 
 impl Shared {
-    fn begin(&self, operations: &Operations, client: Sender<VoteResult>) -> TxId {
-        let participants = operations.iter().map(|(id, _)| *id).collect();
+    fn begin(&self, operations: &[Admitted], client: Sender<VoteResult>) -> TxId {
+        let participants = operations.iter().map(|operation| operation.slot.participant).collect();
 
         let mut state = self.state.lock();
         let tx = state.next_tx;

@@ -62,4 +62,13 @@ pub trait Participant: Send + Sync {
     fn threads(&self) -> usize {
         8
     }
+
+    /// Returns how many transactions may be waiting for this participant's vote at once.
+    ///
+    /// Further transactions wait in the coordinator, where they cost the participants nothing. The
+    /// default is one per thread. Return more if one `sync` should cover many votes, but only as
+    /// many as you can prepare well within a timeout, or overload will make all of them time out.
+    fn capacity(&self) -> usize {
+        self.threads()
+    }
 }

@@ -2,13 +2,24 @@
 //!
 //! It works behind a pooler in transaction mode, such as pgbouncer, because it uses no prepared
 //! statements and leaves no settings on a connection.
+//!
+//! # Interrupted waits for the standby
+//!
+//! A commit takes effect on the primary first, and then waits for the synchronous standby. If
+//! `pg_cancel_backend` or `statement_timeout` ends that wait, the server cannot undo the commit, so
+//! it reports success and only adds a warning. A failover could still lose that commit. The same
+//! goes for `PREPARE TRANSACTION`. [`PostgresSession`] therefore turns the warning into an error.
 
 use std::error::Error as _;
+use std::fmt;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use native_tls::TlsConnector;
 use postgres::config::{SslMode, TargetSessionAttrs};
-use postgres::{Client, Config, NoTls, SimpleQueryMessage};
+use postgres::tls::{MakeTlsConnect, TlsConnect};
+use postgres::{Client, Config, NoTls, SimpleQueryMessage, Socket};
 use postgres_native_tls::MakeTlsConnector;
 
 use super::database::{Database, Session};
@@ -21,13 +32,17 @@ const NETWORK_TIMEOUT: Duration = Duration::from_secs(10);
 /// because a pooler's connections may have another default.
 const RESET_SETTINGS: &str = "RESET SESSION AUTHORIZATION; RESET ALL; SET NAMES 'UTF8'";
 
+/// The server's function that warns about an interrupted wait for the standby. The warning has no
+/// error code of its own, and its text depends on the server's language.
+const STANDBY_WAIT_ROUTINE: &str = "SyncRepWaitForLSN";
+
 /// A PostgreSQL database that takes part in transactions.
 ///
 /// An operation that waits three seconds for a lock fails, which breaks distributed deadlocks. It
 /// can change that with `SET LOCAL lock_timeout`.
 ///
 /// Only a synchronous standby may be promoted. Any other may lack a vote or a commit.
-pub type Postgres = Database<Client>;
+pub type Postgres = Database<PostgresSession>;
 
 impl Postgres {
     /// Connects to a URL such as `postgres://user@host/database`.
@@ -47,14 +62,52 @@ impl Postgres {
 
         if config.get_ssl_mode() == SslMode::Require {
             let tls = MakeTlsConnector::new(TlsConnector::new()?);
-            Self::new(move || config.connect(tls.clone()).map_err(|error| describe(&error)))
+            Self::new(move || PostgresSession::connect(config.clone(), tls.clone()))
         } else {
-            Self::new(move || config.connect(NoTls).map_err(|error| describe(&error)))
+            Self::new(move || PostgresSession::connect(config.clone(), NoTls))
         }
     }
 }
 
-impl Session for Client {
+/// A connection to PostgreSQL on which a write fails if its wait for the standby is interrupted.
+pub struct PostgresSession {
+    client: Client,
+    wait_was_interrupted: Arc<AtomicBool>,
+}
+
+impl PostgresSession {
+    /// Opens a connection for [`Postgres::new`]. This replaces the notice callback of `config`.
+    ///
+    /// # Errors
+    ///
+    /// If the server is unreachable or refuses the connection.
+    pub fn connect<T>(mut config: Config, tls: T) -> Result<Self, BoxError>
+    where
+        T: MakeTlsConnect<Socket, Stream: Send, TlsConnect: Send> + Send + 'static,
+        <T::TlsConnect as TlsConnect<Socket>>::Future: Send,
+    {
+        let wait_was_interrupted = Arc::new(AtomicBool::new(false));
+        let flag = Arc::clone(&wait_was_interrupted);
+        // The client calls this during a query, on the thread that runs the query.
+        config.notice_callback(move |notice| {
+            tracing::info!("PostgreSQL reports {notice}");
+            if notice.routine() == Some(STANDBY_WAIT_ROUTINE) {
+                flag.store(true, Ordering::Relaxed);
+            }
+        });
+
+        let client = config.connect(tls).map_err(|error| describe(&error))?;
+        Ok(Self { client, wait_was_interrupted })
+    }
+}
+
+impl fmt::Debug for PostgresSession {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("PostgresSession").finish_non_exhaustive()
+    }
+}
+
+impl Session for PostgresSession {
     const DATABASE_ID: &'static str =
         "SELECT oid FROM pg_database WHERE datname = current_database()";
     const LIST_PREPARED: &'static str = "
@@ -62,8 +115,6 @@ impl Session for Client {
             IF pg_is_in_recovery() THEN RAISE 'the server is a standby: use the primary'; END IF;
         END $$;
         SELECT gid FROM pg_prepared_xacts";
-    // With a synchronous standby, `statement_timeout` must be off. It would end the wait for the
-    // standby early, and `COMMIT PREPARED` would still report success.
     const CHECK_SETTINGS: &'static str = "
         SELECT 'set max_prepared_transactions above 0'
             WHERE current_setting('max_prepared_transactions') = '0'
@@ -71,8 +122,8 @@ impl Session for Client {
             WHERE current_setting('fsync') = 'off'
         UNION ALL SELECT 'set synchronous_commit to on'
             WHERE current_setting('synchronous_commit') NOT IN ('on', 'remote_apply')
-        UNION ALL SELECT 'set statement_timeout to 0 for this role'
-            WHERE current_setting('statement_timeout') <> '0'
+        UNION ALL SELECT 'set client_min_messages to warning or lower for this role'
+            WHERE current_setting('client_min_messages') = 'error'
             AND current_setting('synchronous_standby_names') <> ''
         UNION ALL SELECT 'set synchronous_standby_names, or if no standby will ever be promoted, '
                 'run ALTER DATABASE name SET cookbook.allow_asynchronous_standby = on'
@@ -88,7 +139,12 @@ impl Session for Client {
     const OWNS_PREPARED: bool = false;
 
     fn run(&mut self, sql: &str) -> Result<Vec<String>, BoxError> {
-        let messages = self.simple_query(sql).map_err(|error| describe(&error))?;
+        let result = self.client.simple_query(sql);
+        let was_interrupted = self.wait_was_interrupted.swap(false, Ordering::Relaxed);
+        let messages = result.map_err(|error| describe(&error))?;
+        if was_interrupted {
+            return Err("the wait for the synchronous standby was canceled".into());
+        }
 
         let mut values = Vec::new();
         for message in messages {
@@ -114,8 +170,12 @@ impl Session for Client {
         }
 
         // Prepare the transaction and reset the settings in one request, because a pooler may hand
-        // the connection to another client as soon as the request ends.
-        self.run(&format!("PREPARE TRANSACTION '{name}'; {RESET_SETTINGS}"))?;
+        // the connection to another client as soon as the request ends. The operation may have
+        // turned warnings off, and `run` needs them.
+        self.run(&format!(
+            "SET LOCAL client_min_messages = warning; PREPARE TRANSACTION '{name}'; \
+             {RESET_SETTINGS}"
+        ))?;
         Ok(())
     }
 

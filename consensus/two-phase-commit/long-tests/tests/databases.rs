@@ -16,12 +16,12 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use mysql::Conn;
-use postgres::{Client, NoTls};
+use postgres::NoTls;
 use two_phase_commit::database::{Database, Session};
 use two_phase_commit::log::{DiskLog, Log, MemoryLog};
 use two_phase_commit::{
     BoxError, CommitError, MariaDb, Operations, Outcome, Participant, Participants, Postgres,
-    Record, TxId, channel, lock,
+    PostgresSession, Record, TxId, channel, lock,
 };
 
 const TIMEOUT: Duration = Duration::from_mins(1);
@@ -39,12 +39,12 @@ trait Server: Session {
     fn kill_connections(&mut self, database: &str);
 }
 
-impl Server for Client {
+impl Server for PostgresSession {
     const URL_VARIABLE: &'static str = "POSTGRES_URL";
     const MAKE_SESSION_READ_ONLY: &'static str = "SET default_transaction_read_only = on";
 
     fn connect(url: &str) -> Self {
-        Self::connect(url, NoTls).unwrap()
+        Self::connect(url.parse().unwrap(), NoTls).unwrap()
     }
 
     fn open(url: &str) -> Result<Database<Self>, BoxError> {
@@ -274,7 +274,7 @@ macro_rules! test_on_both_servers {
     ($($test:ident)+) => { $(mod $test {
         #[test]
         fn postgres() {
-            if let Some(bank) = super::Bank::<postgres::Client>::create() {
+            if let Some(bank) = super::Bank::<super::PostgresSession>::create() {
                 super::$test(&bank);
             }
         }
@@ -424,7 +424,7 @@ fn a_transfer_is_atomic_when_the_coordinator_is_killed() {
 /// Kills a coordinator `"before"` or `"after"` it logs the commit of a transfer of 30. Recovery
 /// must then leave the `expected` balances in PostgreSQL and MariaDB.
 fn crash_and_recover(variant: &str, moment: &str, expected: [i64; 2]) {
-    let Some(ann) = Bank::<Client>::create() else { return };
+    let Some(ann) = Bank::<PostgresSession>::create() else { return };
     let Some(bob) = Bank::<Conn>::create() else { return };
     let directory = tempfile::tempdir().unwrap();
 

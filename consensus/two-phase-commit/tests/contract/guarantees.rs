@@ -168,30 +168,30 @@ fn a_timeout_aborts_the_transaction_and_frees_the_other_participants() {
 }
 
 #[test]
-fn a_transaction_aborts_at_once_if_a_participant_is_overloaded() {
+fn a_transaction_is_not_started_while_one_of_its_participants_is_overloaded() {
     let bank = new_bank();
-    let (slow, _allow_vote) = slow_participant();
+    let (slow, allow_vote) = slow_participant();
     let coordinator = open(vec![(1, bank.clone()), (3, slow)]);
 
-    // Participant 3 never votes, so each transaction times out and leaves requests in its queue.
-    let mut timeouts = 0;
-    loop {
-        let reason = abort_reason(coordinator.commit(vec![(3, String::new())], Duration::ZERO));
-        if reason == "participant 3 is overloaded" {
-            break;
-        }
-        timeouts += 1;
-        assert!(timeouts < 20_000, "the queue is unbounded");
+    // This transaction times out, but participant 3 is still busy preparing it.
+    let reason = abort_reason(coordinator.commit(vec![(3, String::new())], Duration::ZERO));
+    assert_eq!(reason, "participants {3} did not vote in time");
+
+    let withdrawal = || vec![(1, "-10".into()), (3, String::new())];
+    for _ in 0..1_000 {
+        let reason = abort_reason(coordinator.commit(withdrawal(), Duration::ZERO));
+        assert_eq!(reason, "participant 3 is overloaded");
     }
-    assert!(timeouts > 1_000, "the queue was full after {timeouts} transactions");
-
-    // Participant 1 receives this prepare request before participant 3 turns out to be overloaded.
-    let result = coordinator.commit(vec![(1, "-10".into()), (3, String::new())], TIMEOUT);
-    assert_eq!(abort_reason(result), "participant 3 is overloaded");
-
-    // The withdrawal was aborted at participant 1, which still accepts other transactions.
     coordinator.commit(vec![(1, "1".into())], TIMEOUT).unwrap();
-    assert_eq!(final_balances([&bank]), [101]);
+
+    // The rejected transactions left no work behind: one vote ends the first, and one this one.
+    thread::scope(|scope| {
+        let waiting = scope.spawn(|| coordinator.commit(withdrawal(), TIMEOUT));
+        allow_vote.send(()).unwrap();
+        allow_vote.send(()).unwrap();
+        waiting.join().unwrap().unwrap();
+    });
+    assert_eq!(final_balances([&bank]), [91]);
 }
 
 #[test]

@@ -18,8 +18,10 @@ use ::wal;
 
 use std::sync::Arc;
 use std::thread;
+use std::time::Duration;
 
 use account::Account;
+use admission::Admission;
 use embedded::Embedded;
 use error::BoxError;
 use log::MemoryLog;
@@ -28,22 +30,26 @@ use protocol::{Outcome, Resource, TxId};
 
 #[path = "."]
 mod channel {
-    use crate::{dispatch, error, log, participant, protocol};
+    use crate::{admission, dispatch, error, log, participant, protocol};
     mod guarantees;
+    mod overload;
     #[path = "../../src/channel.rs"]
     pub mod variant;
 }
 
 #[path = "."]
 mod lock {
-    use crate::{dispatch, error, log, participant, protocol};
+    use crate::{admission, dispatch, error, log, participant, protocol};
     mod guarantees;
+    mod overload;
     #[path = "../../src/lock.rs"]
     pub mod variant;
 }
 
 #[path = "../../examples/bank/account.rs"]
 mod account;
+#[path = "../../src/admission.rs"]
+mod admission;
 #[path = "../../src/dispatch.rs"]
 mod dispatch;
 #[path = "../../src/embedded.rs"]
@@ -79,6 +85,28 @@ fn concurrent_syncs_write_the_records_of_a_participant_in_order() {
 
         // If the decision came before the prepare record in the log, replaying would ignore it.
         assert_eq!(open_bank().read(|account| account.balance), 91);
+    });
+    assert!(schedules > 5, "{schedules}");
+}
+
+#[test]
+fn no_capacity_is_lost_when_a_timeout_races_with_the_admission() {
+    const TIMEOUT: Duration = Duration::from_millis(1);
+
+    let schedules = interleave::holds(2, || {
+        // There is one participant, with a capacity of one.
+        let admission = Admission::new([(1, 1)].into());
+        let admit = |timeout| admission.admit(vec![(1, String::new())], timeout);
+        let first = admit(TIMEOUT).unwrap();
+
+        let clock = thread::spawn(|| interleave::models::clock::advance(TIMEOUT));
+        let worker = thread::spawn(move || drop(first));
+        drop(admit(TIMEOUT));
+        clock.join().unwrap();
+        worker.join().unwrap();
+
+        let _only_slot = admit(Duration::ZERO).unwrap();
+        admit(Duration::ZERO).unwrap_err();
     });
     assert!(schedules > 5, "{schedules}");
 }

@@ -6,17 +6,20 @@
 //! vote nor acknowledge while a failover to the standby could still undo that answer.
 
 mod chaos;
+mod interrupted;
 
 use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
-use postgres::{Client, NoTls};
+use postgres::NoTls;
 use test_support::{PgBouncer, ReplicatedPostgres, Replication, wait_until};
 use tokio::runtime::Runtime;
 use two_phase_commit::database::Session as _;
 use two_phase_commit::log::MemoryLog;
-use two_phase_commit::{CommitError, Coordinator, MariaDb, Outcome, Participant, Postgres, TxId};
+use two_phase_commit::{
+    CommitError, Coordinator, MariaDb, Outcome, Participant, Postgres, PostgresSession, TxId,
+};
 
 const TX: TxId = TxId { coordinator: 1, epoch: 1, number: 1 };
 const WITHDRAW: &str = "UPDATE account SET balance = balance - 30";
@@ -56,7 +59,7 @@ fn a_standby_that_is_not_promoted_yet_acknowledges_nothing() {
     let mut bank = Bank::start();
     let url = bank.servers.url();
     // Unlike `open`, this connects to a standby too, as a pooler would.
-    let participant = Postgres::new(move || Ok(Client::connect(&url, NoTls)?)).unwrap();
+    let participant = Postgres::new(move || PostgresSession::connect(url.parse()?, NoTls)).unwrap();
     participant.prepare(TX, WITHDRAW).unwrap();
 
     bank.servers.kill_primary();
@@ -135,7 +138,7 @@ fn a_pooler_works_and_its_other_clients_see_no_settings() {
     let pool_size = 1;
     let pooler = bank.runtime.block_on(PgBouncer::start(bank.servers.port(), pool_size));
     let participant = Postgres::open(&pooler.url()).unwrap();
-    let mut other_client = Client::connect(&pooler.url(), NoTls).unwrap();
+    let mut other_client = PostgresSession::connect(pooler.url().parse().unwrap(), NoTls).unwrap();
 
     participant.prepare(TX, &format!("SET enable_seqscan = off; {WITHDRAW}")).unwrap();
     let settings = other_client.run("SHOW enable_seqscan; SHOW lock_timeout").unwrap();
@@ -156,14 +159,14 @@ fn postgres_with_unsafe_settings_is_refused() {
         "max_prepared_transactions=0",
         "fsync=off",
         "synchronous_commit=local",
-        "statement_timeout=60s",
+        "client_min_messages=error",
         "synchronous_standby_names=*",
     ];
     let runtime = Runtime::new().unwrap();
     let server = runtime.block_on(test_support::Postgres::start_with(&settings, &[]));
 
     let error = Postgres::open(&server.url()).unwrap_err().to_string();
-    // The last setting is not unsafe itself. A statement timeout is only unsafe together with it.
+    // The last setting is not unsafe itself. Hiding warnings is only unsafe together with it.
     for setting in &settings[..settings.len() - 1] {
         let (name, _) = setting.split_once('=').unwrap();
         assert!(error.contains(name), "{error}");
