@@ -1,9 +1,12 @@
-//! The format of the files that make up a log, which are called *segments*.
+//! The format of a log's files: the *segments*, which hold the records, and one *manifest*.
 //!
-//! The first sector is the segment's header. The rest consists of *batches*, which are groups of
+//! The first sector of a segment is its header. The rest consists of *batches*, which are groups of
 //! records with one checksum. The first batch holds copies of the [carried](Record::carried)
 //! records, which must outlive older segments, and each commit adds another batch. Every batch
 //! starts a new sector, so a torn write can never damage a sector that contains durable data.
+//!
+//! The free space after the last batch contains a *filler* byte. A sector that a crash has left
+//! unwritten therefore differs from one that has been overwritten with zeros.
 //!
 //! | Offset | Field of the header |
 //! |---|---|
@@ -25,8 +28,16 @@
 //! | 28 | number of records |
 //! | 32 | the records, each with length (4 bytes), kind (1), carried flag (1) and body |
 //!
+//! | Offset | Field of the manifest |
+//! |---|---|
+//! | 0 | number of the newest segment |
+//! | 8 | format version |
+//! | 12 | checksum of the other fields |
+//! | 16 | number of the oldest segment |
+//!
 //! All numbers are little-endian. A program reads all versions up to its own. Future versions keep
-//! the first 12 bytes of the header, so that they can be recognized and rejected.
+//! the first 12 bytes of both kinds of files, so that they can be recognized and rejected. In
+//! version 1, the filler is zero and the manifest has only its first one or two fields.
 
 use std::array;
 
@@ -34,11 +45,14 @@ use crc32c::{crc32c, crc32c_append};
 
 /// The unit that a disk writes atomically.
 pub(crate) const SECTOR: usize = 512;
-pub(crate) const VERSION: u32 = 1;
+pub(crate) const VERSION: u32 = 2;
+/// Damaged sectors often read as all zeros or all ones, so the filler is neither.
+const FILLER: u8 = 0xa5;
 const MAGIC: [u8; 8] = *b"cookbwal";
 const BATCH_MAGIC: [u8; 4] = *b"btch";
 const BATCH_HEADER: usize = 32;
 const RECORD_HEADER: usize = 6;
+const MANIFEST_BYTES: usize = 24;
 
 /// A record to append. The caller decides what its kind and its body mean.
 #[derive(Debug, Clone, Copy)]
@@ -72,9 +86,48 @@ pub struct Entry<'a> {
     pub body: &'a [u8],
 }
 
+/// The range of segments that must exist. Without it, a log that has lost its oldest or newest
+/// segments would look complete.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Manifest {
+    pub(crate) oldest: u64,
+    pub(crate) newest: u64,
+}
+
+impl Manifest {
+    pub(crate) fn encode(self) -> [u8; MANIFEST_BYTES] {
+        let mut bytes = [0; MANIFEST_BYTES];
+        bytes[..8].copy_from_slice(&self.newest.to_le_bytes());
+        bytes[8..12].copy_from_slice(&VERSION.to_le_bytes());
+        bytes[16..24].copy_from_slice(&self.oldest.to_le_bytes());
+        let checksum = checksum_without_own_field(&bytes);
+        bytes[12..16].copy_from_slice(&checksum.to_le_bytes());
+        bytes
+    }
+
+    /// Returns the format version of an encoded manifest. In version 1 that field is optional.
+    pub(crate) fn version(bytes: &[u8]) -> u32 {
+        if bytes.len() < 12 { 1 } else { u32_at(bytes, 8) }
+    }
+
+    /// Returns `None` unless the bytes are a valid manifest.
+    pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
+        let newest = u64::from_le_bytes(*bytes.first_chunk()?);
+        match (Self::version(bytes), bytes.len()) {
+            // It does not say which of the older segments have been released.
+            (1, 8 | 12) => Some(Self { oldest: newest, newest }),
+            (VERSION, MANIFEST_BYTES) if u32_at(bytes, 12) == checksum_without_own_field(bytes) => {
+                Some(Self { oldest: u64_at(bytes, 16), newest })
+            }
+            _ => None,
+        }
+    }
+}
+
 /// The first sector of a segment.
-#[derive(Debug, Clone, Copy, Default)]
+#[derive(Debug, Clone, Copy)]
 pub(crate) struct Header {
+    pub(crate) version: u32,
     pub(crate) log_id: u64,
     /// Segments are numbered consecutively, starting at 1.
     pub(crate) number: u64,
@@ -86,12 +139,12 @@ impl Header {
     pub(crate) fn encode(&self) -> [u8; SECTOR] {
         let mut sector = [0; SECTOR];
         sector[..8].copy_from_slice(&MAGIC);
-        sector[8..12].copy_from_slice(&VERSION.to_le_bytes());
+        sector[8..12].copy_from_slice(&self.version.to_le_bytes());
         sector[16..24].copy_from_slice(&self.log_id.to_le_bytes());
         sector[24..32].copy_from_slice(&self.number.to_le_bytes());
         sector[32..40].copy_from_slice(&self.first_sequence.to_le_bytes());
         sector[40..48].copy_from_slice(&self.file_size.to_le_bytes());
-        let checksum = header_checksum(&sector);
+        let checksum = checksum_without_own_field(&sector);
         sector[12..16].copy_from_slice(&checksum.to_le_bytes());
         sector
     }
@@ -99,15 +152,21 @@ impl Header {
     /// Returns `None` unless the segment begins with a valid header.
     pub(crate) fn decode(segment: &[u8]) -> Option<Self> {
         let sector = segment.first_chunk::<SECTOR>()?;
-        if sector[..8] != MAGIC || u32_at(sector, 12) != header_checksum(sector) {
+        if sector[..8] != MAGIC || u32_at(sector, 12) != checksum_without_own_field(sector) {
             return None;
         }
         Some(Self {
+            version: u32_at(sector, 8),
             log_id: u64_at(sector, 16),
             number: u64_at(sector, 24),
             first_sequence: u64_at(sector, 32),
             file_size: u64_at(sector, 40),
         })
+    }
+
+    /// Returns the byte that the segment's free space is filled with.
+    pub(crate) fn filler(&self) -> u8 {
+        if self.version == 1 { 0 } else { FILLER }
     }
 
     /// Computes the checksum of a batch. It includes the batch's location, so that a copy is invalid
@@ -211,15 +270,15 @@ impl<'a> StoredBatch<'a> {
     }
 }
 
-/// Returns whether a batch begins at this offset, and all of its sectors have been written.
+/// Returns whether a batch that would begin at this offset has a sector that was never written.
 ///
-/// A torn write leaves sectors that contain only zeros. An invalid batch without such a sector must
-/// therefore have been corrupted later.
-pub(crate) fn is_fully_written(segment: &[u8], offset: usize) -> bool {
-    let Some(length) = claimed_length(segment, offset) else { return false };
+/// Such a sector still contains the filler. If an invalid batch has none, no crash can explain it.
+pub(crate) fn has_unwritten_sector(segment: &[u8], header: &Header, offset: usize) -> bool {
+    // Without a length, only the first sector is known to belong to the batch.
+    let length = claimed_length(segment, offset).unwrap_or(SECTOR);
     let end = offset + length.next_multiple_of(SECTOR);
     let Some(bytes) = segment.get(offset..end) else { return false };
-    bytes.chunks(SECTOR).all(|sector| sector.iter().any(|byte| *byte != 0))
+    bytes.chunks(SECTOR).any(|sector| sector == [header.filler(); SECTOR])
 }
 
 /// Returns the length of the batch at this offset, according to its unverified header.
@@ -280,8 +339,9 @@ impl Carried {
     }
 }
 
-fn header_checksum(sector: &[u8; SECTOR]) -> u32 {
-    crc32c_append(crc32c(&sector[..12]), &sector[16..])
+/// Computes the checksum of a segment's header or of a manifest. Both store it in bytes 12 to 15.
+fn checksum_without_own_field(bytes: &[u8]) -> u32 {
+    crc32c_append(crc32c(&bytes[..12]), &bytes[16..])
 }
 
 fn u32_at(bytes: &[u8], offset: usize) -> u32 {

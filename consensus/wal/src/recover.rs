@@ -2,20 +2,21 @@
 //!
 //! A crash can only tear data that was not durable yet. Every batch records how much of its segment
 //! was durable when it was written, so an invalid batch within that range must have been corrupted
-//! later. The same is true of an invalid last batch that has no missing sector. A corrupted log is
-//! rejected without being changed.
+//! later. So must an invalid last batch, unless one of its sectors still contains the filler that
+//! was there before. A corrupted log is rejected without being changed.
 
 use std::collections::VecDeque;
+use std::fmt;
 use std::path::Path;
 
 use super::disk::Directory;
 use super::error::{Failed, OpenError};
 use super::format::{
-    Batch, Carried, Entry, Header, Record, SECTOR, StoredBatch, VERSION, is_fully_written,
-    later_version,
+    Batch, Carried, Entry, Header, Manifest, Record, SECTOR, StoredBatch, VERSION,
+    has_unwritten_sector, later_version,
 };
 use super::options::Options;
-use super::writer::{Counts, NEWEST, Segment, Writer, segment_name, write_newest};
+use super::writer::{Counts, MANIFEST, Segment, Writer, create_manifest, segment_name};
 
 /// What was found when a log was opened.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -26,12 +27,26 @@ pub struct Recovery {
     pub torn_write: Option<TornWrite>,
 }
 
-/// A write that a crash has interrupted. Its records were never acknowledged.
+/// A write that a crash has interrupted, so that its records were never acknowledged.
+///
+/// Rarely, damage to the last write before a crash looks the same, and acknowledged records are then
+/// lost. A program should therefore report this to its operator.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TornWrite {
     pub file: String,
     pub offset: u64,
     pub bytes: u64,
+}
+
+impl fmt::Display for TornWrite {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "removed an incomplete write at byte {} of {}; that is normal after a crash, but if the \
+             disk has damaged the write instead, its records may have been acknowledged",
+            self.offset, self.file
+        )
+    }
 }
 
 /// Replays the segments in order.
@@ -63,8 +78,8 @@ pub(crate) fn open(
 ) -> Result<(Writer, Recovery), OpenError> {
     let directory = Directory::open(path)?;
     let names = directory.list()?;
-    let has_newest_file = names.iter().any(|name| name == NEWEST);
-    let recorded_newest = if has_newest_file { read_newest(&directory)? } else { 0 };
+    let has_manifest = names.iter().any(|name| name == MANIFEST);
+    let manifest = if has_manifest { Some(read_manifest(&directory)?) } else { None };
 
     let mut reader = Reader {
         options,
@@ -77,17 +92,19 @@ pub(crate) fn open(
     for number in segment_numbers(&names) {
         reader.read_segment(&directory, number)?;
     }
-    reader.check_newest(recorded_newest)?;
+    reader.check_no_segment_is_missing(manifest)?;
 
     // The log is valid. Nothing has been written up to here.
     let Reader { carried, last, older, newest, .. } = reader;
     let torn_write = newest.as_ref().and_then(ReadSegment::torn_write);
     let current = match newest {
-        Some(newest) => newest.repair(&directory, recorded_newest)?,
+        Some(newest) => newest.repair(&directory)?,
         None => Segment::create(&directory, options, 1, 1, &carried, 0)?,
     };
+    let manifest = create_manifest(&directory, &older, &current)?;
     let writer = Writer {
         directory,
+        manifest,
         options: options.clone(),
         carried,
         older,
@@ -155,20 +172,33 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// Detects that the newest segments have been deleted, or the file that records their number.
-    fn check_newest(&self, recorded: u64) -> Result<(), OpenError> {
-        let newest = self.newest.as_ref().map(|segment| segment.header).unwrap_or_default();
-        let required = if self.options.must_exist { recorded.max(1) } else { recorded };
-        if newest.number < required {
-            return Err(corrupt(required, 0, "the file is missing"));
+    /// Detects that the oldest or the newest segments have been deleted, or the manifest.
+    fn check_no_segment_is_missing(&self, manifest: Option<Manifest>) -> Result<(), OpenError> {
+        let missing = |number| Err(corrupt(number, 0, "the file is missing"));
+        let Some(ReadSegment { header: newest, .. }) = &self.newest else {
+            return match manifest {
+                Some(manifest) => missing(manifest.newest),
+                None if self.options.must_exist => missing(1),
+                None => Ok(()),
+            };
+        };
+
+        // A new log gets its manifest after its first segment.
+        let listed = manifest.unwrap_or(Manifest { oldest: 1, newest: 0 });
+        // A crash can come between creating a segment and listing it. That segment is then empty.
+        let is_empty = newest.first_sequence == self.last + 1;
+        let allowed = if is_empty { listed.newest.saturating_add(1) } else { listed.newest };
+        if newest.number > allowed {
+            return Err(corrupt_manifest("it is missing, or older than the segments"));
+        }
+        if newest.number < listed.newest {
+            return missing(listed.newest);
         }
 
-        // A crash can come between creating a segment and recording it. That segment is then empty.
-        let is_empty = newest.first_sequence == self.last + 1;
-        let allowed = if is_empty { recorded + 1 } else { recorded };
-        if newest.number > allowed {
-            let reason = "it is missing, or older than the segments";
-            return Err(OpenError::Corrupt { file: NEWEST.to_owned(), offset: 0, reason });
+        // A crash can also leave a segment that is no longer listed, which does no harm.
+        let oldest = self.older.front().unwrap_or(newest);
+        if oldest.number > listed.oldest {
+            return missing(listed.oldest);
         }
         Ok(())
     }
@@ -185,38 +215,38 @@ impl ReadSegment {
             let reason = "the batch is invalid, although a later one shows that it was durable";
             return Err(corrupt(self.header.number, self.end, reason));
         }
-        if is_fully_written(&self.bytes, self.end) {
-            let reason = "the batch is invalid, although all of it was written";
+        let is_full = self.end == self.bytes.len();
+        if !is_full && !has_unwritten_sector(&self.bytes, &self.header, self.end) {
+            let reason = "this is neither a valid batch, nor a torn write, nor free space";
             return Err(corrupt(self.header.number, self.end, reason));
         }
         Ok(())
     }
 
     fn torn_write(&self) -> Option<TornWrite> {
-        let last_nonzero = self.bytes[self.end..].iter().rposition(|byte| *byte != 0)?;
+        // The part of the file that has not been filled yet contains zeros.
+        let is_data = |byte: &u8| *byte != self.header.filler() && *byte != 0;
+        let last_data = self.bytes[self.end..].iter().rposition(is_data)?;
         Some(TornWrite {
             file: segment_name(self.header.number),
             offset: self.end as u64,
-            bytes: last_nonzero as u64 + 1,
+            bytes: last_data as u64 + 1,
         })
     }
 
-    /// Makes the valid batches durable, and overwrites the rest of the segment with zeros.
+    /// Makes the valid batches durable, and overwrites the rest of the segment with the filler.
     ///
     /// A sync alone would not be enough. After a failed fsync, the page cache can hold data that is
-    /// marked as written although the disk holds something else. That applies to the zeros too.
-    fn repair(self, directory: &Directory, recorded_newest: u64) -> Result<Segment, Failed> {
+    /// marked as written although the disk holds something else. That applies to the filler too.
+    fn repair(self, directory: &Directory) -> Result<Segment, Failed> {
         let Self { header, mut bytes, end, synced_to } = self;
-        bytes[end..].fill(0);
+        bytes[end..].fill(header.filler());
         let mut file = directory.open_file(&segment_name(header.number))?;
         file.write_at(&bytes[synced_to..], synced_to)?;
         file.sync()?;
         // The segment's name may not be durable yet either.
         directory.sync()?;
-        if header.number > recorded_newest {
-            write_newest(directory, header.number)?;
-        }
-        Ok(Segment { header, file, end, allocated: bytes.len() })
+        Ok(Segment { header, file, end, filled_to: bytes.len() })
     }
 }
 
@@ -227,17 +257,13 @@ fn segment_numbers(file_names: &[String]) -> Vec<u64> {
     numbers
 }
 
-/// Returns the segment number in the file [`NEWEST`], or 0 if that file is too short.
-fn read_newest(directory: &Directory) -> Result<u64, OpenError> {
-    let bytes = directory.read(NEWEST)?;
-    let Some((number, rest)) = bytes.split_first_chunk() else { return Ok(0) };
-
-    // In version 1 the field is optional.
-    let version = rest.first_chunk().map_or(1, |version| u32::from_le_bytes(*version));
+fn read_manifest(directory: &Directory) -> Result<Manifest, OpenError> {
+    let bytes = directory.read(MANIFEST)?;
+    let version = Manifest::version(&bytes);
     if version > VERSION {
-        return Err(OpenError::LaterVersion { file: NEWEST.to_owned(), found: version });
+        return Err(OpenError::LaterVersion { file: MANIFEST.to_owned(), found: version });
     }
-    Ok(u64::from_le_bytes(*number))
+    Manifest::decode(&bytes).ok_or_else(|| corrupt_manifest("its size or checksum is wrong"))
 }
 
 /// Decodes a segment's header, and checks that it matches the file and the log.
@@ -261,4 +287,8 @@ fn decode_header(bytes: &[u8], number: u64, log_id: u64) -> Result<Header, OpenE
 
 fn corrupt(segment: u64, offset: usize, reason: &'static str) -> OpenError {
     OpenError::Corrupt { file: segment_name(segment), offset, reason }
+}
+
+fn corrupt_manifest(reason: &'static str) -> OpenError {
+    OpenError::Corrupt { file: MANIFEST.to_owned(), offset: 0, reason }
 }

@@ -1,15 +1,14 @@
-//! Writes batches to the segments of an open log. Each commit is one write and one fsync.
+//! Writes batches to the segments of an open log. Most commits are one write and one fsync.
 
 use std::collections::VecDeque;
 
 use super::disk::{Directory, File};
 use super::error::Failed;
-use super::format::{Batch, Carried, Header, SECTOR, VERSION};
+use super::format::{Batch, Carried, Header, Manifest, SECTOR, VERSION};
 use super::options::{MAX_SEGMENT_BYTES, Options};
 
-/// The file that holds the number of the newest segment (8 bytes) and the format version (4 bytes).
-/// Without it, a log that has lost its newest segments would look complete.
-pub(crate) const NEWEST: &str = "newest";
+/// The file that holds the [`Manifest`]. It is named after the only segment that version 1 recorded.
+pub(crate) const MANIFEST: &str = "newest";
 
 /// New files are written under this name, and renamed when they are complete.
 const TEMPORARY: &str = "next.new";
@@ -18,8 +17,8 @@ const TEMPORARY: &str = "next.new";
 /// later segment is twice as large, up to the configured size.
 const FIRST_SEGMENT_BYTES: u64 = 64 << 10;
 
-/// A segment's disk space is allocated in steps, so that no commit has to wait for all of it.
-const ALLOCATION_STEP: usize = 256 << 10;
+/// A segment's free space is filled in steps, so that no commit has to wait for all of it.
+const FILL_STEP: usize = 256 << 10;
 
 /// The number of commits between two attempts to delete a released segment while the log is busy.
 const COMMITS_PER_DELETION: u64 = 8;
@@ -36,6 +35,7 @@ pub struct Counts {
 /// The files of an open log. It must not be used again after an error.
 pub(crate) struct Writer {
     pub(crate) directory: Directory,
+    pub(crate) manifest: File,
     pub(crate) options: Options,
     pub(crate) carried: Carried,
     /// The segments before the current one, oldest first.
@@ -50,10 +50,10 @@ pub(crate) struct Writer {
 pub(crate) struct Segment {
     pub(crate) header: Header,
     pub(crate) file: File,
-    /// The offset of the next batch. The rest of the file contains only zeros.
+    /// The offset of the next batch.
     pub(crate) end: usize,
-    /// Disk space has been allocated up to this offset.
-    pub(crate) allocated: usize,
+    /// The filler is durable from `end` up to this offset.
+    pub(crate) filled_to: usize,
 }
 
 impl Writer {
@@ -93,6 +93,8 @@ impl Writer {
             )?;
             self.older.push_back(self.current.header);
             self.current = next;
+            // The manifest must list the segment before a record is written to it.
+            self.update_manifest()?;
         }
         for record in self.batch.records() {
             self.counts.durable += 1;
@@ -111,11 +113,20 @@ impl Writer {
         if successor.first_sequence > released {
             return Ok(());
         }
-        self.directory.remove(&segment_name(oldest.number))?;
-        // Without a sync per deletion, a crash could leave a gap, which would look like lost data.
-        self.directory.sync()?;
+        let name = segment_name(oldest.number);
         self.older.pop_front();
-        Ok(())
+        // The manifest comes first. Otherwise, the segment would look lost after a crash.
+        self.update_manifest()?;
+        self.directory.remove(&name)?;
+        // Without a sync per deletion, a crash could leave a gap, which would look like lost data.
+        self.directory.sync()
+    }
+
+    /// Overwrites the manifest in place. That needs no free disk space, and is atomic because the
+    /// manifest fits into one sector.
+    fn update_manifest(&mut self) -> Result<(), Failed> {
+        self.manifest.write_at(&manifest_of(&self.older, &self.current).encode(), 0)?;
+        self.manifest.sync()
     }
 }
 
@@ -140,26 +151,42 @@ impl Segment {
         let free = batch_size.max(usual_size / 2);
         let size = usual_size.max(end + free).next_multiple_of(SECTOR);
 
-        let header = Header { log_id: options.id, number, first_sequence, file_size: size as u64 };
+        let header = Header {
+            version: VERSION,
+            log_id: options.id,
+            number,
+            first_sequence,
+            file_size: size as u64,
+        };
         let mut bytes = header.encode().to_vec();
         bytes.extend(carried.encode(&header, SECTOR, first_sequence));
+        bytes.extend([header.filler(); SECTOR]);
         let file = create_atomically(directory, &segment_name(number), &bytes, size)?;
-        write_newest(directory, number)?;
-        Ok(Self { header, file, end, allocated: end })
+        Ok(Self { header, file, end, filled_to: bytes.len() })
     }
 
     fn append_and_sync(&mut self, bytes: &[u8]) -> Result<(), Failed> {
         let end = self.end + bytes.len();
-        if end <= self.allocated {
-            self.file.write_at(bytes, self.end)?;
-        } else {
-            // Writing zeros ahead allocates blocks, so the next syncs need not update any metadata.
-            self.allocated = (end + ALLOCATION_STEP).min(self.header.file_size as usize);
-            let zeros = vec![0; self.allocated - end];
-            self.file.write_at(&[bytes, &zeros].concat(), self.end)?;
-        }
+        // The sector after the batch is filled too, because it marks the end of the log.
+        self.fill_to(end + SECTOR)?;
+        self.file.write_at(bytes, self.end)?;
         self.file.sync()?;
         self.end = end;
+        Ok(())
+    }
+
+    /// Makes the filler durable at least up to this offset, or to the end of the file.
+    ///
+    /// This also allocates disk blocks, so the next syncs need not update any metadata.
+    fn fill_to(&mut self, offset: usize) -> Result<(), Failed> {
+        let size = self.header.file_size as usize;
+        if self.filled_to >= offset.min(size) {
+            return Ok(());
+        }
+        let target = size.min(offset + FILL_STEP);
+        self.file.write_at(&vec![self.header.filler(); target - self.filled_to], self.filled_to)?;
+        self.file.sync()?;
+        self.filled_to = target;
         Ok(())
     }
 }
@@ -168,11 +195,19 @@ pub(crate) fn segment_name(number: u64) -> String {
     format!("{number:020}.wal")
 }
 
-/// Updates the file [`NEWEST`]. This must happen before a record is written to the segment.
-pub(crate) fn write_newest(directory: &Directory, number: u64) -> Result<(), Failed> {
-    let bytes = [&number.to_le_bytes()[..], &VERSION.to_le_bytes()].concat();
-    create_atomically(directory, NEWEST, &bytes, bytes.len())?;
-    Ok(())
+/// Creates or replaces the manifest, and returns its file. The segments must be durable.
+pub(crate) fn create_manifest(
+    directory: &Directory,
+    older: &VecDeque<Header>,
+    current: &Segment,
+) -> Result<File, Failed> {
+    let bytes = manifest_of(older, current).encode();
+    create_atomically(directory, MANIFEST, &bytes, bytes.len())
+}
+
+fn manifest_of(older: &VecDeque<Header>, current: &Segment) -> Manifest {
+    let oldest = older.front().unwrap_or(&current.header);
+    Manifest { oldest: oldest.number, newest: current.header.number }
 }
 
 fn usual_segment_size(options: &Options, number: u64) -> usize {

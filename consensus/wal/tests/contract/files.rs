@@ -1,8 +1,8 @@
 //! Tests of the write-ahead log on real files: what it replays, what it deletes, and what damage it
 //! reports.
 //!
-//! A log is a directory of numbered segment files, plus the files `newest` and `lock`. Many tests
-//! damage a `sample` log, whose segments have this layout:
+//! A log is a directory of numbered segment files, plus the manifest `newest` and the file `lock`.
+//! Many tests damage a `sample` log, whose segments have this layout:
 //!
 //! | Offset | Contents |
 //! |---|---|
@@ -27,6 +27,9 @@ const OPTIONS: Options = Options { segment_bytes: 4096, max_record: 3000, ..Opti
 
 /// The end of the records in the last segment of the [`sample`], where its seal begins.
 const SAMPLE_END: usize = 512 + 512 + 2 * 1024;
+
+/// A sector of free space, which is also what a crash leaves of a sector that was not written.
+const UNWRITTEN: [u8; 512] = [0xa5; 512];
 
 /// Like `Wal::open`, but waits for the lock. When another test starts a process, that process holds
 /// copies of this test's open files until it calls `exec`.
@@ -298,12 +301,21 @@ fn a_truncated_or_zeroed_segment_is_rejected() {
 
 #[test]
 fn a_missing_file_is_reported() {
-    for file in [segment_name(2), segment_name(4), "newest".to_owned()] {
+    for file in [segment_name(1), segment_name(2), segment_name(4), "newest".to_owned()] {
         let directory = sample();
         fs::remove_file(directory.path().join(&file)).unwrap();
         assert_rejected(directory.path(), &format!("{file} is damaged at byte 0"));
         assert_rejected(directory.path(), "is missing");
     }
+}
+
+#[test]
+fn a_log_that_has_lost_all_segments_is_not_created_again() {
+    let directory = sample();
+    for number in 1..=4 {
+        fs::remove_file(directory.path().join(segment_name(number))).unwrap();
+    }
+    assert_rejected(directory.path(), "is missing");
 }
 
 #[test]
@@ -315,11 +327,32 @@ fn a_segment_under_the_wrong_name_is_rejected() {
 }
 
 #[test]
-fn the_format_version_is_optional_in_the_file_newest() {
-    let directory = sample();
-    // This leaves only the number of the newest segment in the file.
-    fs::write(directory.path().join("newest"), 4_u64.to_le_bytes()).unwrap();
-    recover_sample(directory.path());
+fn a_log_of_version_1_can_be_read_and_continued() {
+    // This is a segment of version 1 with one record of kind 7. The rest is zeros.
+    let header = b"cookbwal\x01\0\0\0\xb4\x91\xc1\xff\xfe\xca\0\0\0\0\0\0\x01\0\0\0\0\0\0\0\x01\0\0\0\0\0\0\0\0\x10";
+    let carried = b"btch\x29\x25\xb0\xff\x01\0\0\0\0\0\0\0\0\x02";
+    let batch =
+        b"btch\xae\xc5\x8e\x09\x01\0\0\0\0\0\0\0\0\x04\0\0\0\0\0\0\x06\0\0\0\x01\0\0\0\0\0\0\0\x07";
+    // The format version in the manifest was optional.
+    let manifests: [&[u8]; 2] = [b"\x01\0\0\0\0\0\0\0", b"\x01\0\0\0\0\0\0\0\x01\0\0\0"];
+
+    for manifest in manifests {
+        let directory = tempdir().unwrap();
+        let directory = directory.path();
+        fs::write(directory.join("newest"), manifest).unwrap();
+        fs::write(directory.join(segment_name(1)), [0; 4096]).unwrap();
+        overwrite(directory, 1, 0, header);
+        overwrite(directory, 1, 512, carried);
+        overwrite(directory, 1, 1024, batch);
+
+        // These records fill the old segment and begin a new one.
+        for sequence in 2..10 {
+            let (log, recovery) =
+                open(directory, &OPTIONS, |entry| assert_eq!(entry.kind, 7)).unwrap();
+            assert_eq!(recovery.torn_write, None);
+            assert_eq!(log.force(&[Record::new(7, b"")]).unwrap(), sequence);
+        }
+    }
 }
 
 #[test]
@@ -336,11 +369,11 @@ fn a_log_that_must_exist_is_not_created() {
 #[test]
 fn a_torn_write_is_removed_and_reported_once() {
     let directory = sample();
-    // Replace the seal with a part of a batch.
-    overwrite(directory.path(), 4, SAMPLE_END, &[0; 512]);
-    overwrite(directory.path(), 4, SAMPLE_END + 100, &[7; 200]);
+    // Replace the seal with a batch of which only the second sector has been written.
+    overwrite(directory.path(), 4, SAMPLE_END, &UNWRITTEN);
+    overwrite(directory.path(), 4, SAMPLE_END + 512, &[7; 200]);
 
-    let expected = TornWrite { file: segment_name(4), offset: SAMPLE_END as u64, bytes: 300 };
+    let expected = TornWrite { file: segment_name(4), offset: SAMPLE_END as u64, bytes: 712 };
     assert_eq!(recover_sample(directory.path()).torn_write, Some(expected));
     assert_eq!(recover_sample(directory.path()).torn_write, None);
 }
@@ -348,19 +381,24 @@ fn a_torn_write_is_removed_and_reported_once() {
 /// Without the seal, nothing proves that the last batch was durable. But a crash only leaves sectors
 /// unwritten and does not change bytes, so the two kinds of damage can still be told apart.
 #[test]
-fn a_corrupted_last_batch_counts_as_torn_only_if_a_sector_is_all_zeros() {
-    let directory = sample();
-    let directory = directory.path();
+fn a_damaged_last_batch_counts_as_torn_only_if_it_seems_to_have_an_unwritten_sector() {
+    let start = SAMPLE_END - 1024;
+    let damage = |offset, bytes: &[u8]| {
+        let directory = sample();
+        overwrite(directory.path(), 4, SAMPLE_END, &UNWRITTEN);
+        overwrite(directory.path(), 4, offset, bytes);
+        directory
+    };
 
-    // Remove the seal, and change one byte of the last batch.
-    overwrite(directory, 4, SAMPLE_END, &[0; 512]);
-    overwrite(directory, 4, SAMPLE_END - 500, b"?");
-    let expected = format!("{} is damaged at byte {}", segment_name(4), SAMPLE_END - 1024);
-    assert_rejected(directory, &expected);
+    let expected = format!("{} is damaged at byte {start}", segment_name(4));
+    assert_rejected(damage(start + 600, b"?").path(), &expected);
+    assert_rejected(damage(start + 512, &[0; 512]).path(), &expected);
+    assert_rejected(damage(start, &[0; 1024]).path(), &expected);
 
-    // Now the second sector of that batch looks as if it was never written.
-    overwrite(directory, 4, SAMPLE_END - 512, &[0; 512]);
-    assert!(recover(directory).torn_write.is_some());
+    // The second sector looks as if it was never written.
+    assert!(recover(damage(start + 512, &UNWRITTEN).path()).torn_write.is_some());
+    // A wrong length makes the batch reach into the free space.
+    assert!(recover(damage(start + 24, &1200_u32.to_le_bytes()).path()).torn_write.is_some());
 }
 
 #[test]
@@ -384,7 +422,7 @@ fn a_file_with_an_unknown_format_version_is_rejected() {
         let path = directory.path().join(&file);
         let mut bytes = fs::read(&path).unwrap();
         // Both files store the version in bytes 8 to 11.
-        assert_eq!(bytes[8..12], 1_u32.to_le_bytes());
+        assert_eq!(bytes[8..12], 2_u32.to_le_bytes());
 
         bytes[8] = 9;
         fs::write(path, bytes).unwrap();

@@ -1,8 +1,11 @@
 //! The log's guarantees: on real files, in a process that is killed, and on a simulated disk.
 
 mod crashes;
+mod damage;
 mod files;
 mod killed;
 #[path = "../memory/mod.rs"]
 mod memory;
 mod mistakes;
+#[cfg(target_os = "linux")]
+mod syncs;

@@ -65,7 +65,7 @@ fn concurrent_forces_and_a_release_all_return() {
 
 #[test]
 fn a_commit_that_fails_or_panics_wakes_all_waiters() {
-    // A commit makes two system calls: a write and then a sync.
+    // The first two system calls of a commit are a write and a sync.
     let write_fails = Fault::Error { at_call: 0, kind: ErrorKind::Other };
     let sync_panics = Fault::Panic { at_call: 1 };
 
