@@ -165,6 +165,8 @@ const KIND_OPENED: u8 = 2;
 impl DiskLog {
     /// Opens the log in a directory of its own, which is created if necessary.
     ///
+    /// If the log ends with a [torn write](wal::TornWrite), that is removed and logged as a warning.
+    ///
     /// # Errors
     ///
     /// If the log is already open, is corrupt, has an unknown format version, or cannot
@@ -175,7 +177,7 @@ impl DiskLog {
 
         // A snapshot is a single record, so records may be as large as 256 MiB.
         let options = wal::Options { max_record: 1 << 28, ..wal::Options::new(FORMAT_VERSION) };
-        let opened = Wal::open(directory, &options, |entry: wal::Entry<'_>| {
+        let opened = Wal::open(&directory, &options, |entry: wal::Entry<'_>| {
             let record = decode(entry.body);
             retention.last_sequence = entry.sequence;
             if let Ok(record) = &record {
@@ -183,7 +185,10 @@ impl DiskLog {
             }
             decoded.push(record);
         });
-        let (wal, _) = opened.map_err(describe)?;
+        let (wal, recovery) = opened.map_err(describe)?;
+        if let Some(torn_write) = recovery.torn_write {
+            tracing::warn!(directory = %directory.as_ref().display(), "{torn_write}");
+        }
 
         let recovered = decoded.into_iter().collect::<Result<_, _>>()?;
         Ok(Self { wal, recovered: Mutex::new(recovered), retention: Mutex::new(retention) })

@@ -24,6 +24,7 @@ mod lock {
 #[path = "../../examples/bank/account.rs"]
 mod account;
 mod crashes;
+mod damage;
 mod logs;
 mod mistakes;
 mod participants;
