@@ -34,6 +34,8 @@ pub struct Config {
     pub announce_commits: bool,
     /// The seed for the random election timeouts.
     pub seed: u64,
+    /// A candidate raises its term by a random number from 1 to this. Raft only needs terms to grow.
+    pub(crate) max_term_step: u64,
 }
 
 /// Longer timeouts could overflow when they are added up.
@@ -106,6 +108,7 @@ impl Config {
             snapshot_after: 64 << 20,
             announce_commits: false,
             seed: id,
+            max_term_step: 1,
         })
     }
 

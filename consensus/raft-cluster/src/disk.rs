@@ -4,11 +4,11 @@
 //! covers a whole save, and the log's checksums detect a torn write. Nothing is overwritten. A
 //! follower that truncates its Raft log appends a record with the replacement, and recovery replays
 //! the records in order. A snapshot is followed by all later entries, so everything before it can
-//! be deleted. That is the only reason to delete records, so if some are missing and no complete
-//! snapshot follows them, data has been lost.
+//! be deleted.
 
 use std::fmt;
-use std::io;
+use std::fs::{self, File};
+use std::io::{self, Write as _};
 use std::path::Path;
 
 use borsh::{BorshSerialize, from_slice, to_vec};
@@ -62,16 +62,6 @@ pub enum OpenError {
     /// The write-ahead log could not be opened.
     #[error(transparent)]
     Log(#[from] wal::OpenError),
-    /// Records or entries are missing and no snapshot replaces them, for example because the oldest
-    /// file of the log has been deleted.
-    #[error(
-        "the log ends with record {last}, but earlier data is missing and no snapshot replaces it; \
-         acknowledged entries may be lost"
-    )]
-    Gap {
-        /// The sequence number of the last record.
-        last: u64,
-    },
     /// The write-ahead log has valid checksums, but one of its records cannot be decoded.
     #[error(
         "cannot replay record {sequence}: {what}; the log was not written by a Raft node, or was \
@@ -90,7 +80,7 @@ impl OpenError {
     ///
     /// Such an error is always a [loss of data](Self::is_loss) too.
     pub fn is_damage(&self) -> bool {
-        matches!(self, Self::Log(wal::OpenError::Corrupt { .. }) | Self::Gap { .. })
+        matches!(self, Self::Log(wal::OpenError::Corrupt { .. }))
     }
 
     /// Returns whether votes or entries that the node acknowledged may be lost, because its log is
@@ -106,9 +96,10 @@ impl OpenError {
 impl Folder {
     /// Opens or creates a folder, and reads its contents.
     ///
+    /// If the log ends with a [torn write](wal::TornWrite), that is removed and logged as a warning.
+    ///
     /// `disk_id` is a random number that identifies the log. Choose it when the node is new, and
-    /// store it elsewhere. A log that was created with another ID is refused. Pass the same ID to
-    /// the [network](super::net::Options::disk).
+    /// store it elsewhere. A log that was created with another ID is refused.
     ///
     /// # Errors
     ///
@@ -141,20 +132,19 @@ impl Folder {
         let mut replay = Replay::default();
         // The callback cannot fail, so it keeps the first error and skips the remaining records.
         let mut first_error = None;
-        let (log, recovery) = Wal::open(folder, options, |record| {
+        let (log, recovery) = Wal::open(&folder, options, |record| {
             if first_error.is_some() {
                 return;
             }
-            if let Err(what) = replay.apply(record.sequence, record.kind, record.body) {
+            if let Err(what) = replay.apply(record.kind, record.body) {
                 first_error = Some(OpenError::Foreign { sequence: record.sequence, what });
             }
         })?;
         if let Some(error) = first_error {
             return Err(error);
         }
-        // If only an empty segment is left, no later record reveals the gap.
-        if replay.has_gap || replay.last_record != recovery.last {
-            return Err(OpenError::Gap { last: recovery.last });
+        if let Some(torn_write) = &recovery.torn_write {
+            tracing::warn!(folder = %folder.as_ref().display(), "{torn_write}");
         }
         Ok((Self { log, records_written: recovery.last, partial: None }, replay.stored))
     }
@@ -290,45 +280,34 @@ struct Replay {
     stored: Stored,
     /// The pieces of an incomplete snapshot.
     pieces: Vec<u8>,
-    /// The sequence number of the last record that was replayed.
-    last_record: u64,
-    /// Whether records or entries are missing before those that were replayed. That is normal once
-    /// old records have been deleted, but only if the snapshot that replaces them follows.
-    has_gap: bool,
 }
 
 impl Replay {
     /// Applies the next record of the log.
-    fn apply(&mut self, sequence: u64, kind: u8, body: &[u8]) -> io::Result<()> {
-        // Checking the first record would not be enough. A vote that was copied from a deleted
-        // segment keeps its sequence number, which can be 1.
-        if sequence != self.last_record + 1 {
-            self.has_gap = true;
-        }
-        self.last_record = sequence;
-
+    ///
+    /// Once old segments have been deleted, the first tails and pieces lack what came before them.
+    /// That does no harm, because a complete snapshot follows and replaces them.
+    fn apply(&mut self, kind: u8, body: &[u8]) -> io::Result<()> {
         let mut save = Save::default();
         match kind {
             VOTE => save.hard_state = Some(from_slice(body)?),
-            TAIL => {
-                let tail: Tail = from_slice(body)?;
-                let last_index = self.stored.base() + self.stored.entries.len() as Index;
-                if tail.from > last_index + 1 {
-                    self.has_gap = true;
-                }
-                save.tail = Some(tail);
-            }
-            PIECE => {
-                save.snapshot = from_slice::<Piece>(body)?.join(&mut self.pieces);
-                if save.snapshot.is_some() {
-                    self.has_gap = false;
-                }
-            }
+            TAIL => save.tail = Some(from_slice(body)?),
+            PIECE => save.snapshot = from_slice::<Piece>(body)?.join(&mut self.pieces),
             _ => return Err(io::Error::other("a record of an unknown kind")),
         }
         self.stored.apply(save);
         Ok(())
     }
+}
+
+/// Creates or replaces the file `name` durably. A crash leaves either the old contents or the new.
+pub(crate) fn replace_file(folder: &Path, name: &str, bytes: &[u8]) -> io::Result<()> {
+    let temporary = folder.join(format!("{name}.new"));
+    let mut file = File::create(&temporary)?;
+    file.write_all(bytes)?;
+    file.sync_all()?;
+    fs::rename(&temporary, folder.join(name))?;
+    File::open(folder)?.sync_all()
 }
 
 /// Returns the default settings of the write-ahead log.

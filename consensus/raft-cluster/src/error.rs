@@ -33,3 +33,12 @@ pub enum Error {
     #[error("the request may or may not take effect; check before you retry it")]
     Unknown,
 }
+
+/// Why a node stops when the leader's history differs from what it knows to be committed.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "the committed log of this node contradicts the leader's, so acknowledged writes have been \
+     lost, probably because a node ran on an old copy of its folder; keep this node's folder, \
+     which may have the only copy of those writes"
+)]
+pub(crate) struct Contradiction;

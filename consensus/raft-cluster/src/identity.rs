@@ -1,30 +1,42 @@
-//! The `identity` file in a node's data folder, and the detection of lost data.
+//! The `identity` file in a node's data folder: which cluster the node belongs to, and whether it
+//! has lost data.
 //!
-//! Raft is safe only if a node never forgets a vote or an entry that it has acknowledged. A node
-//! that was wiped, or restored from an old copy, cannot notice that by itself, so its peers remember
-//! for it. Each start of a node is a *run* with a random token, and its *progress* is the number of
-//! records that it has ever written to its log. A peer keeps the latest [`Mark`] that it has seen,
-//! and presents it on every new connection. If the node's own history does not contain that mark,
-//! the node has lost data and must stop.
+//! **The cluster.** Each folder gets a random number when it is created, its *disk ID*. The founder
+//! with the lowest node ID collects the disk IDs of all founders, and that list identifies the
+//! cluster. A node without a cluster copies the list from a peer, and never changes it. Two clusters
+//! on the same addresses therefore differ, and their nodes believe nothing that the other's say.
+//!
+//! **Lost data.** Raft is safe only if a node never forgets a vote or an entry that it has
+//! acknowledged. A node that was wiped, or restored from an old copy, cannot notice that by itself,
+//! so its peers remember for it. Each start of a node is a *run* with a random token, and its
+//! *progress* is the number of records that it has ever written to its log. A peer keeps the latest
+//! [`Mark`] that it has seen, and presents it on every new connection. If the node's own history
+//! does not contain that mark, the node has lost data and must stop.
 
-use std::collections::{BTreeMap, VecDeque};
-use std::fs::{self, File};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::fs;
 use std::hash::{BuildHasher as _, RandomState};
-use std::io::{self, Write as _};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::SeqCst;
 
 use borsh::{BorshDeserialize, BorshSerialize, from_slice, to_vec};
 use parking_lot::Mutex;
-use tokio::sync::Notify;
 
-use crate::types::NodeId;
+use crate::disk::replace_file;
+use crate::types::{NodeId, Position};
 
 const FILE: &str = "identity";
-const HEADER: &[u8] = b"raft-cluster identity 1\n";
+const HEADER: &[u8] = b"raft-cluster identity 2\n";
 /// The number of runs to remember. A mark from an earlier run cannot be checked, and is accepted.
 const MAX_RUNS: usize = 1000;
+
+const NOT_FOUNDED: &str = "the cluster starts once all of its founders have been running together";
+const OTHER_FOUNDING: &str = "the two nodes were given different founders or initial snapshots";
+
+/// The disk ID of each founder.
+type Disks = BTreeMap<NodeId, u64>;
 
 /// A point in the history of one data folder.
 #[derive(Debug, Clone, Copy, PartialEq, BorshSerialize, BorshDeserialize)]
@@ -35,22 +47,44 @@ pub(crate) struct Mark {
     progress: u64,
 }
 
+/// What a node tells a peer on every new connection.
+#[derive(Debug, Clone, BorshSerialize, BorshDeserialize)]
+pub(crate) struct Introduction {
+    cluster: Option<Disks>,
+    disk: u64,
+    founding_checksum: u32,
+    /// The latest mark of the receiver that the sender has seen.
+    remembered: Option<Mark>,
+}
+
+/// Why two nodes must not talk to each other.
+#[derive(Debug)]
+pub(crate) enum Rejection {
+    /// They are not members of the same cluster. Both keep running.
+    Stranger(String),
+    /// This node has lost data, and must stop.
+    DataLost(String),
+}
+
 /// The contents of the file.
 #[derive(Debug, Clone, Default, PartialEq, BorshSerialize, BorshDeserialize)]
 pub(crate) struct Record {
     pub(crate) node: NodeId,
     /// Chosen at random when the folder was empty. The log carries the same number.
     pub(crate) disk: u64,
-    /// 0 until the node has joined a cluster.
-    pub(crate) cluster: u64,
+    /// Empty unless this node is a founder.
     pub(crate) founders: BTreeMap<NodeId, String>,
+    /// Covers the founders and the initial snapshot, on which all founders must agree.
+    pub(crate) founding_checksum: u32,
     /// Whether the log has been created. From then on, a missing log is an error.
     pub(crate) has_log: bool,
-    /// The members' last known addresses, which a node needs before it can apply its log.
-    pub(crate) addresses: BTreeMap<NodeId, String>,
-    pub(crate) repair: Option<Repair>,
-    /// Why this folder must never be used again.
-    pub(crate) refusal: Option<String>,
+    /// The last entry that this node has applied, which no leader may contradict.
+    pub(crate) committed: Position,
+    /// The nodes that have been removed from the cluster.
+    pub(crate) removed: BTreeSet<NodeId>,
+    cluster: Option<Disks>,
+    /// The founders that the first founder has met so far.
+    founders_met: Disks,
     /// The number of the oldest run in `runs`.
     first_run: u64,
     runs: VecDeque<Run>,
@@ -63,13 +97,6 @@ struct Run {
     progress_at_start: u64,
 }
 
-/// The next step for a node whose log was damaged.
-#[derive(Debug, Clone, Copy, PartialEq, BorshSerialize, BorshDeserialize)]
-pub(crate) enum Repair {
-    Leave,
-    Join,
-}
-
 /// A running node's copy of its identity file, which its connections check and update.
 #[derive(Debug)]
 pub(crate) struct Identity {
@@ -78,12 +105,17 @@ pub(crate) struct Identity {
     /// What the file contains. This lock is held while the file is written, and `record`'s is not.
     saved: Mutex<Record>,
     progress: AtomicU64,
-    refused: Notify,
 }
 
 /// Returns a random number that differs between processes. It is never 0, which stands for no ID.
 pub(crate) fn random_id() -> u64 {
     RandomState::new().hash_one(()).max(1)
+}
+
+/// Returns the advice for a node that has lost data. Under its old ID it could vote twice in a term,
+/// or elect a leader that lacks acknowledged entries.
+pub(crate) fn how_to_replace(node: NodeId) -> String {
+    format!("remove node {node} from the cluster, and add a node with a new ID and an empty folder")
 }
 
 impl Record {
@@ -113,34 +145,65 @@ impl Record {
     pub(crate) fn write(&self, folder: &Path) -> io::Result<()> {
         let body = to_vec(self)?;
         let checksum = crc32fast::hash(&body).to_le_bytes();
-        let temporary = folder.join("identity.new");
-        let mut file = File::create(&temporary)?;
-        file.write_all(&[HEADER, &checksum, &body].concat())?;
-        file.sync_all()?;
-        fs::rename(&temporary, folder.join(FILE))?;
-        File::open(folder)?.sync_all()
+        replace_file(folder, FILE, &[HEADER, &checksum, &body].concat())
     }
 
-    /// Accepts all marks of earlier runs from now on, because a repair replaces the log.
-    pub(crate) fn forget_runs(&mut self) {
-        self.first_run += self.runs.len() as u64;
-        self.runs.clear();
+    /// Returns the cluster's ID, which is the disk ID of its first founder, or 0 if there is none.
+    pub(crate) fn cluster_id(&self) -> u64 {
+        self.cluster.iter().flat_map(Disks::values).next().copied().unwrap_or(0)
     }
 
-    /// Returns what is wrong with this folder if `mark` is not a part of its history.
-    fn contradicts(&self, mark: Mark) -> Option<&'static str> {
-        if mark.disk != self.disk {
+    /// Notes a founder that has no cluster yet. Only the first founder acts on it, so that no two
+    /// nodes can found the cluster with different lists.
+    pub(crate) fn meet_founder(&mut self, founder: NodeId, disk: u64) {
+        let is_first_founder = self.founders.keys().next() == Some(&self.node);
+        if !is_first_founder || self.cluster.is_some() {
+            return;
+        }
+        self.founders_met.insert(founder, disk);
+        if self.founders_met.keys().eq(self.founders.keys()) {
+            self.cluster = Some(self.founders_met.clone());
+        }
+    }
+
+    /// Returns why a node of `cluster` is a stranger, if it is one.
+    fn reject_stranger(&self, peer: NodeId, cluster: &Disks) -> Option<String> {
+        let may_belong = match &self.cluster {
+            Some(own) => own == cluster,
+            None => self.founders.is_empty() || cluster.contains_key(&self.node),
+        };
+        if !may_belong {
+            return Some(format!(
+                "node {peer} belongs to another cluster than node {}; check their data folders and \
+                 addresses",
+                self.node
+            ));
+        }
+        let is_removed = self.removed.contains(&peer);
+        is_removed.then(|| format!("node {peer} has been removed from the cluster"))
+    }
+
+    /// Returns what is wrong with this folder, if it lacks data that a peer has seen in it.
+    fn find_loss(&self, cluster: &Disks, remembered: Option<Mark>) -> Option<&'static str> {
+        let disk_at_founding = cluster.get(&self.node).copied();
+        let known_disk = disk_at_founding.or(remembered.map(|mark| mark.disk));
+        if known_disk.is_some_and(|disk| disk != self.disk) {
             return Some("was wiped or replaced");
         }
+        remembered.is_some_and(|mark| !self.has_passed(mark)).then_some("is an old copy")
+    }
+
+    /// Returns whether `mark` is a part of this folder's history.
+    fn has_passed(&self, mark: Mark) -> bool {
         if mark.run < self.first_run {
             // That run has been forgotten, so the mark cannot be checked.
-            return None;
+            return true;
         }
         let position = (mark.run - self.first_run) as usize;
         let knows_run = self.runs.get(position).is_some_and(|run| run.token == mark.token);
         let next_run = self.runs.get(position + 1);
         let lost_records = next_run.is_some_and(|run| run.progress_at_start < mark.progress);
-        (!knows_run || lost_records).then_some("is an old copy")
+        knows_run && !lost_records
     }
 
     /// Returns the mark of the current run at the given progress.
@@ -165,7 +228,6 @@ impl Identity {
             saved: Mutex::new(record.clone()),
             record: Mutex::new(record),
             progress: AtomicU64::new(progress),
-            refused: Notify::new(),
         })
     }
 
@@ -195,41 +257,51 @@ impl Identity {
         self.progress.store(progress, SeqCst);
     }
 
-    pub(crate) fn mark_of(&self, peer: NodeId) -> Option<Mark> {
-        self.record.lock().peers.get(&peer).copied()
+    pub(crate) fn introduction(&self, peer: NodeId) -> Introduction {
+        let record = self.record.lock();
+        Introduction {
+            cluster: record.cluster.clone(),
+            disk: record.disk,
+            founding_checksum: record.founding_checksum,
+            remembered: record.peers.get(&peer).copied(),
+        }
     }
 
-    /// Checks what `peer` remembers of this node. Returns the current mark, or why this node is
-    /// refused. A refusal is final, and applies to all peers.
-    pub(crate) fn check(&self, peer: NodeId, remembered: Option<Mark>) -> Result<Mark, String> {
+    /// Compares the introductions that this node and `peer` have exchanged, and returns this node's
+    /// current mark if they may talk. A node without a cluster joins the peer's.
+    pub(crate) fn check(
+        &self,
+        peer: NodeId,
+        own: &Introduction,
+        theirs: &Introduction,
+    ) -> Result<Mark, Rejection> {
         let mut record = self.record.lock();
-        if let Some(refusal) = &record.refusal {
-            return Err(refusal.clone());
+        // A peer without a cluster is about to join this one, or to find that it cannot.
+        let Some(cluster) = theirs.cluster.as_ref().or(own.cluster.as_ref()) else {
+            if theirs.founding_checksum != own.founding_checksum {
+                return Err(Rejection::Stranger(OTHER_FOUNDING.into()));
+            }
+            record.meet_founder(peer, theirs.disk);
+            return Err(Rejection::Stranger(NOT_FOUNDED.into()));
+        };
+        if let Some(reason) = record.reject_stranger(peer, cluster) {
+            return Err(Rejection::Stranger(reason));
         }
-        if let Some(problem) = remembered.and_then(|mark| record.contradicts(mark)) {
+        if let Some(problem) = record.find_loss(cluster, theirs.remembered) {
             let node = record.node;
-            let refusal = format!(
-                "the data folder of node {node} {problem}, and lacks data that node {peer} has seen \
-                 in it; remove node {node} from the cluster, and add a node with a new ID and an \
-                 empty folder"
-            );
-            record.refusal = Some(refusal.clone());
-            self.refused.notify_one();
-            return Err(refusal);
+            return Err(Rejection::DataLost(format!(
+                "the data folder of node {node} {problem}, according to node {peer}; if its path is \
+                 right, and node {peer} is not left over from an earlier cluster, {}",
+                how_to_replace(node)
+            )));
         }
+        record.cluster = Some(cluster.clone());
         Ok(record.current_mark(self.progress()))
     }
 
-    /// Waits until this node is refused, and returns the reason. Only one task may wait.
-    pub(crate) async fn refusal(&self) -> String {
-        self.refused.notified().await;
-        self.record.lock().refusal.clone().expect("the refusal is set before the notification")
-    }
-
     /// Remembers a peer that has passed its own check.
-    pub(crate) fn meet(&self, cluster: u64, peer: NodeId, mark: Mark) {
+    pub(crate) fn meet(&self, peer: NodeId, mark: Mark) {
         let mut record = self.record.lock();
-        record.cluster = cluster;
         let known = record.peers.entry(peer).or_insert(mark);
         // The other connection to this peer may already have delivered a later mark.
         if (mark.run, mark.progress) > (known.run, known.progress) {

@@ -7,7 +7,7 @@ mod identity;
 pub mod log;
 pub mod membership;
 pub mod message;
-pub mod net;
+mod net;
 pub mod node;
 pub mod quorum;
 pub mod rules;

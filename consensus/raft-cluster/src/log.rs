@@ -1,6 +1,7 @@
 //! The Raft log in memory, including the repair of a log that has diverged (section 5.3).
 
 use std::collections::VecDeque;
+use std::iter::once;
 use std::mem;
 use std::sync::Arc;
 
@@ -63,8 +64,7 @@ pub enum AppendError {
     /// The previous entry is different or missing. The leader should retry from this index, which
     /// skips a whole term at a time (end of section 5.3).
     Differs(Index),
-    /// They would overwrite a committed entry, so two nodes led in one term or a disk has lost
-    /// data.
+    /// They contradict a committed entry, so two nodes led in one term or a disk has lost data.
     Committed,
 }
 
@@ -139,22 +139,24 @@ impl Log {
     ///
     /// # Errors
     ///
-    /// If this log does not contain `previous`, or an entry up to `committed` would be overwritten.
+    /// If this log does not contain `previous`, or they contradict an entry up to `committed`.
     pub fn append(
         &mut self,
         previous: Position,
         entries: Vec<Entry>,
         committed: Index,
     ) -> Result<Option<Index>, AppendError> {
+        let positions = (previous.index + 1..).zip(&entries);
+        let positions = positions.map(|(index, entry)| Position { term: entry.term, index });
+        if once(previous).chain(positions).any(|position| self.contradicts(position, committed)) {
+            return Err(AppendError::Committed);
+        }
         self.check_previous(previous, committed)?;
         let present = self.count_present(previous.index + 1, &entries);
         if present == entries.len() {
             return Ok(None);
         }
         let first = previous.index + 1 + present as Index;
-        if first <= committed {
-            return Err(AppendError::Committed);
-        }
         self.truncate(first);
         for entry in entries.into_iter().skip(present) {
             self.push(entry);
@@ -162,14 +164,23 @@ impl Log {
         Ok(Some(first))
     }
 
+    /// Returns whether a leader's entry certainly differs from one here that is `committed`.
+    pub(crate) fn contradicts(&self, theirs: Position, committed: Index) -> bool {
+        if theirs.index > committed {
+            return false;
+        }
+        match self.term(theirs.index) {
+            Some(own_term) => theirs.term != own_term,
+            // The entry has been compacted, but terms never decrease along a log.
+            None => theirs.term > self.base.term,
+        }
+    }
+
     /// Checks that this log matches the leader's up to `previous`.
     fn check_previous(&self, previous: Position, committed: Index) -> Result<(), AppendError> {
         // Compacted entries were committed, so they match every leader's.
         if previous.index <= self.base.index || self.term(previous.index) == Some(previous.term) {
             return Ok(());
-        }
-        if previous.index <= committed {
-            return Err(AppendError::Committed);
         }
         let next = match self.term(previous.index) {
             None => self.last().index + 1,

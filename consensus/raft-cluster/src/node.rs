@@ -18,7 +18,7 @@ use std::time::Duration;
 use oneshot::{RecvTimeoutError, channel};
 
 use crate::config::{Config, ConfigError};
-use crate::error::Error;
+use crate::error::{Contradiction, Error};
 use crate::membership::{Change, Membership};
 use crate::message::Request;
 use crate::rules::{Core, RoleName};
@@ -197,14 +197,22 @@ impl<M: Machine> Node<M> {
 
     /// Handles a request from another node. The reply goes to `answer` once the state that it
     /// depends on is durable. If there is no reply, `answer` is dropped.
+    ///
+    /// A request that contradicts this node's committed log stops the node.
     pub fn serve(&self, from: NodeId, request: Request, answer: Answerer) {
         // Kept outside of the closure, so that an unused `answer` is not dropped under the lock.
         let mut answer = Some(answer);
-        self.shared.with(|state, now| {
-            let Some((reply, save)) = state.core.handle(now, from, request) else { return };
-            let Some(answer) = answer.take() else { return };
-            state.held.push(HeldReply { save, reply, answer });
+        let handled = self.shared.with(|state, now| {
+            let (reply, save) = state.core.handle(now, from, request).ok_or(Contradiction)?;
+            if let Some(answer) = answer.take() {
+                state.held.push(HeldReply { save, reply, answer });
+            }
+            Ok::<(), Contradiction>(())
         });
+        if let Some(Err(contradiction)) = handled {
+            let _ = self.shared.failure.set(io::Error::other(contradiction));
+            self.close();
+        }
     }
 
     /// Returns the node's state, or `None` if it has stopped.
@@ -223,7 +231,7 @@ impl<M: Machine> Node<M> {
         })
     }
 
-    /// Returns the disk error that stopped the node, if that is why it stopped.
+    /// Returns the disk error or the contradiction that stopped the node, if there was one.
     pub fn failure(&self) -> Option<&io::Error> {
         self.shared.failure.get()
     }

@@ -61,7 +61,7 @@ impl Core {
     /// If the configuration is invalid.
     pub fn new(config: Config, stored: Stored, now: Duration) -> Result<Self, ConfigError> {
         config.check()?;
-        let Stored { hard_state, snapshot, entries } = stored;
+        let Stored { hard_state, snapshot, entries, commit } = stored;
         let mut log = match &snapshot {
             Some(Snapshot { last, members, .. }) => Log::after(*last, Arc::clone(members)),
             None => Log::after(Position::default(), Arc::clone(&config.founders)),
@@ -72,7 +72,7 @@ impl Core {
         let mut core = Self {
             config,
             hard_state,
-            commit: log.base().index,
+            commit: commit.max(log.base().index),
             log,
             snapshot,
             saves: Saves::new(),
@@ -120,7 +120,7 @@ impl Core {
 
     /// Handles a request. Returns the reply, and the save that must be [durable](Self::is_saved)
     /// before the reply is sent. Returns `None` if the request contradicts what this node knows,
-    /// which means that two nodes share an ID or a disk has lost data.
+    /// which means that two nodes share an ID or a disk has lost data. The node should then stop.
     pub fn handle(
         &mut self,
         now: Duration,
@@ -137,7 +137,7 @@ impl Core {
             _ if is_second_leader => return None,
             Request::Append(request) => self.on_append(now, from, request)?,
             Request::InstallSnapshot { piece, .. } => {
-                self.on_install_snapshot(now, from, term, &piece)
+                self.on_install_snapshot(now, from, term, &piece)?
             }
         };
         let reply = Reply { term: self.hard_state.term, answer };

@@ -1,6 +1,6 @@
 //! A replicated service: you supply the state machine, and this module runs everything around it.
 //!
-//! [`Service`] combines a [`Node`], its [log](crate::disk) and the [network](crate::net). It adds
+//! [`Service`] combines a [`Node`], its [log](crate::disk) and a TCP network. It adds
 //! async requests on any node (`router.rs`, `waiters.rs`), a replicated list of members and their
 //! addresses (`directory.rs`, `tasks.rs`), and a data folder that is refused if it has lost data
 //! (`storage.rs`, `identity.rs`).
@@ -19,25 +19,25 @@ mod tasks;
 mod waiters;
 
 use std::fmt;
-use std::fs::File;
 use std::net::{SocketAddr, TcpListener};
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::select;
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{oneshot, watch};
 use tokio::time::timeout;
 
-use crate::net::{self, Bound, Hooks, Tcp};
+use crate::net::{NetworkThread, Wire};
 use crate::node::{Node, Status};
 use crate::traits::Machine;
 use crate::types::{NodeId, Term};
-use format::Command;
+use format::{Command, History};
 use replica::{Outputs, Replica};
 use router::{PeerRequest, PeerResponse, Router};
-use storage::Storage;
+use storage::{FolderGuard, Storage, addresses_in};
 
+pub use crate::net::Tls;
 pub use error::{Error, StartError, StopReason};
 pub use export::export;
 pub use options::{Call, Options};
@@ -45,19 +45,19 @@ pub use router::Leadership;
 
 /// How long [`Service::shutdown`] waits for another node to take over.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(1);
-/// The capacity of the queue of requests from other nodes.
-const INCOMING_CALLS: usize = 4096;
+/// Each election raises the term by a random number up to this. Nodes that run on old copies of their
+/// folders could otherwise repeat a term, and then a position would no longer identify an entry.
+const MAX_TERM_STEP: Term = 1_000_000;
 
 /// One node of a replicated service. To share it between tasks, put it in an `Arc`.
 ///
 /// Dropping it stops the node, and blocks until its threads have ended.
 pub struct Service<M: Machine> {
-    // The fields are dropped in this order: the background tasks, the node, and the folder's lock.
-    _network: Tcp,
+    // The fields are dropped in this order: the background tasks, the node, and the folder.
+    _network: NetworkThread,
     router: Arc<Router<M>>,
-    _lock: File,
+    _folder: FolderGuard,
     local_addr: SocketAddr,
-    info: String,
 }
 
 /// A member of the cluster, as this node sees it.
@@ -90,25 +90,25 @@ impl<M: Machine> Service<M> {
         let address = options.listen;
         let listen_error = |error| StartError::Listen { address, error };
         let listener = TcpListener::bind(address).map_err(listen_error)?;
-        let Storage { lock, identity, disk, stored } = Storage::open(&mut options)?;
-
-        // All nodes report disk 0, because the identity check replaces the wire's simpler one.
-        let mut network = net::Options::new(identity.with(|record| record.cluster), id, 0);
-        network.info.clone_from(&options.info);
-        network.tls = options.tls;
-        let (calls, incoming_calls) = mpsc::channel(INCOMING_CALLS);
-        let hooks = Hooks { identity: Arc::clone(&identity), calls };
-        let bound = Bound::with_hooks(network, listener, Some(hooks)).map_err(listen_error)?;
-        let wire = bound.wire();
+        let local_addr = listener.local_addr().map_err(listen_error)?;
+        let Storage { guard, identity, disk, stored } = Storage::open(&mut options)?;
+        let addresses = addresses_in(&stored);
+        let wire = Arc::new(Wire::new(id, options.info, options.tls, Arc::clone(&identity)));
 
         let outputs = Arc::new(Outputs::new());
-        let skip_commands = options.skip_commands;
-        let replica = Replica { machine, skip_commands, outputs: Arc::clone(&outputs) };
+        let replica = Replica {
+            machine,
+            skip_commands: options.skip_commands,
+            history: History::default(),
+            identity: Arc::clone(&identity),
+            outputs: Arc::clone(&outputs),
+        };
+        options.raft.max_term_step = MAX_TERM_STEP;
         let router = Arc::new(Router {
             id,
             max_request_bytes: options.raft.uncommitted,
-            node: Node::start(options.raft, stored, replica, disk, bound.wire())?,
-            wire,
+            node: Node::start(options.raft, stored, replica, disk, Arc::clone(&wire) as _)?,
+            wire: Arc::clone(&wire),
             identity,
             outputs,
             calls: options.calls,
@@ -117,14 +117,9 @@ impl<M: Machine> Service<M> {
             has_caught_up: watch::Sender::default(),
             stop_reason: watch::Sender::default(),
         });
-        router.wire.spawn(tasks::run(Arc::clone(&router), incoming_calls));
-        Ok(Self {
-            local_addr: bound.local_addr(),
-            _network: bound.serve(&router),
-            router,
-            _lock: lock,
-            info: options.info,
-        })
+        let tasks = tasks::run(Arc::clone(&router), addresses);
+        let network = NetworkThread::start(listener, wire, &router, tasks).map_err(listen_error)?;
+        Ok(Self { _network: network, router, _folder: guard, local_addr })
     }
 
     /// Returns the address on which this node accepts connections from its peers.
@@ -137,9 +132,10 @@ impl<M: Machine> Service<M> {
         self.router.id
     }
 
-    /// Returns the cluster's ID, or 0 if this node is still waiting to be added to a cluster.
+    /// Returns the cluster's ID, which is chosen at random when it is founded. It is 0 while this
+    /// node is waiting for the other founders, or to be added.
     pub fn cluster_id(&self) -> u64 {
-        self.router.wire.cluster()
+        self.router.identity.with(|record| record.cluster_id())
     }
 
     /// Replicates a command, and returns the machine's answer once this node has applied it.
@@ -266,7 +262,7 @@ impl<M: Machine> Service<M> {
     pub async fn confirm_leadership(&self) -> Result<Term, Error> {
         let request = self.router.handle_as_leader(PeerRequest::ReadIndex);
         match self.router.with_timeout(request).await? {
-            PeerResponse::ReadIndex { term, .. } => Ok(term),
+            PeerResponse::ReadIndex(position) => Ok(position.term),
             _ => Err(Error::NotLeader),
         }
     }
@@ -331,8 +327,8 @@ impl<M: Machine> Service<M> {
     ///
     /// # Errors
     ///
-    /// If the ID or address is invalid, or the ID has another address. Otherwise as for
-    /// [`propose`](Self::propose). It is safe to repeat the call.
+    /// If the ID or address is invalid, or the ID has another address or has been removed. Otherwise
+    /// as for [`propose`](Self::propose). It is safe to repeat the call.
     ///
     /// # Cancel safety
     ///
@@ -343,12 +339,12 @@ impl<M: Machine> Service<M> {
 
     /// Removes a member, and waits until it no longer counts towards the majority.
     ///
-    /// A majority of the remaining members must be running, or the cluster becomes unavailable.
+    /// Its ID can never be used again. If the node is still running, the members turn it away.
     ///
     /// # Errors
     ///
-    /// If it is the last member. Otherwise as for [`propose`](Self::propose). It is safe to repeat
-    /// the call.
+    /// If it is the last member, or no majority of the remaining voters is running. Otherwise as for
+    /// [`propose`](Self::propose). It is safe to repeat the call.
     ///
     /// # Cancel safety
     ///
@@ -362,13 +358,12 @@ impl<M: Machine> Service<M> {
     pub fn members(&self) -> Vec<Member> {
         let directory = self.router.outputs.directory.borrow().clone();
         let status = self.status();
-        let peers = self.router.wire.peers();
         let members = directory.members.into_iter().map(|(id, listing)| Member {
             id,
             address: listing.address,
             is_voter: status.as_ref().is_some_and(|status| status.members.is_voter(id)),
-            info: if id == self.id() { Some(self.info.clone()) } else { self.router.wire.info(id) },
-            connection_error: peers.get(&id).and_then(|(_, error)| error.clone()),
+            info: self.router.wire.info(id),
+            connection_error: self.router.wire.connection_error(id),
         });
         members.collect()
     }
@@ -428,8 +423,6 @@ impl<M: Machine> Service<M> {
 impl<M: Machine> Drop for Service<M> {
     fn drop(&mut self) {
         self.router.stop(&StopReason::Shutdown);
-        // At worst, the last second of the peers' progress is forgotten.
-        let _ = self.router.identity.save();
     }
 }
 

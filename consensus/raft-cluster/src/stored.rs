@@ -36,6 +36,9 @@ pub struct Stored {
     pub snapshot: Option<Snapshot>,
     /// The entries after the snapshot.
     pub entries: Vec<Entry>,
+    /// An index in this log that is known to be committed. Raft does not need it, so 0 is always
+    /// correct. A node that has it stops rather than let a leader overwrite those entries.
+    pub commit: Index,
 }
 
 impl Stored {

@@ -21,8 +21,8 @@ pub trait Machine: Send + 'static {
     fn apply(&mut self, index: Index, command: &[u8]) -> Self::Answer;
 
     /// Called after each batch of entries, and after a restore, with the last entry that has been
-    /// applied. That entry need not be a command. Batches differ between nodes, so this must not
-    /// change the replicated state.
+    /// applied. That entry need not be a command. The entries of a batch all have the same term.
+    /// Batches differ between nodes, so this must not change the replicated state.
     fn applied_through(&mut self, _last: Position) {}
 
     /// Serializes the whole state.

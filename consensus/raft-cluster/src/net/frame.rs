@@ -4,13 +4,13 @@
 //! different entry with the same term and index, which Raft never checks for.
 
 use std::io;
-use std::time::Duration;
 
 use borsh::{BorshDeserialize, BorshSerialize, from_slice, to_writer};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, BufWriter};
 use tokio::sync::mpsc::Receiver;
 use tokio::time::timeout;
 
+use super::{MAX_PENDING_BYTES, TIMEOUT};
 use crate::message::{Reply, Request};
 
 const HEADER_BYTES: usize = 8;
@@ -65,9 +65,9 @@ fn parse_body<T: BorshDeserialize>(body: &[u8], checksum: u32) -> io::Result<T> 
 }
 
 /// Returns the first frame and the bytes after it, or `None` if the frame is incomplete.
-fn split_first(bytes: &[u8], max_bytes: usize) -> io::Result<Option<(Frame, &[u8])>> {
+fn split_first(bytes: &[u8]) -> io::Result<Option<(Frame, &[u8])>> {
     let Some((header, rest)) = bytes.split_at_checked(HEADER_BYTES) else { return Ok(None) };
-    let (length, checksum) = parse_header(header, max_bytes)?;
+    let (length, checksum) = parse_header(header, MAX_PENDING_BYTES)?;
     let Some((body, rest)) = rest.split_at_checked(length) else { return Ok(None) };
     Ok(Some((parse_body(body, checksum)?, rest)))
 }
@@ -84,22 +84,20 @@ pub(super) async fn read_one<T: BorshDeserialize>(
     parse_body(&body, checksum)
 }
 
-/// Passes each frame to `handle`, until the connection closes or is silent for `idle_timeout`.
+/// Passes each frame to `handle`, until the connection closes or is silent for `TIMEOUT`.
 /// Memory is allocated for the bytes that arrive, not for the length that a header announces.
 pub(super) async fn read(
     mut from: impl AsyncRead + Unpin,
-    idle_timeout: Duration,
-    max_bytes: usize,
     mut handle: impl FnMut(Frame) -> io::Result<()>,
 ) -> io::Result<()> {
     let mut buffer = Vec::with_capacity(BUFFER_BYTES);
     loop {
-        let bytes_read = timeout(idle_timeout, from.read_buf(&mut buffer)).await??;
+        let bytes_read = timeout(TIMEOUT, from.read_buf(&mut buffer)).await??;
         if bytes_read == 0 {
             return Ok(());
         }
         let mut unread = &buffer[..];
-        while let Some((frame, rest)) = split_first(unread, max_bytes)? {
+        while let Some((frame, rest)) = split_first(unread)? {
             handle(frame)?;
             unread = rest;
         }
@@ -117,14 +115,13 @@ pub(super) async fn read(
 /// therefore also knows how much this node's disk must contain from now on.
 pub(super) async fn write(
     to: impl AsyncWrite + Unpin,
-    idle_timeout: Duration,
     mut queue: Receiver<Vec<u8>>,
     progress: impl Fn() -> u64,
 ) -> io::Result<()> {
     let mut to = BufWriter::new(to);
     let mut reported = 0;
     loop {
-        let frame = match timeout(idle_timeout / KEEP_ALIVES_PER_TIMEOUT, queue.recv()).await {
+        let frame = match timeout(TIMEOUT / KEEP_ALIVES_PER_TIMEOUT, queue.recv()).await {
             Ok(Some(frame)) => frame,
             Ok(None) => return Ok(()),
             Err(_) => Frame::KeepAlive.to_bytes(),

@@ -12,9 +12,9 @@ use super::frame::invalid;
 use super::stream::Stream;
 use crate::types::NodeId;
 
-const RAFT_MAGIC: [u8; 8] = *b"raftwire";
-const APPLICATION_MAGIC: [u8; 8] = *b"raftopen";
-const VERSION: u16 = 1;
+const MAGIC: [u8; 8] = *b"raftwire";
+/// The version of everything that nodes send each other.
+const VERSION: u16 = 2;
 /// The size of the magic, the version and the length.
 const HEADER_BYTES: usize = 12;
 /// The first byte of a TLS alert.
@@ -23,35 +23,17 @@ const TLS_ALERT: u8 = 21;
 /// What a node tells another about itself.
 #[derive(Debug, Default, BorshSerialize, BorshDeserialize)]
 pub(super) struct Greeting {
-    pub(super) cluster: u64,
     /// The sender. 0 means that the connection is refused, for the reason in `info`.
     pub(super) node: NodeId,
-    pub(super) disk: u64,
     /// The node that the sender expects to reach.
     pub(super) to: NodeId,
     pub(super) info: String,
-    /// Sent as the magic, and not as a part of the body.
-    #[borsh(skip)]
-    pub(super) purpose: Purpose,
-}
-
-/// What a connection carries.
-#[derive(Debug, Clone, Copy, Default, PartialEq)]
-pub(super) enum Purpose {
-    #[default]
-    Raft,
-    /// The program's own messages. Such a connection comes from `Wire::open`.
-    Application,
 }
 
 impl Greeting {
     pub(super) async fn write(&self, to: &mut Box<dyn Stream>) -> io::Result<()> {
         let body = to_vec(self)?;
-        let magic = match self.purpose {
-            Purpose::Raft => RAFT_MAGIC,
-            Purpose::Application => APPLICATION_MAGIC,
-        };
-        let header = to_vec(&(magic, VERSION, body.len() as u16))?;
+        let header = to_vec(&(MAGIC, VERSION, body.len() as u16))?;
         to.write_all(&[header, body].concat()).await?;
         to.flush().await
     }
@@ -65,11 +47,9 @@ impl Greeting {
         }
         read?;
         let (magic, version, length): ([u8; 8], u16, u16) = from_slice(&header)?;
-        let purpose = match magic {
-            RAFT_MAGIC => Purpose::Raft,
-            APPLICATION_MAGIC => Purpose::Application,
-            _ => return Err(invalid("the other side is not a Raft node")),
-        };
+        if magic != MAGIC {
+            return Err(invalid("the other side is not a Raft node"));
+        }
         if version != VERSION {
             return Err(invalid(
                 "the two nodes use different protocol versions; upgrade the older one",
@@ -77,6 +57,6 @@ impl Greeting {
         }
         let mut body = vec![0; length.into()];
         from.read_exact(&mut body).await?;
-        Ok(Self { purpose, ..from_slice(&body)? })
+        from_slice(&body)
     }
 }

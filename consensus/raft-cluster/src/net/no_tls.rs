@@ -16,7 +16,7 @@ use crate::types::NodeId;
 pub enum Tls {}
 
 impl Tls {
-    pub(super) fn is_for(&self, _: NodeId) -> bool {
+    pub(crate) fn is_for(&self, _: NodeId) -> bool {
         match *self {}
     }
 

@@ -16,6 +16,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
+use super::MAX_PENDING_BYTES;
 use super::frame::{Frame, invalid};
 use crate::message::{Reply, Request};
 use crate::traits::Answerer;
@@ -25,6 +26,8 @@ pub(super) const MAX_UNANSWERED: usize = 1024;
 /// The limit on unanswered calls, so that many small calls leave capacity for Raft's requests. No
 /// bytes are reserved, so large calls can still fill the outbox until they are answered.
 const MAX_CALLS: usize = 768;
+/// Every message counts as at least this many bytes, which enforces `MAX_UNANSWERED`.
+const MIN_WEIGHT: usize = MAX_PENDING_BYTES.div_ceil(MAX_UNANSWERED);
 
 /// Why a call has no response.
 #[derive(Debug, Clone, Copy)]
@@ -46,8 +49,6 @@ pub(super) struct Outbox {
     next_number: AtomicU64,
     /// One permit per byte, shared by requests and calls.
     capacity: Arc<Semaphore>,
-    /// Every message counts as at least this many bytes, which enforces `MAX_UNANSWERED`.
-    min_weight: usize,
     call_slots: Arc<Semaphore>,
     unanswered: Mutex<BTreeMap<u64, Unanswered>>,
 }
@@ -65,13 +66,12 @@ enum Recipient {
 
 impl Outbox {
     /// Returns an outbox, and the queue of frames to write to the connection.
-    pub(super) fn new(max_bytes: usize) -> (Arc<Self>, mpsc::Receiver<Vec<u8>>) {
+    pub(super) fn new() -> (Arc<Self>, mpsc::Receiver<Vec<u8>>) {
         let (queue, frames) = mpsc::channel(MAX_UNANSWERED);
         let outbox = Self {
             queue,
             next_number: AtomicU64::new(1),
-            capacity: Arc::new(Semaphore::new(max_bytes)),
-            min_weight: max_bytes.div_ceil(MAX_UNANSWERED),
+            capacity: Arc::new(Semaphore::new(MAX_PENDING_BYTES)),
             call_slots: Arc::new(Semaphore::new(MAX_CALLS)),
             unanswered: Mutex::default(),
         };
@@ -103,7 +103,7 @@ impl Outbox {
     ) -> Result<(), NotQueued> {
         let number = self.next_number.fetch_add(1, Ordering::Relaxed);
         let bytes = frame(number).to_bytes();
-        let weight = u32::try_from(bytes.len().max(self.min_weight)).map_err(|_| NotQueued)?;
+        let weight = u32::try_from(bytes.len().max(MIN_WEIGHT)).map_err(|_| NotQueued)?;
         let capacity = Arc::clone(&self.capacity).try_acquire_many_owned(weight);
         let capacity = capacity.map_err(|_| NotQueued)?;
         self.unanswered.lock().insert(number, Unanswered { recipient, _capacity: capacity });

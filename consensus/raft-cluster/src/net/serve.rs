@@ -10,33 +10,26 @@ use tokio::select;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 
-use super::endpoint::{Connection, Endpoint};
+use super::TIMEOUT;
+use super::connection::Connection;
 use super::frame::{Frame, invalid};
-use super::greeting::{Greeting, Purpose};
+use super::greeting::Greeting;
 use super::local::IncomingCall;
 use super::outbox::MAX_UNANSWERED;
 use super::stream::Stream;
+use super::wire::Wire;
 use crate::traits::Answerer;
 
-/// The limit on connections that have not sent a greeting. A node sends one at once, so the oldest
-/// connection is closed first.
+/// The limit on connections that have not been accepted yet. That takes a node only a moment, so the
+/// oldest connection is closed first.
 const MAX_UNIDENTIFIED: usize = 64;
 /// The pause after a failed `accept`, which usually means that no file descriptor is free.
 const ACCEPT_RETRY: Duration = Duration::from_millis(20);
 /// The limit on what is read from a refused connection before it is closed.
 const MAX_DRAINED_BYTES: u64 = 64 << 10;
 
-enum Accepted {
-    /// `replaced` completes when the same node connects again.
-    Raft {
-        connection: Connection,
-        replaced: oneshot::Receiver<()>,
-    },
-    Application(Connection),
-}
-
 /// Accepts connections forever.
-pub(super) async fn listen(endpoint: Arc<Endpoint>, listener: TcpListener) {
+pub(super) async fn listen(wire: Arc<Wire>, listener: TcpListener) {
     loop {
         let Ok((socket, _)) = listener.accept().await else {
             #[expect(
@@ -46,15 +39,15 @@ pub(super) async fn listen(endpoint: Arc<Endpoint>, listener: TcpListener) {
             sleep(ACCEPT_RETRY).await;
             continue;
         };
-        let evicted = register_unidentified(&endpoint);
-        tokio::spawn(handle(Arc::clone(&endpoint), socket, evicted));
+        let evicted = register_unidentified(&wire);
+        tokio::spawn(handle(Arc::clone(&wire), socket, evicted));
     }
 }
 
 /// Registers a new connection. The result completes if it must make way for a newer one.
-fn register_unidentified(endpoint: &Endpoint) -> oneshot::Receiver<()> {
+fn register_unidentified(wire: &Wire) -> oneshot::Receiver<()> {
     let (keep_open, evicted) = oneshot::channel();
-    let mut unidentified = endpoint.unidentified.lock();
+    let mut unidentified = wire.unidentified.lock();
     unidentified.retain(|connection| !connection.is_closed());
     if unidentified.len() >= MAX_UNIDENTIFIED {
         unidentified.pop_front();
@@ -64,32 +57,28 @@ fn register_unidentified(endpoint: &Endpoint) -> oneshot::Receiver<()> {
 }
 
 /// Serves one connection until it ends.
-async fn handle(endpoint: Arc<Endpoint>, socket: TcpStream, evicted: oneshot::Receiver<()>) {
+async fn handle(wire: Arc<Wire>, socket: TcpStream, evicted: oneshot::Receiver<()>) {
     let accepted = select! {
-        accepted = timeout(endpoint.options.timeout, accept(&endpoint, socket)) => accepted,
+        accepted = timeout(TIMEOUT, accept(&wire, socket)) => accepted,
         _ = evicted => return,
     };
-    match accepted {
-        Ok(Some(Accepted::Raft { connection, replaced })) => select! {
-            // The side that dialed reports errors, and connects again.
-            _ = answer_requests(&endpoint, connection) => {}
-            _ = replaced => {}
-        },
-        Ok(Some(Accepted::Application(connection))) => {
-            if let Some(local) = endpoint.local() {
-                local.opened(connection.peer, connection.stream);
-            }
-        }
-        Ok(None) | Err(_) => {}
+    let Ok(Some(connection)) = accepted else { return };
+    // The node may have lost its previous connection without this side noticing, so close that one.
+    let (keep_open, replaced) = oneshot::channel();
+    wire.accepted.lock().insert(connection.peer, keep_open);
+    select! {
+        // The side that dialed reports errors, and connects again.
+        _ = answer_requests(&wire, connection) => {}
+        _ = replaced => {}
     }
 }
 
 /// Reads the greeting, and answers with this node's own or with the reason for refusing. Returns
 /// `None` if the connection was refused or has failed.
-async fn accept(endpoint: &Endpoint, socket: TcpStream) -> Option<Accepted> {
+async fn accept(wire: &Wire, socket: TcpStream) -> Option<Connection> {
     // Send small messages at once. If this fails, the connection is only slower.
     let _ = socket.set_nodelay(true);
-    let mut stream: Box<dyn Stream> = match &endpoint.options.tls {
+    let mut stream: Box<dyn Stream> = match &wire.tls {
         None => Box::new(socket),
         Some(tls) => match tls.accept(socket).await {
             Ok(stream) => stream,
@@ -99,31 +88,22 @@ async fn accept(endpoint: &Endpoint, socket: TcpStream) -> Option<Accepted> {
             }
         },
     };
-    let (keep_open, replaced) = oneshot::channel();
-    let greeting = match check_greeting(endpoint, &mut stream, keep_open).await {
+    let greeting = match check_greeting(wire, &mut stream).await {
         Ok(greeting) => greeting,
         Err(reason) => {
             // Not a warning, because any host can trigger it. The side that dialed logs one.
-            tracing::debug!(node = endpoint.options.node, reason, "refused a connection");
+            tracing::debug!(node = wire.node, reason, "refused a connection");
             Greeting { info: reason, ..Greeting::default() }.write(&mut stream).await.ok()?;
             close_gently(stream).await;
             return None;
         }
     };
-    endpoint.greeting(greeting.node).write(&mut stream).await.ok()?;
-    let connection = endpoint.establish(&greeting, stream).await.ok()?;
-    match greeting.purpose {
-        Purpose::Raft => Some(Accepted::Raft { connection, replaced }),
-        Purpose::Application => Some(Accepted::Application(connection)),
-    }
+    wire.greeting(greeting.node).write(&mut stream).await.ok()?;
+    Connection::establish(wire, greeting, stream).await.ok()
 }
 
-/// Reads the greeting, and admits its sender or returns the reason for refusing it.
-async fn check_greeting(
-    endpoint: &Endpoint,
-    stream: &mut Box<dyn Stream>,
-    keep_open: oneshot::Sender<()>,
-) -> Result<Greeting, String> {
+/// Reads the greeting, or returns the reason for refusing it.
+async fn check_greeting(wire: &Wire, stream: &mut Box<dyn Stream>) -> Result<Greeting, String> {
     let greeting = Greeting::read(stream).await.map_err(|error| error.to_string())?;
     if greeting.node == 0 {
         return Err("0 is not a valid node ID".into());
@@ -131,8 +111,12 @@ async fn check_greeting(
     if !stream.may_be(greeting.node) {
         return Err("the certificate belongs to another node; node N needs one for node-N".into());
     }
-    let raft_connection = (greeting.purpose == Purpose::Raft).then_some(keep_open);
-    endpoint.admit(&greeting, raft_connection).await?;
+    if greeting.to != wire.node {
+        return Err("another node listens at that address; check the addresses of the peers".into());
+    }
+    if greeting.node == wire.node {
+        return Err("both nodes have the same ID; node IDs must be unique".into());
+    }
     Ok(greeting)
 }
 
@@ -144,30 +128,26 @@ async fn close_gently(mut stream: Box<dyn Stream>) {
 }
 
 /// Passes each request to the local node or service, and sends the reply when it is ready.
-async fn answer_requests(endpoint: &Endpoint, connection: Connection) -> io::Result<()> {
+async fn answer_requests(wire: &Wire, connection: Connection) -> io::Result<()> {
     let from = connection.peer;
     let (queue, replies) = mpsc::channel(MAX_UNANSWERED);
     let handle = |frame| {
         // A correct node never has more requests in flight than the queue holds.
         let slot = queue.clone().try_reserve_owned();
         let slot = slot.map_err(|_| invalid("the peer has too many unanswered requests"))?;
-        match (frame, &endpoint.hooks) {
-            (Frame::Request(number, request), _) => {
+        match frame {
+            Frame::Request(number, request) => {
                 let answer = Answerer::new(move |reply| {
                     slot.send(Frame::Reply(number, reply).to_bytes());
                 });
-                let local =
-                    endpoint.local().ok_or_else(|| invalid("the local node has been dropped"))?;
-                local.serve(from, request, answer);
+                wire.local()?.serve(from, request, answer);
             }
-            (Frame::Call(number, request), Some(hooks)) => {
-                // If the queue is full, dropping the call answers it.
-                let call = IncomingCall { from, request, number, slot: Some(slot) };
-                let _ = hooks.calls.try_send(call);
+            Frame::Call(number, request) => {
+                wire.local()?.call(IncomingCall { request, number, slot: Some(slot) });
             }
             _ => return Err(invalid("the peer sent something other than a request")),
         }
         Ok(())
     };
-    endpoint.exchange_frames(connection, replies, handle).await
+    connection.exchange_frames(&wire.identity, replies, handle).await
 }

@@ -6,7 +6,7 @@ use tokio::net::TcpStream;
 use crate::types::NodeId;
 
 /// A connection to another node, with or without TLS.
-pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin {
+pub(super) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {
     /// Returns whether the other side is allowed to identify itself as the given node.
     fn may_be(&self, _: NodeId) -> bool {
         true

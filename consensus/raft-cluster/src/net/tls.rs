@@ -56,7 +56,7 @@ impl Tls {
         })
     }
 
-    pub(super) fn is_for(&self, node: NodeId) -> bool {
+    pub(crate) fn is_for(&self, node: NodeId) -> bool {
         is_for(&self.certificate, node)
     }
 

@@ -1,26 +1,50 @@
-//! The handle through which a node reaches its peers.
+//! The state that all connections of a node share, through which the node reaches its peers.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::io;
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 
-use tokio::runtime::Handle;
-use tokio::sync::watch;
+use parking_lot::Mutex;
+use tokio::sync::{oneshot, watch};
 
 use super::dial;
-use super::endpoint::{Endpoint, Peer};
-use super::greeting::Purpose;
+use super::frame::invalid;
+use super::greeting::Greeting;
+use super::local::Local;
 use super::outbox::{CallError, Outbox};
-use super::stream::Stream;
+use super::tls::Tls;
+use crate::identity::Identity;
 use crate::message::Request;
 use crate::traits::{Answerer, Network};
 use crate::types::NodeId;
 
-/// A node's connections to its peers. It implements [`Network`].
-#[derive(Debug)]
-pub struct Wire {
-    pub(super) endpoint: Arc<Endpoint>,
-    runtime: Handle,
+const NOT_DIALED: &str = "no connection has been attempted yet";
+
+/// A node's connections to its peers.
+pub(crate) struct Wire {
+    pub(super) node: NodeId,
+    info: String,
+    pub(super) tls: Option<Tls>,
+    pub(super) identity: Arc<Identity>,
+    /// Weak, because the local node owns the wire.
+    local: OnceLock<Weak<dyn Local>>,
+    /// The nodes that this node dials, or once did.
+    pub(super) peers: Mutex<BTreeMap<NodeId, Peer>>,
+    /// The text in the latest greeting of each node that has been accepted.
+    pub(super) infos: Mutex<BTreeMap<NodeId, String>>,
+    /// The incoming connection of each node. Dropping an element closes it.
+    pub(super) accepted: Mutex<BTreeMap<NodeId, oneshot::Sender<()>>>,
+    /// The incoming connections that have not been accepted yet. Dropping an element closes one.
+    pub(super) unidentified: Mutex<VecDeque<oneshot::Sender<()>>>,
+}
+
+pub(super) struct Peer {
+    /// `None` once the peer is no longer dialed.
+    address: watch::Sender<Option<String>>,
+    /// Owned by the connection, so it can be upgraded only while there is one.
+    pub(super) outbox: Weak<Outbox>,
+    /// Why the last connection failed or ended.
+    pub(super) last_error: String,
 }
 
 impl Network for Wire {
@@ -33,84 +57,62 @@ impl Network for Wire {
 }
 
 impl Wire {
-    pub(super) fn new(endpoint: Arc<Endpoint>, runtime: Handle) -> Self {
-        Self { endpoint, runtime }
+    pub(crate) fn new(
+        node: NodeId,
+        info: String,
+        tls: Option<Tls>,
+        identity: Arc<Identity>,
+    ) -> Self {
+        Self {
+            node,
+            info,
+            tls,
+            identity,
+            local: OnceLock::new(),
+            peers: Mutex::default(),
+            infos: Mutex::default(),
+            accepted: Mutex::default(),
+            unidentified: Mutex::default(),
+        }
     }
 
-    /// Starts to dial a peer at `host:port`, or changes its address. This node's own ID is ignored,
-    /// so all nodes can use the same list.
-    pub fn connect(&self, peer: NodeId, address: impl Into<String>) {
-        if peer == 0 || peer == self.endpoint.options.node {
-            return;
+    /// Dials exactly these nodes from now on, except for this node itself. Must be called on the
+    /// network thread.
+    pub(crate) fn set_peers(self: &Arc<Self>, addresses: &BTreeMap<NodeId, String>) {
+        let mut peers = self.peers.lock();
+        for &id in addresses.keys().filter(|id| **id != self.node) {
+            peers.entry(id).or_insert_with(|| self.start_dialing(id));
         }
-        let address = Some(address.into());
-        let mut peers = self.endpoint.peers.lock();
-        let state = peers.entry(peer).or_insert_with(|| {
-            let (address, addresses) = watch::channel(None);
-            // One task per peer, so there is at most one connection at a time.
-            self.runtime.spawn(dial::keep_connected(Arc::clone(&self.endpoint), peer, addresses));
-            Peer {
-                address,
-                outbox: Weak::new(),
-                last_error: "no connection has been attempted yet".into(),
+        for (id, peer) in peers.iter() {
+            let address = addresses.get(id);
+            if peer.address.borrow().as_ref() == address {
+                continue;
             }
-        });
-        if *state.address.borrow() != address {
-            state.address.send_replace(address);
+            peer.address.send_replace(address.cloned());
+            if address.is_none() {
+                self.accepted.lock().remove(id);
+            }
         }
     }
 
-    /// Stops dialing a peer, and forgets its disk.
-    pub fn disconnect(&self, peer: NodeId) {
-        if let Some(state) = self.endpoint.peers.lock().get(&peer) {
-            state.address.send_replace(None);
+    /// Starts one task per peer, so there is at most one outgoing connection to it at a time.
+    fn start_dialing(self: &Arc<Self>, id: NodeId) -> Peer {
+        let (address, addresses) = watch::channel(None);
+        tokio::spawn(dial::keep_connected(Arc::clone(self), id, addresses));
+        Peer { address, outbox: Weak::new(), last_error: NOT_DIALED.into() }
+    }
+
+    /// Returns why there is no connection to a peer, if there is none.
+    pub(crate) fn connection_error(&self, id: NodeId) -> Option<String> {
+        match self.peers.lock().get(&id) {
+            Some(peer) => (peer.outbox.strong_count() == 0).then(|| peer.last_error.clone()),
+            None => (id != self.node).then(|| NOT_DIALED.into()),
         }
-        self.endpoint.known.lock().remove(&peer);
     }
 
-    /// Returns each peer's address and, if there is no connection to it, the reason.
-    pub fn peers(&self) -> BTreeMap<NodeId, (String, Option<String>)> {
-        let describe = |(id, peer): (&NodeId, &Peer)| {
-            let address = peer.address.borrow().clone()?;
-            let error = (peer.outbox.strong_count() == 0).then(|| peer.last_error.clone());
-            Some((*id, (address, error)))
-        };
-        self.endpoint.peers.lock().iter().filter_map(describe).collect()
-    }
-
-    /// Opens a connection for the program's own messages, which then cannot delay heartbeats. The
-    /// peer receives the other end in [`Local::opened`](super::Local::opened).
-    ///
-    /// # Errors
-    ///
-    /// If the peer is unknown or unreachable, or either side refuses the other.
-    ///
-    /// # Cancel safety
-    ///
-    /// This method is cancel safe. Dropping the future closes the connection, although the peer
-    /// may already have received the other end.
-    pub async fn open(&self, peer: NodeId) -> io::Result<Box<dyn Stream>> {
-        let address = self.endpoint.address_of(peer);
-        let address = address.ok_or_else(|| io::Error::other("the peer's address is not known"))?;
-        let connection = dial::connect(&self.endpoint, peer, &address, Purpose::Application).await;
-        Ok(connection.map_err(io::Error::other)?.stream)
-    }
-
-    /// Returns the ID of this node's cluster, or 0 if it has not joined one yet.
-    pub fn cluster(&self) -> u64 {
-        self.endpoint.cluster()
-    }
-
-    /// Returns the [`info`](super::Options::info) from a node's greeting.
-    pub fn info(&self, node: NodeId) -> Option<String> {
-        self.endpoint.known.lock().get(&node).map(|known| known.info.clone())
-    }
-
-    /// Counts the incoming connections: those of nodes, and those without a greeting so far.
-    pub fn incoming_connections(&self) -> (usize, usize) {
-        let nodes = self.endpoint.known.lock().values().filter(|node| node.is_connected()).count();
-        let unidentified = self.endpoint.unidentified.lock();
-        (nodes, unidentified.iter().filter(|connection| !connection.is_closed()).count())
+    /// Returns the text from a node's greeting.
+    pub(crate) fn info(&self, id: NodeId) -> Option<String> {
+        if id == self.node { Some(self.info.clone()) } else { self.infos.lock().get(&id).cloned() }
     }
 
     /// Sends a request to a peer's service, at most once, and waits for the response.
@@ -120,12 +122,20 @@ impl Wire {
         response.await.map_err(|_| CallError::Lost)
     }
 
-    /// Runs a task on the network thread, until that thread ends.
-    pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
-        self.runtime.spawn(task);
+    fn outbox(&self, peer: NodeId) -> Option<Arc<Outbox>> {
+        self.peers.lock().get(&peer)?.outbox.upgrade()
     }
 
-    fn outbox(&self, peer: NodeId) -> Option<Arc<Outbox>> {
-        self.endpoint.peers.lock().get(&peer)?.outbox.upgrade()
+    pub(super) fn greeting(&self, to: NodeId) -> Greeting {
+        Greeting { node: self.node, to, info: self.info.clone() }
+    }
+
+    pub(super) fn set_local(&self, local: Weak<dyn Local>) {
+        self.local.set(local).expect("a wire has only one network thread");
+    }
+
+    pub(super) fn local(&self) -> io::Result<Arc<dyn Local>> {
+        let local = self.local.get().and_then(Weak::upgrade);
+        local.ok_or_else(|| invalid("the local node has been dropped"))
     }
 }

@@ -34,7 +34,7 @@ pub(super) struct Shared<M: Machine> {
     network: Arc<dyn Network>,
     start: Instant,
     heartbeat: Duration,
-    /// The disk error that stopped the node.
+    /// The disk error or the contradiction that stopped the node.
     pub(super) failure: OnceLock<io::Error>,
     pub(super) observer: OnceLock<Box<dyn Fn() + Send + Sync>>,
 }
@@ -263,7 +263,7 @@ impl<M: Machine> Shared<M> {
     fn apply(&self, machine: &mut M, job: MachineJob<M>) {
         let MachineJob { committed, mut proposals, queries } = job;
         let Committed { snapshot, first, entries } = committed;
-        let mut last = None;
+        let mut last: Option<Position> = None;
         if let Some(snapshot) = snapshot {
             machine.restore(&snapshot.bytes);
             last = Some(snapshot.last);
@@ -272,6 +272,9 @@ impl<M: Machine> Shared<M> {
             tracing::info!(node = self.id, index, bytes, "restored a snapshot");
         }
         for (index, entry) in (first..).zip(entries) {
+            if let Some(end_of_term) = last.filter(|last| last.term != entry.term) {
+                machine.applied_through(end_of_term);
+            }
             let position = Position { term: entry.term, index };
             let answer = match &entry.payload {
                 Payload::Command(command) => Some(machine.apply(index, command)),

@@ -74,33 +74,38 @@ impl Core {
     }
 
     /// Handles a piece of the leader's snapshot. Returns the answer, and the save that must be
-    /// durable first.
+    /// durable first, or `None` if the snapshot contradicts a committed entry.
     pub(super) fn on_install_snapshot(
         &mut self,
         now: Duration,
         from: NodeId,
         term: Term,
         piece: &Piece,
-    ) -> (Answer, u64) {
-        self.follow(now, term, Some(from));
+    ) -> Option<(Answer, u64)> {
         let last = piece.last;
+        if self.log.contradicts(last, self.commit) {
+            return None;
+        }
+        self.follow(now, term, Some(from));
         if last.index <= self.commit || self.log.position(last.index) == Some(last) {
             // The log already contains everything in the snapshot, so it can be kept.
             self.commit = self.commit.max(last.index);
-            return (Answer::Have(piece.size), self.saves.of_entry(last.index));
+            return Some((Answer::Have(piece.size), self.saves.of_entry(last.index)));
         }
-        let Role::Follower { incoming, .. } = &mut self.role else { return (Answer::No, NO_SAVE) };
+        let Role::Follower { incoming, .. } = &mut self.role else {
+            return Some((Answer::No, NO_SAVE));
+        };
         if incoming.term != term || incoming.last != last {
             *incoming = IncomingSnapshot { term, last, bytes: Vec::new() };
         }
         let Some(snapshot) = piece.join(&mut incoming.bytes) else {
-            return (Answer::Have(incoming.bytes.len() as u64), NO_SAVE);
+            return Some((Answer::Have(incoming.bytes.len() as u64), NO_SAVE));
         };
         // The snapshot replaces the whole log, whose uncommitted entries came from another leader.
         self.saves.note_tail(self.commit + 1);
         self.log = Log::after(last, Arc::clone(&snapshot.members));
         self.commit = last.index;
         self.snapshot = Some(snapshot);
-        (Answer::Have(piece.size), self.saves.note_snapshot())
+        Some((Answer::Have(piece.size), self.saves.note_snapshot()))
     }
 }

@@ -18,10 +18,12 @@ impl Core {
         self.log.memberships_since(self.commit).any(|members| members.is_voter(self.config.id))
     }
 
-    /// Becomes a candidate. Unless this is a pre-vote, it enters the next term and votes for itself.
+    /// Becomes a candidate. Unless this is a pre-vote, it enters a new term and votes for itself.
     pub(super) fn campaign(&mut self, now: Duration, ballot: Ballot) {
         if ballot != Ballot::PreVote {
-            let term = self.hard_state.term + 1;
+            let step =
+                fastrand::Rng::with_seed(self.config.seed).u64(1..=self.config.max_term_step);
+            let term = self.hard_state.term + step;
             self.hard_state = HardState { term, vote: Some(self.config.id) };
             self.saves.note_hard_state();
         }

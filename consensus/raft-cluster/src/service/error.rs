@@ -8,6 +8,7 @@ use borsh::{BorshDeserialize, BorshSerialize};
 
 use crate::config::ConfigError;
 use crate::disk::OpenError;
+use crate::error::Contradiction;
 use crate::types::Index;
 
 /// Why a request failed.
@@ -28,10 +29,17 @@ pub enum Error {
     Stopped,
     #[error("a member needs an ID greater than 0 and an address of the form host:port")]
     InvalidMember,
-    #[error("a member with this ID has another address; remove it first")]
+    #[error("a member with this ID has another address; choose a new ID")]
     MemberExists,
+    #[error("this ID belonged to a member that was removed; choose a new ID")]
+    MemberRemoved,
     #[error("the last member cannot be removed")]
     LastMember,
+    #[error(
+        "without this member, too few of the voters would be running; start or remove the stopped \
+         ones first"
+    )]
+    NoMajorityLeft,
     /// The command was sent, but the request timed out or the node stopped before its outcome was
     /// known. Reads never return this.
     #[error("the command may or may not be applied; check before you send it again")]
@@ -46,6 +54,9 @@ pub enum StopReason {
     /// A peer has shown that this node's data folder was wiped, or is an old copy.
     #[error("{0}")]
     Refused(String),
+    /// The leader lacks entries that this node knows to be committed. This node's log is unchanged.
+    #[error("{Contradiction}")]
+    Contradicted,
     #[error(
         "`apply` panicked on the command at index {index}: {message}; restart every node with a \
          fixed `apply`, or with {index} in `skip_commands`"

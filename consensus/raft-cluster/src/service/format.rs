@@ -1,11 +1,14 @@
 //! What a service adds to the commands and snapshots of the user's state machine.
 //!
-//! The version in the identity file covers these formats on disk, and the handshake's version
+//! The version in the identity file covers these formats on disk, and the greeting's version
 //! covers them on the network.
+
+use std::collections::BTreeMap;
 
 use borsh::{BorshDeserialize, BorshSerialize, from_slice, to_vec};
 
 use super::directory::{Directory, Edit};
+use crate::types::{Index, Position, Term};
 
 /// Why deserializing cannot fail.
 const OWN_DATA: &str = "it was written by this module, and is covered by a checksum";
@@ -45,10 +48,33 @@ impl<'a> Command<'a> {
     }
 }
 
-/// Combines the machine's snapshot and the directory into one snapshot. The directory goes at the
-/// end, so that the machine's bytes need not be moved. `None` stands for its initial state.
-pub(super) fn encode_snapshot(directory: &Directory, machine: Option<Vec<u8>>) -> Vec<u8> {
-    let trailer = serialize(&(directory, machine.is_some()));
+/// What a snapshot contains besides the machine's state.
+#[derive(Debug, BorshSerialize, BorshDeserialize)]
+pub(super) struct Trailer {
+    pub(super) directory: Directory,
+    pub(super) history: History,
+}
+
+/// The last applied index of each term. It tells which entries a snapshot was made from.
+#[derive(Debug, Clone, Default, BorshSerialize, BorshDeserialize)]
+pub(super) struct History(BTreeMap<Term, Index>);
+
+impl History {
+    pub(super) fn extend_to(&mut self, last: Position) {
+        self.0.insert(last.term, last.index);
+    }
+
+    /// Returns whether an entry has been applied. A leader appends its entries one after the other,
+    /// so any of them has been applied if a later one of its term has.
+    pub(super) fn contains(&self, entry: Position) -> bool {
+        entry.index <= self.0.get(&entry.term).copied().unwrap_or(0)
+    }
+}
+
+/// Combines the machine's snapshot and the trailer into one snapshot. The trailer goes at the end,
+/// so that the machine's bytes need not be moved. `None` stands for its initial state.
+pub(super) fn encode_snapshot(trailer: &Trailer, machine: Option<Vec<u8>>) -> Vec<u8> {
+    let trailer = serialize(&(trailer, machine.is_some()));
     let mut bytes = machine.unwrap_or_default();
     bytes.reserve_exact(trailer.len() + size_of::<u32>());
     bytes.extend_from_slice(&trailer);
@@ -56,12 +82,12 @@ pub(super) fn encode_snapshot(directory: &Directory, machine: Option<Vec<u8>>) -
     bytes
 }
 
-/// Splits a snapshot into the directory and the machine's bytes, if it has any.
-pub(super) fn decode_snapshot(bytes: &[u8]) -> (Directory, Option<&[u8]>) {
+/// Splits a snapshot into the trailer and the machine's bytes, if it has any.
+pub(super) fn decode_snapshot(bytes: &[u8]) -> (Trailer, Option<&[u8]>) {
     let (rest, length) = bytes.split_last_chunk().expect(OWN_DATA);
     let (machine, trailer) = rest.split_at(rest.len() - u32::from_le_bytes(*length) as usize);
-    let (directory, has_machine): (_, bool) = from_slice(trailer).expect(OWN_DATA);
-    (directory, has_machine.then_some(machine))
+    let (trailer, has_machine): (_, bool) = from_slice(trailer).expect(OWN_DATA);
+    (trailer, has_machine.then_some(machine))
 }
 
 pub(super) fn serialize(value: &impl BorshSerialize) -> Vec<u8> {

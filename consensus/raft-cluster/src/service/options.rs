@@ -15,13 +15,16 @@ use crate::identity::random_id;
 use crate::net::{MAX_PAYLOAD_BYTES, Tls};
 use crate::types::{Index, NodeId};
 
+const MAX_INFO_BYTES: usize = 1024;
+
 /// The settings of one node. Create them with [`Options::new`], then change fields.
 pub struct Options {
     /// The node's data folder, which is created if it does not exist.
     pub folder: PathBuf,
     /// The address on which the node accepts connections from its peers.
     pub listen: SocketAddr,
-    /// The ID and `host:port` of each node that founds the cluster. All founders need the same list.
+    /// The ID and `host:port` of each node that founds the cluster. All founders need the same list,
+    /// and the cluster starts once they have all been running together. Later a majority is enough.
     /// Leave it empty on a node that will be [added](super::Service::add_member) later.
     pub founders: BTreeMap<NodeId, String>,
     /// A [snapshot](crate::Machine::snapshot) to found the cluster with, such as a backup. All
@@ -32,14 +35,11 @@ pub struct Options {
     pub raft: Config,
     /// How long a request may wait in total, including retries. The default is 5 seconds.
     pub request_timeout: Duration,
-    /// This node's certificate. Either all nodes have one, or none has.
+    /// This node's certificate, which needs the crate's `tls` feature. Either all nodes have one, or
+    /// none has. Without it, use a network that only trusted hosts can reach.
     pub tls: Option<Tls>,
     /// Up to 1,024 bytes that peers see as [`Member::info`](super::Member::info), such as a URL.
     pub info: String,
-    /// Whether to repair a damaged or missing log, which is the default. The node renames the log
-    /// to `log.damaged`, has itself removed from the cluster, and joins again with an empty log.
-    /// This needs a majority of the nodes without this one.
-    pub repair: bool,
     /// The indexes of commands that are not passed to `apply`, to get past one that panics. Use the
     /// same set on every node, including nodes that join later, or their states will diverge.
     pub skip_commands: BTreeSet<Index>,
@@ -86,7 +86,6 @@ impl Options {
             request_timeout: Duration::from_secs(5),
             tls: None,
             info: String::new(),
-            repair: true,
             skip_commands: BTreeSet::new(),
             calls: None,
             on_disk_write: None,
@@ -104,6 +103,15 @@ impl Options {
                     MAX_PAYLOAD_BYTES >> 20
                 )));
             }
+        }
+        if self.info.len() > MAX_INFO_BYTES {
+            return Err(StartError::Options("`info` has more than 1,024 bytes; shorten it".into()));
+        }
+        let id = self.raft.id;
+        if self.tls.as_ref().is_some_and(|tls| !tls.is_for(id)) {
+            return Err(StartError::Options(format!(
+                "the certificate is not for this node; use one for the DNS name node-{id}"
+            )));
         }
         for (id, address) in &self.founders {
             if !is_valid_member(*id, address) {

@@ -9,14 +9,17 @@ use tokio::sync::watch;
 
 use super::directory::Directory;
 use super::error::{Error, StopReason};
-use super::format::{Command, decode_snapshot, encode_snapshot};
+use super::format::{Command, History, Trailer, decode_snapshot, encode_snapshot};
 use super::waiters::Waiters;
+use crate::identity::Identity;
 use crate::traits::{Frozen, Machine};
 use crate::types::{Index, Position};
 
 pub(super) struct Replica<M: Machine> {
     pub(super) machine: M,
     pub(super) skip_commands: BTreeSet<Index>,
+    pub(super) history: History,
+    pub(super) identity: Arc<Identity>,
     pub(super) outputs: Arc<Outputs<M::Answer>>,
 }
 
@@ -77,6 +80,9 @@ impl<M: Machine> Machine for Replica<M> {
 
     fn applied_through(&mut self, last: Position) {
         self.machine.applied_through(last);
+        self.history.extend_to(last);
+        // After a restart, the log is applied again from an earlier position.
+        self.identity.with(|record| record.committed = record.committed.max(last));
         self.outputs.waiters.advance_term(last.term);
         self.outputs.applied.send_replace(last);
     }
@@ -87,16 +93,18 @@ impl<M: Machine> Machine for Replica<M> {
 
     fn freeze(&self) -> Frozen {
         let directory = self.outputs.directory.borrow().clone();
+        let trailer = Trailer { directory, history: self.history.clone() };
         let machine = self.machine.freeze();
-        Box::new(move || encode_snapshot(&directory, Some(machine())))
+        Box::new(move || encode_snapshot(&trailer, Some(machine())))
     }
 
     fn restore(&mut self, snapshot: &[u8]) {
         self.outputs.waiters.skip_entries();
-        let (directory, machine) = decode_snapshot(snapshot);
+        let (Trailer { directory, history }, machine) = decode_snapshot(snapshot);
         if let Some(machine) = machine {
             self.machine.restore(machine);
         }
+        self.history = history;
         self.outputs.directory.send_replace(directory);
     }
 }

@@ -7,21 +7,21 @@ use std::time::Duration;
 use borsh::{BorshDeserialize, BorshSerialize, from_slice};
 use tokio::select;
 use tokio::sync::{mpsc, oneshot, watch};
-use tokio::time::{interval, timeout};
+use tokio::time::{Instant, interval, timeout};
 
-use super::directory::{Edit, is_valid_member};
+use super::directory::{Edit, RollCall, is_valid_member};
 use super::error::{Error, StopReason};
-use super::format::{Command, serialize};
+use super::format::{Command, RequestId, serialize};
 use super::options::Call;
 use super::replica::{Outputs, Replica};
 use super::waiters::Outcome;
-use crate::identity::{Identity, Repair};
+use crate::identity::Identity;
 use crate::message::Request;
-use crate::net::{CallError, Local, Wire};
+use crate::net::{CallError, IncomingCall, Local, Wire};
 use crate::node::Node;
 use crate::rules::RoleName;
 use crate::traits::{Answerer, Machine};
-use crate::types::{Index, NodeId, Term};
+use crate::types::{NodeId, Position, Term};
 
 /// The pause before a request is sent to the same leader again.
 const RETRY: Duration = Duration::from_millis(20);
@@ -44,17 +44,17 @@ pub(super) enum PeerRequest {
     ReadIndex,
     /// Pass this to `Options::calls`.
     Call(Vec<u8>),
-    /// Remove the sender from the cluster. This is the first step of a repair.
-    Leave,
-    /// Add the sender to the cluster again.
-    Join { address: String },
+    /// Find out which voters are working, because this member is about to be removed.
+    RollCall { leaving: NodeId },
 }
 
 #[derive(Debug, BorshSerialize, BorshDeserialize)]
 pub(super) enum PeerResponse {
     Done,
-    ReadIndex { term: Term, index: Index },
+    /// The commit index, and the leader's term, which is also the term of that entry.
+    ReadIndex(Position),
     Call(Vec<u8>),
+    RollCall(RollCall),
 }
 
 /// The state that a service's requests and background tasks share.
@@ -74,13 +74,21 @@ pub(super) struct Router<M: Machine> {
 
 impl<M: Machine> Local for Router<M> {
     fn serve(&self, from: NodeId, request: Request, answer: Answerer) {
-        // A node that has lost its log must not vote or acknowledge entries until it has left.
-        let is_silent = self
-            .identity
-            .with(|record| record.repair == Some(Repair::Leave) || record.refusal.is_some());
-        if !is_silent {
-            self.node.serve(from, request, answer);
-        }
+        self.node.serve(from, request, answer);
+    }
+
+    fn call(self: Arc<Self>, call: IncomingCall) {
+        let Ok(request) = from_slice(&call.request) else { return };
+        tokio::spawn(async move {
+            let response = timeout(self.request_timeout, self.handle_as_leader(request)).await;
+            if let Ok(response) = response {
+                call.respond(serialize(&response));
+            }
+        });
+    }
+
+    fn refused(&self, reason: String) {
+        self.stop(&StopReason::Refused(reason));
     }
 }
 
@@ -139,11 +147,12 @@ impl<M: Machine> Router<M> {
 
     /// Gets the leader's commit index, and waits until this node has applied that much of the log.
     pub(super) async fn read_barrier(&self) -> Result<(), Error> {
-        let PeerResponse::ReadIndex { index, .. } = self.ask_leader(PeerRequest::ReadIndex).await?
-        else {
+        let PeerResponse::ReadIndex(needed) = self.ask_leader(PeerRequest::ReadIndex).await? else {
             return Err(Error::NoLeader);
         };
-        let _ = self.outputs.applied.subscribe().wait_for(|last| last.index >= index).await;
+        // The terms are compared too. A node whose log contradicts the leader's may have applied
+        // enough entries, but never one of the leader's term.
+        let _ = self.outputs.applied.subscribe().wait_for(|last| *last >= needed).await;
         if !*self.has_caught_up.borrow() {
             self.has_caught_up.send_replace(true);
         }
@@ -177,30 +186,12 @@ impl<M: Machine> Router<M> {
     }
 
     /// Returns `NotLeader` if the request was not sent, and `Unknown` if it may have arrived.
-    pub(super) async fn call_peer(
-        &self,
-        peer: NodeId,
-        request: &PeerRequest,
-    ) -> Result<PeerResponse, Error> {
+    async fn call_peer(&self, peer: NodeId, request: &PeerRequest) -> Result<PeerResponse, Error> {
         match self.wire.call(peer, serialize(request)).await {
             Ok(response) => from_slice(&response).unwrap_or(Err(Error::Unknown)),
             Err(CallError::NotSent) => Err(Error::NotLeader),
             Err(CallError::Lost) => Err(Error::Unknown),
         }
-    }
-
-    /// Answers a request from another node.
-    pub(super) async fn handle(
-        &self,
-        from: NodeId,
-        request: PeerRequest,
-    ) -> Result<PeerResponse, Error> {
-        match request {
-            PeerRequest::Leave => self.remove_member(from).await?,
-            PeerRequest::Join { address } => self.add_member(from, address).await?,
-            request => return self.handle_as_leader(request).await,
-        }
-        Ok(PeerResponse::Done)
     }
 
     /// Answers a request that only a leader can answer, whether it comes from this node or a peer.
@@ -218,7 +209,7 @@ impl<M: Machine> Router<M> {
             PeerRequest::ReadIndex => {
                 let (sender, confirmed) = oneshot::channel();
                 self.node.confirm_leadership(move |term, index| {
-                    let _ = sender.send(PeerResponse::ReadIndex { term, index });
+                    let _ = sender.send(PeerResponse::ReadIndex(Position { term, index }));
                 });
                 confirmed.await.map_err(|_| Error::NotLeader)
             }
@@ -228,7 +219,38 @@ impl<M: Machine> Router<M> {
                 calls.send(Call { request, response }).await.map_err(|_| Error::NotLeader)?;
                 receiver.await.map(PeerResponse::Call).map_err(|_| Error::NotLeader)
             }
-            _ => Err(Error::NotLeader),
+            PeerRequest::Call(_) => Err(Error::NotLeader),
+            PeerRequest::RollCall { leaving } => {
+                self.call_the_roll(leaving).await.map(PeerResponse::RollCall)
+            }
+        }
+    }
+
+    /// Appends an entry and waits until enough voters have stored it to do without `leaving`, but
+    /// for at most half of the request timeout. An open connection would prove less, because the
+    /// node behind it may hang.
+    async fn call_the_roll(&self, leaving: NodeId) -> Result<RollCall, Error> {
+        let before = self.node.status().ok_or(Error::NotLeader)?;
+        let probe = Command::Directory(Edit::Probe).encode(RequestId::default());
+        self.node.append(before.term, probe.into()).map_err(|_| Error::NotLeader)?;
+        let deadline = Instant::now() + self.request_timeout / 2;
+        let mut ticks = interval(RETRY);
+        loop {
+            ticks.tick().await;
+            let status = self.node.status().ok_or(Error::NotLeader)?;
+            if status.role != RoleName::Leader || status.term != before.term {
+                return Err(Error::NotLeader);
+            }
+            // `matched` has all voters but the leader.
+            let is_present =
+                |id: &NodeId| status.matched.get(id).is_none_or(|last| *last > before.last.index);
+            let (present, absent) = status.members.voters.iter().copied().partition(is_present);
+            let roll_call = RollCall { present, absent };
+            let is_enough = roll_call.absent.is_empty()
+                || self.outputs.directory.borrow().keeps_majority_without(leaving, &roll_call);
+            if is_enough || Instant::now() >= deadline {
+                return Ok(roll_call);
+            }
         }
     }
 
@@ -242,7 +264,11 @@ impl<M: Machine> Router<M> {
 
     /// Marks a member as leaving, and waits until the leader has removed it from Raft's membership.
     pub(super) async fn remove_member(&self, id: NodeId) -> Result<(), Error> {
-        self.propose(Command::Directory(Edit::Remove(id)), None).await?;
+        let request = self.ask_leader(PeerRequest::RollCall { leaving: id });
+        let PeerResponse::RollCall(roll_call) = self.with_timeout(request).await? else {
+            return Err(Error::NoLeader);
+        };
+        self.propose(Command::Directory(Edit::Remove { id, roll_call }), None).await?;
         let removed = async {
             let mut ticks = interval(RETRY);
             while !self.is_removed(id) {

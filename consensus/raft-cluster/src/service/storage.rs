@@ -9,28 +9,41 @@ use std::time::{Duration, Instant};
 
 use super::directory::{Directory, Edit};
 use super::error::StartError;
-use super::format::{Command, encode_snapshot, serialize};
+use super::format::{Command, History, Trailer, decode_snapshot, encode_snapshot, serialize};
 use super::options::Options;
 use crate::disk::{Folder, OpenError};
-use crate::identity::{Identity, Record, Repair};
+use crate::error::Contradiction;
+use crate::identity::{Identity, Record, how_to_replace};
 use crate::log::Payload;
 use crate::membership::Membership;
 use crate::snapshot::Snapshot;
 use crate::stored::{Save, Stored};
 use crate::traits::Disk;
-use crate::types::{HardState, NodeId, Position};
+use crate::types::{HardState, Index, NodeId, Position};
 
 const LOG: &str = "log";
 
 pub(super) struct Storage {
-    /// Keeps other processes out of the folder until it is dropped.
-    pub(super) lock: File,
+    pub(super) guard: FolderGuard,
     pub(super) identity: Arc<Identity>,
     pub(super) disk: TrackedDisk,
     pub(super) stored: Stored,
 }
 
-/// The log, which reports its progress to the identity.
+/// Keeps other processes out of the folder. Dropping it saves the identity for the last time.
+pub(super) struct FolderGuard {
+    identity: Arc<Identity>,
+    _lock: File,
+}
+
+impl Drop for FolderGuard {
+    fn drop(&mut self) {
+        // If this fails, the node forgets its last second of progress, as it would in a crash.
+        let _ = self.identity.save();
+    }
+}
+
+/// The log, which reports its progress to the identity, and keeps its committed entries.
 pub(super) struct TrackedDisk {
     log: Folder,
     identity: Arc<Identity>,
@@ -39,6 +52,9 @@ pub(super) struct TrackedDisk {
 
 impl Disk for TrackedDisk {
     fn write(&mut self, save: &Save) -> io::Result<()> {
+        if let Some(snapshot) = &save.snapshot {
+            self.check_history(snapshot)?;
+        }
         let start = Instant::now();
         self.log.write(save)?;
         self.identity.set_progress(self.log.records_written());
@@ -53,22 +69,35 @@ impl Disk for TrackedDisk {
     }
 }
 
+impl TrackedDisk {
+    /// Fails if a snapshot would replace a committed entry that it was not made from. The rules
+    /// cannot see that, because they know only the snapshot's last entry.
+    fn check_history(&self, snapshot: &Snapshot) -> io::Result<()> {
+        let committed = self.identity.with(|record| record.committed);
+        let (trailer, _) = decode_snapshot(&snapshot.bytes);
+        if committed.index <= snapshot.last.index && !trailer.history.contains(committed) {
+            return Err(io::Error::other(Contradiction));
+        }
+        Ok(())
+    }
+}
+
 impl Storage {
     pub(super) fn open(options: &mut Options) -> Result<Self, StartError> {
         let folder = &options.folder.clone();
         let lock = create_and_lock(folder).map_err(io_error(folder))?;
         let mut record = read_record(options)?;
         let (log, stored) = if record.has_log {
-            reopen_log(options, &mut record)?
+            reopen_log(folder, &record)?
         } else {
             create_log(options, &mut record)?
         };
-        record.addresses.extend(addresses_in_log(&stored));
         let identity = Identity::begin_run(folder, record, log.records_written());
         let identity = Arc::new(identity.map_err(io_error(folder))?);
         let on_write = options.on_disk_write.take();
         let disk = TrackedDisk { log, identity: Arc::clone(&identity), on_write };
-        Ok(Self { lock, identity, disk, stored })
+        let guard = FolderGuard { identity: Arc::clone(&identity), _lock: lock };
+        Ok(Self { guard, identity, disk, stored })
     }
 }
 
@@ -97,9 +126,6 @@ fn read_record(options: &Options) -> Result<Record, StartError> {
         }
         return Ok(Record::new(id));
     };
-    if let Some(refusal) = record.refusal {
-        return Err(StartError::DataLost(refusal));
-    }
     let mismatch = if record.node != id {
         format!("belongs to node {}, not to node {id}", record.node)
     } else if record.has_log && options.initial_snapshot.is_some() {
@@ -121,13 +147,13 @@ fn create_log(options: &mut Options, record: &mut Record) -> Result<(Folder, Sto
         Folder::open(folder.join(LOG), record.disk).map_err(log_error(folder))?;
     if !options.founders.is_empty() {
         let machine = options.initial_snapshot.take();
-        record.cluster = cluster_id(&options.founders, machine.as_deref());
+        record.founding_checksum = founding_checksum(&options.founders, machine.as_deref());
         let save = founding_save(&options.founders, machine);
         log.write(&save).map_err(io_error(folder))?;
         stored.apply(save);
     }
     record.founders.clone_from(&options.founders);
-    record.addresses.clone_from(&options.founders);
+    record.meet_founder(record.node, record.disk);
     record.has_log = true;
     Ok((log, stored))
 }
@@ -136,51 +162,41 @@ fn create_log(options: &mut Options, record: &mut Record) -> Result<(Folder, Sto
 /// join later learn their addresses.
 fn founding_save(founders: &BTreeMap<NodeId, String>, machine: Option<Vec<u8>>) -> Save {
     let last = Position { term: 1, index: 1 };
+    let mut trailer = Trailer { directory: Directory::new(founders), history: History::default() };
+    trailer.history.extend_to(last);
     let snapshot = Snapshot {
         last,
         members: Arc::new(Membership::new(founders.keys().copied())),
-        bytes: encode_snapshot(&Directory::new(founders), machine).into(),
+        bytes: encode_snapshot(&trailer, machine).into(),
     };
     let hard_state = Some(HardState { term: last.term, vote: None });
     Save { hard_state, snapshot: Some(snapshot), ..Save::default() }
 }
 
-/// Opens the existing log, or begins a repair if it is damaged.
-fn reopen_log(options: &Options, record: &mut Record) -> Result<(Folder, Stored), StartError> {
-    let folder = &options.folder;
-    let can_repair = options.repair && record.addresses.len() > 1;
-    match Folder::reopen(folder.join(LOG), record.disk) {
-        Ok(opened) => Ok(opened),
-        Err(error) if error.is_damage() && can_repair => {
-            tracing::warn!(node = record.node, %error, "the log is damaged; leaving and rejoining");
-            begin_repair(folder, record)
+/// Opens the existing log. A node that has lost any of it must not start.
+fn reopen_log(folder: &Path, record: &Record) -> Result<(Folder, Stored), StartError> {
+    let (log, mut stored) = match Folder::reopen(folder.join(LOG), record.disk) {
+        Ok(opened) => opened,
+        Err(error) if error.is_loss() => {
+            return Err(data_lost(record.node, folder, &error.to_string()));
         }
-        Err(error) if error.is_loss() => Err(data_lost(record.node, folder, &error.to_string())),
-        Err(error) => Err(log_error(folder)(error)),
+        Err(error) => return Err(log_error(folder)(error)),
+    };
+    if stored.base() + (stored.entries.len() as Index) < record.committed.index {
+        return Err(data_lost(record.node, folder, "its log lacks entries that it has applied"));
     }
+    stored.commit = record.committed.index;
+    Ok((log, stored))
 }
 
-/// Replaces a damaged log with an empty one. The repair is recorded first, so that a crash cannot
-/// leave an empty log that counts as intact.
-fn begin_repair(folder: &Path, record: &mut Record) -> Result<(Folder, Stored), StartError> {
-    record.repair = Some(Repair::Leave);
-    record.forget_runs();
-    record.write(folder).map_err(io_error(folder))?;
-
-    let path = folder.join(LOG);
-    if path.exists() {
-        let damaged = folder.join("log.damaged");
-        // There may be one from an earlier repair.
-        let _ = fs::remove_dir_all(&damaged);
-        fs::rename(&path, damaged).map_err(io_error(folder))?;
-    }
-    Folder::open(&path, record.disk).map_err(log_error(folder))
-}
-
-/// Returns the addresses that the log adds, whether they are committed or not. After a restart of
-/// all nodes, a new member's vote may be needed before anything can be applied.
-fn addresses_in_log(stored: &Stored) -> BTreeMap<NodeId, String> {
+/// Returns all addresses in the snapshot and the log, whether they are committed or not. After a
+/// restart of all nodes, a new member's vote may be needed before its entry can be applied.
+pub(super) fn addresses_in(stored: &Stored) -> BTreeMap<NodeId, String> {
     let mut addresses = BTreeMap::new();
+    if let Some(snapshot) = &stored.snapshot {
+        let (trailer, _) = decode_snapshot(&snapshot.bytes);
+        addresses.extend(trailer.directory.addresses());
+    }
     for entry in &stored.entries {
         if let Payload::Command(bytes) = &entry.payload
             && let (_, Command::Directory(Edit::Add { id, address })) = Command::decode(bytes)
@@ -191,19 +207,13 @@ fn addresses_in_log(stored: &Stored) -> BTreeMap<NodeId, String> {
     addresses
 }
 
-/// All founders compute the same ID, unless their lists or snapshots differ.
-fn cluster_id(founders: &BTreeMap<NodeId, String>, snapshot: Option<&[u8]>) -> u64 {
-    let high = u64::from(crc32fast::hash(&serialize(founders)));
-    let low = u64::from(snapshot.map_or(0, crc32fast::hash));
-    (high << 32 | low).max(1)
+fn founding_checksum(founders: &BTreeMap<NodeId, String>, snapshot: Option<&[u8]>) -> u32 {
+    crc32fast::hash(&serialize(&(founders, snapshot.map(crc32fast::hash))))
 }
 
 fn data_lost(node: NodeId, folder: &Path, problem: &str) -> StartError {
-    StartError::DataLost(format!(
-        "cannot use {}: {problem}; remove node {node} from the cluster, and add a node with a new \
-         ID and an empty folder",
-        folder.display()
-    ))
+    let advice = how_to_replace(node);
+    StartError::DataLost(format!("cannot use {}: {problem}; {advice}", folder.display()))
 }
 
 fn io_error(folder: &Path) -> impl Fn(io::Error) -> StartError {

@@ -1,55 +1,64 @@
 //! The background tasks of a service. They run on the network thread, and end with it.
 
+use std::collections::BTreeMap;
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use borsh::from_slice;
 use tokio::select;
-use tokio::sync::{Notify, mpsc};
+use tokio::sync::Notify;
 use tokio::task::spawn_blocking;
-use tokio::time::{Interval, MissedTickBehavior, interval, timeout};
+use tokio::time::{Interval, MissedTickBehavior, interval};
 
 use super::directory::{Directory, Edit, Listing};
 use super::error::StopReason;
-use super::format::{Command, RequestId, serialize};
-use super::router::{Leadership, PeerRequest, Router};
-use crate::identity::Repair;
+use super::format::{Command, RequestId};
+use super::router::{Leadership, Router};
+use crate::error::Contradiction;
 use crate::membership::Change;
-use crate::net::IncomingCall;
 use crate::node::Status;
 use crate::rules::RoleName;
 use crate::traits::Machine;
 use crate::types::NodeId;
 
-/// How often the peers' progress is written to the identity file.
+/// How often the progress of this node and its peers is written to the identity file.
 const SAVE_INTERVAL: Duration = Duration::from_secs(1);
 /// How often the leader compares Raft's membership with the directory.
 const MEMBERSHIP_INTERVAL: Duration = Duration::from_millis(50);
-const REPAIR_INTERVAL: Duration = Duration::from_millis(200);
 /// A learner becomes a voter when it lacks fewer entries than this.
 const PROMOTION_LAG: u64 = 1000;
 
 /// Runs all background tasks until the node stops, and then publishes why it has stopped.
-pub(super) async fn run<M: Machine>(router: Arc<Router<M>>, calls: mpsc::Receiver<IncomingCall>) {
+/// `stored_addresses` are those in the log at the start.
+pub(super) async fn run<M: Machine>(
+    router: Arc<Router<M>>,
+    stored_addresses: BTreeMap<NodeId, String>,
+) {
     let housekeeping = async {
         tokio::join!(
-            answer_calls(&router, calls),
             catch_up(&router),
-            connect_to_members(&router),
+            connect_to_members(&router, stored_addresses),
             change_membership(&router),
-            repair(&router),
             save_regularly(&router),
-            stop_if_refused(&router),
         )
     };
     select! {
         () = publish_leadership(&router) => {}
         _ = housekeeping => {}
     }
-    let disk_error = router.node.failure().map(|error| format!("the disk failed: {error}"));
-    let other = StopReason::Failed(disk_error.unwrap_or_else(|| "a thread panicked".to_owned()));
-    router.stop(router.outputs.panic.get().unwrap_or(&other));
+    // The process may exit as soon as it sees the reason.
+    save_identity(&router).await;
+    let reason = router.outputs.panic.get().cloned();
+    router.stop(&reason.unwrap_or_else(|| describe_failure(router.node.failure())));
     router.leadership.send_modify(|leadership| leadership.leader = None);
+}
+
+fn describe_failure(failure: Option<&io::Error>) -> StopReason {
+    let Some(error) = failure else { return StopReason::Failed("a thread panicked".into()) };
+    match error.get_ref() {
+        Some(cause) if cause.is::<Contradiction>() => StopReason::Contradicted,
+        _ => StopReason::Failed(format!("the disk failed: {error}")),
+    }
 }
 
 /// Publishes each change of the leader or the term. Returns when the node has stopped.
@@ -68,23 +77,6 @@ async fn publish_leadership<M: Machine>(router: &Router<M>) {
     }
 }
 
-/// Answers the requests of other nodes, each in a task of its own.
-async fn answer_calls<M: Machine>(
-    router: &Arc<Router<M>>,
-    mut calls: mpsc::Receiver<IncomingCall>,
-) {
-    while let Some(call) = calls.recv().await {
-        let Ok(request) = from_slice(&call.request) else { continue };
-        let router = Arc::clone(router);
-        tokio::spawn(async move {
-            let response = timeout(router.request_timeout, router.handle(call.from, request)).await;
-            if let Ok(response) = response {
-                call.respond(serialize(&response));
-            }
-        });
-    }
-}
-
 /// Repeats a read barrier until one succeeds, which marks the node as caught up. A restarted node
 /// has its log, but must learn from the leader how much of it is committed.
 async fn catch_up<M: Machine>(router: &Router<M>) {
@@ -92,29 +84,24 @@ async fn catch_up<M: Machine>(router: &Router<M>) {
     tracing::info!(node = router.id, "caught up with the leader");
 }
 
-/// Keeps the wire's peers, and the addresses in the identity file, equal to the directory.
-async fn connect_to_members<M: Machine>(router: &Router<M>) {
+/// Keeps the wire connected to the members in the directory, and away from the removed nodes.
+async fn connect_to_members<M: Machine>(
+    router: &Router<M>,
+    mut stored_addresses: BTreeMap<NodeId, String>,
+) {
     let mut directories = router.outputs.directory.subscribe();
     let mut has_caught_up = router.has_caught_up.subscribe();
     loop {
-        // Until the node has caught up, the directory may be older than the addresses it knows.
-        let is_current = *has_caught_up.borrow_and_update();
+        // Until the node has caught up, its log may have addresses that the directory lacks.
+        if *has_caught_up.borrow_and_update() {
+            stored_addresses.clear();
+        }
         let directory = directories.borrow_and_update().clone();
-        let addresses = router.identity.with(|record| {
-            if is_current {
-                record.addresses.clear();
-            }
-            for (id, listing) in directory.members {
-                record.addresses.entry(id).or_insert(listing.address);
-            }
-            record.addresses.clone()
-        });
-        for id in router.wire.peers().into_keys().filter(|id| !addresses.contains_key(id)) {
-            router.wire.disconnect(id);
-        }
-        for (id, address) in addresses {
-            router.wire.connect(id, address);
-        }
+        router.identity.with(|record| record.removed.extend(&directory.removed));
+        let mut addresses = stored_addresses.clone();
+        addresses.extend(directory.addresses());
+        addresses.retain(|id, _| !directory.removed.contains(id));
+        router.wire.set_peers(&addresses);
         select! {
             _ = directories.changed() => {}
             _ = has_caught_up.changed() => {}
@@ -177,41 +164,12 @@ fn is_ready_to_vote(status: &Status, id: NodeId) -> bool {
     is_close && !status.members.is_voter(id)
 }
 
-/// After its log was replaced, the node asks a peer to remove it, and then to add it again.
-async fn repair<M: Machine>(router: &Router<M>) {
-    let mut ticks = every(REPAIR_INTERVAL);
-    while let Some(step) = router.identity.with(|record| record.repair) {
-        ticks.tick().await;
-        let address = router.identity.with(|record| record.addresses.get(&router.id).cloned());
-        let Some(address) = address else { return };
-        let (request, next_step) = match step {
-            Repair::Leave => (PeerRequest::Leave, Some(Repair::Join)),
-            Repair::Join => (PeerRequest::Join { address }, None),
-        };
-        for peer in router.wire.peers().into_keys() {
-            let response = timeout(router.request_timeout, router.call_peer(peer, &request)).await;
-            if let Ok(Ok(_)) = response {
-                tracing::info!(node = router.id, ?step, "finished a step of the repair");
-                router.identity.with(|record| record.repair = next_step);
-                save_identity(router).await;
-                break;
-            }
-        }
-    }
-}
-
 async fn save_regularly<M: Machine>(router: &Router<M>) {
     let mut ticks = every(SAVE_INTERVAL);
     loop {
         ticks.tick().await;
         save_identity(router).await;
     }
-}
-
-async fn stop_if_refused<M: Machine>(router: &Router<M>) {
-    let refusal = router.identity.refusal().await;
-    save_identity(router).await;
-    router.stop(&StopReason::Refused(refusal));
 }
 
 pub(super) async fn save_identity<M: Machine>(router: &Router<M>) {

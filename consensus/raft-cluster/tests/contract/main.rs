@@ -1,6 +1,5 @@
 //! The fast tests: the rules of Raft, driven step by step, and the storage on real files.
 
-mod cancellation;
 mod cluster;
 mod config;
 mod log;

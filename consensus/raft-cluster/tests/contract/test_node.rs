@@ -63,7 +63,7 @@ fn entries(terms: &[Term]) -> Vec<Entry> {
 /// Returns the disk of a node that is in `term`, and has one entry for each of `log_terms`.
 pub(crate) fn disk(term: Term, log_terms: &[Term]) -> Stored {
     let hard_state = HardState { term, vote: None };
-    Stored { hard_state, snapshot: None, entries: entries(log_terms) }
+    Stored { hard_state, snapshot: None, entries: entries(log_terms), commit: 0 }
 }
 
 /// Returns a request that appends one entry for each of `terms` after `previous`.

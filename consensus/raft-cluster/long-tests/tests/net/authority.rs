@@ -1,7 +1,7 @@
 //! A certificate authority for one test.
 
 use raft_cluster::NodeId;
-use raft_cluster::net::Tls;
+use raft_cluster::service::Tls;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 
 pub(crate) struct Authority(CertifiedIssuer<'static, KeyPair>);

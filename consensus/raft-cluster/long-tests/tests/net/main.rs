@@ -1,11 +1,9 @@
-//! The TCP network: between nodes, against untrusted clients, and with TLS.
+//! The TCP network of a service: against untrusted clients, and with TLS.
 
 mod authority;
-mod cluster;
 mod messages;
 mod peer;
 mod raw;
-mod requests;
 mod tls;
 mod untrusted;
 

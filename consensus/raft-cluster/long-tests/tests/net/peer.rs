@@ -1,138 +1,98 @@
-//! One end of the network, with a stand-in for the Raft node that records all requests.
+//! A real service on a free port, with blocking methods for the tests.
 
-use std::sync::Arc;
-use std::sync::mpsc::{Receiver, sync_channel};
 use std::time::Duration;
 
-use parking_lot::Mutex;
-use raft_cluster::message::{Answer, AppendRequest, Ballot, VoteRequest};
-use raft_cluster::net::{Bound, Local, Options, Tcp, Wire};
-use raft_cluster::{Answerer, Entry, Network as _, NodeId, Payload, Position, Reply, Request};
+use raft_cluster::service::{Options, Service, StartError, Tls};
+use raft_cluster::{Index, Machine, NodeId};
+use tempfile::TempDir;
+use tokio::runtime::Builder;
 
-use crate::{TIMEOUT, wait_for, wait_until};
+use crate::{TIMEOUT, wait_until};
 
-pub(crate) const CLUSTER: u64 = 7;
+/// Answers each command with its length.
+pub(crate) struct Lengths;
 
-/// Accepts every request, in the sender's term.
-#[derive(Default)]
-pub(crate) struct FakeNode {
-    pub(crate) requests: Mutex<Vec<(NodeId, Request)>>,
-    /// While this is `Some`, requests are left unanswered and their callbacks are kept here.
-    pub(crate) unanswered: Mutex<Option<Vec<Answerer>>>,
-}
+impl Machine for Lengths {
+    type Answer = usize;
 
-impl Local for FakeNode {
-    fn serve(&self, from: NodeId, request: Request, answer: Answerer) {
-        let reply = Reply { term: request.term(), answer: Answer::Yes };
-        self.requests.lock().push((from, request));
-        match &mut *self.unanswered.lock() {
-            Some(unanswered) => unanswered.push(answer),
-            None => answer.answer(reply),
-        }
+    fn apply(&mut self, _: Index, command: &[u8]) -> usize {
+        command.len()
     }
+
+    fn snapshot(&self) -> Vec<u8> {
+        Vec::new()
+    }
+
+    fn restore(&mut self, _: &[u8]) {}
 }
 
+#[derive(Debug)]
 pub(crate) struct Peer {
-    pub(crate) node: Arc<FakeNode>,
-    pub(crate) wire: Arc<Wire>,
+    pub(crate) service: Service<Lengths>,
     pub(crate) address: String,
-    pub(crate) tcp: Tcp,
-}
-
-/// Returns the options of a node. The ID of its disk is ten times its own.
-pub(crate) fn options(node: NodeId) -> Options {
-    let info = format!("this is node {node}");
-    Options { info, retry: Duration::from_millis(20), ..Options::new(CLUSTER, node, node * 10) }
-}
-
-/// Returns nodes 1 and 2. Node 1 has connected to node 2, and can send it requests.
-pub(crate) fn connected_pair() -> [Peer; 2] {
-    let [one, two] = [options(1), options(2)].map(Peer::new);
-    one.connect(2, &two);
-    [one, two]
+    _folder: TempDir,
 }
 
 impl Peer {
-    pub(crate) fn new(options: Options) -> Self {
-        Self::bind(options, "127.0.0.1:0")
+    /// Starts the only founder of a cluster, and waits until it leads.
+    pub(crate) fn founder(id: NodeId, tls: Option<Tls>) -> Self {
+        let peer = Self::start(id, tls, &[id]).unwrap();
+        block_on(peer.service.caught_up()).unwrap();
+        peer
     }
 
-    pub(crate) fn bind(options: Options, address: &str) -> Self {
-        let node = Arc::new(FakeNode::default());
-        let bound = Bound::new(options, address).unwrap();
-        let wire = bound.wire();
-        let address = bound.local_addr().to_string();
-        Self { tcp: bound.serve(&node), node, wire, address }
+    /// Starts a node that waits to be added to a cluster.
+    pub(crate) fn joining(id: NodeId, tls: Option<Tls>) -> Self {
+        Self::start(id, tls, &[]).unwrap()
     }
 
-    /// Dials another peer, and waits until the connection is established.
-    pub(crate) fn connect(&self, id: NodeId, other: &Self) {
-        self.wire.connect(id, &other.address);
-        self.wait_until_connected(id);
+    pub(crate) fn start(
+        id: NodeId,
+        tls: Option<Tls>,
+        founders: &[NodeId],
+    ) -> Result<Self, StartError> {
+        let folder = TempDir::new().unwrap();
+        let mut options = Options::new(id, folder.path(), ([127, 0, 0, 1], 0).into());
+        // Founders cannot be dialed, because their ports are not known yet. They still reach the
+        // members that they add, and get the replies.
+        options.founders = founders.iter().map(|id| (*id, "127.0.0.1:1".into())).collect();
+        // A long timeout keeps a founder in office while it sends a large command.
+        options.raft.election = Duration::from_secs(2);
+        options.request_timeout = TIMEOUT;
+        options.info = format!("this is node {id}");
+        options.tls = tls;
+        let service = Service::start(options, Lengths)?;
+        Ok(Self { address: service.local_addr().to_string(), service, _folder: folder })
     }
 
-    pub(crate) fn is_connected(&self, id: NodeId) -> bool {
-        self.wire.peers().get(&id).is_some_and(|(_, error)| error.is_none())
+    /// Adds a member, which makes this node dial it.
+    pub(crate) fn dial(&self, id: NodeId, address: &str) {
+        block_on(self.service.add_member(id, address)).unwrap();
     }
 
-    pub(crate) fn wait_until_connected(&self, id: NodeId) {
-        wait_until("a connection is established", || self.is_connected(id));
+    /// Adds a member, and waits until it votes. From then on every write crosses the network.
+    pub(crate) fn add(&self, id: NodeId, address: &str) {
+        self.dial(id, address);
+        wait_until("the new member votes", || self.service.status().unwrap().members.is_voter(id));
     }
 
-    pub(crate) fn wait_until_disconnected(&self, id: NodeId) {
-        wait_until("a connection is closed", || !self.is_connected(id));
+    pub(crate) fn write(&self, command: &[u8]) {
+        assert_eq!(block_on(self.service.propose(command)), Ok(command.len()));
     }
 
-    /// Waits until connecting to a peer has failed with an error that contains this text.
+    pub(crate) fn connection_error(&self, id: NodeId) -> Option<String> {
+        let member = self.service.members().into_iter().find(|member| member.id == id);
+        member.expect("it is a member").connection_error
+    }
+
+    /// Waits until connecting to a member has failed with an error that contains this text.
     pub(crate) fn wait_for_error(&self, id: NodeId, expected: &str) {
         wait_until(expected, || {
-            let (_, error) = &self.wire.peers()[&id];
-            error.as_ref().is_some_and(|error| error.contains(expected))
+            self.connection_error(id).is_some_and(|error| error.contains(expected))
         });
     }
-
-    /// Returns whether any incoming connection is open, with or without a greeting.
-    pub(crate) fn has_incoming(&self) -> bool {
-        self.wire.incoming_connections() != (0, 0)
-    }
-
-    pub(crate) fn wait_until_no_incoming(&self) {
-        wait_until("all incoming connections are closed", || !self.has_incoming());
-    }
-
-    /// Sends a request. The channel receives the reply, or `None` if there will be none.
-    pub(crate) fn send(&self, to: NodeId, request: Request) -> Receiver<Option<Reply>> {
-        let (sender, receiver) = sync_channel(1);
-        self.wire.ask(to, request, Answerer::new(move |reply| _ = sender.send(reply)));
-        receiver
-    }
-
-    /// Sends a request, and waits for the reply or for its loss.
-    pub(crate) fn call(&self, to: NodeId, request: Request) -> Option<Reply> {
-        self.send(to, request).recv_timeout(TIMEOUT).unwrap()
-    }
-
-    /// Repeats a request until it is answered, because a new connection may be replaced once more.
-    pub(crate) fn assert_can_reach(&self, to: NodeId) {
-        wait_for("a reply", || self.call(to, vote(1)));
-    }
-
-    /// Leaves all further incoming requests unanswered.
-    pub(crate) fn stop_answering(&self) {
-        *self.node.unanswered.lock() = Some(Vec::new());
-    }
-
-    pub(crate) fn requests_received(&self) -> usize {
-        self.node.requests.lock().len()
-    }
 }
 
-pub(crate) fn vote(term: u64) -> Request {
-    Request::Vote(VoteRequest { term, last: Position::default(), ballot: Ballot::Real })
-}
-
-/// Returns a request with one command of this size, in which every byte is 1.
-pub(crate) fn append(bytes: usize) -> Request {
-    let entries = vec![Entry { term: 1, payload: Payload::Command(vec![1; bytes].into()) }];
-    Request::Append(AppendRequest { term: 1, previous: Position::default(), entries, commit: 0 })
+fn block_on<T>(future: impl Future<Output = T>) -> T {
+    Builder::new_current_thread().enable_time().build().unwrap().block_on(future)
 }

@@ -1,27 +1,30 @@
 //! An independent implementation of the wire format, for sending what a real node never would.
 //!
-//! Each side of a connection sends one greeting, and then frames. All numbers are little-endian.
+//! Each side of a connection sends a greeting, an introduction, a verdict, and then frames. All
+//! numbers are little-endian.
 //!
-//! - A greeting is [`MAGIC`], a version, the length of its body, and the body: four IDs and a text.
-//! - A frame is the length of its contents, their checksum, and the contents: a kind, a number and
-//!   a body.
+//! - A greeting is [`MAGIC`], a version, the length of its body, and the body: two IDs and a text.
+//! - Every later message is the length of its contents, their checksum, and the contents.
+//! - The contents of a frame are a kind, a number and a body.
 
 use std::io::{self, Read, Write};
 use std::net::{Shutdown, TcpStream};
 use std::time::Instant;
 
 use borsh::to_vec;
+use raft_cluster::message::{Ballot, VoteRequest};
+use raft_cluster::{NodeId, Position, Request};
 
 use crate::TIMEOUT;
-use crate::peer::{CLUSTER, Peer, vote};
+use crate::peer::Peer;
 
 /// The first bytes of every greeting.
 const MAGIC: &[u8] = b"raftwire";
-const VERSION: u16 = 1;
+pub(crate) const VERSION: u16 = 2;
 /// The size of the magic bytes, the version and the length.
 pub(crate) const GREETING_HEADER_BYTES: usize = MAGIC.len() + 2 * size_of::<u16>();
-/// In the body of a greeting, the text follows four IDs and its own length.
-const GREETING_TEXT_OFFSET: usize = 4 * size_of::<u64>() + size_of::<u32>();
+/// In the body of a greeting, the text follows two IDs and its own length.
+const GREETING_TEXT_OFFSET: usize = 2 * size_of::<u64>() + size_of::<u32>();
 /// The size of the length and the checksum.
 const FRAME_HEADER_BYTES: usize = 2 * size_of::<u32>();
 
@@ -29,6 +32,7 @@ const FRAME_HEADER_BYTES: usize = 2 * size_of::<u32>();
 pub(crate) const KEEPALIVE: u8 = 0;
 pub(crate) const REQUEST: u8 = 1;
 pub(crate) const REPLY: u8 = 2;
+const PROGRESS: u8 = 5;
 
 /// Returns a frame with a correct length and checksum. Its kind and body may be invalid.
 pub(crate) fn frame(kind: u8, number: u64, body: &[u8]) -> Vec<u8> {
@@ -36,23 +40,35 @@ pub(crate) fn frame(kind: u8, number: u64, body: &[u8]) -> Vec<u8> {
         KEEPALIVE => vec![KEEPALIVE],
         kind => [&[kind][..], &number.to_le_bytes(), body].concat(),
     };
+    message(&contents)
+}
+
+fn message(contents: &[u8]) -> Vec<u8> {
     let length = contents.len() as u32;
-    [&length.to_le_bytes()[..], &checksum(&contents).to_le_bytes(), &contents].concat()
+    [&length.to_le_bytes()[..], &checksum(contents).to_le_bytes(), contents].concat()
 }
 
-/// Returns a frame with a valid request.
+/// Returns a frame with a valid request, which changes nothing on the node that receives it.
 pub(crate) fn request(number: u64) -> Vec<u8> {
-    frame(REQUEST, number, &to_vec(&vote(number)).unwrap())
+    let vote = VoteRequest { term: 1, last: Position::default(), ballot: Ballot::PreVote };
+    frame(REQUEST, number, &to_vec(&Request::Vote(vote)).unwrap())
 }
 
-/// Returns a greeting that node 1 accepts. It comes from node 9, whose disk has the ID 90.
-pub(crate) fn valid_greeting() -> Vec<u8> {
-    greeting(CLUSTER, 9, 90, 1)
+/// Returns a greeting with an empty text.
+pub(crate) fn greeting(from: NodeId, to: NodeId) -> Vec<u8> {
+    with_header(VERSION, &to_vec(&([from, to], "")).unwrap())
 }
 
-/// Returns a greeting with these IDs and an empty text.
-pub(crate) fn greeting(cluster: u64, from: u64, disk: u64, to: u64) -> Vec<u8> {
-    with_header(VERSION, &to_vec(&([cluster, from, disk, to], "")).unwrap())
+/// Returns all that node 9 must send to be accepted by node 1. It claims to be a new node that has
+/// just joined the cluster.
+pub(crate) fn handshake() -> Vec<u8> {
+    const DISK: u64 = 90;
+    // No cluster, its disk, a checksum of the founders, and no mark of node 1.
+    let introduction = (None::<u8>, DISK, 0_u32, None::<u8>);
+    // Its own mark: the disk, the run, the run's token, and its progress.
+    let verdict = Ok::<_, String>([DISK, 0, 1, 0]);
+    let messages = [to_vec(&introduction), to_vec(&verdict)].map(|bytes| message(&bytes.unwrap()));
+    [greeting(9, 1), messages.concat()].concat()
 }
 
 /// Prefixes the body of a greeting with its header.
@@ -77,11 +93,10 @@ impl Raw {
         Self(socket)
     }
 
-    /// Connects to node 1 as node 9, and exchanges greetings.
-    pub(crate) fn greeted(peer: &Peer) -> Self {
+    /// Connects to node 1 as node 9, and completes the handshake.
+    pub(crate) fn accepted(peer: &Peer) -> Self {
         let mut raw = Self::connect(peer);
-        raw.send(&valid_greeting());
-        assert_eq!(raw.read_greeting(), "this is node 1");
+        raw.shake_hands();
         raw
     }
 
@@ -97,6 +112,13 @@ impl<S: Read + Write> Raw<S> {
         let _ = self.0.write_all(bytes);
     }
 
+    pub(crate) fn shake_hands(&mut self) {
+        self.send(&handshake());
+        assert_eq!(self.read_greeting(), "this is node 1");
+        let _introduction = self.read_message();
+        let _verdict = self.read_message();
+    }
+
     /// Returns the text in the other side's greeting: its `info`, or why it refuses the connection.
     pub(crate) fn read_greeting(&mut self) -> String {
         let mut header = [0; GREETING_HEADER_BYTES];
@@ -110,24 +132,34 @@ impl<S: Read + Write> Raw<S> {
         String::from_utf8(body.split_off(GREETING_TEXT_OFFSET)).unwrap()
     }
 
-    /// Returns the kind and the number of the next frame that is not a keepalive.
+    fn read_message(&mut self) -> Vec<u8> {
+        let mut header = [0; FRAME_HEADER_BYTES];
+        self.0.read_exact(&mut header).unwrap();
+        let length = u32::from_le_bytes(*header.first_chunk().unwrap());
+        let sent_checksum = u32::from_le_bytes(*header.last_chunk().unwrap());
+
+        let mut contents = vec![0; length as usize];
+        self.0.read_exact(&mut contents).unwrap();
+        assert_eq!(sent_checksum, checksum(&contents));
+        contents
+    }
+
+    /// Returns the kind and the number of the next request or reply.
     pub(crate) fn read_frame(&mut self) -> (u8, u64) {
         loop {
-            let mut header = [0; FRAME_HEADER_BYTES];
-            self.0.read_exact(&mut header).unwrap();
-            let length = u32::from_le_bytes(*header.first_chunk().unwrap());
-            let sent_checksum = u32::from_le_bytes(*header.last_chunk().unwrap());
-
-            let mut contents = vec![0; length as usize];
-            self.0.read_exact(&mut contents).unwrap();
-            assert_eq!(sent_checksum, checksum(&contents));
-
+            let contents = self.read_message();
             let (&kind, rest) = contents.split_first().unwrap();
-            if kind != KEEPALIVE {
+            if ![KEEPALIVE, PROGRESS].contains(&kind) {
                 let number = u64::from_le_bytes(*rest.first_chunk().unwrap());
                 return (kind, number);
             }
         }
+    }
+
+    /// Checks that the other side answers a request.
+    pub(crate) fn assert_answers(&mut self, number: u64) {
+        self.send(&[frame(KEEPALIVE, 0, &[]), request(number)].concat());
+        assert_eq!(self.read_frame(), (REPLY, number));
     }
 
     /// Reads until the other side closes the connection, and panics if it does not.

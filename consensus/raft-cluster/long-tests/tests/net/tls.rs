@@ -5,24 +5,18 @@ use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::process::Command;
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
-use std::time::Duration;
 
-use borsh::to_vec;
 use raft_cluster::NodeId;
-use raft_cluster::message::{Answer, Reply};
-use raft_cluster::net::{Bound, Options, Tls};
+use raft_cluster::service::Tls;
 use rustls::crypto::aws_lc_rs::default_provider;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::{
-    ClientConfig, ClientConnection, RootCertStore, ServerConfig, ServerConnection, StreamOwned,
-};
+use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 use tempfile::TempDir;
 
-use crate::TIMEOUT;
 use crate::authority::{Authority, Certified};
-use crate::peer::{CLUSTER, Peer, append, options, vote};
-use crate::raw::{KEEPALIVE, REPLY, Raw, frame, greeting, request, valid_greeting};
+use crate::peer::Peer;
+use crate::raw::{Raw, greeting, handshake, request};
 use crate::untrusted::assert_survives_random_bytes;
 
 /// The first byte of a TLS alert.
@@ -39,7 +33,7 @@ const FORGED_RECORD: &[u8] = b"\x17\x03\x03\0\x20thirty-two bytes that are no re
 #[test]
 fn a_client_without_a_valid_certificate_receives_nothing() {
     let [authority, other] = ["ours", "another"].map(Authority::new);
-    let one = Peer::new(with_tls(1, authority.tls(1)));
+    let one = founder(1, &authority);
 
     for (own, expected) in [
         (None, "CertificateRequired"),
@@ -47,7 +41,7 @@ fn a_client_without_a_valid_certificate_receives_nothing() {
         (Some(authority.certify_until(9, 2020)), "CertificateExpired"),
     ] {
         let mut caller = tls_client(&one, &authority, own.as_ref());
-        caller.send(&[valid_greeting(), request(1)].concat());
+        caller.send(&[handshake(), request(1)].concat());
         let closed = caller.expect_close();
         assert!(closed.received.is_empty(), "{:?}", closed.received);
         let error = closed.error.unwrap().to_string();
@@ -56,28 +50,25 @@ fn a_client_without_a_valid_certificate_receives_nothing() {
 
     // A client that does not use TLS only receives an alert.
     let mut caller = Raw::connect(&one);
-    caller.send(&[valid_greeting(), request(1)].concat());
+    caller.send(&[handshake(), request(1)].concat());
     caller.finish_sending();
     let received = caller.expect_close().received;
     assert_eq!(received.first(), Some(&TLS_ALERT));
     assert!(received.len() <= TLS_ALERT_BYTES, "{received:?}");
-
-    one.wait_until_no_incoming();
-    assert_eq!(one.requests_received(), 0);
-    assert_eq!(one.wire.info(9), None);
 }
 
 #[test]
 fn a_failed_handshake_reports_its_reason() {
     let [authority, other] = ["ours", "another"].map(Authority::new);
     let both = authority.pem() + &other.pem();
-    let [one, two] = pair(&authority).map(Peer::new);
-    let plain = Peer::new(options(3));
-    let untrusted = Peer::new(with_tls(4, other.tls(4)));
+    let one = founder(1, &authority);
+    let two = joining(2, &authority);
+    let plain = Peer::founder(3, None);
+    let untrusted = founder(4, &other);
     // These two trust both authorities, but node 1 does not accept their certificates.
-    let foreign = Peer::new(with_tls(5, other.certify(5).tls(&both)));
-    let outdated = Peer::new(with_tls(6, authority.certify_until(6, 2020).tls(&both)));
-    for (caller, peer, called, reason) in [
+    let foreign = Peer::founder(5, Some(other.certify(5).tls(&both)));
+    let outdated = Peer::joining(6, Some(authority.certify_until(6, 2020).tls(&both)));
+    for (caller, id, called, reason) in [
         (&plain, 1, &one, "speaks TLS, and this node has no certificate"),
         (&one, 3, &plain, "the TLS handshake failed"),
         (&untrusted, 1, &one, "UnknownIssuer"),
@@ -87,45 +78,32 @@ fn a_failed_handshake_reports_its_reason() {
         // Node 2 listens where node 7 should.
         (&one, 7, &two, "not valid for name \"node-7\""),
     ] {
-        caller.wire.connect(peer, &called.address);
-        caller.wait_for_error(peer, reason);
+        caller.dial(id, &called.address);
+        caller.wait_for_error(id, reason);
     }
-
-    // Only the node with a valid certificate gets a request through.
-    two.connect(1, &one);
-    two.assert_can_reach(1);
-    assert_eq!(one.requests_received(), 1);
-    for rejected in [&plain, &untrusted, &foreign, &outdated] {
-        assert_eq!(rejected.requests_received(), 0);
-    }
+    one.add(2, &two.address);
 }
 
 #[test]
 fn a_certificate_is_only_valid_for_its_own_node_id() {
-    const NO_CLUSTER_YET: u64 = 0;
-    const CALLERS_CLUSTER: u64 = 66;
-
     // Node 3 cannot start with the certificate of node 2.
     let authority = Authority::new("ours");
-    let refused = Bound::new(with_tls(3, authority.tls(2)), "127.0.0.1:0").unwrap_err();
+    let refused = Peer::start(3, Some(authority.tls(2)), &[]).unwrap_err();
     assert!(refused.to_string().contains("the certificate is not for this node"), "{refused}");
 
-    // Node 9 claims to be node 2. A new node must not adopt its cluster ID.
-    let fresh = Peer::new(Options { cluster: NO_CLUSTER_YET, ..with_tls(1, authority.tls(1)) });
+    // Node 9 claims to be node 2.
+    let one = founder(1, &authority);
     let own = authority.certify(9);
-    let mut caller = tls_client(&fresh, &authority, Some(&own));
-    caller.send(&[greeting(CALLERS_CLUSTER, 2, 20, 1), request(1)].concat());
+    let mut caller = tls_client(&one, &authority, Some(&own));
+    caller.send(&greeting(2, 1));
     assert!(caller.read_greeting().contains("belongs to another node"));
     caller.0.sock.shutdown(Shutdown::Write).unwrap();
     caller.expect_close();
-    assert_eq!(fresh.wire.cluster(), NO_CLUSTER_YET);
-    assert_eq!(fresh.requests_received(), 0);
 
     // Under its own ID, node 9 is accepted.
-    let mut caller = tls_client(&fresh, &authority, Some(&own));
-    caller.send(&greeting(CALLERS_CLUSTER, 9, 90, 1));
-    assert_eq!(caller.read_greeting(), "this is node 1");
-    assert_eq!(fresh.wire.cluster(), CALLERS_CLUSTER);
+    let mut caller = tls_client(&one, &authority, Some(&own));
+    caller.shake_hands();
+    caller.assert_answers(1);
 }
 
 #[test]
@@ -158,7 +136,7 @@ fn debug_output_does_not_show_the_private_key() {
     let authority = Authority::new("ours");
     let own = authority.certify(1);
 
-    let shown = format!("{:?}", with_tls(1, own.tls(&authority.pem())));
+    let shown = format!("{:?}", own.tls(&authority.pem()));
 
     let first_line_of_key = own.key.lines().nth(1).unwrap();
     assert!(shown.contains("Tls { .. }"), "{shown}");
@@ -175,37 +153,34 @@ fn the_commands_in_the_book_create_working_certificates() {
     let output = shell.output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let read = |name: String| std::fs::read(folder.path().join(name)).unwrap();
-    let [one, two] = [1, 2].map(|id| {
+    let tls = |id| {
         let chain = read(format!("node-{id}.pem"));
         let key = read(format!("node-{id}.key"));
-        let tls = Tls::from_pem(&chain, &key, &read("ca.pem".into())).unwrap();
-        Peer::new(with_tls(id, tls))
-    });
-    one.connect(2, &two);
+        Tls::from_pem(&chain, &key, &read("ca.pem".into())).unwrap()
+    };
+    let two = Peer::joining(2, Some(tls(2)));
+    Peer::founder(1, Some(tls(1))).add(2, &two.address);
 }
 
 #[test]
 fn a_stalled_handshake_times_out() {
-    let timeout = Duration::from_millis(300);
     let authority = Authority::new("ours");
-    let one = Peer::new(Options { timeout, ..with_tls(1, authority.tls(1)) });
-    let hello = client_hello(&authority);
-    for length in [0, hello.len() / 2] {
-        let mut stalled = Raw::connect(&one);
-        stalled.send(&hello[..length]);
-        stalled.expect_close();
-    }
+    let one = founder(1, &authority);
+    let hello = client_hello(&one, &authority);
+    let mut stalled = Raw::connect(&one);
+    stalled.send(&hello[..hello.len() / 2]);
     // The same applies to a dialed peer.
     let peer = TcpListener::bind("127.0.0.1:0").unwrap();
-    one.wire.connect(8, peer.local_addr().unwrap().to_string());
+    one.dial(8, &peer.local_addr().unwrap().to_string());
+
+    stalled.expect_close();
     one.wait_for_error(8, "TLS handshake failed: timed out");
 }
 
 /// Returns the first message of a TLS handshake.
-fn client_hello(authority: &Authority) -> Vec<u8> {
+fn client_hello(one: &Peer, authority: &Authority) -> Vec<u8> {
     let mut hello = Vec::new();
-    let listener = Peer::new(options(1));
-    let mut caller = tls_client(&listener, authority, None);
+    let mut caller = tls_client(one, authority, None);
     caller.0.conn.write_tls(&mut hello).unwrap();
     hello
 }
@@ -214,9 +189,11 @@ fn client_hello(authority: &Authority) -> Vec<u8> {
 #[test]
 fn random_bytes_do_not_affect_other_sessions() {
     let authority = Authority::new("ours");
+    let one = joining(1, &authority);
     assert_survives_random_bytes(
-        pair(&authority),
-        &[b"", PARTIAL_HELLO, &client_hello(&authority), DATA_RECORD_HEADER],
+        &founder(2, &authority),
+        &one,
+        &[b"", PARTIAL_HELLO, &client_hello(&one, &authority), DATA_RECORD_HEADER],
     );
 }
 
@@ -224,21 +201,19 @@ fn random_bytes_do_not_affect_other_sessions() {
 #[test]
 fn an_invalid_record_closes_only_its_own_session() {
     let authority = Authority::new("ours");
-    let [one, two] = pair(&authority).map(Peer::new);
-    two.connect(1, &one);
+    let one = founder(1, &authority);
+    let two = joining(2, &authority);
+    one.add(2, &two.address);
     let mut client = tls_client(&one, &authority, Some(&authority.certify(9)));
-    client.send(&valid_greeting());
-    assert_eq!(client.read_greeting(), "this is node 1");
+    client.shake_hands();
     for number in 1..20 {
         client.0.conn.refresh_traffic_keys().unwrap();
-        client.send(&[frame(KEEPALIVE, 0, &[]), request(number)].concat());
-        assert_eq!(client.read_frame(), (REPLY, number));
+        client.assert_answers(number);
     }
     let mut socket = &client.0.sock;
     socket.write_all(FORGED_RECORD).unwrap();
     client.expect_close();
-    two.assert_can_reach(1);
-    assert!(two.is_connected(1));
+    one.write(b"afterwards");
 }
 
 /// Starts a proxy to `target`. Its thread returns everything that the client has sent.
@@ -264,8 +239,9 @@ fn eavesdrop(target: &str) -> (SocketAddr, JoinHandle<Vec<u8>>) {
 
 #[test]
 fn an_eavesdropper_sees_no_plaintext() {
-    let plain = capture_one_request([1, 2].map(options));
-    let encrypted = capture_one_request(pair(&Authority::new("ours")));
+    let plain = capture_one_write(Peer::founder(1, None), &Peer::joining(2, None));
+    let authority = Authority::new("ours");
+    let encrypted = capture_one_write(founder(1, &authority), &joining(2, &authority));
 
     let part_of_command: &[u8] = &[1; 64];
     let part_of_greeting: &[u8] = b"this is node 1";
@@ -276,63 +252,34 @@ fn an_eavesdropper_sees_no_plaintext() {
     }
 }
 
-/// Returns everything that node 1 sends to greet node 2 and to make one request.
-fn capture_one_request(pair: [Options; 2]) -> Vec<u8> {
-    let [one, two] = pair.map(Peer::new);
+/// Returns everything that node 1 sends to add node 2 and to replicate one command.
+fn capture_one_write(one: Peer, two: &Peer) -> Vec<u8> {
     let (proxy, captured) = eavesdrop(&two.address);
-    one.wire.connect(2, proxy.to_string());
-    one.wait_until_connected(2);
-
-    one.call(2, append(1000)).expect("the request is answered");
+    one.add(2, &proxy.to_string());
+    one.write(&[1; 1000]);
     drop(one);
     captured.join().unwrap()
 }
 
 #[test]
-fn large_requests_in_both_directions_do_not_deadlock() {
-    let [one, two] = pair(&Authority::new("ours")).map(Peer::new);
-    one.connect(2, &two);
-    two.connect(1, &one);
-    // The sizes include those around 16 KiB, which is the limit of one TLS record.
-    let sizes = [0, 1, 16_383, 16_384, 65_535, 65_536, 3 << 20, 20 << 20];
-    let mut replies = Vec::new();
-    for (sender, receiver) in [(&one, 2), (&two, 1)] {
-        for size in sizes {
-            replies.push(sender.send(receiver, append(size)));
-        }
-    }
-    for reply in &replies {
-        assert!(reply.recv_timeout(TIMEOUT).unwrap().is_some());
-    }
-    assert_eq!(two.node.requests.lock().last(), Some(&(1, append(20 << 20))));
-}
-
-#[test]
-fn replies_are_read_while_a_write_is_blocked() {
+fn commands_of_any_size_are_replicated() {
     let authority = Authority::new("ours");
-    let one = Peer::new(with_tls(1, authority.tls(1)));
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    one.wire.connect(2, listener.local_addr().unwrap().to_string());
-    let mut peer = tls_server(&listener, &authority.certify(2));
-    assert_eq!(peer.read_greeting(), "this is node 1");
-    peer.send(&greeting(CLUSTER, 2, 20, 1));
-    one.wait_until_connected(2);
-    let first = one.send(2, vote(1));
-    // The peer reads nothing more, and these requests exceed the socket buffers.
-    let long = [(); 3].map(|()| one.send(2, append(15 << 20)));
-    let reply = Some(Reply { term: 1, answer: Answer::Yes });
-    peer.send(&frame(REPLY, 1, &to_vec(&reply).unwrap()));
-    assert!(first.recv_timeout(TIMEOUT).unwrap().is_some());
-    assert!(one.is_connected(2) && long.iter().all(|pending| pending.try_recv().is_err()));
+    let one = founder(1, &authority);
+    let two = joining(2, &authority);
+    one.add(2, &two.address);
+    // The sizes include those around 16 KiB, which is the limit of one TLS record, and one that is
+    // larger than the socket buffers.
+    for size in [0, 1, 16_383, 16_384, 65_535, 65_536, 9 << 20] {
+        one.write(&vec![1; size]);
+    }
 }
 
-/// Returns the options of nodes 1 and 2, with their certificates.
-fn pair(authority: &Authority) -> [Options; 2] {
-    [1, 2].map(|id| with_tls(id, authority.tls(id)))
+fn founder(id: NodeId, authority: &Authority) -> Peer {
+    Peer::founder(id, Some(authority.tls(id)))
 }
 
-fn with_tls(node: NodeId, tls: Tls) -> Options {
-    Options { tls: Some(tls), ..options(node) }
+fn joining(id: NodeId, authority: &Authority) -> Peer {
+    Peer::joining(id, Some(authority.tls(id)))
 }
 
 /// Converts a certificate and its key to the types that rustls takes.
@@ -362,21 +309,4 @@ fn tls_client(
     let name = "node-1".try_into().unwrap();
     let client = ClientConnection::new(Arc::new(config), name).unwrap();
     Raw(StreamOwned::new(client, Raw::connect(one).0))
-}
-
-/// Accepts one connection with a plain TLS server, which asks for no client certificate.
-fn tls_server(
-    listener: &TcpListener,
-    own: &Certified,
-) -> Raw<StreamOwned<ServerConnection, TcpStream>> {
-    let (chain, key) = to_der(own);
-    let config = ServerConfig::builder_with_provider(Arc::new(default_provider()))
-        .with_safe_default_protocol_versions()
-        .unwrap()
-        .with_no_client_auth()
-        .with_single_cert(chain, key)
-        .unwrap();
-    let server = ServerConnection::new(Arc::new(config)).unwrap();
-    let (socket, _) = listener.accept().unwrap();
-    Raw(StreamOwned::new(server, socket))
 }

@@ -261,6 +261,6 @@ impl InitialDisk {
         let Self { term, vote, log } = self;
         let entries =
             log.iter().map(|term| Entry { term: *term, payload: Payload::Empty }).collect();
-        Stored { hard_state: HardState { term, vote }, snapshot: None, entries }
+        Stored { hard_state: HardState { term, vote }, snapshot: None, entries, commit: 0 }
     }
 }

@@ -1,7 +1,8 @@
 //! Starts, stops and inspects the nodes of one cluster. Nodes 1 to 3 found it, and 4 and 5 can join.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::fs;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -70,6 +71,17 @@ impl Cluster {
         self.folder.path().join(id.to_string())
     }
 
+    pub(crate) fn back_up(&self, id: NodeId) -> TempDir {
+        let copy = TempDir::new().unwrap();
+        copy_folder(&self.folder(id), copy.path());
+        copy
+    }
+
+    pub(crate) fn put_back(&self, id: NodeId, copy: &TempDir) {
+        fs::remove_dir_all(self.folder(id)).unwrap();
+        copy_folder(copy.path(), &self.folder(id));
+    }
+
     pub(crate) fn start(&mut self, ids: impl IntoIterator<Item = NodeId>) {
         for id in ids {
             self.try_start(id, |_| {}).unwrap();
@@ -126,6 +138,19 @@ impl Cluster {
         within(self.node(id).read(|list| list.items.clone())).await.unwrap()
     }
 
+    /// Adds and starts a node, and waits until node 1 counts it as a voter.
+    pub(crate) async fn add(&mut self, id: NodeId) {
+        within(self.node(1).add_member(id, &self.addresses[&id])).await.unwrap();
+        self.start([id]);
+        let is_voter = || self.node(1).status().unwrap().members.is_voter(id);
+        until("the new node is a voter", is_voter).await;
+    }
+
+    pub(crate) async fn replace(&mut self, old: NodeId, new: NodeId) {
+        self.add(new).await;
+        within(self.node(1).remove_member(old)).await.unwrap();
+    }
+
     /// Waits until node `id` sees exactly these members, all of them voters.
     pub(crate) async fn await_voters(&self, id: NodeId, expected: &[NodeId]) {
         until("the membership is as expected", || {
@@ -134,5 +159,18 @@ impl Cluster {
             ids == expected && members.iter().all(|member| member.is_voter)
         })
         .await;
+    }
+}
+
+/// Copies a folder that may be in use. It skips `identity.new`, which exists only for a moment.
+pub(crate) fn copy_folder(from: &Path, to: &Path) {
+    fs::create_dir_all(to).unwrap();
+    for entry in fs::read_dir(from).unwrap().flatten() {
+        let target = to.join(entry.file_name());
+        if entry.path().is_dir() {
+            copy_folder(&entry.path(), &target);
+        } else if entry.file_name() != "identity.new" {
+            fs::copy(entry.path(), target).unwrap();
+        }
     }
 }

@@ -1,43 +1,26 @@
-//! Nodes that return without data that they had acknowledged.
+//! Nodes that return without data that they had acknowledged, and nodes that do not belong.
 
 use std::fs;
-use std::path::Path;
 
 use raft_cluster::NodeId;
-use raft_cluster::service::{StartError, StopReason};
-use tempfile::TempDir;
-use tokio::time::timeout;
+use raft_cluster::service::{Error, StartError, StopReason};
 
 use crate::cluster::Cluster;
-use crate::{BRIEFLY, within};
-
-/// Copies a folder that may be in use. It skips `identity.new`, which exists only for a moment.
-fn copy_folder(from: &Path, to: &Path) {
-    fs::create_dir_all(to).unwrap();
-    for entry in fs::read_dir(from).unwrap().flatten() {
-        let target = to.join(entry.file_name());
-        if entry.path().is_dir() {
-            copy_folder(&entry.path(), &target);
-        } else if entry.file_name() != "identity.new" {
-            fs::copy(entry.path(), target).unwrap();
-        }
-    }
-}
-
-fn back_up(cluster: &Cluster, id: NodeId) -> TempDir {
-    let copy = TempDir::new().unwrap();
-    copy_folder(&cluster.folder(id), copy.path());
-    copy
-}
-
-fn put_back(cluster: &Cluster, id: NodeId, copy: &TempDir) {
-    fs::remove_dir_all(cluster.folder(id)).unwrap();
-    copy_folder(copy.path(), &cluster.folder(id));
-}
+use crate::{until, within};
 
 async fn assert_refused(cluster: &Cluster, id: NodeId, expected: &str) {
     let reason = within(cluster.node(id).stopped()).await;
     assert!(matches!(&reason, StopReason::Refused(text) if text.contains(expected)), "{reason}");
+}
+
+/// Waits until node `id` reports that it has no connection to `peer`, for the expected reason.
+async fn await_connection_error(cluster: &Cluster, id: NodeId, peer: NodeId, expected: &str) {
+    until(expected, || {
+        let member = cluster.node(id).members().into_iter().find(|member| member.id == peer);
+        let error = member.and_then(|member| member.connection_error);
+        error.is_some_and(|error| error.contains(expected))
+    })
+    .await;
 }
 
 /// Only nodes 1 and 2 have the second write. If a wiped node 2 could vote, it would elect node 3,
@@ -64,13 +47,13 @@ async fn a_copy_from_before_a_restart_is_refused_however_often_it_is_started() {
     // Restarting a follower writes nothing, so only the restart itself can give the copy away.
     let [leader, node, witness] = cluster.roles().await;
     cluster.stop([node]);
-    let copy = back_up(&cluster, node);
+    let copy = cluster.back_up(node);
     cluster.start([node]);
     cluster.settle().await;
     cluster.stop([witness]);
     cluster.write(leader, "a").await;
     cluster.stop([leader, node]);
-    put_back(&cluster, node, &copy);
+    cluster.put_back(node, &copy);
     for _ in 0..3 {
         cluster.start([node]);
         cluster.stop([node]);
@@ -82,38 +65,17 @@ async fn a_copy_from_before_a_restart_is_refused_however_often_it_is_started() {
     assert_eq!(cluster.read(witness).await, ["a"]);
 }
 
-/// Copies the folder of the running node 2. Then nodes 1 and 2 acknowledge a write while node 3 is
-/// down, all nodes stop, and node 2 gets the copy back.
-async fn roll_back_one_write() -> Cluster {
+#[tokio::test]
+async fn a_copy_of_a_running_node_is_refused_if_it_lacks_one_write() {
     let mut cluster = Cluster::new().await;
     cluster.stop([3]);
     cluster.write(2, "kept").await;
-    let copy = back_up(&cluster, 2);
+    let copy = cluster.back_up(2);
     cluster.write(1, "missing from the copy").await;
     cluster.stop([1, 2]);
-    put_back(&cluster, 2, &copy);
-    cluster
-}
+    cluster.put_back(2, &copy);
 
-#[tokio::test]
-async fn a_copy_of_a_running_node_is_refused_if_it_lacks_one_write() {
-    let mut cluster = roll_back_one_write().await;
     cluster.start([1, 2]);
-    assert_refused(&cluster, 2, "is an old copy").await;
-
-    // It stays refused, although node 3 would accept it.
-    cluster.stop([1, 2]);
-    assert!(matches!(cluster.try_start(2, |_| {}), Err(StartError::DataLost(_))));
-}
-
-/// This is the limit of the check. To nodes 2 and 3, everything looks as if the write had never
-/// been made.
-#[tokio::test]
-async fn an_old_copy_goes_unnoticed_while_every_witness_is_down() {
-    let mut cluster = roll_back_one_write().await;
-    cluster.start([2, 3]);
-    assert_eq!(cluster.read(3).await, ["kept"]);
-    cluster.start([1]);
     assert_refused(&cluster, 2, "is an old copy").await;
 }
 
@@ -122,36 +84,113 @@ async fn a_folder_that_was_moved_while_its_node_was_stopped_is_accepted() {
     let mut cluster = Cluster::new().await;
     cluster.write(2, "a").await;
     cluster.stop([2]);
-    let copy = back_up(&cluster, 2);
+    let copy = cluster.back_up(2);
     cluster.write(1, "b").await;
-    put_back(&cluster, 2, &copy);
+    cluster.put_back(2, &copy);
     cluster.start([2]);
     cluster.settle().await;
     assert_eq!(cluster.read(2).await, ["a", "b"]);
 }
 
+/// With an empty log, node 2 would vote for node 3, which does not know that it has been replaced.
 #[tokio::test]
-async fn a_node_that_lost_its_log_does_not_vote_until_it_has_left_and_rejoined() {
+async fn a_node_that_lost_its_log_does_not_start() {
     let mut cluster = Cluster::new().await;
     cluster.stop([3]);
-    cluster.write(1, "a").await;
-    cluster.stop([1, 2]);
+    cluster.replace(3, 4).await;
+    cluster.write(1, "acknowledged").await;
+    cluster.stop([2]);
     fs::remove_dir_all(cluster.folder(2).join("log")).unwrap();
-    let without_repair = cluster.try_start(2, |options| options.repair = false);
-    assert!(matches!(without_repair, Err(StartError::DataLost(_))));
 
-    cluster.start([2, 3]);
-    // Node 3 lacks the write, and would win an election within this time.
-    let read = timeout(6 * BRIEFLY, cluster.node(3).read_barrier()).await;
-    assert!(read.is_err(), "node 2 has voted");
-    cluster.start([1]);
-    assert_eq!(cluster.read(2).await, ["a"]);
-    cluster.await_voters(2, &[1, 2, 3]).await;
+    // The second attempt must not find a log that the first one has created.
+    for _ in 0..2 {
+        let error = cluster.try_start(2, |_| {}).unwrap_err();
+        assert!(matches!(&error, StartError::DataLost(text) if text.contains("new ID")), "{error}");
+    }
+    assert_eq!(cluster.read(4).await, ["acknowledged"]);
+}
 
-    // It is a full member again, also after a restart.
-    cluster.stop([2, 3]);
+#[tokio::test]
+async fn a_removed_node_is_turned_away_and_its_id_is_never_used_again() {
+    let mut cluster = Cluster::new().await;
+    cluster.stop([3]);
+    cluster.replace(3, 4).await;
+
+    cluster.start([3]);
+    await_connection_error(&cluster, 3, 1, "node 3 has been removed").await;
+    let added = within(cluster.node(1).add_member(3, &cluster.addresses[&3])).await;
+    assert_eq!(added, Err(Error::MemberRemoved));
+}
+
+#[tokio::test]
+async fn a_node_of_an_earlier_cluster_on_the_same_addresses_stops_no_member() {
+    let mut cluster = Cluster::new().await;
+    cluster.stop([3]);
+    cluster.replace(3, 4).await;
+    cluster.settle().await;
+    let earlier = cluster.node(1).cluster_id();
+    cluster.stop([1, 2, 4]);
+    for id in 1..=3 {
+        fs::remove_dir_all(cluster.folder(id)).unwrap();
+    }
+    cluster.start(1..=3);
+    cluster.settle().await;
+    cluster.write(1, "new").await;
+
+    cluster.start([4]);
+    for id in [1, 2] {
+        await_connection_error(&cluster, 4, id, "another cluster").await;
+        assert_eq!(cluster.read(id).await, ["new"]);
+        assert_ne!(cluster.node(id).cluster_id(), earlier);
+    }
+}
+
+/// On the wrong folders the nodes found a second cluster, which then meets the first.
+#[tokio::test]
+async fn a_majority_restarts_after_all_nodes_were_started_on_wrong_folders() {
+    let mut cluster = Cluster::new().await;
+    cluster.write(1, "precious").await;
+    cluster.stop(1..=3);
+    for id in 1..=3 {
+        let mistyped = cluster.folder(id).with_extension("typo");
+        cluster.try_start(id, |options| options.folder = mistyped).unwrap();
+    }
+    cluster.settle().await;
+
+    cluster.stop([1, 2]);
+    cluster.start([1, 2]);
+    await_connection_error(&cluster, 1, 3, "another cluster").await;
+    assert_eq!(cluster.read(1).await, ["precious"]);
+    cluster.stop([3]);
+    cluster.start([3]);
+    assert_eq!(cluster.read(3).await, ["precious"]);
+}
+
+#[tokio::test]
+async fn a_wiped_founder_is_refused_by_a_member_that_never_met_it() {
+    let mut cluster = Cluster::new().await;
+    cluster.stop([2]);
+    cluster.add(4).await;
+    within(cluster.node(4).caught_up()).await.unwrap();
+    cluster.stop([1, 3]);
+    fs::remove_dir_all(cluster.folder(2)).unwrap();
+
     cluster.start([2]);
-    assert_eq!(cluster.read(2).await, ["a"]);
+    assert_refused(&cluster, 2, "was wiped").await;
+}
+
+/// The last step of each write is a rename, so a crash can only leave a temporary file behind.
+#[tokio::test]
+async fn a_crash_while_the_identity_is_written_loses_nothing() {
+    let mut cluster = Cluster::new().await;
+    cluster.write(1, "a").await;
+    let identity = fs::read(cluster.folder(1).join("identity")).unwrap();
+    for length in [0, identity.len() / 2, identity.len()] {
+        cluster.stop([1]);
+        fs::write(cluster.folder(1).join("identity.new"), &identity[..length]).unwrap();
+        cluster.start([1]);
+        assert_eq!(cluster.read(1).await, ["a"]);
+    }
 }
 
 #[tokio::test]

@@ -13,8 +13,8 @@ use tokio::net::tcp::{ReadHalf, WriteHalf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 
-/// A greeting starts with a header of 12 bytes, the cluster's ID, and then the caller's ID.
-const BYTES_THROUGH_CALLER_ID: usize = 12 + size_of::<u64>() + size_of::<NodeId>();
+/// A greeting starts with a header of 12 bytes, and then the caller's ID.
+const BYTES_THROUGH_CALLER_ID: usize = 12 + size_of::<NodeId>();
 const BUFFER_BYTES: usize = 64 * 1024;
 
 /// The proxies of all nodes of one cluster.

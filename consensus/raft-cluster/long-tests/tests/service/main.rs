@@ -1,12 +1,14 @@
 //! Whole services on real disks and over TCP, with links that the tests can block.
 
 mod cluster;
+mod forks;
 mod identity;
 mod links;
 mod list;
 mod locks;
 mod members;
 mod operation;
+mod operator;
 mod requests;
 
 use std::time::Duration;

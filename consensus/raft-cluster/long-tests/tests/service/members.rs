@@ -1,11 +1,16 @@
 //! Adding and removing members, and founding a cluster from a backup.
 
+use std::time::Duration;
+
 use raft_cluster::Machine;
 use raft_cluster::service::Error;
 use tokio::time::timeout;
 
 use crate::cluster::Cluster;
 use crate::{BRIEFLY, until, within};
+
+/// A leader waits half of this time for a stopped voter, before it refuses a removal.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(16);
 
 #[tokio::test]
 async fn all_founders_can_be_replaced_and_the_new_members_find_each_other_after_a_restart() {
@@ -44,6 +49,33 @@ async fn a_new_member_has_no_vote_until_it_has_caught_up() {
     cluster.write(1, "a").await;
     cluster.start([4]);
     cluster.await_voters(4, &[1, 2, 3, 4]).await;
+}
+
+/// Nodes 1 and 3 would be left, and could neither write nor undo the change.
+#[tokio::test]
+async fn a_removal_that_would_leave_no_running_majority_is_refused() {
+    let mut cluster = Cluster::with(|options| options.request_timeout = REQUEST_TIMEOUT).await;
+    cluster.stop([3]);
+    cluster.write(1, "a").await;
+    assert_eq!(cluster.node(1).remove_member(2).await, Err(Error::NoMajorityLeft));
+
+    cluster.write(1, "b").await;
+    cluster.node(1).remove_member(3).await.unwrap();
+    cluster.await_voters(1, &[1, 2]).await;
+}
+
+/// Each of the three removals would be safe alone.
+#[tokio::test]
+async fn concurrent_removals_leave_a_running_majority() {
+    let mut cluster = Cluster::with(|options| options.request_timeout = REQUEST_TIMEOUT).await;
+    cluster.add(4).await;
+    cluster.add(5).await;
+    cluster.stop([5]);
+    cluster.write(1, "a").await;
+    let node = cluster.node(1);
+    let results = tokio::join!(node.remove_member(2), node.remove_member(3), node.remove_member(4));
+    assert!(<[_; 3]>::from(results).contains(&Err(Error::NoMajorityLeft)), "{results:?}");
+    cluster.write(1, "b").await;
 }
 
 #[tokio::test]

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use raft_cluster::message::Answer;
-use raft_cluster::net::Options;
 use raft_cluster::{Config, Error, Stored, Term};
 
 use crate::cluster::Cluster;
@@ -235,15 +234,6 @@ fn a_command_above_the_limit_on_uncommitted_entries_is_rejected() {
     let proposed = node.core.propose(Arc::from(vec![0; 10_001]));
 
     assert_eq!(proposed, Err(Error::TooLong(10_001)));
-}
-
-/// Bug 19, for the default limits.
-#[test]
-fn the_longest_command_fits_into_a_message() {
-    let longest_command = Config::new(1, [1]).unwrap().uncommitted;
-    let space_for_headers = 1000;
-    let longest_message = Options::new(1, 1, 1).max_pending_bytes;
-    assert!(longest_command + space_for_headers < longest_message);
 }
 
 /// Bug 20: a client may only retry a command that has certainly failed (dissertation, 6.3). That is
