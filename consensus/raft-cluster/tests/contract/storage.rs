@@ -2,7 +2,10 @@
 
 mod compaction;
 mod corruption;
+mod damage;
 mod model;
+#[cfg(target_os = "linux")]
+mod power_loss;
 
 use raft_cluster::disk::Folder;
 use raft_cluster::log::{Entry, Payload};
@@ -12,13 +15,13 @@ use raft_cluster::{Disk, HardState, Index, Position, Save, Snapshot, Tail, Term}
 /// The segments are so small that most tests create and delete some.
 const SMALL_SEGMENTS: wal::Options = wal::Options { segment_bytes: 4096, ..wal::Options::new(1) };
 
-/// The byte that every command is filled with, so that a test can find commands in a file.
-const COMMAND_BYTE: u8 = 7;
+/// Returns `count` commands of 100 bytes each.
+fn commands(count: usize) -> Vec<Entry> {
+    vec![Entry { term: 1, payload: Payload::Command(vec![7; 100].into()) }; count]
+}
 
-/// Writes `count` commands of 100 bytes each.
 fn write_entries(folder: &mut Folder, from: Index, count: usize) {
-    let entry = Entry { term: 1, payload: Payload::Command(vec![COMMAND_BYTE; 100].into()) };
-    let tail = Some(Tail { from, entries: vec![entry; count] });
+    let tail = Some(Tail { from, entries: commands(count) });
     folder.write(&Save { tail, ..Save::default() }).unwrap();
 }
 

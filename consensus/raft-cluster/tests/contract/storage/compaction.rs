@@ -2,9 +2,8 @@
 
 use std::fs;
 
+use raft_cluster::HardState;
 use raft_cluster::disk::Folder;
-use raft_cluster::membership::Membership;
-use raft_cluster::{Disk, HardState, Index, Position, Save, Snapshot};
 use tempfile::TempDir;
 
 use super::{SMALL_SEGMENTS, write_entries, write_snapshot, write_vote};
@@ -53,47 +52,4 @@ fn a_snapshot_that_spans_several_records_is_recovered() {
         assert_eq!(stored.snapshot.map(|snapshot| snapshot.bytes.len()), Some(size));
         folder = reopened;
     }
-}
-
-/// Released segments must not be mistaken for lost ones, wherever a crash interrupts a snapshot or
-/// the deletion of the segments before it.
-#[test]
-fn a_folder_can_be_opened_at_every_step_of_a_compaction() {
-    let directory = TempDir::new().unwrap();
-    let (mut folder, _) = Folder::open_with(directory.path(), &SMALL_SEGMENTS).unwrap();
-    write_vote(&mut folder, 1);
-    write_entries(&mut folder, 1, 10);
-    let mut last = 10;
-    let mut base = 0;
-    for _ in 0..3 {
-        let snapshot = Snapshot {
-            last: Position { term: 1, index: last },
-            members: Membership::new(1..=3).into(),
-            bytes: vec![9; 600 << 10].into(),
-        };
-        while !folder.prepare(&snapshot).unwrap() {
-            write_vote(&mut folder, 1);
-            assert_copy_contains(&directory, base, last);
-        }
-        folder.write(&Save { snapshot: Some(snapshot), ..Save::default() }).unwrap();
-        base = last;
-        // Each of these writes begins a segment, and deletes at most one.
-        for _ in 0..3 {
-            assert_copy_contains(&directory, base, last);
-            write_entries(&mut folder, last + 1, 30);
-            last += 30;
-        }
-    }
-}
-
-/// Opens a copy of an open folder, which is what a crash would leave.
-fn assert_copy_contains(directory: &TempDir, base: Index, last: Index) {
-    let copy = TempDir::new().unwrap();
-    for file in fs::read_dir(directory.path()).unwrap() {
-        let file = file.unwrap();
-        fs::copy(file.path(), copy.path().join(file.file_name())).unwrap();
-    }
-    let (_, stored) = Folder::open_with(copy.path(), &SMALL_SEGMENTS).unwrap();
-    assert_eq!(stored.base(), base);
-    assert_eq!(stored.entries.len() as Index, last - base);
 }
