@@ -87,8 +87,11 @@ impl Model {
         self.force(&log, ORDINARY, &[280, 280, 280, 280, 280])?;
         self.force(&log, VOTE, &[10])?;
         self.force(&log, ORDINARY, &[1500])?;
+        self.force(&log, ORDINARY, &[1500])?;
 
-        self.released = self.records.len() - 1;
+        // Each call deletes one segment.
+        self.released = self.records.len();
+        log.release(self.released as u64)?;
         log.release(self.released as u64)?;
         self.append(&log, ORDINARY, &[100])?;
 
@@ -199,7 +202,7 @@ fn every_acknowledged_record_survives_a_power_loss_at_any_system_call() {
             model.check_recovery(&crashed);
         }
     }
-    assert!(crashes > 700, "only {crashes} crashes were tried");
+    assert!(crashes > 800, "only {crashes} crashes were tried");
 }
 
 #[test]
@@ -207,6 +210,10 @@ fn every_acknowledged_record_survives_an_error_in_any_system_call() {
     for (index, call) in workload_calls().into_iter().enumerate() {
         let fault = Fault::Error { at_call: index, kind: ErrorKind::StorageFull };
         let (disk, mut model) = run_workload_with(fault);
+        if call == "sync directory" {
+            // The recovery finds a file whose name is not durable yet.
+            model.check_crashes_during_recovery(&disk);
+        }
 
         // The program restarts without a reboot, so it may replay records that are only in the page
         // cache. It may act on them, so they must survive a power loss from then on.
