@@ -28,8 +28,9 @@ pub(crate) struct Admission {
 #[derive(Debug)]
 struct State {
     loads: BTreeMap<ParticipantId, Load>,
-    /// The waiting transactions by ticket, and thus oldest first. Each has a busy participant.
-    waiters: BTreeMap<u64, Waiter>,
+    /// The waiting transactions, grouped by their participants so that a whole group can be skipped
+    /// at once. No group is empty, and each has a busy participant.
+    waiters: BTreeMap<BTreeSet<ParticipantId>, Group>,
     next_ticket: u64,
 }
 
@@ -41,11 +42,8 @@ struct Load {
     commits: BTreeSet<TxId>,
 }
 
-#[derive(Debug)]
-struct Waiter {
-    participants: BTreeSet<ParticipantId>,
-    wake: Sender<()>,
-}
+/// The channels that wake waiting clients, by ticket and thus oldest first.
+type Group = BTreeMap<u64, Sender<()>>;
 
 /// An operation of an admitted transaction, with the slot at its participant.
 #[derive(Debug)]
@@ -90,7 +88,7 @@ impl Admission {
             let advice = "list at least one participant, and each one only once";
             return Err(CommitError::Aborted(advice.into()));
         }
-        self.take_slots(participants, timeout).map_err(CommitError::Aborted)?;
+        self.take_slots(&participants, timeout).map_err(CommitError::Aborted)?;
 
         let admitted = operations.into_iter().map(|(participant, operation)| {
             let slot = Slot { admission: self.clone(), participant, work: Work::Prepare };
@@ -108,29 +106,32 @@ impl Admission {
 
     fn take_slots(
         &self,
-        participants: BTreeSet<ParticipantId>,
+        participants: &BTreeSet<ParticipantId>,
         timeout: Duration,
     ) -> Result<(), String> {
         let mut state = self.state.lock();
         if let Some(id) = participants.iter().find(|id| !state.loads.contains_key(id)) {
             return Err(format!("there is no participant {id}"));
         }
-        if state.first_busy(&participants).is_none() {
-            state.add_prepares(&participants);
+        if state.first_busy(participants).is_none() {
+            state.add_prepares(participants);
             return Ok(());
         }
 
         let (wake, woken) = bounded(1);
         let ticket = state.next_ticket;
         state.next_ticket += 1;
-        state.waiters.insert(ticket, Waiter { participants, wake });
+        state.waiters.entry(participants.clone()).or_default().insert(ticket, wake);
         drop(state);
 
         // The admission may race with the timeout, so the list of waiters has the final word.
         let _ = woken.recv_timeout(timeout);
         let mut state = self.state.lock();
-        let Some(waiter) = state.waiters.remove(&ticket) else { return Ok(()) };
-        let busy = state.first_busy(&waiter.participants).expect("a waiter has a busy participant");
+        let was_admitted = state.remove_waiter(participants, ticket).is_none();
+        if was_admitted {
+            return Ok(());
+        }
+        let busy = state.first_busy(participants).expect("a waiter has a busy participant");
         Err(format!("participant {busy} is overloaded"))
     }
 }
@@ -145,30 +146,44 @@ impl Drop for Slot {
                 load.commits.remove(&tx);
             }
         }
-        let admitted = state.admit_waiters(self.participant);
+        let admitted = state.admit_waiters();
         drop(state);
 
-        for waiter in admitted {
-            let _ = waiter.wake.send(());
+        for wake in admitted {
+            let _ = wake.send(());
         }
     }
 }
 
 impl State {
-    /// Admits the oldest waiters that can start now that the load of `freed` has gone down.
-    fn admit_waiters(&mut self, freed: ParticipantId) -> Vec<Waiter> {
+    /// Admits every waiter that can start, oldest first. Returns the channels that wake them.
+    fn admit_waiters(&mut self) -> Vec<Sender<()>> {
         let mut admitted = Vec::new();
-        while !self.loads[&freed].is_busy() {
-            let mut waiters = self.waiters.iter();
-            let oldest =
-                waiters.find(|(_, waiter)| self.first_busy(&waiter.participants).is_none());
-            let Some((&ticket, _)) = oldest else { break };
-
-            let waiter = self.waiters.remove(&ticket).expect("the ticket was just found");
-            self.add_prepares(&waiter.participants);
-            admitted.push(waiter);
+        while let Some((ticket, participants)) = self.oldest_ready_waiter() {
+            self.add_prepares(&participants);
+            let wake = self.remove_waiter(&participants, ticket);
+            admitted.extend(wake);
         }
         admitted
+    }
+
+    fn oldest_ready_waiter(&self) -> Option<(u64, BTreeSet<ParticipantId>)> {
+        let ready = self.waiters.iter().filter(|(ids, _)| self.first_busy(ids).is_none());
+        let heads = ready.filter_map(|(ids, group)| Some((*group.keys().next()?, ids)));
+        heads.min().map(|(ticket, ids)| (ticket, ids.clone()))
+    }
+
+    fn remove_waiter(
+        &mut self,
+        participants: &BTreeSet<ParticipantId>,
+        ticket: u64,
+    ) -> Option<Sender<()>> {
+        let group = self.waiters.get_mut(participants)?;
+        let wake = group.remove(&ticket);
+        if group.is_empty() {
+            self.waiters.remove(participants);
+        }
+        wake
     }
 
     fn first_busy(&self, participants: &BTreeSet<ParticipantId>) -> Option<ParticipantId> {
