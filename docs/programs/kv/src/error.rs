@@ -31,6 +31,8 @@ pub(crate) enum Error {
     MemberNotFound,
     MemberExists,
     LastMember,
+    /// Removing a member would leave too few running voters for a majority.
+    Unhealthy,
     NotLeader,
     BadTransferee,
     AuthNotEnabled,
@@ -73,6 +75,7 @@ impl Error {
             Self::LastMember => {
                 (FailedPrecondition, "re-configuration failed due to not enough started members")
             }
+            Self::Unhealthy => (Unavailable, "unhealthy cluster"),
             Self::NotLeader => (FailedPrecondition, "not leader"),
             Self::BadTransferee => (FailedPrecondition, "bad leader transferee"),
             Self::AuthNotEnabled => (FailedPrecondition, "authentication is not enabled"),
@@ -102,8 +105,9 @@ impl From<service::Error> for Error {
             service::Error::TooLarge => Self::RequestTooLarge,
             service::Error::Stopped => Self::Stopped,
             service::Error::InvalidMember => Self::InvalidPeerUrl,
-            service::Error::MemberExists => Self::MemberExists,
+            service::Error::MemberExists | service::Error::MemberRemoved => Self::MemberExists,
             service::Error::LastMember => Self::LastMember,
+            service::Error::NoMajorityLeft => Self::Unhealthy,
         }
     }
 }

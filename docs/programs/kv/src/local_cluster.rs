@@ -19,7 +19,7 @@ const PEER_PORTS: [u16; 3] = [2380, 22380, 32380];
 
 struct Cluster {
     folder: PathBuf,
-    /// The value of `--peers`. It identifies the cluster, so it is kept in the folder.
+    /// The value of `--peers`. It must be the same at every start, so it is kept in the folder.
     peers: String,
     clients: Vec<SocketAddr>,
 }

@@ -30,6 +30,8 @@ pub(crate) struct Options {
     pub(crate) advertise_client: Option<String>,
 
     /// The nodes that found the cluster, including this one: 1=HOST:PORT,2=HOST:PORT,3=HOST:PORT
+    ///
+    /// The cluster starts once all of them have been running together. Later a majority is enough.
     #[arg(long, value_delimiter = ',', value_parser = parse_peer)]
     #[arg(required_unless_present = "join", conflicts_with = "join")]
     pub(crate) peers: Vec<(NodeId, String)>,

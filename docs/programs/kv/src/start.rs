@@ -11,8 +11,7 @@ use axum::Router;
 use axum::extract::DefaultBodyLimit;
 use axum::middleware::from_fn_with_state;
 use metrics::{Metrics, SECONDS};
-use raft_cluster::net::Tls;
-use raft_cluster::service::{self, Call, Service};
+use raft_cluster::service::{self, Call, Service, Tls};
 use shutdown::{Shutdown, signal};
 use tokio::net::TcpListener;
 use tokio::select;
@@ -118,7 +117,6 @@ fn raft_options(options: &Options, metrics: &Metrics) -> anyhow::Result<service:
     let mut raft = service::Options::new(options.id, &options.data, options.listen);
     raft.founders = options.founders();
     raft.initial_snapshot = options.restore.as_deref().map(backup::read).transpose()?;
-    raft.repair = true;
     raft.raft.election = Duration::from_millis(options.election);
     raft.raft.heartbeat = raft.raft.election / HEARTBEATS_PER_ELECTION;
     raft.raft.snapshot_after = (options.snapshot_after as usize) << 10;

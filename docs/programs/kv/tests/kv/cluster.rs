@@ -160,6 +160,23 @@ impl Cluster {
         self.processes.remove(&id).unwrap().wait().unwrap()
     }
 
+    /// Kills a node, deletes its log, and asserts that it then refuses to start.
+    pub(crate) fn lose_log(&mut self, id: u16) {
+        self.kill(&[id]);
+        fs::remove_dir_all(self.data(id).join("log")).unwrap();
+        self.assert_must_be_replaced(id);
+    }
+
+    /// Starts a node, and asserts that it exits and says how to replace it.
+    pub(crate) fn assert_must_be_replaced(&mut self, id: u16) {
+        self.start_nodes(&[id]);
+        until("the node exits or serves", || self.has_exited(id) || self.client(id).has("first"));
+        assert!(self.has_exited(id), "node {id} serves although it has lost data");
+        assert_eq!(self.wait(id).code(), Some(1));
+        let output = self.output(id);
+        assert!(output.contains("add a node with a new ID"), "{output}");
+    }
+
     /// Makes a node's `fsync` calls block, or lets them continue. See `hangs.c`.
     pub(crate) fn hang_disk(&self, id: u16, hangs: bool) {
         let file = self.data(id).with_extension("hangs");

@@ -15,8 +15,8 @@ use parking_lot::Mutex;
 
 use crate::cluster::pause;
 
-/// A connection starts with a greeting: a header of 12 bytes, the cluster's ID, and the caller's ID.
-const CALLER_ID_OFFSET: usize = 20;
+/// A connection starts with a greeting: a header of 12 bytes, and then the caller's ID.
+const CALLER_ID_OFFSET: usize = 12;
 /// No node has this ID.
 const UNKNOWN_CALLER: u16 = 0;
 const SLOW_LINK_DELAY_MILLIS: u64 = 150;

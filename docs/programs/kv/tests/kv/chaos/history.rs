@@ -111,7 +111,7 @@ impl Shared {
         *self.clients.lock() = members.iter().map(|id| cluster.client(*id)).collect();
     }
 
-    fn any_client(&self) -> Client {
+    pub(super) fn any_client(&self) -> Client {
         let client = *fastrand::choice(self.clients.lock().iter()).unwrap();
         Client { timeout: REQUEST_TIMEOUT, ..client }
     }

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
+use super::history::Shared;
 use crate::client::{Client, encode, number, revision};
 use crate::cluster::pause;
 
@@ -25,11 +26,11 @@ pub(super) struct Tenure {
     token: i64,
 }
 
-/// Takes the lock as often as possible until `stop` is set.
-pub(super) fn contend(client: Client, stop: &AtomicBool) -> Vec<Tenure> {
-    let client = Client { timeout: REQUEST_TIMEOUT, ..client };
+/// Takes the lock as often as possible, each time at a random member, until `stop` is set.
+pub(super) fn contend(shared: &Shared, stop: &AtomicBool) -> Vec<Tenure> {
     let mut tenures = Vec::new();
     while !stop.load(SeqCst) {
+        let client = Client { timeout: REQUEST_TIMEOUT, ..shared.any_client() };
         tenures.extend(hold_lock(client));
         pause(fastrand::u64(100..400));
     }
