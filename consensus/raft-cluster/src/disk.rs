@@ -76,20 +76,13 @@ pub enum OpenError {
 }
 
 impl OpenError {
-    /// Returns whether files of the write-ahead log are corrupted or missing.
-    ///
-    /// Such an error is always a [loss of data](Self::is_loss) too.
-    pub fn is_damage(&self) -> bool {
-        matches!(self, Self::Log(wal::OpenError::Corrupt { .. }))
-    }
-
     /// Returns whether votes or entries that the node acknowledged may be lost, because its log is
-    /// [damaged](Self::is_damage) or has been replaced by another log.
+    /// damaged, is missing, or has been replaced by another log.
     ///
     /// The node must then not continue under its ID, not even from an older copy of the folder.
     /// Remove it from the cluster, and add a node with a new ID and an empty folder.
     pub fn is_loss(&self) -> bool {
-        self.is_damage() || matches!(self, Self::Log(wal::OpenError::OtherLog { .. }))
+        matches!(self, Self::Log(wal::OpenError::Corrupt { .. } | wal::OpenError::OtherLog { .. }))
     }
 }
 

@@ -170,15 +170,14 @@ impl<M: Machine> Node<M> {
         }
     }
 
-    /// Changes the membership, and blocks until the change is committed. A change of several voters
-    /// goes through a joint membership, which the leader leaves shortly afterwards.
+    /// Changes the membership, and blocks until the change is committed.
     ///
     /// # Errors
     ///
     /// If the change is rejected, or its outcome is unknown.
-    pub fn change(&self, changes: &[Change]) -> Result<(), Error> {
+    pub fn change(&self, change: Change) -> Result<(), Error> {
         let submitted = self.shared.with(|state, now| {
-            let position = state.core.propose_change(now, changes)?;
+            let position = state.core.propose_change(now, change)?;
             Ok(state.wait_for(position))
         });
         let outcome = submitted.unwrap_or(Err(Error::Stopped))?;
@@ -258,7 +257,7 @@ impl<M: Machine> Node<M> {
     pub(crate) fn begin_change(&self, term: Term, change: Change) -> Result<(), Error> {
         let appended = self.shared.with(|state, now| {
             state.core.check_term(term)?;
-            state.core.propose_change(now, &[change])
+            state.core.propose_change(now, change)
         });
         appended.unwrap_or(Err(Error::Stopped)).map(drop)
     }

@@ -13,53 +13,12 @@ pub fn majority(voters: usize) -> usize {
     voters / 2 + 1
 }
 
-/// The result of counting votes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Tally {
-    /// A majority said yes.
-    Won,
-    /// A majority can no longer say yes.
-    Lost,
-    /// The result is still open.
-    Pending,
+/// Returns whether a majority of the voters agrees.
+pub fn is_majority(voters: &BTreeSet<NodeId>, agrees: impl Fn(NodeId) -> bool) -> bool {
+    voters.iter().filter(|voter| agrees(**voter)).count() >= majority(voters.len())
 }
 
-impl Tally {
-    /// Combines the results of two groups that must both agree (joint consensus, section 6).
-    #[must_use]
-    pub fn and(self, other: Self) -> Self {
-        match (self, other) {
-            (Self::Won, Self::Won) => Self::Won,
-            (Self::Lost, _) | (_, Self::Lost) => Self::Lost,
-            _ => Self::Pending,
-        }
-    }
-}
-
-/// Counts votes, where `None` means that a node has not voted. An empty group agrees to everything,
-/// so combining it with another group changes nothing.
-pub fn tally(voters: &BTreeSet<NodeId>, vote: impl Fn(NodeId) -> Option<bool>) -> Tally {
-    let mut yes = 0;
-    let mut no = 0;
-    for voter in voters {
-        match vote(*voter) {
-            Some(true) => yes += 1,
-            Some(false) => no += 1,
-            None => {}
-        }
-    }
-    let needed = majority(voters.len());
-    if voters.is_empty() || yes >= needed {
-        Tally::Won
-    } else if voters.len() - no < needed {
-        Tally::Lost
-    } else {
-        Tally::Pending
-    }
-}
-
-/// Returns the highest index that a majority has stored, given each voter's last stored index. An
-/// empty group has stored everything.
+/// Returns the highest index that a majority has stored, given each voter's last stored index.
 pub fn committed(voters: &BTreeSet<NodeId>, last_stored: impl Fn(NodeId) -> Index) -> Index {
     // A leader calls this for every reply, so small clusters avoid an allocation.
     let mut on_stack = [0; MAX_VOTERS_ON_STACK];
@@ -75,5 +34,5 @@ pub fn committed(voters: &BTreeSet<NodeId>, last_stored: impl Fn(NodeId) -> Inde
     }
     indexes.sort_unstable_by(|one, other| other.cmp(one));
     // In descending order, the last node of the majority has the lowest index in it.
-    indexes.get(majority(voters.len()) - 1).copied().unwrap_or(Index::MAX)
+    indexes.get(majority(voters.len()) - 1).copied().unwrap_or(0)
 }

@@ -8,6 +8,7 @@ use super::role::{OutgoingSnapshot, Peer, Role};
 use super::save::NO_SAVE;
 use crate::log::{AppendError, Entry};
 use crate::message::{Answer, AppendRequest, Asked, Context, Request};
+use crate::quorum;
 use crate::types::{Index, NodeId, Position};
 
 /// A leader steps down if its disk completes no write for this number of election timeouts.
@@ -202,7 +203,7 @@ impl Core {
     /// Returns the highest value that a majority has reached, counting the leader as ahead of all.
     pub(super) fn majority(&self, reached: impl Fn(&Peer) -> u64) -> u64 {
         let Role::Leader(leader) = &self.role else { return 0 };
-        let members = self.log.membership();
-        members.committed(|id| leader.peers.get(&id).map_or(u64::MAX, &reached))
+        let voters = &self.log.membership().voters;
+        quorum::committed(voters, |id| leader.peers.get(&id).map_or(u64::MAX, &reached))
     }
 }

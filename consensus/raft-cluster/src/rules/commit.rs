@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::Core;
 use super::role::Role;
 use crate::log::Entry;
+use crate::quorum;
 use crate::snapshot::Snapshot;
 use crate::types::Index;
 
@@ -24,7 +25,7 @@ impl Core {
     pub(super) fn advance_commit(&mut self, now: Duration) {
         let Role::Leader(leader) = &self.role else { return };
         let own = self.durable();
-        let replicated = self.log.membership().committed(|id| match id {
+        let replicated = quorum::committed(&self.log.membership().voters, |id| match id {
             id if id == self.config.id => own,
             id => leader.peers.get(&id).map_or(0, |peer| peer.matched),
         });

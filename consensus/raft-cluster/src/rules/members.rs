@@ -1,4 +1,4 @@
-//! Membership changes (section 6; dissertation, chapter 4) and leadership transfer (dissertation,
+//! Membership changes (dissertation, chapter 4) and leadership transfer (dissertation,
 //! 3.10).
 
 use std::sync::Arc;
@@ -8,29 +8,24 @@ use super::Core;
 use super::role::{Handover, Peer, Role};
 use crate::error::Error;
 use crate::log::Payload;
-use crate::membership::{Change, ChangeError, Membership};
+use crate::membership::{Change, Membership};
 use crate::types::{NodeId, Position};
 
 impl Core {
-    /// Appends a membership change. A change of more than one voter goes through a joint
-    /// membership, which the leader ends automatically.
+    /// Appends a membership change.
     ///
     /// # Errors
     ///
     /// If this node does not lead or has committed nothing yet, another change is in progress, or
     /// no voter would be left.
-    pub fn propose_change(&mut self, now: Duration, changes: &[Change]) -> Result<Position, Error> {
+    pub fn propose_change(&mut self, now: Duration, change: Change) -> Result<Position, Error> {
         if self.commit < self.active_leader()?.first {
             return Err(Error::TooSoon);
         }
         if self.log.last_change() > self.commit {
             return Err(Error::Busy);
         }
-        let members = self.log.membership();
-        let next = match members.simple(changes) {
-            Err(ChangeError::TooMany) => members.enter_joint(changes)?,
-            other => other?,
-        };
+        let next = self.log.membership().changed(change)?;
         Ok(self.push_members(now, next))
     }
 
@@ -51,17 +46,10 @@ impl Core {
         position
     }
 
-    /// Continues a membership change once its entry is committed.
+    /// Steps down once the leader's own removal is committed.
     pub(super) fn on_commit(&mut self, now: Duration) {
-        if self.log.last_change() > self.commit {
-            return;
-        }
-        let members = self.log.membership();
-        if let Ok(left) = members.leave_joint() {
-            self.push_members(now, left);
-            self.advance_commit(now);
-        } else if !members.is_voter(self.config.id) {
-            // The leader's own removal is committed, so it steps down.
+        let is_change_committed = self.log.last_change() <= self.commit;
+        if is_change_committed && !self.log.membership().is_voter(self.config.id) {
             self.follow(now, self.hard_state.term, None);
         }
     }

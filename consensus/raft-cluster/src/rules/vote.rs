@@ -8,7 +8,7 @@ use super::Core;
 use super::role::{Leader, Peer, Role};
 use crate::log::Payload;
 use crate::message::{Answer, Asked, Ballot, Context, Request, VoteRequest};
-use crate::quorum::Tally;
+use crate::quorum::is_majority;
 use crate::types::{HardState, NodeId, Term};
 
 impl Core {
@@ -128,12 +128,12 @@ impl Core {
         let Role::Candidate { ballot, votes, .. } = &self.role else { return };
         let is_pre_vote = *ballot == Ballot::PreVote;
         let is_own_vote_saved = is_pre_vote || self.is_saved(self.saves.of_hard_state());
-        let vote = |id| match id {
-            id if id == self.config.id => is_own_vote_saved.then_some(true),
-            id => votes.get(&id).copied(),
+        let has_granted = |id| match id {
+            id if id == self.config.id => is_own_vote_saved,
+            id => votes.get(&id) == Some(&true),
         };
         // A candidate that has lost waits for its timeout, because there may be no winner.
-        if self.log.membership().tally(vote) == Tally::Won {
+        if is_majority(&self.log.membership().voters, has_granted) {
             if is_pre_vote { self.campaign(now, Ballot::Real) } else { self.become_leader(now) }
         }
     }

@@ -84,7 +84,7 @@ fn every_follower_of_figure_7_is_repaired_within_three_messages() {
 #[test]
 fn a_compacted_log_keeps_its_membership() {
     let mut log = log(&[1]);
-    let four_voters = log.membership().simple(&[Change::Voter(4)]).unwrap();
+    let four_voters = log.membership().changed(Change::Voter(4)).unwrap();
     log.push(Entry { term: 1, payload: Payload::Membership(Arc::new(four_voters.clone())) });
     log.push(entry(1));
 

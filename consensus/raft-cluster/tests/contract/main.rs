@@ -7,7 +7,6 @@ mod machine;
 mod paper;
 mod quorum;
 mod regressions;
-mod sessions;
 mod slow_links;
 mod storage;
 mod test_node;

@@ -1,12 +1,11 @@
-//! Majorities and membership changes. The 182 test cases of etcd and `TiKV` are replayed in
-//! `benches/consensus/tests/foreign_raft.rs`.
+//! Majorities and membership changes.
 
 use std::collections::BTreeSet;
 
 use proptest::prelude::*;
 use raft_cluster::NodeId;
-use raft_cluster::membership::{Change, ChangeError, Membership};
-use raft_cluster::quorum::{Tally, committed, majority, tally};
+use raft_cluster::membership::{Change, Membership};
+use raft_cluster::quorum::{committed, is_majority, majority};
 
 #[test]
 fn half_is_not_a_majority() {
@@ -14,44 +13,23 @@ fn half_is_not_a_majority() {
     for (voters, enough) in needed {
         assert_eq!(majority(voters), enough, "{voters} voters");
     }
-    let two_of_four = |id| (id <= 2).then_some(true);
-    assert_eq!(tally(&(1..=4).collect(), two_of_four), Tally::Pending);
-}
-
-#[test]
-fn a_joint_change_needs_both_groups() {
-    let old = Membership::new([1, 2, 3]);
-    let changes = [Change::Voter(4), Change::Voter(5), Change::Remove(1), Change::Remove(2)];
-    let joint = old.enter_joint(&changes).unwrap();
-    let only_new_voters = |id| (id >= 4).then_some(true);
-    assert_eq!(joint.tally(only_new_voters), Tally::Pending);
-    assert_eq!(joint.committed(|id| if id >= 3 { 9 } else { 0 }), 0, "1 and 2 lack it");
-    assert_eq!(joint.committed(|id| if id >= 2 { 9 } else { 0 }), 9);
-    assert_eq!(joint.leave_joint().unwrap(), Membership::new([3, 4, 5]));
-}
-
-#[test]
-fn overlapping_changes_are_rejected() {
-    let joint = Membership::new([1]).enter_joint(&[Change::Voter(2)]).unwrap();
-    assert_eq!(joint.simple(&[Change::Voter(3)]), Err(ChangeError::Joint));
-    assert_eq!(joint.enter_joint(&[]), Err(ChangeError::Joint));
-    assert_eq!(Membership::new([1]).leave_joint(), Err(ChangeError::NotJoint));
+    assert!(!is_majority(&(1..=4).collect(), |id| id <= 2));
 }
 
 proptest! {
     /// Two disjoint groups can never be majorities of the old and of the new membership.
     #[test]
-    fn majorities_overlap_across_a_simple_change(
+    fn majorities_overlap_across_a_change(
         voters in prop::collection::btree_set(1_u64..8, 1..6),
         id in 1_u64..8,
         yes in prop::collection::btree_set(1_u64..8, 0..8),
     ) {
         let old = Membership::new(voters.clone());
         let change = if voters.contains(&id) { Change::Remove(id) } else { Change::Voter(id) };
-        if let Ok(new) = old.simple(&[change]) {
-            let group = |id: NodeId| Some(yes.contains(&id));
-            let others = |id: NodeId| Some(!yes.contains(&id));
-            prop_assert!(!(old.tally(group) == Tally::Won && new.tally(others) == Tally::Won));
+        if let Ok(new) = old.changed(change) {
+            let group = |id: NodeId| yes.contains(&id);
+            let others = |id: NodeId| !yes.contains(&id);
+            prop_assert!(!(is_majority(&old.voters, group) && is_majority(&new.voters, others)));
         }
     }
 

@@ -90,10 +90,7 @@ fn random_bytes(rng: &mut Rng, max_length: u64) -> Vec<u8> {
 
 fn random_members(rng: &mut Rng) -> Arc<Membership> {
     let members = Membership::new(1..=1 + rng.below(5));
-    let members = members.simple(&[Change::Learner(7)]).unwrap();
-    let changes = [Change::Learner(1), Change::Voter(8), Change::Remove(2)];
-    let joint = members.enter_joint(&changes).unwrap();
-    Arc::new(if rng.chance(500) { joint } else { members })
+    Arc::new(members.changed(Change::Learner(7)).unwrap())
 }
 
 fn random_entry(rng: &mut Rng) -> Entry {

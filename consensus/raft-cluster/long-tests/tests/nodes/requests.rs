@@ -2,16 +2,13 @@
 
 use std::sync::Arc;
 use std::thread::{self, ThreadId};
-use std::time::Duration;
 
 use parking_lot::Mutex;
-use raft_cluster::{Change, Config, Error, Index, Machine, Position, Sessions};
+use raft_cluster::{Change, Config, Error, Index, Machine, Position};
 
 use crate::clients::with_clients;
 use crate::cluster::{Cluster, Outcome};
-use crate::disk::MemoryDisk;
 use crate::events::TIMEOUT;
-use crate::network::Conditions;
 use crate::recorder::Recorder;
 
 #[test]
@@ -70,14 +67,10 @@ fn an_overwritten_command_is_reported_as_superseded() {
 }
 
 /// Retries a membership change until it has been made.
-fn change(cluster: &Cluster, changes: &[Change]) {
+fn change(cluster: &Cluster, change: Change) {
     let attempt = || {
         let leader = cluster.find_leader()?;
-        match cluster.node(leader).change(changes) {
-            // An invalid change means that an earlier attempt has succeeded after all.
-            Ok(()) | Err(Error::Members(_)) => Some(()),
-            Err(_) => None,
-        }
+        cluster.node(leader).change(change).ok()
     };
     cluster.events.poll(TIMEOUT, attempt).unwrap();
 }
@@ -89,12 +82,13 @@ fn members_can_be_added_and_removed_under_load() {
     cluster.start(4);
     cluster.start(5);
     with_clients(&mut cluster, 1, |cluster| {
-        change(cluster, &[Change::Learner(4)]);
-        change(cluster, &[Change::Voter(4)]);
-        change(cluster, &[Change::Voter(5)]);
+        change(cluster, Change::Learner(4));
+        change(cluster, Change::Voter(4));
+        change(cluster, Change::Voter(5));
         cluster.commit([2], 5);
-        // Removing two voters needs a joint membership. One of them may be the leader.
-        change(cluster, &[Change::Remove(1), Change::Remove(2)]);
+        // One of these may be the leader.
+        change(cluster, Change::Remove(1));
+        change(cluster, Change::Remove(2));
         cluster.kill(1);
         cluster.kill(2);
         cluster.commit([3], 3);
@@ -135,96 +129,6 @@ fn a_restarted_node_restores_its_snapshot_once() {
     assert!(cluster.node(1).read_stale(Recorder::last).unwrap() > 0);
     cluster.wait_until_applied(last, 1);
     assert_eq!(cluster.applied.snapshots(1).restored, 1);
-}
-
-/// Adds up payments, and deduplicates them. A command is an idempotency key and an amount.
-struct Account {
-    sessions: Sessions<u8, u8, u64>,
-    balance: u64,
-}
-
-impl Account {
-    const MAX_SESSIONS: usize = 1000;
-    /// The size of a payment in a snapshot: its key, its amount, and the answer that it got.
-    const PAYMENT_BYTES: usize = 2 + size_of::<u64>();
-
-    fn new() -> Self {
-        Self { sessions: Sessions::new(Self::MAX_SESSIONS), balance: 0 }
-    }
-}
-
-impl Machine for Account {
-    type Answer = u64;
-
-    fn apply(&mut self, _: Index, command: &[u8]) -> u64 {
-        let key = command[0];
-        let amount = command[1];
-        let balance = &mut self.balance;
-        let deposit = |amount: &u8| {
-            *balance += u64::from(*amount);
-            *balance
-        };
-        *self.sessions.once(&key, amount, deposit).unwrap()
-    }
-
-    fn snapshot(&self) -> Vec<u8> {
-        let mut snapshot = self.balance.to_le_bytes().to_vec();
-        for (key, amount, answer) in self.sessions.answers() {
-            snapshot.extend([*key, *amount]);
-            snapshot.extend(answer.to_le_bytes());
-        }
-        snapshot
-    }
-
-    fn restore(&mut self, snapshot: &[u8]) {
-        let (balance, payments) = snapshot.split_at(size_of::<u64>());
-        self.balance = u64::from_le_bytes(balance.try_into().unwrap());
-        self.sessions = Sessions::new(Self::MAX_SESSIONS);
-        for payment in payments.chunks(Self::PAYMENT_BYTES) {
-            let (&[key, amount], answer) = payment.split_first_chunk::<2>().unwrap();
-            let answer = u64::from_le_bytes(answer.try_into().unwrap());
-            self.sessions.remember(key, amount, answer);
-        }
-    }
-}
-
-/// Proposes the same payment until it has been answered at least twice, and returns the answers.
-/// The amount is equal to the key.
-fn pay_repeatedly(cluster: &Cluster<Account>, key: u8) -> Vec<u64> {
-    let mut answers = Vec::new();
-    let pay_twice = || {
-        let node = cluster.node(cluster.find_leader()?);
-        let first = node.submit(vec![key, key]);
-        let second = node.submit(vec![key, key]);
-        for pending in [first, second] {
-            if let Ok(Ok(balance)) = pending.wait_timeout(Duration::from_millis(200)) {
-                answers.push(balance);
-            }
-        }
-        (answers.len() >= 2).then_some(())
-    };
-    cluster.events.poll(TIMEOUT, pay_twice).expect("the payment was not answered twice");
-    answers
-}
-
-/// Each payment is proposed several times, while messages are lost, leaders restart, and snapshots
-/// are taken.
-#[test]
-fn sessions_apply_a_repeated_command_once() {
-    let mut cluster = Cluster::with_machine(3, frequent_snapshots, Account::new);
-    cluster.network.set(Conditions::UNRELIABLE);
-    let mut total = 0;
-    for key in 0..60_u8 {
-        if key % 20 == 10 {
-            let leader = cluster.leader();
-            cluster.restart(leader);
-        }
-        let answers = pay_repeatedly(&cluster, key);
-        total += u64::from(key);
-        assert!(answers.iter().all(|answer| *answer == total), "{answers:?}, not {total}");
-    }
-    let has_snapshot = || cluster.disks.values().any(MemoryDisk::has_snapshot);
-    cluster.events.wait_until("a snapshot was saved", has_snapshot);
 }
 
 /// Records which thread applies which index.

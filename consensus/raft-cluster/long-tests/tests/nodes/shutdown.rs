@@ -5,7 +5,9 @@ use std::sync::{Arc, mpsc};
 use std::thread;
 use std::time::Duration;
 
-use raft_cluster::{Answerer, Config, Error, Index, Machine, Network, Node, Pending, Stored};
+use raft_cluster::{
+    Answerer, Change, Config, Error, Index, Machine, Network, Node, Pending, Stored,
+};
 
 use crate::cluster::{Cluster, Outcome};
 use crate::disk::MemoryDisk;
@@ -31,7 +33,7 @@ pub(crate) fn assert_stopped(node: &Node<Recorder>) {
     assert_eq!(node.submit(vec![9]).outcome(), Err(Error::Stopped));
     assert_eq!(node.read(Recorder::last), Err(Error::Stopped));
     assert_eq!(node.read_stale(Recorder::last), Err(Error::Stopped));
-    assert_eq!(node.change(&[]), Err(Error::Stopped));
+    assert_eq!(node.change(Change::Voter(2)), Err(Error::Stopped));
     assert_eq!(node.transfer(2), Err(Error::Stopped));
     assert_eq!(node.status(), None);
 }

@@ -39,7 +39,7 @@ pub(crate) struct Scenario {
     /// Whether each leader proposes one command.
     proposes: bool,
     /// A membership change that is proposed once.
-    change: &'static [Change],
+    change: Option<Change>,
     crashes: u8,
     /// How often a leader can conclude that a message was lost, and send it again.
     retries: u8,
@@ -67,7 +67,7 @@ const DEFAULTS: Scenario = Scenario {
     timeouts: &[],
     instant_pre_votes: true,
     proposes: false,
-    change: &[],
+    change: None,
     crashes: 0,
     retries: 0,
     slow_disks: false,
@@ -166,17 +166,16 @@ fn one_command_in_each_of_two_terms() {
     check(scenario, 5_632);
 }
 
-/// The two removed voters are a majority of the old membership, and the remaining voter is a
-/// majority of the new one. Both groups must agree until the change is complete.
+/// The removed voter does not know of its removal at first, and can still start an election.
 #[test]
-fn a_change_that_removes_two_of_three_voters() {
+fn a_change_that_removes_one_of_three_voters() {
     let scenario = Scenario {
         name: "change",
         initial_leader: Some(1),
         max_term: 3,
         timeouts: &[0, 1, 1],
-        change: &[Change::Remove(2), Change::Remove(3)],
+        change: Some(Change::Remove(3)),
         ..DEFAULTS
     };
-    check(scenario, 30_222);
+    check(scenario, 31_852);
 }

@@ -45,7 +45,7 @@ impl Model for Scenario {
         };
         let budget = Budget {
             timeouts: self.timeouts.to_vec(),
-            changes: u8::from(!self.change.is_empty()),
+            changes: u8::from(self.change.is_some()),
             crashes: self.crashes,
             retries: self.retries,
         };
@@ -165,8 +165,9 @@ impl Scenario {
     /// Proposes the membership change, and returns whether the leader has accepted it.
     fn change(self, state: &mut State, id: NodeId) -> bool {
         let mut is_accepted = false;
+        let change = self.change.expect("the scenario has a change");
         state.budget.changes -= 1;
-        state.update(id, |core| is_accepted = core.propose_change(NOW, self.change).is_ok());
+        state.update(id, |core| is_accepted = core.propose_change(NOW, change).is_ok());
         is_accepted
     }
 }

@@ -94,8 +94,7 @@ fn committed_entries_are_durable(state: &State) -> bool {
 fn is_stored_by_majority(state: &State, index: Index, committed: &Committed) -> bool {
     let has_stored =
         |id: NodeId| state.node(id).disk.entries.get(index as usize - 1) == Some(&committed.entry);
-    // This computes the highest number that a majority has reached, so each node reports 1 or 0.
-    committed.members.committed(|id: NodeId| u64::from(has_stored(id))) == 1
+    raft_cluster::quorum::is_majority(&committed.members.voters, has_stored)
 }
 
 /// Returns the entries that any node has regarded as committed, each with its index.

@@ -96,20 +96,14 @@ impl Client {
         self.rng.below(KEYS) as u8
     }
 
-    fn random_changes(&mut self) -> Vec<Change> {
+    fn random_change(&mut self) -> Change {
         let max_id = self.workload.changes_up_to.expect("the workload includes changes");
-        // Changing several voters at once needs a joint membership.
-        let count = if self.rng.chance(500) { 1 } else { 3 };
-        let mut changes = Vec::new();
-        for _ in 0..count {
-            let id = 1 + self.rng.below(max_id);
-            changes.push(match self.rng.below(10) {
-                0..5 => Change::Voter(id),
-                5..7 => Change::Learner(id),
-                _ => Change::Remove(id),
-            });
+        let id = 1 + self.rng.below(max_id);
+        match self.rng.below(10) {
+            0..5 => Change::Voter(id),
+            5..7 => Change::Learner(id),
+            _ => Change::Remove(id),
         }
-        changes
     }
 }
 
@@ -179,7 +173,7 @@ impl Node {
 
     fn transfer_leadership(&mut self, now: Duration) {
         let members = self.core.log().membership();
-        let voters: Vec<NodeId> = members.voters.union(&members.outgoing).copied().collect();
+        let voters: Vec<NodeId> = members.voters.iter().copied().collect();
         let successor = self.client.rng.pick(&voters);
         if let Some(&successor) = successor {
             // This fails if the node is not the leader, or is itself the successor.
@@ -188,8 +182,8 @@ impl Node {
     }
 
     fn change_members(&mut self, now: Duration) {
-        let changes = self.client.random_changes();
-        let proposed = self.core.propose_change(now, &changes);
+        let change = self.client.random_change();
+        let proposed = self.core.propose_change(now, change);
         if let Ok(position) = proposed {
             self.client.proposals.insert(position, None);
         }

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use raft_cluster::membership::Membership;
 use raft_cluster::rules::Core;
 use raft_cluster::{Index, NodeId, Position, Term};
 use simnet::World;
@@ -233,15 +232,12 @@ fn check_monotonic(id: NodeId, before: &Summary, now: &Summary) {
     assert!(now.applied <= now.commit && now.commit <= now.last.index, "node {id}: {now:?}");
 }
 
-/// Counts the majority independently of the code under test, except during a joint change.
+/// Counts the majority independently of the code under test.
 fn check_stored_by_majority(world: &World<Node>, leader: &Core, position: Position) {
     let members = leader.log().membership();
     let has_stored = |id: NodeId| world.disk(id).contains(position);
-    let is_majority = if members.is_joint() {
-        members.committed(|id| u64::from(has_stored(id))) > 0
-    } else {
-        2 * members.voters.iter().filter(|id| has_stored(**id)).count() > members.voters.len()
-    };
+    let stored_by = members.voters.iter().filter(|id| has_stored(**id)).count();
+    let is_majority = 2 * stored_by > members.voters.len();
     assert!(is_majority, "{position} is committed, but not stored by a majority of {members:?}");
 }
 
@@ -264,12 +260,6 @@ fn check_membership_change(leader: &Core, before: &Summary) {
 
     let old = log.memberships_since(before.last.index).next().unwrap();
     let new = log.membership();
-    let voters = |members: &Membership| &members.voters | &members.outgoing;
-    let changed_voters = voters(old).symmetric_difference(&voters(new)).count();
-    let is_valid = match (old.is_joint(), new.is_joint()) {
-        (false, false) => changed_voters <= 1,
-        (true, true) => false,
-        (true, false) | (false, true) => true,
-    };
-    assert!(is_valid, "an unsafe change from {old:?} to {new:?}");
+    let changed_voters = old.voters.symmetric_difference(&new.voters).count();
+    assert!(changed_voters <= 1, "an unsafe change from {old:?} to {new:?}");
 }

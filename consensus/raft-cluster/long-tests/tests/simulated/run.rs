@@ -266,5 +266,5 @@ fn has_converged(world: &World<Node>, oracle: &SharedOracle) -> bool {
     let is_done = |(id, node): (NodeId, &Node)| {
         node.client.pending_reads() == 0 && (!members.contains(id) || node.machine.applied == last)
     };
-    !members.is_joint() && world.nodes().all(is_done)
+    world.nodes().all(is_done)
 }

@@ -87,7 +87,7 @@ fn leader_abandons_a_transfer_that_does_not_complete() {
     let mut node = TestNode::leader(3);
     node.core.transfer(node.now, 2).unwrap();
     assert_eq!(node.core.transfer(node.now, 3), Err(Error::HandingOver));
-    let changed = node.core.propose_change(node.now, &[Change::Remove(3)]);
+    let changed = node.core.propose_change(node.now, Change::Remove(3));
     assert_eq!(changed, Err(Error::HandingOver));
 
     // Node 2 never answers, and the transfer is abandoned after 150 ms.

@@ -4,7 +4,7 @@ use raft_cluster::membership::{Change, ChangeError, Membership};
 use raft_cluster::rules::RoleName;
 use raft_cluster::{Config, Error, NodeId, Stored};
 
-use crate::cluster::{Cluster, Message};
+use crate::cluster::Cluster;
 use crate::test_node::{TestNode, command, ms};
 
 /// Returns nodes 1 to 3, led by node 1, and further nodes that are waiting to join.
@@ -18,9 +18,9 @@ fn cluster(waiting: &[NodeId]) -> Cluster {
     cluster
 }
 
-fn change(cluster: &mut Cluster, changes: &[Change]) {
+fn change(cluster: &mut Cluster, change: Change) {
     let now = cluster.now;
-    cluster.core(1).propose_change(now, changes).unwrap();
+    cluster.core(1).propose_change(now, change).unwrap();
 }
 
 /// Section 6: "a server always uses the latest configuration in its log, regardless of whether the
@@ -28,7 +28,7 @@ fn change(cluster: &mut Cluster, changes: &[Change]) {
 #[test]
 fn change_takes_effect_when_it_is_appended() {
     let mut node = TestNode::leader(3);
-    let position = node.core.propose_change(node.now, &[Change::Voter(4)]).unwrap();
+    let position = node.core.propose_change(node.now, Change::Voter(4)).unwrap();
     assert!(node.core.log().membership().is_voter(4));
     node.flush();
     node.accept_next(2);
@@ -44,7 +44,7 @@ fn learner_catches_up_and_does_not_count() {
     for round in 0..20 {
         cluster.core(1).propose(command(&round.to_string())).unwrap();
     }
-    change(&mut cluster, &[Change::Learner(4)]);
+    change(&mut cluster, Change::Learner(4));
     cluster.run(ms(100));
     assert_eq!(cluster.nodes[&4].commands().len(), 20);
     assert_eq!(cluster.core(4).role(), RoleName::Learner);
@@ -58,33 +58,15 @@ fn learner_catches_up_and_does_not_count() {
     assert!(cluster.core(1).commit() < last.index, "a learner does not count");
 }
 
-/// Section 6: "Log entries are replicated to all servers in both configurations. Agreement requires
-/// separate majorities from both the old and new configurations."
-#[test]
-fn joint_consensus_needs_both_majorities() {
-    let mut node = TestNode::leader(3);
-    let changes = [Change::Voter(4), Change::Voter(5), Change::Remove(2), Change::Remove(3)];
-    let position = node.core.propose_change(node.now, &changes).unwrap();
-    assert!(node.core.log().membership().is_joint());
-    node.accept_all(&[4, 5]);
-    assert_eq!(node.core.commit(), position.index - 1, "the new voters are not enough");
-    node.accept_all(&[3]);
-    assert_eq!(node.core.commit(), position.index);
-    assert_eq!(**node.core.log().membership(), Membership::new([1, 4, 5]), "the joint change ends");
-    node.accept_all(&[2, 3]);
-    assert_eq!(node.core.commit(), position.index, "the old voters no longer count");
-    node.accept_all(&[4]);
-    assert_eq!(node.core.commit(), position.index + 1);
-}
-
-/// Section 6: the leader completes the joint change automatically, and the removed nodes are no
-/// longer needed.
+/// Dissertation, 4.1: any change can be made as a series of single ones.
 #[test]
 fn cluster_moves_to_other_servers() {
     let mut cluster = cluster(&[4, 5, 6]);
     cluster.core(1).propose(command("before")).unwrap();
-    let changes = [[4, 5, 6].map(Change::Voter), [1, 2, 3].map(Change::Remove)];
-    change(&mut cluster, changes.as_flattened());
+    for step in [[4, 5, 6].map(Change::Voter), [3, 2, 1].map(Change::Remove)].concat() {
+        change(&mut cluster, step);
+        cluster.run(ms(200));
+    }
     cluster.run(ms(1000));
     let leaders = cluster.leaders();
     assert!(matches!(leaders[..], [4..=6]), "{leaders:?}");
@@ -104,7 +86,7 @@ fn cluster_moves_to_other_servers() {
 #[test]
 fn removed_leader_steps_down_when_its_removal_is_committed() {
     let mut node = TestNode::leader(3);
-    let position = node.core.propose_change(node.now, &[Change::Remove(1)]).unwrap();
+    let position = node.core.propose_change(node.now, Change::Remove(1)).unwrap();
     node.flush();
     node.accept_next(2);
     assert_eq!(node.core.commit(), position.index - 1, "only one of two voters has it");
@@ -119,72 +101,38 @@ fn removed_leader_steps_down_when_its_removal_is_committed() {
 #[test]
 fn changes_do_not_overlap() {
     let mut node = TestNode::new(3);
-    let result = node.core.propose_change(ms(0), &[Change::Voter(4)]);
+    let result = node.core.propose_change(ms(0), Change::Voter(4));
     assert_eq!(result, Err(Error::NotLeader { leader: None }));
 
     // The leader has not committed an entry of its own term yet.
     node.become_leader();
-    let result = node.core.propose_change(node.now, &[Change::Voter(4)]);
+    let result = node.core.propose_change(node.now, Change::Voter(4));
     assert_eq!(result, Err(Error::TooSoon));
 
     // An uncommitted change blocks the next one.
     node.accept_all(&[2, 3]);
-    node.core.propose_change(node.now, &[Change::Voter(4)]).unwrap();
-    let result = node.core.propose_change(node.now, &[Change::Remove(2)]);
+    node.core.propose_change(node.now, Change::Voter(4)).unwrap();
+    let result = node.core.propose_change(node.now, Change::Remove(2));
     assert_eq!(result, Err(Error::Busy));
 
     // Once it is committed, any valid change is accepted.
     node.accept_all(&[2, 3]);
-    let remove_all = [1, 2, 3, 4].map(Change::Remove);
-    let result = node.core.propose_change(node.now, &remove_all);
-    assert_eq!(result, Err(Error::Members(ChangeError::NoVoter)));
-    node.core.propose_change(node.now, &[Change::Remove(2)]).unwrap();
-}
-
-/// Section 6: a new leader that finds a joint configuration in its log completes the change.
-#[test]
-fn new_leader_ends_a_joint_change() {
-    let mut cluster = cluster(&[4, 5]);
-    change(&mut cluster, &[Change::Voter(4), Change::Voter(5)]);
-    // The joint entry only reaches nodes 2 and 3, and then node 1 fails.
-    cluster.flush();
-    cluster.send_all();
-    cluster.in_flight.retain(|message| matches!(message, Message::Request { to: 2 | 3, .. }));
-    while let Some(message) = cluster.in_flight.pop_front() {
-        cluster.deliver(message);
-    }
-    cluster.flush();
-    assert!(cluster.core(2).log().membership().is_joint());
-    cluster.isolate(1);
-    cluster.in_flight.clear();
-    cluster.run(ms(2000));
-    let all_five = Membership::new(1..=5);
-    for id in 2..=5 {
-        assert_eq!(**cluster.core(id).log().membership(), all_five, "node {id}");
-    }
+    node.core.propose_change(node.now, Change::Remove(2)).unwrap();
 }
 
 #[test]
-fn demoted_voter_keeps_its_vote_until_the_joint_change_ends() {
-    let mut cluster = cluster(&[4]);
-    change(&mut cluster, &[Change::Learner(3), Change::Voter(4)]);
-    assert!(cluster.core(1).log().membership().is_voter(3));
-    cluster.run(ms(100));
-    let members = cluster.core(1).log().membership().clone();
-    assert!(
-        !members.is_joint() && members.learners.contains(&3) && members.is_voter(4),
-        "{members:?}"
-    );
-    cluster.core(1).propose(command("for all")).unwrap();
-    cluster.run(ms(100));
-    assert_eq!(cluster.nodes[&3].commands(), ["for all"], "a learner still receives entries");
+fn the_last_voter_cannot_be_removed() {
+    let alone = Membership::new([1]).changed(Change::Learner(2)).unwrap();
+    for change in [Change::Remove(1), Change::Learner(1)] {
+        assert_eq!(alone.changed(change), Err(ChangeError::NoVoter));
+    }
 }
 
 /// Dissertation, 4.2.2: a removed server is told of its removal, so that it starts no elections.
 #[test]
 fn removed_server_gets_the_entry_that_removes_it() {
     let mut node = TestNode::leader(3);
-    let position = node.core.propose_change(node.now, &[Change::Remove(3)]).unwrap();
+    let position = node.core.propose_change(node.now, Change::Remove(3)).unwrap();
     let sent = node.expect_request(3);
     assert_eq!(sent.append().entries.len(), 1);
     node.accept_all(&[2]);

@@ -82,7 +82,7 @@ fn a_removed_server_does_not_disrupt_the_cluster() {
     let term = cluster.core(1).term();
     // Node 3 does not learn of its removal.
     cluster.isolate(3);
-    cluster.core(1).propose_change(now, &[Change::Remove(3)]).unwrap();
+    cluster.core(1).propose_change(now, Change::Remove(3)).unwrap();
     cluster.run(ms(1000));
     cluster.heal();
     cluster.run(ms(2000));

@@ -87,7 +87,7 @@ fn slow_follower_disks_do_not_depose_a_busy_leader() {
 #[test]
 fn a_node_whose_removal_is_uncommitted_can_be_elected() {
     let mut node = TestNode::leader(3);
-    node.core.propose_change(node.now, &[Change::Remove(1)]).unwrap();
+    node.core.propose_change(node.now, Change::Remove(1)).unwrap();
     node.flush();
     node.restart();
     assert!(!node.core.log().membership().contains(1));
@@ -103,9 +103,9 @@ fn a_node_whose_removal_is_uncommitted_can_be_elected() {
 /// of the simulation found it.
 #[test]
 fn a_voter_between_two_uncommitted_changes_starts_elections() {
-    let learner = Membership::new([1, 2]).simple(&[Change::Learner(3)]).unwrap();
-    let voter = learner.simple(&[Change::Voter(3)]).unwrap();
-    let demoted = voter.simple(&[Change::Learner(3)]).unwrap();
+    let learner = Membership::new([1, 2]).changed(Change::Learner(3)).unwrap();
+    let voter = learner.changed(Change::Voter(3)).unwrap();
+    let demoted = voter.changed(Change::Learner(3)).unwrap();
     let mut stored = disk(2, &[1, 2, 2]);
     for (entry, members) in stored.entries.iter_mut().zip([learner, voter, demoted]) {
         entry.payload = Payload::Membership(members.into());
@@ -123,7 +123,7 @@ fn a_voter_between_two_uncommitted_changes_starts_elections() {
 fn a_removed_node_learns_of_the_commit_and_stops_its_timer() {
     let mut cluster = Cluster::led_by_node_1();
     let now = cluster.now;
-    cluster.core(1).propose_change(now, &[Change::Remove(3)]).unwrap();
+    cluster.core(1).propose_change(now, Change::Remove(3)).unwrap();
     cluster.run(ms(60));
     assert_eq!(cluster.core(3).role(), RoleName::Learner);
     assert_eq!(cluster.core(3).deadline(), None);

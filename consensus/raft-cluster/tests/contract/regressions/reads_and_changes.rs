@@ -12,10 +12,10 @@ use crate::test_node::{TestNode, append, at, disk, install, ms, snapshot};
 fn a_new_leader_changes_no_members_before_its_first_commit() {
     let mut node = TestNode::with_disk(4, disk(1, &[1]));
     node.become_leader();
-    let result = node.core.propose_change(node.now, &[Change::Remove(4)]);
+    let result = node.core.propose_change(node.now, Change::Remove(4));
     assert_eq!(result, Err(Error::TooSoon));
     node.accept_all(&[2, 3]);
-    assert!(node.core.propose_change(node.now, &[Change::Remove(4)]).is_ok());
+    assert!(node.core.propose_change(node.now, Change::Remove(4)).is_ok());
 }
 
 /// Bug 9: a deposed leader answered a read because it still had that role (consul #54), or because
@@ -49,15 +49,14 @@ fn a_read_on_a_new_leader_waits_for_its_first_entry() {
 
 /// Bug 9, during a membership change.
 #[test]
-fn a_read_in_a_joint_change_needs_both_majorities() {
+fn a_read_needs_a_majority_of_the_latest_membership() {
     let mut node = TestNode::leader(3);
-    let changes = [Change::Voter(4), Change::Voter(5), Change::Remove(2), Change::Remove(3)];
-    node.core.propose_change(node.now, &changes).unwrap();
+    node.core.propose_change(node.now, Change::Voter(4)).unwrap();
     node.flush();
     let read = node.core.read().unwrap();
-    node.accept_all(&[4, 5]);
-    assert_eq!(node.core.confirms(&read), Some(false), "the old voters have not confirmed");
     node.accept_all(&[2]);
+    assert_eq!(node.core.confirms(&read), Some(false), "two of four are not a majority");
+    node.accept_all(&[4]);
     assert_eq!(node.core.confirms(&read), Some(true));
 }
 
@@ -66,7 +65,7 @@ fn a_read_in_a_joint_change_needs_both_majorities() {
 #[test]
 fn a_candidate_uses_the_latest_membership_in_its_log() {
     let mut node = TestNode::leader(3);
-    node.core.propose_change(node.now, &[Change::Voter(4)]).unwrap();
+    node.core.propose_change(node.now, Change::Voter(4)).unwrap();
     node.flush();
     node.restart();
     assert_eq!(node.core.commit(), 0, "nothing is applied");
@@ -151,7 +150,7 @@ fn a_read_never_relies_on_a_lease() {
 #[test]
 fn truncating_a_change_undoes_it() {
     let mut node = TestNode::leader(3);
-    node.core.propose_change(node.now, &[Change::Voter(4)]).unwrap();
+    node.core.propose_change(node.now, Change::Voter(4)).unwrap();
     node.flush();
     assert_eq!(**node.core.log().membership(), Membership::new(1..=4));
     node.handle(2, append(2, at(1, 1), &[2], 1));

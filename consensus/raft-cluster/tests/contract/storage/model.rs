@@ -52,14 +52,13 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     )
 }
 
-/// Returns a plain membership for even numbers, and one of several joint ones for odd numbers.
+/// Returns a plain membership for even numbers, and one with a learner for odd numbers.
 fn membership(number: u64) -> Arc<Membership> {
     let founders = Membership::new(1..=3);
     if number.is_multiple_of(2) {
         return Arc::new(founders);
     }
-    let changes = [Change::Voter(number % 4 + 1), Change::Remove(2), Change::Learner(9)];
-    Arc::new(founders.enter_joint(&changes).unwrap())
+    Arc::new(founders.changed(Change::Learner(number % 4 + 1)).unwrap())
 }
 
 /// Turns random bytes into any kind of payload.
