@@ -20,17 +20,20 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::SeqCst;
+use std::time::{Duration, Instant};
 
 use borsh::{BorshDeserialize, BorshSerialize, from_slice, to_vec};
 use parking_lot::Mutex;
 
 use crate::disk::replace_file;
-use crate::types::{NodeId, Position};
+use crate::types::NodeId;
 
 const FILE: &str = "identity";
 const HEADER: &[u8] = b"raft-cluster identity 2\n";
 /// The number of runs to remember. A mark from an earlier run cannot be checked, and is accepted.
 const MAX_RUNS: usize = 1000;
+/// A founder counts as running for this long after it has dialed, which it does far more often.
+const FOUNDER_TIMEOUT: Duration = Duration::from_secs(2);
 
 const NOT_FOUNDED: &str = "the cluster starts once all of its founders have been running together";
 const OTHER_FOUNDING: &str = "the two nodes were given different founders or initial snapshots";
@@ -55,6 +58,8 @@ pub(crate) struct Introduction {
     founding_checksum: u32,
     /// The latest mark of the receiver that the sender has seen.
     remembered: Option<Mark>,
+    /// Whether the sender counts the receiver as a voter.
+    is_for_voter: bool,
 }
 
 /// Why two nodes must not talk to each other.
@@ -78,13 +83,9 @@ pub(crate) struct Record {
     pub(crate) founding_checksum: u32,
     /// Whether the log has been created. From then on, a missing log is an error.
     pub(crate) has_log: bool,
-    /// The last entry that this node has applied, which no leader may contradict.
-    pub(crate) committed: Position,
     /// The nodes that have been removed from the cluster.
     pub(crate) removed: BTreeSet<NodeId>,
     cluster: Option<Disks>,
-    /// The founders that the first founder has met so far.
-    founders_met: Disks,
     /// The number of the oldest run in `runs`.
     first_run: u64,
     runs: VecDeque<Run>,
@@ -105,6 +106,14 @@ pub(crate) struct Identity {
     /// What the file contains. This lock is held while the file is written, and `record`'s is not.
     saved: Mutex<Record>,
     progress: AtomicU64,
+    founders_met: Mutex<BTreeMap<NodeId, Meeting>>,
+}
+
+/// The last time that this node met another founder, while neither had a cluster.
+#[derive(Debug)]
+struct Meeting {
+    disk: u64,
+    at: Instant,
 }
 
 /// Returns a random number that differs between processes. It is never 0, which stands for no ID.
@@ -129,15 +138,14 @@ impl Record {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             other => other?,
         };
-        let contents = bytes.strip_prefix(HEADER).and_then(<[u8]>::split_first_chunk);
-        match contents {
+        let Some(contents) = bytes.strip_prefix(HEADER) else {
+            return Err(io::Error::other("the identity file is of another version, or is damaged"));
+        };
+        match contents.split_first_chunk() {
             Some((checksum, body)) if *checksum == crc32fast::hash(body).to_le_bytes() => {
                 from_slice(body).map(Some)
             }
-            _ => Err(io::Error::new(
-                io::ErrorKind::InvalidData,
-                "the identity file is damaged, or was written by another version",
-            )),
+            _ => Err(io::Error::new(io::ErrorKind::InvalidData, "the identity file is damaged")),
         }
     }
 
@@ -153,16 +161,14 @@ impl Record {
         self.cluster.iter().flat_map(Disks::values).next().copied().unwrap_or(0)
     }
 
-    /// Notes a founder that has no cluster yet. Only the first founder acts on it, so that no two
-    /// nodes can found the cluster with different lists.
-    pub(crate) fn meet_founder(&mut self, founder: NodeId, disk: u64) {
+    /// Founds the cluster if `others` has all the other founders. Only the first founder does this,
+    /// so that no two nodes can found the cluster with different lists.
+    pub(crate) fn found_if_complete(&mut self, others: &Disks) {
+        let mut disks = others.clone();
+        disks.insert(self.node, self.disk);
         let is_first_founder = self.founders.keys().next() == Some(&self.node);
-        if !is_first_founder || self.cluster.is_some() {
-            return;
-        }
-        self.founders_met.insert(founder, disk);
-        if self.founders_met.keys().eq(self.founders.keys()) {
-            self.cluster = Some(self.founders_met.clone());
+        if is_first_founder && self.cluster.is_none() && disks.keys().eq(self.founders.keys()) {
+            self.cluster = Some(disks);
         }
     }
 
@@ -184,13 +190,17 @@ impl Record {
     }
 
     /// Returns what is wrong with this folder, if it lacks data that a peer has seen in it.
-    fn find_loss(&self, cluster: &Disks, remembered: Option<Mark>) -> Option<&'static str> {
+    fn find_loss(&self, cluster: &Disks, theirs: &Introduction) -> Option<&'static str> {
         let disk_at_founding = cluster.get(&self.node).copied();
-        let known_disk = disk_at_founding.or(remembered.map(|mark| mark.disk));
-        if known_disk.is_some_and(|disk| disk != self.disk) {
+        let is_wiped = match disk_at_founding.or(theirs.remembered.map(|mark| mark.disk)) {
+            Some(known_disk) => known_disk != self.disk,
+            // A node that was added becomes a voter only after it has joined.
+            None => theirs.is_for_voter && self.cluster.is_none(),
+        };
+        if is_wiped {
             return Some("was wiped or replaced");
         }
-        remembered.is_some_and(|mark| !self.has_passed(mark)).then_some("is an old copy")
+        theirs.remembered.is_some_and(|mark| !self.has_passed(mark)).then_some("is an old copy")
     }
 
     /// Returns whether `mark` is a part of this folder's history.
@@ -228,6 +238,7 @@ impl Identity {
             saved: Mutex::new(record.clone()),
             record: Mutex::new(record),
             progress: AtomicU64::new(progress),
+            founders_met: Mutex::default(),
         })
     }
 
@@ -257,13 +268,14 @@ impl Identity {
         self.progress.store(progress, SeqCst);
     }
 
-    pub(crate) fn introduction(&self, peer: NodeId) -> Introduction {
+    pub(crate) fn introduction(&self, peer: NodeId, is_voter: bool) -> Introduction {
         let record = self.record.lock();
         Introduction {
             cluster: record.cluster.clone(),
             disk: record.disk,
             founding_checksum: record.founding_checksum,
             remembered: record.peers.get(&peer).copied(),
+            is_for_voter: is_voter,
         }
     }
 
@@ -281,13 +293,14 @@ impl Identity {
             if theirs.founding_checksum != own.founding_checksum {
                 return Err(Rejection::Stranger(OTHER_FOUNDING.into()));
             }
-            record.meet_founder(peer, theirs.disk);
+            let running = self.meet_founder(peer, theirs.disk);
+            record.found_if_complete(&running);
             return Err(Rejection::Stranger(NOT_FOUNDED.into()));
         };
         if let Some(reason) = record.reject_stranger(peer, cluster) {
             return Err(Rejection::Stranger(reason));
         }
-        if let Some(problem) = record.find_loss(cluster, theirs.remembered) {
+        if let Some(problem) = record.find_loss(cluster, theirs) {
             let node = record.node;
             return Err(Rejection::DataLost(format!(
                 "the data folder of node {node} {problem}, according to node {peer}; if its path is \
@@ -297,6 +310,15 @@ impl Identity {
         }
         record.cluster = Some(cluster.clone());
         Ok(record.current_mark(self.progress()))
+    }
+
+    /// Notes a founder without a cluster, and returns all such founders that are still running. One
+    /// that has been stopped may come back with another folder.
+    fn meet_founder(&self, founder: NodeId, disk: u64) -> Disks {
+        let mut met = self.founders_met.lock();
+        met.insert(founder, Meeting { disk, at: Instant::now() });
+        met.retain(|_, meeting| meeting.at.elapsed() < FOUNDER_TIMEOUT);
+        met.iter().map(|(id, meeting)| (*id, meeting.disk)).collect()
     }
 
     /// Remembers a peer that has passed its own check.

@@ -7,6 +7,7 @@
 //!
 //! The async methods need a tokio runtime with timers enabled. A waiting request takes no thread.
 
+mod applied;
 mod directory;
 mod error;
 mod export;
@@ -91,7 +92,7 @@ impl<M: Machine> Service<M> {
         let listen_error = |error| StartError::Listen { address, error };
         let listener = TcpListener::bind(address).map_err(listen_error)?;
         let local_addr = listener.local_addr().map_err(listen_error)?;
-        let Storage { guard, identity, disk, stored } = Storage::open(&mut options)?;
+        let Storage { guard, identity, applied, disk, stored } = Storage::open(&mut options)?;
         let addresses = addresses_in(&stored);
         let wire = Arc::new(Wire::new(id, options.info, options.tls, Arc::clone(&identity)));
 
@@ -100,7 +101,7 @@ impl<M: Machine> Service<M> {
             machine,
             skip_commands: options.skip_commands,
             history: History::default(),
-            identity: Arc::clone(&identity),
+            applied,
             outputs: Arc::clone(&outputs),
         };
         options.raft.max_term_step = MAX_TERM_STEP;

@@ -35,7 +35,7 @@ impl Connection {
         mut stream: Box<dyn Stream>,
     ) -> io::Result<Self> {
         let peer = greeting.node;
-        let own = wire.identity.introduction(peer);
+        let own = wire.identity.introduction(peer, wire.local()?.is_voter(peer));
         let theirs = exchange(&mut stream, own.clone()).await?;
 
         let own_verdict = match wire.identity.check(peer, &own, &theirs) {

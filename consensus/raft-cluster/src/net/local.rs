@@ -17,6 +17,9 @@ pub(crate) trait Local: Send + Sync + 'static {
     /// Handles a request from another node's service. It must not block.
     fn call(self: Arc<Self>, call: IncomingCall);
 
+    /// Returns whether another node votes, according to the local log.
+    fn is_voter(&self, peer: NodeId) -> bool;
+
     /// Stops the node, because a peer has shown that it has lost data.
     fn refused(&self, reason: String);
 }

@@ -37,6 +37,11 @@ impl Core {
 
     /// Returns the last index that may be applied, which must be committed and locally durable.
     pub(crate) fn ready(&self) -> Index {
+        // A node that remembered the commit index after a crash, but not the term in which it
+        // learned it, could follow an older leader that contradicts it.
+        if !self.is_saved(self.saves.of_hard_state()) {
+            return 0;
+        }
         let ready = self.commit.min(self.durable());
         // The log has been replaced by a snapshot that is not durable yet.
         if ready < self.log.base().index { 0 } else { ready }

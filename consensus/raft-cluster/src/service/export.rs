@@ -1,5 +1,6 @@
 //! Reads the state out of a stopped node's folder, which is the way out of a lost quorum.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File, TryLockError};
 use std::io;
 use std::path::Path;
@@ -11,10 +12,11 @@ use crate::identity::Record;
 use crate::log::Payload;
 use crate::stored::Stored;
 use crate::traits::Machine;
-use crate::types::Position;
+use crate::types::{Index, Position};
 
 /// Applies the snapshot and the whole log of a stopped node to `machine`, and returns the position
-/// of the last entry. `machine` must be in its initial state.
+/// of the last entry. `machine` must be in its initial state, and `skip_commands` must be
+/// [those of the cluster](super::Options::skip_commands).
 ///
 /// Use it when a majority of the nodes is lost for good: found a new cluster with the machine's
 /// snapshot as [`Options::initial_snapshot`](super::Options::initial_snapshot). If several folders
@@ -34,6 +36,7 @@ use crate::types::Position;
 pub fn export<M: Machine>(
     folder: &Path,
     scratch: &Path,
+    skip_commands: &BTreeSet<Index>,
     machine: &mut M,
 ) -> Result<Position, StartError> {
     let io_error = |error| StartError::Io { folder: folder.to_owned(), error };
@@ -43,7 +46,7 @@ pub fn export<M: Machine>(
     copy_files(&folder.join("log"), scratch).map_err(io_error)?;
     let (_, stored) = Folder::reopen(scratch, record.disk)
         .map_err(|error| StartError::Log { folder: folder.to_owned(), error })?;
-    Ok(replay(&stored, machine))
+    Ok(replay(&stored, skip_commands, machine))
 }
 
 /// Keeps a node from starting in the folder. If the lock file is missing, no node is running there.
@@ -72,7 +75,11 @@ fn copy_files(from: &Path, to: &Path) -> io::Result<()> {
 
 /// Applies the snapshot and the user's commands. The members are left out, because the new cluster
 /// has its own.
-fn replay(stored: &Stored, machine: &mut impl Machine) -> Position {
+fn replay(
+    stored: &Stored,
+    skip_commands: &BTreeSet<Index>,
+    machine: &mut impl Machine,
+) -> Position {
     let mut last = Position::default();
     if let Some(snapshot) = &stored.snapshot {
         last = snapshot.last;
@@ -84,6 +91,7 @@ fn replay(stored: &Stored, machine: &mut impl Machine) -> Position {
         last = Position { term: entry.term, index: last.index + 1 };
         if let Payload::Command(bytes) = &entry.payload
             && let (_, Command::User(command)) = Command::decode(bytes)
+            && !skip_commands.contains(&last.index)
         {
             machine.apply(last.index, command);
         }

@@ -7,11 +7,11 @@ use std::sync::{Arc, OnceLock};
 
 use tokio::sync::watch;
 
+use super::applied::AppliedFile;
 use super::directory::Directory;
 use super::error::{Error, StopReason};
 use super::format::{Command, History, Trailer, decode_snapshot, encode_snapshot};
 use super::waiters::Waiters;
-use crate::identity::Identity;
 use crate::traits::{Frozen, Machine};
 use crate::types::{Index, Position};
 
@@ -19,7 +19,7 @@ pub(super) struct Replica<M: Machine> {
     pub(super) machine: M,
     pub(super) skip_commands: BTreeSet<Index>,
     pub(super) history: History,
-    pub(super) identity: Arc<Identity>,
+    pub(super) applied: Arc<AppliedFile>,
     pub(super) outputs: Arc<Outputs<M::Answer>>,
 }
 
@@ -81,8 +81,7 @@ impl<M: Machine> Machine for Replica<M> {
     fn applied_through(&mut self, last: Position) {
         self.machine.applied_through(last);
         self.history.extend_to(last);
-        // After a restart, the log is applied again from an earlier position.
-        self.identity.with(|record| record.committed = record.committed.max(last));
+        self.applied.advance_to(last);
         self.outputs.waiters.advance_term(last.term);
         self.outputs.applied.send_replace(last);
     }

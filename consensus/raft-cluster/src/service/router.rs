@@ -87,6 +87,10 @@ impl<M: Machine> Local for Router<M> {
         });
     }
 
+    fn is_voter(&self, peer: NodeId) -> bool {
+        self.node.status().is_some_and(|status| status.members.is_voter(peer))
+    }
+
     fn refused(&self, reason: String) {
         self.stop(&StopReason::Refused(reason));
     }

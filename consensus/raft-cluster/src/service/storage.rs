@@ -1,4 +1,5 @@
-//! Opens a node's data folder, which contains the identity file, the log and a lock file.
+//! Opens a node's data folder, which contains the log, the files `identity` and `applied`, and a
+//! lock file.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, TryLockError};
@@ -7,6 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use super::applied::AppliedFile;
 use super::directory::{Directory, Edit};
 use super::error::StartError;
 use super::format::{Command, History, Trailer, decode_snapshot, encode_snapshot, serialize};
@@ -26,6 +28,7 @@ const LOG: &str = "log";
 pub(super) struct Storage {
     pub(super) guard: FolderGuard,
     pub(super) identity: Arc<Identity>,
+    pub(super) applied: Arc<AppliedFile>,
     pub(super) disk: TrackedDisk,
     pub(super) stored: Stored,
 }
@@ -38,7 +41,7 @@ pub(super) struct FolderGuard {
 
 impl Drop for FolderGuard {
     fn drop(&mut self) {
-        // If this fails, the node forgets its last second of progress, as it would in a crash.
+        // If this fails, the node forgets the last second of its peers' progress, as it would in a crash.
         let _ = self.identity.save();
     }
 }
@@ -47,6 +50,7 @@ impl Drop for FolderGuard {
 pub(super) struct TrackedDisk {
     log: Folder,
     identity: Arc<Identity>,
+    applied: Arc<AppliedFile>,
     on_write: Option<Box<dyn Fn(Duration) + Send>>,
 }
 
@@ -73,7 +77,7 @@ impl TrackedDisk {
     /// Fails if a snapshot would replace a committed entry that it was not made from. The rules
     /// cannot see that, because they know only the snapshot's last entry.
     fn check_history(&self, snapshot: &Snapshot) -> io::Result<()> {
-        let committed = self.identity.with(|record| record.committed);
+        let committed = self.applied.last();
         let (trailer, _) = decode_snapshot(&snapshot.bytes);
         if committed.index <= snapshot.last.index && !trailer.history.contains(committed) {
             return Err(io::Error::other(Contradiction));
@@ -87,17 +91,23 @@ impl Storage {
         let folder = &options.folder.clone();
         let lock = create_and_lock(folder).map_err(io_error(folder))?;
         let mut record = read_record(options)?;
+        let applied = Arc::new(AppliedFile::open(folder).map_err(io_error(folder))?);
         let (log, stored) = if record.has_log {
-            reopen_log(folder, &record)?
+            reopen_log(folder, &record, applied.last().index)?
         } else {
             create_log(options, &mut record)?
         };
         let identity = Identity::begin_run(folder, record, log.records_written());
         let identity = Arc::new(identity.map_err(io_error(folder))?);
         let on_write = options.on_disk_write.take();
-        let disk = TrackedDisk { log, identity: Arc::clone(&identity), on_write };
+        let disk = TrackedDisk {
+            log,
+            identity: Arc::clone(&identity),
+            applied: Arc::clone(&applied),
+            on_write,
+        };
         let guard = FolderGuard { identity: Arc::clone(&identity), _lock: lock };
-        Ok(Self { guard, identity, disk, stored })
+        Ok(Self { guard, identity, applied, disk, stored })
     }
 }
 
@@ -120,7 +130,11 @@ fn create_and_lock(folder: &Path) -> io::Result<File> {
 fn read_record(options: &Options) -> Result<Record, StartError> {
     let folder = &options.folder;
     let id = options.raft.id;
-    let Some(record) = Record::read(folder).map_err(io_error(folder))? else {
+    let record = Record::read(folder).map_err(|error| match error.kind() {
+        io::ErrorKind::InvalidData => data_lost(id, folder, &error.to_string()),
+        _ => io_error(folder)(error),
+    })?;
+    let Some(record) = record else {
         if folder.join(LOG).exists() {
             return Err(data_lost(id, folder, "it has a log but no identity file"));
         }
@@ -153,7 +167,7 @@ fn create_log(options: &mut Options, record: &mut Record) -> Result<(Folder, Sto
         stored.apply(save);
     }
     record.founders.clone_from(&options.founders);
-    record.meet_founder(record.node, record.disk);
+    record.found_if_complete(&BTreeMap::new());
     record.has_log = true;
     Ok((log, stored))
 }
@@ -174,7 +188,11 @@ fn founding_save(founders: &BTreeMap<NodeId, String>, machine: Option<Vec<u8>>) 
 }
 
 /// Opens the existing log. A node that has lost any of it must not start.
-fn reopen_log(folder: &Path, record: &Record) -> Result<(Folder, Stored), StartError> {
+fn reopen_log(
+    folder: &Path,
+    record: &Record,
+    applied: Index,
+) -> Result<(Folder, Stored), StartError> {
     let (log, mut stored) = match Folder::reopen(folder.join(LOG), record.disk) {
         Ok(opened) => opened,
         Err(error) if error.is_loss() => {
@@ -182,10 +200,10 @@ fn reopen_log(folder: &Path, record: &Record) -> Result<(Folder, Stored), StartE
         }
         Err(error) => return Err(log_error(folder)(error)),
     };
-    if stored.base() + (stored.entries.len() as Index) < record.committed.index {
+    if stored.base() + (stored.entries.len() as Index) < applied {
         return Err(data_lost(record.node, folder, "its log lacks entries that it has applied"));
     }
-    stored.commit = record.committed.index;
+    stored.commit = applied;
     Ok((log, stored))
 }
 

@@ -21,7 +21,7 @@ use crate::rules::RoleName;
 use crate::traits::Machine;
 use crate::types::NodeId;
 
-/// How often the progress of this node and its peers is written to the identity file.
+/// How often the peers' progress is written to the identity file.
 const SAVE_INTERVAL: Duration = Duration::from_secs(1);
 /// How often the leader compares Raft's membership with the directory.
 const MEMBERSHIP_INTERVAL: Duration = Duration::from_millis(50);

@@ -3,6 +3,7 @@
 //! The padding and the checksum are what `etcdctl snapshot save` expects at the end of a file. The
 //! content is kv's own, so etcd cannot restore it.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::mem::take;
@@ -63,7 +64,7 @@ pub(crate) async fn send(node: &Node) -> Result<Replies<SnapshotResponse>, Error
 pub(crate) fn export(folder: &Path, file: &Path) -> anyhow::Result<()> {
     let scratch = tempfile::tempdir().context("cannot create a temporary folder")?;
     let mut replica = Replica::new();
-    let last = service::export(folder, scratch.path(), &mut replica)?;
+    let last = service::export(folder, scratch.path(), &BTreeSet::new(), &mut replica)?;
     let store = replica.into_store();
     save(&store, file).with_context(|| format!("cannot write {}", file.display()))?;
     println!("Exported term {}, index {}, revision {}", last.term, last.index, store.revision());

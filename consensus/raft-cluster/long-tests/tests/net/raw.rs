@@ -63,8 +63,8 @@ pub(crate) fn greeting(from: NodeId, to: NodeId) -> Vec<u8> {
 /// just joined the cluster.
 pub(crate) fn handshake() -> Vec<u8> {
     const DISK: u64 = 90;
-    // No cluster, its disk, a checksum of the founders, and no mark of node 1.
-    let introduction = (None::<u8>, DISK, 0_u32, None::<u8>);
+    // No cluster, its disk, a checksum of the founders, no mark of node 1, and no list of voters.
+    let introduction = (None::<u8>, DISK, 0_u32, None::<u8>, false);
     // Its own mark: the disk, the run, the run's token, and its progress.
     let verdict = Ok::<_, String>([DISK, 0, 1, 0]);
     let messages = [to_vec(&introduction), to_vec(&verdict)].map(|bytes| message(&bytes.unwrap()));

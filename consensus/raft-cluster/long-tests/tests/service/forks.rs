@@ -34,7 +34,11 @@ impl Fork {
             cluster.write(witness, "lost").await;
         }
         let lost_through = cluster.node(witness).status().unwrap().last;
+        // A copy of the running node's folder is what a `kill -9` would leave behind.
+        cluster.read(witness).await;
+        let after_crash = cluster.back_up(witness);
         cluster.stop([witness, restored]);
+        cluster.put_back(witness, &after_crash);
 
         cluster.put_back(restored, &copy);
         // The branch with the later term wins the election when they meet.

@@ -4,9 +4,10 @@ use std::fs;
 
 use raft_cluster::NodeId;
 use raft_cluster::service::{Error, StartError, StopReason};
+use tokio::time::timeout;
 
 use crate::cluster::Cluster;
-use crate::{until, within};
+use crate::{BRIEFLY, until, within};
 
 async fn assert_refused(cluster: &Cluster, id: NodeId, expected: &str) {
     let reason = within(cluster.node(id).stopped()).await;
@@ -177,6 +178,41 @@ async fn a_wiped_founder_is_refused_by_a_member_that_never_met_it() {
 
     cluster.start([2]);
     assert_refused(&cluster, 2, "was wiped").await;
+}
+
+/// If node 5 accepted the empty folder, it would refuse the right one afterwards.
+#[tokio::test]
+async fn an_added_voter_on_a_mistyped_folder_is_refused_by_a_member_that_never_met_it() {
+    let mut cluster = Cluster::new().await;
+    cluster.add(4).await;
+    cluster.stop([4]);
+    cluster.add(5).await;
+    within(cluster.node(5).caught_up()).await.unwrap();
+    cluster.stop([1, 2, 3]);
+
+    let mistyped = cluster.folder(4).with_extension("typo");
+    cluster.try_start(4, |options| options.folder = mistyped).unwrap();
+    assert_refused(&cluster, 4, "was wiped").await;
+    cluster.stop([4]);
+    cluster.start([1, 4]);
+    cluster.write(4, "three of five are a majority").await;
+}
+
+#[tokio::test]
+async fn a_founder_may_change_its_folder_until_all_founders_have_run_together() {
+    let mut cluster = Cluster::stopped(|_| {}).await;
+    let mistyped = cluster.folder(2).with_extension("typo");
+    cluster.start([1]);
+    cluster.try_start(2, |options| options.folder = mistyped).unwrap();
+    await_connection_error(&cluster, 1, 2, "all of its founders").await;
+    cluster.stop([2]);
+    // Node 1 forgets node 2 within this time.
+    assert!(timeout(10 * BRIEFLY, cluster.node(1).caught_up()).await.is_err());
+
+    cluster.start([3]);
+    await_connection_error(&cluster, 1, 3, "all of its founders").await;
+    cluster.start([2]);
+    cluster.write(2, "a").await;
 }
 
 /// The last step of each write is a rename, so a crash can only leave a temporary file behind.

@@ -4,10 +4,11 @@ use std::io;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use raft_cluster::service::{Error, StopReason};
+use raft_cluster::service::{Error, StopReason, export};
+use tempfile::TempDir;
 
 use crate::cluster::Cluster;
-use crate::list::Gate;
+use crate::list::{Gate, List};
 use crate::{until, within};
 
 #[tokio::test]
@@ -31,6 +32,13 @@ async fn a_cluster_recovers_from_a_panicking_command_by_skipping_it() {
     }
     cluster.write(2, "after").await;
     assert_eq!(cluster.read(3).await, ["before", "after"]);
+
+    // An export must skip the command too.
+    cluster.stop([3]);
+    let scratch = TempDir::new().unwrap();
+    let mut exported = List::default();
+    export(&cluster.folder(3), scratch.path(), &[index].into(), &mut exported).unwrap();
+    assert_eq!(exported.items, ["before", "after"]);
 }
 
 #[tokio::test]

@@ -129,16 +129,17 @@ impl Operator {
     /// Takes a step unless the chosen one is impossible, and then lets the cluster run for a while.
     async fn take_random_step(&mut self) {
         let is_taken = match self.rng.u8(..100) {
-            0..12 => self.stop().await,
-            12..16 => self.crash().await,
-            16..20 => self.roll_back_unnoticed().await,
-            20..45 => self.start().await,
-            45..53 => self.add().await,
-            53..61 => self.remove().await,
-            61..68 => self.change_partition(),
-            68..72 => self.lose_log().await,
-            72..78 => self.replace_folder().await,
-            78..92 => self.start_on_wrong_folder().await,
+            0..10 => self.stop().await,
+            10..14 => self.crash().await,
+            14..38 => self.start().await,
+            38..43 => self.add().await,
+            43..50 => self.remove_any().await,
+            50..57 => self.replace().await,
+            57..64 => self.change_partition(),
+            64..70 => self.lose_log().await,
+            70..74 => self.replace_folder().await,
+            74..77 => self.roll_back_unnoticed().await,
+            77..90 => self.start_on_wrong_folder().await,
             _ => {
                 self.recover().await;
                 Some(())
@@ -292,10 +293,25 @@ impl Operator {
         Some(())
     }
 
-    async fn remove(&mut self) -> Option<()> {
+    /// Replaces a member as if its machine had died, so that it does not learn of its removal.
+    async fn replace(&mut self) -> Option<()> {
+        let id = self.pick(|host| host.standing == Standing::Voter)?;
+        self.steps.push(format!("stop {id}, to replace it"));
+        self.host(id).stop().await;
+        self.add().await?;
+        self.remove(id).await
+    }
+
+    async fn remove_any(&mut self) -> Option<()> {
+        let id = self.pick(|host| host.standing != Standing::Removed)?;
+        self.remove(id).await
+    }
+
+    async fn remove(&mut self, id: NodeId) -> Option<()> {
         let via = self.pick(Host::runs_as_voter)?;
         let service = Arc::clone(self.hosts[&via].service()?);
-        let id = self.rng.choice(service.members())?.id;
+        // Otherwise its addition may still be on the way, and overtake the removal.
+        service.members().iter().find(|member| member.id == id)?;
         let result = service.remove_member(id).await;
         self.steps.push(format!("remove {id} through {via}: {result:?}"));
         let standing = &mut self.host(id).standing;
@@ -304,7 +320,7 @@ impl Operator {
                 *standing = Standing::Removed;
                 self.check_that_the_rest_works().await;
             }
-            Err(Error::Unknown) if *standing != Standing::Removed => *standing = Standing::Leaving,
+            Err(Error::Unknown) => *standing = Standing::Leaving,
             Err(_) => {}
         }
         Some(())

@@ -106,10 +106,14 @@ fn confirming_a_save_does_not_confirm_the_entry_that_replaced_it() {
     let mut node = TestNode::with_disk(3, disk(1, &[1, 1]));
     let first = node.receive(2, append(1, at(1, 2), &[1], 0));
     let old = node.start_save().unwrap();
+    node.receive(3, heartbeat(2));
+    let new_term = node.start_save().unwrap();
     let second = node.receive(3, append(2, at(1, 2), &[2], 3));
     assert_eq!(node.terms(), vec![1, 1, 2]);
     assert_eq!(node.core.commit(), 3);
     node.finish_save(old);
+    assert_eq!(node.apply(), None, "the term in which it learned of the commit is not durable");
+    node.finish_save(new_term);
     assert_eq!(node.apply(), Some(2), "(2, 3) is committed, but not durable here");
     assert!(node.answer(first).is_some() && node.answer(second).is_none());
     node.flush();

@@ -113,6 +113,8 @@ async fn a_service_syncs_everything_in_its_folder() {
     let after_power_loss = recorder.durable().to_directory();
     service.shutdown().await;
     drop(service);
+    // This is the one file that a node can do without.
+    std::fs::remove_file(recorder.path().join("parent/data/applied")).unwrap();
 
     // The node's threads may still be closing their files.
     let everything_is_synced = async {

@@ -169,8 +169,6 @@ impl Host {
         let before = fs::read(&file).unwrap();
         self.stop().await;
         fs::write(&file, before).unwrap();
-        // It may have forgotten that its last entries are committed.
-        self.folder.served.lock().clear();
     }
 
     /// Copies the folder of a stopped node, in place of an earlier copy.
