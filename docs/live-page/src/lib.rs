@@ -14,7 +14,7 @@ pub use board::{Board, event};
 pub use guard::{guard, header};
 pub use page::{document, files, health, metrics, time, uncached};
 pub use program::{
-    GRACE_PERIOD, RESTART_POLICY, headers, listen, program, read_config, supervisor,
+    GRACE_PERIOD, RESTART_POLICY, exit_code, headers, init_log, listen, read_config, supervisor,
     token_or_generate,
 };
 pub use server::{Connection, Server, accept};

@@ -1,11 +1,10 @@
-//! The command line, the configuration file and the exit status of a program.
+//! The log, the configuration file and the exit status of a program.
 
 use std::collections::HashMap;
-use std::ffi::OsString;
-use std::path::{Path, PathBuf};
-use std::process::exit;
+use std::path::Path;
+use std::process::{ExitCode, exit};
 use std::time::Duration;
-use std::{env, fs};
+use std::{fs, io};
 
 use anyhow::{Context as _, anyhow, ensure};
 use axum::http::HeaderMap;
@@ -27,35 +26,20 @@ pub const RESTART_POLICY: Policy = Policy {
 
 const MIN_TOKEN_LENGTH: usize = 16;
 
-/// Handles `--help` and `--version`, calls `run`, and exits.
+/// Sends the program's log to stderr, from the level `info` upward.
+pub fn init_log() {
+    tracing_subscriber::fmt().with_writer(io::stderr).with_target(false).init();
+}
+
+/// Turns the result of a program into its exit status, and logs why it failed.
 ///
-/// `run` receives the path of the configuration file, if one was given. It returns the names of
-/// the tasks that did not finish within the grace period.
-pub async fn program<Run>(name: &str, help: &str, run: impl FnOnce(Option<PathBuf>) -> Run) -> !
-where
-    Run: Future<Output = anyhow::Result<Vec<String>>>,
-{
-    let arguments: Vec<OsString> = env::args_os().skip(1).collect();
-    let result = match &arguments[..] {
-        [option] if option == "--help" || option == "-h" => {
-            print!("{help}");
-            exit(0);
-        }
-        [option] if option == "--version" || option == "-V" => {
-            println!("{name} {}", env!("CARGO_PKG_VERSION"));
-            exit(0);
-        }
-        [option] if option.as_encoded_bytes().starts_with(b"--") => {
-            Err(anyhow!("unknown option {}; see --help", option.display()))
-        }
-        [] => run(None).await,
-        [file] => run(Some(file.into())).await,
-        _ => Err(anyhow!("expected at most one configuration file; see --help")),
-    };
+/// `Ok` holds the names of the tasks that did not finish within the grace period. After a failure
+/// this exits at once, because returning from `main` would wait for blocking tasks that are stuck.
+pub fn exit_code(result: anyhow::Result<Vec<String>>) -> ExitCode {
     match result {
-        Ok(unfinished) if unfinished.is_empty() => exit(0),
-        Ok(unfinished) => eprintln!("did not finish in time: {}", unfinished.join(", ")),
-        Err(error) => eprintln!("error: {error:#}"),
+        Ok(unfinished) if unfinished.is_empty() => return ExitCode::SUCCESS,
+        Ok(unfinished) => tracing::error!("did not finish in time: {}", unfinished.join(", ")),
+        Err(error) => tracing::error!("{error:#}"),
     }
     exit(1)
 }
@@ -83,9 +67,11 @@ pub fn read_config<T: DeserializeOwned>(
 ///
 /// # Errors
 ///
-/// Fails if the configured token is short enough to be guessed.
+/// Fails if the configured token is a placeholder from a README, or short enough to be guessed.
 pub fn token_or_generate(configured: Option<&str>) -> anyhow::Result<String> {
     if let Some(token) = configured {
+        let is_placeholder = token.to_ascii_uppercase().contains("CHANGE-ME");
+        ensure!(!is_placeholder, "the token is a placeholder; run `openssl rand -hex 16` for one");
         let is_long = token.len() >= MIN_TOKEN_LENGTH;
         ensure!(is_long, "the token must have at least {MIN_TOKEN_LENGTH} characters");
         return Ok(token.to_owned());
@@ -115,9 +101,9 @@ pub async fn listen(address: &str) -> anyhow::Result<TcpListener> {
     listener.with_context(|| format!("cannot listen on {address}"))
 }
 
-/// Returns a supervisor that prints every failure.
+/// Returns a supervisor that logs every failure.
 pub fn supervisor(shutdown: &Shutdown) -> Supervisor {
-    Supervisor::new(shutdown, |failure| eprintln!("{failure}"))
+    Supervisor::new(shutdown, |failure| tracing::error!("{failure}"))
 }
 
 /// Describes an error in the TOML file `text` by its line number, without quoting the line.
