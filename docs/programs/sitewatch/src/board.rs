@@ -1,164 +1,51 @@
-//! The state that the page shows, and the task that stores and publishes its changes.
-//!
-//! A result is shown only after it has been stored, so what was shown survives a crash. If the
-//! store fails or hangs, results are shown anyway and written later. The backlog is bounded,
-//! because it holds at most one record for each slot.
+//! The state that the tasks share. Only the recorder changes the histories.
 
-use std::collections::BTreeMap;
-use std::mem;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::time::Duration;
-
-use anyhow::Context as _;
-use batcher::Batches;
-use deadline::Deadline;
 use metrics::Metrics;
 use parking_lot::RwLock;
-use tokio::sync::oneshot;
-use tokio::time::timeout;
 
-use crate::config::{Config, Site};
-use crate::history::{History, Record};
+use crate::config::Config;
+use crate::history::{History, State, Update};
 use crate::page;
-use crate::store::{Row, Store};
-use crate::text::log;
-
-const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
-const RETRY_INTERVAL: Duration = Duration::from_secs(1);
-/// A large backlog is written in pieces, each of which fits into the timeout.
-const MAX_ROWS_PER_WRITE: usize = 2_000;
 
 #[derive(Debug)]
 pub(crate) struct Board {
-    pub(crate) title: String,
-    pub(crate) sites: Vec<Site>,
-    /// The histories, in the order of `sites`. Only `store_and_show` changes them.
+    pub(crate) config: Config,
+    /// The histories, in the order of `config.sites`. This lock is never held during I/O.
     pub(crate) histories: RwLock<Vec<History>>,
+    /// The rendered page, and the hub that sends its changes to the visitors.
     pub(crate) live: live_page::Board,
-    pub(crate) is_writable: AtomicBool,
     pub(crate) metrics: Metrics,
 }
 
-/// The records that one check has changed.
-#[derive(Debug)]
-pub(crate) struct Update {
-    pub(crate) site: usize,
-    pub(crate) records: Vec<Record>,
-    /// Receives whether the records were stored.
-    pub(crate) stored: oneshot::Sender<bool>,
-}
-
-/// The records that are not stored yet, by the site's index and the record's slot in its history.
-type Backlog = BTreeMap<(usize, i64), Record>;
-
 impl Board {
-    pub(crate) async fn load(config: &Config, store: &mut Store) -> anyhow::Result<Self> {
-        let mut histories = Vec::new();
-        for site in &config.sites {
-            let history = store.read(&site.history_key()).await;
-            let history =
-                history.with_context(|| format!("cannot read {}'s history", site.name))?;
-            histories.push(history);
+    pub(crate) fn new(config: Config, histories: Vec<History>) -> Self {
+        let live = live_page::Board::default();
+        live.show(page::parts(&config, &histories));
+        Self { config, histories: RwLock::new(histories), live, metrics: Metrics::default() }
+    }
+
+    /// Adds a stored batch to the histories, and renders the page once for all visitors.
+    pub(crate) fn show(&self, first_sequence: u64, batch: Vec<Update>) {
+        let mut histories = self.histories.write();
+        for (sequence, update) in (first_sequence..).zip(batch) {
+            histories[update.site].push(sequence, update.check);
         }
-        let board = Self {
-            title: config.title.clone(),
-            sites: config.sites.clone(),
-            histories: RwLock::new(histories),
-            live: live_page::Board::default(),
-            is_writable: AtomicBool::new(true),
-            metrics: Metrics::default(),
-        };
-        board.live.show(page::parts(&board));
-        Ok(board)
+        // Rendering takes longer, and needs only a read lock, which requests can share.
+        drop(histories);
+        let parts = page::parts(&self.config, &self.histories.read());
+        self.live.show(parts);
     }
 
-    /// Stores each batch of updates and then shows it, until all producers of updates are gone.
-    pub(crate) async fn store_and_show(
-        self: Arc<Self>,
-        mut store: Store,
-        mut batches: Batches<Update>,
-    ) {
-        let mut backlog = Backlog::new();
-        while let Some(batch) = next_batch(&mut batches, &backlog).await {
-            self.process(batch, &mut store, &mut backlog).await;
-        }
-        // After the last batch, the backlog gets one more attempt.
-        self.process(Vec::new(), &mut store, &mut backlog).await;
+    /// Returns the names of the sites that are down.
+    pub(crate) fn down_sites(&self) -> Vec<String> {
+        let histories = self.histories.read();
+        let sites = self.config.sites.iter().zip(histories.iter());
+        let down = sites.filter(|(_, history)| history.state() == State::Down);
+        down.map(|(site, _)| site.name.clone()).collect()
     }
 
-    /// Tries to store a batch together with the backlog, and then shows the batch in any case.
-    async fn process(&self, batch: Vec<Update>, store: &mut Store, backlog: &mut Backlog) {
-        for update in &batch {
-            for record in &update.records {
-                backlog.insert((update.site, record.slot()), record.clone());
-            }
-        }
-        let result = self.write(store, backlog).await;
-        self.update_writable(&result);
-        self.show(batch, result.is_ok());
+    /// Returns the sequence number of the oldest check that is still in some history.
+    pub(crate) fn oldest_sequence(&self) -> u64 {
+        self.histories.read().iter().filter_map(History::oldest_sequence).min().unwrap_or(0)
     }
-
-    /// Records the result of a write for the health check, and logs a change.
-    fn update_writable(&self, result: &anyhow::Result<()>) {
-        let was_writable = self.is_writable.swap(result.is_ok(), Relaxed);
-        match result {
-            Err(error) if was_writable => log(&format!("cannot write the history: {error}")),
-            Ok(()) if !was_writable => log("the history is being written again"),
-            _ => {}
-        }
-    }
-
-    /// Applies the updates to the histories, answers their senders, and refreshes the page.
-    fn show(&self, batch: Vec<Update>, is_stored: bool) {
-        for update in batch {
-            let history = &mut self.histories.write()[update.site];
-            for record in update.records {
-                history.insert(record);
-            }
-            let _ = update.stored.send(is_stored);
-        }
-        self.live.show(page::parts(self));
-    }
-
-    /// Writes the backlog piece by piece, and removes each piece once it is stored.
-    async fn write(&self, store: &mut Store, backlog: &mut Backlog) -> anyhow::Result<()> {
-        let keys: Vec<String> = self.sites.iter().map(Site::history_key).collect();
-        while !backlog.is_empty() {
-            let piece = backlog.iter().take(MAX_ROWS_PER_WRITE);
-            let rows: Vec<Row<'_>> =
-                piece.map(|((site, _), record)| Row { site: &keys[*site], record }).collect();
-            Deadline::after(WRITE_TIMEOUT).run(store.write(&rows)).await??;
-
-            let written = rows.len();
-            let was_new = mem::take(&mut store.is_new);
-            if was_new {
-                // The tables were just recreated, so the whole history must be written again. The
-                // piece stays in the backlog, or older records from memory would overwrite it.
-                self.add_all_records(backlog);
-            } else {
-                for _ in 0..written {
-                    backlog.pop_first();
-                }
-            }
-        }
-        Ok(())
-    }
-
-    /// Adds every record in memory to the backlog, unless that has a newer one for the same slot.
-    fn add_all_records(&self, backlog: &mut Backlog) {
-        for (site, history) in self.histories.read().iter().enumerate() {
-            for record in history.records() {
-                backlog.entry((site, record.slot())).or_insert_with(|| record.clone());
-            }
-        }
-    }
-}
-
-/// Waits for a batch, or returns an empty one when it is time to retry the backlog.
-async fn next_batch(batches: &mut Batches<Update>, backlog: &Backlog) -> Option<Vec<Update>> {
-    if backlog.is_empty() {
-        return batches.next().await;
-    }
-    timeout(RETRY_INTERVAL, batches.next()).await.unwrap_or(Some(Vec::new()))
 }

@@ -1,122 +1,128 @@
 //! A status page that checks sites, keeps their history, and sends alerts.
 //!
-//! `monitor` schedules the checks, and `tracker` decides what their results mean. A result goes
-//! first to `alerts`, and then through a batcher to `board`, which stores it and updates the page.
+//! `monitor` runs one job per site, and the jobs put their results into a batcher. `recorder` takes
+//! each batch, writes it to the `store`, and only then shows it on the `board` and tells `alerts`.
+//! This file creates those tasks and queues, and stops them in the right order.
 
 mod alerts;
 mod board;
 mod chart;
 mod config;
 mod demo;
-mod heartbeat;
 mod history;
 mod monitor;
-mod outbox;
 mod page;
 mod probe;
-mod problem;
-mod receiver;
-mod reserved_file;
+mod recorder;
 mod store;
-mod text;
-mod tracker;
 mod web;
 
-use std::env;
-use std::ffi::OsString;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
+use anyhow::bail;
 use batcher::{Limits, batcher};
+use clap::Parser;
 use futures_util::FutureExt as _;
 use live_page::GRACE_PERIOD;
-use scheduler::Scheduler;
 use semaphore::Semaphore;
 use shutdown::{Shutdown, signal};
+use tokio::sync::{oneshot, watch};
 
-use alerts::Alerts;
 use board::Board;
 use config::Config;
-use monitor::Context;
-use probe::Clients;
-use store::{Backend, Store};
+use monitor::Monitor;
+use recorder::Recorder;
+use store::Store;
 
-const MAX_CONCURRENT_CHECKS: usize = 200;
 /// The results that arrive within 200 ms become one write and one update of the page.
-const BATCH: Limits = Limits { items: 10_000, bytes: usize::MAX, age: Duration::from_millis(200) };
+const BATCH: Limits = Limits { items: 1_000, bytes: usize::MAX, age: Duration::from_millis(200) };
+
+/// A status page that checks sites, keeps their history, and sends alerts.
+#[derive(Debug, Parser)]
+#[command(version)]
+struct Arguments {
+    /// A TOML file with the sites, as the README describes. Without it, a demo runs.
+    config: Option<PathBuf>,
+    /// The number of servers whose load the demo collects.
+    #[arg(long, default_value_t = 1, conflicts_with = "config")]
+    servers: u16,
+}
 
 #[tokio::main]
 async fn main() -> ExitCode {
-    let arguments: Vec<OsString> = env::args_os().skip(1).collect();
-    let result = match &arguments[..] {
-        [option, file] if option == "--check" => check_config(file.as_ref()),
-        [option, file] if option == "--test-alerts" => test_alerts(file.as_ref()).await,
-        _ => live_page::program(env!("CARGO_PKG_NAME"), include_str!("../help.txt"), run).await,
-    };
-    if let Err(error) = result {
-        eprintln!("error: {error:#}");
-        return ExitCode::FAILURE;
-    }
-    ExitCode::SUCCESS
-}
-
-fn check_config(file: &Path) -> anyhow::Result<()> {
-    let config = Config::read(file)?;
-    Clients::new(&config)?;
-    Backend::parse(&config.store)?;
-    println!("{} is valid", file.display());
-    Ok(())
-}
-
-async fn test_alerts(file: &Path) -> anyhow::Result<()> {
-    let config = Config::read(file)?;
-    alerts::send_test(&config, &Clients::new(&config)?.direct).await
+    let arguments = Arguments::parse();
+    live_page::init_log();
+    live_page::exit_code(run(arguments).await)
 }
 
 /// Returns the names of the tasks that did not stop in time.
-async fn run(file: Option<PathBuf>) -> anyhow::Result<Vec<String>> {
-    let config = match &file {
-        Some(file) => Config::read(file)?,
-        None => demo::start().await?,
-    };
-    let clients = Clients::new(&config)?;
+async fn run(arguments: Arguments) -> anyhow::Result<Vec<String>> {
+    if let Some(file) = &arguments.config {
+        return serve(Config::read(file)?).await;
+    }
+    let folder = tempfile::tempdir()?;
+    serve(demo::start(arguments.servers, folder.path()).await?).await
+}
+
+async fn serve(config: Config) -> anyhow::Result<Vec<String>> {
+    // Polling once installs the signal handlers, before there is any work to lose.
+    signal().now_or_never();
     let listener = live_page::listen(&config.listen).await?;
     let address = listener.local_addr()?;
-    let mut store = Store::open(&config.store).await?;
-    let board = Arc::new(Board::load(&config, &mut store).await?);
-
+    let (store, histories) = Store::open(&config)?;
+    let board = Arc::new(Board::new(config, histories));
     let shutdown = Shutdown::new();
-    let mut jobs = Scheduler::new();
-    let (updates, batches) = batcher(BATCH, |_| 0);
-    let context = Arc::new(Context {
-        alerts: Alerts::start(&config, &clients.direct, &mut jobs, &shutdown)?,
-        clients,
-        permits: Semaphore::new(MAX_CONCURRENT_CHECKS),
-        board: Arc::clone(&board),
-        updates,
-        shutdown: shutdown.clone(),
-    });
+
+    // The two queues: results on their way to the recorder, and the latest set of sites that are down.
+    let (results, batches) = batcher(BATCH, |_| 0);
+    let (down, latest_down) = watch::channel(board.down_sites());
+
     let server = live_page::Server::new(&shutdown);
-    let heartbeats = monitor::start(&context, &mut jobs)?;
-    let routes = web::routes(context, heartbeats, server.clone());
+    let routes = web::routes(Arc::clone(&board), server.clone());
     shutdown.spawn("the server", server.serve(listener, routes));
-    shutdown.spawn("the history", board.store_and_show(store, batches));
-    // Polling once installs the signal handlers, before the address is printed.
-    signal().now_or_never();
+
+    if let Some(url) = board.config.webhook.clone() {
+        let webhook = alerts::Webhook::new(url)?;
+        shutdown.spawn("the alerts", webhook.run(latest_down, shutdown.clone()));
+    }
+
+    let recorder = Recorder { store, board: Arc::clone(&board), down };
+    let (report_failure, mut failure) = oneshot::channel();
+    let stopper = shutdown.clone();
+    shutdown.spawn("the recorder", async move {
+        if let Err(error) = recorder.run(batches).await {
+            let _ = report_failure.send(error);
+            stopper.stop();
+        }
+    });
+
+    let monitor = Monitor {
+        client: probe::client()?,
+        permits: Semaphore::new(board.config.limit),
+        board,
+        results,
+        shutdown: shutdown.clone(),
+    };
+    let jobs = monitor.start();
     println!("http://{address}/");
 
     let panicked = tokio::select! {
         () = signal() => None,
+        () = shutdown.stopped() => None,
         task = shutdown.panicked() => Some(task),
     };
-    // The jobs and the server own the last handles to the batcher. When they are gone, the
-    // history's task writes what is left and ends.
+    // The jobs own the only handle to the batcher. When they are gone, the recorder stores what is
+    // left and ends, so shutdown follows the direction of the data.
     shutdown.spawn("the checks", jobs.stop());
     let unfinished = shutdown.finish(GRACE_PERIOD).await;
     if let Some(task) = panicked {
-        anyhow::bail!("{task} panicked");
+        bail!("{task} panicked");
     }
-    Ok(unfinished)
+    match failure.try_recv() {
+        Ok(error) => Err(error),
+        Err(_) => Ok(unfinished),
+    }
 }

@@ -1,163 +1,111 @@
-//! Keeps the histories in SQLite or PostgreSQL, with one row for each slot of each site.
+//! Keeps the checks of all sites in one write-ahead log, and rebuilds the histories from it.
 //!
-//! SQLite uses its rollback journal instead of a write-ahead log, because the file can then be
-//! opened and read on a full disk.
+//! Every method here blocks on the disk.
 
-use std::path::PathBuf;
-use std::time::Duration;
+use std::collections::HashMap;
+use std::fs::DirBuilder;
+use std::io;
+use std::path::Path;
 
-use anyhow::{Context as _, bail, ensure};
-use deadline::Deadline;
-use reqwest::Url;
-use sqlx::{AnyConnection, AssertSqlSafe, Connection as _, query, query_scalar};
+use anyhow::{Context as _, ensure};
+use borsh::{BorshDeserialize, BorshSerialize};
+use wal::{Entry, Options, Record, Wal};
 
-use crate::config::origin;
-use crate::history::{History, Record};
+use crate::config::{Config, Site};
+use crate::history::{Check, History, Update};
 
-/// The version of the tables and of the JSON in them.
-const FORMAT: i64 = 1;
-const STARTUP_TIMEOUT: Duration = Duration::from_secs(30);
+/// The version of [`Stored`], which is written as the kind of each record.
+const FORMAT: u8 = 1;
+/// Tells this log apart from those of other programs.
+const LOG_ID: u64 = u64::from_le_bytes(*b"sitewatc");
+/// The log frees its space one segment at a time.
+const SEGMENT_BYTES: u64 = 256 << 10;
 
-/// The database of histories. It has one connection, which is replaced after any failure.
 #[derive(Debug)]
 pub(crate) struct Store {
-    backend: Backend,
-    connection: Option<AnyConnection>,
-    /// Set when the tables had to be created, for example because the file was deleted.
-    pub(crate) is_new: bool,
+    log: Wal,
+    /// The keys of the sites, in the order of the configuration.
+    keys: Vec<Key>,
 }
 
-/// The database that the setting `store` names.
-#[derive(Debug)]
-pub(crate) enum Backend {
-    Memory,
-    File(PathBuf),
-    Postgres(Url),
+/// Identifies a history across restarts. A site that collects another metric starts a new one.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, BorshSerialize, BorshDeserialize)]
+struct Key {
+    name: String,
+    metric: Option<String>,
 }
 
-#[derive(Debug)]
-pub(crate) struct Row<'a> {
-    pub(crate) site: &'a str,
-    pub(crate) record: &'a Record,
-}
-
-impl Backend {
-    pub(crate) fn parse(location: &str) -> anyhow::Result<Self> {
-        match Url::parse(location) {
-            Ok(url) if matches!(url.scheme(), "postgres" | "postgresql") => Ok(Self::Postgres(url)),
-            _ if location.contains("://") => bail!("`store` must be a file or a postgres:// URL"),
-            _ if location == ":memory:" => Ok(Self::Memory),
-            _ => Ok(Self::File(location.into())),
-        }
-    }
+/// The body of a record.
+#[derive(Debug, BorshSerialize, BorshDeserialize)]
+struct Stored {
+    key: Key,
+    check: Check,
 }
 
 impl Store {
-    pub(crate) async fn open(location: &str) -> anyhow::Result<Self> {
-        sqlx::any::install_default_drivers();
-        let backend = Backend::parse(location)?;
-        let public_name = match &backend {
-            Backend::Postgres(url) => origin(url),
-            Backend::Memory | Backend::File(_) => location.to_owned(),
-        };
-        let mut store = Self { backend, connection: None, is_new: false };
-        let connect = async { Deadline::after(STARTUP_TIMEOUT).run(store.connect()).await? };
-        let connection =
-            connect.await.with_context(|| format!("cannot open the history in {public_name}"))?;
-        store.connection = Some(connection);
-        Ok(store)
+    /// Opens the log, and returns it with the history of each site.
+    pub(crate) fn open(config: &Config) -> anyhow::Result<(Self, Vec<History>)> {
+        let folder = config.folder.join("checks");
+        Self::replay(config, &folder)
+            .with_context(|| format!("cannot open the history in {}", folder.display()))
     }
 
-    pub(crate) async fn read(&mut self, site: &str) -> anyhow::Result<History> {
-        let mut connection = self.take_connection().await?;
-        let select = query_scalar("SELECT record FROM sitewatch_history WHERE site = $1");
-        let select = select.bind(site).fetch_all(&mut connection);
-        let rows: Vec<String> = Deadline::after(STARTUP_TIMEOUT).run(select).await??;
-        self.connection = Some(connection);
-
-        let mut history = History::default();
-        for row in rows {
-            history.insert(serde_json::from_str(&row)?);
+    /// Makes a batch durable with one sync. Returns the sequence number of its first check.
+    pub(crate) fn append(&self, batch: &[Update]) -> anyhow::Result<u64> {
+        let mut bodies = Vec::new();
+        for update in batch {
+            let key = self.keys[update.site].clone();
+            bodies.push(borsh::to_vec(&Stored { key, check: update.check.clone() })?);
         }
-        Ok(history)
+        let records: Vec<_> = bodies.iter().map(|body| Record::new(FORMAT, body)).collect();
+        let last = self.log.force(&records)?;
+        Ok(last + 1 - records.len() as u64)
     }
 
-    /// Writes all rows or none. No two of them may have the same site and slot.
-    ///
-    /// # Cancel safety
-    ///
-    /// If the future is dropped, the connection is closed, and the rows may still be written.
-    pub(crate) async fn write(&mut self, rows: &[Row<'_>]) -> anyhow::Result<()> {
-        // The rows travel as one JSON array, so a batch takes one round trip.
-        let mut array = Vec::new();
-        for Row { site, record } in rows {
-            array.push((site, record.slot(), serde_json::to_string(record)?));
-        }
-        let elements = match self.backend {
-            Backend::Postgres(_) => "json_array_elements(CAST($1 AS json))",
-            Backend::Memory | Backend::File(_) => "json_each($1)",
-        };
-        // Without `WHERE true`, SQLite would parse the `ON` of `ON CONFLICT` as part of a join.
-        let upsert = format!(
-            "INSERT INTO sitewatch_history
-             SELECT value ->> 0, CAST(value ->> 1 AS BIGINT), value ->> 2 FROM {elements} WHERE true
-             ON CONFLICT (site, slot) DO UPDATE SET record = excluded.record"
-        );
-        let json = serde_json::to_string(&array)?;
-
-        let mut connection = self.take_connection().await?;
-        query(AssertSqlSafe(upsert)).bind(json).execute(&mut connection).await?;
-        self.connection = Some(connection);
-        Ok(())
+    /// Lets the log delete the checks before this sequence number.
+    pub(crate) fn release(&self, before: u64) -> anyhow::Result<()> {
+        Ok(self.log.release(before)?)
     }
 
-    /// Takes the connection, or opens a new one if there is none or the SQLite file was deleted.
-    ///
-    /// The caller puts it back only if its statement succeeds.
-    async fn take_connection(&mut self) -> anyhow::Result<AnyConnection> {
-        let is_deleted = matches!(&self.backend, Backend::File(path) if !path.exists());
-        match self.connection.take() {
-            Some(connection) if !is_deleted => Ok(connection),
-            _ => self.connect().await,
-        }
-    }
+    fn replay(config: &Config, folder: &Path) -> anyhow::Result<(Self, Vec<History>)> {
+        create_private_folder(folder)?;
+        let keys: Vec<Key> = config.sites.iter().map(Key::of).collect();
+        let positions: HashMap<&Key, usize> = keys.iter().zip(0..).collect();
+        let mut histories: Vec<History> = keys.iter().map(|_| History::new(config.keep)).collect();
 
-    /// Opens a connection, and creates the tables or checks their format.
-    async fn connect(&mut self) -> anyhow::Result<AnyConnection> {
-        let url = match &self.backend {
-            Backend::Memory => "sqlite::memory:".to_owned(),
-            Backend::File(path) => format!("sqlite:{}?mode=rwc", path.display()),
-            Backend::Postgres(url) => url.to_string(),
-        };
-        let mut connection = AnyConnection::connect(&url).await?;
-        let mut transaction = connection.begin().await?;
-        // Only SQLite has this option. It stores the rows in the index of their primary key.
-        let mut table_options = "WITHOUT ROWID";
-        if let Backend::Postgres(_) = self.backend {
-            table_options = "";
-            // The server would otherwise keep running statements that have timed out here.
-            query("SET statement_timeout = 5000").execute(&mut *transaction).await?;
-            // Two programs that start at once must not both create the tables. The key is arbitrary.
-            query("SELECT 1 FROM pg_advisory_xact_lock(7878)").execute(&mut *transaction).await?;
-        }
-
-        let create = "CREATE TABLE IF NOT EXISTS sitewatch_format (version BIGINT NOT NULL)";
-        query(create).execute(&mut *transaction).await?;
-        let select = query_scalar("SELECT version FROM sitewatch_format");
-        let version: Option<i64> = select.fetch_optional(&mut *transaction).await?;
-        if let Some(version) = version {
-            ensure!(version == FORMAT, "it has format {version}, but this version reads {FORMAT}");
-        } else {
-            self.is_new = true;
-            let create = format!(
-                "CREATE TABLE sitewatch_history (site TEXT NOT NULL, slot BIGINT NOT NULL,
-                 record TEXT NOT NULL, PRIMARY KEY (site, slot)) {table_options}"
-            );
-            query(AssertSqlSafe(create)).execute(&mut *transaction).await?;
-            let insert = query("INSERT INTO sitewatch_format VALUES ($1)").bind(FORMAT);
-            insert.execute(&mut *transaction).await?;
-        }
-        transaction.commit().await?;
-        Ok(connection)
+        let mut options = Options::new(LOG_ID);
+        options.segment_bytes = SEGMENT_BYTES;
+        let mut decoded = Ok(());
+        let (log, _) = Wal::open(folder, &options, |entry| match decode(&entry) {
+            // The checks of a site that is no longer configured are skipped.
+            Ok(Stored { key, check }) => {
+                if let Some(&site) = positions.get(&key) {
+                    histories[site].push(entry.sequence, check);
+                }
+            }
+            Err(error) => decoded = Err(error),
+        })?;
+        decoded?;
+        Ok((Self { log, keys }, histories))
     }
+}
+
+impl Key {
+    fn of(site: &Site) -> Self {
+        Self { name: site.name.clone(), metric: site.metric.clone() }
+    }
+}
+
+fn decode(entry: &Entry<'_>) -> anyhow::Result<Stored> {
+    let format = entry.kind;
+    ensure!(format == FORMAT, "it has format {format}, but this version reads only {FORMAT}");
+    Ok(borsh::from_slice(entry.body)?)
+}
+
+/// Creates a folder that only its owner can enter.
+fn create_private_folder(folder: &Path) -> io::Result<()> {
+    let mut builder = DirBuilder::new();
+    #[cfg(unix)]
+    std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
+    builder.recursive(true).create(folder)
 }

@@ -1,93 +1,69 @@
-//! The routes. Everything is public and read-only, except for heartbeats, which need a secret.
+//! The routes. All of them are public and read-only.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 
-use axum::Router;
 use axum::extract::{Extension, Path, Query, State};
-use axum::http::{StatusCode, header};
-use axum::response::{IntoResponse, Response};
-use axum::routing::{get, post};
+use axum::http::StatusCode;
+use axum::response::Response;
+use axum::routing::get;
+use axum::{Json, Router};
 use live_page::{Connection, Server};
+use serde::Deserialize;
 
-use crate::chart::{self, Range};
-use crate::heartbeat::{Heartbeats, Receipt};
-use crate::monitor::Context;
-use crate::page::{self, Selection};
+use crate::board::Board;
+use crate::history::Check;
+use crate::page;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct App {
-    context: Arc<Context>,
-    heartbeats: Heartbeats,
+    board: Arc<Board>,
     server: Server,
 }
 
-pub(crate) fn routes(context: Arc<Context>, heartbeats: Heartbeats, server: Server) -> Router {
+/// The query string, which may select one site by its position in the configuration.
+#[derive(Debug, Deserialize)]
+struct Selection {
+    site: Option<usize>,
+}
+
+pub(crate) fn routes(board: Arc<Board>, server: Server) -> Router {
     Router::new()
         .route("/", get(page))
-        .route("/charts/{site}/{range}", get(chart))
         .route("/events", get(events))
-        .route("/heartbeat/{secret}", post(heartbeat))
+        .route("/history/{site}", get(history))
         .route("/metrics", get(metrics))
-        .route("/health", get(health))
         .merge(live_page::files(include_str!("../page/style.css"), include_str!("../page/page.js")))
-        .with_state(Arc::new(App { context, heartbeats, server }))
+        .with_state(App { board, server })
 }
 
-async fn page(State(app): State<Arc<App>>, Query(selection): Query<Selection>) -> Response {
-    live_page::uncached(page::document(&app.context.board, &selection))
-}
-
-async fn chart(
-    State(app): State<Arc<App>>,
-    Path((index, range)): Path<(usize, Range)>,
-) -> Response {
-    let board = &app.context.board;
-    let Some(site) = board.sites.get(index) else { return StatusCode::NOT_FOUND.into_response() };
-    let svg = chart::draw(site, &board.histories.read()[index], range);
-    let headers = [(header::CONTENT_TYPE, "image/svg+xml"), (header::CACHE_CONTROL, "no-store")];
-    (headers, svg).into_response()
-}
-
-async fn events(
-    State(app): State<Arc<App>>,
-    Extension(connection): Extension<Connection>,
-) -> Response {
-    let board = Arc::clone(&app.context.board);
-    let viewers = board.metrics.gauge("sitewatch_viewers", &[]);
-    viewers.add(1.0);
-    let viewer = scopeguard::guard(viewers, |viewers| viewers.add(-1.0));
-    app.server.follow(connection, move || {
-        // The closure owns the guard, so the viewer is counted until the stream is dropped.
-        let _viewer = &viewer;
-        board.live.subscribe()
-    })
-}
-
-async fn heartbeat(State(app): State<Arc<App>>, Path(secret): Path<String>) -> impl IntoResponse {
-    match app.heartbeats.receive(&secret).await {
-        Receipt::Stored => (StatusCode::OK, "OK\n"),
-        Receipt::NotStored => {
-            (StatusCode::SERVICE_UNAVAILABLE, "The heartbeat could not be stored.\n")
-        }
-        Receipt::UnknownSecret => (StatusCode::NOT_FOUND, "No site has this heartbeat secret.\n"),
-    }
-}
-
-async fn metrics(State(app): State<Arc<App>>) -> Response {
-    let Context { board, alerts, .. } = &*app.context;
-    board.metrics.gauge("sitewatch_alerts_waiting", &[]).set(alerts.waiting() as f64);
-    live_page::metrics(board.metrics.text())
-}
-
-async fn health(State(app): State<Arc<App>>) -> Response {
-    let Context { board, alerts, shutdown, .. } = &*app.context;
-    let problem = if !board.is_writable.load(Relaxed) {
-        Some("the history cannot be written")
-    } else if !alerts.can_be_saved() {
-        Some("alerts cannot be saved")
-    } else {
-        shutdown.is_stopping().then_some("shutting down")
+async fn page(
+    State(app): State<App>,
+    Query(selection): Query<Selection>,
+) -> Result<Response, StatusCode> {
+    let config = &app.board.config;
+    let histories = app.board.histories.read();
+    let document = match selection.site {
+        None => page::overview(config, &histories),
+        Some(site) => page::one_site(config, &histories, site).ok_or(StatusCode::NOT_FOUND)?,
     };
-    live_page::health(problem)
+    Ok(live_page::uncached(document))
+}
+
+/// Streams the page's parts as server-sent events: first all of them, and then those that change.
+async fn events(State(app): State<App>, Extension(connection): Extension<Connection>) -> Response {
+    let App { board, server } = app;
+    server.follow(connection, move || board.live.subscribe())
+}
+
+async fn history(
+    State(app): State<App>,
+    Path(site): Path<usize>,
+) -> Result<Json<Vec<Check>>, StatusCode> {
+    let histories = app.board.histories.read();
+    let history = histories.get(site).ok_or(StatusCode::NOT_FOUND)?;
+    Ok(Json(history.checks().cloned().collect()))
+}
+
+async fn metrics(State(app): State<App>) -> Response {
+    live_page::metrics(app.board.metrics.text())
 }

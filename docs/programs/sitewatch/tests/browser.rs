@@ -9,7 +9,6 @@ use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 
 use axum::Router;
 use axum::http::StatusCode;
-use serde_json::json;
 use test_support::browser::{Locator, check_page, wait_for_element, wait_for_heading};
 use test_support::{Process, wait_until};
 use tokio::net::TcpListener;
@@ -27,7 +26,7 @@ async fn start_site(is_up: Arc<AtomicBool>) -> SocketAddr {
 
 /// Returns the program and its port.
 fn start_program(folder: &Path, sites: &str) -> (Process, String) {
-    let config = format!("listen = '127.0.0.1:0'\nstore = ':memory:'\n{sites}");
+    let config = format!("listen = '127.0.0.1:0'\nevery = 0.2\ntimeout = 60\n{sites}");
     fs::write(folder.join("sites.toml"), config).unwrap();
     let mut command = Command::new(env!("CARGO_BIN_EXE_sitewatch"));
     Process::spawn_server(command.arg("sites.toml").current_dir(folder))
@@ -59,10 +58,11 @@ async fn start_nginx(folder: &Path, upstream_port: &str) -> (Process, u16) {
 async fn a_visitor_behind_nginx_sees_a_site_go_down_and_come_back() {
     let is_up = Arc::new(AtomicBool::new(true));
     let site = start_site(Arc::clone(&is_up)).await;
+    let other = start_site(Arc::new(AtomicBool::new(true))).await;
     let folder = tempfile::tempdir().unwrap();
     let sites = format!(
-        "[[site]]\nname = 'Shop'\nurl = 'http://{site}'\nevery = 0.2
-         [[site]]\nname = 'accounts_and_subscriptions_of_the_european_shops'\nurl = 'tcp://{site}'"
+        "[[site]]\nname = 'Shop'\nurl = 'http://{site}'
+         [[site]]\nname = 'accounts_and_subscriptions_of_the_european_shops'\nurl = 'http://{other}'"
     );
     let (_program, port) = start_program(folder.path(), &sites);
     let (_nginx, port) = start_nginx(folder.path(), &port).await;
@@ -78,49 +78,12 @@ async fn a_visitor_behind_nginx_sees_a_site_go_down_and_come_back() {
             client.goto(&url).await.unwrap();
         }
         wait_for_heading(client, "All sites are up").await;
-        // A script finds and clicks in one step, so no update can replace the element in between.
-        client.execute("document.querySelector('#s0 summary').click()", vec![]).await.unwrap();
 
         is_up.store(false, SeqCst);
         wait_for_heading(client, "Shop is down").await;
         is_up.store(true, SeqCst);
         wait_for_heading(client, "All sites are up").await;
-        let is_open = client.execute("return document.getElementById('s0').open", vec![]).await;
-        assert_eq!(is_open.unwrap(), json!(true), "an update closed the card");
-
-        // While the bars show a failed check, every update replaces the card. Its chart must still
-        // be redrawn, which gives the image a new address.
-        let script = "return document.querySelector('#s0 img').getAttribute('src')";
-        let address = client.execute(script, vec![]).await.unwrap();
-        let redrawn = format!("#s0:has(i:not(.good)) figure:first-child img:not([src={address}])");
-        wait_for_element(client, Locator::Css(&redrawn)).await;
-    })
-    .await;
-}
-
-#[tokio::test]
-async fn twelve_outages_among_many_sites_fit_on_a_few_screens() {
-    let site = start_site(Arc::new(AtomicBool::new(true))).await.to_string();
-    let folder = tempfile::tempdir().unwrap();
-    let mut programs = Vec::new();
-    for count in [20, 100, 1_000] {
-        let mut sites = String::new();
-        for number in 0..count {
-            let address = if number < 12 { "127.0.0.1:1" } else { &site };
-            sites += &format!(
-                "[[site]]\nname = 'Server {number}'\nurl = 'tcp://{address}'\nfailures = 1\nevery = 999\ntimeout = 60\n"
-            );
-        }
-        programs.push((count, start_program(folder.path(), &sites)));
-    }
-
-    check_page(async |client, _| {
-        for (count, (_, port)) in &programs {
-            client.goto(&format!("http://127.0.0.1:{port}/")).await.unwrap();
-            wait_for_heading(client, &format!("12 of {count} sites are down")).await;
-            let height = client.execute("return document.body.offsetHeight", vec![]).await.unwrap();
-            assert!(height.as_u64().unwrap() < 2_500, "{count} sites take {height} pixels");
-        }
+        wait_for_element(client, Locator::Css("#s0 .failures:not([d=''])")).await;
     })
     .await;
 }

@@ -3,7 +3,6 @@
 //! A release build writes its figures to `benches/record/sitewatch.md`.
 
 use std::fs;
-use std::future::IntoFuture as _;
 use std::sync::Arc;
 use std::thread::available_parallelism;
 use std::time::{Duration, Instant};
@@ -12,13 +11,14 @@ use axum::Router;
 use axum::extract::Path;
 use axum::routing::get;
 use parking_lot::Mutex;
+use test_support::sleep;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::{TcpSocket, TcpStream};
-use tokio::runtime::Runtime;
+use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use crate::harness::{Database, Program, pause};
+use crate::harness::Program;
+use crate::servers::serve;
 
 const SERVERS: usize = 1_000;
 const VIEWERS: usize = 1_000;
@@ -39,45 +39,56 @@ struct Figures {
     delays: Vec<Duration>,
 }
 
-#[test]
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "run by .ci/nightly sitewatch"]
-fn a_thousand_servers_are_polled_every_ten_seconds() {
-    let runtime = Runtime::new().unwrap();
+async fn a_thousand_servers_are_polled_every_ten_seconds() {
+    rlimit::increase_nofile_limit(1 << 16).unwrap();
     let polls = Arc::new(Mutex::new(vec![Vec::new(); SERVERS]));
-    let address = runtime.block_on(async { start_servers(Arc::clone(&polls)) });
-    let mut program = Program::start(&config(&address));
+    let url = start_servers(Arc::clone(&polls));
+    let mut program = Program::start(&config(&url));
     // Each phase then begins and ends between two rounds of polls.
-    pause(INTERVAL.as_millis() as u64 / 2);
+    sleep(INTERVAL * 7 / 10).await;
 
-    let alone = measure(&program, &polls, || pause(PHASE.as_millis() as u64));
+    let alone = measure(&program, &polls, sleep(PHASE)).await;
     let mut bytes = 0;
-    let watched = measure(&program, &polls, || bytes = runtime.block_on(view(&program.address)));
-    program.stop("TERM");
+    let watched = measure(&program, &polls, async { bytes = view(&program.address).await }).await;
+    program.stop("TERM").await;
 
-    let days = Database::open(&program.store_url()).records("%", "day");
-    let stored: u64 = days.iter().filter_map(|day| day["values"]["count"].as_u64()).sum();
     let served: usize = polls.lock().iter().map(Vec::len).sum();
+    let stored = count_stored(&mut program).await;
     let report = report(&alone, &watched, bytes / VIEWERS as u64);
     println!("{report}COUNT sitewatch: {stored} of {served} values stored");
     assert_eq!(alone.missed + watched.missed, 0);
-    assert_eq!(stored, served as u64);
+    assert_eq!(stored, served);
     if !cfg!(debug_assertions) {
         let record = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../benches/record/sitewatch.md");
         fs::write(record, report).unwrap();
     }
 }
 
-fn config(address: &str) -> String {
-    let mut config = String::new();
+/// Restarts the program, and counts the values that it had stored before.
+async fn count_stored(program: &mut Program) -> usize {
+    let restarted = chrono::Utc::now().timestamp_millis();
+    program.restart();
+    let mut stored = 0;
+    for site in 0..SERVERS {
+        let history = program.history(site).await;
+        let old = history.iter().filter(|check| check["at"].as_i64().unwrap() < restarted);
+        stored += old.filter(|check| check["value"].is_number()).count();
+    }
+    stored
+}
+
+fn config(url: &str) -> String {
+    let mut config = format!("every = {}\n", INTERVAL.as_secs());
     for number in 0..SERVERS {
-        let url = format!("http://{address}/{number}");
         config +=
-            &format!("[[site]]\nname = '{number}'\nurl = '{url}'\nvalue = 'load'\nevery = 10\n");
+            &format!("[[site]]\nname = '{number}'\nurl = '{url}/{number}'\nmetric = 'load'\n");
     }
     config
 }
 
-/// Starts one HTTP server that plays all the servers, and returns its address.
+/// Starts one HTTP server that plays all the servers, and returns its URL.
 ///
 /// Each server answers with 100 lines, of which the last one is wanted.
 fn start_servers(polls: Polls) -> String {
@@ -86,13 +97,7 @@ fn start_servers(polls: Polls) -> String {
         polls.lock()[number].push(Instant::now());
         format!("{others}load {}\n", fastrand::f64())
     };
-    let socket = TcpSocket::new_v4().unwrap();
-    socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
-    let listener = socket.listen(1_024).unwrap();
-    let address = listener.local_addr().unwrap().to_string();
-    let routes = Router::new().route("/{number}", get(metrics));
-    tokio::spawn(axum::serve(listener, routes).into_future());
-    address
+    serve(Router::new().route("/{number}", get(metrics)))
 }
 
 /// Follows the page with many viewers for one phase, and returns the bytes that they received.
@@ -118,10 +123,10 @@ async fn view(address: &str) -> u64 {
 }
 
 /// Runs a phase, and measures the program's resource use and the punctuality of its polls.
-fn measure(program: &Program, polls: &Polls, phase: impl FnOnce()) -> Figures {
+async fn measure(program: &Program, polls: &Polls, phase: impl Future<Output = ()>) -> Figures {
     let start = Instant::now();
-    let cpu_before = program.cpu_seconds();
-    phase();
+    let cpu_before = cpu_seconds(program);
+    phase.await;
 
     let planned = PHASE.div_duration_f64(INTERVAL) as usize;
     let mut delays = Vec::new();
@@ -132,14 +137,35 @@ fn measure(program: &Program, polls: &Polls, phase: impl FnOnce()) -> Figures {
         delays.extend(pairs.map(|pair| (pair[1] - pair[0]).saturating_sub(INTERVAL)));
     }
     delays.sort();
-    let cpu_seconds = program.cpu_seconds() - cpu_before;
+    let cpu_seconds = cpu_seconds(program) - cpu_before;
     Figures {
         cpu_seconds,
-        memory_mib: program.peak_memory_mib(),
+        memory_mib: peak_memory_mib(program),
         polls: delays.len(),
         missed,
         delays,
     }
+}
+
+/// Returns the CPU time that the program has used, in user mode and in the kernel.
+fn cpu_seconds(program: &Program) -> f64 {
+    // These are the positions of `utime` and `stime`, which proc(5) describes.
+    const USER_TICKS: usize = 13;
+    const KERNEL_TICKS: usize = 14;
+    const TICKS_PER_SECOND: f64 = 100.0;
+
+    let stat = fs::read_to_string(format!("/proc/{}/stat", program.process.id())).unwrap();
+    let fields: Vec<&str> = stat.split(' ').collect();
+    let ticks = |index: usize| fields[index].parse::<f64>().unwrap();
+    (ticks(USER_TICKS) + ticks(KERNEL_TICKS)) / TICKS_PER_SECOND
+}
+
+/// Returns the most physical memory that the program has used so far.
+fn peak_memory_mib(program: &Program) -> u64 {
+    let status = fs::read_to_string(format!("/proc/{}/status", program.process.id())).unwrap();
+    let (_, rest) = status.split_once("VmHWM:").unwrap();
+    let kibibytes: u64 = rest.split_whitespace().next().unwrap().parse().unwrap();
+    kibibytes / 1024
 }
 
 /// Formats the two phases as the columns of a Markdown table.

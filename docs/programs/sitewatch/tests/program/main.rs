@@ -1,13 +1,9 @@
-//! Tests of the whole program, against sites and receivers on loopback.
+//! Tests of the whole program, against sites and webhooks on loopback.
 
 mod alerts;
-mod certificates;
 mod chaos;
-mod config;
+mod checks;
 mod harness;
-mod heartbeats;
 mod history;
 mod load;
-mod page;
 mod servers;
-mod sites;

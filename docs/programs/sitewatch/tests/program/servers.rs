@@ -1,159 +1,105 @@
-//! Sites and receivers on loopback, whose behaviour a test controls.
-//!
-//! They speak just enough HTTP over blocking sockets, so a test can also send broken responses.
+//! Sites and webhooks on loopback, whose behavior a test controls.
 
-use std::io::{BufRead as _, BufReader, Read, Write};
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::future::IntoFuture as _;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU16, AtomicUsize, Ordering::SeqCst};
-use std::sync::mpsc::{self, sync_channel};
-use std::thread;
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 
+use axum::Router;
+use axum::extract::State;
+use axum::http::StatusCode;
 use parking_lot::Mutex;
+use serde_json::{Value, json};
+use test_support::wait_until;
+use tokio::net::TcpSocket;
+use tokio::sync::watch;
 
-use crate::harness::{TIMEOUT, eventually};
+/// Settings under which sites are checked ten times per second, and a slow machine fails no check.
+pub(crate) const FAST: &str = "every = 0.1\ntimeout = 600\n";
 
-/// A website that counts its requests, and answers with the status and body that the test sets.
-pub(crate) struct Site {
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Mode {
+    Up,
+    Down,
+    /// Requests wait until the mode changes.
+    Hanging,
+}
+
+/// A site or a webhook. Its response is the metric `requests`, which counts its requests.
+pub(crate) struct Server {
     pub(crate) url: String,
-    state: Arc<SiteState>,
+    shared: Arc<Shared>,
 }
 
-struct SiteState {
-    status: AtomicU16,
-    body: Mutex<String>,
+struct Shared {
+    mode: watch::Sender<Mode>,
     requests: AtomicUsize,
+    /// The JSON bodies of the requests that were answered with 200.
+    accepted: Mutex<Vec<Value>>,
 }
 
-impl Site {
-    pub(crate) fn start() -> Self {
-        let body = Mutex::new("Welcome".to_owned());
-        let state = Arc::new(SiteState { status: 200.into(), body, requests: 0.into() });
-        let shared = Arc::clone(&state);
-        let address = serve(move |stream| {
-            if read_request(&stream).is_some() {
-                shared.requests.fetch_add(1, SeqCst);
-                respond(stream, shared.status.load(SeqCst), &shared.body.lock());
-            }
-        });
-        Self { url: format!("http://{address}"), state }
+impl Server {
+    pub(crate) fn start(mode: Mode) -> Self {
+        let mode = watch::Sender::new(mode);
+        let shared = Arc::new(Shared { mode, requests: 0.into(), accepted: Mutex::default() });
+        let url = serve(Router::new().fallback(respond).with_state(Arc::clone(&shared)));
+        Self { url, shared }
     }
 
-    pub(crate) fn config(&self, name: &str) -> String {
-        site_config(name, &self.url)
+    pub(crate) fn as_site(&self, name: &str) -> String {
+        site(name, &self.url)
     }
 
-    pub(crate) fn set_status(&self, status: u16) {
-        self.state.status.store(status, SeqCst);
+    pub(crate) fn as_webhook(&self) -> String {
+        format!("webhook = '{}'\n", self.url)
     }
 
-    pub(crate) fn set_body(&self, body: &str) {
-        body.clone_into(&mut self.state.body.lock());
+    pub(crate) fn set(&self, mode: Mode) {
+        self.shared.mode.send_replace(mode);
     }
 
     pub(crate) fn requests(&self) -> usize {
-        self.state.requests.load(SeqCst)
+        self.shared.requests.load(SeqCst)
     }
 
-    /// Waits for this many further requests.
-    #[track_caller]
-    pub(crate) fn wait_for_requests(&self, count: usize) {
-        let target = self.requests() + count;
-        assert!(eventually(|| self.requests() >= target), "the site is no longer checked");
-    }
-}
-
-/// A webhook that keeps the messages that it accepts.
-pub(crate) struct Receiver {
-    pub(crate) url: String,
-    status: Arc<AtomicU16>,
-    pub(crate) accepted: mpsc::Receiver<String>,
-}
-
-impl Receiver {
-    pub(crate) fn start() -> Self {
-        Self::with(|_, status| status)
+    pub(crate) async fn wait_for_requests(&self, total: usize) {
+        wait_until(&format!("{total} requests arrive"), async || self.requests() >= total).await;
     }
 
-    /// Starts a receiver with its own logic.
-    ///
-    /// `decide` gets the body and the status that was set, and returns the status to answer with.
-    pub(crate) fn with(decide: impl Fn(&str, u16) -> u16 + Send + Sync + 'static) -> Self {
-        let (sender, accepted) = sync_channel(1_000);
-        let status = Arc::new(AtomicU16::new(200));
-        let shared = Arc::clone(&status);
-        let address = serve(move |stream| {
-            let Some(body) = read_request(&stream) else { return };
-            let status = decide(&body, shared.load(SeqCst));
-            if status == 200 {
-                let _ = sender.send(body);
-            }
-            respond(stream, status, "");
-        });
-        Self { url: format!("http://{address}"), status, accepted }
+    /// Returns the list of sites in each alert that was accepted.
+    pub(crate) fn alerts(&self) -> Vec<Value> {
+        self.shared.accepted.lock().iter().map(|message| message["down"].clone()).collect()
     }
 
-    pub(crate) fn config(&self) -> String {
-        format!("receivers = ['{}']\n", self.url)
-    }
-
-    pub(crate) fn set_status(&self, status: u16) {
-        self.status.store(status, SeqCst);
-    }
-
-    #[track_caller]
-    pub(crate) fn next(&self) -> String {
-        self.accepted.recv_timeout(TIMEOUT).expect("no alert arrived")
-    }
-
-    /// Checks that the next message contains `text`, and returns it.
-    #[track_caller]
-    pub(crate) fn expect(&self, text: &str) -> String {
-        let message = self.next();
-        assert!(message.contains(text), "expected `{text}`, but got {message}");
-        message
+    /// Waits until the latest alert says that exactly these sites are down.
+    pub(crate) async fn wait_for_alert(&self, down: &[&str]) {
+        let is_told = async || self.alerts().last() == Some(&json!(down));
+        wait_until(&format!("the webhook is told {down:?}"), is_told).await;
     }
 }
 
-/// Listens on a free port, and handles each connection on a thread of its own.
-pub(crate) fn serve(handle: impl Fn(TcpStream) + Send + Sync + 'static) -> SocketAddr {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+async fn respond(State(shared): State<Arc<Shared>>, body: String) -> Result<String, StatusCode> {
+    let number = shared.requests.fetch_add(1, SeqCst) + 1;
+    let mode = *shared.mode.subscribe().wait_for(|mode| *mode != Mode::Hanging).await.unwrap();
+    if mode == Mode::Down {
+        return Err(StatusCode::SERVICE_UNAVAILABLE);
+    }
+    if let Ok(message) = body.parse() {
+        shared.accepted.lock().push(message);
+    }
+    Ok(format!("requests_failed 0\nrequests {number}\n"))
+}
+
+/// Serves the routes on a free port, and returns their URL.
+pub(crate) fn serve(routes: Router) -> String {
+    let socket = TcpSocket::new_v4().unwrap();
+    socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let listener = socket.listen(1_024).unwrap();
     let address = listener.local_addr().unwrap();
-    let handle = Arc::new(handle);
-    thread::spawn(move || {
-        for stream in listener.incoming().flatten() {
-            let handle = Arc::clone(&handle);
-            thread::spawn(move || handle(stream));
-        }
-    });
-    address
+    tokio::spawn(axum::serve(listener, routes).into_future());
+    format!("http://{address}")
 }
 
-/// Reads an HTTP request, and returns its body. Returns `None` if the request is incomplete.
-pub(crate) fn read_request(stream: impl Read) -> Option<String> {
-    let mut reader = BufReader::new(stream);
-    let mut length = 0;
-    loop {
-        let line = reader.by_ref().lines().next()?.ok()?;
-        if line.is_empty() {
-            break;
-        }
-        if let Some(number) = line.strip_prefix("content-length: ") {
-            length = number.parse().ok()?;
-        }
-    }
-    let mut body = vec![0; length];
-    reader.read_exact(&mut body).ok()?;
-    String::from_utf8(body).ok()
-}
-
-/// Writes an HTTP response. Errors are ignored, because the program may have been killed.
-pub(crate) fn respond(mut stream: impl Write, status: u16, body: &str) {
-    let response = format!("HTTP/1.1 {status} X\r\nContent-Length: {}\r\n\r\n{body}", body.len());
-    let _ = stream.write_all(response.as_bytes());
-}
-
-/// Returns the configuration of a site that is checked ten times per second.
-pub(crate) fn site_config(name: &str, url: &str) -> String {
-    format!("[[site]]\nname = '{name}'\nurl = '{url}'\nevery = 0.1\n")
+/// Returns the configuration of a site whose metric `requests` is collected.
+pub(crate) fn site(name: &str, url: &str) -> String {
+    format!("[[site]]\nname = '{name}'\nurl = '{url}'\nmetric = 'requests'\n")
 }
