@@ -40,6 +40,7 @@ const BENCHMARKS: &[&str] =
 const PROGRAMS: &[&str] = &[
     "docs/programs/sitewatch/README.md",
     "docs/programs/courier/README.md",
+    "docs/programs/consumer/README.md",
     "docs/programs/photos/README.md",
     "docs/programs/logs/README.md",
     "docs/programs/kv/README.md",

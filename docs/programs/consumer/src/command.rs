@@ -1,0 +1,46 @@
+//! Processes one message by running a command. In a consumer of your own, this is the part to replace.
+
+use std::io::{self, Seek as _, Write as _};
+use std::process::ExitStatus;
+use std::time::Duration;
+
+use tokio::process::Command;
+
+/// The reason why a message was not processed.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Failure {
+    /// This is a problem of the machine or the arguments, and says nothing about the message.
+    #[error("cannot run the command: {0}")]
+    CannotRun(#[from] io::Error),
+    #[error("the command ended with {0}")]
+    Status(ExitStatus),
+    #[error("the command was killed after {0:?}")]
+    Timeout(Duration),
+}
+
+/// Runs a program with the body as its standard input, and the key in the variable `KEY`.
+pub(crate) async fn run(
+    words: &[String],
+    key: &str,
+    body: &[u8],
+    timeout: Duration,
+) -> Result<(), Failure> {
+    // With a pipe, the command would read a truncated body if this process died while writing it.
+    let mut input = tempfile::tempfile()?;
+    input.write_all(body)?;
+    input.rewind()?;
+
+    let mut command = Command::new(&words[0]);
+    command.args(&words[1..]).env("KEY", key).stdin(input);
+    // A terminal sends Ctrl-C to a whole process group, but running commands should finish.
+    #[cfg(unix)]
+    command.process_group(0);
+
+    let mut child = command.spawn()?;
+    let Ok(status) = tokio::time::timeout(timeout, child.wait()).await else {
+        child.kill().await?;
+        return Err(Failure::Timeout(timeout));
+    };
+    let status = status?;
+    if status.success() { Ok(()) } else { Err(Failure::Status(status)) }
+}

@@ -1,0 +1,156 @@
+//! Tests against librdkafka's mock cluster or, if `KAFKA_URL` is set, against those brokers. They
+//! must create topics on first use, and the topics are not deleted afterwards.
+
+use std::env;
+use std::process::Command;
+use std::time::Duration;
+
+use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer as _};
+use rdkafka::mocking::MockCluster;
+use rdkafka::producer::{BaseProducer, BaseRecord, DefaultProducerContext, Producer as _};
+use rdkafka::{ClientConfig, Message as _};
+use test_support::{Process, sleep};
+
+use crate::guarantees::{self, GRACE, test_guarantees};
+use crate::harness::{Folder, Source};
+
+const TIMEOUT: Duration = Duration::from_mins(2);
+
+test_guarantees!(one_partition, Some(Topic::create(Some(0))));
+
+#[tokio::test(flavor = "multi_thread")]
+async fn chaos_with_several_partitions_loses_and_reorders_nothing() {
+    guarantees::chaos_loses_and_reorders_nothing(&Topic::create(None)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rebalance_waits_for_running_commands_and_skips_no_record() {
+    let topic = Topic::create(Some(0));
+    let folder = Folder::new();
+    folder.set("hold alice 1");
+    topic.publish_all(&["alice 1", "alice 2", "bob 1"]).await;
+    let first = folder.start(&topic, &[]);
+    folder.wait_for("done bob 1").await;
+
+    let _second = folder.start(&topic, &[]);
+    first.wait_for_log("running commands").await;
+    sleep(GRACE).await;
+    assert!(!first.log().contains("giving up"), "a command is still running");
+
+    folder.clear("hold alice 1");
+    first.wait_for_log("giving up").await;
+    assert!(folder.count("done alice 1") > 0);
+    topic.publish("alice 3").await;
+    folder.wait_for("done alice 3").await;
+    assert_eq!(folder.count("done alice 2"), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_consumer_outlives_an_outage_of_the_broker() {
+    let topic = Topic::on_mock_cluster(Some(0));
+    let folder = Folder::new();
+    topic.publish("alice 1").await;
+    let consumer = folder.start(&topic, &[]);
+    folder.wait_for("done alice 1").await;
+
+    let cluster = topic.cluster.as_ref().unwrap();
+    cluster.broker_down(1).unwrap();
+    consumer.wait_for_log("Message consumption error").await;
+    cluster.broker_up(1).unwrap();
+    topic.publish("alice 2").await;
+    folder.wait_for("done alice 2").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_demonstration_needs_no_broker() {
+    let mut demo = Process::spawn(&mut Command::new(env!("CARGO_BIN_EXE_consumer")));
+    for step in ["ordered", "paid", "shipped"] {
+        assert_eq!(demo.word_after("alice: "), step);
+    }
+    demo.signal("INT");
+    assert!(demo.exit_status().success());
+}
+
+/// The common mistake: each worker commits the offset of its own record.
+#[tokio::test(flavor = "multi_thread")]
+async fn committing_a_later_offset_loses_an_unfinished_record_in_a_crash() {
+    let topic = Topic::create(Some(0));
+    topic.publish_all(&["alice 1", "bob 1"]).await;
+    let mistaken: BaseConsumer = ClientConfig::new()
+        .set("bootstrap.servers", &topic.brokers)
+        .set("group.id", &topic.name)
+        .set("auto.offset.reset", "earliest")
+        .set("enable.auto.commit", "false")
+        .set("session.timeout.ms", "6000")
+        .create()
+        .unwrap();
+    mistaken.subscribe(&[&topic.name]).unwrap();
+
+    // Bob's record finishes first. The consumer goes away while Alice's is still unfinished.
+    {
+        let receive = || (0..10).find_map(|_| mistaken.poll(TIMEOUT / 10)).unwrap().unwrap();
+        let slow = receive();
+        let fast = receive();
+        assert_eq!(slow.key(), Some(&b"alice"[..]));
+        mistaken.commit_message(&fast, CommitMode::Sync).unwrap();
+    }
+    drop(mistaken);
+
+    let folder = Folder::new();
+    let _successor = folder.start(&topic, &[]);
+    topic.publish("alice 2").await;
+    folder.wait_for("done alice 2").await;
+    assert_eq!(folder.count("start alice 1"), 0, "nothing ever processes it");
+}
+
+/// A topic, and a consumer group with the same name.
+struct Topic {
+    name: String,
+    brokers: String,
+    /// The partition for all records. With `None`, it depends on the key.
+    partition: Option<i32>,
+    producer: BaseProducer,
+    cluster: Option<MockCluster<'static, DefaultProducerContext>>,
+}
+
+impl Topic {
+    fn create(partition: Option<i32>) -> Self {
+        match env::var("KAFKA_URL") {
+            Ok(brokers) => Self::on_brokers(brokers, partition),
+            Err(_) => Self::on_mock_cluster(partition),
+        }
+    }
+
+    fn on_mock_cluster(partition: Option<i32>) -> Self {
+        let cluster = MockCluster::new(1).unwrap();
+        let topic = Self::on_brokers(cluster.bootstrap_servers(), partition);
+        Self { cluster: Some(cluster), ..topic }
+    }
+
+    fn on_brokers(brokers: String, partition: Option<i32>) -> Self {
+        let name = format!("consumer-test-{:x}", fastrand::u64(..));
+        let producer: BaseProducer = ClientConfig::new()
+            .set("bootstrap.servers", &brokers)
+            .set("enable.idempotence", "true")
+            .create()
+            .unwrap();
+        // Asking for the topic creates it.
+        producer.client().fetch_metadata(Some(&name), TIMEOUT).unwrap();
+        Self { name, brokers, partition, producer, cluster: None }
+    }
+}
+
+impl Source for Topic {
+    fn arguments(&self) -> Vec<&str> {
+        vec!["--kafka-url", &self.brokers, "--topic", &self.name, "--group", &self.name]
+    }
+
+    async fn publish(&self, message: &str) {
+        let (key, body) = message.split_once(' ').unwrap();
+        let mut record = BaseRecord::to(&self.name).payload(body);
+        record.key = Some(key).filter(|key| !key.is_empty());
+        record.partition = self.partition;
+        self.producer.send(record).unwrap();
+        self.producer.flush(TIMEOUT).unwrap();
+    }
+}

@@ -1,0 +1,138 @@
+//! Tests against the RabbitMQ server at `AMQP_URL`. The queues exist before the program starts.
+
+use std::env;
+
+use lapin::options::{
+    BasicGetOptions, BasicPublishOptions, ConfirmSelectOptions, QueueDeclareOptions,
+    QueueDeleteOptions,
+};
+use lapin::types::{AMQPValue, FieldTable};
+use lapin::{BasicProperties, Channel, Connection, ConnectionProperties};
+use test_support::wait_until;
+use tokio::runtime::Handle;
+use tokio::task::block_in_place;
+
+use crate::guarantees::test_guarantees;
+use crate::harness::{Folder, Source};
+
+test_guarantees!(classic_queue, Queue::create(&[]).await);
+test_guarantees!(quorum_queue, Queue::create(&[("x-queue-type", "quorum")]).await);
+
+#[tokio::test(flavor = "multi_thread")]
+async fn messages_that_fail_or_time_out_go_to_the_dead_letter_exchange() {
+    for kind in ["classic", "quorum"] {
+        let Some(dead_letters) = Queue::create(&[]).await else { return };
+        let arguments = [
+            ("x-queue-type", kind),
+            ("x-dead-letter-exchange", ""),
+            ("x-dead-letter-routing-key", &dead_letters.name),
+        ];
+        let queue = Queue::create(&arguments).await.unwrap();
+        let folder = Folder::new();
+
+        folder.set("fail alice 1");
+        queue.publish_all(&["alice 1", "alice 2"]).await;
+        let consumer = folder.start(&queue, &["--reject-failed"]);
+        folder.wait_for("done alice 2").await;
+        consumer.stop();
+        assert_eq!(dead_letters.take().await, b"1");
+
+        folder.set("hold alice 3");
+        queue.publish("alice 3").await;
+        let _consumer = folder.start(&queue, &["--reject-failed", "--timeout", "1"]);
+        assert_eq!(dead_letters.take().await, b"3");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_missing_command_rejects_no_message() {
+    let Some(queue) = Queue::create(&[]).await else { return };
+    queue.publish("alice 1").await;
+    let folder = Folder::new();
+    let consumer = folder.start_command(&queue, &["--reject-failed"], &["./missing"]);
+    consumer.assert_fails_with("cannot run the command");
+    assert_eq!(queue.take().await, b"1");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_queue_that_is_deleted_or_missing_is_an_error() {
+    let Some(queue) = Queue::create(&[]).await else { return };
+    let folder = Folder::new();
+    let consumer = folder.start(&queue, &[]);
+    consumer.wait_for_log("consuming").await;
+
+    queue.delete().await.unwrap();
+    consumer.assert_fails_with("cancelled the subscription");
+    folder.start(&queue, &[]).assert_fails_with("NOT_FOUND");
+}
+
+/// A durable queue with a single active consumer. It is deleted on drop.
+struct Queue {
+    name: String,
+    channel: Channel,
+    _connection: Connection,
+}
+
+impl Queue {
+    async fn create(arguments: &[(&str, &str)]) -> Option<Self> {
+        let Ok(url) = env::var("AMQP_URL") else {
+            println!("SKIP a test of RabbitMQ, because AMQP_URL is not set");
+            return None;
+        };
+        let connection = Connection::connect(&url, ConnectionProperties::default()).await.unwrap();
+        let channel = connection.create_channel().await.unwrap();
+        channel.confirm_select(ConfirmSelectOptions::default()).await.unwrap();
+
+        let mut table = FieldTable::default();
+        table.insert("x-single-active-consumer".into(), AMQPValue::Boolean(true));
+        for &(name, value) in arguments {
+            table.insert(name.into(), AMQPValue::LongString(value.into()));
+        }
+        let name = format!("consumer-test-{:x}", fastrand::u64(..));
+        let durable = QueueDeclareOptions::durable();
+        channel.queue_declare(name.as_str().into(), durable, table).await.unwrap();
+        Some(Self { name, channel, _connection: connection })
+    }
+
+    /// Waits for a message, and removes it.
+    async fn take(&self) -> Vec<u8> {
+        let mut message = None;
+        wait_until("the queue has a message", async || {
+            let options = BasicGetOptions { no_ack: true };
+            message = self.channel.basic_get(self.name.as_str().into(), options).await.unwrap();
+            message.is_some()
+        })
+        .await;
+        message.unwrap().delivery.data
+    }
+
+    async fn delete(&self) -> lapin::Result<u32> {
+        self.channel.queue_delete(self.name.as_str().into(), QueueDeleteOptions::default()).await
+    }
+}
+
+impl Source for Queue {
+    fn arguments(&self) -> Vec<&str> {
+        vec!["--queue", &self.name]
+    }
+
+    async fn publish(&self, message: &str) {
+        let (key, body) = message.split_once(' ').unwrap();
+        let mut headers = FieldTable::default();
+        if !key.is_empty() {
+            headers.insert("ordering-key".into(), AMQPValue::LongString(key.into()));
+        }
+        let properties = BasicProperties::default().with_headers(headers);
+        let options = BasicPublishOptions::default();
+        let name = self.name.as_str().into();
+        let sent =
+            self.channel.basic_publish("".into(), name, options, body.as_bytes(), properties);
+        assert!(sent.await.unwrap().await.unwrap().is_ack());
+    }
+}
+
+impl Drop for Queue {
+    fn drop(&mut self) {
+        let _ = block_in_place(|| Handle::current().block_on(self.delete()));
+    }
+}
