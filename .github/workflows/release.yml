@@ -1,4 +1,4 @@
-# Attaches the archives of .ci/release to a draft release when a version is tagged.
+# Attaches the archive of cargo-interleave to a draft release when a version is tagged.
 name: release
 on:
   push:
@@ -7,7 +7,7 @@ permissions:
   contents: write
 jobs:
   release:
-    # The binaries need at least the C library that they were built with, so this is an older system.
+    # The binary needs at least the C library that it was built with, so this is an older system.
     runs-on: ubuntu-22.04
     steps:
       - uses: actions/checkout@v5
