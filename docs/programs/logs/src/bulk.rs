@@ -1,8 +1,9 @@
 //! Accepts Elasticsearch's `_bulk` requests, which most log shippers can send.
 //!
-//! A request is answered only when its documents are on the disk. While the disk is full it gets no
-//! answer at all, because some shippers, such as rsyslog, discard their lines after an error.
+//! A request is answered only when its documents are on the disk. Concurrent requests share a batch
+//! and so a sync, and a slow disk slows the shippers down.
 
+use std::future::pending;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
@@ -18,11 +19,10 @@ use serde_json::{Map, Value, json};
 use tokio::task::block_in_place;
 use tokio::time::timeout;
 
-use crate::entry::{Entry, MAX_LENGTH};
 use crate::intake::Intake;
-use crate::level::Level;
+use crate::store::Chunk;
 
-/// These two limits keep a request small enough for one record of the store's log.
+/// These three limits keep a request small enough for one record of the store's log.
 const MAX_MEGABYTES: usize = 10;
 const MAX_DOCUMENTS: usize = 20_000;
 const MAX_INDEX_LENGTH: usize = 255;
@@ -53,7 +53,7 @@ struct Target {
 /// A request, split into what is stored and what is answered.
 #[derive(Default)]
 struct Parsed {
-    entries: Vec<Entry>,
+    chunks: Vec<Chunk>,
     /// The outcome for each document, in order. As text it takes far less memory than as a `Value`.
     items: Vec<String>,
 }
@@ -75,11 +75,16 @@ async fn bulk(
     let _permit = state.requests.acquire().await;
     let body = read(&headers, body).await?;
     let default_index = index.map_or_else(|| "bulk".to_owned(), |index| index.0);
-    let Parsed { entries, items } = block_in_place(|| parse(&body, &default_index))
+    let Parsed { chunks, items } = block_in_place(|| parse(&body, &default_index))
         .map_err(|error| Rejection(StatusCode::BAD_REQUEST, format!("{error:#}")))?;
 
-    let has_errors = entries.len() < items.len();
-    state.intake.store(entries).await;
+    let has_errors = chunks.len() < items.len();
+    let stored = state.intake.store(chunks).await;
+    if stored.is_err() {
+        // The program is stopping, which closes the connection. That makes a shipper try again,
+        // whereas some, such as rsyslog, discard their lines after an error response.
+        pending::<()>().await;
+    }
     let answer = format!(r#"{{"took":0,"errors":{has_errors},"items":[{}]}}"#, items.join(","));
     Ok(json_response(StatusCode::OK, answer))
 }
@@ -116,9 +121,9 @@ fn parse(body: &str, default_index: &str) -> anyhow::Result<Parsed> {
         };
         let document = lines.next().with_context(|| format!("action {number} has no document"))?;
 
-        let outcome = match entry(target.index.as_deref().unwrap_or(default_index), document) {
-            Ok(entry) => {
-                parsed.entries.push(entry);
+        let outcome = match chunk(target.index.as_deref().unwrap_or(default_index), document) {
+            Ok(chunk) => {
+                parsed.chunks.push(chunk);
                 json!({ "status": 201 })
             }
             Err(error) => failure(StatusCode::BAD_REQUEST, &format!("{error:#}")),
@@ -128,20 +133,14 @@ fn parse(body: &str, default_index: &str) -> anyhow::Result<Parsed> {
     Ok(parsed)
 }
 
-fn entry(index: &str, document: &str) -> anyhow::Result<Entry> {
+/// Turns a document into one line, whose source is the index.
+fn chunk(index: &str, document: &str) -> anyhow::Result<Chunk> {
     let is_allowed = |c: char| c.is_alphanumeric() || "-_.".contains(c);
     let is_valid = (1..=MAX_INDEX_LENGTH).contains(&index.len()) && index.chars().all(is_allowed);
     ensure!(is_valid, "an index has up to {MAX_INDEX_LENGTH} letters, digits, `-`, `_` and `.`");
-    ensure!(document.len() <= MAX_LENGTH, "the document is larger than {MAX_LENGTH} bytes");
-    let fields: Map<String, Value> =
-        serde_json::from_str(document).context("the document is not a JSON object")?;
-
-    let mut entry = Entry::new(&format!("index={index}").into(), document.trim(), None);
-    // rsyslog puts the level in the field `priority`. It overrides the level found in the text,
-    // unless it is `info`, which is only the default.
-    let priority = fields.get("priority").and_then(Value::as_str).and_then(Level::from_word);
-    entry.level = priority.filter(|level| *level != Level::Info).unwrap_or(entry.level);
-    Ok(entry)
+    serde_json::from_str::<Map<String, Value>>(document)
+        .context("the document is not a JSON object")?;
+    Ok(Chunk { source: index.to_owned(), text: document.trim().to_owned(), update: None })
 }
 
 fn failure(status: StatusCode, reason: &str) -> Value {

@@ -1,283 +1,169 @@
-//! Finds log files and reads them in turns, so that one that grows without end delays no other.
+//! Follows many files on one thread.
 //!
-//! The configured paths are scanned periodically. Open files are tracked by inode, so a file that
-//! log rotation renames is still read to its end. Each round reads a limited amount from each file.
+//! The files are read in turns of limited size, so one that grows without end delays no other.
+//! While the intake is full, the thread blocks and the lines wait in their files.
+//!
+//! Files are tracked by their [`FileId`] and not by name. One that log rotation renames is
+//! therefore read to its end, and is not read again under its new name.
 
-use std::collections::{HashMap, HashSet};
-use std::fs::{self, File, Metadata};
+use std::collections::HashMap;
+use std::fs::File;
 use std::io;
-use std::os::unix::fs::MetadataExt as _;
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::path::Path;
 use std::time::{Duration, Instant};
 
-use crate::archive::Archive;
-use crate::intake::Intake;
-use crate::level::Level;
-use crate::position::{Origin, Positions};
-use crate::store::{Chunk, Update};
-use crate::tail::{LINE_TIMEOUT, Name, Tail, Turn};
+use shutdown::Shutdown;
+use tokio::runtime::Handle;
+use tokio::time::timeout;
 
+use crate::find::{Finder, Found};
+use crate::intake::{Intake, WriterStopped};
+use crate::store::{Chunk, Update};
+use crate::tail::{FileId, Position, Tail};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const SCAN_INTERVAL: Duration = Duration::from_secs(1);
-const MAX_DEPTH: u32 = 8;
+/// A file is closed when no scan has found it for this long, and it is read to its end.
+const CLOSE_AFTER: Duration = Duration::from_secs(10);
+/// Its position is kept for longer, in case the file comes back.
+const FORGET_AFTER: Duration = Duration::from_mins(10);
+/// How often the same warning is logged.
+const WARNING_INTERVAL: Duration = Duration::from_hours(1);
 
 pub(crate) struct Files {
-    /// The configured files and folders.
-    paths: Vec<PathBuf>,
-    /// `None` until the store has recovered.
-    positions: Option<Positions>,
-    /// Open files by inode. A file stays open when it is renamed, and briefly after it is deleted.
-    tails: HashMap<u64, Tail>,
-    archives: HashMap<u64, Archive>,
-    last_scan: Option<Instant>,
-    /// Whether the next scan is the first one ever, which skips most of what the files hold.
-    is_first_scan: bool,
-    output: Output,
+    finder: Finder,
+    known: HashMap<FileId, KnownFile>,
+    warnings: Warnings,
 }
 
-/// Sends what was read to the intake, and reports at most one problem for each path.
-struct Output {
-    intake: Intake,
-    reported: HashSet<PathBuf>,
+struct KnownFile {
+    /// How far it has been handed to the intake. The stored position follows with the same batch
+    /// as the lines.
+    position: Position,
+    /// When a scan last found it.
+    seen: Instant,
+    /// `None` while it is not open.
+    tail: Option<Tail>,
 }
+
+/// The recent warnings, with the time at which they were logged.
+#[derive(Default)]
+struct Warnings(HashMap<String, Instant>);
 
 impl Files {
-    pub(crate) fn new(intake: Intake, paths: &[PathBuf]) -> io::Result<Self> {
-        Ok(Self {
-            paths: paths.iter().map(std::path::absolute).collect::<io::Result<_>>()?,
-            positions: None,
-            tails: HashMap::new(),
-            archives: HashMap::new(),
-            last_scan: None,
-            is_first_scan: intake.logs.store.is_new(),
-            output: Output { intake, reported: HashSet::new() },
-        })
+    /// Prepares to resume at the stored `positions`.
+    pub(crate) fn new(finder: Finder, positions: HashMap<FileId, Position>) -> Self {
+        let known = positions.into_iter().map(|(id, at)| (id, KnownFile::new(at))).collect();
+        Self { finder, known, warnings: Warnings::default() }
     }
 
-    /// Reads until no file has more, blocking while the store is busy.
-    pub(crate) fn read(&mut self) {
-        let logs = Arc::clone(&self.output.intake.logs);
-        // Nothing can be read before the store has recovered the positions.
-        let recovered = || Some(Positions::new(logs.store.progress()?.files));
-        let Some(mut positions) = self.positions.take().or_else(recovered) else { return };
-
-        let mut has_more = true;
-        while has_more && !logs.shutdown.is_stopping() {
-            if self.last_scan.is_none_or(|time| time.elapsed() >= SCAN_INTERVAL) {
-                self.scan();
-                self.forget_unused(&mut positions);
-            }
-            has_more = false;
-            for tail in self.tails.values_mut() {
-                let turn = tail.read(&mut positions);
-                has_more |= self.output.send(turn, &tail.name.path);
-            }
-            for archive in self.archives.values_mut() {
-                let turn = archive.read(&mut positions, logs.store.folder());
-                has_more |= self.output.send(turn, &archive.name.path);
-            }
-        }
-        self.positions = Some(positions);
+    /// Reads the files until shutdown, and blocks the thread for that long.
+    pub(crate) fn follow(mut self, intake: &Intake, shutdown: &Shutdown) {
+        // If the writer has stopped, it reports the reason itself.
+        let _ = self.try_follow(intake, shutdown);
     }
 
-    /// Opens new files, notes new names, and closes the files that are gone.
-    fn scan(&mut self) {
-        let mut present = HashSet::new();
-        for (path, metadata) in self.list() {
-            let inode = inode(&metadata);
-            let is_second_name = !present.insert(inode);
-            if is_second_name || self.archives.contains_key(&inode) {
-                continue;
+    fn try_follow(&mut self, intake: &Intake, shutdown: &Shutdown) -> Result<(), WriterStopped> {
+        let mut next_scan = Instant::now();
+        while !shutdown.is_stopping() {
+            if Instant::now() >= next_scan {
+                self.open_new_files();
+                self.drop_missing_files(intake)?;
+                self.warnings.expire();
+                next_scan = Instant::now() + SCAN_INTERVAL;
             }
-            if let Some(tail) = self.tails.get_mut(&inode) {
-                if tail.name.path != path {
-                    tail.name = name(path, inode);
-                    tail.is_done = false;
-                }
-            } else if let Err(error) = self.open(&path) {
-                self.output.report_unless_gone(&path, &error);
+            let has_read_lines = self.give_each_file_a_turn(intake)?;
+            if !has_read_lines {
+                // This sleeps for the interval, but wakes up early at shutdown.
+                let _ = Handle::current().block_on(timeout(POLL_INTERVAL, shutdown.stopped()));
             }
-        }
-        // Close a deleted file only when it is read to its end and has stopped changing, because
-        // its writer may still have it open.
-        self.tails.retain(|inode, tail| {
-            present.contains(inode) || !tail.is_done || tail.changed.elapsed() < LINE_TIMEOUT
-        });
-        self.archives.retain(|inode, archive| present.contains(inode) || archive.is_reading());
-        self.last_scan = Some(Instant::now());
-        self.is_first_scan = false;
-    }
-
-    fn open(&mut self, path: &Path) -> io::Result<()> {
-        let file = File::open(path)?;
-        // The path may name another file than it did a moment ago.
-        let inode = inode(&file.metadata()?);
-        let name = name(path.to_owned(), inode);
-        if name.is_rotated && path.extension().is_some_and(|extension| extension == "gz") {
-            self.archives.entry(inode).or_insert(Archive::new(file, name, self.is_first_scan));
-        } else {
-            let mut tail = Tail::new(file, name);
-            tail.skips_history = self.is_first_scan;
-            self.tails.entry(inode).or_insert(tail);
         }
         Ok(())
     }
 
-    /// Removes the positions of files that are gone, here and in the store.
-    fn forget_unused(&self, positions: &mut Positions) {
-        let Some(in_use) = self.positions_in_use() else { return };
-        for id in positions.forget_unused(in_use.into_iter()) {
-            let update = Some(Update::ForgetFile(id));
-            self.output.intake.add_blocking(Chunk { entries: Vec::new(), update });
+    /// Returns whether any file had new lines.
+    fn give_each_file_a_turn(&mut self, intake: &Intake) -> Result<bool, WriterStopped> {
+        let mut has_read_lines = false;
+        for (id, file) in &mut self.known {
+            let Some(tail) = &mut file.tail else { continue };
+            match tail.read(&mut file.position) {
+                Ok(Some(text)) => {
+                    let update = Some(Update::Advance(*id, file.position));
+                    intake.add_blocking(Chunk { source: tail.source.clone(), text, update })?;
+                    has_read_lines = true;
+                }
+                Ok(None) => {}
+                Err(error) => {
+                    self.warnings.log(Path::new(&tail.source), &error);
+                    // The next scan opens it again.
+                    file.tail = None;
+                }
+            }
+        }
+        Ok(has_read_lines)
+    }
+
+    fn open_new_files(&mut self) {
+        let scan = self.finder.scan();
+        for (path, error) in &scan.errors {
+            self.warnings.log(path, error);
+        }
+        for found in &scan.files {
+            let file = self.known.entry(found.id);
+            let file = file.or_insert_with(|| KnownFile::new(Position::default()));
+            file.seen = Instant::now();
+            if file.tail.is_none() {
+                match open(found) {
+                    Ok(tail) => file.tail = tail,
+                    Err(error) => self.warnings.log(&found.path, &error),
+                }
+            }
         }
     }
 
-    /// Returns the ids of the positions that open files and archives are using.
+    /// Closes and later forgets the files that are gone.
     ///
-    /// Returns `None` while one of them is not recognized yet, since it may need any position.
-    fn positions_in_use(&self) -> Option<Vec<u64>> {
-        let mut in_use = Vec::new();
-        for tail in self.tails.values() {
-            match tail.position {
-                Some(id) => in_use.push(id),
-                None if tail.is_done => {} // the file is empty or binary
-                None => return None,
+    /// Neither happens at once. A deleted file may still be written to, and a scan can miss a file
+    /// that is renamed while the folder is being listed.
+    fn drop_missing_files(&mut self, intake: &Intake) -> Result<(), WriterStopped> {
+        for file in self.known.values_mut() {
+            let is_finished = file.tail.as_ref().is_some_and(|tail| tail.is_finished);
+            if is_finished && file.seen.elapsed() > CLOSE_AFTER {
+                file.tail = None;
             }
         }
-        for archive in self.archives.values().filter(|archive| !archive.is_invalid()) {
-            in_use.push(archive.position()?);
+        let is_gone = |file: &KnownFile| file.tail.is_none() && file.seen.elapsed() > FORGET_AFTER;
+        for (id, _) in self.known.extract_if(|_, file| is_gone(file)) {
+            intake.add_blocking(Chunk { update: Some(Update::Forget(id)), ..Chunk::default() })?;
         }
-        Some(in_use)
-    }
-
-    /// The configured files with their rotated versions, and all files in the configured folders.
-    fn list(&mut self) -> Vec<(PathBuf, Metadata)> {
-        let mut files = Vec::new();
-        for path in &self.paths {
-            if self.last_scan.is_none()
-                && let Err(error) = fs::metadata(path)
-            {
-                self.output.report(path, &error);
-            }
-            walk(path, 0, &mut files, &mut self.output);
-            if !path.is_dir() {
-                add_rotated_versions(path, &mut files, &mut self.output);
-            }
-        }
-        files
+        Ok(())
     }
 }
 
-impl Output {
-    /// Queues the entries of a turn, or reports its problem. Returns whether the file has more.
-    fn send(&mut self, turn: io::Result<Turn>, path: &Path) -> bool {
-        match turn {
-            Ok(Turn::Read { chunk, has_more }) => {
-                self.intake.add_blocking(chunk);
-                return has_more;
-            }
-            Ok(Turn::Idle) => {}
-            Ok(Turn::Binary) => {
-                self.report_once(
-                    path,
-                    Level::Info,
-                    "is skipped: it is neither text nor a gzipped log",
-                );
-            }
-            Err(error) => self.report_unless_gone(path, &error),
-        }
-        false
+impl KnownFile {
+    fn new(position: Position) -> Self {
+        Self { position, seen: Instant::now(), tail: None }
     }
+}
 
-    /// Reports an error, unless it means that the file was deleted or truncated, which is normal.
-    fn report_unless_gone(&mut self, path: &Path, error: &io::Error) {
-        if !matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::UnexpectedEof) {
-            self.report(path, error);
+impl Warnings {
+    /// Logs that a path cannot be read, unless the same was logged recently.
+    fn log(&mut self, path: &Path, error: &io::Error) {
+        let warning = format!("cannot read {}: {error}", path.display());
+        if !self.0.contains_key(&warning) {
+            tracing::warn!("{warning}");
+            self.0.insert(warning, Instant::now());
         }
     }
 
-    fn report(&mut self, path: &Path, error: &io::Error) {
-        self.report_once(path, Level::Warn, &format!("cannot be read: {error}"));
-    }
-
-    fn report_once(&mut self, path: &Path, level: Level, problem: &str) {
-        if !self.reported.contains(path) {
-            self.reported.insert(path.to_owned());
-            self.intake.report_blocking(level, &format!("{} {problem}", path.display()));
-        }
+    fn expire(&mut self) {
+        self.0.retain(|_, logged| logged.elapsed() < WARNING_INTERVAL);
     }
 }
 
-/// Adds `path` to `files` if it is a file, or everything below it if it is a folder.
-fn walk(path: &Path, depth: u32, files: &mut Vec<(PathBuf, Metadata)>, output: &mut Output) {
-    let Ok(metadata) = fs::metadata(path) else { return };
-    if metadata.is_file() {
-        files.push((path.to_owned(), metadata));
-    } else if metadata.is_dir() && depth < MAX_DEPTH {
-        let items = match fs::read_dir(path) {
-            Ok(items) => items,
-            Err(error) => return output.report_unless_gone(path, &error),
-        };
-        // A symbolic link usually leads to a file that is found under its real name too.
-        for child in items.flatten().map(|item| item.path()).filter(|child| !child.is_symlink()) {
-            walk(&child, depth + 1, files, output);
-        }
-    }
-}
-
-/// Adds the files next to `log` whose names are its name with a rotation suffix.
-fn add_rotated_versions(log: &Path, files: &mut Vec<(PathBuf, Metadata)>, output: &mut Output) {
-    let Some(folder) = log.parent() else { return };
-    let Ok(items) = fs::read_dir(folder) else { return };
-    for sibling in items.flatten().map(|item| item.path()) {
-        if Path::new(without_rotation_suffix(&sibling.to_string_lossy())) == log {
-            walk(&sibling, 0, files, output);
-        }
-    }
-}
-
-/// The inode number, made unique across devices.
-fn inode(metadata: &Metadata) -> u64 {
-    metadata.dev().rotate_left(32) ^ metadata.ino()
-}
-
-/// Derives from a path which log the file belongs to, and whether it is a rotated version.
-fn name(path: PathBuf, inode: u64) -> Name {
-    let text = path.to_string_lossy();
-    let log = without_rotation_suffix(&text);
-    let source = kubernetes_source(log).unwrap_or_else(|| format!("file={log}")).into();
-    let origin = Origin { log: crc32fast::hash(log.as_bytes()), inode };
-    let is_rotated = log != text;
-    Name { path, source, origin, is_rotated }
-}
-
-/// Returns `app.log` for `app.log.1`, `app.log.2.gz`, `app.log-20261221` and `app.log.gz`.
-fn without_rotation_suffix(path: &str) -> &str {
-    let plain = path.strip_suffix(".gz").unwrap_or(path);
-    let is_number = |text: &str| {
-        text.starts_with(|c: char| c.is_ascii_digit())
-            && text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'-')
-    };
-    match (plain.rsplit_once('.'), plain.rsplit_once('-')) {
-        (Some((log, suffix)), _) if is_number(suffix) => log,
-        (_, Some((log, date))) if is_number(date) && date.len() >= "YYYYMMDD".len() => log,
-        (Some((_, "log")), _) => plain,
-        _ => path,
-    }
-}
-
-/// Returns the source of a Kubernetes log, whose path is `NAMESPACE_POD_ID/CONTAINER/0.log`.
-///
-/// The number counts the container's restarts. `path` must not have a rotation suffix.
-fn kubernetes_source(path: &str) -> Option<String> {
-    let mut components = path.rsplit('/');
-    let restarts = components.next()?.strip_suffix(".log")?;
-    if restarts.parse::<u32>().is_err() {
-        return None;
-    }
-    let container = components.next()?;
-    let [namespace, pod, _] = components.next()?.split('_').collect::<Vec<_>>()[..] else {
-        return None;
-    };
-    Some(format!("namespace={namespace} pod={pod} container={container}"))
+/// Opens a file. Returns `None` if a rotation has given its path to another file since the scan.
+fn open(found: &Found) -> io::Result<Option<Tail>> {
+    let file = File::open(&found.path)?;
+    let is_same = FileId::of(&file.metadata()?) == found.id;
+    Ok(is_same.then(|| Tail::new(file, found.source.clone())))
 }

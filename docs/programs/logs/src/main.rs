@@ -1,136 +1,127 @@
-//! Collects log lines from files, syslog, the journal and log shippers, stores them, and searches them.
+//! Collects log lines from many sources, and stores them in batches.
 //!
-//! Every source sends its entries to `intake`, which writes them to the `store` in batches. `web`
-//! serves the page, and answers its queries with `search`.
+//! The sources are `files`, `udp` and `bulk`. They send their lines to `intake`, whose one writer
+//! appends them to the `store`. `web` shows the stored lines.
 
-mod archive;
-mod block;
 mod bulk;
-mod config;
-mod entry;
+mod demo;
 mod files;
+mod find;
 mod intake;
-mod journal;
-mod level;
 mod page;
-mod position;
-mod query;
-mod search;
 mod store;
-mod stream;
-mod syslog;
 mod tail;
-mod timestamp;
+mod udp;
 mod web;
-mod words;
 
-use std::path::{Path, PathBuf};
+use std::env;
+use std::path::PathBuf;
+use std::process::ExitCode;
 use std::sync::Arc;
-use std::time::Duration;
 
 use anyhow::Context as _;
-use live_page::{GRACE_PERIOD, RESTART_POLICY};
-use parking_lot::Mutex;
-use scheduler::Scheduler;
+use clap::{Parser, value_parser};
+use live_page::{GRACE_PERIOD, Server};
 use shutdown::{Shutdown, signal};
-use supervisor::Policy;
-use tempfile::TempDir;
-use tokio::task::block_in_place;
-use tokio::time::timeout;
+use tokio::task::spawn_blocking;
 
-use config::Config;
+use demo::Demo;
 use files::Files;
-use intake::Intake;
+use find::Finder;
 use store::Store;
 use web::App;
 
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
-const EXPIRY_INTERVAL: Duration = Duration::from_mins(1);
-
-#[tokio::main]
-async fn main() {
-    live_page::program(env!("CARGO_PKG_NAME"), include_str!("../help.txt"), run).await;
+/// Collects log lines from files, UDP and `_bulk` requests. Without --store, it runs a demo.
+///
+/// The page and `_bulk` need the token in the environment variable `LOGS_TOKEN`. If that is not
+/// set, a random token is printed.
+#[derive(Parser)]
+#[command(version)]
+struct Arguments {
+    /// The files to follow, or folders to follow with everything in them
+    #[arg(requires = "store")]
+    paths: Vec<PathBuf>,
+    /// The folder in which the lines are stored
+    #[arg(long, value_name = "FOLDER")]
+    store: Option<PathBuf>,
+    /// How much of the latest lines to keep, on the disk and in memory
+    #[arg(long, value_name = "MEGABYTES", default_value_t = 32)]
+    #[arg(value_parser = value_parser!(u16).range(1..))]
+    keep: u16,
+    /// The address of the page and of `_bulk`
+    #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:8070")]
+    listen: String,
+    /// Also receive lines over UDP, from anyone who can reach this address
+    #[arg(long, value_name = "ADDRESS", requires = "store")]
+    udp: Option<String>,
 }
 
-/// Runs the collector until a signal arrives or a task panics.
+#[tokio::main]
+async fn main() -> ExitCode {
+    let arguments = Arguments::parse();
+    live_page::init_log();
+    live_page::exit_code(run(arguments).await)
+}
+
+/// Runs the collector until a signal arrives, the disk fails or a task panics.
 ///
 /// Returns the names of the tasks that did not stop in time.
-async fn run(argument: Option<PathBuf>) -> anyhow::Result<Vec<String>> {
-    let reads_stdin = argument.as_ref().is_some_and(|argument| argument == "-");
-    let (config, temporary) = load_config(argument.as_deref())?;
-    let listener = live_page::listen(&config.listen).await?;
+async fn run(arguments: Arguments) -> anyhow::Result<Vec<String>> {
+    let Arguments { mut paths, store, keep, listen, udp } = arguments;
+    let configured_token = env::var("LOGS_TOKEN").ok();
+    let token = live_page::token_or_generate(configured_token.as_deref())?;
+    let listener = live_page::listen(&listen).await?;
     let address = listener.local_addr()?;
-    let store = Store::open(&config.store, u64::from(config.keep) << 20)
-        .with_context(|| format!("cannot open the store {}", config.store.display()))?;
-
     let shutdown = Shutdown::new();
-    let supervisor = live_page::supervisor(&shutdown);
-    let intake = Intake::start(store, &shutdown);
-    let files = Files::new(intake.clone(), &config.files)?;
-    let app = App::new(&intake.logs);
-    shutdown.spawn("the server", app.clone().serve(listener, config.token.clone(), intake.clone()));
-    supervisor.spawn("the live page", RESTART_POLICY, move |_| app.clone().update_feeds());
-    println!("http://{address}/");
-    if temporary.is_some() {
-        let token = &config.token;
-        println!("Open http://:{token}@{address}/ or search with");
-        println!("curl -u :{token} 'http://{address}/text?q=error'");
-    }
+    // This also raises the limit on open files, so it comes before any log is opened.
+    let server = Server::new(&shutdown);
 
-    if config.journal {
+    // The demo's folder is deleted when this function returns.
+    let demo;
+    let folder = if let Some(folder) = store {
+        folder
+    } else {
+        demo = Demo::start(&shutdown)?;
+        paths.push(demo.pods());
+        demo.store()
+    };
+    let store = Store::open(&folder, usize::from(keep) << 20)
+        .with_context(|| format!("cannot open the store {}", folder.display()))?;
+    let files = Files::new(Finder::new(paths, &folder)?, store.positions());
+    let app = App::new(store.lines(), server);
+    let (intake, writer_result) = intake::start(store, &shutdown);
+
+    if let Some(address) = udp {
+        let address = udp::start(&address, &intake, Arc::clone(&app.lost_packets), &shutdown)?;
+        println!("UDP on {address}");
+    }
+    spawn_thread(&shutdown, "the file reader", {
         let intake = intake.clone();
-        let forever = Policy { max_restarts: usize::MAX, ..RESTART_POLICY };
-        supervisor.spawn("the journal", forever, move |_| journal::follow(intake.clone()));
+        move |shutdown| files.follow(&intake, shutdown)
+    });
+    shutdown.spawn("the live view", app.clone().refresh_views(shutdown.clone()));
+    shutdown.spawn("the server", app.serve(listener, token.clone(), intake));
+    match configured_token {
+        Some(_) => println!("Open http://{address}/"),
+        None => println!("Open http://:{token}@{address}/"),
     }
-    if reads_stdin {
-        shutdown.spawn("standard input", stream::follow_stdin(intake.clone()));
-    }
-    if let Some(address) = &config.syslog {
-        println!("syslog {}", syslog::listen(address, &intake).await?);
-    }
-    let jobs = schedule(files, intake, Duration::from_hours(24 * u64::from(config.days)));
 
     tokio::select! {
         _ = shutdown.run(signal()) => {}
-        _ = shutdown.panicked() => {}
+        name = shutdown.panicked() => anyhow::bail!("{name} panicked"),
     }
-    // The jobs and the server own the last handles to the batcher. When they are gone, the store's
-    // task writes what is left and ends.
-    let _ = timeout(GRACE_PERIOD, jobs.stop()).await;
-    Ok(shutdown.finish(GRACE_PERIOD).await)
+    // Each source drops its `Intake` when it stops. After the last one, the writer stores what is
+    // still queued and closes the store.
+    let unfinished = shutdown.finish(GRACE_PERIOD).await;
+    if unfinished.is_empty() {
+        writer_result.await?.context("cannot store lines")?;
+    }
+    Ok(unfinished)
 }
 
-/// Reads the configuration file. The demo and `-`, which stands for standard input, have none and
-/// store their lines in the returned temporary folder.
-fn load_config(argument: Option<&Path>) -> anyhow::Result<(Config, Option<TempDir>)> {
-    match argument {
-        None => {
-            let folder = tempfile::tempdir()?;
-            Ok((Config::demo(folder.path())?, Some(folder)))
-        }
-        Some(argument) if argument == Path::new("-") => {
-            let folder = tempfile::tempdir()?;
-            Ok((Config::temporary(folder.path())?, Some(folder)))
-        }
-        Some(file) => Ok((Config::read(file)?, None)),
-    }
-}
-
-/// Starts the periodic jobs, which read the files and delete old lines.
-fn schedule(files: Files, intake: Intake, max_age: Duration) -> Scheduler {
-    let mut jobs = Scheduler::new();
-    let files = Arc::new(Mutex::new(files));
-    jobs.every(POLL_INTERVAL, move || {
-        let files = Arc::clone(&files);
-        async move { block_in_place(|| files.lock().read()) }
-    });
-    jobs.every(EXPIRY_INTERVAL, move || {
-        let logs = Arc::clone(&intake.logs);
-        async move {
-            if let Err(error) = block_in_place(|| logs.store.expire_one(max_age)) {
-                eprintln!("cannot delete old lines: {error}");
-            }
-        }
-    });
-    jobs
+/// Runs blocking work on a thread, as a task that `shutdown` waits for and watches for a panic.
+fn spawn_thread(shutdown: &Shutdown, name: &str, work: impl FnOnce(&Shutdown) + Send + 'static) {
+    let for_thread = shutdown.clone();
+    let thread = spawn_blocking(move || work(&for_thread));
+    shutdown.spawn(name, async { thread.await.expect("the thread panicked") });
 }

@@ -1,380 +1,242 @@
-//! The store: a write-ahead log of recent lines, and compressed blocks of older ones.
+//! Keeps the latest lines in a write-ahead log, with a copy in memory for the readers.
 //!
 //! A batch of lines and the positions up to which their files were read are one record of the
-//! log, so a crash keeps both or neither. That is why no line is lost or stored twice.
+//! log, so a crash keeps both or neither. That is why no line of a file is lost or stored twice.
 //!
-//! When enough lines have collected, they are written to blocks, and then a checkpoint record says
-//! so. Blocks without their checkpoint are deleted on recovery, because the log still has the
-//! lines.
-//!
-//! A source with many lines gets blocks of its own, and is called their owner. A full store evicts
-//! from the owner that takes the most space, so a source that floods it evicts only its own lines.
+//! The writer owns the [`Store`], which therefore needs no lock. It shares only the [`Lines`], and
+//! adds a batch to them after the sync, so a reader never sees a line that a crash could take back.
 
-use std::collections::{BTreeMap, HashMap};
-use std::fs::{self, File, Permissions};
-use std::io;
-use std::os::unix::fs::PermissionsExt as _;
-use std::path::{Path, PathBuf};
+use std::collections::{HashMap, VecDeque};
+use std::fs::{self, DirBuilder, File};
+use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
+use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::UNIX_EPOCH;
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::ensure;
 use borsh::{BorshDeserialize, BorshSerialize};
-use parking_lot::{Mutex, RwLock, RwLockReadGuard};
-use wal::{OpenError, Options, Wal};
+use parking_lot::Mutex;
+use wal::{Options, Wal};
 
-use crate::block::Block;
-use crate::entry::{Entry, Line};
-use crate::position::Position;
+use crate::tail::{FileId, Position};
 
-/// The contents of the file `format`. It covers the blocks and the records of the log.
-const FORMAT: &str = "logs store, version 2\n";
+/// The version of the encoding of [`Record`]. It is stored as the kind of every record.
+const VERSION: u8 = 3;
 /// "logs" in ASCII.
 const WAL_ID: u64 = 0x6c6f_6773;
 const WAL: Options =
     Options { segment_bytes: 1 << 20, max_record: 64 << 20, ..Options::new(WAL_ID) };
-/// All records of the log have this kind, because their encoding tells them apart.
-const RECORD_KIND: u8 = 1;
-/// Roughly how many bytes a chunk takes besides its entries and its position's head.
-const CHUNK_OVERHEAD: usize = 32;
-/// Recent lines are moved to blocks when they reach this size.
-const RECENT_SIZE: usize = 4 << 20;
-/// A source with this much of the recent lines gets its own block.
-const OWN_BLOCK_SIZE: usize = RECENT_SIZE / 16;
+/// Deleting old lines costs a checkpoint, so it waits until there are this many bytes to delete.
+const EXCESS_BYTES: usize = 1 << 20;
 
-#[derive(Debug)]
 pub(crate) struct Store {
-    folder: PathBuf,
-    max_size: u64,
-    /// Held for every change, including its disk writes. Searches never take it.
-    writer: Mutex<Writer>,
-    contents: RwLock<Contents>,
+    wal: Wal,
+    keep_bytes: usize,
+    contents: Contents,
 }
 
-#[derive(Debug, Default)]
-struct Writer {
-    /// `None` after an error, when only recovery can tell what reached the disk.
-    wal: Option<Wal>,
-    /// The first line number of a batch whose write returned an error. The batch may have reached
-    /// the disk nevertheless.
-    in_doubt: Option<u64>,
+/// What the records of the log add up to.
+#[derive(Default)]
+struct Contents {
+    positions: HashMap<FileId, Position>,
+    lines: Lines,
+    bytes: usize,
 }
 
-#[derive(Debug, Default)]
-pub(crate) struct Contents {
-    /// The oldest first.
-    pub(crate) blocks: Vec<Arc<Block>>,
-    /// The lines that are not in a block yet, ordered by number.
-    pub(crate) recent: Vec<Line>,
-    recent_size: usize,
-    pub(crate) last_number: u64,
-    progress: Progress,
-    is_recovered: bool,
+/// The stored lines. Clones share them.
+#[derive(Clone, Default)]
+pub(crate) struct Lines(Arc<Mutex<Snapshot>>);
+
+/// The stored batches at one moment, oldest first.
+#[derive(Clone, Default)]
+pub(crate) struct Snapshot(VecDeque<Arc<Batch>>);
+
+struct Batch {
+    /// The number of its record in the log.
+    sequence: u64,
+    time: i64,
+    chunks: Vec<Chunk>,
+    bytes: usize,
 }
 
-/// How far the sources have been read.
-#[derive(Clone, Debug, Default, BorshSerialize, BorshDeserialize)]
-pub(crate) struct Progress {
-    pub(crate) files: BTreeMap<u64, Position>,
-    /// The timestamp of the last message from systemd's journal, in microseconds.
-    pub(crate) journal: Option<u64>,
+pub(crate) struct Line<'a> {
+    /// When it was stored, as a Unix time in milliseconds.
+    pub(crate) time: i64,
+    pub(crate) source: &'a str,
+    pub(crate) text: &'a str,
 }
 
-/// Entries from one source, stored atomically with the progress that they represent.
-#[derive(Clone, Debug, Default, BorshSerialize, BorshDeserialize)]
+/// Consecutive lines from one source.
+#[derive(Default, BorshSerialize, BorshDeserialize)]
 pub(crate) struct Chunk {
-    pub(crate) entries: Vec<Entry>,
+    pub(crate) source: String,
+    /// The lines, separated by newlines.
+    pub(crate) text: String,
     pub(crate) update: Option<Update>,
 }
 
-/// A change to the [`Progress`].
-#[derive(Clone, Debug, BorshSerialize, BorshDeserialize)]
+/// A change to the positions, which is stored atomically with the lines of its chunk.
+#[derive(BorshSerialize, BorshDeserialize)]
 pub(crate) enum Update {
-    File(Position),
-    ForgetFile(u64),
-    Journal(u64),
+    Advance(FileId, Position),
+    Forget(FileId),
 }
 
 #[derive(BorshSerialize, BorshDeserialize)]
 enum Record {
     Batch {
-        first_number: u64,
+        time: i64,
         chunks: Vec<Chunk>,
     },
-    /// All lines up to this number are in blocks.
-    Checkpoint {
-        last_number: u64,
-        progress: Progress,
-    },
+    /// The positions of all files, which make the updates in earlier records unnecessary.
+    Checkpoint(HashMap<FileId, Position>),
 }
 
 impl Store {
-    /// Opens or creates a store.
-    ///
-    /// If the disk is full, the store opens for searching only, and [`Store::append`] finishes the
-    /// recovery once there is space.
-    pub(crate) fn open(folder: &Path, max_size: u64) -> anyhow::Result<Self> {
-        prepare_folder(folder)?;
-        let writer = Mutex::default();
-        let store =
-            Self { folder: folder.to_owned(), max_size, writer, contents: RwLock::default() };
-        match store.recover() {
-            Ok(wal) => store.writer.lock().wal = Some(wal),
-            // A disk operation failed, probably for lack of space. `append` retries the recovery.
-            Err(error) if matches!(error.downcast_ref(), Some(OpenError::Failed(_))) => {}
-            Err(error) => return Err(error),
+    /// Opens or creates a store that keeps at least the latest `keep_bytes` of lines.
+    pub(crate) fn open(folder: &Path, keep_bytes: usize) -> anyhow::Result<Self> {
+        prepare_private_folder(folder)?;
+        let mut records = Vec::new();
+        // Opening the log also locks it, which keeps a second process out.
+        let (wal, recovery) = Wal::open(folder.join("wal"), &WAL, |entry| {
+            records.push((entry.sequence, decode(entry.kind, entry.body)));
+        })?;
+        if let Some(torn) = recovery.torn_write {
+            tracing::warn!(
+                "removed {} bytes of an incomplete write from {}",
+                torn.bytes,
+                torn.file
+            );
         }
-        Ok(store)
+        let mut contents = Contents::default();
+        for (sequence, record) in records {
+            contents.apply(sequence, record?);
+        }
+        Ok(Self { wal, keep_bytes, contents })
     }
 
-    /// Stores a batch, and returns once it is durable.
-    ///
-    /// After an error, call this again with the same batch. It is stored only once.
-    pub(crate) fn append(&self, chunks: &[Chunk]) -> anyhow::Result<()> {
-        let mut writer = self.writer.lock();
-        // The log is put back only on success, so any error makes the next call recover first.
-        let wal = match writer.wal.take() {
-            Some(wal) => wal,
-            None => self.recover()?,
-        };
-        let first_number = self.contents().last_number + 1;
-        // If recovery has found the lines of the failed attempt, they must not be written again.
-        let in_doubt = writer.in_doubt.take();
-        let is_stored = in_doubt.is_some_and(|number| number < first_number);
-        if !is_stored {
-            if self.contents().recent_size >= RECENT_SIZE {
-                self.move_recent_to_blocks(&wal)?;
-                self.evict()?;
-            }
-            let record = Record::Batch { first_number, chunks: chunks.to_vec() };
-            writer.in_doubt = Some(first_number);
-            write_durably(&wal, &record)?;
-            writer.in_doubt = None;
-            self.contents.write().apply(record);
+    /// Returns where to resume reading each file.
+    pub(crate) fn positions(&self) -> HashMap<FileId, Position> {
+        self.contents.positions.clone()
+    }
+
+    pub(crate) fn lines(&self) -> Lines {
+        self.contents.lines.clone()
+    }
+
+    /// Stores a batch with one sync, and blocks until it is durable.
+    pub(crate) fn append(&mut self, chunks: Vec<Chunk>) -> anyhow::Result<()> {
+        let time = UNIX_EPOCH.elapsed()?.as_millis() as i64;
+        self.write(Record::Batch { time, chunks })?;
+        if self.contents.bytes > self.keep_bytes + EXCESS_BYTES {
+            // The records that are about to go may hold the only position of a quiet file.
+            self.write(Record::Checkpoint(self.positions()))?;
+            let first_kept = self.contents.shrink_to(self.keep_bytes);
+            self.wal.release(first_kept)?;
         }
-        writer.wal = Some(wal);
         Ok(())
     }
 
-    /// Deletes the oldest block if it is older than `max_age`.
-    ///
-    /// Deleting only one per call limits the damage if the clock jumps ahead for a while.
-    pub(crate) fn expire_one(&self, max_age: Duration) -> io::Result<()> {
-        let _writer = self.writer.lock();
-        let age = self.contents().blocks.first().and_then(|block| block.written.elapsed().ok());
-        if age.is_some_and(|age| age > max_age) { self.delete_block(0) } else { Ok(()) }
+    /// Marks the log as complete, so that later damage is not mistaken for a crash.
+    pub(crate) fn close(self) -> anyhow::Result<()> {
+        Ok(self.wal.shutdown()?)
     }
 
-    pub(crate) fn contents(&self) -> RwLockReadGuard<'_, Contents> {
-        self.contents.read()
-    }
-
-    /// Where the sources resume, or `None` while recovery is waiting for disk space.
-    pub(crate) fn progress(&self) -> Option<Progress> {
-        let contents = self.contents();
-        contents.is_recovered.then(|| contents.progress.clone())
-    }
-
-    /// Whether nothing has ever been stored.
-    pub(crate) fn is_new(&self) -> bool {
-        let contents = self.contents();
-        contents.last_number == 0 && contents.progress.files.is_empty()
-    }
-
-    pub(crate) fn folder(&self) -> &Path {
-        &self.folder
-    }
-
-    /// Replaces the contents with what is on the disk.
-    fn recover(&self) -> anyhow::Result<Wal> {
-        let mut records = Vec::new();
-        // Opening the log also locks it, which keeps a second process out of the folder.
-        let opened = Wal::open(self.folder.join("wal"), &WAL, |entry| {
-            records.push(borsh::from_slice::<Record>(entry.body));
-        });
-        let mut contents = Contents { is_recovered: opened.is_ok(), ..Contents::default() };
-        for record in records {
-            contents.apply(record?);
-        }
-        let first_recent = contents.recent.first().map(|line| line.number);
-        for block in Block::list(&self.folder)? {
-            // A block whose lines are still in the log was written without its checkpoint.
-            let has_checkpoint = first_recent.is_none_or(|first| block.header.first_number < first);
-            if has_checkpoint {
-                contents.last_number = contents.last_number.max(block.header.last_number);
-                contents.blocks.push(Arc::new(block));
-            } else if opened.is_ok() {
-                fs::remove_file(&block.path)?;
-            }
-        }
-        // Publish the new contents. After a failed recovery they may be incomplete, so they are
-        // used for searching only if no earlier recovery has succeeded.
-        if opened.is_ok() || !self.contents().is_recovered {
-            *self.contents.write() = contents;
-        }
-        Ok(opened?.0)
-    }
-
-    /// Writes the blocks and then their checkpoint, after which the log can drop the lines.
-    fn move_recent_to_blocks(&self, wal: &Wal) -> anyhow::Result<()> {
-        // Holding the read lock while writing the blocks delays no search. Only a waiting writer
-        // could do that, and every writer first needs `self.writer`, which the caller holds.
-        let contents = self.contents();
-        let mut blocks = Vec::new();
-        for (owner, lines) in by_owner(&contents.recent) {
-            blocks.push(Arc::new(Block::write(&self.folder, owner, &lines)?));
-        }
-        blocks.sort_by_key(|block| block.header.first_number);
-        File::open(&self.folder)?.sync_all()?;
-        let progress = contents.progress.clone();
-        let checkpoint = Record::Checkpoint { last_number: contents.last_number, progress };
-        drop(contents);
-        let sequence = write_durably(wal, &checkpoint)?;
-
-        let mut contents = self.contents.write();
-        contents.apply(checkpoint);
-        contents.blocks.extend(blocks);
-        drop(contents);
-        Ok(wal.release(sequence)?)
-    }
-
-    /// Deletes blocks until the rest fit into the maximum size.
-    fn evict(&self) -> io::Result<()> {
-        loop {
-            let victim = self.contents().next_to_evict(self.max_size);
-            let Some(index) = victim else { return Ok(()) };
-            self.delete_block(index)?;
-        }
-    }
-
-    fn delete_block(&self, index: usize) -> io::Result<()> {
-        let block = self.contents.write().blocks.remove(index);
-        match fs::remove_file(&block.path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-            result => result,
-        }
+    fn write(&mut self, record: Record) -> anyhow::Result<()> {
+        let body = borsh::to_vec(&record)?;
+        let sequence = self.wal.force(&[wal::Record::new(VERSION, &body)])?;
+        self.contents.apply(sequence, record);
+        Ok(())
     }
 }
 
 impl Contents {
-    pub(crate) fn line_count(&self) -> u64 {
-        self.blocks.iter().map(|block| block.header.count).sum::<u64>() + self.recent.len() as u64
-    }
-
-    pub(crate) fn size(&self) -> u64 {
-        self.blocks.iter().map(|block| block.size).sum::<u64>() + self.recent_size as u64
-    }
-
-    fn apply(&mut self, record: Record) {
+    /// Applies a record that was just written, or that is being replayed after a restart.
+    fn apply(&mut self, sequence: u64, record: Record) {
         match record {
-            Record::Batch { first_number, chunks } => {
-                self.last_number = first_number - 1;
-                for chunk in chunks {
-                    self.add(chunk);
+            Record::Batch { time, chunks } => {
+                for update in chunks.iter().filter_map(|chunk| chunk.update.as_ref()) {
+                    match update {
+                        Update::Advance(file, position) => self.positions.insert(*file, *position),
+                        Update::Forget(file) => self.positions.remove(file),
+                    };
                 }
+                let bytes = chunks.iter().map(Chunk::size).sum();
+                self.bytes += bytes;
+                let batch = Arc::new(Batch { sequence, time, chunks, bytes });
+                self.lines.0.lock().0.push_back(batch);
             }
-            Record::Checkpoint { last_number, progress } => {
-                self.recent.clear();
-                self.recent_size = 0;
-                self.last_number = last_number;
-                self.progress = progress;
-            }
+            Record::Checkpoint(positions) => self.positions = positions,
         }
     }
 
-    fn add(&mut self, chunk: Chunk) {
-        self.recent_size += chunk.size();
-        for entry in chunk.entries {
-            self.last_number += 1;
-            self.recent.push(Line { number: self.last_number, entry });
+    /// Drops the batches that are not needed for `keep_bytes`, and returns the sequence number of
+    /// the oldest one that is left.
+    fn shrink_to(&mut self, keep_bytes: usize) -> u64 {
+        let Snapshot(batches) = &mut *self.lines.0.lock();
+        while self.bytes - batches[0].bytes >= keep_bytes {
+            self.bytes -= batches[0].bytes;
+            batches.pop_front();
         }
-        match chunk.update {
-            Some(Update::File(position)) => {
-                self.progress.files.insert(position.id, position);
-            }
-            Some(Update::ForgetFile(id)) => {
-                self.progress.files.remove(&id);
-            }
-            Some(Update::Journal(time)) => self.progress.journal = Some(time),
-            None => {}
-        }
+        batches[0].sequence
+    }
+}
+
+impl Lines {
+    /// Copies only the pointers to the batches, so that a slow search never delays the writer.
+    pub(crate) fn snapshot(&self) -> Snapshot {
+        self.0.lock().clone()
+    }
+}
+
+impl Snapshot {
+    /// Returns the lines whose text or source contains `filter`, oldest first.
+    pub(crate) fn matching(&self, filter: &str) -> impl DoubleEndedIterator<Item = Line<'_>> {
+        let lines = self.0.iter().flat_map(|batch| batch.lines());
+        lines.filter(move |line| line.text.contains(filter) || line.source.contains(filter))
     }
 
-    /// If the blocks are too large, the index of the oldest block of the largest owner.
-    fn next_to_evict(&self, max_size: u64) -> Option<usize> {
-        let mut sizes: HashMap<_, u64> = HashMap::new();
-        for block in &self.blocks {
-            *sizes.entry(&block.header.owner).or_default() += block.size;
-        }
-        if sizes.values().sum::<u64>() <= max_size {
-            return None;
-        }
-        let (largest, _) = sizes.into_iter().max_by_key(|(_, size)| *size)?;
-        self.blocks.iter().position(|block| block.header.owner == *largest)
+    pub(crate) fn bytes(&self) -> usize {
+        self.0.iter().map(|batch| batch.bytes).sum()
+    }
+
+    /// Whether older lines were deleted to make space.
+    pub(crate) fn has_deleted_lines(&self) -> bool {
+        self.0.front().is_some_and(|oldest| oldest.sequence > 1)
+    }
+}
+
+impl Batch {
+    fn lines(&self) -> impl DoubleEndedIterator<Item = Line<'_>> {
+        self.chunks.iter().flat_map(|chunk| {
+            chunk.text.lines().map(|text| Line { time: self.time, source: &chunk.source, text })
+        })
     }
 }
 
 impl Chunk {
-    /// Roughly how many bytes the chunk takes in the log.
+    /// Returns roughly how many bytes of memory the chunk takes.
     pub(crate) fn size(&self) -> usize {
-        let head_size = match &self.update {
-            Some(Update::File(position)) => position.head.len(),
-            _ => 0,
-        };
-        self.entries.iter().map(Entry::size).sum::<usize>() + head_size + CHUNK_OVERHEAD
+        size_of::<Self>() + self.source.len() + self.text.len()
     }
 }
 
-/// Appends a record to the log and syncs it. Returns its sequence number.
-fn write_durably(wal: &Wal, record: &Record) -> anyhow::Result<u64> {
-    Ok(wal.force(&[wal::Record::new(RECORD_KIND, &borsh::to_vec(record)?)])?)
+fn decode(version: u8, body: &[u8]) -> anyhow::Result<Record> {
+    ensure!(
+        version == VERSION,
+        "it has format version {version}, and this program reads only version {VERSION}"
+    );
+    Ok(borsh::from_slice(body)?)
 }
 
-/// Groups lines into blocks: one for each large source, and one without an owner for the rest.
-fn by_owner(lines: &[Line]) -> HashMap<Option<Arc<str>>, Vec<&Line>> {
-    let runs = || lines.chunk_by(|line, next| line.entry.source == next.entry.source);
-    let mut sizes: HashMap<&str, usize> = HashMap::new();
-    for run in runs() {
-        let size: usize = run.iter().map(|line| line.entry.size()).sum();
-        *sizes.entry(&run[0].entry.source).or_default() += size;
+/// Makes sure that only the owner can enter `folder`, since the lines may come from private files.
+fn prepare_private_folder(folder: &Path) -> anyhow::Result<()> {
+    if !folder.exists() {
+        DirBuilder::new().mode(0o700).create(folder)?;
+        // A new folder survives a power failure only once its parent is synced.
+        File::open(folder.join(".."))?.sync_all()?;
     }
-    let mut groups: HashMap<_, Vec<_>> = HashMap::new();
-    for run in runs() {
-        let source = &run[0].entry.source;
-        let owner = (sizes[&**source] >= OWN_BLOCK_SIZE).then(|| Arc::clone(source));
-        groups.entry(owner).or_default().extend(run);
-    }
-    groups
-}
-
-/// Checks the format of an existing store, or turns an empty folder into a new one.
-fn prepare_folder(folder: &Path) -> anyhow::Result<()> {
-    fs::create_dir_all(folder)?;
-    let marker = folder.join("format");
-    match fs::read_to_string(&marker) {
-        Ok(format) if format == FORMAT => {}
-        Ok(format) if !format.is_empty() => {
-            bail!("it is a \"{}\", but this program needs a \"{}\"", format.trim(), FORMAT.trim());
-        }
-        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error.into()),
-        // The marker is missing, or a crash has left it empty.
-        _ => {
-            ensure_unused(folder)?;
-            fs::write(&marker, FORMAT)?;
-            File::open(&marker)?.sync_all()?;
-        }
-    }
-    // The lines may come from files that only root can read.
-    fs::set_permissions(folder, Permissions::from_mode(0o700)).context("cannot make it private")
-}
-
-fn ensure_unused(folder: &Path) -> anyhow::Result<()> {
-    for item in fs::read_dir(folder)? {
-        let name = item?.file_name();
-        ensure!(
-            name == "format" || name == "lost+found",
-            "it holds other files or an older store; set `store` to an empty folder"
-        );
-    }
+    let access_of_others = fs::metadata(folder)?.permissions().mode() & 0o077;
+    ensure!(access_of_others == 0, "other users have access to it; run `chmod 700` on it");
     Ok(())
 }

@@ -1,232 +1,166 @@
 //! Runs the real program in a temporary folder, and observes it as a user would.
 //!
-//! A test writes log files into the folder of a [`Program`], and then searches for their lines over
-//! HTTP. The program reads files in the background, so the assertions poll until they hold. The
-//! folder outlives the process, which lets a test kill the program and check what it recovers.
+//! Test lines have a key and a number, so a lost line shows up as a gap in the numbers, and a
+//! duplicated line as a repetition.
 
-mod files;
-mod http;
-mod lines;
-
-use std::io::{BufReader, Write as _};
-use std::net::{Ipv4Addr, TcpStream};
-use std::path::PathBuf;
-use std::process::{Command, ExitStatus, Stdio};
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::net::Ipv4Addr;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitStatus};
+use std::thread;
 use std::time::{Duration, Instant};
-use std::{fs, thread};
 
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use tempfile::TempDir;
 use test_support::Process;
 
-pub(crate) use self::files::{append, gzip, truncate};
-pub(crate) use self::http::post;
-pub(crate) use self::lines::{documents, filler, numbered};
+use crate::http::{self, Response};
 
-/// The token that the program is configured with.
 pub(crate) const TOKEN: &str = "hunter2-hunter2-hunter2";
-/// The HTTP header that presents [`TOKEN`].
-pub(crate) const AUTHORIZED: &str = "Authorization: Bearer hunter2-hunter2-hunter2";
-/// A shell command after which no file can grow beyond 50 kB, as if the disk were full.
-pub(crate) const FULL_DISK: &str = "ulimit -S -f 100;";
-/// The program's time zone, UTC+2, in the notation of the `TZ` variable.
-pub(crate) const TIME_ZONE: &str = "EET-2";
+pub(crate) const TIMEOUT: Duration = Duration::from_mins(2);
 
-const HTTP_PORT: u16 = 8071;
-const TIMEOUT: Duration = Duration::from_mins(2);
-const POLL_INTERVAL_MILLIS: u64 = 50;
-
-/// An installation of the program that reads the folder `in` and the file `alone.log`.
+/// An installation of the program that follows the folder `in` and the file `alone.log`.
 ///
-/// Dropping it kills the process and deletes the files.
+/// The folder `pods` is not followed. All files outlive the process, until this is dropped.
 pub(crate) struct Program {
-    /// `None` while the program is not running.
     process: Option<Process>,
     folder: TempDir,
-    /// The address of the web server, which stays the same across restarts.
+    /// The address for both HTTP and UDP.
     pub(crate) address: String,
-    /// The address of the syslog listener, which changes with every restart.
-    pub(crate) syslog: String,
+    pub(crate) keep_megabytes: u16,
 }
 
 impl Program {
-    /// Starts the program with the default settings, and waits until it is reading files.
     pub(crate) fn start() -> Self {
-        let mut program = Self::prepare("");
+        let mut program = Self::prepare();
         program.restart();
         program
     }
 
-    /// Prepares the folder without starting the program. `settings` go into the configuration.
-    pub(crate) fn prepare(settings: &str) -> Self {
+    pub(crate) fn prepare() -> Self {
         let folder = tempfile::tempdir().unwrap();
         fs::create_dir(folder.path().join("in")).unwrap();
-        fs::write(folder.path().join("in/first.log"), "it begins\n").unwrap();
-
-        let address = format!("{}:{HTTP_PORT}", private_loopback());
-        let config = format!(
-            "token = '{TOKEN}'\n\
-             listen = '{address}'\n\
-             syslog = '127.0.0.1:0'\n\
-             files = ['in', 'alone.log']\n\
-             {settings}"
-        );
-        fs::write(folder.path().join("logs.toml"), config).unwrap();
-        Self { process: None, folder, address, syslog: String::new() }
+        fs::create_dir(folder.path().join("pods")).unwrap();
+        // With a loopback address of its own, no other test can take the port during a restart.
+        let ip = Ipv4Addr::new(127, fastrand::u8(1..255), fastrand::u8(..), fastrand::u8(1..255));
+        let address = format!("{ip}:{}", fastrand::u16(20_000..30_000));
+        Self { process: None, folder, address, keep_megabytes: 1000 }
     }
 
-    /// Restarts the program and waits for its first scan, after which new files are read in full.
+    #[track_caller]
     pub(crate) fn restart(&mut self) {
-        self.restart_after("");
-        self.wait_for("begins", "it begins");
+        assert!(self.try_restart(), "the program did not start: {}", self.log());
     }
 
-    /// Kills the program, and starts it in a shell that first runs the commands in `setup`.
-    pub(crate) fn restart_after(&mut self, setup: &str) {
+    /// Restarts the program, and returns whether it serves requests or has refused to start.
+    pub(crate) fn try_restart(&mut self) -> bool {
+        self.spawn();
+        let is_serving = || self.request("GET /live.css", "").is_ok();
+        assert!(eventually(|| is_serving() || self.log().contains("ERROR")));
+        is_serving()
+    }
+
+    /// Kills the program if it is running, and starts it without waiting until it is ready.
+    pub(crate) fn spawn(&mut self) {
         self.kill();
-        let mut process = Process::spawn(&mut self.command(setup));
-        let syslog_port = process.word_after("syslog 127.0.0.1:");
-        self.syslog = format!("127.0.0.1:{syslog_port}");
-        self.process = Some(process);
-    }
-
-    /// Builds a command that runs the shell commands in `setup` and then the program.
-    pub(crate) fn command(&self, setup: &str) -> Command {
-        let executable = env!("CARGO_BIN_EXE_logs");
-        // With SIGXFSZ ignored, a write beyond the file size limit fails instead of being fatal.
-        let script = format!("trap '' XFSZ; {setup} exec {executable} logs.toml");
         let mut command = Command::new("sh");
-        command.args(["-c", &script]);
-        command.current_dir(self.folder.path());
-        command.env("TZ", TIME_ZONE);
-        command.stderr(Stdio::null());
-        command
+        // With SIGXFSZ ignored, a write beyond the file size limit fails instead of being fatal.
+        command.args(["-c", r#"trap '' XFSZ; exec "$0" "$@""#, env!("CARGO_BIN_EXE_logs")]);
+        command.args(["in", "alone.log", "--store", "store"]);
+        command.args(["--listen", &self.address, "--udp", &self.address]);
+        command.args(["--keep", &self.keep_megabytes.to_string()]);
+        command.env("LOGS_TOKEN", TOKEN).current_dir(&self.folder);
+        command.stderr(File::create(self.path("stderr")).unwrap());
+        self.process = Some(Process::spawn(&mut command));
     }
 
-    /// Kills the program, if it is running, without letting it clean up.
     pub(crate) fn kill(&mut self) {
         self.process = None;
     }
 
-    /// Stops the program with SIGTERM, as systemd does, and waits for it to exit.
     pub(crate) fn terminate(&mut self) -> ExitStatus {
         self.process().signal("TERM");
-        self.process.take().unwrap().exit_status()
+        self.process().exit_status()
     }
 
-    pub(crate) fn process(&self) -> &Process {
-        self.process.as_ref().expect("the program is running")
+    pub(crate) fn process(&mut self) -> &mut Process {
+        self.process.as_mut().expect("the program was started")
     }
 
-    /// Simulates a full disk: the running program cannot grow any file beyond `max_file_size`.
-    pub(crate) fn fill_disk(&self, max_file_size: u64) {
-        self.limit_file_size(&max_file_size.to_string());
+    /// Simulates a full disk: until its restart, the program can write only the first 4 kB of a file.
+    pub(crate) fn fill_disk(&mut self) {
+        let pid = self.process().id().to_string();
+        let status = Command::new("prlimit").args(["--pid", &pid, "--fsize=4096"]).status();
+        assert!(status.unwrap().success());
     }
 
-    /// Undoes [`Self::fill_disk`] or [`FULL_DISK`].
-    pub(crate) fn free_disk(&self) {
-        self.limit_file_size("unlimited");
-    }
-
-    /// Returns the path of a file in the program's folder.
     pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.folder.path().join(name)
     }
 
-    /// Appends to a file in the program's folder, and creates it if necessary.
-    pub(crate) fn write(&self, name: &str, text: impl AsRef<[u8]>) {
-        append(&self.path(name)).write_all(text.as_ref()).unwrap();
+    pub(crate) fn write(&self, name: &str, text: &str) {
+        append(&self.path(name), text);
     }
 
-    /// Logs so much [`filler`] that the store has to write its recent lines to blocks.
-    #[track_caller]
-    pub(crate) fn move_recent_lines_to_blocks(&self) {
-        let text = filler("filler", 7);
-        let last_number = text.lines().count() - 1;
-        self.write("in/filler.log", text);
-        self.wait_for(&format!("\"filler {last_number}\""), "filler");
+    /// Returns what the program has logged since its last start.
+    pub(crate) fn log(&self) -> String {
+        fs::read_to_string(self.path("stderr")).unwrap()
     }
 
-    /// Sends a GET request, and returns a reader of the raw response, including its headers.
-    pub(crate) fn request(&self, path: &str, token: &str) -> BufReader<TcpStream> {
-        http::start_get(&self.address, path, token)
+    pub(crate) fn request(&self, request: &str, body: &str) -> io::Result<Response> {
+        http::send(&self.address, request, TOKEN, body)
     }
 
-    /// Sends an authorized GET request, and returns the body of the response.
-    pub(crate) fn get(&self, path: &str) -> String {
-        http::get(&self.address, path, TOKEN)
+    /// Returns the stored lines that contain `filter`.
+    pub(crate) fn text(&self, filter: &str) -> String {
+        self.request(&format!("GET /text?q={filter}"), "").unwrap().body
     }
 
-    /// Returns the first page of the lines that match a query, as plain text.
-    pub(crate) fn search(&self, query: &str) -> String {
-        self.get(&search_path(query))
-    }
-
-    /// Waits until the health check reports that the program cannot do its work.
-    #[track_caller]
-    pub(crate) fn wait_until_not_ready(&self) {
-        assert!(eventually(|| self.get("/health").contains("not ready")));
-    }
-
-    /// Waits until the result of a search contains `expected`, and returns it.
-    #[track_caller]
-    pub(crate) fn wait_for(&self, query: &str, expected: &str) -> String {
-        let mut result = String::new();
-        let is_found = eventually(|| {
-            result = self.search(query);
-            result.contains(expected)
-        });
-        assert!(is_found, "`{query}` never found `{expected}`, but:\n{result:.2000}");
-        result
-    }
-
-    /// Returns the number after `key` in every stored line, in ascending order.
+    /// Returns the numbers of the stored lines of [`numbered`] or [`documents`], sorted.
     pub(crate) fn numbers(&self, key: &str) -> Vec<usize> {
-        let mut numbers = Vec::new();
-        let mut path = search_path(key);
-        loop {
-            let page = self.get(&path);
-            numbers.extend(page.lines().filter_map(|line| lines::number_after(key, line)));
-            // If older lines match too, the page ends with the cursor of the next page.
-            let Some((_, cursor)) = page.split_once("&before=") else { break };
-            path = format!("{}&before={}", search_path(key), cursor.trim());
-        }
+        let marker = format!("{key}:");
+        let number = |line: &str| line.split_once(&marker)?.1.split(';').next()?.parse().ok();
+        let mut numbers: Vec<usize> = self.text(&marker).lines().filter_map(number).collect();
         numbers.sort_unstable();
         numbers
     }
 
-    /// Waits until the lines `0..count` of [`numbered`] or [`documents`] are all stored.
-    #[track_caller]
-    pub(crate) fn assert_each_at_least_once(&self, key: &str, count: usize) {
-        let mut missing = None;
-        eventually(|| {
-            let numbers = self.numbers(key);
-            missing = (0..count).find(|number| numbers.binary_search(number).is_err());
-            missing.is_none()
-        });
-        assert_eq!(missing, None, "a line of {key} is missing");
-    }
-
-    /// Waits for the lines `0..count` of [`numbered`], and checks that none is stored twice.
+    /// Waits until the lines `0..count` are stored, and checks that none is stored twice.
     #[track_caller]
     pub(crate) fn assert_each_once(&self, key: &str, count: usize) {
-        self.assert_each_at_least_once(key, count);
-        // A new archive is the slowest thing to be read, so any duplicate is stored before it.
-        let marker = format!("in/end-{key}.log.1");
-        self.write(&marker, format!("finished {key}!\n"));
-        gzip(&self.path(&marker));
-        self.wait_for(&format!("\"finished {key}\""), "finished");
-        assert_eq!(self.numbers(key).len(), count, "lines of {key} were stored twice");
+        eventually(|| self.numbers(key).len() >= count);
+        // Each new file needs another scan. When the second is stored, a file that the first scan
+        // has wrongly opened again has had its turn.
+        for _ in 0..2 {
+            let marker = format!("marker{}", fastrand::u64(..));
+            self.write(&format!("in/{marker}.log"), &format!("{marker}\n"));
+            assert!(eventually(|| self.text(&marker).contains(&marker)));
+        }
+        let numbers = self.numbers(key);
+        let stored = numbers.len();
+        assert!(numbers.into_iter().eq(0..count), "{stored} lines of {key}, expected 0..{count}");
     }
+}
 
-    fn limit_file_size(&self, limit: &str) {
-        let mut prlimit = Command::new("prlimit");
-        prlimit.args(["--pid", &self.process().id().to_string()]);
-        // The colon sets only the soft limit, which can be raised again.
-        prlimit.arg(format!("--fsize={limit}:"));
-        let status = prlimit.status().unwrap();
-        assert!(status.success(), "{prlimit:?}");
+/// Appends to a file, and creates it if necessary.
+pub(crate) fn append(path: &Path, text: &str) {
+    let mut file = File::options().create(true).append(true).open(path).unwrap();
+    file.write_all(text.as_bytes()).unwrap();
+}
+
+/// Returns the line `KEY:NUMBER;` for each of the numbers.
+pub(crate) fn numbered(key: &str, numbers: Range<usize>) -> String {
+    numbers.fold(String::new(), |text, number| text + &format!("{key}:{number};\n"))
+}
+
+/// Returns the body of a `_bulk` request, with numbered documents of about 100 bytes.
+pub(crate) fn documents(key: &str, numbers: Range<usize>) -> String {
+    let mut body = String::new();
+    for line in numbered(key, numbers).lines() {
+        body += &format!("{{\"index\":{{}}}}\n{{\"message\":\"{line:.<90}\"}}\n");
     }
+    body
 }
 
 /// Polls until the condition holds. Returns false after a timeout.
@@ -236,7 +170,7 @@ pub(crate) fn eventually(mut condition: impl FnMut() -> bool) -> bool {
         if condition() {
             return true;
         }
-        pause(POLL_INTERVAL_MILLIS);
+        pause(50);
     }
     false
 }
@@ -244,13 +178,4 @@ pub(crate) fn eventually(mut condition: impl FnMut() -> bool) -> bool {
 #[expect(clippy::disallowed_methods, reason = "another process can only be polled or paced")]
 pub(crate) fn pause(milliseconds: u64) {
     thread::sleep(Duration::from_millis(milliseconds));
-}
-
-/// Returns a random loopback address, so that no other test can take the port during a restart.
-fn private_loopback() -> Ipv4Addr {
-    Ipv4Addr::new(127, fastrand::u8(1..255), fastrand::u8(1..255), fastrand::u8(1..255))
-}
-
-fn search_path(query: &str) -> String {
-    format!("/text?q={}", utf8_percent_encode(query, NON_ALPHANUMERIC))
 }

@@ -1,10 +1,9 @@
-//! Runs the program as its users do, while its sources and its disk misbehave.
+//! Tests that run the whole program.
 
 mod bulk;
 mod chaos;
-mod formats;
+mod files;
 mod harness;
-mod rotation;
-mod search;
-mod sources;
+mod http;
 mod store;
+mod udp;

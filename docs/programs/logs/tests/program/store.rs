@@ -1,124 +1,113 @@
-//! The store on disk: its size, its permissions, and damage to it.
+//! Tests what the store keeps, and what it refuses to open.
 
-use std::fs;
+use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::PathBuf;
-use std::process::Stdio;
+use std::path::{Path, PathBuf};
 
-use crate::harness::{FULL_DISK, Program, TOKEN, eventually, filler, numbered};
+use wal::{Options, Record, Wal};
+
+use crate::harness::{Program, documents, eventually, numbered};
 
 #[test]
-fn a_flood_neither_delays_nor_evicts_another_source() {
-    let mut program = Program::prepare("keep = 5");
+fn a_damaged_store_is_refused_or_has_every_acknowledged_line() {
+    const COUNT: usize = 1 << 14;
+    let mut program = Program::start();
+    // The requests double in size, so that files of any size get some of the lines.
+    for end in (0..=COUNT.ilog2()).map(|exponent| 1 << exponent) {
+        let response = program.request("POST /_bulk", &documents("order", end / 2..end));
+        assert_eq!(response.unwrap().status, 200);
+    }
+    assert!(program.terminate().success());
+    let store = program.path("store");
+    let originals = read_all_files(&store);
+
+    let mut silent_losses = Vec::new();
+    for (victim, bytes) in &originals {
+        for (damage, damaged) in damaged_versions(bytes) {
+            program.kill();
+            for (path, _) in read_all_files(&store) {
+                fs::remove_file(path).unwrap();
+            }
+            for (path, bytes) in &originals {
+                fs::write(path, bytes).unwrap();
+            }
+            match damaged {
+                Some(bytes) => fs::write(victim, bytes).unwrap(),
+                None => fs::remove_file(victim).unwrap(),
+            }
+            if program.try_restart() && !program.numbers("order").into_iter().eq(0..COUNT) {
+                silent_losses.push(format!("{}: {damage}", victim.display()));
+            }
+        }
+    }
+    assert!(silent_losses.is_empty(), "started without some lines: {silent_losses:#?}");
+}
+
+#[test]
+fn deleting_old_lines_keeps_the_position_of_a_quiet_file() {
+    let mut program = Program::prepare();
+    program.keep_megabytes = 1;
     program.restart();
-    program.write("in/calm.log", "all is well\n");
-    program.wait_for("well", "all is well");
+    program.write("alone.log", &numbered("quiet", 0..10));
+    program.assert_each_once("quiet", 10);
+    program.write("in/flood.log", &(format!("{:1000}\n", "flood").repeat(8000) + "the end\n"));
+    assert!(eventually(|| program.text("the+end").contains("the end")));
 
-    program.process().pause();
-    program.write("in/flood.log", filler("flood", 16));
-    program.write("in/calm.log", "still calm\n");
-    program.write("in/calm.log", "and calm again\n");
-    program.process().resume();
-
-    let last_of_flood = line_number(&program.wait_for("\"flood 4095\"", "flood"));
-    let calm_line = line_number(&program.wait_for("still", "still calm"));
-    assert!(calm_line < last_of_flood - 3000);
-    assert!(size_of_blocks(&program) <= 5 << 20);
-    assert_eq!(program.search("\"flood 0\""), "");
-    assert!(program.search("well").contains("all is well"));
+    program.restart();
+    program.write("alone.log", &numbered("later", 0..1));
+    program.assert_each_once("later", 1);
+    assert_eq!(program.text("quiet:"), "# Older lines were deleted to make space.\n");
+    assert!((900..5000).contains(&program.text("flood").lines().count()));
 }
 
 #[test]
-fn a_full_disk_and_a_kill_lose_nothing() {
+fn only_the_owner_has_access_to_the_store() {
     let mut program = Program::start();
-    program.write("in/app.log", numbered("app", 0..5_000));
-    program.wait_for("app", "app 4999 ");
-    program.fill_disk(50_000);
-    program.write("in/app.log", numbered("app", 5_000..10_000));
-    assert!(eventually(|| program.get("/").contains("Nothing new is stored")));
-
-    // It starts although the disk is still full, and can be searched.
-    program.restart_after(FULL_DISK);
-    program.wait_until_not_ready();
-    assert!(program.search("app").contains("app 4999 "));
-
-    program.free_disk();
-    program.assert_each_once("app", 10_000);
-    assert!(program.get("/health").contains("live, ready"));
+    let store = program.path("store");
+    assert_eq!(fs::metadata(&store).unwrap().permissions().mode() & 0o777, 0o700);
+    fs::set_permissions(&store, Permissions::from_mode(0o755)).unwrap();
+    assert!(!program.try_restart());
+    assert!(program.log().contains("chmod 700"));
 }
 
 #[test]
-fn a_damaged_block_is_reported_and_the_others_are_still_searched() {
+fn a_store_in_another_format_is_refused() {
     let mut program = Program::start();
-    program.move_recent_lines_to_blocks();
-    let block =
-        blocks(&program).into_iter().max_by_key(|path| path.metadata().unwrap().len()).unwrap();
-    let intact = fs::read(&block).unwrap();
+    program.kill();
+    let options = Options::new(u32::from_be_bytes(*b"logs").into());
+    let (wal, _) = Wal::open(program.path("store/wal"), &options, |_| ()).unwrap();
+    wal.force(&[Record::new(1, b"an older format")]).unwrap();
+    wal.shutdown().unwrap();
+    assert!(!program.try_restart());
+    assert!(program.log().contains("format version 1"));
+}
 
-    // In the length of the header, in the header, and in the lines.
-    for offset in [6, 20, intact.len() - 10] {
-        let mut damaged = intact.clone();
-        damaged[offset] ^= 1;
-        fs::write(&block, damaged).unwrap();
-        program.restart();
-        let result = program.search("filler");
-        assert!(result.contains("filler 1791 "));
-        assert!(result.lines().last().unwrap().starts_with("# Lines may be missing"));
-        assert!(program.get("/?q=filler+7").contains("cannot be read"));
+/// Returns the ways to damage a file, each with the new contents. `None` stands for deleting it.
+fn damaged_versions(bytes: &[u8]) -> Vec<(String, Option<Vec<u8>>)> {
+    let mut versions = vec![("deleted".to_owned(), None)];
+    // Damage to unused space at the end of a file would prove nothing.
+    let Some(last_used) = bytes.iter().rposition(|byte| *byte != 0) else { return versions };
+    for (place, offset) in [("start", 0), ("middle", last_used / 2), ("end", last_used)] {
+        let mut zeroed = bytes.to_vec();
+        zeroed.chunks_mut(4096).nth(offset / 4096).unwrap().fill(0);
+        let mut flipped = bytes.to_vec();
+        flipped[offset] ^= 1;
+        versions.push((format!("truncated at its {place}"), Some(bytes[..offset].to_vec())));
+        versions.push((format!("block zeroed at its {place}"), Some(zeroed)));
+        versions.push((format!("bit flipped at its {place}"), Some(flipped)));
     }
+    versions
 }
 
-#[test]
-fn only_the_owner_can_read_the_store() {
-    let program = Program::start();
-    let mode = fs::metadata(program.path("logs")).unwrap().permissions().mode();
-    let group_and_others = 0o077;
-    assert_eq!(mode & group_and_others, 0);
-}
-
-#[test]
-fn a_store_in_another_format_is_refused_and_left_alone() {
-    for (file, expected) in [("logs/format", "version 99"), ("logs/1.lines", "an older store")] {
-        let program = Program::prepare("");
-        fs::create_dir(program.path("logs")).unwrap();
-        program.write(file, "logs store, version 99\n");
-        let output = program.command("").stderr(Stdio::piped()).output().unwrap();
-        assert!(String::from_utf8_lossy(&output.stderr).contains(expected));
-        assert_eq!(fs::read_dir(program.path("logs")).unwrap().count(), 1);
+fn read_all_files(folder: &Path) -> Vec<(PathBuf, Vec<u8>)> {
+    let mut files = Vec::new();
+    for entry in fs::read_dir(folder).unwrap() {
+        let path = entry.unwrap().path();
+        if path.is_dir() {
+            files.extend(read_all_files(&path));
+        } else {
+            files.push((path.clone(), fs::read(path).unwrap()));
+        }
     }
-}
-
-#[test]
-fn the_documented_configurations_are_accepted() {
-    let readme = include_str!("../../README.md").split("```toml").nth(1).unwrap();
-    let help = include_str!("../../help.txt").split("logs.toml is:").nth(1).unwrap();
-    for example in [readme.split("```").next().unwrap(), help.split("Search ").next().unwrap()] {
-        let mut program = Program::prepare("");
-        // Keep the example away from the machine's real ports, logs and journal.
-        let mut config = example
-            .replace("CHANGE-ME", TOKEN)
-            .replace("0.0.0.0:5514", "127.0.0.1:0")
-            .replace("/var/log", "in")
-            .replace("journal = true", "journal = false")
-            .replace("listen =", "# listen =");
-        config += &format!("\nlisten = '{}'", program.address);
-        fs::write(program.path("logs.toml"), config).unwrap();
-        program.restart_after("");
-        assert!(program.get("/health").contains("live, ready"));
-    }
-}
-
-/// Returns the paths of the block files in the store.
-fn blocks(program: &Program) -> Vec<PathBuf> {
-    let paths = fs::read_dir(program.path("logs")).unwrap().map(|item| item.unwrap().path());
-    paths.filter(|path| path.extension().is_some_and(|extension| extension == "block")).collect()
-}
-
-fn size_of_blocks(program: &Program) -> u64 {
-    blocks(program).iter().filter_map(|path| Some(path.metadata().ok()?.len())).sum()
-}
-
-/// Returns the number that the store gave to the first line of a search result.
-fn line_number(result: &str) -> u64 {
-    result.split(' ').next().unwrap().parse().unwrap()
+    files
 }
