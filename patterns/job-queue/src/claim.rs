@@ -49,6 +49,8 @@ pub(super) enum Request {
     Call(Call),
     /// Asks it to lease a job as soon as one is ready.
     Claim(oneshot::Sender<Result<Claim>>),
+    /// Asks it to reply as soon as every call has a result.
+    Flush(oneshot::Sender<()>),
 }
 
 /// Sends requests to the writer.
@@ -75,6 +77,14 @@ impl WriterHandle {
     pub(super) async fn claim(&self) -> Result<Claim> {
         let (reply, receiver) = oneshot::channel();
         self.request(Request::Claim(reply), receiver).await
+    }
+
+    /// Waits until the writer has no calls left.
+    pub(super) async fn flush(&self) {
+        let (reply, receiver) = oneshot::channel();
+        // If the writer is gone, there is nothing to wait for.
+        let _ = self.requests.send(Request::Flush(reply));
+        let _ = receiver.await;
     }
 
     fn request<T>(

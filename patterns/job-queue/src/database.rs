@@ -284,6 +284,20 @@ impl<T: Serialize + DeserializeOwned> JobQueue<T> {
         Ok(())
     }
 
+    /// Waits until this queue and its clones have no updates left to write.
+    ///
+    /// [`Lease::fail`], [`Lease::retry_after`] and dropping a lease update the job in the
+    /// background. Call this before the process exits, or those jobs come back only when their
+    /// leases expire. Stop the workers first, because their calls keep it waiting. During an
+    /// outage, it waits until the updates have timed out.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe.
+    pub async fn flush(&self) {
+        self.writer.flush().await;
+    }
+
     /// Runs a statement whose output must not be shared with other callers.
     async fn run_alone(&self, statement: &'static str) -> Result<Vec<AnyRow>> {
         let mut call = self.call(statement, &Value::Null)?;

@@ -98,7 +98,14 @@ impl Writer {
     /// Handles requests until all handles are gone and every call has a result.
     async fn run(mut self, mut inbox: mpsc::UnboundedReceiver<Request>) {
         let mut idle_time = Duration::ZERO;
+        let mut flushes = Vec::<oneshot::Sender<()>>::new();
         loop {
+            if self.backlog.is_empty() && inbox.is_empty() {
+                for flush in flushes.drain(..) {
+                    let _ = flush.send(());
+                }
+            }
+
             let mut requests = Vec::new();
             let received = timeout(idle_time, inbox.recv_many(&mut requests, usize::MAX)).await;
             let is_closed = received == Ok(0);
@@ -113,6 +120,7 @@ impl Writer {
                 match request {
                     Request::Call(call) => self.backlog.add(call),
                     Request::Claim(worker) => self.idle_workers.push(worker),
+                    Request::Flush(reply) => flushes.push(reply),
                 }
             }
             self.idle_workers.retain(|worker| !worker.is_closed());

@@ -13,7 +13,8 @@ use job_queue::database::Priority::{High, Low, Normal};
 use job_queue::database::{DeadLetter, JobQueue, Options, Policy, Stats};
 use test_support::sql::{execute, for_each_backend};
 use test_support::wait_until;
-use tokio::task::{JoinSet, yield_now};
+use tokio::runtime::Builder;
+use tokio::task::{JoinSet, spawn_blocking, yield_now};
 use tokio::time::{Instant, timeout};
 
 use super::{
@@ -32,6 +33,28 @@ async fn jobs_run_by_priority_and_then_in_order_of_arrival() {
         for body in 1..=5 {
             assert_eq!(finish_next(&queue).await, body);
         }
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn flush_waits_until_a_job_has_been_given_back() {
+    for_each_backend("flush_waits", async |url| {
+        let same_url = url.clone();
+        // The runtime ends right after the flush, as it does when a process exits.
+        let process = move || {
+            let runtime = Builder::new_current_thread().enable_all().build().unwrap();
+            runtime.block_on(async {
+                let queue = open(&same_url, POLICY).await;
+                queue.push(High, 7).await.unwrap();
+                lease_next(&queue).await.retry_after(Duration::ZERO);
+                timeout(30 * SECOND, queue.flush()).await.unwrap();
+            });
+        };
+        spawn_blocking(process).await.unwrap();
+
+        let leased = "SELECT count(*) FROM test_jobs WHERE state = 'leased'";
+        assert_eq!(query_number(&url, leased).await, 0);
     })
     .await;
 }
