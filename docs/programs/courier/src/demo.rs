@@ -1,58 +1,62 @@
-//! Two receivers on loopback and two messages for them, so that the page has something to show.
+//! Three receivers on loopback and some messages for them, so that the page has something to show.
 
-use std::collections::HashSet;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use axum::Router;
-use axum::http::{HeaderMap, StatusCode};
+use axum::http::StatusCode;
 use axum::routing::post;
-use parking_lot::Mutex;
 use tokio::net::TcpListener;
 
 use crate::config::Config;
-use crate::courier::Courier;
-use crate::intake;
-use crate::message::{Message, random_key};
+use crate::message::Message;
+use crate::receiver::Receiver;
 
-/// Starts the receivers, and returns a configuration for them with a store in `folder`.
+/// How long the warehouse is down after the start.
+const OUTAGE: Duration = Duration::from_secs(20);
+const MESSAGES_PER_RECEIVER: usize = 30;
+const CUSTOMERS: usize = 5;
+
+/// Starts the receivers, and returns a configuration for them with its queues in `folder`.
+///
+/// The shop fails one request in four, the archive has a rate limit, and the warehouse is down.
 pub(crate) async fn start_receivers(folder: &Path) -> anyhow::Result<Config> {
-    // The shop fails the first attempt of every message, so that the page shows a retry.
-    let seen = Arc::new(Mutex::new(HashSet::new()));
-    let shop = async move |headers: HeaderMap| {
-        let is_first_attempt = seen.lock().insert(headers.get("webhook-id").cloned());
-        if is_first_attempt {
-            (StatusCode::BAD_GATEWAY, "the shop is restarting")
-        } else {
-            (StatusCode::OK, "thank you")
-        }
+    let start = Instant::now();
+    let shop = async || {
+        if fastrand::u8(..4) == 0 { StatusCode::INTERNAL_SERVER_ERROR } else { StatusCode::OK }
     };
-    let app = Router::new().route("/shop", post(shop)).route("/archive", post(async || "stored"));
+    let warehouse = async move || {
+        if start.elapsed() < OUTAGE { StatusCode::SERVICE_UNAVAILABLE } else { StatusCode::OK }
+    };
+    let app = Router::new()
+        .route("/shop", post(shop))
+        .route("/archive", post(async || StatusCode::OK))
+        .route("/warehouse", post(warehouse));
     let listener = TcpListener::bind("127.0.0.1:0").await?;
-    let address = listener.local_addr()?;
+    let url = format!("http://{}", listener.local_addr()?);
     tokio::spawn(async { axum::serve(listener, app).await });
 
-    let config = toml::from_str(&format!(
-        "receiver = [
-            {{ name = 'shop', url = 'http://{address}/shop', topics = ['order.*'] }},
-            {{ name = 'archive', url = 'http://{address}/archive' }},
+    let queues = toml::Value::from(folder.join("queues").display().to_string());
+    let config = format!(
+        "queues = {queues}
+        receiver = [
+            {{ name = 'shop', url = '{url}/shop', retry_delay = 1 }},
+            {{ name = 'archive', url = '{url}/archive', limit = 1 }},
+            {{ name = 'warehouse', url = '{url}/warehouse', retry_delay = 0.2, cooldown = 5 }},
         ]"
-    ))?;
-    Ok(Config { store: folder.join("courier.db").display().to_string(), ..config })
+    );
+    Ok(toml::from_str(&config)?)
 }
 
-pub(crate) async fn send_messages(courier: &Courier) -> anyhow::Result<()> {
-    for (topic, body) in [
-        ("order.paid", r#"{"order": 1, "total": "12.50 EUR"}"#),
-        ("customer.new", r#"{"customer": "Anna"}"#),
-    ] {
-        let message = Message {
-            topic: topic.to_owned(),
-            idempotency_key: random_key(),
-            ordering_key: None,
-            body: body.to_owned(),
-        };
-        intake::accept(courier, message).await?;
+/// Sends every receiver some orders, which must arrive in order for each customer.
+pub(crate) async fn send_messages(receivers: &[Arc<Receiver>]) -> anyhow::Result<()> {
+    for order in 0..MESSAGES_PER_RECEIVER {
+        for receiver in receivers {
+            let message = Message::new(None, format!("{{\"order\": {order}}}"));
+            let customer = format!("customer {}", order % CUSTOMERS + 1);
+            receiver.push(message, Some(customer)).await?;
+        }
     }
     Ok(())
 }

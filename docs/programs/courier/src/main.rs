@@ -1,51 +1,55 @@
-//! Delivers webhooks and email, and retries until they arrive.
+//! Delivers webhooks, and retries until they arrive.
 //!
-//! A message passes through `intake`, `router`, `worker` and `receiver`, in that order.
+//! `web` accepts a message and adds it to the queue of its `receiver`. A `worker` takes it from
+//! there, and sends it to the receiver's `endpoint`.
 
-mod alerts;
 mod config;
-mod courier;
-mod deliveries;
 mod demo;
-mod intake;
-#[cfg(feature = "kafka")]
-mod kafka;
-mod mail;
+mod endpoint;
 mod message;
 mod page;
-mod rabbit;
 mod receiver;
-mod router;
-mod store;
-mod upkeep;
 mod web;
-mod webhook;
 mod worker;
 
-use std::fmt::Debug;
 use std::path::PathBuf;
+use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::Context as _;
-use live_page::{GRACE_PERIOD, RESTART_POLICY};
-use shutdown::signal;
+use anyhow::{Context as _, anyhow};
+use clap::Parser;
+use live_page::GRACE_PERIOD;
+use shutdown::{Shutdown, signal};
 use tokio::time::timeout;
 
 use config::Config;
-use courier::Courier;
+use receiver::Receiver;
 use web::App;
 
+/// How long the queues may take to write their last updates at shutdown.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Delivers webhooks, and retries until they arrive.
+#[derive(Parser)]
+#[command(version)]
+struct Arguments {
+    /// A TOML file that lists the receivers; see README.md. Without one, courier runs a demo
+    config: Option<PathBuf>,
+}
+
 #[tokio::main]
-async fn main() {
-    live_page::program(env!("CARGO_PKG_NAME"), include_str!("../help.txt"), run).await;
+async fn main() -> ExitCode {
+    let arguments = Arguments::parse();
+    live_page::init_log();
+    live_page::exit_code(run(arguments).await)
 }
 
 /// Runs the program until shutdown, and returns the names of the tasks that did not stop in time.
-async fn run(file: Option<PathBuf>) -> anyhow::Result<Vec<String>> {
-    // Without a configuration file, the program runs a demo whose store is in a temporary folder.
+async fn run(arguments: Arguments) -> anyhow::Result<Vec<String>> {
+    // The demo keeps its queues in a temporary folder, which is deleted when this is dropped.
     let mut demo_folder = None;
-    let config = if let Some(file) = file {
+    let config = if let Some(file) = arguments.config {
         Config::read(&file)?
     } else {
         let folder = demo_folder.insert(tempfile::tempdir()?);
@@ -54,65 +58,62 @@ async fn run(file: Option<PathBuf>) -> anyhow::Result<Vec<String>> {
     let token = live_page::token_or_generate(config.token.as_deref())?;
     let listener = live_page::listen(&config.listen).await?;
     let address = listener.local_addr()?;
-    let courier = Arc::new(Courier::open(&config).await?);
-    upkeep::adopt_backlogs(&courier).await.context("cannot rename a receiver")?;
 
-    let example = |token: &str| {
-        format!("curl -u :{token} -d '{{\"order\": 7}}' http://{address}/send/order.paid")
-    };
-    let app = App::new(&courier, example("TOKEN"));
-    courier.shutdown.spawn("the server", app.clone().serve(listener, token.clone()));
-    supervise(&courier, "the live page", move |_| app.clone().update_page());
-    start_tasks(&courier, &config);
+    let mut receivers = Vec::new();
+    for settings in &config.receivers {
+        let receiver = Receiver::open(&config.queues, settings).await;
+        let context = || format!("cannot open the queue of {}", settings.name);
+        receivers.push(Arc::new(receiver.with_context(context)?));
+    }
 
-    println!("http://{address}/");
-    if config.token.is_none() {
-        println!("Open http://:{token}@{address}/ and send a message with\n{}", example(&token));
+    let shutdown = Shutdown::new();
+    for receiver in &receivers {
+        spawn_tasks(receiver, &shutdown);
+    }
+    let app = App::new(&receivers, &shutdown);
+    shutdown.spawn("the live page", app.clone().update_page());
+    shutdown.spawn("the server", app.serve(listener, token.clone()));
+
+    if config.token.is_some() {
+        println!("http://{address}/");
+    } else {
+        let name = &receivers[0].name;
+        println!("Open http://:{token}@{address}/ and send a message with");
+        println!("curl -u :{token} -d '{{\"order\": 7}}' http://{address}/send/{name}");
     }
     if demo_folder.is_some() {
-        demo::send_messages(&courier).await?;
+        demo::send_messages(&receivers).await?;
     }
 
-    let got_signal = courier.shutdown.run(signal()).await.is_some();
-    let unfinished = courier.shutdown.finish(GRACE_PERIOD).await;
-    // Wait until the queue has taken back the unfinished jobs. It handles calls in order, so any
-    // call will do for that, and the dead letters themselves are not needed.
-    let _ = timeout(Duration::from_secs(1), courier.store.queue.dead_letters()).await;
-    anyhow::ensure!(got_signal, "stopped, because a task kept failing");
-    Ok(unfinished)
+    let reason = tokio::select! {
+        () = signal() => Ok(()),
+        () = shutdown.stopped() => Err(anyhow!("stopped, because a queue cannot be used")),
+        task = shutdown.panicked() => Err(anyhow!("stopped, because {task} panicked")),
+    };
+    let unfinished = shutdown.finish(GRACE_PERIOD).await;
+    flush_queues(&receivers).await;
+    reason.map(|()| unfinished)
 }
 
-fn start_tasks(courier: &Arc<Courier>, config: &Config) {
-    let days_to_keep = config.keep;
-    supervise(courier, "the router", router::run);
-    supervise(courier, "the health check", upkeep::check_store);
-    supervise(courier, "the expiry", move |courier| upkeep::expire(courier, days_to_keep));
-    for _ in 0..worker::WORKERS {
-        supervise(courier, "a worker", worker::run);
+/// Starts the workers of a receiver, and the task that counts its messages.
+fn spawn_tasks(receiver: &Arc<Receiver>, shutdown: &Shutdown) {
+    let name = &receiver.name;
+    for _ in 0..receiver.workers {
+        let worker = worker::run(Arc::clone(receiver), shutdown.clone());
+        shutdown.spawn(format!("a worker of {name}"), worker);
     }
-    for name in courier.receivers.keys() {
-        let name = name.clone();
-        supervise(courier, "the alerts", move |courier| {
-            alerts::watch_receiver(courier, name.clone())
-        });
-    }
-
-    if let Some(rabbit) = config.rabbit.clone() {
-        supervise(courier, "RabbitMQ", move |courier| rabbit::run(courier, rabbit.clone()));
-    }
-    #[cfg(feature = "kafka")]
-    if let Some(kafka) = config.kafka.clone() {
-        supervise(courier, "Kafka", move |courier| kafka::run(courier, kafka.clone()));
-    }
+    let monitor = Arc::clone(receiver).monitor(shutdown.clone());
+    shutdown.spawn(format!("the monitor of {name}"), monitor);
 }
 
-/// Runs a task until shutdown, and restarts it if it fails.
-fn supervise<Task: Future<Output: Debug> + Send + 'static>(
-    courier: &Arc<Courier>,
-    name: &str,
-    task: impl Fn(Arc<Courier>) -> Task + Send + 'static,
-) {
-    let supervisor = live_page::supervisor(&courier.shutdown);
-    let courier = Arc::clone(courier);
-    supervisor.spawn(name, RESTART_POLICY, move |_| task(Arc::clone(&courier)));
+/// Waits until the messages that the workers gave back are in their queues again.
+async fn flush_queues(receivers: &[Arc<Receiver>]) {
+    let flush = async {
+        for receiver in receivers {
+            receiver.queue.flush().await;
+        }
+    };
+    if timeout(FLUSH_TIMEOUT, flush).await.is_err() {
+        tracing::warn!("a queue does not respond, so some messages must wait for their leases");
+    }
 }

@@ -1,42 +1,37 @@
-//! The HTTP interface: sending messages, the live page and its buttons, metrics and health.
+//! The HTTP interface: submitting messages, and the live page with its button.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
 use axum::body::{Body, to_bytes};
-use axum::extract::{Extension, Path, Request, State};
-use axum::http::{StatusCode, Uri, header};
+use axum::extract::{Extension, Path, State};
+use axum::http::{HeaderMap, StatusCode, header};
 use axum::middleware::from_fn_with_state;
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use live_page::{Board, Connection, Server};
-use metrics::Metrics;
-use semaphore::Semaphore;
+use serde::de::IgnoredAny;
+use shutdown::Shutdown;
 use tokio::net::TcpListener;
 use tokio::time::timeout;
 
-use crate::courier::{Courier, Part, log, now};
-use crate::message::{Message, Rejection, random_key};
-use crate::page::{self, Filter};
-use crate::receiver::Health;
-use crate::{deliveries, intake, worker};
+use crate::message::Message;
+use crate::page;
+use crate::receiver::Receiver;
 
-/// Together these two limit the memory that requests can occupy.
-const MAX_REQUEST_BYTES: usize = 256 << 10;
-const CONCURRENT_REQUESTS: usize = 200;
+const MAX_BODY_BYTES: usize = 256 << 10;
+const MAX_KEY_BYTES: usize = 200;
+/// How long a request may wait for a permit, and then how long its body may take to arrive.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const REFRESH_INTERVAL: Duration = Duration::from_millis(300);
-const MILLISECONDS_PER_HOUR: i64 = 3_600_000;
 
 #[derive(Clone)]
 pub(crate) struct App {
-    courier: Arc<Courier>,
+    receivers: Arc<[Arc<Receiver>]>,
+    shutdown: Shutdown,
     server: Server,
     board: Arc<Board>,
-    requests: Semaphore,
-    /// A command that sends a message, for the empty page.
-    example: Arc<str>,
 }
 
 /// An error response.
@@ -46,117 +41,114 @@ struct Failure {
 }
 
 impl App {
-    pub(crate) fn new(courier: &Arc<Courier>, example: String) -> Self {
+    pub(crate) fn new(receivers: &[Arc<Receiver>], shutdown: &Shutdown) -> Self {
         Self {
-            courier: Arc::clone(courier),
-            server: Server::new(&courier.shutdown),
+            receivers: receivers.into(),
+            shutdown: shutdown.clone(),
+            server: Server::new(shutdown),
             board: Arc::default(),
-            requests: Semaphore::new(CONCURRENT_REQUESTS),
-            example: example.into(),
         }
     }
 
+    /// Handles requests until shutdown.
     pub(crate) async fn serve(self, listener: TcpListener, token: String) {
         let files =
             live_page::files(include_str!("../page/style.css"), include_str!("../page/page.js"));
         let router = Router::new()
             .route("/", get(show_page))
             .route("/events", get(events))
-            .route("/metrics", get(show_metrics))
-            .route("/send/{topic}", post(send))
-            .route("/resend/{number}", post(resend))
-            .route("/resend-failed/{hours}", post(resend_failed))
+            .route("/send/{receiver}", post(send))
+            .route("/resend/{receiver}", post(resend))
             .layer(from_fn_with_state(Arc::<str>::from(token), live_page::guard))
             .merge(files)
-            .route("/health", get(health))
             .with_state(self.clone());
         self.server.serve(listener, router).await;
     }
 
     /// Renders the page once for all viewers, until shutdown.
     pub(crate) async fn update_page(self) {
-        let render =
-            async || match page::render(&self.courier, Filter::default(), &self.example).await {
-                Ok(parts) => [parts.top, parts.rows].concat(),
-                Err(_) => vec![page::store_unavailable()],
-            };
-        let shutdown = &self.courier.shutdown;
-        shutdown.run(self.board.refresh(REFRESH_INTERVAL, shutdown, render)).await;
+        let render = async || page::parts(&self.receivers);
+        self.board.refresh(REFRESH_INTERVAL, &self.shutdown, render).await;
+    }
+
+    fn receiver(&self, name: &str) -> Result<&Receiver, Failure> {
+        match self.receivers.iter().find(|receiver| receiver.name == name) {
+            Some(receiver) => Ok(receiver),
+            None => Err(Failure::new(StatusCode::NOT_FOUND, "there is no such receiver")),
+        }
     }
 }
 
 /// Responds with 202 once the message is on disk.
 async fn send(
     State(app): State<App>,
-    Path(topic): Path<String>,
-    request: Request,
+    Path(name): Path<String>,
+    headers: HeaderMap,
+    body: Body,
 ) -> Result<Response, Failure> {
-    let Ok(_permit) = timeout(REQUEST_TIMEOUT, app.requests.acquire()).await else {
+    let receiver = app.receiver(&name)?;
+    let idempotency_key = read_key(&headers, "idempotency-key")?;
+    let ordering_key = read_key(&headers, "ordering-key")?;
+
+    // The body is only read with a permit, which bounds the memory that requests can occupy.
+    let Ok(_permit) = timeout(REQUEST_TIMEOUT, receiver.incoming.acquire()).await else {
         return Err(Failure::new(StatusCode::SERVICE_UNAVAILABLE, "too many requests at once"));
     };
-    let (head, body) = request.into_parts();
-    let body = read_body(body).await?;
+    let message = Message::new(idempotency_key.as_deref(), read_json(body).await?);
+    if receiver.is_full() {
+        return Err(Failure::new(StatusCode::TOO_MANY_REQUESTS, "this receiver's queue is full"));
+    }
 
-    let header = |name| live_page::header(&head.headers, name);
-    let message = Message {
-        topic,
-        idempotency_key: header("idempotency-key").unwrap_or_else(random_key),
-        // `courier-line` is the header's former name. Ignoring it would silently give up the order.
-        ordering_key: header("ordering-key").or_else(|| header("courier-line")),
-        body,
-    };
-    let id = intake::accept(&app.courier, message).await?;
+    let response = format!("{{\"id\": \"{}\"}}\n", message.id);
+    if let Err(error) = receiver.push(message, ordering_key).await {
+        tracing::error!(receiver = name, "cannot store a message: {error}");
+        return Err(Failure::queue_unavailable());
+    }
     let json = [(header::CONTENT_TYPE, "application/json")];
-    Ok((StatusCode::ACCEPTED, json, format!("{{\"id\": \"{id}\"}}\n")).into_response())
+    Ok((StatusCode::ACCEPTED, json, response).into_response())
 }
 
-/// Reads a request's body as text, within the limits on time and size.
-async fn read_body(body: Body) -> Result<String, Failure> {
-    let Ok(body) = timeout(REQUEST_TIMEOUT, to_bytes(body, MAX_REQUEST_BYTES)).await else {
+fn read_key(headers: &HeaderMap, name: &str) -> Result<Option<String>, Failure> {
+    let Some(value) = headers.get(name) else { return Ok(None) };
+    match str::from_utf8(value.as_bytes()) {
+        Ok(key) if (1..=MAX_KEY_BYTES).contains(&key.len()) => Ok(Some(key.to_owned())),
+        _ => {
+            let text = format!("{name} must be 1 to {MAX_KEY_BYTES} bytes of UTF-8");
+            Err(Failure::new(StatusCode::BAD_REQUEST, text))
+        }
+    }
+}
+
+/// Reads a request's body within the limits on time and size, and checks that it is JSON.
+async fn read_json(body: Body) -> Result<String, Failure> {
+    let Ok(body) = timeout(REQUEST_TIMEOUT, to_bytes(body, MAX_BODY_BYTES)).await else {
         return Err(Failure::new(StatusCode::REQUEST_TIMEOUT, "the body did not arrive in time"));
     };
     let Ok(body) = body else {
-        let text = format!("the body has more than {MAX_REQUEST_BYTES} bytes");
+        let text = format!("the body is incomplete, or has more than {MAX_BODY_BYTES} bytes");
         return Err(Failure::new(StatusCode::PAYLOAD_TOO_LARGE, text));
     };
     let Ok(body) = String::from_utf8(body.into()) else {
         return Err(Failure::new(StatusCode::BAD_REQUEST, "the body is not UTF-8"));
     };
+    if let Err(error) = serde_json::from_str::<IgnoredAny>(&body) {
+        let text = format!("the body is not JSON: {error}");
+        return Err(Failure::new(StatusCode::BAD_REQUEST, text));
+    }
     Ok(body)
 }
 
-/// Attempts one delivery now.
-async fn resend(State(app): State<App>, Path(number): Path<i64>) -> Result<Redirect, Failure> {
-    let store = &app.courier.store;
-    let Some(mut delivery) = deliveries::get(store, number).await? else {
-        return Err(Failure::new(StatusCode::NOT_FOUND, "this message has been deleted"));
-    };
-    // An ordered message cannot overtake the one that it waits for, so that one is sent instead.
-    if delivery.attempts == 0
-        && let Some(first) = deliveries::first_in_order(store, &delivery).await?
-    {
-        delivery = first;
+/// Moves a receiver's dead letters back into its queue.
+async fn resend(State(app): State<App>, Path(name): Path<String>) -> Result<Redirect, Failure> {
+    if let Err(error) = app.receiver(&name)?.queue.replay_dead_letters().await {
+        tracing::error!(receiver = name, "cannot resend the failed messages: {error}");
+        return Err(Failure::queue_unavailable());
     }
-    worker::resend(&app.courier, &delivery).await?;
     Ok(Redirect::to("../"))
 }
 
-/// Resends the deliveries that failed in the last `hours`, or at any time if that is zero.
-async fn resend_failed(
-    State(app): State<App>,
-    Path(hours): Path<u32>,
-) -> Result<Redirect, Failure> {
-    let since = if hours == 0 { 0 } else { now() - i64::from(hours) * MILLISECONDS_PER_HOUR };
-    let failed = deliveries::State::Failed.condition();
-    let condition = format!("{failed} AND time >= CAST($1 AS BIGINT)");
-    worker::resend_all(&app.courier, &condition, &since.to_string()).await?;
-    Ok(Redirect::to("../"))
-}
-
-async fn show_page(State(app): State<App>, uri: Uri) -> Result<Response, Failure> {
-    let filter = Filter::parse(uri.query().unwrap_or_default());
-    let parts = page::render(&app.courier, filter, &app.example).await?;
-    Ok(live_page::uncached(page::document(&parts, filter)))
+async fn show_page(State(app): State<App>) -> Response {
+    live_page::uncached(page::document(&page::parts(&app.receivers)))
 }
 
 async fn events(State(app): State<App>, Extension(connection): Extension<Connection>) -> Response {
@@ -164,57 +156,13 @@ async fn events(State(app): State<App>, Extension(connection): Extension<Connect
     app.server.follow(connection, move || board.subscribe())
 }
 
-async fn show_metrics(State(app): State<App>) -> Result<Response, Failure> {
-    let mut backlog = deliveries::backlog(&app.courier.store).await?;
-    // The gauges are new for every request, so that a removed receiver's series disappear.
-    let gauges = Metrics::default();
-    gauges.gauge("courier_outbox_messages", &[]).set(backlog.outbox as f64);
-    gauges.gauge("courier_problem", &[]).set(app.courier.problem().is_some().into());
-    for (name, receiver) in &app.courier.receivers {
-        let is_up = receiver.health() == Health::Up;
-        gauges.gauge("courier_receiver_up", &[("receiver", name)]).set(is_up.into());
-        backlog.by_receiver.entry(name.clone()).or_default();
-    }
-    for (name, counts) in &backlog.by_receiver {
-        let labels = [("receiver", name.as_str())];
-        gauges.gauge("courier_waiting_messages", &labels).set(counts.waiting as f64);
-        gauges.gauge("courier_failed_messages", &labels).set(counts.failed as f64);
-    }
-    Ok(live_page::metrics(app.courier.metrics.text() + &gauges.text()))
-}
-
-/// Reports whether messages can be accepted. A broker that is down does not count, as HTTP still works.
-async fn health(State(app): State<App>) -> Response {
-    let problem = match app.courier.problem() {
-        Some((part @ (Part::Store | Part::Outbox), _)) => Some(part.headline()),
-        _ => app.courier.shutdown.is_stopping().then_some("shutting down"),
-    };
-    live_page::health(problem)
-}
-
 impl Failure {
     fn new(status: StatusCode, text: impl Into<String>) -> Self {
         Self { status, text: text.into() }
     }
-}
 
-impl From<Rejection> for Failure {
-    fn from(rejection: Rejection) -> Self {
-        let status = match rejection {
-            Rejection::InvalidName | Rejection::NotJson(_) => StatusCode::BAD_REQUEST,
-            Rejection::TooLarge => StatusCode::PAYLOAD_TOO_LARGE,
-            Rejection::NoReceiver => StatusCode::NOT_FOUND,
-            Rejection::KeyConflict => StatusCode::CONFLICT,
-            Rejection::Unavailable => StatusCode::SERVICE_UNAVAILABLE,
-        };
-        Self::new(status, rejection.to_string())
-    }
-}
-
-impl From<anyhow::Error> for Failure {
-    fn from(error: anyhow::Error) -> Self {
-        log(&format!("a request failed: {}", error.root_cause()));
-        Self::new(StatusCode::SERVICE_UNAVAILABLE, "the store is unavailable")
+    fn queue_unavailable() -> Self {
+        Self::new(StatusCode::SERVICE_UNAVAILABLE, "the queue is unavailable")
     }
 }
 

@@ -1,96 +1,74 @@
-//! The configuration file, and the examples of it in the documentation.
+//! What the program refuses, and what it keeps secret.
 
-use std::process::Command;
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
 
-use test_support::{Process, wait_until};
+use reqwest::Client;
+use test_support::Process;
 
-use crate::harness::{CLIENT, Hook, Program, Store, TOKEN, refusal};
+use crate::harness::{Program, Store, on_each_store};
 
-const README: &str = include_str!("../../README.md");
+/// Nothing listens on port 1.
+const SHOP: &str = "[[receiver]]\nname = 'shop'\nurl = 'http://127.0.0.1:1/?secret=hunter2'\n";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_examples_in_the_readme_work() {
-    let config = format!("listen = '127.0.0.1:0'\n{}", code_blocks("toml")[0]);
-    assert!(refusal(&config).contains("token"), "the token from the README was accepted");
-    drop(Program::start_with(&config.replace("CHANGE-ME", TOKEN), &[]));
-    start_with_brokers(&format!("listen = '127.0.0.1:0'\n{}", code_blocks("toml")[1]));
-
-    let mut hook = Hook::working().await;
+async fn only_the_owner_can_read_the_queues() {
     let store = Store::sqlite();
-    let _program = Program::start(&store, &hook.receiver("shop", ""));
-    store.execute(code_blocks("sql")[0]).await;
-    assert_eq!(hook.next().await.body, r#"{"order": 7}"#);
+    let program = Program::start(&store, SHOP);
+    program.api.send("shop", "1", &[]).await;
+
+    let mode =
+        |path: &Path| format!("{:o}", fs::metadata(path).unwrap().permissions().mode() & 0o777);
+    for file in ["shop.db", "shop.db-wal", "shop.db-shm"] {
+        assert_eq!(mode(&store.queues().join(file)), "600", "{file}");
+    }
+    assert_eq!(mode(&store.queues()), "700");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn invalid_requests_are_refused_and_secrets_are_not_shown() {
+    let store = Store::sqlite();
+    let program = Program::start(&store, SHOP);
+    let api = &program.api;
+    let stranger = Client::builder().no_proxy().build().unwrap();
+    assert_eq!(stranger.post(api.url("send/shop")).send().await.unwrap().status(), 401);
+    assert_eq!(api.try_send("nobody", "", &[]).await, 404);
+    assert_eq!(api.try_send("shop", "{", &[]).await, 400);
+    assert_eq!(api.try_send("shop", "", &[("ordering-key", &"x".repeat(201))]).await, 400);
+
+    api.send("shop", "1", &[]).await;
+    let page = api.wait_for("Connection refused").await;
+    assert!(!page.contains("hunter2") && !store.log().contains("hunter2"));
 }
 
 #[test]
-fn the_example_in_the_help_is_valid() {
-    let help = include_str!("../../help.txt");
-    let from_example = help.split("own receivers:").nth(1).unwrap();
-    let example = from_example.split("Send a message").next().unwrap();
-    start_with_brokers(&example.replace(":8090", ":0"));
+fn an_invalid_configuration_is_refused_with_the_reason() {
+    for (receivers, reason) in [
+        (SHOP.replace("shop", "../shop"), "a name must be"),
+        (SHOP.replace("http", "smtp"), "must start with http"),
+        (SHOP.repeat(2), "two receivers are named shop"),
+        (format!("{SHOP}workers = 0"), "`workers` must be"),
+        (format!("{SHOP}cooldown = -1"), "a delay must be"),
+        (format!("{SHOP}topics = []"), "unknown field `topics`"),
+    ] {
+        let store = Store::sqlite();
+        assert!(!Process::spawn(&mut store.command(&receivers)).exit_status().success());
+        assert!(store.log().contains(reason) && !store.log().contains("hunter2"), "{reason}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn without_a_token_one_is_generated_and_printed() {
-    let mut program = Program::start_with("listen = '127.0.0.1:0'", &[]);
-    let token = program.process.word_after("curl -u :");
-    let request = || CLIENT.get(program.api.url(""));
-    assert_eq!(request().send().await.unwrap().status(), 401);
-    assert_eq!(request().bearer_auth(token).send().await.unwrap().status(), 200);
-}
+async fn unknown_formats_are_reported() {
+    on_each_store(async |store| {
+        let mut program = Program::start(store, SHOP);
+        let message = r#"{"version": "2", "id": "1", "body": "1"}"#;
+        store.execute("shop", &format!("INSERT INTO {{table}} (body) VALUES ('{message}')")).await;
+        program.api.wait_for("shop has messages in an unknown format").await;
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "run by .ci/nightly courier, because it needs port 8090"]
-async fn the_demo_delivers_its_messages() {
-    let (mut demo, port) = Process::spawn_server(&mut Command::new(env!("CARGO_BIN_EXE_courier")));
-    let token = demo.word_after("curl -u :");
-    wait_until("all have arrived", async || {
-        let page = CLIENT.get(format!("http://127.0.0.1:{port}/")).bearer_auth(&token).send().await;
-        let page = page.unwrap().text().await.unwrap();
-        page.contains("All messages have arrived") && page.contains("the shop is restarting")
+        store.execute("shop", "UPDATE format_versions SET version = 2").await;
+        assert!(!program.process.exit_status().success());
+        assert!(store.log().contains("has format version 2"));
     })
     .await;
-    demo.signal("INT");
-    assert!(demo.exit_status().success());
-}
-
-#[test]
-fn a_mistake_is_named_with_its_line_and_without_secrets() {
-    let receiver = |lines| format!("token = '{TOKEN}'\n[[receiver]]\nname = 'shop'\n{lines}");
-    for (config, expected) in [
-        (receiver("url = 'hunter2'"), "line 4: invalid URL"),
-        (receiver("url = 'ftp://me:hunter2@shop'"), "line 4: a URL must start with"),
-        (receiver("url = 'http://a'\nkeys = ['whsec_hunter2']"), "line 5: a key must be whsec_"),
-        (receiver("url = 'http://a'\nkeys = 'hunter2'"), "line 5: invalid type: string .."),
-        (receiver("url = 'http://a'\nheaders = { 'a b' = 'hunter2' }"), "line 5: invalid header"),
-        (receiver("url = 'http://a'\nlimits = 9"), "line 5: unknown field `limits`"),
-        (receiver("url = 'http://a'\nretry_delays = [0]"), "shop: a delay must be between"),
-        (receiver("url = 'http://a'\nformer_name = 'shop'"), "two receivers are named shop"),
-        ("rabbit = { url = 'amqps://me:hunter2@a', queue = 'a' }".to_owned(), "TLS"),
-        ("rabbit = { url = 'amqp:me:hunter2@a', queue = 'a' }".to_owned(), "amqp://host"),
-        ("token = 'hunter2'".to_owned(), "at least 16 characters"),
-        ("store = 'mysql://me:hunter2@db'".to_owned(), "starts with postgres://"),
-        ("kafka = { url = 'kafka://me:hunter2@a', topic = 'a', group = 'a' }".to_owned(), "SASL"),
-    ] {
-        let error = refusal(&config);
-        assert!(error.contains(expected) && !error.contains("hunter2"), "{config}: {error}");
-    }
-}
-
-/// Returns the README's code blocks in a language.
-fn code_blocks(language: &str) -> Vec<&'static str> {
-    README.split("```").filter_map(|block| block.strip_prefix(language)).collect()
-}
-
-/// Checks that the program starts with a configuration that names RabbitMQ and Kafka.
-fn start_with_brokers(config: &str) {
-    // The ports are replaced, so that the test does not consume from a broker that really runs here.
-    let config = config.replace(":5672", ":1").replace(":9092", ":1");
-    let config = config.replace("CHANGE-ME", TOKEN);
-    if cfg!(feature = "kafka") {
-        Program::start_with(&config, &[]);
-    } else {
-        assert!(refusal(&config).contains("build it with `--features kafka`"));
-        Program::start_with(&config.replace("kafka = ", "# kafka = "), &[]);
-    }
 }

@@ -1,212 +1,101 @@
-//! Accepting messages over HTTP, and delivering them in order and with signatures.
+//! Retries, order, duplicates, overload and shutdown.
 
-use base64::prelude::{BASE64_STANDARD, Engine as _};
-use futures_util::future::join_all;
-use hmac::{Hmac, KeyInit as _, Mac as _};
+use std::collections::BTreeSet;
+use std::sync::atomic::Ordering::SeqCst;
+
+use parking_lot::Mutex;
 use reqwest::Method;
-use sha2::Sha256;
-use tokio::sync::{mpsc, oneshot};
-use tokio::task::block_in_place;
-use tokio::time::timeout;
 
-use crate::harness::{Api, CLIENT, Hook, Program, Request, Store, TIMEOUT, on_each_store, streams};
-
-/// The key in the example of Standard Webhooks.
-const KEY: &str = "MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
-
-#[test]
-fn the_reference_signature_matches_the_example_of_standard_webhooks() {
-    let example = sign("msg_p5jXN8AQM9LWM0D4loKWxJek", "1614265330", r#"{"test": 2432232314}"#);
-    assert_eq!(example, "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=");
-}
+use crate::harness::{ALL_ARRIVED, Hook, NO_RESPONSE, Program, Store, on_each_store};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_webhook_is_signed_with_each_key() {
-    let mut hook = Hook::working().await;
-    let keys = format!("keys = ['whsec_{KEY}', 'whsec_hunter2hunter2hunter2hunter2hunt']");
-    let store = Store::sqlite();
-    let program = Program::start(&store, &hook.receiver("shop", &keys));
-    program.api.send("order", "7", &[]).await;
-
-    let request = hook.next().await;
-    let signatures: Vec<_> = request.header("webhook-signature").split(' ').collect();
-    let expected = sign(request.header("webhook-id"), request.header("webhook-timestamp"), "7");
-    assert_eq!(signatures.len(), 2);
-    assert_eq!(signatures[0], expected);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn ordered_messages_arrive_in_order_although_each_fails_once() {
+async fn a_message_that_is_retried_is_not_overtaken_by_one_with_the_same_key() {
     on_each_store(async |store| {
-        let mut hook = Hook::failing_once().await;
-        let program = Program::start(store, &hook.receiver("shop", "retry_delays = [0.05]"));
-        // `courier-line` is the former name of the header `ordering-key`.
-        for number in 0..10 {
-            program.api.send("order", &format!("[0, {number}]"), &[("ordering-key", "Anna")]).await;
-            program.api.send("order", &format!("[1, {number}]"), &[("courier-line", "Ben")]).await;
+        let (hook, switch) = Hook::with_switch(500).await;
+        let program = Program::start(store, &hook.receiver("shop", "retry_delay = 0.1"));
+        for body in ["1", "2", "3"] {
+            program.api.send("shop", body, &[("ordering-key", "Anna")]).await;
         }
-        let streams = streams(&hook.distinct(20).await);
-        assert!(streams.values().all(|numbers| numbers.is_sorted()), "{streams:?}");
+        hook.wait_for_requests(3).await;
+        assert!(hook.requests().iter().all(|request| request.body == "1"));
+
+        switch.store(200, SeqCst);
+        assert_eq!(hook.wait_for_bodies(3).await, ["1", "2", "3"]);
     })
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn send_now_works_for_ordered_messages_and_keeps_the_order() {
+async fn rejected_messages_do_not_delay_good_ones_and_can_be_resent() {
     on_each_store(async |store| {
-        let mut hook = Hook::failing_once().await;
-        let program = Program::start(store, &hook.receiver("shop", "retry_delays = [3600]"));
-        store.fill("courier_outbox (topic, body, ordering_key)", "'order', n, 'Anna'", 2).await;
-        let wait_for_failures = async |count: u32| {
-            let metric = r#"courier_attempts_total{receiver="shop",result="waiting"}"#;
-            program.api.wait_for("metrics", &format!("{metric} {count}")).await;
-        };
-
-        // The second message waits behind the first, so its button sends the first.
-        wait_for_failures(1).await;
-        program.api.press("resend/2").await;
-        assert_eq!(hook.next().await.body, "1");
-
-        // Now it is the oldest one, and has failed once itself.
-        wait_for_failures(2).await;
-        program.api.press("resend/2").await;
-        assert_eq!(hook.next().await.body, "2");
-    })
-    .await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn send_now_during_the_last_attempt_restarts_the_schedule() {
-    on_each_store(async |store| {
-        // Each request hangs until the test drops its guard, and then fails.
-        let (arrived, mut guards) = mpsc::channel(1);
-        let respond = move |_: &Request| {
-            let (guard, released) = oneshot::channel::<()>();
-            drop(arrived.try_send(guard));
-            let _ = block_in_place(|| released.blocking_recv());
-            500
-        };
-        let hook = Hook::new(respond).await;
-        let program = Program::start(store, &hook.receiver("shop", "retry_delays = [0.1]"));
-        program.api.send("order", "1", &[]).await;
-
-        let first_attempt = timeout(TIMEOUT, guards.recv()).await.unwrap();
-        drop(first_attempt);
-        let second_attempt = timeout(TIMEOUT, guards.recv()).await.unwrap();
-        program.api.press("resend/1").await;
-        // Without the channel, later requests fail at once.
-        drop(guards);
-        drop(second_attempt);
-
-        // The second attempt counts as the first of the new schedule, so there is a third.
-        let metric = r#"courier_attempts_total{receiver="shop",result="#;
-        let metrics = program.api.wait_for("metrics", &format!(r#"{metric}"failed"}} 1"#)).await;
-        assert!(metrics.contains(&format!(r#"{metric}"waiting"}} 2"#)), "{metrics}");
-        assert_eq!(store.count("courier_deliveries WHERE attempts = 3").await, 1);
-    })
-    .await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn every_attempt_is_shown_and_failed_messages_can_be_resent() {
-    on_each_store(async |store| {
-        let (mut hook, switch) = Hook::with_switch(500).await;
-        let settings = "retry_delays = [0.1]\nkeys = ['whsec_hunter2hunter2hunter2hunter2hunt']";
-        let mut program = Program::start(store, &hook.receiver("shop", settings));
-
-        // The duplicate is discarded, so there are two messages that fail twice each.
-        for number in ["1", "2", "2"] {
-            program.api.send("order", number, &[("idempotency-key", number)]).await;
+        let seen = Mutex::new(BTreeSet::new());
+        let hook = Hook::new(move |body| {
+            let is_first_attempt = seen.lock().insert(body.to_owned());
+            if is_first_attempt && body != "0" { 500 } else { 200 }
+        })
+        .await;
+        let settings = "workers = 1\nmax_attempts = 1\ncooldown = 3600";
+        let program = Program::start(store, &hook.receiver("shop", settings));
+        for number in (0..=10).rev() {
+            program.api.send("shop", &number.to_string(), &[]).await;
         }
-        let page = program.api.wait_for("?failed", "2 messages failed").await;
-        assert_eq!(page.matches("500 Internal Server Error").count(), 4, "{page}");
+        assert_eq!(hook.wait_for_bodies(1).await, ["0"]);
+        program.api.wait_for("10 messages failed").await;
 
-        // One is resent by its own button, and the other with all failures of the last hour.
-        switch.set(200);
-        program.api.press("resend/1").await;
-        assert_eq!(hook.next().await.body, "1");
-        program.api.wait_for("", "1 message failed").await;
-        program.api.press("resend-failed/1").await;
-        assert_eq!(hook.next().await.body, "2");
-
-        // The key, the token and the receiver's URL all contain the secret `hunter2`.
-        let page = program.api.wait_for("", "All messages have arrived").await;
-        for output in [page, program.api.get("metrics").await, program.log()] {
-            assert!(!output.contains("hunter2"), "{output}");
-        }
-
-        program.process.signal("TERM");
-        assert!(program.process.exit_status().success());
-        assert!(hook.delivered.is_empty(), "a message arrived twice");
+        program.api.request(Method::POST, "resend/shop").send().await.unwrap();
+        hook.wait_for_bodies(11).await;
+        program.api.wait_for(ALL_ARRIVED).await;
     })
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn of_different_bodies_with_one_idempotency_key_exactly_one_is_accepted() {
+async fn a_repeated_request_is_one_message_but_another_body_is_not_dropped() {
     on_each_store(async |store| {
-        let mut hook = Hook::working().await;
+        let hook = Hook::new(|_| 200).await;
         let program = Program::start(store, &hook.receiver("shop", ""));
-        let key = [("idempotency-key", "7")];
-        let bodies = ["0", "1", "2", "3"];
-        let mut statuses =
-            join_all(bodies.map(|body| program.api.try_send("order", body, &key))).await;
-
-        let winner = hook.next().await.body;
-        // Each body is its own index in `statuses`.
-        let status_of_winner = statuses.remove(winner.parse().unwrap());
-        assert_eq!(status_of_winner, 202);
-        assert_eq!(statuses, [409; 3]);
-
-        // Repeating the winner is not a conflict.
-        program.api.send("order", &winner, &key).await;
+        let headers = [("idempotency-key", "7"), ("ordering-key", "Anna")];
+        for body in ["1", "1", "2"] {
+            program.api.send("shop", body, &headers).await;
+        }
+        assert_eq!(hook.wait_for_bodies(2).await, ["1", "2"]);
+        assert_eq!(hook.requests().len(), 2);
     })
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn unauthorized_and_invalid_requests_are_rejected() {
+async fn a_full_queue_refuses_messages_for_its_own_receiver_only() {
+    let busy = Hook::new(|_| 429).await;
+    let good = Hook::new(|_| 200).await;
     let store = Store::sqlite();
-    let program =
-        Program::start(&store, &Hook::working().await.receiver("shop", "topics = ['order']"));
+    let receivers = busy.receiver("busy", "capacity = 3") + &good.receiver("good", "capacity = 3");
+    let program = Program::start(&store, &receivers);
+    program.api.send("busy", "1", &[]).await;
+    program.api.wait_for("busy has asked for a pause").await;
+    program.api.send("busy", "2", &[]).await;
+    program.api.send("busy", "3", &[]).await;
+    program.api.wait_for("busy has a full queue").await;
 
-    assert_only_the_health_check_is_public(&program.api).await;
-    assert_other_sites_cannot_send(&program.api).await;
-    assert_invalid_messages_are_rejected(&program.api).await;
+    assert_eq!(program.api.try_send("busy", "4", &[]).await, 429);
+    program.api.send("good", "5", &[]).await;
+    good.wait_for_bodies(1).await;
+    assert_eq!(busy.requests().len(), 1, "`Retry-After` was ignored");
 }
 
-async fn assert_only_the_health_check_is_public(api: &Api) {
-    assert_eq!(CLIENT.get(api.url("health")).send().await.unwrap().status(), 200);
-    for path in ["", "events", "metrics", "?failed"] {
-        assert_eq!(CLIENT.get(api.url(path)).send().await.unwrap().status(), 401);
-    }
-    for path in ["send/order", "resend/1", "resend-failed/0"] {
-        let request = CLIENT.post(api.url(path)).bearer_auth("guess").body("1");
-        assert_eq!(request.send().await.unwrap().status(), 401);
-    }
-}
+#[tokio::test(flavor = "multi_thread")]
+async fn shutdown_gives_back_a_message_without_using_up_an_attempt() {
+    on_each_store(async |store| {
+        let (hook, switch) = Hook::with_switch(NO_RESPONSE).await;
+        // An expired lease counts as a failure, so the message would become a dead letter.
+        let mut program = Program::start(store, &hook.receiver("shop", "max_attempts = 1"));
+        program.api.send("shop", "1", &[]).await;
+        hook.wait_for_requests(1).await;
 
-async fn assert_other_sites_cannot_send(api: &Api) {
-    assert_eq!(api.try_send("order", "1", &[("origin", "https://evil.example")]).await, 403);
-    assert_eq!(api.try_send("order", "1", &[("sec-fetch-site", "cross-site")]).await, 403);
-    assert_eq!(api.try_send("order", "1", &[("sec-fetch-site", "same-origin")]).await, 202);
-}
-
-async fn assert_invalid_messages_are_rejected(api: &Api) {
-    assert_eq!(api.try_send("order", "{", &[]).await, 400);
-    assert_eq!(api.try_send("order", "1", &[("ordering-key", "")]).await, 400);
-    assert_eq!(api.try_send("ordre", "1", &[]).await, 404);
-
-    let too_large = format!("\"{}\"", "x".repeat(300_000));
-    assert_eq!(api.try_send("order", &too_large, &[]).await, 413);
-
-    let latin1 = api.request(Method::POST, "send/order").body(&b"\"caf\xe9\""[..]);
-    assert_eq!(latin1.send().await.unwrap().status(), 400);
-}
-
-/// Computes a signature as Standard Webhooks specifies it, independently of the program.
-fn sign(id: &str, timestamp: &str, body: &str) -> String {
-    let mac = Hmac::<Sha256>::new_from_slice(&BASE64_STANDARD.decode(KEY).unwrap()).unwrap();
-    let mac = mac.chain_update(format!("{id}.{timestamp}.{body}")).finalize();
-    format!("v1,{}", BASE64_STANDARD.encode(mac.into_bytes()))
+        program.stop();
+        switch.store(200, SeqCst);
+        program.start_again();
+        hook.wait_for_bodies(1).await;
+    })
+    .await;
 }

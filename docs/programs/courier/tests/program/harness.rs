@@ -1,47 +1,40 @@
 //! Runs courier as a child process, between a database and webhooks that the test controls.
-//!
-//! A test starts a [`Hook`] for each receiver, and a [`Program`] on an empty [`Store`]. It then
-//! sends messages through the program's [`Api`] or inserts them into the outbox table, and checks
-//! what arrives at the hooks.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fs::{self, File};
+use std::path::PathBuf;
 use std::process::Command;
 use std::sync::atomic::{AtomicU16, Ordering::SeqCst};
 use std::sync::{Arc, LazyLock};
-use std::time::{Duration, Instant};
-use std::{env, thread};
+use std::time::Duration;
+use std::{env, future, thread};
 
 use axum::Router;
 use axum::http::{HeaderMap, StatusCode};
 use parking_lot::Mutex;
 use reqwest::{Client, Method, RequestBuilder};
-use sqlx::any::{AnyRow, install_default_drivers};
-use sqlx::{AnyConnection, AssertSqlSafe, Connection as _, Executor as _, Row as _};
+use sqlx::any::install_default_drivers;
+use sqlx::{AnyConnection, AssertSqlSafe, Connection as _, Executor as _};
 use tempfile::TempDir;
-use test_support::{Process, sleep};
+use test_support::{Process, wait_until};
 use tokio::net::TcpListener;
-use tokio::sync::mpsc;
-use tokio::time::timeout;
 
 /// Every secret in these tests contains `hunter2`, so that a test can search the output for leaks.
 pub(crate) const TOKEN: &str = "hunter2hunter2hunter2";
-pub(crate) const TIMEOUT: Duration = Duration::from_mins(2);
-/// What [`Api::try_send`] returns in place of a status if the connection failed.
+pub(crate) const ALL_ARRIVED: &str = "All messages have arrived";
+/// In place of a status: the connection failed, or a hook never responds.
 pub(crate) const NO_RESPONSE: u16 = 0;
-/// More requests than any test sends, so that a hook never has to drop one.
-const HOOK_CAPACITY: usize = 1_000_000;
 
 /// Each test has a runtime of its own, so connections must not be reused.
-pub(crate) static CLIENT: LazyLock<Client> = LazyLock::new(|| {
-    Client::builder().no_proxy().pool_max_idle_per_host(0).timeout(TIMEOUT).build().unwrap()
+static CLIENT: LazyLock<Client> = LazyLock::new(|| {
+    let builder = Client::builder().no_proxy().pool_max_idle_per_host(0);
+    builder.timeout(Duration::from_mins(2)).build().unwrap()
 });
 
-/// An empty database.
+/// An empty place for queues.
 pub(crate) struct Store {
-    /// The path of a SQLite file, or the URL of a PostgreSQL database.
-    location: String,
-    _folder: Option<TempDir>,
+    folder: TempDir,
+    postgres_url: Option<String>,
 }
 
 /// Runs a test on SQLite, and at the same time in a new schema of the server at `POSTGRES_URL`.
@@ -51,11 +44,11 @@ pub(crate) async fn on_each_store(test: impl AsyncFn(&Store)) {
             eprintln!("SKIP courier on PostgreSQL: POSTGRES_URL is not set");
             return;
         };
-        let server = Store::postgres(&url);
         let schema = format!("test_{:x}", fastrand::u64(..));
-        server.execute(&format!("CREATE SCHEMA {schema}")).await;
-        test(&Store::postgres(&format!("{url}?options[search_path]={schema}"))).await;
-        server.execute(&format!("DROP SCHEMA {schema} CASCADE")).await;
+        execute(&url, format!("CREATE SCHEMA {schema}")).await;
+        let postgres_url = Some(format!("{url}?options[search_path]={schema}"));
+        test(&Store { folder: tempfile::tempdir().unwrap(), postgres_url }).await;
+        execute(&url, format!("DROP SCHEMA {schema} CASCADE")).await;
     };
     let sqlite = Store::sqlite();
     tokio::join!(Box::pin(test(&sqlite)), Box::pin(on_postgres));
@@ -63,61 +56,67 @@ pub(crate) async fn on_each_store(test: impl AsyncFn(&Store)) {
 
 impl Store {
     pub(crate) fn sqlite() -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let location = folder.path().join("courier.db").display().to_string();
-        Self { location, _folder: Some(folder) }
+        Self { folder: tempfile::tempdir().unwrap(), postgres_url: None }
     }
 
-    pub(crate) fn postgres(url: &str) -> Self {
-        Self { location: url.to_owned(), _folder: None }
+    /// Returns the folder that the program creates for its SQLite files.
+    pub(crate) fn queues(&self) -> PathBuf {
+        self.folder.path().join("queues")
     }
 
-    /// Runs SQL on a new connection, and returns the rows.
-    pub(crate) async fn execute(&self, statement: &str) -> Vec<AnyRow> {
-        install_default_drivers();
-        let mut url = self.location.clone();
-        let mut statement = statement.to_owned();
-        if !url.starts_with("postgres") {
-            url = format!("sqlite:{url}?mode=rwc");
-            statement = format!("PRAGMA busy_timeout = 120000; {statement}");
+    /// Runs SQL in the database of a receiver, where `{table}` is the table of its queue.
+    pub(crate) async fn execute(&self, receiver: &str, statement: &str) {
+        let statement = statement.replace("{table}", &format!("courier_{receiver}_jobs"));
+        if let Some(url) = &self.postgres_url {
+            execute(url, statement).await;
+        } else {
+            let url = format!("sqlite:{}/{receiver}.db", self.queues().display());
+            execute(&url, format!("PRAGMA busy_timeout = 120000; {statement}")).await;
         }
-        let mut connection = AnyConnection::connect(&url).await.unwrap();
-        let rows = connection.fetch_all(sqlx::raw_sql(AssertSqlSafe(statement))).await.unwrap();
-        connection.close().await.unwrap();
-        rows
     }
 
-    /// Counts the rows of `source`, which is a table with an optional `WHERE` clause.
-    pub(crate) async fn count(&self, source: &str) -> i64 {
-        let rows = self.execute(&format!("SELECT count(*) FROM {source}")).await;
-        // On SQLite, the first row is the result of setting the busy timeout.
-        rows.last().unwrap().get(0)
+    /// Returns a command that runs the program with this store and these receivers.
+    pub(crate) fn command(&self, receivers: &str) -> Command {
+        let queues = self.postgres_url.clone().unwrap_or(self.queues().display().to_string());
+        let config =
+            format!("listen = '127.0.0.1:0'\ntoken = '{TOKEN}'\nqueues = '{queues}'\n{receivers}");
+        let file = self.folder.path().join(format!("{}.toml", fastrand::u64(..)));
+        fs::write(&file, config).unwrap();
+
+        // With `SIGXFSZ` ignored, a write beyond the file size limit fails as on a full disk.
+        let script = r#"trap '' XFSZ; umask 022; exec "$0" "$1""#;
+        let log = File::options().create(true).append(true).open(self.folder.path().join("log"));
+        let mut command = Command::new("sh");
+        command.args(["-c", script, env!("CARGO_BIN_EXE_courier")]).arg(file).stderr(log.unwrap());
+        command
     }
 
-    /// Inserts `count` rows into a table. The expressions in `values` can use `n`, from 1 up.
-    pub(crate) async fn fill(&self, table: &str, values: &str, count: usize) {
-        let numbers = format!(
-            "numbers (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM numbers WHERE n < {count})"
-        );
-        let insert = format!("INSERT INTO {table} SELECT {values} FROM numbers");
-        self.execute(&format!("WITH RECURSIVE {numbers} {insert}")).await;
-    }
-
-    /// Returns a configuration file with this store and further settings.
-    pub(crate) fn config(&self, settings: &str) -> String {
-        format!(
-            "listen = '127.0.0.1:0'\ntoken = '{TOKEN}'\nstore = '{}'\n{settings}",
-            self.location
-        )
+    /// Returns what the programs on this store have logged.
+    pub(crate) fn log(&self) -> String {
+        fs::read_to_string(self.folder.path().join("log")).unwrap_or_default()
     }
 }
 
-/// A running courier. If the test fails, its log is printed.
+impl Drop for Store {
+    fn drop(&mut self) {
+        if thread::panicking() {
+            eprintln!("courier's log:\n{}", self.log());
+        }
+    }
+}
+
+async fn execute(url: &str, statement: String) {
+    install_default_drivers();
+    let mut connection = AnyConnection::connect(url).await.unwrap();
+    connection.execute(sqlx::raw_sql(AssertSqlSafe(statement))).await.unwrap();
+    connection.close().await.unwrap();
+}
+
+/// A running courier.
 pub(crate) struct Program {
     pub(crate) process: Process,
     pub(crate) api: Api,
     command: Command,
-    folder: TempDir,
 }
 
 /// A client that follows the program to its new port when it is restarted.
@@ -127,68 +126,35 @@ pub(crate) struct Api {
 }
 
 impl Program {
-    pub(crate) fn start(store: &Store, settings: &str) -> Self {
-        Self::start_with(&store.config(settings), &[])
-    }
-
-    /// Starts the program with a complete configuration file and extra environment variables.
-    pub(crate) fn start_with(config: &str, variables: &[(&str, &str)]) -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        fs::write(folder.path().join("courier.toml"), config).unwrap();
-        let log = File::options().create(true).append(true).open(folder.path().join("log"));
-        // With `SIGXFSZ` ignored, a write beyond the file size limit fails as on a full disk.
-        let script = r#"trap '' XFSZ; exec "$0" courier.toml"#;
-        let mut command = Command::new("sh");
-        command.args(["-c", script, env!("CARGO_BIN_EXE_courier")]).current_dir(&folder);
-        command.envs(variables.iter().copied()).stderr(log.unwrap());
-
-        let process = Process::spawn(&mut command);
-        let mut program = Self { process, api: Api { port: Arc::default() }, command, folder };
-        program.read_port();
-        program
+    pub(crate) fn start(store: &Store, receivers: &str) -> Self {
+        let mut command = store.command(receivers);
+        let (process, port) = Process::spawn_server(&mut command);
+        Self { process, api: Api { port: Arc::new(Mutex::new(port)) }, command }
     }
 
     pub(crate) async fn kill_and_restart(&mut self) {
         self.process.kill().await;
-        self.process = Process::spawn(&mut self.command);
-        self.read_port();
+        self.start_again();
+    }
+
+    /// Sends SIGTERM, and checks that the program exits cleanly.
+    pub(crate) fn stop(&mut self) {
+        self.process.signal("TERM");
+        assert!(self.process.exit_status().success());
+    }
+
+    pub(crate) fn start_again(&mut self) {
+        let (process, port) = Process::spawn_server(&mut self.command);
+        self.process = process;
+        *self.api.port.lock() = port;
     }
 
     /// Makes every write to a file fail, or work again.
     pub(crate) fn set_disk_full(&self, is_full: bool) {
         let limit = if is_full { "--fsize=0:" } else { "--fsize=unlimited:" };
         let pid = format!("--pid={}", self.process.id());
-        let status = Command::new("prlimit").args([limit, &pid]).status().unwrap();
-        assert!(status.success());
+        assert!(Command::new("prlimit").args([limit, &pid]).status().unwrap().success());
     }
-
-    pub(crate) fn log(&self) -> String {
-        fs::read_to_string(self.folder.path().join("log")).unwrap()
-    }
-
-    fn read_port(&mut self) {
-        let port = self.process.word_after("127.0.0.1:");
-        *self.api.port.lock() = port;
-    }
-}
-
-impl Drop for Program {
-    fn drop(&mut self) {
-        if thread::panicking() {
-            eprintln!("courier's log:\n{}", self.log());
-        }
-    }
-}
-
-/// Runs the program with a configuration that it must refuse, and returns its error message.
-pub(crate) fn refusal(config: &str) -> String {
-    let folder = tempfile::tempdir().unwrap();
-    fs::write(folder.path().join("courier.toml"), config).unwrap();
-    let log = folder.path().join("log");
-    let mut command = Command::new(env!("CARGO_BIN_EXE_courier"));
-    command.arg("courier.toml").current_dir(&folder).stderr(File::create(&log).unwrap());
-    assert!(!Process::spawn(&mut command).exit_status().success());
-    fs::read_to_string(log).unwrap()
 }
 
 impl Api {
@@ -201,8 +167,8 @@ impl Api {
     }
 
     /// Submits a message, and returns the HTTP status or [`NO_RESPONSE`].
-    pub(crate) async fn try_send(&self, topic: &str, body: &str, headers: &[(&str, &str)]) -> u16 {
-        let mut request = self.request(Method::POST, &format!("send/{topic}"));
+    pub(crate) async fn try_send(&self, to: &str, body: &str, headers: &[(&str, &str)]) -> u16 {
+        let mut request = self.request(Method::POST, &format!("send/{to}"));
         for (name, value) in headers {
             request = request.header(*name, *value);
         }
@@ -211,112 +177,65 @@ impl Api {
     }
 
     /// Submits a message, and checks that it is accepted.
-    pub(crate) async fn send(&self, topic: &str, body: &str, headers: &[(&str, &str)]) {
-        assert_eq!(self.try_send(topic, body, headers).await, 202);
+    pub(crate) async fn send(&self, to: &str, body: &str, headers: &[(&str, &str)]) {
+        assert_eq!(self.try_send(to, body, headers).await, 202);
     }
 
-    /// Sends the request that a button on the page would send. `button` is the request's path.
-    pub(crate) async fn press(&self, button: &str) {
-        let response = self.request(Method::POST, button).send().await.unwrap();
-        assert_eq!(response.status(), 200);
-    }
-
-    pub(crate) async fn get(&self, path: &str) -> String {
-        self.request(Method::GET, path).send().await.unwrap().text().await.unwrap()
-    }
-
-    /// Waits until the response contains `text`, and returns the response.
-    pub(crate) async fn wait_for(&self, path: &str, text: &str) -> String {
-        let start = Instant::now();
-        loop {
-            let response = self.get(path).await;
-            if response.contains(text) {
-                return response;
-            }
-            assert!(start.elapsed() < TIMEOUT, "{text:?} is not in {response}");
-            sleep(Duration::from_millis(100)).await;
-        }
+    /// Waits until the page contains `text`, and returns the page.
+    pub(crate) async fn wait_for(&self, text: &str) -> String {
+        let mut page = String::new();
+        wait_until(&format!("the page says {text:?}"), async || {
+            page = self.request(Method::GET, "").send().await.unwrap().text().await.unwrap();
+            page.contains(text)
+        })
+        .await;
+        page
     }
 }
 
 /// A request that has arrived at a [`Hook`].
+#[derive(Clone)]
 pub(crate) struct Request {
-    pub(crate) headers: HeaderMap,
+    pub(crate) id: String,
     pub(crate) body: String,
-    pub(crate) arrived_at: Instant,
+    pub(crate) status: u16,
 }
 
-impl Request {
-    pub(crate) fn header(&self, name: &str) -> &str {
-        self.headers[name].to_str().unwrap()
-    }
-}
-
-/// A receiver of webhooks. The test gets the requests to which it responded with 200.
+/// A receiver of webhooks, which records every request.
 pub(crate) struct Hook {
     url: String,
-    pub(crate) delivered: mpsc::Receiver<Request>,
-}
-
-/// The status that a hook responds with.
-pub(crate) struct Switch(Arc<AtomicU16>);
-
-impl Switch {
-    pub(crate) fn set(&self, status: u16) {
-        self.0.store(status, SeqCst);
-    }
+    requests: Arc<Mutex<Vec<Request>>>,
 }
 
 impl Hook {
-    /// Starts a hook that accepts every request.
-    pub(crate) async fn working() -> Self {
-        Self::new(|_| 200).await
-    }
-
-    /// Starts a hook that responds with `status` until the switch is set to another one.
-    pub(crate) async fn with_switch(status: u16) -> (Self, Switch) {
-        let status = Arc::new(AtomicU16::new(status));
-        let switch = Switch(Arc::clone(&status));
-        (Self::new(move |_| status.load(SeqCst)).await, switch)
-    }
-
-    /// Starts a hook that fails the first attempt of each message.
-    pub(crate) async fn failing_once() -> Self {
-        let seen = Mutex::new(BTreeSet::new());
-        let respond = move |request: &Request| {
-            let is_first_attempt = seen.lock().insert(request.body.clone());
-            if is_first_attempt { 400 } else { 200 }
-        };
-        Self::new(respond).await
-    }
-
-    /// Starts a hook that responds with the status that `respond` returns.
-    pub(crate) async fn new(respond: impl Fn(&Request) -> u16 + Send + Sync + 'static) -> Self {
-        Self::slow(Duration::ZERO, respond).await
-    }
-
-    /// Like [`new`](Self::new), but delays each response. The test sees the request at once.
-    pub(crate) async fn slow(
-        delay: Duration,
-        respond: impl Fn(&Request) -> u16 + Send + Sync + 'static,
-    ) -> Self {
-        let (sender, delivered) = mpsc::channel(HOOK_CAPACITY);
+    /// Starts a hook that responds with the status that `respond` returns for the body.
+    ///
+    /// The status 429 asks for a pause of an hour.
+    pub(crate) async fn new(respond: impl Fn(&str) -> u16 + Send + Sync + 'static) -> Self {
+        let requests = Arc::<Mutex<Vec<Request>>>::default();
+        let recorded = Arc::clone(&requests);
         let respond = Arc::new(respond);
         let handler = async move |headers: HeaderMap, body: String| {
-            let request = Request { headers, body, arrived_at: Instant::now() };
-            let status = respond(&request);
-            if status == 200 {
-                let _ = sender.try_send(request);
+            let id = headers["webhook-id"].to_str().unwrap().to_owned();
+            let status = respond(&body);
+            recorded.lock().push(Request { id, body, status });
+            if status == NO_RESPONSE {
+                future::pending::<()>().await;
             }
-            if !delay.is_zero() {
-                sleep(delay).await;
-            }
-            StatusCode::from_u16(status).unwrap()
+            let retry_after = if status == 429 { "3600" } else { "0" };
+            (StatusCode::from_u16(status).unwrap(), [("retry-after", retry_after)])
         };
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}/hook?secret=hunter2", listener.local_addr().unwrap());
         tokio::spawn(async { axum::serve(listener, Router::new().fallback(handler)).await });
-        Self { url, delivered }
+        Self { url, requests }
+    }
+
+    /// Starts a hook that responds with `status` until the test stores another one.
+    pub(crate) async fn with_switch(status: u16) -> (Self, Arc<AtomicU16>) {
+        let status = Arc::new(AtomicU16::new(status));
+        let switch = Arc::clone(&status);
+        (Self::new(move |_| status.load(SeqCst)).await, switch)
     }
 
     /// Returns the configuration of a receiver with this hook's URL.
@@ -324,36 +243,32 @@ impl Hook {
         format!("[[receiver]]\nname = '{name}'\nurl = '{}'\n{settings}\n", self.url)
     }
 
-    /// Waits for the next request that the hook accepts.
-    pub(crate) async fn next(&mut self) -> Request {
-        timeout(TIMEOUT, self.delivered.recv()).await.expect("no message arrived").unwrap()
+    pub(crate) fn requests(&self) -> Vec<Request> {
+        self.requests.lock().clone()
     }
 
-    /// Waits for `count` different bodies, and returns them in the order of their first arrival.
-    ///
-    /// Delivery is at least once, so duplicates are allowed, but they must have the same ID.
-    pub(crate) async fn distinct(&mut self, count: usize) -> Vec<String> {
+    pub(crate) async fn wait_for_requests(&self, count: usize) {
+        let description = format!("{count} requests have arrived");
+        wait_until(&description, async || self.requests.lock().len() >= count).await;
+    }
+
+    /// Waits until `count` different bodies were accepted, and returns them in order of arrival.
+    pub(crate) async fn wait_for_bodies(&self, count: usize) -> Vec<String> {
+        let description = format!("{count} messages have arrived");
+        wait_until(&description, async || self.bodies().len() >= count).await;
+        self.bodies()
+    }
+
+    /// Delivery is at least once, so duplicates are left out, but they must have the same ID.
+    fn bodies(&self) -> Vec<String> {
         let mut id_by_body = BTreeMap::new();
         let mut bodies = Vec::new();
-        while bodies.len() < count {
-            let request = self.next().await;
-            let id = request.header("webhook-id").to_owned();
-            let earlier_id = id_by_body.insert(request.body.clone(), id.clone());
-            match earlier_id {
-                Some(earlier_id) => assert_eq!(earlier_id, id, "a duplicate has a different ID"),
+        for request in self.requests().into_iter().filter(|request| request.status == 200) {
+            match id_by_body.insert(request.body.clone(), request.id.clone()) {
+                Some(earlier) => assert_eq!(earlier, request.id, "a duplicate has another ID"),
                 None => bodies.push(request.body),
             }
         }
         bodies
     }
-}
-
-/// Groups bodies of the form `[stream, number]` by their stream.
-pub(crate) fn streams(bodies: &[String]) -> BTreeMap<usize, Vec<usize>> {
-    let mut streams = BTreeMap::<_, Vec<_>>::new();
-    for body in bodies {
-        let [stream, number]: [usize; 2] = serde_json::from_str(body).unwrap();
-        streams.entry(stream).or_default().push(number);
-    }
-    streams
 }

@@ -1,4 +1,4 @@
-//! Runs the program as its users do, while its receivers, its store and its brokers misbehave.
+//! Runs the program as its users do, while its receivers and its disk misbehave.
 
 #[cfg(feature = "browser")]
 mod browser;
@@ -7,10 +7,3 @@ mod config;
 mod delivery;
 mod harness;
 mod isolation;
-#[cfg(feature = "kafka")]
-mod kafka;
-mod mail;
-mod outbox;
-mod rabbit;
-mod reports;
-mod store;
