@@ -177,11 +177,8 @@ pub(crate) fn tables(root: &Path) -> anyhow::Result<String> {
         text.push('\n');
     }
 
-    // These programs write their own sections when they are measured.
-    for program in ["photos", "sitewatch"] {
-        let section = root.join(format!("benches/record/{program}.md"));
-        text += &fs::read_to_string(section).unwrap_or_default();
-    }
+    // sitewatch writes its own section when it is measured.
+    text += &fs::read_to_string(root.join("benches/record/sitewatch.md")).unwrap_or_default();
     Ok(text)
 }
 

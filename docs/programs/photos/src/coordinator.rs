@@ -1,339 +1,196 @@
-//! Accepts pictures, leases their jobs to workers, and stores the results.
+//! Accepts pictures, leases their jobs to workers, and stores what the workers report.
 //!
-//! Every change is made in the same order: first the files, then the row that names them, and then
-//! the job for the next step. A crash can therefore never leave a row that names a missing file. It
-//! can leave a row without a job, so after a restart or a failed write, the jobs of all unfinished
-//! rows are queued again.
+//! A picture's life is five durable writes, always in this order:
 //!
-//! A row is only updated if it still has the revision that its job was queued for. A step may run
-//! twice, but only one run counts.
+//! 1. its original,
+//! 2. its job, after which the upload is acknowledged,
+//! 3. its converted files,
+//! 4. the record that names those files,
+//! 5. the end of its job.
+//!
+//! Each write refers only to earlier ones, so a crash or a cancelled request between any two does no
+//! harm. Before 2, the client has no answer and must upload again. After 2, the job stays in the
+//! queue until 5, and repeating 3 and 4 writes the same content under the same names. That is why
+//! there is no recovery code, and no lock around the writes.
 
 use std::collections::{HashMap, VecDeque};
-use std::convert::Infallible;
-use std::time::{Duration, Instant};
+use std::mem;
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context as _, Result};
 use axum::body::Bytes;
 use futures_util::future::try_join_all;
-use job_queue::database::{JobQueue, Lease};
+use job_queue::database::{Lease, Priority};
 use parking_lot::Mutex;
-use tokio::select;
-use tokio::sync::{Notify, RwLock, watch};
-use tokio::task::block_in_place;
-use tokio::time::timeout;
+use tracing::warn;
 
-use crate::config::{Config, Plan};
-use crate::disk::{self, NewFile};
-use crate::output::Output;
-use crate::picture::{Picture, Step};
-use crate::protocol::{Failure, LEASE, Results, Task};
-use crate::store::{Job, Store};
-use crate::{health, log, sleep};
+use crate::protocol::{Jpeg, LEASE, Report};
+use crate::sleep;
+use crate::store::{Job, Outcome, Record, Store};
 
-const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// How many removals the live page is told about.
-const MAX_REMOVED: usize = 100;
+/// How many finished pictures the page shows.
+const MAX_RECENT: usize = 24;
+const EXPIRY_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(crate) struct Coordinator {
     pub(crate) store: Store,
-    pub(crate) output: Output,
-    plan: Plan,
-    /// The jobs that workers are running, by ticket: the random ID with which a worker reports back.
+    /// The jobs that workers have, by ticket.
     assignments: Mutex<HashMap<String, Assignment>>,
-    /// Shared while files and the row that names them are written, and exclusive during a removal.
-    /// Otherwise a removal could delete a file that an identical picture is about to name.
-    files: RwLock<()>,
-    /// Protects the originals from removals, as `files` does the converted files. It is a separate
-    /// lock so that a slow output does not block uploads.
-    originals: RwLock<()>,
-    /// The numbers of the pictures that were removed last.
-    removed: Mutex<VecDeque<i64>>,
-    changed: Notify,
-    write_failed: Notify,
-    /// No jobs are handed out while their results could not be stored.
-    is_paused: watch::Sender<bool>,
+    /// The pictures that were finished last, newest first.
+    recent: Mutex<VecDeque<Record>>,
 }
 
-/// A job that a worker has. The lease stays here, where it renews itself until it is dropped.
+/// A job that a worker has.
+///
+/// Workers cannot reach the database, so the coordinator holds the lease for them. It renews itself
+/// until it is dropped, which returns the job to the queue.
 struct Assignment {
     lease: Lease<Job>,
     last_heartbeat: Instant,
 }
 
+/// What a worker needs for a job.
+pub(crate) struct Task {
+    pub(crate) ticket: String,
+    pub(crate) original: Bytes,
+}
+
+pub(crate) enum Status {
+    Unknown,
+    Unfinished,
+    Finished(Outcome),
+}
+
 impl Coordinator {
-    pub(crate) async fn open(config: &Config) -> Result<Self> {
-        let store = Store::open(config).await;
-        let folder = config.store.display();
-        Ok(Self {
-            store: store.with_context(|| format!("cannot open the store {folder}"))?,
-            output: Output::open(config.output.as_deref(), &config.store).await?,
-            plan: config.picture.clone(),
-            assignments: Mutex::default(),
-            files: RwLock::default(),
-            originals: RwLock::default(),
-            removed: Mutex::default(),
-            changed: Notify::new(),
-            write_failed: Notify::new(),
-            is_paused: watch::Sender::new(false),
-        })
+    pub(crate) async fn new(store: Store) -> Result<Self> {
+        let recent = store.newest_records(MAX_RECENT).await?;
+        Ok(Self { store, assignments: Mutex::default(), recent: Mutex::new(recent.into()) })
     }
 
-    /// Adds a picture and returns its hash. Once this has returned, the picture survives a crash.
-    ///
-    /// Like all methods that change a picture, this must not be cancelled, except at shutdown.
-    pub(crate) async fn add(&self, original: NewFile, name: &str) -> Result<String> {
-        let hash = original.hash();
-        let bytes = original.length();
-        let _originals = self.originals.read().await;
-        block_in_place(|| original.persist(&hash))?;
+    /// Adds a picture and returns its ID. Once this has returned, the picture survives a crash.
+    pub(crate) async fn add(&self, name: String, original: Bytes) -> Result<String> {
+        // IDs start with the time, so that they sort by age.
+        let milliseconds = SystemTime::now().duration_since(UNIX_EPOCH)?.as_millis();
+        let id = format!("{milliseconds:012x}{:016x}", fastrand::u64(..));
 
-        self.run_write(async {
-            self.store.insert(&hash, name, bytes).await?;
-            let mut picture = self.store.get(&hash).await?.context("the new row is missing")?;
-            if matches!(picture.step, Step::Failed | Step::Removing) {
-                picture.start_over();
-                return self.save(&picture).await;
-            }
-            self.store.enqueue(&picture).await
-        })
-        .await?;
-        Ok(hash)
-    }
-
-    /// Converts a failed picture again.
-    pub(crate) async fn retry(&self, hash: &str) -> Result<()> {
-        let _files = self.files.read().await;
-        let picture = self.store.get(hash).await?;
-        if let Some(mut picture) = picture.filter(|picture| picture.step == Step::Failed) {
-            picture.start_over();
-            self.save(&picture).await?;
-        }
-        Ok(())
-    }
-
-    /// Deletes a picture, its original, and those of its files that no other picture has.
-    pub(crate) async fn remove(&self, hash: &str) -> Result<()> {
-        let files = self.files.write().await;
-        let Some(mut picture) = self.store.get(hash).await? else { return Ok(()) };
-        picture.start_removing();
-        self.save(&picture).await?;
-        drop(files);
-        self.run_write(self.finish_removal(hash)).await
-    }
-
-    /// Waits until a picture may have changed since the last call. Only one task may call this.
-    pub(crate) async fn changed(&self) {
-        self.changed.notified().await;
-    }
-
-    pub(crate) fn recently_removed(&self) -> VecDeque<i64> {
-        self.removed.lock().clone()
-    }
-
-    pub(crate) fn is_paused(&self) -> bool {
-        *self.is_paused.borrow()
+        self.store.originals.write(&id, original).await?;
+        self.store.queue.push(Priority::Normal, Job { id: id.clone(), name }).await?;
+        Ok(id)
     }
 
     /// Waits for a job, and assigns it to the calling worker.
     ///
     /// # Cancel safety
     ///
-    /// This method is cancel safe: a dropped lease returns its job to the queue.
-    pub(crate) async fn assign(&self, is_urgent_only: bool) -> Result<Task> {
-        loop {
-            self.is_paused.subscribe().wait_for(|is_paused| !is_paused).await?;
-            let lease = select! {
-                biased;
-                lease = self.store.urgent.next() => lease?,
-                lease = self.store.background.next(), if !is_urgent_only => lease?,
-            };
-            let picture = self.picture_to_convert(&lease).await?;
-            if let Some(picture) = picture {
-                return Ok(self.issue_ticket(lease, picture));
-            }
-            lease.done().await?;
-        }
-    }
+    /// Cancelling this loses no job, because a dropped lease returns its job to the queue.
+    pub(crate) async fn assign(&self) -> Result<Task> {
+        let lease = self.store.queue.next().await?;
+        let original = self.store.originals.read(&lease.id).await?;
+        let original = original.with_context(|| format!("the original {} is missing", lease.id))?;
 
-    /// Records a heartbeat. Returns `false` if the ticket is no longer valid.
-    pub(crate) fn renew(&self, ticket: &str) -> bool {
-        let mut assignments = self.assignments.lock();
-        let Some(assignment) = assignments.get_mut(ticket) else { return false };
-        assignment.last_heartbeat = Instant::now();
-        true
-    }
-
-    /// Stores a worker's results. Returns `false` if the ticket is no longer valid.
-    ///
-    /// An error drops the lease, so the job is repeated.
-    pub(crate) async fn accept_results(&self, ticket: &str, message: Bytes) -> Result<bool> {
-        let Some(lease) = self.redeem(ticket).await else { return Ok(false) };
-        let results = Results::decode(message)?;
-        let _files = self.files.read().await;
-        let Some(mut picture) = self.store.picture_of(&lease).await? else { return Ok(false) };
-
-        let converted = results.files.iter().zip(&results.contents);
-        let writes = converted.map(|(file, content)| self.output.put(&file.name, content.clone()));
-        self.run_write(try_join_all(writes)).await?;
-
-        picture.finish_step(results);
-        self.save(&picture).await?;
-        lease.done().await?;
-        Ok(true)
-    }
-
-    /// Records a failed conversion. Returns `false` if the ticket is no longer valid.
-    pub(crate) async fn accept_failure(&self, ticket: &str, failure: Failure) -> Result<bool> {
-        let Some(lease) = self.redeem(ticket).await else { return Ok(false) };
-        let _files = self.files.read().await;
-        let Some(mut picture) = self.store.picture_of(&lease).await? else { return Ok(false) };
-
-        log(format!("{}: {}", picture.name(), failure.reason));
-        picture.record_failure(failure);
-        self.save(&picture).await?;
-        lease.done().await?;
-        Ok(true)
-    }
-
-    /// Does the background work, until it is dropped.
-    pub(crate) async fn maintain(&self) -> Infallible {
-        select! {
-            never = self.expire_silent_workers() => never,
-            never = self.recover_from_failures() => never,
-        }
-    }
-
-    /// Returns all jobs to their queues at shutdown, so that they need not wait for a timeout.
-    pub(crate) async fn release_leases(&self) {
-        self.assignments.lock().clear();
-        // Wait until the releases are written. The dead letters are not needed, but a queue answers
-        // that query only after it has written everything that was submitted before.
-        let flush = [&self.store.urgent, &self.store.background].map(JobQueue::dead_letters);
-        let _ = timeout(Duration::from_secs(1), try_join_all(flush)).await;
-    }
-
-    /// Looks up a job's picture.
-    ///
-    /// Returns `None` if the job is obsolete, or if the original is missing. In the latter case,
-    /// the picture is marked as failed.
-    async fn picture_to_convert(&self, job: &Job) -> Result<Option<Picture>> {
-        let Some(mut picture) = self.store.picture_of(job).await? else { return Ok(None) };
-        if self.store.originals.join(&picture.hash).try_exists()? {
-            return Ok(Some(picture));
-        }
-        let reason = "the original is missing".to_owned();
-        picture.record_failure(Failure { reason, is_permanent: true });
-        self.save(&picture).await?;
-        Ok(None)
-    }
-
-    /// Keeps a lease under a new ticket, and returns the task for the worker.
-    fn issue_ticket(&self, lease: Lease<Job>, picture: Picture) -> Task {
         let ticket = format!("{:032x}", fastrand::u128(..));
         let assignment = Assignment { lease, last_heartbeat: Instant::now() };
         self.assignments.lock().insert(ticket.clone(), assignment);
-        let Picture { hash, bytes, step, .. } = picture;
-        Task { ticket, hash, bytes, step, plan: self.plan.clone() }
+        Ok(Task { ticket, original })
     }
 
-    /// Takes the lease of a worker that is reporting back, unless it has expired.
-    async fn redeem(&self, ticket: &str) -> Option<Lease<Job>> {
-        let lease = self.assignments.lock().remove(ticket)?.lease;
-        // Running an empty future only checks the lease: `run` returns `None` if another worker may
-        // have the job by now.
-        lease.run(async {}).await?;
-        Some(lease)
+    /// Records a heartbeat and returns the ticket's job, or `None` if the lease has ended.
+    pub(crate) fn renew(&self, ticket: &str) -> Option<Job> {
+        let mut assignments = self.assignments.lock();
+        let assignment = assignments.get_mut(ticket)?;
+        assignment.last_heartbeat = Instant::now();
+        Some(Job::clone(&assignment.lease))
     }
 
-    /// Writes a picture's row, and queues its next step.
-    async fn save(&self, picture: &Picture) -> Result<()> {
-        self.run_write(async {
-            self.store.update(picture).await?;
-            let Some(updated) = self.store.get(&picture.hash).await? else { return Ok(()) };
-            self.store.enqueue(&updated).await
-        })
-        .await
-    }
+    /// Stores a worker's report, and ends its job. Returns `false` if the lease had already ended.
+    ///
+    /// If a file cannot be stored, the worker keeps its lease and can send the report again.
+    pub(crate) async fn finish(&self, ticket: &str, report: Report) -> Result<bool> {
+        let Some(Job { id, name }) = self.renew(ticket) else { return Ok(false) };
+        let outcome = match report {
+            Ok(jpegs) => {
+                let writes = jpegs.into_iter().map(|jpeg| self.write_file(&id, jpeg));
+                Outcome::Converted { files: try_join_all(writes).await? }
+            }
+            Err(reason) => Outcome::Failed { reason },
+        };
+        let record = Record { id, name, outcome };
+        self.store.write_record(&record).await?;
+        self.remember(record);
 
-    /// Deletes the files and then the row of a picture that is marked for removal.
-    async fn finish_removal(&self, hash: &str) -> Result<()> {
-        let _files = self.files.write().await;
-        let Some(picture) = self.get_if_removing(hash).await? else { return Ok(()) };
-        let shared = self.store.shared_files(&picture).await?;
-        for file in picture.files.iter().filter(|file| !shared.contains(&file.name)) {
-            self.output.delete(&file.name).await?;
+        // If the lease has expired during the writes, another worker will repeat them.
+        let assignment = self.assignments.lock().remove(ticket);
+        if let Some(Assignment { lease, .. }) = assignment {
+            lease.done().await?;
         }
-
-        // If the picture was added again in the meantime, its files are about to be made again.
-        let _originals = self.originals.write().await;
-        let Some(picture) = self.get_if_removing(hash).await? else { return Ok(()) };
-        disk::remove_if_present(&self.store.originals.join(hash)).await?;
-        self.store.delete(&picture).await?;
-
-        let mut removed = self.removed.lock();
-        removed.push_front(picture.number);
-        removed.truncate(MAX_REMOVED);
-        Ok(())
+        Ok(true)
     }
 
-    async fn get_if_removing(&self, hash: &str) -> Result<Option<Picture>> {
-        let picture = self.store.get(hash).await?;
-        Ok(picture.filter(|picture| picture.step == Step::Removing))
-    }
-
-    /// Drops the leases of workers that have stopped sending heartbeats, which requeues their jobs.
-    async fn expire_silent_workers(&self) -> Infallible {
+    /// Takes the jobs away from workers that have stopped sending heartbeats. It never returns.
+    pub(crate) async fn expire_leases(&self) {
         loop {
-            sleep(CHECK_INTERVAL).await;
-            let mut assignments = self.assignments.lock();
-            assignments.retain(|_, assignment| assignment.last_heartbeat.elapsed() < LEASE);
-        }
-    }
-
-    /// Runs a write. Then it wakes the live page and, after an error, the task that recovers.
-    async fn run_write<T>(&self, write: impl Future<Output = Result<T>>) -> Result<T> {
-        let result = write.await;
-        self.changed.notify_one();
-        if result.is_err() {
-            self.write_failed.notify_one();
-        }
-        result
-    }
-
-    /// Resumes unfinished pictures at startup, and again whenever writing works after a failure.
-    async fn recover_from_failures(&self) -> Infallible {
-        loop {
-            self.is_paused.send_replace(false);
-            match self.resume().await {
-                // `Notify` remembers a failure that happened during `resume`.
-                Ok(()) => self.write_failed.notified().await,
-                Err(error) => log(format!("cannot resume unfinished pictures: {error:#}")),
-            }
-
-            self.is_paused.send_replace(true);
-            log("a write has failed, so conversions are paused");
-            sleep(CHECK_INTERVAL).await;
-            while self.check_writable().await.is_err() {
-                sleep(CHECK_INTERVAL).await;
-            }
-            log("conversions are resumed");
-        }
-    }
-
-    async fn check_writable(&self) -> Result<()> {
-        health::check_free_space(&self.store.originals).await?;
-        self.output.check_writable().await
-    }
-
-    /// Finishes the interrupted removals, and queues a job for every other unfinished picture.
-    async fn resume(&self) -> Result<()> {
-        for picture in self.store.unfinished().await? {
-            if picture.step == Step::Removing {
-                self.run_write(self.finish_removal(&picture.hash)).await?;
-            } else {
-                self.store.enqueue(&picture).await?;
+            sleep(EXPIRY_INTERVAL).await;
+            let expired: Vec<_> = self
+                .assignments
+                .lock()
+                .extract_if(|_, assignment| assignment.last_heartbeat.elapsed() > LEASE)
+                .collect();
+            for (_, Assignment { lease, .. }) in expired {
+                warn!(picture = lease.id, attempt = lease.attempt(), "a worker has gone silent");
+                lease.fail("its worker went silent");
             }
         }
-        Ok(())
+    }
+
+    /// Gives all jobs back at shutdown, so that a restart does not use up one of their attempts.
+    pub(crate) async fn release_leases(&self) {
+        let assignments = mem::take(&mut *self.assignments.lock());
+        for Assignment { lease, .. } in assignments.into_values() {
+            lease.retry_after(Duration::ZERO);
+        }
+        // The queue answers this only after it has written the calls above.
+        let _ = self.store.queue.stats().await;
+    }
+
+    pub(crate) async fn status(&self, id: &str) -> Result<Status> {
+        if let Some(record) = self.store.read_record(id).await? {
+            return Ok(Status::Finished(record.outcome));
+        }
+        for letter in self.store.queue.dead_letters().await? {
+            let job: Job = serde_json::from_str(&letter.body)?;
+            if job.id == id {
+                let reason = format!("every attempt has failed: {}", letter.last_error);
+                return Ok(Status::Finished(Outcome::Failed { reason }));
+            }
+        }
+        let is_known = self.store.originals.contains(id).await?;
+        Ok(if is_known { Status::Unfinished } else { Status::Unknown })
+    }
+
+    /// Returns the jobs that workers have, newest first.
+    pub(crate) fn leased(&self) -> Vec<Job> {
+        let assignments = self.assignments.lock();
+        let mut jobs: Vec<_> = assignments.values().map(|held| Job::clone(&held.lease)).collect();
+        jobs.sort_unstable_by(|left, right| right.id.cmp(&left.id));
+        jobs
+    }
+
+    pub(crate) fn recent(&self) -> VecDeque<Record> {
+        self.recent.lock().clone()
+    }
+
+    /// Writes a converted file, and returns its name.
+    async fn write_file(&self, id: &str, jpeg: Jpeg) -> Result<String> {
+        let name = format!("{id}-{}.jpg", jpeg.width);
+        self.store.output.write(&name, jpeg.content.into()).await?;
+        Ok(name)
+    }
+
+    fn remember(&self, record: Record) {
+        let mut recent = self.recent.lock();
+        // A job can run twice.
+        recent.retain(|other| other.id != record.id);
+        recent.push_front(record);
+        recent.truncate(MAX_RECENT);
     }
 }

@@ -1,162 +1,88 @@
-//! Decodes an original to sRGB, and rejects the files that would come out wrong.
+//! Decodes a JPEG or a PNG. There is no concurrency in this file.
 
 use std::io::Cursor;
-use std::ops::Range;
 
-use anyhow::{Context as _, Result, ensure};
-use fast_image_resize::Resizer;
-use image::codecs::{gif::GifDecoder, png::PngDecoder, webp::WebPDecoder};
-use image::metadata::Orientation::{self, Rotate90, Rotate90FlipH, Rotate270, Rotate270FlipH};
-use image::{AnimationDecoder as _, DynamicImage, ImageDecoder as _, ImageFormat, ImageReader};
-use moxcms::{ColorProfile, DataColorSpace, Layout, TransformOptions};
+use anyhow::{Context as _, Result, bail, ensure};
+use fast_image_resize::PixelType;
+use fast_image_resize::images::Image;
+use png::{ColorType, Transformations};
+use zune_jpeg::JpegDecoder;
+use zune_jpeg::zune_core::colorspace::ColorSpace;
+use zune_jpeg::zune_core::options::DecoderOptions;
 
-const MAX_PIXELS: u64 = 120_000_000;
-/// The bytes of an ICC profile that name its colour space.
-const ICC_COLOUR_SPACE: Range<usize> = 16..20;
-/// The bytes that read `ftyp` in the container format that HEIC and AVIF share.
-const FIRST_BOX_TYPE: Range<usize> = 4..8;
-/// The second byte of the marker that ends a JPEG. Every marker starts with `0xff`.
-const END_OF_IMAGE: u8 = 0xd9;
-const MARKER_BYTES: usize = 2;
+/// A small file can claim to have any size, so this limits the memory that a thread needs.
+const MAX_PIXELS: u64 = 64_000_000;
 
-#[derive(Clone, Copy)]
-pub(crate) struct Size {
-    pub(crate) width: u32,
-    pub(crate) height: u32,
+pub(crate) enum Format {
+    Jpeg,
+    Png,
 }
 
-/// A decoded picture. It is only rotated after resizing, when it has fewer pixels.
-pub(crate) struct Original {
-    /// Either RGB or RGBA, with eight bits per channel.
-    image: DynamicImage,
-    orientation: Orientation,
-}
-
-impl Original {
-    pub(crate) fn decode(bytes: Vec<u8>) -> Result<Self> {
-        let format = supported_format(&bytes)?;
-        let mut reader = ImageReader::with_format(Cursor::new(bytes), format);
-        // The process has its own memory limit.
-        reader.no_limits();
-        let mut decoder = reader.into_decoder()?;
-        let (width, height) = decoder.dimensions();
-        let pixels = u64::from(width) * u64::from(height);
-        ensure!(pixels <= MAX_PIXELS, "{width} x {height} pixels are too many");
-
-        let orientation = decoder.orientation().unwrap_or(Orientation::NoTransforms);
-        let profile = decoder.icc_profile().ok().flatten();
-        // The decoder converts CMYK to RGB without the profile, which gives wrong colours.
-        let colour_space = profile.as_ref().and_then(|profile| profile.get(ICC_COLOUR_SPACE));
-        ensure!(
-            colour_space != Some(b"CMYK"),
-            "CMYK with a colour profile is not supported: save it as RGB"
-        );
-
-        let image = to_eight_bits(DynamicImage::from_decoder(decoder)?);
-        let converted = profile.and_then(|profile| to_srgb(&image, &profile));
-        Ok(Self { image: converted.unwrap_or(image), orientation })
-    }
-
-    /// Returns the size of the upright picture.
-    pub(crate) fn size(&self) -> Size {
-        self.rotate(Size { width: self.image.width(), height: self.image.height() })
-    }
-
-    /// Returns the upright picture in another size.
-    pub(crate) fn resize(&self, size: Size) -> Result<DynamicImage> {
-        let Size { width, height } = self.rotate(size);
-        let mut resized = DynamicImage::new(width, height, self.image.color());
-        Resizer::new().resize(&self.image, &mut resized, None)?;
-        resized.apply_orientation(self.orientation);
-        Ok(resized)
-    }
-
-    /// Converts between the stored size and the upright one, in either direction.
-    fn rotate(&self, size: Size) -> Size {
-        match self.orientation {
-            Rotate90 | Rotate270 | Rotate90FlipH | Rotate270FlipH => {
-                Size { width: size.height, height: size.width }
-            }
-            _ => size,
+impl Format {
+    /// Recognizes a format by the first bytes of a file.
+    pub(crate) fn of(file: &[u8]) -> Result<Self> {
+        match file {
+            [0xff, 0xd8, ..] => Ok(Self::Jpeg),
+            [0x89, b'P', b'N', b'G', ..] => Ok(Self::Png),
+            _ => bail!("only JPEG and PNG are supported"),
         }
     }
 }
 
-/// Detects the format, and rejects animations and truncated files.
-fn supported_format(bytes: &[u8]) -> Result<ImageFormat> {
-    let is_heic_or_avif = bytes.get(FIRST_BOX_TYPE) == Some(b"ftyp");
-    ensure!(!is_heic_or_avif, "HEIC and AVIF are not supported: save it as JPEG");
-    let format = image::guess_format(bytes).ok();
-    let format = format.context("this is not a picture in JPEG, PNG, WebP or GIF format")?;
-
-    let file = Cursor::new(bytes);
-    let is_animated = match format {
-        ImageFormat::Gif => matches!(GifDecoder::new(file)?.into_frames().nth(1), Some(Ok(_))),
-        ImageFormat::Png => PngDecoder::new(file)?.is_apng()?,
-        ImageFormat::WebP => WebPDecoder::new(file)?.has_animation(),
-        _ => false,
-    };
-    ensure!(!is_animated, "an animation would lose its frames: use the file as it is");
-    ensure!(format != ImageFormat::Jpeg || is_complete_jpeg(bytes), "the file is truncated");
-    Ok(format)
-}
-
-/// Looks for the end marker, because the decoder silently paints a missing part grey.
-fn is_complete_jpeg(jpeg: &[u8]) -> bool {
-    let pair_at = |position: usize| jpeg.get(position..)?.first_chunk::<2>().copied();
-    let mut position = 0;
-    while let Some(pair) = pair_at(position) {
-        position += match pair {
-            [0xff, END_OF_IMAGE] => return true,
-            // This is padding or compressed data.
-            [0xff, 0xff] | [0..0xff, _] => 1,
-            // These markers have no content.
-            [0xff, 0 | 1 | 0xd0..=0xd8] => MARKER_BYTES,
-            // A segment is skipped, because it may contain a thumbnail with its own end marker.
-            _ => {
-                let Some(length) = pair_at(position + MARKER_BYTES) else { return false };
-                MARKER_BYTES + usize::from(u16::from_be_bytes(length))
-            }
-        };
+/// Returns a picture's pixels as RGBA.
+pub(crate) fn decode(file: &[u8]) -> Result<Image<'static>> {
+    match Format::of(file)? {
+        Format::Jpeg => decode_jpeg(file),
+        Format::Png => decode_png(file),
     }
-    false
 }
 
-/// Keeps an alpha channel only if some pixel is transparent.
-fn to_eight_bits(image: DynamicImage) -> DynamicImage {
-    if !image.color().has_alpha() {
-        return image.into_rgb8().into();
+/// Returns the EXIF orientation, with which a camera records how it was held. 1 means upright.
+pub(crate) fn orientation(file: &[u8]) -> u32 {
+    let Ok(exif) = exif::Reader::new().read_from_container(&mut Cursor::new(file)) else {
+        return 1;
+    };
+    let field = exif.get_field(exif::Tag::Orientation, exif::In::PRIMARY);
+    field.and_then(|field| field.value.get_uint(0)).unwrap_or(1)
+}
+
+fn decode_jpeg(file: &[u8]) -> Result<Image<'static>> {
+    // Without strict mode, the missing part of a truncated file is silently painted gray.
+    let options = DecoderOptions::default().set_strict_mode(true);
+    let options = options.jpeg_set_out_colorspace(ColorSpace::RGBA);
+    let mut decoder = JpegDecoder::new_with_options(Cursor::new(file), options);
+    decoder.decode_headers()?;
+    let is_cmyk = matches!(decoder.input_colorspace(), Some(ColorSpace::CMYK | ColorSpace::YCCK));
+    ensure!(!is_cmyk, "CMYK is not supported");
+
+    let info = decoder.info().context("the file has no header")?;
+    let width = info.width.into();
+    let height = info.height.into();
+    check_size(width, height)?;
+    Ok(Image::from_vec_u8(width, height, decoder.decode()?, PixelType::U8x4)?)
+}
+
+fn decode_png(file: &[u8]) -> Result<Image<'static>> {
+    let mut decoder = png::Decoder::new(Cursor::new(file));
+    decoder.set_transformations(Transformations::ALPHA | Transformations::STRIP_16);
+    let mut reader = decoder.read_info()?;
+    ensure!(!reader.info().is_animated(), "animations are not supported");
+    let (width, height) = reader.info().size();
+    check_size(width, height)?;
+
+    let mut pixels = vec![0; reader.output_buffer_size().context("the picture is too large")?];
+    let frame = reader.next_frame(&mut pixels)?;
+    if frame.color_type == ColorType::GrayscaleAlpha {
+        let (pairs, _) = pixels.as_chunks();
+        pixels = pairs.iter().flat_map(|&[gray, alpha]| [gray, gray, gray, alpha]).collect();
     }
-    let rgba = image.into_rgba8();
-    let is_opaque = rgba.pixels().all(|pixel| pixel[3] == u8::MAX);
-    let image = DynamicImage::from(rgba);
-    if is_opaque { image.into_rgb8().into() } else { image }
+    Ok(Image::from_vec_u8(width, height, pixels, PixelType::U8x4)?)
 }
 
-/// Returns `None` if the profile is invalid. Browsers ignore such a profile too.
-fn to_srgb(image: &DynamicImage, profile: &[u8]) -> Option<DynamicImage> {
-    let layout = if image.color().has_alpha() { Layout::Rgba } else { Layout::Rgb };
-    let profile = ColorProfile::new_from_slice(profile).ok()?;
-    // A grey picture was expanded to RGB, but its profile expects one channel.
-    let (source_layout, source) = match (profile.color_space, layout) {
-        (DataColorSpace::Gray, Layout::Rgb) => {
-            (Layout::Gray, &DynamicImage::from(image.to_luma8()))
-        }
-        (DataColorSpace::Gray, _) => {
-            (Layout::GrayAlpha, &DynamicImage::from(image.to_luma_alpha8()))
-        }
-        _ => (layout, image),
-    };
-    let srgb = ColorProfile::new_srgb();
-    let options = TransformOptions::default();
-    let transform = profile.create_transform_8bit(source_layout, &srgb, layout, options).ok()?;
-
-    let mut converted = image.clone();
-    let pixels: &mut [u8] = match &mut converted {
-        DynamicImage::ImageRgb8(rgb) => rgb,
-        DynamicImage::ImageRgba8(rgba) => rgba,
-        _ => return None,
-    };
-    transform.transform(source.as_bytes(), pixels).ok()?;
-    Some(converted)
+fn check_size(width: u32, height: u32) -> Result<()> {
+    let pixels = u64::from(width) * u64::from(height);
+    // The output is JPEG, whose width and height have 16 bits.
+    let fits_jpeg = u16::try_from(width.max(height)).is_ok();
+    ensure!(pixels <= MAX_PIXELS && fits_jpeg, "{width} x {height} pixels are too many");
+    Ok(())
 }

@@ -1,87 +1,84 @@
-//! Files that appear completely or not at all.
+//! Folders whose files appear completely or not at all, and which only their owner can read.
 //!
-//! A file is written under a temporary name, synced, and then renamed. Its final name contains the
-//! hash of its content, so writing it a second time changes nothing.
+//! A file is written under a temporary name, synced, and then renamed.
 
-use std::fs::{self, File, Permissions};
-use std::io::{self, ErrorKind, Write};
-use std::os::unix::fs::PermissionsExt as _;
+use std::fs::{self, DirBuilder, File};
+use std::io::{self, ErrorKind, Write as _};
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
-use sha2::{Digest as _, Sha256};
+use axum::body::Bytes;
 use tempfile::NamedTempFile;
+use tokio::task::spawn_blocking;
 
 const TEMPORARY_PREFIX: &str = ".new-";
 
-/// A file that is being written. Dropping it deletes it.
-pub(crate) struct NewFile {
-    folder: PathBuf,
-    file: NamedTempFile,
-    hasher: Sha256,
-    length: usize,
+#[derive(Clone)]
+pub(crate) struct Folder {
+    path: PathBuf,
 }
 
-impl NewFile {
-    pub(crate) fn create(folder: &Path) -> io::Result<Self> {
-        let file = tempfile::Builder::new()
-            .prefix(TEMPORARY_PREFIX)
-            .permissions(Permissions::from_mode(0o644))
-            .tempfile_in(folder)?;
-        Ok(Self { folder: folder.to_owned(), file, hasher: Sha256::new(), length: 0 })
+impl Folder {
+    /// Creates the folder if it is missing.
+    pub(crate) fn open(path: &Path) -> io::Result<Self> {
+        DirBuilder::new().recursive(true).mode(0o700).create(path)?;
+        Ok(Self { path: path.to_owned() })
     }
 
-    pub(crate) fn length(&self) -> usize {
-        self.length
+    /// Opens a folder inside this one, and deletes the temporary files that a crash has left there.
+    pub(crate) fn subfolder(&self, name: &str) -> io::Result<Self> {
+        let folder = Self::open(&self.path.join(name))?;
+        self.sync()?;
+        for entry in fs::read_dir(&folder.path)? {
+            let entry = entry?;
+            if entry.file_name().to_string_lossy().starts_with(TEMPORARY_PREFIX) {
+                fs::remove_file(entry.path())?;
+            }
+        }
+        Ok(folder)
     }
 
-    /// Returns the hash of what has been written so far.
-    pub(crate) fn hash(&self) -> String {
-        short_hash(self.hasher.clone())
+    /// Returns the names of the complete files, in ascending order.
+    pub(crate) fn names(&self) -> io::Result<Vec<String>> {
+        let mut names = Vec::new();
+        for entry in fs::read_dir(&self.path)? {
+            names.push(entry?.file_name().to_string_lossy().into_owned());
+        }
+        names.retain(|name| !name.starts_with(TEMPORARY_PREFIX));
+        names.sort_unstable();
+        Ok(names)
     }
 
-    /// Gives the file its name. Once this returns, the file survives a power failure.
-    pub(crate) fn persist(self, name: &str) -> io::Result<()> {
-        self.file.as_file().sync_all()?;
-        self.file.persist(self.folder.join(name))?;
-        File::open(&self.folder)?.sync_all()
+    /// Creates or replaces a file. Once this returns, the file survives a power failure.
+    pub(crate) async fn write(&self, name: &str, content: Bytes) -> io::Result<()> {
+        let folder = self.clone();
+        let path = self.path.join(name);
+        let write = spawn_blocking(move || {
+            // A temporary file has the mode 0600, and keeps it when it is renamed.
+            let mut file = NamedTempFile::with_prefix_in(TEMPORARY_PREFIX, &folder.path)?;
+            file.write_all(&content)?;
+            file.as_file().sync_all()?;
+            file.persist(path)?;
+            folder.sync()
+        });
+        write.await?
     }
-}
 
-impl Write for NewFile {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let written = self.file.as_file().write(bytes)?;
-        self.hasher.update(&bytes[..written]);
-        self.length += written;
-        Ok(written)
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        self.file.flush()
-    }
-}
-
-/// Creates a folder for [`NewFile`]s, or deletes the unfinished ones that a crash has left in it.
-pub(crate) fn prepare_folder(folder: &Path) -> io::Result<()> {
-    fs::create_dir_all(folder)?;
-    for entry in fs::read_dir(folder)? {
-        let entry = entry?;
-        if entry.file_name().to_string_lossy().starts_with(TEMPORARY_PREFIX) {
-            fs::remove_file(entry.path())?;
+    /// Returns `None` if there is no such file.
+    pub(crate) async fn read(&self, name: &str) -> io::Result<Option<Bytes>> {
+        match tokio::fs::read(self.path.join(name)).await {
+            Ok(content) => Ok(Some(content.into())),
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(error),
         }
     }
-    Ok(())
-}
 
-pub(crate) async fn remove_if_present(file: &Path) -> io::Result<()> {
-    match tokio::fs::remove_file(file).await {
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
-        result => result,
+    pub(crate) async fn contains(&self, name: &str) -> io::Result<bool> {
+        tokio::fs::try_exists(self.path.join(name)).await
     }
-}
 
-/// Returns 128 bits of a hash in hexadecimal, which is enough to rule out accidental collisions.
-pub(crate) fn short_hash(hasher: Sha256) -> String {
-    let hash = hasher.finalize();
-    let first_half = hash.first_chunk().expect("the hash has 32 bytes");
-    format!("{:032x}", u128::from_be_bytes(*first_half))
+    /// Makes the list of the folder's files durable.
+    fn sync(&self) -> io::Result<()> {
+        File::open(&self.path)?.sync_all()
+    }
 }

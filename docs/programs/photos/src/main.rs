@@ -1,202 +1,209 @@
-//! Converts pictures to the sizes and formats that a website needs.
+//! Resizes and compresses pictures in a pipeline, on one machine or several.
 //!
-//! One process is the coordinator, which stores the pictures and queues a job for each step of
-//! their conversion. Workers, on this machine or on others, fetch the jobs over HTTP and run each
-//! in a child process.
+//! One process is the coordinator, which stores the uploads and queues a job for each. Workers, in
+//! that process or on other machines, lease the jobs over HTTP. Start with `coordinator.rs` and
+//! `worker.rs`. This file starts their tasks, and stops them in the right order.
 
-mod config;
 mod convert;
 mod coordinator;
 mod decode;
 mod demo;
 mod disk;
-mod folder;
-mod health;
 mod output;
 mod page;
-mod picture;
 mod protocol;
 #[cfg(feature = "s3")]
 mod s3;
 mod store;
-mod tag;
 mod web;
 mod worker;
 
 use std::env;
-use std::ffi::OsString;
-use std::fmt::Display;
-use std::future::pending;
-use std::io::{Write as _, stderr};
-use std::path::{Path, PathBuf};
+use std::num::NonZeroUsize;
+use std::path::PathBuf;
+use std::pin::pin;
 use std::process::ExitCode;
 use std::sync::Arc;
+use std::thread::available_parallelism;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, anyhow, bail, ensure};
-use live_page::{GRACE_PERIOD, RESTART_POLICY};
+use anyhow::{Context as _, Result, bail};
+use clap::{Args, Parser, Subcommand};
+use futures_util::FutureExt as _;
+use live_page::GRACE_PERIOD;
+use reqwest::Url;
 use shutdown::{Shutdown, signal};
-use tokio::runtime::Runtime;
+use tokio::select;
+use tokio::time::timeout;
 
-use config::Config;
 use coordinator::Coordinator;
-use web::App;
+use store::Store;
 use worker::Worker;
 
-/// Where a coordinator gets its pictures from, in addition to uploads.
-enum Mode {
-    Service,
-    Demo,
-    /// The program exits when these files are converted.
-    Folder(Vec<PathBuf>),
+const TOKEN_VARIABLE: &str = "PHOTOS_TOKEN";
+const DEFAULT_MAX_BACKLOG: u64 = 10_000;
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Resizes and compresses pictures. Without a command, it runs a demo with generated pictures.
+#[derive(Parser)]
+#[command(version, after_help = "Clients and workers need the token in PHOTOS_TOKEN.")]
+struct Arguments {
+    #[command(subcommand)]
+    command: Option<Command>,
 }
 
-fn main() -> ExitCode {
-    let arguments: Vec<OsString> = env::args_os().skip(1).collect();
-    match run(&arguments) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            log(format!("error: {error:#}"));
-            ExitCode::FAILURE
+#[derive(Subcommand)]
+enum Command {
+    /// Accepts uploads, converts them, and hands jobs to other workers
+    Serve(Settings),
+    /// Converts pictures for a coordinator on another machine
+    Work {
+        /// The address on which `photos serve` listens
+        coordinator: Url,
+        /// The number of threads in each stage of the pipeline
+        #[arg(long, default_value_t = cores())]
+        threads: NonZeroUsize,
+    },
+}
+
+#[derive(Args)]
+struct Settings {
+    /// The folder for the originals, the queue and the results
+    store: PathBuf,
+    /// The address for clients and workers
+    #[arg(long, default_value = "127.0.0.1:8060")]
+    listen: String,
+    /// Puts the converted files below `s3://bucket/prefix` instead
+    #[arg(long, value_name = "URL")]
+    s3: Option<String>,
+    /// The number of threads in each stage of the pipeline; 0 leaves all work to other machines
+    #[arg(long, default_value_t = cores().get())]
+    threads: usize,
+    /// Uploads are refused while this many pictures are unfinished
+    #[arg(long, default_value_t = DEFAULT_MAX_BACKLOG)]
+    max_backlog: u64,
+    #[arg(skip)]
+    is_demo: bool,
+}
+
+#[tokio::main]
+async fn main() -> ExitCode {
+    let arguments = Arguments::parse();
+    live_page::init_log();
+    live_page::exit_code(run(arguments).await)
+}
+
+/// Returns the names of the tasks that did not finish in time, as do the functions that it calls.
+async fn run(arguments: Arguments) -> Result<Vec<String>> {
+    match arguments.command {
+        Some(Command::Serve(settings)) => serve(settings).await,
+        Some(Command::Work { coordinator, threads }) => {
+            let token = env::var(TOKEN_VARIABLE).ok();
+            let token = token.context("set PHOTOS_TOKEN to the coordinator's token")?;
+            work(coordinator, token, threads, signal()).await
+        }
+        None => {
+            let folder = tempfile::tempdir()?;
+            let settings = Settings {
+                store: folder.path().join("store"),
+                listen: "127.0.0.1:0".to_owned(),
+                s3: None,
+                threads: cores().get(),
+                max_backlog: DEFAULT_MAX_BACKLOG,
+                is_demo: true,
+            };
+            serve(settings).await
         }
     }
 }
 
-fn run(arguments: &[OsString]) -> Result<()> {
-    // An argument that is not UTF-8 can only be a path, and paths are taken from `arguments`.
-    let words: Vec<_> = arguments.iter().map(|word| word.to_str().unwrap_or_default()).collect();
-    match words[..] {
-        ["--help" | "-h"] => print!("{}", include_str!("../help.txt")),
-        ["--version" | "-V"] => println!("photos {}", env!("CARGO_PKG_VERSION")),
-        [convert::OPTION, task] => convert::run(&serde_json::from_str(task)?)?,
-        [option] if option.starts_with("--") => bail!("unknown option {option}; see --help"),
-        ["work", coordinator] => block_on(work_for(coordinator))?,
-        [] => {
-            let store = tempfile::tempdir()?;
-            block_on(serve(Config::temporary(store.path()), Mode::Demo))?;
-        }
-        [_] if Path::new(&arguments[0]).is_dir() => convert_folder(Path::new(&arguments[0]))?,
-        [_] => run_service(Path::new(&arguments[0]))?,
-        _ => bail!("expected a folder, a configuration file, or `work URL`; see --help"),
-    }
-    Ok(())
-}
-
-fn block_on(work: impl Future<Output = Result<()>>) -> Result<()> {
-    let runtime = Runtime::new()?;
-    let result = runtime.block_on(work);
-    // Dropping the runtime would wait for a thread that is stuck on a hanging disk.
-    runtime.shutdown_timeout(Duration::from_millis(500));
-    result
-}
-
-fn run_service(config_file: &Path) -> Result<()> {
-    let config = Config::read(config_file)?;
-    ensure!(
-        !folder::is_claimed(&config.store),
-        "{} was written by `photos FOLDER` and has no originals: choose another `store`",
-        config.store.display()
-    );
-    block_on(serve(config, Mode::Service))
-}
-
-fn convert_folder(folder: &Path) -> Result<()> {
-    let store = folder.join("photos");
-    let files = folder::find_pictures(folder, &store)?;
-    ensure!(!files.is_empty(), "there are no pictures in {}", folder.display());
-
-    folder::claim_store(&store)?;
-    // An empty URL makes the links in the tags relative.
-    let config = Config { url: Some(String::new()), ..Config::temporary(&store) };
-    block_on(serve(config, Mode::Folder(files)))
-}
-
-/// Runs a coordinator and its local workers.
-async fn serve(config: Config, mode: Mode) -> Result<()> {
-    let listener = live_page::listen(&config.listen).await?;
+/// Runs a coordinator and its local worker, until Ctrl-C or SIGTERM.
+async fn serve(settings: Settings) -> Result<Vec<String>> {
+    let configured_token = env::var(TOKEN_VARIABLE).ok();
+    let token = live_page::token_or_generate(configured_token.as_deref())?;
+    let store = Store::open(&settings.store, settings.s3.as_deref()).await;
+    let store = store.with_context(|| format!("cannot open {}", settings.store.display()))?;
+    let coordinator = Arc::new(Coordinator::new(store).await?);
+    let listener = live_page::listen(&settings.listen).await?;
     let address = listener.local_addr()?;
-    let own_url = format!("http://{address}/");
-    ensure!(
-        config.token.is_some() || address.ip().is_loopback(),
-        "other machines can reach {address}, so the configuration needs a `token`"
+
+    let shutdown = Shutdown::new();
+    let server = web::serve(
+        Arc::clone(&coordinator),
+        listener,
+        token.clone(),
+        settings.max_backlog,
+        shutdown.clone(),
     );
-    // Even loopback needs a token, because a reverse proxy makes every request look local.
-    let token = live_page::token_or_generate(config.token.as_deref())?;
+    shutdown.spawn("the server", server);
+    spawn_background_tasks(&coordinator, settings.is_demo, &shutdown);
 
-    let coordinator = Arc::new(Coordinator::open(&config).await?);
-    if matches!(mode, Mode::Service) {
-        // A folder's store keeps no originals, from which its pictures could be converted again.
-        coordinator.store.apply_settings().await?;
-    }
-
-    let shutdown = Shutdown::new();
-    let site_url = config.url.as_ref().unwrap_or(&own_url);
-    let app = App::new(&coordinator, site_url, &shutdown);
-    shutdown.spawn("the server", app.clone().serve(listener, token.clone()));
-    spawn_background_tasks(app, &coordinator, &shutdown);
-    Worker::new(&own_url, &token, &shutdown)?.spawn(config.workers);
-
-    let password = if config.token.is_some() { "TOKEN" } else { &token };
-    println!("{own_url}");
+    let password = if configured_token.is_some() { "$PHOTOS_TOKEN" } else { &token };
     println!("Open http://:{password}@{address}/ or upload a picture with");
-    println!("curl -u :{password} -T photo.jpg {own_url}");
+    println!("curl -u :{password} -T photo.jpg http://{address}/upload/");
 
-    let result_after_signal = match mode {
-        Mode::Folder(_) => {
-            Err(anyhow!("interrupted; run it again to convert the remaining pictures"))
+    let stop = async {
+        select! {
+            () = signal() => {}
+            _ = shutdown.panicked() => {}
         }
-        Mode::Service | Mode::Demo => Ok(()),
     };
-    let result = tokio::select! {
-        result = add_pictures(&coordinator, mode) => result,
-        _ = shutdown.run(signal()) => result_after_signal,
+    // The local worker stops first, because it needs the server to report its last pictures.
+    let mut unfinished = if let Some(threads) = NonZeroUsize::new(settings.threads) {
+        work(format!("http://{address}").parse()?, token, threads, stop).await?
+    } else {
+        stop.await;
+        Vec::new()
     };
-    shutdown.finish(GRACE_PERIOD).await;
-    coordinator.release_leases().await;
-    result
-}
+    unfinished.extend(shutdown.finish(GRACE_PERIOD).await);
+    // If this times out, the leases expire after the next start, as they do after a crash.
+    let _ = timeout(RELEASE_TIMEOUT, coordinator.release_leases()).await;
 
-fn spawn_background_tasks(app: App, coordinator: &Arc<Coordinator>, shutdown: &Shutdown) {
-    let supervisor = live_page::supervisor(shutdown);
-    supervisor.spawn("the live page", RESTART_POLICY, move |_| app.clone().update_page());
-
-    let coordinator = Arc::clone(coordinator);
-    let shutdown = shutdown.clone();
-    supervisor.spawn("the coordinator", RESTART_POLICY, move |_| {
-        let coordinator = Arc::clone(&coordinator);
-        let shutdown = shutdown.clone();
-        async move {
-            shutdown.run(coordinator.maintain()).await;
-        }
-    });
-}
-
-/// Adds the mode's pictures. Only a folder's conversion ever ends; the other modes keep serving.
-async fn add_pictures(coordinator: &Coordinator, mode: Mode) -> Result<()> {
-    match mode {
-        Mode::Service => {}
-        Mode::Demo => demo::add_pictures(coordinator).await?,
-        Mode::Folder(files) => return folder::convert(coordinator, files).await,
+    if let Some(name) = shutdown.panicked().now_or_never() {
+        bail!("stopped because {name} has panicked");
     }
-    pending().await
+    Ok(unfinished)
 }
 
-/// Runs workers for a coordinator on another machine.
-async fn work_for(coordinator: &str) -> Result<()> {
-    let token = env::var("PHOTOS_TOKEN").ok();
-    let token = token.context("set PHOTOS_TOKEN to the token of the other machine")?;
+fn spawn_background_tasks(coordinator: &Arc<Coordinator>, is_demo: bool, shutdown: &Shutdown) {
+    let expiry = {
+        let coordinator = Arc::clone(coordinator);
+        let shutdown = shutdown.clone();
+        async move { _ = shutdown.run(coordinator.expire_leases()).await }
+    };
+    shutdown.spawn("the expiry of leases", expiry);
+
+    if is_demo {
+        let coordinator = Arc::clone(coordinator);
+        shutdown.spawn("the demo", async move {
+            if let Err(error) = demo::add_pictures(&coordinator).await {
+                tracing::error!("cannot add the demo's pictures: {error:#}");
+            }
+        });
+    }
+}
+
+/// Runs a worker until `stop` completes, and then gives its pipeline time to drain.
+async fn work(
+    coordinator: Url,
+    token: String,
+    threads: NonZeroUsize,
+    stop: impl Future,
+) -> Result<Vec<String>> {
     let shutdown = Shutdown::new();
-    Worker::new(coordinator, &token, &shutdown)?.spawn(None);
-    println!("Working for {coordinator}");
-
-    shutdown.run(signal()).await;
-    shutdown.finish(GRACE_PERIOD).await;
-    Ok(())
+    let mut pipeline = pin!(Worker::new(coordinator, token, &shutdown)?.run(threads));
+    select! {
+        result = &mut pipeline => return result.map(|()| Vec::new()),
+        _ = stop => shutdown.stop(),
+    }
+    match timeout(GRACE_PERIOD, pipeline).await {
+        Ok(result) => result.map(|()| Vec::new()),
+        Err(_) => Ok(vec!["the pipeline".to_owned()]),
+    }
 }
 
-/// Writes a line to standard error. Unlike `eprintln!`, it does not panic on a full disk.
-fn log(message: impl Display) {
-    let _ = writeln!(stderr(), "{message}");
+fn cores() -> NonZeroUsize {
+    available_parallelism().unwrap_or(NonZeroUsize::MIN)
 }
 
 #[expect(clippy::disallowed_methods, reason = "retries and heartbeats wait for time itself")]

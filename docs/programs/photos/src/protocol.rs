@@ -1,82 +1,35 @@
-//! The messages between the coordinator, its workers and their child processes.
+//! What the coordinator and its workers agree on. A worker makes three kinds of `POST` request:
 //!
-//! A worker's URLs start with `v1/`, so a worker of an incompatible version gets no job.
+//! | path                  | request       | response                                          |
+//! |-----------------------|---------------|---------------------------------------------------|
+//! | `v2/jobs`             |               | a ticket and an original, or 204 if there is none |
+//! | `v2/heartbeat/TICKET` |               | 200, or 410 if the lease has ended                |
+//! | `v2/report/TICKET`    | a [`Report`]  | the same, or 503 if it must be sent again         |
+//!
+//! A ticket is a random name for one lease. The version in the paths keeps a worker of another
+//! version from getting a job.
 
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, ensure};
-use axum::body::Bytes;
-use serde::{Deserialize, Serialize};
-use sha2::{Digest as _, Sha256};
-
-use crate::config::Plan;
-use crate::disk::short_hash;
-use crate::picture::{Format, Rendition, Step};
+use borsh::{BorshDeserialize, BorshSerialize};
 
 /// A worker that is silent for this long loses its job.
-pub(crate) const LEASE: Duration = Duration::from_secs(15);
-/// How long an original or its results may take to cross a slow network.
-pub(crate) const TRANSFER_TIMEOUT: Duration = Duration::from_mins(10);
+pub(crate) const LEASE: Duration = Duration::from_secs(10);
+/// Several heartbeats in a row may be lost before the lease ends.
+pub(crate) const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(2);
+/// How long a request for a job waits if the queue is empty (long polling).
+pub(crate) const POLL_TIMEOUT: Duration = Duration::from_secs(15);
+/// How long a picture may take to cross the network.
+pub(crate) const TRANSFER_TIMEOUT: Duration = Duration::from_mins(2);
+/// The ticket is in a header, so that heartbeats can start while the original is still arriving.
+pub(crate) const TICKET_HEADER: &str = "ticket";
 
-/// One step of one picture's conversion.
-#[derive(Serialize, Deserialize)]
-pub(crate) struct Task {
-    /// Identifies the worker's lease. It is valid for one report.
-    pub(crate) ticket: String,
-    pub(crate) hash: String,
-    pub(crate) bytes: usize,
-    pub(crate) step: Step,
-    pub(crate) plan: Plan,
-}
+/// A picture in all its sizes, or the reason why it can never be converted.
+pub(crate) type Report = Result<Vec<Jpeg>, String>;
 
-/// What a conversion has produced. It is sent as a line of JSON, followed by the files' contents.
-#[derive(Serialize, Deserialize)]
-pub(crate) struct Results {
-    pub(crate) width: u32,
-    pub(crate) height: u32,
-    pub(crate) colour: String,
-    pub(crate) files: Vec<Rendition>,
-    /// The content of each of the files.
-    #[serde(skip)]
-    pub(crate) contents: Vec<Bytes>,
-}
-
-/// Why a conversion has produced nothing.
-#[derive(Serialize, Deserialize)]
-pub(crate) struct Failure {
-    pub(crate) reason: String,
-    /// Whether another attempt is certain to fail in the same way.
-    pub(crate) is_permanent: bool,
-}
-
-impl Results {
-    pub(crate) fn encode(&self) -> Result<Vec<u8>> {
-        let mut message = serde_json::to_vec(self)?;
-        message.push(b'\n');
-        for content in &self.contents {
-            message.extend_from_slice(content);
-        }
-        Ok(message)
-    }
-
-    /// Parses a message, and checks that every file has arrived intact.
-    pub(crate) fn decode(mut message: Bytes) -> Result<Self> {
-        let newline = message.iter().position(|&byte| byte == b'\n');
-        let list = message.split_to(newline.context("the list of files is incomplete")? + 1);
-        let mut results: Self = serde_json::from_slice(&list)?;
-        ensure!(!results.files.is_empty(), "the list of files is empty");
-
-        for file in &results.files {
-            ensure!(file.bytes <= message.len(), "a file is incomplete");
-            let content = message.split_to(file.bytes);
-            ensure!(file.name == file_name(&content, file.format), "a file was damaged in transit");
-            results.contents.push(content);
-        }
-        Ok(results)
-    }
-}
-
-/// Names a converted file after its content.
-pub(crate) fn file_name(content: &[u8], format: Format) -> String {
-    format!("{}.{}", short_hash(Sha256::new_with_prefix(content)), format.extension())
+/// A picture in one size.
+#[derive(BorshSerialize, BorshDeserialize)]
+pub(crate) struct Jpeg {
+    pub(crate) width: u16,
+    pub(crate) content: Vec<u8>,
 }

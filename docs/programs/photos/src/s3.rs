@@ -1,65 +1,41 @@
 //! Stores the converted files in S3, or in a compatible server.
 
-use std::time::Duration;
-
-use anyhow::{Result, anyhow};
-use axum::body::{Body, Bytes};
+use anyhow::{Context as _, Result, anyhow};
+use axum::body::Bytes;
 use object_store::aws::{AmazonS3, AmazonS3Builder};
 use object_store::path::Path;
 use object_store::{Attribute, Attributes, ObjectStore as _, ObjectStoreExt as _, RetryConfig};
 
-use crate::output::{CACHE_CONTROL, Download};
-use crate::picture::Format;
-
 pub(crate) struct Bucket {
     client: AmazonS3,
-    /// The URL's prefix, followed by `files`.
-    folder: Path,
+    prefix: Path,
 }
 
 impl Bucket {
     /// Takes the endpoint, the region and the credentials from the `AWS_*` variables.
     pub(crate) fn new(url: &str) -> Result<Self> {
-        let location = url.trim_start_matches("s3://");
+        let location = url.strip_prefix("s3://").context("expected s3://bucket/prefix")?;
         let (name, prefix) = location.split_once('/').unwrap_or((location, ""));
-        // These retries cover a brief failure. After a longer one, the job queue repeats the job.
-        let retry = RetryConfig {
-            max_retries: 2,
-            retry_timeout: Duration::from_secs(5),
-            ..RetryConfig::default()
-        };
+        // A worker repeats its report until it is stored, so a second layer of retries is not needed.
+        let retry = RetryConfig { max_retries: 0, ..RetryConfig::default() };
         let builder = AmazonS3Builder::from_env().with_bucket_name(name).with_retry(retry);
-        let client = builder.build().map_err(summarize)?;
-        Ok(Self { client, folder: Path::parse(prefix)?.join("files") })
+        Ok(Self { client: builder.build().map_err(summarize)?, prefix: Path::parse(prefix)? })
     }
 
-    /// Sets the headers that a browser needs, so that a website can link straight to the bucket.
-    pub(crate) async fn put(&self, name: &str, content: Bytes) -> Result<()> {
-        let mut headers = Attributes::new();
-        if let Some(format) = Format::of_file(name) {
-            headers.insert(Attribute::ContentType, format.content_type().into());
-            headers.insert(Attribute::CacheControl, CACHE_CONTROL.into());
-        }
-        let path = self.path(name);
+    /// Also sets the content type, so that a website can link straight to the bucket.
+    pub(crate) async fn write(&self, name: &str, content: Bytes) -> Result<()> {
+        let headers = Attributes::from_iter([(Attribute::ContentType, "image/jpeg")]);
+        let path = self.prefix.clone().join(name);
         self.client.put_opts(&path, content.into(), headers.into()).await.map_err(summarize)?;
         Ok(())
     }
 
-    pub(crate) async fn get(&self, name: &str) -> Result<Option<Download>> {
-        let object = match self.client.get(&self.path(name)).await {
-            Err(object_store::Error::NotFound { .. }) => return Ok(None),
-            result => result.map_err(summarize)?,
-        };
-        let length = object.meta.size;
-        Ok(Some(Download { length, body: Body::from_stream(object.into_stream()) }))
-    }
-
-    pub(crate) async fn delete(&self, name: &str) -> Result<()> {
-        self.client.delete(&self.path(name)).await.map_err(summarize)
-    }
-
-    fn path(&self, name: &str) -> Path {
-        self.folder.clone().join(name)
+    pub(crate) async fn read(&self, name: &str) -> Result<Option<Bytes>> {
+        match self.client.get(&self.prefix.clone().join(name)).await {
+            Ok(object) => Ok(Some(object.bytes().await.map_err(summarize)?)),
+            Err(object_store::Error::NotFound { .. }) => Ok(None),
+            Err(error) => Err(summarize(error)),
+        }
     }
 }
 

@@ -1,218 +1,177 @@
-//! Fetches jobs from the coordinator, runs each in a child process, and reports the outcome.
+//! A worker: a pipeline that fetches pictures, resizes them, compresses them, and reports back.
 //!
-//! A worker never decodes a picture itself, so it keeps sending heartbeats whatever the child does.
+//! Each stage has its own threads, and holds a bounded number of pictures. A stage that is full
+//! stops reading from the one before it, so in the end the worker stops fetching. That is all the
+//! flow control there is: a slow worker asks for fewer jobs.
+//!
+//! The stages keep their threads busy, so heartbeats are sent by tasks on the async runtime instead.
+//! Each picture carries its heartbeat task through the pipeline, and dropping it stops the task.
 
-use std::convert::Infallible;
-use std::os::unix::process::ExitStatusExt as _;
-use std::process::{ExitStatus, Stdio};
-use std::thread::available_parallelism;
+use std::iter;
+use std::num::NonZeroUsize;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, ensure};
-use live_page::RESTART_POLICY;
+use anyhow::{Result, anyhow, bail, ensure};
+use axum::body::Bytes;
+use pipeline::stage;
 use reqwest::{Client, RequestBuilder, Response, StatusCode, Url};
-use sha2::{Digest as _, Sha256};
 use shutdown::Shutdown;
-use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::process::{ChildStdin, Command};
-use tokio::time::timeout;
-use tokio::{select, try_join};
+use tokio::runtime::Handle;
+use tokio::task::spawn_blocking;
+use tokio_util::task::AbortOnDropHandle;
+use tracing::warn;
 
-use crate::config::Plan;
-use crate::disk::short_hash;
-use crate::protocol::{Failure, LEASE, TRANSFER_TIMEOUT, Task};
-use crate::{convert, log, sleep};
+use crate::protocol::{HEARTBEAT_INTERVAL, Jpeg, Report, TICKET_HEADER, TRANSFER_TIMEOUT};
+use crate::{convert, sleep};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-const RETRY_DELAY: Duration = Duration::from_secs(1);
-const HEARTBEAT_INTERVAL: Duration = LEASE.checked_div(4).unwrap();
-/// A conversion may take this many times its limit of CPU time, because the machine may be busy.
-const WALL_CLOCK_FACTOR: u64 = 10;
-const MAX_STDERR_BYTES: u64 = 10_000;
-/// The signal that Linux sends when a process has used up its CPU time.
-const SIGXCPU: i32 = 24;
+const RETRY_DELAY: Duration = Duration::from_secs(2);
+/// How many pictures a stage holds in addition to one per thread. More would only keep jobs from
+/// other workers.
+const STAGE_CAPACITY: usize = 1;
 
 #[derive(Clone)]
 pub(crate) struct Worker {
-    /// The coordinator's URL, followed by the protocol's version.
-    base_url: String,
+    coordinator: Url,
     token: String,
     client: Client,
     shutdown: Shutdown,
 }
 
-enum Outcome {
-    /// Contains the encoded [`Results`](crate::protocol::Results).
-    Converted(Vec<u8>),
-    Failed(Failure),
+/// A picture on its way through the pipeline.
+struct Picture<T> {
+    ticket: String,
+    heartbeats: AbortOnDropHandle<()>,
+    /// An `Err` from a stage would end the pipeline, so a bad picture travels on with its reason.
+    content: Result<T, String>,
 }
 
 impl Worker {
-    pub(crate) fn new(coordinator: &str, token: &str, shutdown: &Shutdown) -> Result<Self> {
-        let base_url = format!("{}/v1", coordinator.trim_end_matches('/'));
-        let is_http = Url::parse(&base_url).is_ok_and(|url| url.scheme().starts_with("http"));
-        ensure!(is_http, "the address must start with http:// or https://");
-        ensure!(
-            !coordinator.contains('@'),
-            "the token belongs in PHOTOS_TOKEN, not in the address"
-        );
-
-        let mut builder = Client::builder();
-        if coordinator.starts_with("http://") {
+    pub(crate) fn new(coordinator: Url, token: String, shutdown: &Shutdown) -> Result<Self> {
+        let mut builder = Client::builder().no_proxy().connect_timeout(CONNECT_TIMEOUT);
+        match coordinator.scheme() {
             // Loading the system's certificates fails on a machine that has none.
-            builder = builder.tls_certs_only([]);
+            "http" => builder = builder.tls_certs_only([]),
+            "https" => {}
+            _ => bail!("the coordinator's address must start with http:// or https://"),
         }
-        let client = builder
-            .no_proxy()
-            .connect_timeout(CONNECT_TIMEOUT)
-            .read_timeout(TRANSFER_TIMEOUT)
-            .build()?;
-        Ok(Self { base_url, token: token.to_owned(), client, shutdown: shutdown.clone() })
+        let client = builder.timeout(TRANSFER_TIMEOUT).build()?;
+        Ok(Self { coordinator, token, client, shutdown: shutdown.clone() })
     }
 
-    /// Starts `count` tasks, by default one per core, and one more that only takes urgent jobs. A
-    /// new picture therefore does not have to wait for a slow AVIF.
-    pub(crate) fn spawn(self, count: Option<usize>) {
-        let count = count.unwrap_or_else(|| available_parallelism().map_or(1, usize::from));
-        let mut queues = vec!["any"; count];
-        if count > 0 {
-            queues.push("urgent");
-        }
-        let supervisor = live_page::supervisor(&self.shutdown);
-        for queue in queues {
-            let worker = self.clone();
-            supervisor.spawn("a worker", RESTART_POLICY, move |_| worker.clone().run(queue));
-        }
-    }
-
-    /// Runs one job after another until shutdown. Only the first error of an outage is logged.
-    async fn run(self, queue: &'static str) {
-        let mut was_failing = false;
-        while let Some(result) = self.shutdown.run(self.run_job(queue)).await {
-            if let Err(error) = &result {
-                if !was_failing {
-                    log(format!("worker: {error:#}"));
-                }
-                self.shutdown.run(sleep(RETRY_DELAY)).await;
-            }
-            was_failing = result.is_err();
-        }
-    }
-
-    /// Fetches one job and runs it.
+    /// Converts pictures until shutdown, and then finishes those that are in the pipeline.
     ///
-    /// An error is not the picture's fault. The job goes to another worker when its lease expires.
-    async fn run_job(&self, queue: &str) -> Result<()> {
-        let response = self.send(self.post("jobs", queue)).await?;
-        if response.status() == StatusCode::NO_CONTENT {
-            return Ok(());
-        }
-        let task: Task = serde_json::from_slice(&response.bytes().await?)?;
-        select! {
-            result = self.convert_and_report(&task) => result,
-            never = self.send_heartbeats(&task.ticket) => match never {},
+    /// Fails if the coordinator refuses this worker.
+    pub(crate) async fn run(self, threads: NonZeroUsize) -> Result<()> {
+        spawn_blocking(move || self.run_pipeline(threads.get())).await?
+    }
+
+    fn run_pipeline(self, threads: usize) -> Result<()> {
+        // The stages are ordinary threads, which use the runtime to wait for the network.
+        let runtime = Handle::current();
+        let fetch = {
+            let worker = self.clone();
+            let runtime = runtime.clone();
+            // At shutdown this returns `None`. The input ends, and the stages drain one by one.
+            move || runtime.block_on(worker.shutdown.run(worker.fetch()))
+        };
+        let resize = |picture: Picture<Bytes>| Ok(picture.map(|bytes| convert::resize(&bytes)));
+        let compress = |picture: Picture<Vec<_>>| {
+            Ok(picture.map(|sizes| sizes.iter().map(convert::compress).collect()))
+        };
+        let report = move |picture| runtime.block_on(self.report(picture));
+
+        let resized = stage(iter::from_fn(fetch), threads, STAGE_CAPACITY, resize);
+        let compressed = stage(resized, threads, STAGE_CAPACITY, compress);
+        let reported = stage(compressed, threads, STAGE_CAPACITY, report);
+        reported.collect()
+    }
+
+    /// Waits until it has leased and downloaded a picture, however long the coordinator is away.
+    async fn fetch(&self) -> Result<Picture<Bytes>> {
+        loop {
+            let problem = match send(self.post("jobs")).await {
+                Ok(response) if response.status() == StatusCode::NO_CONTENT => continue,
+                Ok(response) => {
+                    let status = response.status();
+                    // Trying again does not help against a wrong token or another version.
+                    ensure!(status.is_success(), "the coordinator refuses this worker: {status}");
+                    match self.download(response).await {
+                        Ok(picture) => return Ok(picture),
+                        Err(error) => error,
+                    }
+                }
+                Err(error) => error,
+            };
+            warn!("cannot fetch a job: {problem:#}");
+            sleep(RETRY_DELAY).await;
         }
     }
 
-    async fn send_heartbeats(&self, ticket: &str) -> Infallible {
+    async fn download(&self, response: Response) -> Result<Picture<Bytes>> {
+        let Some(ticket) = live_page::header(response.headers(), TICKET_HEADER) else {
+            bail!("the response has no ticket");
+        };
+        let heartbeats = tokio::spawn(self.clone().send_heartbeats(ticket.clone()));
+        let heartbeats = AbortOnDropHandle::new(heartbeats);
+        Ok(Picture { ticket, heartbeats, content: Ok(response.bytes().await?) })
+    }
+
+    /// Ignores errors. If the lease is lost, the worker finds out when it reports.
+    async fn send_heartbeats(self, ticket: String) {
         loop {
             sleep(HEARTBEAT_INTERVAL).await;
-            let _ = self.send(self.post("heartbeat", ticket).timeout(HEARTBEAT_INTERVAL)).await;
+            let heartbeat = self.post(&format!("heartbeat/{ticket}"));
+            let _ = send(heartbeat.timeout(HEARTBEAT_INTERVAL)).await;
         }
     }
 
-    async fn convert_and_report(&self, task: &Task) -> Result<()> {
-        // The child limits its CPU time. This catches a hang that uses none.
-        let limit = Duration::from_secs(WALL_CLOCK_FACTOR * task.plan.seconds);
-        let outcome = match timeout(limit, self.convert(task)).await {
-            Ok(outcome) => outcome?,
-            Err(_) => crashed(format!("the conversion takes longer than {limit:?}")),
-        };
-        let report = match outcome {
-            Outcome::Converted(results) => self.post("results", &task.ticket).body(results),
-            Outcome::Failed(failure) => {
-                self.post("failure", &task.ticket).body(serde_json::to_vec(&failure)?)
+    /// Sends a picture's report until it is stored or refused.
+    ///
+    /// While the disk is full or S3 is down, the pipeline therefore fills up and stands still,
+    /// instead of converting pictures that cannot be stored.
+    async fn report(&self, picture: Picture<Vec<Jpeg>>) -> Result<()> {
+        let report: &Report = &picture.content;
+        let body = Bytes::from(borsh::to_vec(report)?);
+        let path = format!("report/{}", picture.ticket);
+        loop {
+            match send(self.post(&path).body(body.clone())).await {
+                Ok(response) if response.status().is_success() => return Ok(()),
+                Ok(response) => {
+                    warn!("a report was refused, so its job is repeated: {}", response.status());
+                    return Ok(());
+                }
+                Err(error) => warn!("cannot report: {error:#}"),
             }
-        };
-        self.send(report).await?;
-        Ok(())
-    }
-
-    /// Streams the original into a child process. Dropping the future kills the child.
-    async fn convert(&self, task: &Task) -> Result<Outcome> {
-        // This path is the running program, even if an upgrade has replaced its file.
-        let mut child = Command::new("/proc/self/exe")
-            .args([convert::OPTION, &serde_json::to_string(task)?])
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .kill_on_drop(true)
-            .spawn()
-            .context("cannot start a child process")?;
-        // The child exits if its input is closed, so this stays open until the end.
-        let mut stdin = child.stdin.take().expect("it is piped");
-        let stdout = child.stdout.take().expect("it is piped");
-        let stderr = child.stderr.take().expect("it is piped");
-
-        let received_hash = self.stream_original(&task.hash, &mut stdin).await?;
-        if received_hash != task.hash {
-            return Ok(crashed("the original is damaged".to_owned()));
+            // At shutdown the report is dropped. Its job is still in the coordinator's queue.
+            let Some(()) = self.shutdown.run(sleep(RETRY_DELAY)).await else { return Ok(()) };
         }
-
-        let (results, errors) =
-            try_join!(read_all(stdout), read_all(stderr.take(MAX_STDERR_BYTES)))?;
-        let status = child.wait().await?;
-        if status.success() {
-            return Ok(Outcome::Converted(results));
-        }
-        Ok(explain_exit(status, &String::from_utf8_lossy(&errors), &task.plan))
     }
 
-    /// Downloads an original into a child's input, and returns the hash of what has arrived.
-    async fn stream_original(&self, hash: &str, stdin: &mut ChildStdin) -> Result<String> {
-        let url = format!("{}/originals/{hash}", self.base_url);
-        let mut original = self.send(self.client.get(url)).await?;
-        let mut hasher = Sha256::new();
-        while let Some(chunk) = original.chunk().await? {
-            hasher.update(&chunk);
-            // This fails if the child has died. Its exit status will say why.
-            let _ = stdin.write_all(&chunk).await;
-        }
-        Ok(short_hash(hasher))
-    }
-
-    fn post(&self, action: &str, argument: &str) -> RequestBuilder {
-        self.client.post(format!("{}/{action}/{argument}", self.base_url))
-    }
-
-    async fn send(&self, request: RequestBuilder) -> Result<Response> {
-        let response = request.bearer_auth(&self.token).send().await?;
-        let status = response.status();
-        ensure!(status.is_success(), "{status}: {}", response.text().await?.trim());
-        Ok(response)
+    fn post(&self, path: &str) -> RequestBuilder {
+        let coordinator = self.coordinator.as_str().trim_end_matches('/');
+        self.client.post(format!("{coordinator}/v2/{path}")).bearer_auth(&self.token)
     }
 }
 
-async fn read_all(mut pipe: impl AsyncRead + Unpin) -> Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    pipe.read_to_end(&mut bytes).await?;
-    Ok(bytes)
-}
-
-/// Turns a child's unsuccessful exit into a sentence for the page.
-fn explain_exit(status: ExitStatus, stderr: &str, plan: &Plan) -> Outcome {
-    let last_line = stderr.lines().last().unwrap_or_default();
-    if status.code() == Some(convert::BAD_PICTURE) {
-        Outcome::Failed(Failure { reason: last_line.to_owned(), is_permanent: true })
-    } else if status.signal() == Some(SIGXCPU) {
-        crashed(format!("the conversion needs more than {} s of CPU time", plan.seconds))
-    } else if stderr.contains("memory alloc") {
-        crashed(format!("the conversion needs more than {} MB", plan.memory))
-    } else {
-        crashed(format!("the conversion crashed ({status}) {last_line}"))
+impl<T> Picture<T> {
+    /// Applies a step of the conversion. An error or a panic fails only this picture.
+    fn map<U>(self, step: impl FnOnce(T) -> Result<U>) -> Picture<U> {
+        let content = self.content.and_then(|content| {
+            let result = catch_unwind(AssertUnwindSafe(|| step(content)));
+            let result = result.unwrap_or_else(|_| Err(anyhow!("the conversion has panicked")));
+            result.map_err(|error| error.to_string())
+        });
+        Picture { ticket: self.ticket, heartbeats: self.heartbeats, content }
     }
 }
 
-fn crashed(reason: String) -> Outcome {
-    Outcome::Failed(Failure { reason, is_permanent: false })
+/// Sends a request. An error means that it is worth sending again.
+async fn send(request: RequestBuilder) -> Result<Response> {
+    let response = request.send().await?;
+    if response.status().is_server_error() {
+        bail!("{}: {}", response.status(), response.text().await?.trim());
+    }
+    Ok(response)
 }

@@ -1,67 +1,43 @@
-//! Uses the page in Chromium: chooses a picture, drops another, copies a tag, and removes both.
+//! Uses the demo's page in Chromium: waits for its pictures, and uploads a good and a bad one.
 
 use std::fs;
 use std::process::Command;
 
-use image::{Rgb, RgbImage};
-use serde_json::json;
+use jpeg_encoder::{ColorType, Encoder};
 use test_support::Process;
 use test_support::browser::Locator::{Css, XPath};
 use test_support::browser::{check_page, wait_for_element, wait_for_heading};
 
-const TOKEN: &str = "hunter2hunter2hunter2";
-const DROP_FILE: &str = "
-    const dataTransfer = new DataTransfer();
-    dataTransfer.items.add(new File([new Uint8Array(arguments[0])], 'dropped.png'));
-    const options = { dataTransfer, bubbles: true, cancelable: true };
-    document.body.dispatchEvent(new DragEvent('drop', options));";
-/// A headless browser's clipboard cannot be read, so this intercepts the text on its way there.
-const COPY_TAG: &str = "
-    let copied = null;
-    navigator.clipboard.writeText = async (text) => { copied = text; };
-    document.querySelector('figure button').click();
-    return copied;";
-const OPEN_DETAILS: &str = "document.querySelector('figure a').click()";
+const TOKEN: &str = "hunter2-hunter2-hunter2";
+const DECODED_WIDTH: &str = "
+    const image = document.querySelector('img');
+    return image.decode().then(() => image.naturalWidth);";
 
 #[tokio::test]
-async fn pictures_can_be_chosen_dropped_copied_and_removed() {
+async fn the_page_uploads_pictures_and_shows_what_becomes_of_them() {
     let folder = tempfile::tempdir().unwrap();
-    let create_picture = |name: &str, colour| {
-        let path = folder.path().join(name);
-        RgbImage::from_pixel(300, 200, Rgb(colour)).save(&path).unwrap();
-        path.display().to_string()
-    };
-    let chosen = create_picture("chosen.png", [200, 80, 40]);
-    let dropped = fs::read(create_picture("dropped.png", [40, 80, 200])).unwrap();
-    let config = format!("listen = '127.0.0.1:0'\ntoken = '{TOKEN}'");
-    fs::write(folder.path().join("photos.toml"), config).unwrap();
     let mut command = Command::new(env!("CARGO_BIN_EXE_photos"));
-    let (_program, port) = Process::spawn_server(command.arg("photos.toml").current_dir(&folder));
+    let (_program, port) = Process::spawn_server(command.env("PHOTOS_TOKEN", TOKEN));
 
-    check_page(async |client, _| {
+    check_page(async |client, width| {
         client.goto(&format!("http://:{TOKEN}@127.0.0.1:{port}/")).await.unwrap();
-        wait_for_heading(client, "Add your pictures").await;
-        wait_for_element(client, Css("#state input")).await.send_keys(&chosen).await.unwrap();
-        wait_for_element(client, Css("figure.done img[alt='chosen.png']")).await;
-        client.execute(DROP_FILE, vec![json!(dropped)]).await.unwrap();
-        wait_for_element(client, Css("figure.done:first-child img[alt='dropped.png']")).await;
+        wait_for_element(client, XPath("//section[count(figure/img) >= 8]")).await;
+        let choose = async |name: &str, content: &[u8]| {
+            let path = folder.path().join(name);
+            fs::write(&path, content).unwrap();
+            let input = wait_for_element(client, Css("input")).await;
+            input.send_keys(path.to_str().unwrap()).await.unwrap();
+        };
 
-        let copied = client.execute(COPY_TAG, Vec::new()).await.unwrap();
-        assert!(copied.as_str().unwrap().starts_with("<picture>"), "{copied}");
+        choose("notes.jpg", b"not a picture").await;
+        wait_for_element(client, XPath("//p[@id='notice'][contains(., 'only JPEG')]")).await;
 
-        for (heading, tiles) in [("1 picture converted", 1), ("Add your pictures", 0)] {
-            client.execute(OPEN_DETAILS, Vec::new()).await.unwrap();
-            wait_for_element(client, Css("dialog[open] table a[href$=avif]")).await;
-            let remove = wait_for_element(client, XPath("//dialog//button[. = 'Remove']")).await;
-            remove.click().await.unwrap();
-            client.accept_alert().await.unwrap();
-            wait_for_element(client, Css("dialog:not([open])")).await;
-            wait_for_heading(client, heading).await;
-            let list = format!("//div[@id = 'list'][count(figure) = {tiles}]");
-            wait_for_element(client, XPath(&list)).await;
-        }
-        let files = fs::read_dir(folder.path().join("photos/files")).unwrap();
-        assert_eq!(files.count(), 0, "the files of the removed pictures are still there");
+        let mut jpeg = Vec::new();
+        Encoder::new(&mut jpeg, 90).encode(&[0; 30 * 20], 30, 20, ColorType::Luma).unwrap();
+        choose(&format!("{width}.jpg"), &jpeg).await;
+        wait_for_element(client, Css(&format!("img[alt='{width}.jpg']"))).await;
+        wait_for_heading(client, "Nothing left to convert").await;
+        assert_eq!(client.execute(DECODED_WIDTH, Vec::new()).await.unwrap(), 30);
     })
     .await;
 }

@@ -1,100 +1,106 @@
-//! How jobs are handed to workers. Most of these tests play the worker themselves.
+//! Leases, backpressure and shutdown. Some tests play the worker, to control when it reports.
 
-use std::io::Write as _;
-use std::net::TcpStream;
+use std::fs;
+use std::time::Duration;
 
-use reqwest::StatusCode;
+use reqwest::{Method, StatusCode};
+use test_support::sleep;
 
-use crate::harness::{FAKE_FILE, Program, TOKEN};
-use crate::samples::{hash, noise};
+use crate::harness::{Program, gray};
 
-#[tokio::test]
-async fn a_silent_workers_job_goes_to_another_and_its_late_result_is_rejected() {
-    let program = Program::start(0, "");
-    program.upload(noise()).await;
-    let late = program.take_job("any").await;
-    // The first worker sends no heartbeats, so this waits until its lease has expired.
-    let other = program.take_job("any").await;
-    assert_eq!(late["hash"], other["hash"]);
-
-    assert_eq!(program.report(&late, FAKE_FILE).await, StatusCode::GONE);
-    assert!(program.files().await.is_empty());
-    assert_eq!(program.report(&other, FAKE_FILE).await, StatusCode::OK);
-    assert_eq!(program.report(&other, FAKE_FILE).await, StatusCode::GONE, "it counted twice");
-}
-
-/// With a growing delay between attempts, the later ones would time out.
-#[tokio::test]
-async fn damaged_results_are_rejected_and_the_job_is_repeated_at_once() {
-    let program = Program::start(0, "");
-    program.upload(noise()).await;
-    for _ in 0..12 {
-        let job = program.take_job("any").await;
-        assert!(program.report(&job, b"not what it was...").await.is_server_error());
-    }
-    assert!(program.files().await.is_empty());
-}
-
-#[tokio::test]
-async fn results_for_a_removed_picture_are_rejected() {
-    let program = Program::start(0, "");
-    let picture = noise();
-    program.upload(picture.clone()).await;
-    let job = program.take_job("any").await;
-    assert_eq!(program.post(&format!("remove/{}", hash(&picture))).await, StatusCode::OK);
-
-    assert_eq!(program.report(&job, FAKE_FILE).await, StatusCode::GONE);
-    assert!(program.files().await.is_empty());
-}
-
-#[tokio::test]
-async fn the_urgent_worker_gets_only_new_pictures_in_an_order_that_survives_a_kill() {
-    let mut program = Program::start(0, "");
-    program.upload(noise()).await;
-    let job = program.take_job("urgent").await;
-    assert_eq!(program.report(&job, FAKE_FILE).await, StatusCode::OK);
-
-    // The first picture's AVIF is now the oldest job.
-    let pictures = [noise(), noise(), noise()];
-    for picture in &pictures {
-        program.upload(picture.clone()).await;
-    }
-    program.restart();
-    for picture in &pictures {
-        assert_eq!(program.take_job("urgent").await["hash"], hash(picture));
-    }
-    assert_eq!(program.take_job("any").await["step"], "Avif");
-}
-
-#[tokio::test]
-async fn sigterm_stops_the_program_and_a_running_job_is_repeated_after_a_restart() {
-    let mut program = Program::start(0, "");
-    program.upload(noise()).await;
-    let job = program.take_job("any").await;
-    program.process().signal("TERM");
-    assert!(program.process().exit_status().success());
-
-    program.restart();
-    assert_eq!(program.take_job("any").await["hash"], job["hash"]);
-}
-
-#[tokio::test]
-async fn a_client_that_disconnects_leaves_no_picture_without_a_job() {
-    let program = Program::start(1, "");
-
-    // Each client sends a whole upload and disconnects at once, which races with the handler.
+/// Waits for a job, and returns its ticket.
+async fn take_job(program: &Program) -> String {
     for _ in 0..8 {
-        let picture = noise();
-        let head = format!(
-            "PUT /photo.jpg HTTP/1.1\r\nhost: 127.0.0.1\r\nauthorization: Bearer {TOKEN}\r\n\
-             content-length: {}\r\n\r\n",
-            picture.len()
-        );
-        let mut client = TcpStream::connect(("127.0.0.1", program.port)).unwrap();
-        client.write_all(&[head.as_bytes(), &picture].concat()).unwrap();
+        let response = program.request(Method::POST, "v2/jobs").send().await.unwrap();
+        if let Some(ticket) = response.headers().get("ticket") {
+            return ticket.to_str().unwrap().to_owned();
+        }
+    }
+    panic!("there is no job");
+}
+
+async fn report(program: &Program, ticket: &str, content: &[u8]) -> StatusCode {
+    let report: Result<_, String> = Ok(vec![(16_u16, content)]);
+    let request = program.request(Method::POST, &format!("v2/report/{ticket}"));
+    request.body(borsh::to_vec(&report).unwrap()).send().await.unwrap().status()
+}
+
+#[tokio::test]
+async fn a_silent_workers_job_goes_to_another_and_its_late_report_is_refused() {
+    let program = Program::start("--threads 0");
+    let id = program.upload(gray(0)).await;
+    let silent = take_job(&program).await;
+    // This waits until the first lease has expired.
+    let other = take_job(&program).await;
+
+    assert_eq!(report(&program, &silent, b"late").await, StatusCode::GONE);
+    assert_eq!(report(&program, &other, b"in time").await, StatusCode::OK);
+    assert_eq!(report(&program, &other, b"twice").await, StatusCode::GONE);
+    assert_eq!(program.files(&id).await, [b"in time"]);
+}
+
+#[tokio::test]
+async fn a_worker_that_cannot_report_keeps_its_leases_and_stops_fetching() {
+    let mut program = Program::start("--threads 1");
+    let files = program.store().join("files");
+    fs::remove_dir(&files).unwrap();
+    let mut ids = Vec::new();
+    for shade in 0..10 {
+        ids.push(program.upload(gray(shade)).await);
     }
 
-    // The heading only says "converted" when no picture is unfinished.
-    program.convert("last.jpg", noise()).await;
-    program.wait_for("", " converted</h1>").await;
+    // One picture is being reported. Each earlier stage holds two, which need their heartbeats.
+    let standstill = "5 in the queue, 5 leased";
+    program.wait_for_page(standstill).await;
+    sleep(Duration::from_secs(13)).await;
+    assert!(program.page().await.contains(standstill));
+    assert!(!program.process().take_lines().concat().contains("gone silent"));
+
+    fs::create_dir(&files).unwrap();
+    for id in &ids {
+        program.files(id).await;
+    }
+}
+
+#[tokio::test]
+async fn uploads_are_refused_while_the_backlog_is_full() {
+    let program = Program::start("--threads 0 --max-backlog 2");
+    program.upload(gray(0)).await;
+    program.upload(gray(1)).await;
+    let refused = program.upload_request(gray(2)).send().await.unwrap();
+    assert_eq!(refused.status(), StatusCode::TOO_MANY_REQUESTS);
+
+    assert_eq!(report(&program, &take_job(&program).await, b"").await, StatusCode::OK);
+    program.upload(gray(2)).await;
+}
+
+#[tokio::test]
+async fn a_picture_whose_every_attempt_fails_is_given_up() {
+    let program = Program::start("--threads 0");
+    let id = program.upload(gray(0)).await;
+    fs::remove_file(program.store().join("originals").join(&id)).unwrap();
+    for _ in 0..10 {
+        let response = program.request(Method::POST, "v2/jobs").send().await.unwrap();
+        assert_eq!(response.status(), StatusCode::SERVICE_UNAVAILABLE);
+    }
+    program.wait_for_page("1 given up").await;
+    assert_eq!(program.status(&id).await["state"], "failed");
+}
+
+/// There are more restarts than a job has attempts.
+#[tokio::test]
+async fn sigterm_gives_a_leased_job_back_without_using_up_an_attempt() {
+    let mut program = Program::start("--threads 0");
+    let id = program.upload(gray(0)).await;
+    for _ in 0..11 {
+        take_job(&program).await;
+        program.process().signal("TERM");
+        assert!(program.process().exit_status().success());
+        program.restart();
+    }
+
+    let mut worker = program.spawn_worker();
+    program.files(&id).await;
+    worker.signal("TERM");
+    assert!(worker.exit_status().success());
 }
