@@ -1,6 +1,6 @@
 //! The CPU-bound work of the pipeline's stages. There is no concurrency in this file.
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use fast_image_resize::images::Image;
 use fast_image_resize::{PixelType, Resizer};
 use jpeg_encoder::{ColorType, Encoder};
@@ -14,7 +14,7 @@ const JPEG_QUALITY: u8 = 80;
 
 /// Decodes a picture, and returns it upright in up to three sizes. It is never enlarged.
 pub(crate) fn resize(file: &[u8]) -> Result<Vec<Image<'static>>> {
-    let original = decode::decode(file)?;
+    let original = decode::decode(file).context("cannot decode it")?;
     let orientation = decode::orientation(file);
     let longer_side = original.width().max(original.height());
 

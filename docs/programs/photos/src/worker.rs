@@ -161,7 +161,7 @@ impl<T> Picture<T> {
         let content = self.content.and_then(|content| {
             let result = catch_unwind(AssertUnwindSafe(|| step(content)));
             let result = result.unwrap_or_else(|_| Err(anyhow!("the conversion has panicked")));
-            result.map_err(|error| error.to_string())
+            result.map_err(|error| format!("{error:#}"))
         });
         Picture { ticket: self.ticket, heartbeats: self.heartbeats, content }
     }
