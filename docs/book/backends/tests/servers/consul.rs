@@ -14,9 +14,14 @@ use std::collections::BTreeSet;
 use std::process::Command;
 use std::time::Duration;
 
+use axum::Router;
+use axum::http::Uri;
 use load_balancer::LoadBalancer;
 use reqwest::Client;
+use serde_json::json;
 use test_support::{Process, sleep, wait_until};
+use tokio::net::TcpListener;
+use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 use discovery::{Server, call, follow, healthy_servers, start_server};
@@ -48,6 +53,21 @@ impl Consul {
 fn private_host() -> String {
     let octet = || fastrand::u8(1..255);
     format!("127.{}.{}.{}", octet(), octet(), octet())
+}
+
+/// Starts a proxy for Consul. Returns its URL, and a channel with the index of each answer.
+async fn start_proxy(consul: String) -> (String, mpsc::Receiver<u64>) {
+    let (sender, indexes) = mpsc::channel(1000);
+    let forward = async move |uri: Uri| {
+        let response = reqwest::get(format!("{consul}{uri}")).await.unwrap();
+        let index = response.headers()["x-consul-index"].to_str().unwrap().to_owned();
+        sender.try_send(index.parse().unwrap()).unwrap();
+        ([("x-consul-index", index)], response.text().await.unwrap())
+    };
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    tokio::spawn(axum::serve(listener, Router::new().fallback(forward)).into_future());
+    (url, indexes)
 }
 
 /// Whether a hundred calls all succeed, and reach exactly these servers.
@@ -90,6 +110,43 @@ async fn traffic_follows_the_healthy_servers_and_outlives_consul() {
 
     let fourth = start_server(&client, &consul.url).await.unwrap();
     wait_until("the list is followed again", async || goes_to(&[&fourth]).await).await;
+}
+
+#[tokio::test]
+#[ignore = "run by .ci/nightly consul"]
+async fn a_registered_server_whose_check_fails_is_not_listed() {
+    let consul = Consul::start(&private_host()).await;
+    let client = Client::new();
+    // Nothing ever reports to this check, so it fails, and Consul never deregisters the service.
+    let failing =
+        json!({ "Name": "prices", "Address": "127.0.0.1", "Port": 1, "Check": { "TTL": "1s" } });
+    let request = client.put(format!("{}/v1/agent/service/register", consul.url)).json(&failing);
+    request.send().await.unwrap().error_for_status().unwrap();
+    let healthy = start_server(&client, &consul.url).await.unwrap();
+
+    let listed = async || healthy_servers(&client, &consul.url, 0).await.unwrap().addresses;
+    wait_until("the check passes", async || listed().await.contains(&healthy.address)).await;
+    assert_eq!(listed().await, [healthy.address.as_str()]);
+}
+
+#[tokio::test]
+#[ignore = "run by .ci/nightly consul"]
+async fn following_the_list_does_not_poll_while_nothing_changes() {
+    let consul = Consul::start(&private_host()).await;
+    let client = Client::new();
+    let server = start_server(&client, &consul.url).await.unwrap();
+    let (proxy, mut answers) = start_proxy(consul.url.clone()).await;
+    let balancer = LoadBalancer::new([], SECOND, async |_: String| true);
+    tokio::spawn(follow(client, proxy, balancer.clone()));
+    wait_until("it is used", async || traffic_goes_to(&balancer, &[&server]).await).await;
+
+    // A query that does not block gets the same version of the list again.
+    let mut previous = 0;
+    while let Ok(answer) = timeout(5 * SECOND, answers.recv()).await {
+        let index = answer.unwrap();
+        assert!(index > previous, "version {index} of the list was fetched twice");
+        previous = index;
+    }
 }
 
 #[tokio::test]
