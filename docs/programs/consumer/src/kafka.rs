@@ -10,7 +10,6 @@
 
 use std::collections::{BTreeSet, HashMap};
 use std::future;
-use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow};
@@ -20,14 +19,12 @@ use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode};
 use rdkafka::message::BorrowedMessage;
 use rdkafka::{ClientConfig, ClientContext, Message as _, Offset, TopicPartitionList};
 use tokio::runtime::Handle;
-use tokio::sync::Notify;
-use tokio::time::timeout;
 use tokio::{select, task};
 
 use crate::workers::{Finished, Settings, Workers};
 
-/// The longest that the loop waits before it polls again, unless the queue is full.
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// How long a poll waits for a record, which is also how late the loop may notice a finished one.
+const POLL_TIMEOUT: Duration = Duration::from_millis(10);
 
 /// Consumes the topic until a signal arrives or a record fails.
 pub(crate) async fn consume(
@@ -39,7 +36,7 @@ pub(crate) async fn consume(
     let state = State { workers: Workers::new(settings), partitions: HashMap::new(), error: None };
     let member =
         Member { topic: topic.to_owned(), runtime: Handle::current(), state: Mutex::new(state) };
-    let mut consumer: BaseConsumer<Member> = ClientConfig::new()
+    let consumer: BaseConsumer<Member> = ClientConfig::new()
         .set("bootstrap.servers", brokers)
         .set("group.id", group)
         .set("auto.offset.reset", "earliest")
@@ -53,14 +50,10 @@ pub(crate) async fn consume(
         .set("session.timeout.ms", "6000")
         .set("heartbeat.interval.ms", "1000")
         .create_with_context(member)?;
-
-    let arrived = Arc::new(Notify::new());
-    let notifier = Arc::clone(&arrived);
-    consumer.set_nonempty_callback(move || notifier.notify_one());
     consumer.subscribe(&[topic])?;
 
     // The consumer is dropped on that thread too, which commits and leaves the group.
-    task::spawn_blocking(move || consumer.context().run(&consumer, &arrived)).await?
+    task::spawn_blocking(move || consumer.context().run(&consumer)).await?
 }
 
 /// What the loop shares with librdkafka's callbacks.
@@ -107,38 +100,34 @@ impl Progress {
 }
 
 impl Member {
-    fn run(&self, consumer: &BaseConsumer<Self>, arrived: &Notify) -> anyhow::Result<()> {
-        loop {
-            // Not polling is the backpressure. librdkafka's own thread keeps sending heartbeats.
-            let is_full = self.state.lock().workers.is_full();
-            let polled = if is_full { None } else { consumer.poll(Duration::ZERO) };
-
-            let mut state = self.state.lock();
-            // After a record there may be more, for which no notification will come.
-            let poll_again = polled.is_some();
-            match polled {
-                Some(Ok(record)) => self.runtime.block_on(state.receive(&record)),
-                Some(Err(error)) if is_temporary(&error) => tracing::warn!("{error}"),
-                Some(Err(error)) => state.fail(error.into()),
-                None => {}
-            }
-            if state.error.is_some() {
-                break;
-            }
-
-            match self.runtime.block_on(next_event(&mut state.workers, arrived, poll_again)) {
+    fn run(&self, consumer: &BaseConsumer<Self>) -> anyhow::Result<()> {
+        while self.state.lock().error.is_none() {
+            let event = self.runtime.block_on(next_event(&mut self.state.lock().workers));
+            match event {
                 Event::Signal => break,
-                Event::Finished(finished) => self.settle(consumer, &mut state, finished),
-                Event::TimeToPoll => {}
+                Event::Finished(finished) => self.settle(consumer, finished),
+                Event::FreeCapacity => self.poll(consumer),
             }
         }
-
         self.drain(consumer);
         self.state.lock().error.take().map_or(Ok(()), Err)
     }
 
+    /// Queues the next record, if there is one. The callbacks below run inside this call.
+    fn poll(&self, consumer: &BaseConsumer<Self>) {
+        let polled = consumer.poll(POLL_TIMEOUT);
+        let mut state = self.state.lock();
+        match polled {
+            Some(Ok(record)) => self.runtime.block_on(state.receive(&record)),
+            Some(Err(error)) if is_temporary(&error) => tracing::warn!("{error}"),
+            Some(Err(error)) => state.fail(error.into()),
+            None => {}
+        }
+    }
+
     /// Stores the offset that has become safe to commit. A record that failed stays unfinished.
-    fn settle(&self, consumer: &BaseConsumer<Self>, state: &mut State, record: Finished<Position>) {
+    fn settle(&self, consumer: &BaseConsumer<Self>, record: Finished<Position>) {
+        let mut state = self.state.lock();
         let Position { partition, offset } = record.receipt;
         if let Err(failure) = record.result {
             state.fail(anyhow!("offset {offset} of partition {partition} failed: {failure}"));
@@ -157,11 +146,11 @@ impl Member {
 
     /// Blocks until the running commands have ended, and forgets all other records.
     fn drain(&self, consumer: &BaseConsumer<Self>) {
-        let mut state = self.state.lock();
-        for finished in self.runtime.block_on(state.workers.drain()) {
-            self.settle(consumer, &mut state, finished);
+        let drained = self.runtime.block_on(self.state.lock().workers.drain());
+        for finished in drained {
+            self.settle(consumer, finished);
         }
-        state.partitions.clear();
+        self.state.lock().partitions.clear();
     }
 }
 
@@ -202,17 +191,18 @@ impl State {
 enum Event {
     Signal,
     Finished(Finished<Position>),
-    TimeToPoll,
+    FreeCapacity,
 }
 
-/// Starts the records that are ready, and waits for an event. With `poll_again`, it does not wait.
-async fn next_event(workers: &mut Workers<Position>, arrived: &Notify, poll_again: bool) -> Event {
+/// Starts the records that are ready, and returns what to do next. It waits only while the queue is
+/// full, which is the backpressure. librdkafka's own thread keeps sending heartbeats meanwhile.
+async fn next_event(workers: &mut Workers<Position>) -> Event {
+    let is_full = workers.is_full();
     select! {
         biased;
         () = shutdown::signal() => Event::Signal,
         finished = workers.next_finished() => Event::Finished(finished),
-        () = future::ready(()), if poll_again => Event::TimeToPoll,
-        _ = timeout(POLL_INTERVAL, arrived.notified()) => Event::TimeToPoll,
+        () = future::ready(()), if !is_full => Event::FreeCapacity,
     }
 }
 

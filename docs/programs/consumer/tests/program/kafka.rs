@@ -31,6 +31,7 @@ async fn a_rebalance_waits_for_running_commands_and_skips_no_record() {
     topic.publish_all(&["alice 1", "alice 2", "bob 1"]).await;
     let first = folder.start(&topic, &[]);
     folder.wait_for("done bob 1").await;
+    sleep(GRACE).await;
 
     let _second = folder.start(&topic, &[]);
     first.wait_for_log("running commands").await;
@@ -55,7 +56,8 @@ async fn the_consumer_outlives_an_outage_of_the_broker() {
 
     let cluster = topic.cluster.as_ref().unwrap();
     cluster.broker_down(1).unwrap();
-    consumer.wait_for_log("Message consumption error").await;
+    // It notices that its session has ended, although its log is flooded with errors.
+    consumer.wait_for_log("giving up").await;
     cluster.broker_up(1).unwrap();
     topic.publish("alice 2").await;
     folder.wait_for("done alice 2").await;
