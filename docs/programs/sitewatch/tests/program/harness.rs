@@ -21,15 +21,20 @@ pub(crate) struct Program {
 
 impl Program {
     pub(crate) fn start(config: &str) -> Self {
+        Self::start_after("", config)
+    }
+
+    /// Starts the program after some shell commands.
+    pub(crate) fn start_after(shell: &str, config: &str) -> Self {
         let folder = configure(config);
-        let (process, port) = Process::spawn_server(&mut command(&folder));
+        let (process, port) = Process::spawn_server(&mut command(shell, &folder));
         let client = Client::builder().timeout(Duration::from_mins(2)).build().unwrap();
         Self { process, folder, address: format!("127.0.0.1:{port}"), client }
     }
 
     /// Starts the program again. The previous process must have ended.
     pub(crate) fn restart(&mut self) {
-        let (process, port) = Process::spawn_server(&mut command(&self.folder));
+        let (process, port) = Process::spawn_server(&mut command("", &self.folder));
         self.process = process;
         self.address = format!("127.0.0.1:{port}");
     }
@@ -85,16 +90,16 @@ pub(crate) fn configure(config: &str) -> TempDir {
 
 /// Runs the program where it must refuse to start, and returns its error message.
 pub(crate) async fn error_in(folder: &TempDir) -> String {
-    let mut process = Process::spawn(&mut command(folder));
+    let mut process = Process::spawn(&mut command("", folder));
     let log = process.wait().await.join("\n");
     assert_eq!(process.exit_status().code(), Some(1), "{log}");
     log
 }
 
-fn command(folder: &TempDir) -> Command {
+fn command(shell: &str, folder: &TempDir) -> Command {
     // With `SIGXFSZ` ignored, a write beyond the file size limit fails as on a full disk.
-    let script = "trap '' XFSZ; exec \"$0\" sites.toml 2>&1";
+    let script = format!("trap '' XFSZ; {shell} exec \"$0\" sites.toml 2>&1");
     let mut command = Command::new("sh");
-    command.args(["-c", script, env!("CARGO_BIN_EXE_sitewatch")]).current_dir(folder);
+    command.args(["-c", &script, env!("CARGO_BIN_EXE_sitewatch")]).current_dir(folder);
     command
 }

@@ -7,3 +7,4 @@ mod harness;
 mod history;
 mod load;
 mod servers;
+mod visitors;
