@@ -7,6 +7,7 @@
 //! therefore read to its end, and is not read again under its new name.
 
 use std::collections::HashMap;
+use std::collections::hash_map::Entry;
 use std::fs::File;
 use std::io;
 use std::path::Path;
@@ -150,9 +151,9 @@ impl Warnings {
     /// Logs that a path cannot be read, unless the same was logged recently.
     fn log(&mut self, path: &Path, error: &io::Error) {
         let warning = format!("cannot read {}: {error}", path.display());
-        if !self.0.contains_key(&warning) {
-            tracing::warn!("{warning}");
-            self.0.insert(warning, Instant::now());
+        if let Entry::Vacant(entry) = self.0.entry(warning) {
+            tracing::warn!("{}", entry.key());
+            entry.insert(Instant::now());
         }
     }
 

@@ -40,7 +40,7 @@ pub(crate) struct Found {
 }
 
 impl Finder {
-    pub(crate) fn new(paths: Vec<PathBuf>, store: &Path) -> io::Result<Self> {
+    pub(crate) fn new(paths: &[PathBuf], store: &Path) -> io::Result<Self> {
         let paths = paths.iter().map(std::path::absolute).collect::<io::Result<_>>()?;
         Ok(Self { paths, store: FileId::of(&fs::metadata(store)?) })
     }

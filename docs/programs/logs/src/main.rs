@@ -87,7 +87,7 @@ async fn run(arguments: Arguments) -> anyhow::Result<Vec<String>> {
     };
     let store = Store::open(&folder, usize::from(keep) << 20)
         .with_context(|| format!("cannot open the store {}", folder.display()))?;
-    let files = Files::new(Finder::new(paths, &folder)?, store.positions());
+    let files = Files::new(Finder::new(&paths, &folder)?, store.positions());
     let app = App::new(store.lines(), server);
     let (intake, writer_result) = intake::start(store, &shutdown);
 

@@ -1,4 +1,4 @@
-//! Tests `_bulk`. A shipper forgets a document once it is acknowledged, so it must be stored by then.
+//! Tests `_bulk`. A shipper forgets an acknowledged document, so it must be stored by then.
 
 use std::process::Command;
 
@@ -18,7 +18,7 @@ fn a_full_disk_stops_the_program_without_an_acknowledgement() {
     assert!(program.log().contains("cannot store lines"));
 
     program.restart();
-    assert_eq!(program.numbers("order"), Vec::from_iter(0..100));
+    assert_eq!(program.numbers("order"), (0..100).collect::<Vec<_>>());
 }
 
 #[test]

@@ -88,7 +88,7 @@ impl Program {
         self.process.as_mut().expect("the program was started")
     }
 
-    /// Simulates a full disk: until its restart, the program can write only the first 4 kB of a file.
+    /// Simulates a full disk: the running program can write only the first 4 kB of a file.
     pub(crate) fn fill_disk(&mut self) {
         let pid = self.process().id().to_string();
         let status = Command::new("prlimit").args(["--pid", &pid, "--fsize=4096"]).status();
