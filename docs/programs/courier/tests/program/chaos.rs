@@ -12,6 +12,7 @@ use crate::harness::{ALL_ARRIVED, Api, Hook, NO_RESPONSE, Program, on_each_store
 /// Each stream is sent by one task. Those below `ORDERED_STREAMS` have an ordering key.
 const STREAMS: usize = 6;
 const ORDERED_STREAMS: usize = 4;
+const MIN_KILLS: usize = 3;
 const SEND_INTERVAL: Duration = Duration::from_millis(500);
 
 #[tokio::test(flavor = "multi_thread")]
@@ -33,7 +34,7 @@ async fn no_accepted_message_is_lost_or_reordered() {
 
         let deadline = Instant::now() + chaos_duration(5);
         let mut kills = 0;
-        while Instant::now() < deadline {
+        while kills < MIN_KILLS || Instant::now() < deadline {
             sleep_up_to(3).await;
             // Mostly it is the same process, so that the other lives long enough to see leases expire.
             let program = &mut programs[usize::from(fastrand::u8(..8) == 0)];
@@ -94,7 +95,7 @@ fn check_streams(bodies: &[String], counts: &[usize]) {
         if stream >= ORDERED_STREAMS {
             numbers.sort_unstable();
         }
-        assert_eq!(numbers, Vec::from_iter(0..counts[stream]), "stream {stream}");
+        assert_eq!(numbers, (0..counts[stream]).collect::<Vec<_>>(), "stream {stream}");
     }
 }
 

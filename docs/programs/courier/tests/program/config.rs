@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
 use reqwest::Client;
-use test_support::Process;
+use test_support::{Process, wait_until};
 
 use crate::harness::{Program, Store, on_each_store};
 
@@ -39,6 +39,7 @@ async fn invalid_requests_are_refused_and_secrets_are_not_shown() {
 
     api.send("shop", "1", &[]).await;
     let page = api.wait_for("Connection refused").await;
+    wait_until("the failure is logged", async || store.log().contains("Connection refused")).await;
     assert!(!page.contains("hunter2") && !store.log().contains("hunter2"));
 }
 
@@ -68,7 +69,7 @@ async fn unknown_formats_are_reported() {
 
         store.execute("shop", "UPDATE format_versions SET version = 2").await;
         assert!(!program.process.exit_status().success());
-        assert!(store.log().contains("has format version 2"));
+        wait_until("the log says why", async || store.log().contains("has format version 2")).await;
     })
     .await;
 }

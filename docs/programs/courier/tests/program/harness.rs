@@ -7,7 +7,7 @@ use std::process::Command;
 use std::sync::atomic::{AtomicU16, Ordering::SeqCst};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
-use std::{env, future, thread};
+use std::{env, future, io, thread};
 
 use axum::Router;
 use axum::http::{HeaderMap, StatusCode};
@@ -85,10 +85,16 @@ impl Store {
 
         // With `SIGXFSZ` ignored, a write beyond the file size limit fails as on a full disk.
         let script = r#"trap '' XFSZ; umask 022; exec "$0" "$1""#;
-        let log = File::options().create(true).append(true).open(self.folder.path().join("log"));
         let mut command = Command::new("sh");
-        command.args(["-c", script, env!("CARGO_BIN_EXE_courier")]).arg(file).stderr(log.unwrap());
         command
+            .args(["-c", script, env!("CARGO_BIN_EXE_courier")])
+            .arg(file)
+            .stderr(self.log_file());
+        command
+    }
+
+    fn log_file(&self) -> File {
+        File::options().create(true).append(true).open(self.folder.path().join("log")).unwrap()
     }
 
     /// Returns what the programs on this store have logged.
@@ -128,6 +134,12 @@ pub(crate) struct Api {
 impl Program {
     pub(crate) fn start(store: &Store, receivers: &str) -> Self {
         let mut command = store.command(receivers);
+        // The log goes through a pipe, so that it is not lost while the program's disk is full.
+        let (mut reader, writer) = io::pipe().unwrap();
+        let mut log = store.log_file();
+        thread::spawn(move || io::copy(&mut reader, &mut log));
+        command.stderr(writer);
+
         let (process, port) = Process::spawn_server(&mut command);
         Self { process, api: Api { port: Arc::new(Mutex::new(port)) }, command }
     }
