@@ -119,9 +119,9 @@ impl Member {
         let mut state = self.state.lock();
         match polled {
             Some(Ok(record)) => self.runtime.block_on(state.receive(&record)),
-            Some(Err(error)) if is_temporary(&error) => tracing::warn!("{error}"),
-            Some(Err(error)) => state.fail(error.into()),
-            None => {}
+            Some(Err(error)) if !is_temporary(&error) => state.fail(error.into()),
+            // The client has already logged a temporary error.
+            Some(Err(_)) | None => {}
         }
     }
 

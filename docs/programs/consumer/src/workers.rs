@@ -118,7 +118,9 @@ impl<R: Clone + Send + Sync + 'static> Workers<R> {
     /// Waits for the running messages, and forgets those that have not started. The broker will
     /// deliver them again, since they are never acknowledged.
     pub(crate) async fn drain(&mut self) -> Vec<Finished<R>> {
-        tracing::info!("waiting for {} running commands", self.running.len());
+        if !self.running.is_empty() {
+            tracing::info!("waiting for {} running commands", self.running.len());
+        }
         self.queue = empty_queue(&self.settings);
         self.unfinished = 0;
 

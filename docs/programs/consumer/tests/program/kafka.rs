@@ -48,7 +48,7 @@ async fn a_rebalance_waits_for_running_commands_and_skips_no_record() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_consumer_outlives_an_outage_of_the_broker() {
-    let topic = Topic::on_mock_cluster(Some(0));
+    let mut topic = Topic::on_mock_cluster(Some(0));
     let folder = Folder::new();
     topic.publish("alice 1").await;
     let consumer = folder.start(&topic, &[]);
@@ -59,6 +59,8 @@ async fn the_consumer_outlives_an_outage_of_the_broker() {
     // It notices that its session has ended, although its log is flooded with errors.
     consumer.wait_for_log("giving up").await;
     cluster.broker_up(1).unwrap();
+    // The old producer would first work through its backlog of errors, which takes a minute.
+    topic.producer = connect_producer(&topic.brokers);
     topic.publish("alice 2").await;
     folder.wait_for("done alice 2").await;
 }
@@ -131,11 +133,7 @@ impl Topic {
 
     fn on_brokers(brokers: String, partition: Option<i32>) -> Self {
         let name = format!("consumer-test-{:x}", fastrand::u64(..));
-        let producer: BaseProducer = ClientConfig::new()
-            .set("bootstrap.servers", &brokers)
-            .set("enable.idempotence", "true")
-            .create()
-            .unwrap();
+        let producer = connect_producer(&brokers);
         // Asking for the topic creates it.
         producer.client().fetch_metadata(Some(&name), TIMEOUT).unwrap();
         Self { name, brokers, partition, producer, cluster: None }
@@ -155,4 +153,9 @@ impl Source for Topic {
         self.producer.send(record).unwrap();
         self.producer.flush(TIMEOUT).unwrap();
     }
+}
+
+fn connect_producer(brokers: &str) -> BaseProducer {
+    let mut config = ClientConfig::new();
+    config.set("bootstrap.servers", brokers).set("enable.idempotence", "true").create().unwrap()
 }
