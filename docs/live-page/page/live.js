@@ -2,7 +2,7 @@
 // in the viewer's time zone.
 
 const MINUTE = 60_000;
-export const note = document.getElementById('connection');
+const note = document.getElementById('connection');
 let show = null;
 let address = () => 'events';
 let events = null;
@@ -11,7 +11,6 @@ let next = 0;
 const format = (options) => new Intl.DateTimeFormat(undefined, options);
 const clock = format({ hour: '2-digit', minute: '2-digit', second: '2-digit' });
 const date = format({ day: 'numeric', month: 'short', hour: '2-digit', minute: '2-digit' });
-const day = format({ day: 'numeric', month: 'short', timeZone: 'UTC' });
 
 function formatDuration(ms) {
   const seconds = Math.max(0, Math.round(ms / 1000));
@@ -20,28 +19,23 @@ function formatDuration(ms) {
 }
 
 // The class of a <time> selects its format.
-export const write = {
+const write = {
   ago: (at) => (Date.now() - at < 24 * 60 * MINUTE ? `${formatDuration(Date.now() - at)} ago` : date.format(at)),
-  until: (at) => (at > Date.now() ? `in ${formatDuration(at - Date.now())}` : 'soon'),
   clock: (at) => (Date.now() - at < 12 * 60 * MINUTE ? clock : date).format(at),
-  day: (at) => day.format(at),
 };
 
-export function formatTimes(root) {
+function formatTimes(root) {
   for (const time of root.querySelectorAll('time')) {
     const text = write[time.className](new Date(time.dateTime));
     if (time.textContent !== text) time.textContent = text;
   }
 }
 
-// An event contains parts of the page. Details that were open stay open.
+// An event contains parts of the page.
 function receive({ data }) {
   const template = document.createElement('template');
   template.innerHTML = data;
   formatTimes(template.content);
-  for (const details of template.content.querySelectorAll('details')) {
-    if (document.getElementById(details.id)?.open) details.open = true;
-  }
   note.textContent = '';
   show([...template.content.children]);
   if (document.hidden) pause(MINUTE);
@@ -49,7 +43,7 @@ function receive({ data }) {
 
 // Closes the stream and reconnects later. A browser allows six connections to a host for all its
 // tabs, so a hidden tab polls instead of keeping one. So does a tab that finds the server full.
-export function pause(time) {
+function pause(time) {
   events?.close();
   clearTimeout(next);
   next = setTimeout(connect, time);

@@ -75,7 +75,7 @@ impl Board {
 }
 
 /// Encodes HTML as one server-sent event.
-pub fn event(html: &str) -> Bytes {
+fn event(html: &str) -> Bytes {
     // Each line of an event needs the prefix `data: `, and an empty line ends the event. Carriage
     // returns are removed because they would also count as line breaks.
     let data = html.replace('\r', "").replace('\n', "\ndata: ");

@@ -10,11 +10,8 @@ mod page;
 mod program;
 mod server;
 
-pub use board::{Board, event};
+pub use board::Board;
 pub use guard::{guard, header};
-pub use page::{document, files, health, metrics, time, uncached};
-pub use program::{
-    GRACE_PERIOD, RESTART_POLICY, exit_code, headers, init_log, listen, read_config, supervisor,
-    token_or_generate,
-};
-pub use server::{Connection, Server, accept};
+pub use page::{document, files, metrics, time, uncached};
+pub use program::{GRACE_PERIOD, exit_code, init_log, listen, read_config, token_or_generate};
+pub use server::{Connection, Server};

@@ -1,7 +1,7 @@
 //! Markup and responses that every program needs.
 
 use axum::Router;
-use axum::http::{StatusCode, header};
+use axum::http::header;
 use axum::response::{Html, IntoResponse, Response};
 use axum::routing::get;
 use chrono::DateTime;
@@ -51,15 +51,6 @@ pub fn uncached(page: String) -> Response {
     ([(header::CACHE_CONTROL, "no-store")], Html(page)).into_response()
 }
 
-/// Responds to a health check: 200 if the program can do its work, and otherwise 503.
-pub fn health(problem: Option<&str>) -> Response {
-    match problem {
-        Some(problem) => (StatusCode::SERVICE_UNAVAILABLE, format!("live, not ready: {problem}\n")),
-        None => (StatusCode::OK, "live, ready\n".to_owned()),
-    }
-    .into_response()
-}
-
 /// Responds with metrics in Prometheus's text format.
 pub fn metrics(text: String) -> Response {
     ([(header::CONTENT_TYPE, "text/plain; version=0.0.4")], text).into_response()
@@ -67,9 +58,9 @@ pub fn metrics(text: String) -> Response {
 
 /// Renders a Unix time in milliseconds, which the script shows in the viewer's time zone.
 ///
-/// The class selects the format: `ago`, `until`, `clock` or `day`.
+/// The class selects the format: `ago` or `clock`.
 pub fn time(milliseconds: i64, class: &str) -> Markup {
     let at = DateTime::from_timestamp_millis(milliseconds).unwrap_or_default();
-    let text = at.format(if class == "day" { "%-d %b" } else { "%-d %b, %H:%M:%S UTC" });
+    let text = at.format("%-d %b, %H:%M:%S UTC");
     html! { time class=(class) datetime=(at.format("%FT%T%.3fZ")) { (text) } }
 }

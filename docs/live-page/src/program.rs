@@ -1,28 +1,16 @@
 //! The log, the configuration file and the exit status of a program.
 
-use std::collections::HashMap;
 use std::path::Path;
 use std::process::{ExitCode, exit};
 use std::time::Duration;
 use std::{fs, io};
 
 use anyhow::{Context as _, anyhow, ensure};
-use axum::http::HeaderMap;
-use serde::de::{DeserializeOwned, Error as _};
-use serde::{Deserialize, Deserializer};
-use shutdown::Shutdown;
-use supervisor::{Policy, Supervisor};
+use serde::de::DeserializeOwned;
 use tokio::net::TcpListener;
 
 /// How long running work may take to finish after Ctrl-C or SIGTERM.
 pub const GRACE_PERIOD: Duration = Duration::from_secs(8);
-
-/// How background tasks are restarted after a failure.
-pub const RESTART_POLICY: Policy = Policy {
-    backoff: Duration::from_millis(100),
-    max_restarts: 10,
-    window: Duration::from_mins(1),
-};
 
 const MIN_TOKEN_LENGTH: usize = 16;
 
@@ -81,16 +69,6 @@ pub fn token_or_generate(configured: Option<&str>) -> anyhow::Result<String> {
     Ok(format!("{:032x}", u128::from_le_bytes(bytes)))
 }
 
-/// Deserializes a table of HTTP headers, for serde's `deserialize_with`.
-///
-/// # Errors
-///
-/// Fails if a name or a value is not allowed in HTTP.
-pub fn headers<'de, D: Deserializer<'de>>(deserializer: D) -> Result<HeaderMap, D::Error> {
-    let table = HashMap::<String, String>::deserialize(deserializer)?;
-    HeaderMap::try_from(&table).map_err(|_| D::Error::custom("invalid header name or value"))
-}
-
 /// Binds a TCP listener.
 ///
 /// # Errors
@@ -99,11 +77,6 @@ pub fn headers<'de, D: Deserializer<'de>>(deserializer: D) -> Result<HeaderMap, 
 pub async fn listen(address: &str) -> anyhow::Result<TcpListener> {
     let listener = TcpListener::bind(address).await;
     listener.with_context(|| format!("cannot listen on {address}"))
-}
-
-/// Returns a supervisor that logs every failure.
-pub fn supervisor(shutdown: &Shutdown) -> Supervisor {
-    Supervisor::new(shutdown, |failure| tracing::error!("{failure}"))
 }
 
 /// Describes an error in the TOML file `text` by its line number, without quoting the line.

@@ -45,8 +45,6 @@ const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Tells the page's script that no event stream is available, so it has to poll.
 const FULL_EVENT: &[u8] = b"event: full\ndata:\n\n";
-/// Tells the page's script that the program is shutting down.
-const STOPPED_EVENT: &[u8] = b"event: stopped\ndata:\n\n";
 /// An empty comment, which browsers ignore.
 const KEEP_ALIVE_EVENT: &[u8] = b":\n\n";
 
@@ -73,12 +71,23 @@ impl Server {
         Self { shutdown: shutdown.clone(), max_connections, streams }
     }
 
-    /// Serves `app` until shutdown.
+    /// Serves `app` until shutdown, with a task for each connection.
     pub async fn serve(self, listener: TcpListener, app: Router) {
-        let handle = |stream, connection| {
-            serve_connection(stream, connection, app.clone(), self.shutdown.clone())
-        };
-        accept(listener, &self.shutdown, self.max_connections, handle).await;
+        let mut tasks = JoinSet::new();
+        let mut oldest_first = VecDeque::<OpenConnection>::new();
+        while let Some(stream) = next_stream(&listener, &self.shutdown).await {
+            forget_closed(&mut tasks, &mut oldest_first);
+            if tasks.len() >= self.max_connections {
+                close_oldest(&mut oldest_first);
+            }
+
+            let connection = Connection::default();
+            let shutdown = self.shutdown.clone();
+            let task =
+                tasks.spawn(serve_connection(stream, connection.clone(), app.clone(), shutdown));
+            oldest_first.push_back(OpenConnection { connection, task });
+        }
+        while tasks.join_next().await.is_some() {}
     }
 
     /// Responds with server-sent events: first the whole page, then each change.
@@ -100,34 +109,9 @@ impl Server {
             Some((event, viewer))
         });
 
-        let until_shutdown = updates.take_until(self.shutdown.stopped());
-        let events = until_shutdown.chain(stream::iter([Bytes::from_static(STOPPED_EVENT)]));
+        let events = updates.take_until(self.shutdown.stopped());
         event_stream(Body::from_stream(events.map(Ok::<_, Infallible>)))
     }
-}
-
-/// Accepts connections until shutdown, and runs `handle` for each in a task of its own.
-///
-/// With `max_connections` open, the oldest one that is not an event stream is closed.
-pub async fn accept<Handle: Future<Output = ()> + Send + 'static>(
-    listener: TcpListener,
-    shutdown: &Shutdown,
-    max_connections: usize,
-    handle: impl Fn(TcpStream, Connection) -> Handle,
-) {
-    let mut tasks = JoinSet::new();
-    let mut oldest_first = VecDeque::<OpenConnection>::new();
-    while let Some(stream) = next_stream(&listener, shutdown).await {
-        forget_closed(&mut tasks, &mut oldest_first);
-        if tasks.len() >= max_connections {
-            close_oldest(&mut oldest_first);
-        }
-
-        let connection = Connection::default();
-        let task = tasks.spawn(handle(stream, connection.clone()));
-        oldest_first.push_back(OpenConnection { connection, task });
-    }
-    while tasks.join_next().await.is_some() {}
 }
 
 /// Waits for the next connection, and retries after an error. Returns `None` at shutdown.
