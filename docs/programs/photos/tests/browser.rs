@@ -1,4 +1,4 @@
-//! Uses the demo's page in Chromium: waits for its pictures, and uploads a good and a bad one.
+//! Uses the page in Chromium: uploads a file that is rejected, and one that is converted.
 
 use std::fs;
 use std::process::Command;
@@ -17,11 +17,11 @@ const DECODED_WIDTH: &str = "
 async fn the_page_uploads_pictures_and_shows_what_becomes_of_them() {
     let folder = tempfile::tempdir().unwrap();
     let mut command = Command::new(env!("CARGO_BIN_EXE_photos"));
+    command.args(["serve", "store", "--listen", "127.0.0.1:0"]).current_dir(&folder);
     let (_program, port) = Process::spawn_server(command.env("PHOTOS_TOKEN", TOKEN));
 
     check_page(async |client, width| {
         client.goto(&format!("http://:{TOKEN}@127.0.0.1:{port}/")).await.unwrap();
-        wait_for_element(client, XPath("//section[count(figure/img) >= 8]")).await;
         let choose = async |name: &str, content: &[u8]| {
             let path = folder.path().join(name);
             fs::write(&path, content).unwrap();

@@ -1,9 +1,12 @@
 //! What comes out of a conversion, and which input is rejected.
 
+use std::process::Command;
+
 use jpeg_encoder::{ColorType, Encoder};
 use reqwest::StatusCode;
+use test_support::{Process, wait_until};
 
-use crate::harness::{Program, gray, inspect};
+use crate::harness::{Program, TOKEN, gray, inspect};
 
 /// EXIF data which says that the picture must be turned clockwise.
 const TURN_CLOCKWISE: &[u8] =
@@ -50,4 +53,19 @@ async fn a_bad_picture_is_rejected_and_does_not_stop_the_pipeline() {
         assert_eq!(program.outcome(&program.upload(picture).await).await["state"], "failed");
     }
     program.files(&program.upload(gray(0)).await).await;
+}
+
+#[tokio::test]
+async fn the_demo_needs_no_arguments() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_photos"));
+    command.env("PHOTOS_TOKEN", TOKEN).env("TMPDIR", folder.path());
+    let (_demo, port) = Process::spawn_server(&mut command);
+
+    let client = reqwest::Client::builder().no_proxy().build().unwrap();
+    let shows_a_picture = async || {
+        let request = client.get(format!("http://127.0.0.1:{port}/")).bearer_auth(TOKEN);
+        request.send().await.unwrap().text().await.unwrap().contains("Dunes.jpg")
+    };
+    wait_until("the page shows a picture", shows_a_picture).await;
 }
