@@ -1,7 +1,10 @@
 //! Visitors cannot use up the file descriptors that the checks and other visitors need.
 
+use std::time::Duration;
+
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::TcpStream;
+use tokio::time::timeout;
 
 use crate::harness::Program;
 use crate::servers::{FAST, Mode, Server};
@@ -25,7 +28,8 @@ async fn more_clients_than_file_descriptors_fail_no_check_and_lock_out_no_visito
     for _ in 0..500 {
         let mut stream = BufReader::new(TcpStream::connect(&program.address).await.unwrap());
         stream.write_all(b"GET /page.js HTTP/1.1\r\nHost: a\r\n\r\n").await.unwrap();
-        stream.read_line(&mut String::new()).await.unwrap();
+        let answer = timeout(Duration::from_mins(2), stream.read_line(&mut String::new())).await;
+        answer.expect("a client is locked out").unwrap();
         idle.push(stream);
     }
     program.wait_for_checks(0, program.history(0).await.len() + 5).await;
