@@ -1,61 +1,33 @@
-//! The command line, the configuration file and the exit status of a program.
+//! The log, the configuration file and the exit status of a program.
 
-use std::collections::HashMap;
-use std::ffi::OsString;
-use std::path::{Path, PathBuf};
-use std::process::exit;
+use std::path::Path;
+use std::process::{ExitCode, exit};
 use std::time::Duration;
-use std::{env, fs};
+use std::{fs, io};
 
 use anyhow::{Context as _, anyhow, ensure};
-use axum::http::HeaderMap;
-use serde::de::{DeserializeOwned, Error as _};
-use serde::{Deserialize, Deserializer};
-use shutdown::Shutdown;
-use supervisor::{Policy, Supervisor};
+use serde::de::DeserializeOwned;
 use tokio::net::TcpListener;
 
 /// How long running work may take to finish after Ctrl-C or SIGTERM.
 pub const GRACE_PERIOD: Duration = Duration::from_secs(8);
 
-/// How background tasks are restarted after a failure.
-pub const RESTART_POLICY: Policy = Policy {
-    backoff: Duration::from_millis(100),
-    max_restarts: 10,
-    window: Duration::from_mins(1),
-};
-
 const MIN_TOKEN_LENGTH: usize = 16;
 
-/// Handles `--help` and `--version`, calls `run`, and exits.
+/// Sends the program's log to stderr, from the level `info` upward.
+pub fn init_log() {
+    tracing_subscriber::fmt().with_writer(io::stderr).with_target(false).init();
+}
+
+/// Turns the result of a program into its exit status, and logs why it failed.
 ///
-/// `run` receives the path of the configuration file, if one was given. It returns the names of
-/// the tasks that did not finish within the grace period.
-pub async fn program<Run>(name: &str, help: &str, run: impl FnOnce(Option<PathBuf>) -> Run) -> !
-where
-    Run: Future<Output = anyhow::Result<Vec<String>>>,
-{
-    let arguments: Vec<OsString> = env::args_os().skip(1).collect();
-    let result = match &arguments[..] {
-        [option] if option == "--help" || option == "-h" => {
-            print!("{help}");
-            exit(0);
-        }
-        [option] if option == "--version" || option == "-V" => {
-            println!("{name} {}", env!("CARGO_PKG_VERSION"));
-            exit(0);
-        }
-        [option] if option.as_encoded_bytes().starts_with(b"--") => {
-            Err(anyhow!("unknown option {}; see --help", option.display()))
-        }
-        [] => run(None).await,
-        [file] => run(Some(file.into())).await,
-        _ => Err(anyhow!("expected at most one configuration file; see --help")),
-    };
+/// `Ok` holds the names of the tasks that did not finish within the grace period. After a failure
+/// this exits at once, because returning from `main` would wait for blocking tasks that are stuck.
+pub fn exit_code(result: anyhow::Result<Vec<String>>) -> ExitCode {
     match result {
-        Ok(unfinished) if unfinished.is_empty() => exit(0),
-        Ok(unfinished) => eprintln!("did not finish in time: {}", unfinished.join(", ")),
-        Err(error) => eprintln!("error: {error:#}"),
+        Ok(unfinished) if unfinished.is_empty() => return ExitCode::SUCCESS,
+        Ok(unfinished) => tracing::error!("did not finish in time: {}", unfinished.join(", ")),
+        Err(error) => tracing::error!("{error:#}"),
     }
     exit(1)
 }
@@ -83,9 +55,11 @@ pub fn read_config<T: DeserializeOwned>(
 ///
 /// # Errors
 ///
-/// Fails if the configured token is short enough to be guessed.
+/// Fails if the configured token is a placeholder from a README, or short enough to be guessed.
 pub fn token_or_generate(configured: Option<&str>) -> anyhow::Result<String> {
     if let Some(token) = configured {
+        let is_placeholder = token.to_ascii_uppercase().contains("CHANGE-ME");
+        ensure!(!is_placeholder, "the token is a placeholder; run `openssl rand -hex 16` for one");
         let is_long = token.len() >= MIN_TOKEN_LENGTH;
         ensure!(is_long, "the token must have at least {MIN_TOKEN_LENGTH} characters");
         return Ok(token.to_owned());
@@ -93,16 +67,6 @@ pub fn token_or_generate(configured: Option<&str>) -> anyhow::Result<String> {
     let mut bytes = [0; 16];
     getrandom::fill(&mut bytes).map_err(|error| anyhow!("cannot generate a token: {error}"))?;
     Ok(format!("{:032x}", u128::from_le_bytes(bytes)))
-}
-
-/// Deserializes a table of HTTP headers, for serde's `deserialize_with`.
-///
-/// # Errors
-///
-/// Fails if a name or a value is not allowed in HTTP.
-pub fn headers<'de, D: Deserializer<'de>>(deserializer: D) -> Result<HeaderMap, D::Error> {
-    let table = HashMap::<String, String>::deserialize(deserializer)?;
-    HeaderMap::try_from(&table).map_err(|_| D::Error::custom("invalid header name or value"))
 }
 
 /// Binds a TCP listener.
@@ -113,11 +77,6 @@ pub fn headers<'de, D: Deserializer<'de>>(deserializer: D) -> Result<HeaderMap, 
 pub async fn listen(address: &str) -> anyhow::Result<TcpListener> {
     let listener = TcpListener::bind(address).await;
     listener.with_context(|| format!("cannot listen on {address}"))
-}
-
-/// Returns a supervisor that prints every failure.
-pub fn supervisor(shutdown: &Shutdown) -> Supervisor {
-    Supervisor::new(shutdown, |failure| eprintln!("{failure}"))
 }
 
 /// Describes an error in the TOML file `text` by its line number, without quoting the line.
