@@ -14,5 +14,5 @@ pub use chaos::{Chaos, Fault};
 pub use network::Link;
 pub use process::{Input, NodeId, Outbox, Process};
 pub use rng::Rng;
-pub use seeds::{SEED, SEEDS, UNTIL, seeds};
+pub use seeds::{SEED, SEEDS, seeds};
 pub use world::{Counts, World};

@@ -1,15 +1,11 @@
 //! Runs a scenario with many seeds, and reports how to repeat the one that fails.
 
-use std::io::Write as _;
-use std::time::{SystemTime, UNIX_EPOCH};
-use std::{env, io, mem, thread};
+use std::{env, mem, thread};
 
 /// The environment variable that selects a single seed.
 pub const SEED: &str = "SIMNET_SEED";
 /// The environment variable that sets the number of seeds.
 pub const SEEDS: &str = "SIMNET_SEEDS";
-/// The environment variable that sets a deadline for [`seeds`], in seconds since the Unix epoch.
-pub const UNTIL: &str = "COOKBOOK_UNTIL";
 
 /// Runs a scenario once per seed, starting with seed 1, and returns the number of runs.
 ///
@@ -18,8 +14,7 @@ pub const UNTIL: &str = "COOKBOOK_UNTIL";
 /// you assert something that needs many runs, such as that every kind of fault occurred.
 ///
 /// `SIMNET_SEEDS=100000` runs that number of seeds, `SIMNET_SEED=17` runs only seed 17, and
-/// `COOKBOOK_DEEP=1` multiplies `count` by 100. Once the deadline in [`UNTIL`] has passed, the current
-/// seed is the last, so that a test suite still finishes on a slow machine.
+/// `COOKBOOK_DEEP=1` multiplies `count` by 100.
 ///
 /// # Panics
 ///
@@ -32,11 +27,6 @@ pub fn seeds(count: u64, mut scenario: impl FnMut(u64)) -> u64 {
     let count = number_from_env(SEEDS).unwrap_or_else(|| scaled(count)).max(1);
     for seed in 1..=count {
         run_seed(seed, &mut scenario);
-        if seed < count && is_past_deadline() {
-            // The test harness would capture the output of `eprintln!`.
-            let _ = writeln!(io::stderr(), "SHORTENED {}: {seed} of {count} seeds", test_name());
-            return seed;
-        }
     }
     count
 }
@@ -55,11 +45,6 @@ fn scaled(count: u64) -> u64 {
     } else {
         count.div_ceil(10)
     }
-}
-
-fn is_past_deadline() -> bool {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    number_from_env(UNTIL).is_some_and(|deadline| now.as_secs() >= deadline)
 }
 
 fn number_from_env(name: &str) -> Option<u64> {

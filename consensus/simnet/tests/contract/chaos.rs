@@ -101,7 +101,7 @@ const CHILD_TEST: &str = "chaos::a_failing_seed_is_printed_and_can_be_repeated";
 fn run_child(failing_seed: &str, variables: &[(&str, &str)]) -> Output {
     let mut command = Command::new(env::current_exe().unwrap());
     command.args(["--exact", CHILD_TEST, "--nocapture"]);
-    for inherited in ["COOKBOOK_DEEP", simnet::SEEDS, simnet::SEED, simnet::UNTIL] {
+    for inherited in ["COOKBOOK_DEEP", simnet::SEEDS, simnet::SEED] {
         command.env_remove(inherited);
     }
     command.env("CI", "true").env(FAILING_SEED, failing_seed).envs(variables.iter().copied());
@@ -136,12 +136,4 @@ fn selecting_a_seed_skips_all_others() {
 fn no_seed_beyond_the_count_runs() {
     let output = run_child("11", &[]);
     assert!(output.status.success());
-}
-
-#[test]
-fn only_one_seed_runs_after_the_deadline() {
-    let output = run_child("7", &[(simnet::UNTIL, "0")]);
-    let stderr = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{stderr}");
-    assert!(stderr.contains(&format!("SHORTENED {CHILD_TEST}: 1 of 10 seeds")), "{stderr}");
 }
