@@ -16,7 +16,9 @@ const MIN_TOKEN_LENGTH: usize = 16;
 
 /// Sends the program's log to stderr, from the level `info` upward.
 pub fn init_log() {
-    tracing_subscriber::fmt().with_writer(io::stderr).with_target(false).init();
+    let subscriber = tracing_subscriber::fmt().with_writer(io::stderr).with_target(false);
+    // It would report a failed write with `eprintln!`, which panics if the log's disk is full.
+    subscriber.log_internal_errors(false).init();
 }
 
 /// Turns the result of a program into its exit status, and logs why it failed.

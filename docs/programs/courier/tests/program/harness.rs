@@ -7,7 +7,7 @@ use std::process::Command;
 use std::sync::atomic::{AtomicU16, Ordering::SeqCst};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
-use std::{env, future, io, thread};
+use std::{env, future, thread};
 
 use axum::Router;
 use axum::http::{HeaderMap, StatusCode};
@@ -134,11 +134,7 @@ pub(crate) struct Api {
 impl Program {
     pub(crate) fn start(store: &Store, receivers: &str) -> Self {
         let mut command = store.command(receivers);
-        // The log goes through a pipe, so that it is not lost while the program's disk is full.
-        let (mut reader, writer) = io::pipe().unwrap();
-        let mut log = store.log_file();
-        thread::spawn(move || io::copy(&mut reader, &mut log));
-        command.stderr(writer);
+        command.stderr(store.log_file());
 
         let (process, port) = Process::spawn_server(&mut command);
         Self { process, api: Api { port: Arc::new(Mutex::new(port)) }, command }
