@@ -20,7 +20,7 @@ jobs:
     runs-on: ubuntu-latest
     container:
       image: rust:1.95
-      options: --privileged --shm-size=1g # to boot a Debian, and for the browser
+      options: --shm-size=1g # for the browser
     timeout-minutes: 180
     strategy:
       fail-fast: false

@@ -1,6 +1,7 @@
 //! Tests against the RabbitMQ server at `AMQP_URL`. The queues exist before the program starts.
 
 use std::env;
+use std::process::Command;
 
 use lapin::options::{
     BasicGetOptions, BasicPublishOptions, ConfirmSelectOptions, QueueDeclareOptions,
@@ -8,11 +9,11 @@ use lapin::options::{
 };
 use lapin::types::{AMQPValue, FieldTable};
 use lapin::{BasicProperties, Channel, Connection, ConnectionProperties};
-use test_support::wait_until;
+use test_support::{sleep, wait_until};
 use tokio::runtime::Handle;
 use tokio::task::block_in_place;
 
-use crate::guarantees::test_guarantees;
+use crate::guarantees::{GRACE, test_guarantees};
 use crate::harness::{Folder, Source};
 
 test_guarantees!(classic_queue, Queue::create(&[]).await);
@@ -66,6 +67,44 @@ async fn a_queue_that_is_deleted_or_missing_is_an_error() {
     folder.start(&queue, &[]).assert_fails_with("NOT_FOUND");
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_timeout_also_kills_the_children_of_the_command() {
+    let Some(queue) = Queue::create(&[]).await else { return };
+    queue.publish("alice 1").await;
+    let folder = Folder::new();
+    folder.set("hold");
+    let script = "(while [ -e hold ]; do sleep 0.1; done; echo survived >>journal) & wait";
+    let consumer = folder.start_command(&queue, &["--timeout", "1"], &["sh", "-c", script]);
+    consumer.assert_fails_with("killed after");
+
+    folder.clear("hold");
+    sleep(GRACE).await;
+    assert_eq!(folder.count("survived"), 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_key_that_is_not_a_string_counts_as_a_failure() {
+    let Some(queue) = Queue::create(&[]).await else { return };
+    queue.publish_with_key(Some(AMQPValue::LongInt(7)), "1").await;
+    let folder = Folder::new();
+    folder.start(&queue, &[]).assert_fails_with("must be a string");
+
+    let consumer = folder.start(&queue, &["--reject-failed"]);
+    consumer.wait_for_log("must be a string").await;
+    assert!(consumer.log().contains("rejecting a message"));
+    queue.publish("alice 2").await;
+    folder.wait_for("done alice 2").await;
+    assert_eq!(folder.journal(), ["start alice 2", "done alice 2"]);
+}
+
+#[test]
+fn an_invalid_url_is_not_shown() {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_consumer"));
+    command.env("AMQP_URL", "user:hunter2@host").args(["--queue", "orders", "--", "true"]);
+    let log = String::from_utf8(command.output().unwrap().stderr).unwrap();
+    assert!(log.contains("amqp://") && !log.contains("hunter2"), "{log}");
+}
+
 /// A durable queue with a single active consumer. It is deleted on drop.
 struct Queue {
     name: String,
@@ -94,6 +133,19 @@ impl Queue {
         Some(Self { name, channel, _connection: connection })
     }
 
+    async fn publish_with_key(&self, key: Option<AMQPValue>, body: &str) {
+        let mut headers = FieldTable::default();
+        if let Some(key) = key {
+            headers.insert("ordering-key".into(), key);
+        }
+        let properties = BasicProperties::default().with_headers(headers);
+        let options = BasicPublishOptions::default();
+        let name = self.name.as_str().into();
+        let sent =
+            self.channel.basic_publish("".into(), name, options, body.as_bytes(), properties);
+        assert!(sent.await.unwrap().await.unwrap().is_ack());
+    }
+
     /// Waits for a message, and removes it.
     async fn take(&self) -> Vec<u8> {
         let mut message = None;
@@ -118,16 +170,8 @@ impl Source for Queue {
 
     async fn publish(&self, message: &str) {
         let (key, body) = message.split_once(' ').unwrap();
-        let mut headers = FieldTable::default();
-        if !key.is_empty() {
-            headers.insert("ordering-key".into(), AMQPValue::LongString(key.into()));
-        }
-        let properties = BasicProperties::default().with_headers(headers);
-        let options = BasicPublishOptions::default();
-        let name = self.name.as_str().into();
-        let sent =
-            self.channel.basic_publish("".into(), name, options, body.as_bytes(), properties);
-        assert!(sent.await.unwrap().await.unwrap().is_ack());
+        let key = (!key.is_empty()).then(|| AMQPValue::LongString(key.into()));
+        self.publish_with_key(key, body).await;
     }
 }
 
