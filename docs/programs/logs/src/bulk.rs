@@ -15,7 +15,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::post;
 use semaphore::Semaphore;
 use serde::Deserialize;
-use serde_json::{Map, Value, json};
+use serde_json::{Deserializer, Map, Value, json};
 use tokio::task::block_in_place;
 use tokio::time::timeout;
 
@@ -140,7 +140,21 @@ fn chunk(index: &str, document: &str) -> anyhow::Result<Chunk> {
     ensure!(is_valid, "an index has up to {MAX_INDEX_LENGTH} letters, digits, `-`, `_` and `.`");
     serde_json::from_str::<Map<String, Value>>(document)
         .context("the document is not a JSON object")?;
-    Ok(Chunk { source: index.to_owned(), text: document.trim().to_owned(), update: None })
+    Ok(Chunk { source: index.to_owned(), text: unescape(document.trim())?, update: None })
+}
+
+/// Resolves the escapes in the strings of valid JSON, so that a filter finds the original text.
+///
+/// Only newlines stay escaped, which keeps the document on one line.
+fn unescape(mut json: &str) -> anyhow::Result<String> {
+    let mut text = String::new();
+    while let Some(start) = json.find('"') {
+        let mut strings = Deserializer::from_str(&json[start..]).into_iter::<String>();
+        let string = strings.next().context("a quote starts a string")??;
+        text += &format!("{}\"{}\"", &json[..start], string.replace('\n', "\\n"));
+        json = &json[start + strings.byte_offset()..];
+    }
+    Ok(text + json)
 }
 
 fn failure(status: StatusCode, reason: &str) -> Value {

@@ -24,9 +24,9 @@ use crate::tail::{FileId, Position, Tail};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const SCAN_INTERVAL: Duration = Duration::from_secs(1);
-/// A file is closed when no scan has found it for this long, and it is read to its end.
+/// A deleted file is closed when no scan has found it for this long, and it is read to its end.
 const CLOSE_AFTER: Duration = Duration::from_secs(10);
-/// Its position is kept for longer, in case the file comes back.
+/// The position of a missing file is kept for this long, in case the file comes back.
 const FORGET_AFTER: Duration = Duration::from_mins(10);
 /// How often the same warning is logged.
 const WARNING_INTERVAL: Duration = Duration::from_hours(1);
@@ -90,12 +90,13 @@ impl Files {
             match tail.read(&mut file.position) {
                 Ok(Some(text)) => {
                     let update = Some(Update::Advance(*id, file.position));
-                    intake.add_blocking(Chunk { source: tail.source.clone(), text, update })?;
+                    let source = tail.source.display().to_string();
+                    intake.add_blocking(Chunk { source, text, update })?;
                     has_read_lines = true;
                 }
                 Ok(None) => {}
                 Err(error) => {
-                    self.warnings.log(Path::new(&tail.source), &error);
+                    self.warnings.log(&tail.source, &error);
                     // The next scan opens it again.
                     file.tail = None;
                 }
@@ -122,15 +123,14 @@ impl Files {
         }
     }
 
-    /// Closes and later forgets the files that are gone.
+    /// Closes the deleted files, and later forgets the ones that are neither open nor found.
     ///
-    /// Neither happens at once. A deleted file may still be written to, and a scan can miss a file
-    /// that is renamed while the folder is being listed.
+    /// A file that was only renamed stays open even if no scan finds it, because its writer may
+    /// still have it open too.
     fn drop_missing_files(&mut self, intake: &Intake) -> Result<(), WriterStopped> {
         for file in self.known.values_mut() {
-            let is_finished = file.tail.as_ref().is_some_and(|tail| tail.is_finished);
-            if is_finished && file.seen.elapsed() > CLOSE_AFTER {
-                file.tail = None;
+            if file.seen.elapsed() > CLOSE_AFTER {
+                file.tail.take_if(|tail| tail.is_finished(file.position));
             }
         }
         let is_gone = |file: &KnownFile| file.tail.is_none() && file.seen.elapsed() > FORGET_AFTER;

@@ -36,7 +36,7 @@ pub(crate) struct Found {
     pub(crate) path: PathBuf,
     /// The name to store its lines under. For a link, that is the link's own name, which is where
     /// Kubernetes puts the name of the pod.
-    pub(crate) source: String,
+    pub(crate) source: PathBuf,
 }
 
 impl Finder {
@@ -68,11 +68,7 @@ impl Scan {
             return;
         }
         if metadata.is_file() {
-            self.files.push(Found {
-                id,
-                path: path.to_owned(),
-                source: name.display().to_string(),
-            });
+            self.files.push(Found { id, path: path.to_owned(), source: name.to_owned() });
         } else if metadata.is_dir() {
             for child in self.list(path) {
                 if child.is_symlink() {

@@ -4,21 +4,25 @@
 //! broadcasts what has changed, so more viewers cause no more searches.
 
 use std::collections::HashMap;
+use std::convert::Infallible;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use axum::Router;
+use axum::body::Body;
 use axum::extract::{Extension, Query, State};
 use axum::middleware::from_fn_with_state;
-use axum::response::Response;
+use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
+use futures_util::{StreamExt as _, stream};
 use live_page::{Board, Connection, Server};
 use parking_lot::Mutex;
 use semaphore::Semaphore;
 use serde::Deserialize;
 use shutdown::Shutdown;
 use tokio::net::TcpListener;
+use tokio::sync::mpsc;
 use tokio::task::block_in_place;
 use tokio::time::timeout;
 
@@ -26,8 +30,13 @@ use crate::intake::Intake;
 use crate::store::Lines;
 use crate::{bulk, page};
 
-/// Further requests for the page or the text wait, which leaves CPU time for storing lines.
+/// Further requests for the page wait, which leaves CPU time for storing lines.
 const CONCURRENT_SEARCHES: usize = 2;
+/// Further requests for the text wait, because each response can be as large as the store.
+const CONCURRENT_DOWNLOADS: usize = 2;
+/// A download is cut off if its client does not take the next piece in time.
+const PIECE_TIMEOUT: Duration = Duration::from_secs(10);
+const PIECE_BYTES: usize = 64 << 10;
 const REFRESH_INTERVAL: Duration = Duration::from_millis(250);
 /// The pause after refreshing the views is at least this many times as long as that took.
 const PAUSE_PER_REFRESH_TIME: u32 = 9;
@@ -39,6 +48,7 @@ pub(crate) struct App {
     pub(crate) lost_packets: Arc<AtomicU64>,
     server: Server,
     searches: Semaphore,
+    downloads: Semaphore,
     /// The views by their filter. The viewers own them, so a view ends with its last viewer.
     views: Arc<Mutex<HashMap<String, Weak<Board>>>>,
 }
@@ -56,6 +66,7 @@ impl App {
             lost_packets: Arc::default(),
             server,
             searches: Semaphore::new(CONCURRENT_SEARCHES),
+            downloads: Semaphore::new(CONCURRENT_DOWNLOADS),
             views: Arc::default(),
         }
     }
@@ -114,9 +125,9 @@ async fn page(State(app): State<App>, Query(Parameters { filter }): Query<Parame
 }
 
 /// Responds with every stored line that matches, oldest first, each preceded by its source.
-async fn text(State(app): State<App>, Query(Parameters { filter }): Query<Parameters>) -> String {
-    let _permit = app.searches.acquire().await;
-    block_in_place(|| {
+async fn text(State(app): State<App>, Query(Parameters { filter }): Query<Parameters>) -> Response {
+    let permit = app.downloads.acquire().await;
+    let body = block_in_place(|| {
         let snapshot = app.lines.snapshot();
         let mut body = String::new();
         if snapshot.has_deleted_lines() {
@@ -126,7 +137,24 @@ async fn text(State(app): State<App>, Query(Parameters { filter }): Query<Parame
             body += &format!("{} {}\n", line.source, line.text);
         }
         body
-    })
+    });
+    // The length lets a client notice that it was cut off.
+    let headers = [
+        ("content-type", "text/plain; charset=utf-8".to_owned()),
+        ("content-length", body.len().to_string()),
+    ];
+
+    // A task owns the text and the permit, because a stalled connection never polls its body, and
+    // so a timeout in there would not fire.
+    let (sender, mut receiver) = mpsc::channel(1);
+    tokio::spawn(async move {
+        let _permit = permit;
+        for piece in body.as_bytes().chunks(PIECE_BYTES) {
+            let Ok(()) = sender.send_timeout(piece.to_vec(), PIECE_TIMEOUT).await else { break };
+        }
+    });
+    let pieces = stream::poll_fn(move |context| receiver.poll_recv(context));
+    (headers, Body::from_stream(pieces.map(Ok::<_, Infallible>))).into_response()
 }
 
 /// Responds with server-sent events: the current view, and then each change.

@@ -34,6 +34,15 @@ fn a_bad_document_fails_alone() {
 }
 
 #[test]
+fn the_filter_finds_text_that_the_shipper_has_escaped() {
+    let program = Program::start();
+    let document = r#"{"message":"GET \/api\/users level=\"error\"\n\u0041","n":1}"#;
+    program.request("POST /_bulk", &format!("{{\"index\":{{}}}}\n{document}\n")).unwrap();
+    let expected = r#"bulk {"message":"GET /api/users level="error"\nA","n":1}"#;
+    assert_eq!(program.text("/api/users+level=%22error%22").trim_end(), expected);
+}
+
+#[test]
 fn a_rejected_request_stores_nothing() {
     let program = Program::start();
     let good = documents("order", 0..1);

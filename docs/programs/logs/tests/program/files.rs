@@ -4,7 +4,10 @@ use std::fs::{self, File};
 use std::io::Write as _;
 use std::os::unix::fs::symlink;
 
-use crate::harness::{Program, eventually, numbered};
+use crate::harness::{Program, eventually, numbered, pause};
+
+/// Longer than the program waits before it takes a rotated or deleted file to be complete.
+const LONG_SILENCE_MILLIS: u64 = 14_000;
 
 #[test]
 fn a_symbolic_link_is_followed_across_rotations_of_its_target() {
@@ -96,4 +99,48 @@ fn a_flooding_file_does_not_delay_the_others() {
     let before_last_quiet_line = &text[..text.rfind("quiet:").unwrap()];
     assert!(before_last_quiet_line.lines().count() < 200);
     assert_eq!(program.numbers("quiet").len(), 100);
+}
+
+#[test]
+fn the_hole_that_truncation_leaves_before_a_writer_is_skipped() {
+    let program = Program::start();
+    // Without `O_APPEND`, the writer keeps its offset when the file is truncated.
+    let mut file = File::create(program.path("alone.log")).unwrap();
+    file.write_all(numbered("line", 0..10_000).as_bytes()).unwrap();
+    program.assert_each_once("line", 10_000);
+    file.set_len(0).unwrap();
+    file.write_all(b"line:10000;\n").unwrap();
+    program.assert_each_once("line", 10_001);
+    assert!(!program.text("").contains('\0'));
+}
+
+#[test]
+fn a_file_is_still_followed_long_after_it_got_an_unknown_name() {
+    let program = Program::start();
+    program.write("alone.log", "line:0;\n");
+    program.assert_each_once("line", 1);
+    fs::rename(program.path("alone.log"), program.path("alone.log.old")).unwrap();
+    pause(LONG_SILENCE_MILLIS);
+    program.write("alone.log.old", "line:1;\n");
+    program.assert_each_once("line", 2);
+}
+
+#[test]
+fn a_pause_within_a_line_does_not_split_it() {
+    let program = Program::start();
+    program.write("alone.log", "line:0;\nERR");
+    program.assert_each_once("line", 1);
+    pause(LONG_SILENCE_MILLIS);
+    program.write("alone.log", "OR boom\nline:1;\n");
+    program.assert_each_once("line", 2);
+    assert!(program.text("boom").ends_with(" ERROR boom\n"));
+}
+
+#[test]
+fn a_long_line_is_cut_between_characters() {
+    let program = Program::start();
+    // This character has three bytes, and 64 kB is not a multiple of three.
+    program.write("alone.log", &("\u{20ac}".repeat(30_000) + "\nline:0;\n"));
+    program.assert_each_once("line", 1);
+    assert_eq!(program.text("").matches('\u{20ac}').count(), 30_000);
 }

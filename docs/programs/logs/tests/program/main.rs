@@ -7,3 +7,4 @@ mod harness;
 mod http;
 mod store;
 mod udp;
+mod web;
