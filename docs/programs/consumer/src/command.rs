@@ -38,9 +38,23 @@ pub(crate) async fn run(
 
     let mut child = command.spawn()?;
     let Ok(status) = tokio::time::timeout(timeout, child.wait()).await else {
+        #[cfg(unix)]
+        kill_process_group(&child);
         child.kill().await?;
         return Err(Failure::Timeout(timeout));
     };
     let status = status?;
     if status.success() { Ok(()) } else { Err(Failure::Status(status)) }
+}
+
+/// Kills what the command has started, which would otherwise overlap with the key's next message.
+#[cfg(unix)]
+fn kill_process_group(child: &tokio::process::Child) {
+    use rustix::process::{self, Pid, Signal};
+
+    // The group has the ID of the child, which cannot be reused until the child is waited for.
+    if let Some(group) = child.id().and_then(|id| Pid::from_raw(id.cast_signed())) {
+        // This fails if the group has just ended by itself.
+        let _ = process::kill_process_group(group, Signal::KILL);
+    }
 }

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, bail, ensure};
 use futures_util::StreamExt as _;
 use lapin::message::Delivery;
 use lapin::options::{BasicAckOptions, BasicConsumeOptions, BasicQosOptions, BasicRejectOptions};
@@ -29,6 +29,9 @@ pub(crate) async fn consume(
     reject_failed: bool,
     settings: Settings,
 ) -> anyhow::Result<()> {
+    // Without a scheme, lapin's error would repeat the URL with its password.
+    let has_scheme = url.starts_with("amqp://") || url.starts_with("amqps://");
+    ensure!(has_scheme, "the URL of RabbitMQ must start with amqp:// or amqps://");
     let connect = Connection::connect(url, ConnectionProperties::default());
     let connection = timeout(CONNECT_TIMEOUT, connect).await.context("RabbitMQ does not answer")?;
     let connection = connection.context("cannot connect to RabbitMQ")?;
@@ -71,8 +74,14 @@ async fn run(
             delivery = deliveries.next(), if !workers.is_full() => {
                 let delivery = delivery.context("RabbitMQ has cancelled the subscription")?;
                 let delivery = delivery.context("the connection to RabbitMQ was lost")?;
-                let key = ordering_key(&delivery)?;
-                workers.push(key.as_deref(), delivery.data, delivery.acker).await;
+                match ordering_key(&delivery) {
+                    Ok(key) => workers.push(key.as_deref(), delivery.data, delivery.acker).await,
+                    Err(error) if reject_failed => {
+                        tracing::warn!("rejecting a message: {error}");
+                        delivery.acker.reject(BasicRejectOptions { requeue: false }).await?;
+                    }
+                    Err(error) => return Err(error),
+                }
             }
             finished = workers.next_finished() => settle(finished, reject_failed).await?,
         }
