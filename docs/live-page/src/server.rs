@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
+use anyhow::ensure;
 use axum::Router;
 use axum::body::{Body, Bytes};
 use axum::http::Request;
@@ -29,6 +30,8 @@ use tokio::time::timeout;
 use tower::ServiceExt as _;
 
 const HEADER_TIMEOUT: Duration = Duration::from_secs(10);
+/// Limits a request's headers, and thus the memory that a client without the token can occupy.
+const MAX_BUFFER_BYTES: usize = 32 << 10;
 /// How long a response may still take after shutdown has begun.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 /// How often an idle event stream gets a keep-alive event, so that proxies do not close it.
@@ -65,8 +68,23 @@ pub struct Connection {
 impl Server {
     /// Creates a server, and raises the process's limit on open files as far as is allowed.
     pub fn new(shutdown: &Shutdown) -> Self {
-        let files = rlimit::increase_nofile_limit(WANTED_FILES).unwrap_or_default() as usize;
-        let max_connections = files.saturating_sub(RESERVED_FILES).max(MIN_CONNECTIONS);
+        let max_connections = raise_file_limit().saturating_sub(RESERVED_FILES);
+        Self::with_max_connections(shutdown, max_connections.max(MIN_CONNECTIONS))
+    }
+
+    /// Like [`Server::new`], but leaves `reserved` file descriptors for the rest of the program.
+    ///
+    /// # Errors
+    ///
+    /// Fails if too few would remain for the server.
+    pub fn with_reserved_files(shutdown: &Shutdown, reserved: usize) -> anyhow::Result<Self> {
+        let files = raise_file_limit();
+        let needed = reserved + MIN_CONNECTIONS;
+        ensure!(needed <= files, "{needed} open files are needed, but only {files} are allowed");
+        Ok(Self::with_max_connections(shutdown, files - reserved))
+    }
+
+    fn with_max_connections(shutdown: &Shutdown, max_connections: usize) -> Self {
         let streams = Semaphore::new(max_connections / 2);
         Self { shutdown: shutdown.clone(), max_connections, streams }
     }
@@ -112,6 +130,11 @@ impl Server {
         let events = updates.take_until(self.shutdown.stopped());
         event_stream(Body::from_stream(events.map(Ok::<_, Infallible>)))
     }
+}
+
+/// Returns the new limit on open files.
+fn raise_file_limit() -> usize {
+    rlimit::increase_nofile_limit(WANTED_FILES).unwrap_or_default() as usize
 }
 
 /// Waits for the next connection, and retries after an error. Returns `None` at shutdown.
@@ -167,6 +190,7 @@ async fn serve_connection(
     });
     let mut builder = Builder::new();
     builder.timer(TokioTimer::new()).header_read_timeout(HEADER_TIMEOUT);
+    builder.max_buf_size(MAX_BUFFER_BYTES);
     let mut http = pin!(builder.serve_connection(TokioIo::new(stream), service));
     let result = shutdown.run(http.as_mut()).await;
     if result.is_none() {
