@@ -53,8 +53,8 @@ pub(crate) async fn start_receivers(folder: &Path) -> anyhow::Result<Config> {
 pub(crate) async fn send_messages(receivers: &[Arc<Receiver>]) -> anyhow::Result<()> {
     for order in 0..MESSAGES_PER_RECEIVER {
         for receiver in receivers {
-            let message = Message::new(None, format!("{{\"order\": {order}}}"));
             let customer = format!("customer {}", order % CUSTOMERS + 1);
+            let message = Message::new(None, Some(&customer), format!("{{\"order\": {order}}}"));
             receiver.push(message, Some(customer)).await?;
         }
     }

@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 use crate::config::ReceiverConfig;
 use crate::message::Message;
 
-/// The number of consecutive failures that opens the circuit.
+/// The number of consecutive failures that opens the circuit. Overlapping ones count once.
 const FAILURE_THRESHOLD: u32 = 5;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 const MAX_RETRY_AFTER: Duration = Duration::from_hours(1);
@@ -45,7 +45,7 @@ pub(crate) struct Attempt {
 pub(crate) enum Outcome {
     Delivered,
     /// The receiver responded with an error that this one message may have caused. The circuit
-    /// breaker ignores it, or a few bad messages would stop the good ones.
+    /// breaker counts it as a success, or a few bad messages would stop the good ones.
     Rejected,
     /// The receiver is down or overloaded, so other messages would fail too.
     Unavailable,

@@ -22,21 +22,25 @@ enum Version {
 }
 
 impl Message {
-    /// Creates a message. The same key and body always give the same ID.
+    /// Creates a message. The same keys and body always give the same ID.
     ///
-    /// The queue ignores a message whose ID it knows. The body is part of the ID so that a sender
-    /// who reuses a key by mistake does not silently lose the second message.
-    pub(crate) fn new(idempotency_key: Option<&str>, body: String) -> Self {
+    /// The queue ignores a message whose ID it knows. The whole request is part of the ID so that a
+    /// sender who reuses an idempotency key by mistake does not silently lose the second message.
+    pub(crate) fn new(
+        idempotency_key: Option<&str>,
+        ordering_key: Option<&str>,
+        body: String,
+    ) -> Self {
         let id = match idempotency_key {
-            Some(key) => hash(key, &body),
+            Some(key) => hash(key, ordering_key.unwrap_or_default(), &body),
             None => fastrand::u128(..),
         };
         Self { version: Version::One, id: format!("{id:032x}"), body }
     }
 }
 
-fn hash(key: &str, body: &str) -> u128 {
+fn hash(idempotency_key: &str, ordering_key: &str, body: &str) -> u128 {
     // A key comes from an HTTP header, so it cannot contain the line break that ends it here.
-    let digest = Sha256::digest(format!("{key}\n{body}"));
+    let digest = Sha256::digest(format!("{idempotency_key}\n{ordering_key}\n{body}"));
     u128::from_be_bytes(*digest.first_chunk().expect("a digest has 32 bytes"))
 }

@@ -71,9 +71,9 @@ impl App {
         self.board.refresh(REFRESH_INTERVAL, &self.shutdown, render).await;
     }
 
-    fn receiver(&self, name: &str) -> Result<&Receiver, Failure> {
+    fn receiver(&self, name: &str) -> Result<Arc<Receiver>, Failure> {
         match self.receivers.iter().find(|receiver| receiver.name == name) {
-            Some(receiver) => Ok(receiver),
+            Some(receiver) => Ok(Arc::clone(receiver)),
             None => Err(Failure::new(StatusCode::NOT_FOUND, "there is no such receiver")),
         }
     }
@@ -91,16 +91,23 @@ async fn send(
     let ordering_key = read_key(&headers, "ordering-key")?;
 
     // The body is only read with a permit, which bounds the memory that requests can occupy.
-    let Ok(_permit) = timeout(REQUEST_TIMEOUT, receiver.incoming.acquire()).await else {
+    let Ok(permit) = timeout(REQUEST_TIMEOUT, receiver.incoming.acquire()).await else {
         return Err(Failure::new(StatusCode::SERVICE_UNAVAILABLE, "too many requests at once"));
     };
-    let message = Message::new(idempotency_key.as_deref(), read_json(body).await?);
+    let body = read_json(body).await?;
+    let message = Message::new(idempotency_key.as_deref(), ordering_key.as_deref(), body);
     if receiver.is_full() {
         return Err(Failure::new(StatusCode::TOO_MANY_REQUESTS, "this receiver's queue is full"));
     }
 
     let response = format!("{{\"id\": \"{}\"}}\n", message.id);
-    if let Err(error) = receiver.push(message, ordering_key).await {
+    // This handler is cancelled if the client hangs up, but the queue would keep the body in
+    // memory. A task is not cancelled, so it holds the permit for as long as the push takes.
+    let push = tokio::spawn(async move {
+        let _permit = permit;
+        receiver.push(message, ordering_key).await
+    });
+    if let Err(error) = push.await.map_err(|_| Failure::queue_unavailable())? {
         tracing::error!(receiver = name, "cannot store a message: {error}");
         return Err(Failure::queue_unavailable());
     }

@@ -36,6 +36,8 @@ async fn invalid_requests_are_refused_and_secrets_are_not_shown() {
     assert_eq!(api.try_send("nobody", "", &[]).await, 404);
     assert_eq!(api.try_send("shop", "{", &[]).await, 400);
     assert_eq!(api.try_send("shop", "", &[("ordering-key", &"x".repeat(201))]).await, 400);
+    // The status is 431, unless the connection is reset first.
+    assert_ne!(api.try_send("shop", "1", &[("padding", &"x".repeat(200_000))]).await, 202);
 
     api.send("shop", "1", &[]).await;
     let page = api.wait_for("Connection refused").await;

@@ -2,9 +2,13 @@
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering::SeqCst;
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use reqwest::Method;
+use sqlx::any::install_default_drivers;
+use sqlx::{AnyConnection, Connection as _, Executor as _};
+use tokio::task::JoinSet;
 
 use crate::harness::{ALL_ARRIVED, Hook, NO_RESPONSE, Program, Store, on_each_store};
 
@@ -62,6 +66,47 @@ async fn a_repeated_request_is_one_message_but_another_body_is_not_dropped() {
         assert_eq!(hook.requests().len(), 2);
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn requests_that_differ_only_in_their_ordering_key_are_two_messages() {
+    let hook = Hook::new(|_| 200).await;
+    let store = Store::sqlite();
+    let program = Program::start(&store, &hook.receiver("shop", ""));
+    for key in ["Anna", "Ben"] {
+        program.api.send("shop", "1", &[("idempotency-key", "7"), ("ordering-key", key)]).await;
+        hook.wait_for_requests(1).await;
+    }
+    // This one comes after Ben's first message, if that was stored.
+    program.api.send("shop", "2", &[("ordering-key", "Ben")]).await;
+    hook.wait_for_requests(2).await;
+    assert_eq!(hook.requests()[1].body, "1");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sender_that_hangs_up_keeps_its_permit_until_the_message_is_stored() {
+    let hook = Hook::new(|_| 200).await;
+    let store = Store::sqlite();
+    let program = Program::start(&store, &hook.receiver("shop", ""));
+    install_default_drivers();
+    let url = format!("sqlite:{}/shop.db", store.queues().display());
+    let mut lock = AnyConnection::connect(&url).await.unwrap();
+    lock.execute("PRAGMA busy_timeout = 120000; BEGIN IMMEDIATE").await.unwrap();
+
+    let send = |body, seconds| {
+        let request = program.api.request(Method::POST, "send/shop");
+        request.body(body).timeout(Duration::from_secs(seconds)).send()
+    };
+    // On a slow machine, some senders hang up before their messages have been read.
+    for seconds in 1..=6 {
+        let senders: JoinSet<_> = (0..120).map(|_| send("1", seconds)).collect();
+        senders.join_all().await;
+        // Invalid JSON needs a permit but no database, so it waits only if all permits are taken.
+        if send("{", 3).await.is_err_and(|error| error.is_timeout()) {
+            return;
+        }
+    }
+    panic!("permits are free, although the queue still holds the bodies");
 }
 
 #[tokio::test(flavor = "multi_thread")]
