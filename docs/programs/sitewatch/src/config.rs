@@ -11,6 +11,9 @@ use serde::{Deserialize, Deserializer};
 
 use crate::history::FAILURES_UNTIL_DOWN;
 
+/// File descriptors for the history, the webhook and the runtime.
+const OTHER_FILES: usize = 50;
+
 #[derive(Debug, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct Config {
@@ -63,6 +66,14 @@ impl Default for Config {
 impl Config {
     pub(crate) fn read(file: &Path) -> anyhow::Result<Self> {
         live_page::read_config(file, Self::validate)
+    }
+
+    /// Returns the number of file descriptors that the visitors must leave free.
+    pub(crate) fn files_needed(&self) -> usize {
+        // A check may try IPv6 and IPv4 at once, and a lookup keeps its socket after a timeout.
+        let connections = 2 * self.limit.min(self.sites.len());
+        let lookups = self.sites.iter().filter(|site| site.url.domain().is_some()).count();
+        connections + lookups + OTHER_FILES
     }
 
     fn validate(&self) -> anyhow::Result<()> {

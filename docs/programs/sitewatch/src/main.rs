@@ -14,6 +14,7 @@ mod monitor;
 mod page;
 mod probe;
 mod recorder;
+mod resolver;
 mod store;
 mod web;
 
@@ -22,7 +23,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::bail;
+use anyhow::{Context as _, bail};
 use batcher::{Limits, batcher};
 use clap::Parser;
 use futures_util::FutureExt as _;
@@ -72,15 +73,17 @@ async fn serve(config: Config) -> anyhow::Result<Vec<String>> {
     signal().now_or_never();
     let listener = live_page::listen(&config.listen).await?;
     let address = listener.local_addr()?;
+    let shutdown = Shutdown::new();
+    // A check that found no free file descriptor would count as a failure of its site.
+    let server = live_page::Server::with_reserved_files(&shutdown, config.files_needed())
+        .context("lower `limit`, or raise `ulimit -n`")?;
     let (store, histories) = Store::open(&config)?;
     let board = Arc::new(Board::new(config, histories));
-    let shutdown = Shutdown::new();
 
     // The two queues: results on their way to the recorder, and the latest set of sites that are down.
     let (results, batches) = batcher(BATCH, |_| 0);
     let (down, latest_down) = watch::channel(board.down_sites());
 
-    let server = live_page::Server::new(&shutdown);
     let routes = web::routes(Arc::clone(&board), server.clone());
     shutdown.spawn("the server", server.serve(listener, routes));
 

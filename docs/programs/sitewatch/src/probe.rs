@@ -7,12 +7,14 @@ use reqwest::{Client, Response};
 
 use crate::config::Site;
 use crate::history::Outcome;
+use crate::resolver::Resolver;
 
 const MAX_RESPONSE_BYTES: usize = 1 << 20;
 
 pub(crate) fn client() -> reqwest::Result<Client> {
     Client::builder()
         .user_agent("sitewatch")
+        .dns_resolver(Resolver::default())
         // The referrer would give a secret path to the target of a redirect.
         .referer(false)
         // An old connection may still work when a site accepts no new ones.
@@ -20,7 +22,7 @@ pub(crate) fn client() -> reqwest::Result<Client> {
         .build()
 }
 
-/// Checks a site. One deadline covers the connection, any redirects and the response.
+/// Checks a site. One deadline covers the lookup, the connection, any redirects and the response.
 pub(crate) async fn check(client: &Client, site: &Site, timeout: Duration) -> Outcome {
     match Deadline::after(timeout).run(measure(client, site)).await {
         Ok(Ok(value)) => Outcome::Value(value),
@@ -55,7 +57,7 @@ async fn read_body(mut response: Response) -> Result<String, String> {
 
 /// Finds a line such as `node_load1 1.5`. If the line has labels, `metric` must include them.
 fn find_metric(body: &str, metric: &str) -> Result<f64, String> {
-    let rest = body.lines().find_map(|line| line.strip_prefix(metric)?.strip_prefix(' '));
+    let rest = body.lines().find_map(|line| line.strip_prefix(metric)?.strip_prefix([' ', '\t']));
     let rest = rest.ok_or_else(|| format!("{metric} is missing"))?;
     match rest.split_whitespace().next().map(str::parse::<f64>) {
         Some(Ok(value)) if value.is_finite() => Ok(value),

@@ -10,7 +10,7 @@ use axum::routing::get;
 use futures_util::stream;
 use test_support::sleep;
 
-use crate::harness::{Program, configure, error_in};
+use crate::harness::{Program, configure, error_after, error_in};
 use crate::servers::{FAST, Mode, Server, serve, site};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -84,6 +84,22 @@ async fn the_timeout_covers_a_body_that_never_ends() {
     let url = serve(Router::new().fallback(endless));
     let program = Program::start(&format!("timeout = 0.5\n{}", site("a", &url)));
     program.wait_for("/history/0", "timed out after 0.5 s").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_tab_may_separate_a_metric_from_its_value() {
+    let url = serve(Router::new().fallback(async || "requests\t1.5"));
+    let program = Program::start(&format!("{FAST}{}", site("a", &url)));
+    program.wait_for_checks(0, 1).await;
+    let history = program.get("/history/0").await;
+    assert!(history.contains("1.5"), "{history}");
+}
+
+#[tokio::test]
+async fn a_limit_that_needs_too_many_file_descriptors_is_rejected() {
+    let sites: String = (0..300).map(|n| site(&n.to_string(), "http://127.0.0.1:1")).collect();
+    let error = error_after("ulimit -n 256;", &configure(&format!("limit = 300\n{sites}"))).await;
+    assert!(error.contains("lower `limit`") && error.contains("only 256"), "{error}");
 }
 
 #[tokio::test]

@@ -90,7 +90,12 @@ pub(crate) fn configure(config: &str) -> TempDir {
 
 /// Runs the program where it must refuse to start, and returns its error message.
 pub(crate) async fn error_in(folder: &TempDir) -> String {
-    let mut process = Process::spawn(&mut command("", folder));
+    error_after("", folder).await
+}
+
+/// Does the same after some shell commands.
+pub(crate) async fn error_after(shell: &str, folder: &TempDir) -> String {
+    let mut process = Process::spawn(&mut command(shell, folder));
     let log = process.wait().await.join("\n");
     assert_eq!(process.exit_status().code(), Some(1), "{log}");
     log

@@ -6,5 +6,6 @@ mod checks;
 mod harness;
 mod history;
 mod load;
+mod lookups;
 mod servers;
 mod visitors;

@@ -15,7 +15,7 @@ async fn more_clients_than_file_descriptors_fail_no_check_and_lock_out_no_visito
     let shop = Server::start(Mode::Up);
     let config = format!("{FAST}keep = 99999\n{}", shop.as_site("Shop"));
     // With this limit, the server allows 100 connections, of which 50 may be event streams.
-    let program = Program::start_after("ulimit -n 400;", &config);
+    let program = Program::start_after("ulimit -n 152;", &config);
     let mut viewers = Vec::new();
     for _ in 0..50 {
         viewers.push(program.request("/events").await);
