@@ -1,7 +1,7 @@
 //! The log, the configuration file and the exit status of a program.
 
 use std::path::Path;
-use std::process::{ExitCode, exit};
+use std::process::exit;
 use std::time::Duration;
 use std::{fs, io};
 
@@ -19,13 +19,14 @@ pub fn init_log() {
     tracing_subscriber::fmt().with_writer(io::stderr).with_target(false).init();
 }
 
-/// Turns the result of a program into its exit status, and logs why it failed.
+/// Exits with the status that fits the result of a program, and logs why it failed.
 ///
-/// `Ok` holds the names of the tasks that did not finish within the grace period. After a failure
-/// this exits at once, because returning from `main` would wait for blocking tasks that are stuck.
-pub fn exit_code(result: anyhow::Result<Vec<String>>) -> ExitCode {
+/// `Ok` holds the names of the tasks that did not finish within the grace period. Returning from
+/// `main` instead would wait for blocking tasks that are stuck, such as the lookup of a host name.
+/// No destructor runs after this, so the caller must already have closed what needs closing.
+pub fn exit_code(result: anyhow::Result<Vec<String>>) -> ! {
     match result {
-        Ok(unfinished) if unfinished.is_empty() => return ExitCode::SUCCESS,
+        Ok(unfinished) if unfinished.is_empty() => exit(0),
         Ok(unfinished) => tracing::error!("did not finish in time: {}", unfinished.join(", ")),
         Err(error) => tracing::error!("{error:#}"),
     }
