@@ -50,6 +50,8 @@ fn decode_jpeg(file: &[u8]) -> Result<Image<'static>> {
     // Without strict mode, the missing part of a truncated file is silently painted gray.
     let options = DecoderOptions::default().set_strict_mode(true);
     let options = options.jpeg_set_out_colorspace(ColorSpace::RGBA);
+    // The decoder's own limit of 16,384 would reject a panorama. `check_size` limits the memory.
+    let options = options.set_max_width(usize::MAX).set_max_height(usize::MAX);
     let mut decoder = JpegDecoder::new_with_options(Cursor::new(file), options);
     decoder.decode_headers()?;
     let is_cmyk = matches!(decoder.input_colorspace(), Some(ColorSpace::CMYK | ColorSpace::YCCK));

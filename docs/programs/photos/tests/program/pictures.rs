@@ -40,6 +40,18 @@ async fn a_picture_is_made_smaller_upright_and_opaque() {
 }
 
 #[tokio::test]
+async fn a_very_wide_or_tall_jpeg_is_converted() {
+    let program = Program::start("--threads 1");
+    for (width, height) in [(17_000, 8), (8, 17_000)] {
+        let pixels = vec![0; 17_000 * 8];
+        let mut jpeg = Vec::new();
+        Encoder::new(&mut jpeg, 95).encode(&pixels, width, height, ColorType::Luma).unwrap();
+        let outcome = program.outcome(&program.upload(jpeg).await).await;
+        assert_eq!(outcome["state"], "converted", "{outcome}");
+    }
+}
+
+#[tokio::test]
 async fn a_bad_picture_is_rejected_and_does_not_stop_the_pipeline() {
     let program = Program::start("--threads 1");
     let gif = program.upload_request(b"GIF89a".to_vec()).send().await.unwrap();
