@@ -13,5 +13,5 @@ mod server;
 pub use board::Board;
 pub use guard::{guard, header};
 pub use page::{document, files, metrics, time, uncached};
-pub use program::{GRACE_PERIOD, exit_code, init_log, listen, read_config, token_or_generate};
+pub use program::{GRACE_PERIOD, exit_with, init_log, listen, read_config, token_or_generate};
 pub use server::{Connection, Server};

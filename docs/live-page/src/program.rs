@@ -26,7 +26,7 @@ pub fn init_log() {
 /// `Ok` holds the names of the tasks that did not finish within the grace period. Returning from
 /// `main` instead would wait for blocking tasks that are stuck, such as the lookup of a host name.
 /// No destructor runs after this, so the caller must already have closed what needs closing.
-pub fn exit_code(result: anyhow::Result<Vec<String>>) -> ! {
+pub fn exit_with(result: anyhow::Result<Vec<String>>) -> ! {
     match result {
         Ok(unfinished) if unfinished.is_empty() => exit(0),
         Ok(unfinished) => tracing::error!("did not finish in time: {}", unfinished.join(", ")),

@@ -13,7 +13,6 @@ mod web;
 mod worker;
 
 use std::path::PathBuf;
-use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -39,10 +38,10 @@ struct Arguments {
 }
 
 #[tokio::main]
-async fn main() -> ExitCode {
+async fn main() {
     let arguments = Arguments::parse();
     live_page::init_log();
-    live_page::exit_code(run(arguments).await)
+    live_page::exit_with(run(arguments).await);
 }
 
 /// Runs the program until shutdown, and returns the names of the tasks that did not stop in time.

@@ -16,7 +16,6 @@ mod web;
 
 use std::env;
 use std::path::PathBuf;
-use std::process::ExitCode;
 use std::sync::Arc;
 
 use anyhow::Context as _;
@@ -57,10 +56,10 @@ struct Arguments {
 }
 
 #[tokio::main]
-async fn main() -> ExitCode {
+async fn main() {
     let arguments = Arguments::parse();
     live_page::init_log();
-    live_page::exit_code(run(arguments).await)
+    live_page::exit_with(run(arguments).await);
 }
 
 /// Runs the collector until a signal arrives, the disk fails or a task panics.

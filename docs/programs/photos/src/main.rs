@@ -22,7 +22,6 @@ use std::env;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::pin::pin;
-use std::process::ExitCode;
 use std::sync::Arc;
 use std::thread::available_parallelism;
 use std::time::Duration;
@@ -87,10 +86,10 @@ struct Settings {
 }
 
 #[tokio::main]
-async fn main() -> ExitCode {
+async fn main() {
     let arguments = Arguments::parse();
     live_page::init_log();
-    live_page::exit_code(run(arguments).await)
+    live_page::exit_with(run(arguments).await);
 }
 
 /// Returns the names of the tasks that did not finish in time, as do the functions that it calls.

@@ -19,7 +19,6 @@ mod store;
 mod web;
 
 use std::path::PathBuf;
-use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -53,10 +52,10 @@ struct Arguments {
 }
 
 #[tokio::main]
-async fn main() -> ExitCode {
+async fn main() {
     let arguments = Arguments::parse();
     live_page::init_log();
-    live_page::exit_code(run(arguments).await)
+    live_page::exit_with(run(arguments).await);
 }
 
 /// Returns the names of the tasks that did not stop in time.
