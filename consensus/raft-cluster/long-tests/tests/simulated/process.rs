@@ -107,7 +107,6 @@ impl Process for Node {
             Input::Saved(write) => self.on_saved(now, write),
         }
 
-        // Compact before applying, so that the invariants still find newly committed entries.
         self.compact_if_due();
         self.apply(now, out.world_time());
         self.answer_reads(out.world_time());
@@ -193,6 +192,11 @@ impl Node {
     }
 
     fn compact_if_due(&mut self) {
+        // The invariants must find each newly committed entry in the log, and a resumed node can
+        // handle many inputs before they run again.
+        if self.machine.applied > self.oracle.borrow().last_committed() {
+            return;
+        }
         if let Some((last, members)) = self.core.snapshot_due(self.machine.applied) {
             // The salt differs between nodes, and between the starts of one node.
             let salt = (self.core.id() + 5 * self.incarnation) as u8;

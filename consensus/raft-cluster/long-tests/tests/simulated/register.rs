@@ -4,8 +4,9 @@ use std::fmt;
 
 use simnet::linearizability::{History, Model, Operation, Verdict};
 
-/// The limit on the search for each register. Most histories need a few hundred steps.
-const MAX_STEPS: u64 = 200_000;
+/// The limit on the search for each register. Most histories need a few hundred steps, but each read
+/// that waits during a long write doubles that.
+const MAX_STEPS: u64 = 5_000_000;
 
 /// Writes a value to a register, and returns the previous one, which is initially 0.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
