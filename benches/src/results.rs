@@ -1,6 +1,6 @@
 //! The data types for benchmark results, and the functions that format them.
 //!
-//! The program in `docs/cookbook` includes this file too, to read the results and draw them.
+//! The program in `tools/book` includes this file too, to read the results and draw them.
 
 use std::fmt;
 

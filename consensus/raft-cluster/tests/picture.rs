@@ -1,8 +1,8 @@
-//! Draws the picture on the recipe's page. The other pictures are in `docs/book/tests/pictures`. This
+//! Draws the picture on the recipe's page. The other pictures are in `tools/book-tests/tests/pictures`. This
 //! one is here because a plain `cargo test` does not build this crate.
 
 #[allow(dead_code, reason = "other pictures need more of it")]
-#[path = "../../../docs/book/tests/pictures/timeline.rs"]
+#[path = "../../../tools/book-tests/tests/pictures/timeline.rs"]
 mod timeline;
 
 use std::collections::BTreeMap;

@@ -4,7 +4,7 @@
 //! channel does not offer, and several threads can receive from it, which tokio's does not.
 //!
 //! Only threads receive, and only with `recv`. flume can lose a wakeup if receivers that share a
-//! channel use `recv_async` or a `Selector`; see `docs/book/src/found.md`.
+//! channel use `recv_async` or a `Selector`; see `docs/found.md`.
 //!
 //! `cargo run -p worker-pool --example async_callers`
 

@@ -1,4 +1,4 @@
-//! Tests of the in-memory variants. The database variant is tested in `long-tests`.
+//! Tests of the in-memory variants. The database variant is tested in `tools/server-tests`.
 //!
 //! Every variant must pass the same tests, so each test file is compiled once per variant and
 //! imports that variant as `super::variant`. (`#[path = "."]` finds the files in this folder.)

@@ -24,6 +24,6 @@ mod lock {
     mod stress;
 }
 
-#[path = "../../../../.ci/test-support/standalone/allocator.rs"]
+#[path = "../../../../tools/test-support/standalone/allocator.rs"]
 mod allocator;
 mod mistakes;

@@ -32,7 +32,7 @@ mod lock {
     mod stress;
 }
 
-#[path = "../../../../.ci/test-support/standalone/allocator.rs"]
+#[path = "../../../../tools/test-support/standalone/allocator.rs"]
 mod allocator;
 mod memory;
 mod mistakes;

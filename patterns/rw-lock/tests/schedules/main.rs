@@ -5,7 +5,7 @@
 //! Every variant must pass the same tests, so `guarantees.rs` is compiled once per variant.
 //!
 //! This checker does not model weak memory orderings. Loom checks those of `fast.rs` in
-//! `long-tests`.
+//! `tools/loom-tests`.
 
 #![expect(clippy::duplicate_mod, reason = "the same tests run against every variant")]
 #![allow(unreachable_pub, reason = "the variants' public items are private here")]

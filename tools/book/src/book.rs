@@ -1,0 +1,248 @@
+//! Builds the book's website with mdBook.
+//!
+//! Its pages are the repository's Markdown files, each at the same path as in the repository. Every
+//! source file that one of them links to gets a page too, so that those links work in the book.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write as _;
+use std::fs;
+use std::path::Path;
+
+use anyhow::Context as _;
+use mdbook_html::HtmlHandlebars;
+use mdbook_renderer::book::{Book, BookItem, Chapter};
+use mdbook_renderer::config::Config;
+use mdbook_renderer::{RenderContext, Renderer as _};
+
+use crate::contents::{self, FRONT_PAGE};
+use crate::html::{self, Site};
+use crate::repository::{GROUPS, files, path_to_root, recipes};
+use crate::source::{self, Page};
+use crate::{comparisons, front, lab, line_links, links, mistake, record, search, trace};
+
+/// The title of the last part, which holds the pages of linked files.
+const LINKED_FILES_TITLE: &str = "Linked files";
+
+/// Renders the book. Broken links are an error, which lists them all.
+pub(crate) fn render(root: &Path) -> anyhow::Result<Site> {
+    let mut linked = LinkedFiles::default();
+    let mut items = Vec::new();
+    let mut listed = Vec::new();
+    for part in contents::parts(root) {
+        items.extend(part.title.map(|title| BookItem::PartTitle(title.to_owned())));
+        for path in part.pages {
+            let chapter = chapter(root, &path, &mut linked);
+            let chapter = chapter.with_context(|| format!("cannot show {}", path.display()))?;
+            let url = path.with_extension("html").display().to_string();
+            listed.push(ListedPage { title: chapter.name.clone(), url });
+            items.push(chapter.into());
+        }
+    }
+    items.push(BookItem::PartTitle(LINKED_FILES_TITLE.to_owned()));
+    items.extend(linked.pages.into_values().map(BookItem::from));
+
+    let urls: Vec<_> = listed.iter().map(|page| page.url.clone()).collect();
+    let mut site = run_mdbook(root, items)?;
+    hide_linked_files(&mut site, urls.last().context("the book has no pages")?)?;
+    site.insert("llms.txt".to_owned(), llms_txt(&listed).into_bytes());
+    for picture in linked.pictures {
+        let bytes = fs::read(root.join(&picture))?;
+        site.insert(picture, bytes);
+    }
+    lab::add_to(&mut site, root)?;
+    search::add_to(&mut site, &urls)?;
+    links::rewrite_and_check(&mut site)?;
+    links::add_folder_pages(&mut site);
+    Ok(site)
+}
+
+/// A page in the table of contents.
+struct ListedPage {
+    title: String,
+    url: String,
+}
+
+/// Returns the list of pages for language models: see llmstxt.org.
+fn llms_txt(pages: &[ListedPage]) -> String {
+    let mut text = LLMS_INTRODUCTION.to_owned();
+    for ListedPage { title, url } in pages {
+        text += &format!("- [{title}]({url})\n");
+    }
+    text
+}
+
+const LLMS_INTRODUCTION: &str = "# Concurrency Cookbook
+
+> Concurrency patterns in Rust: each as one file to copy, with its guarantees, common mistakes and alternatives.
+
+## Pages
+
+";
+
+fn run_mdbook(root: &Path, items: Vec<BookItem>) -> anyhow::Result<Site> {
+    let folder = root.join("docs");
+    let mut config = Config::from_disk(folder.join("book.toml"))?;
+    // mdBook copies its source folder into the site, but our pages come from all over the repository.
+    let empty = tempfile::tempdir()?;
+    config.book.src = empty.path().to_owned();
+    let output = tempfile::tempdir()?;
+    let book = Book::new_with_items(items);
+    HtmlHandlebars::new().render(&RenderContext::new(folder, book, config, output.path()))?;
+
+    let mut site = Site::new();
+    for file in files(output.path())? {
+        let path = file.strip_prefix(&output)?.to_string_lossy().into_owned();
+        site.insert(path, fs::read(file)?);
+    }
+    Ok(site)
+}
+
+/// Removes the pages of linked files from the navigation, where mdBook lists every page it renders.
+///
+/// They are cut out of the sidebar, and the book's last page loses its link to the next page.
+fn hide_linked_files(site: &mut Site, last_page: &str) -> anyhow::Result<()> {
+    let title = format!("<li class=\"part-title\">{LINKED_FILES_TITLE}</li>");
+    for (path, bytes) in site {
+        if path.starts_with("toc") {
+            let sidebar = str::from_utf8(bytes)?;
+            let (before, part) = sidebar.split_once(&title).context("the sidebar has changed")?;
+            let (_, after) = part.split_once("</ol>").context("the sidebar has changed")?;
+            *bytes = format!("{before}</ol>{after}").into_bytes();
+        } else if path == last_page {
+            *bytes = html::without(str::from_utf8(bytes)?, "<a rel=\"next", "</a>").into_bytes();
+        }
+    }
+    Ok(())
+}
+
+/// Collects the section "Common mistakes" of every recipe, for a page in `docs`.
+fn mistakes(root: &Path) -> anyhow::Result<String> {
+    let mut all = String::new();
+    for page in recipes(root, &GROUPS) {
+        let text = line_links::with_names(&fs::read_to_string(root.join(&page))?)?;
+        let Some((_, section)) = text.split_once("## Common mistakes\n") else { continue };
+        let section = section.split("\n## ").next().unwrap_or_default();
+        let section = html::without(section, "<!-- keywords:", "-->");
+        let title = text.lines().next().unwrap_or_default().trim_start_matches("# ");
+
+        // The section's relative links must now start at `docs`.
+        let folder = format!("../{}/", page.parent().unwrap_or(&page).display());
+        let section = section.trim().replace("](", &format!("]({folder}"));
+        let section = section.replace(&format!("{folder}https:"), "https:");
+        all += &format!("## [{title}]({folder})\n\n{section}\n\n");
+    }
+    Ok(all)
+}
+
+/// Reads a page, fills in its generated parts, and collects the files that it links to.
+fn chapter(root: &Path, path: &Path, linked: &mut LinkedFiles) -> anyhow::Result<Chapter> {
+    let text = line_links::with_names(&fs::read_to_string(root.join(path))?)?;
+    let text = without_front_matter(&text);
+    let title = text.lines().find_map(|line| line.strip_prefix("# ")).unwrap_or("Untitled");
+    let folder = path.parent().unwrap_or(Path::new(""));
+
+    let content = html::without(text, "<!-- github only -->", "<!-- end -->");
+    let mut content = fill_placeholders(root, content)?;
+    if path == Path::new(FRONT_PAGE) {
+        content = front::cards(root, &content);
+    }
+    let content = inline_svg_images(&root.join(folder), &content)?;
+
+    for file in links::linked_files(root, folder, text) {
+        linked.add(root, file, &format!("[{title}](ROOT/{})", path.display()))?;
+    }
+    Ok(Chapter::new(&title.replace('`', ""), content, path, Vec::new()))
+}
+
+/// Removes the front matter of a skill, which is only for agents.
+fn without_front_matter(page: &str) -> &str {
+    let parts = page.strip_prefix("---\n").and_then(|rest| rest.split_once("\n---\n"));
+    parts.map_or(page, |(_front_matter, body)| body)
+}
+
+/// Replaces the comments that stand for generated text.
+fn fill_placeholders(root: &Path, mut content: String) -> anyhow::Result<String> {
+    type Generator = fn(&Path) -> anyhow::Result<String>;
+
+    let generators: [(&str, Generator); 3] = [
+        ("<!-- measured -->", record::tables),
+        ("<!-- costs -->", comparisons::all_costs),
+        ("<!-- mistakes -->", mistakes),
+    ];
+    for (placeholder, generate) in generators {
+        if content.contains(placeholder) {
+            content = content.replace(placeholder, &generate(root)?);
+        }
+    }
+    Ok(content)
+}
+
+/// The files that pages link to, by their paths.
+#[derive(Default)]
+struct LinkedFiles {
+    pages: BTreeMap<String, Chapter>,
+    pictures: BTreeSet<String>,
+}
+
+impl LinkedFiles {
+    /// Adds a page for a file, and one for each mistake that its tests show.
+    ///
+    /// Each page starts with a link back to the file's recipe, or with the Markdown link `referrer`
+    /// if the file is in no recipe. In both, `ROOT/` is a placeholder for the path to the root.
+    fn add(&mut self, root: &Path, file: String, referrer: &str) -> anyhow::Result<()> {
+        let path = format!("{file}.md");
+        if self.pages.contains_key(&path) {
+            return Ok(());
+        }
+        let Ok(code) = fs::read_to_string(root.join(&file)) else {
+            self.pictures.insert(file); // Only pictures are not text.
+            return Ok(());
+        };
+        let mut pages = trace::pages(root, &file, &code)?;
+        pages.extend(mistake::pages(&file, &code, &pages));
+        pages.push(Page { path, title: file.clone(), markdown: source::page(&file, &code) });
+
+        let parent = link_to_recipe(root, &file).unwrap_or_else(|| referrer.to_owned());
+        let parent = parent.replace("ROOT/", &path_to_root(&file));
+        for Page { path, title, markdown } in pages {
+            let markdown = format!("<nav class=\"cb-parent\">\n\n{parent}\n\n</nav>\n\n{markdown}");
+            let chapter = Chapter::new(&title, markdown, &path, Vec::new());
+            self.pages.insert(path, chapter);
+        }
+        Ok(())
+    }
+}
+
+/// Returns a link to the page of the recipe that contains `file`, if it is in one.
+fn link_to_recipe(root: &Path, file: &str) -> Option<String> {
+    let (group, rest) = file.split_once('/')?;
+    let (recipe, _) = rest.split_once('/')?;
+    if group == "docs" {
+        return None;
+    }
+    let page = format!("{group}/{recipe}/README.md");
+    let text = fs::read_to_string(root.join(&page)).ok()?;
+    let title = text.lines().next()?.strip_prefix("# ")?;
+    Some(format!("[{title}](ROOT/{page})"))
+}
+
+/// Inlines each SVG image that is alone on a line, so that it takes the colors of the page's theme.
+fn inline_svg_images(folder: &Path, text: &str) -> anyhow::Result<String> {
+    let mut page = String::new();
+    for line in text.lines() {
+        let image = line.strip_prefix("![").and_then(|rest| rest.strip_suffix(".svg)"));
+        let Some((label, path)) = image.and_then(|image| image.split_once("](")) else {
+            writeln!(page, "{line}")?;
+            continue;
+        };
+        let file = folder.join(path).with_extension("svg");
+        let svg =
+            fs::read_to_string(&file).with_context(|| format!("cannot read {}", file.display()))?;
+        // Remove the image's own colors, which would override the theme's. Remove blank lines too,
+        // because Markdown ends a block of HTML at the first one.
+        let svg = html::without(&svg, "<style>", "</style>");
+        let lines: Vec<_> = svg.lines().filter(|line| !line.trim().is_empty()).collect();
+        writeln!(page, "<figure aria-label=\"{label}\">\n{}\n</figure>", lines.join("\n"))?;
+    }
+    Ok(page)
+}

@@ -1,0 +1,291 @@
+//! Runs benchmarks in several rounds, stores their results, and regenerates the charts from them.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::{env, fs, thread};
+
+use anyhow::{Context as _, bail, ensure};
+use serde_json::Value;
+
+use crate::comparisons::{self, CHAPTER, Comparisons, Origin};
+use crate::record::{self, Header, Measurement, Record, Scenario, is_ours};
+use crate::{chart, plot, repository};
+
+/// With this many rounds, a single outlier cannot move the median far.
+const ROUNDS: usize = 5;
+
+/// Measures each of the recipes, and then updates the charts.
+pub(crate) fn run(root: &Path, recipes: &[&str]) -> anyhow::Result<()> {
+    for recipe in recipes {
+        let result = match *recipe {
+            "channel-or-lock" => record_comparisons(root, recipe, "recipes"),
+            "study" => record_comparisons(root, recipe, "study"),
+            _ => measure(root, recipe),
+        };
+        result.with_context(|| format!("cannot measure {recipe}"))?;
+    }
+    redraw(root)
+}
+
+/// Updates everything that is generated from the records.
+pub(crate) fn redraw(root: &Path) -> anyhow::Result<()> {
+    for (path, text) in outdated_files(root)? {
+        fs::write(root.join(&path), text)?;
+        println!("updated {}", path.display());
+    }
+    Ok(())
+}
+
+/// Returns the generated files that no longer match the records, each with its new text.
+fn outdated_files(root: &Path) -> anyhow::Result<Vec<(PathBuf, String)>> {
+    let chart_path = |name: &str| PathBuf::from(format!("docs/charts/{name}.svg"));
+    let variants = Comparisons::read(root, "channel-or-lock")?;
+    let study = Comparisons::read(root, "study")?;
+
+    let mut files = vec![
+        (CHAPTER.into(), comparisons::chapter(root, &variants, &study)?),
+        (chart_path("channel-or-lock"), plot::overview(&variants)),
+    ];
+    for rows in study.sweeps() {
+        let name = format!("study/{}-{}", rows[0].group, rows[0].scenario);
+        files.push((chart_path(&name), plot::sweep(rows)));
+    }
+    for path in repository::files(&root.join("benches/record"))? {
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        let Some(recipe) = name.strip_suffix(".jsonl") else { continue };
+        if matches!(recipe, "channel-or-lock" | "study") {
+            continue;
+        }
+        let Some(record) = Record::read(root, recipe)? else { continue };
+        let chart = chart::svg(recipe, &record, |contender| is_ours(root, recipe, contender));
+        files.push((chart_path(recipe), chart));
+    }
+
+    files.retain(|(path, text)| fs::read_to_string(root.join(path)).ok().as_ref() != Some(text));
+    Ok(files)
+}
+
+/// Runs the bench `target`, and saves its comparisons as `benches/record/{name}.jsonl`.
+///
+/// The benchmark appends to a temporary file, so a failed run leaves the old record intact.
+fn record_comparisons(root: &Path, name: &str, target: &str) -> anyhow::Result<()> {
+    let folder = tempfile::tempdir()?;
+    let record = folder.path().join("record");
+    let origin = Origin::new(today()?, machine());
+    fs::write(&record, serde_json::to_string(&origin)? + "\n")?;
+
+    let mut cargo = cargo(root);
+    cargo.args(["bench", "--package=benches", "--bench", target, "--", "--quiet", "--noplot"]);
+    cargo.env("COOKBOOK_RECORD", &record).env("CRITERION_HOME", folder.path());
+    run_benchmark(cargo)?;
+
+    fs::copy(record, record::path(root, name))?;
+    Ok(())
+}
+
+/// Where a recipe's benchmark is, and how to run it.
+struct Benchmark {
+    /// The arguments that select its package and features.
+    package_args: &'static [&'static str],
+    /// The name to pass to `cargo bench --bench`.
+    target: String,
+    /// The benchmark's Rust code, whose doc comments describe its scenarios.
+    source: String,
+}
+
+impl Benchmark {
+    fn find(root: &Path, recipe: &str) -> anyhow::Result<Self> {
+        let module = root.join(format!("benches/benches/{}.rs", recipe.replace('-', "_")));
+        if let Ok(source) = fs::read_to_string(module) {
+            let package_args = &["--package=benches", "--features=competitors"];
+            return Ok(Self { package_args, target: "recipes".to_owned(), source });
+        }
+
+        let program = root.join(format!("benches/consensus/benches/{recipe}.rs"));
+        let Ok(source) = fs::read_to_string(program) else { bail!("it has no benchmark") };
+        Ok(Self {
+            package_args: &["--package=benches-consensus"],
+            target: recipe.to_owned(),
+            source,
+        })
+    }
+}
+
+/// Measures a recipe and its competitors, and replaces its record.
+fn measure(root: &Path, recipe: &str) -> anyhow::Result<()> {
+    let benchmark = Benchmark::find(root, recipe)?;
+
+    let mut measurements = run_all_rounds(root, &benchmark, recipe)?;
+
+    // Keep only the scenarios that this recipe documents.
+    let scenarios = scenarios(&benchmark.source, recipe);
+    measurements.retain(|measurement| {
+        scenarios.iter().any(|scenario| scenario.name == measurement.scenario)
+    });
+    ensure!(
+        !measurements.is_empty(),
+        "no scenario has a comment of the form that CONTRIBUTING.md describes"
+    );
+
+    sort_in_source_order(&mut measurements, root, recipe, &benchmark.source);
+
+    let versions = versions(root, &benchmark)?;
+    let header = Header { date: today()?, machine: machine(), versions, scenarios };
+    Record { header, measurements }.save(root, recipe)
+}
+
+/// Sorts by scenario, by parameter, and then by contender, with the recipe's own variants first.
+///
+/// Scenarios and contenders keep their order in the benchmark's `source`, where the default variant
+/// comes first. One that is not found there goes last.
+fn sort_in_source_order(measurements: &mut [Measurement], root: &Path, recipe: &str, source: &str) {
+    let position = |text: &str| source.find(text).unwrap_or(usize::MAX);
+    measurements.sort_by_cached_key(|Measurement { scenario, parameter, contender, .. }| {
+        let scenario_position = position(&format!("/// `{recipe}/{scenario}` by"));
+        let is_competitor = !is_ours(root, recipe, contender);
+        let contender_position = position(&format!("\"{contender}\""));
+        (scenario_position, *parameter, is_competitor, contender_position)
+    });
+}
+
+/// Runs the benchmark [`ROUNDS`] times, and merges the rounds of each contender into one measurement.
+fn run_all_rounds(
+    root: &Path,
+    benchmark: &Benchmark,
+    recipe: &str,
+) -> anyhow::Result<Vec<Measurement>> {
+    let mut measurements: Vec<Measurement> = Vec::new();
+    for round in 0..ROUNDS {
+        eprintln!("{recipe}: round {} of {ROUNDS}", round + 1);
+        for new in run_round(root, benchmark, recipe, round)? {
+            let earlier = measurements.iter_mut().find(|earlier| {
+                earlier.is_comparable_with(&new) && earlier.contender == new.contender
+            });
+            match earlier {
+                Some(earlier) => earlier.rounds.extend(new.rounds),
+                None => measurements.push(new),
+            }
+        }
+    }
+    Ok(measurements)
+}
+
+/// Runs each contender once, in an order that depends on the round.
+fn run_round(
+    root: &Path,
+    benchmark: &Benchmark,
+    recipe: &str,
+    round: usize,
+) -> anyhow::Result<Vec<Measurement>> {
+    let results = tempfile::tempdir()?;
+    let mut cargo = cargo(root);
+    cargo.arg("bench").args(benchmark.package_args).args(["--bench", &benchmark.target]);
+    cargo.args(["--", recipe, "--quiet", "--noplot"]);
+    cargo.env("COOKBOOK_ROUND", round.to_string()).env("CRITERION_HOME", results.path());
+    run_benchmark(cargo)?;
+
+    let mut files = repository::files(results.path())?;
+    files.retain(|file| file.ends_with("new/estimates.json"));
+    files.iter().map(|file| read_measurement(file)).collect()
+}
+
+fn run_benchmark(mut cargo: Command) -> anyhow::Result<()> {
+    let status = cargo.status()?;
+    ensure!(status.success(), "its benchmark failed");
+    Ok(())
+}
+
+/// Reads one of criterion's `estimates.json` files, and the `benchmark.json` next to it.
+fn read_measurement(estimates_file: &Path) -> anyhow::Result<Measurement> {
+    let estimates: Value = serde_json::from_slice(&fs::read(estimates_file)?)?;
+    let median = estimates["median"]["point_estimate"].as_f64().context("the median is missing")?;
+    // Round to four significant digits, because the rest is noise.
+    let median = format!("{median:.3e}").parse()?;
+
+    let id_file = estimates_file.with_file_name("benchmark.json");
+    let id: Value = serde_json::from_slice(&fs::read(id_file)?)?;
+    let field = |name: &str| id[name].as_str().unwrap_or_default();
+    Ok(Measurement {
+        // A group is named `recipe/scenario`.
+        scenario: field("group_id").split('/').skip(1).collect(),
+        parameter: field("value_str").parse().context("a parameter is not a number")?,
+        contender: field("function_id").to_owned(),
+        rounds: vec![median],
+    })
+}
+
+/// Parses the doc comments of the form `` `recipe/scenario` by threads: a sentence. ``
+fn scenarios(source: &str, recipe: &str) -> Vec<Scenario> {
+    let parse = |item: &str| {
+        let lines: Vec<_> = item.lines().map_while(|line| line.strip_prefix("/// ")).collect();
+        let comment = lines.join(" ");
+        let rest = comment.strip_prefix(&format!("`{recipe}/"))?;
+        let (name, rest) = rest.split_once("` by ")?;
+        let (by, about) = rest.split_once(": ")?;
+        Some(Scenario { name: name.into(), by: by.into(), about: about.into() })
+    };
+    source.split("\n\n").filter_map(parse).collect()
+}
+
+fn today() -> anyhow::Result<String> {
+    output_of(Command::new("date").args(["-u", "+%F"]))
+}
+
+/// Describes this machine by its CPU model and its number of cores.
+fn machine() -> String {
+    let cpu_info = fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
+    let model = cpu_info.lines().find_map(|line| line.strip_prefix("model name")?.split_once(": "));
+    let cores = thread::available_parallelism().map_or(1, usize::from);
+    format!("{}, {cores} cores", model.map_or(env::consts::ARCH, |(_, name)| name))
+}
+
+/// Returns the versions of the compiler and of the other crates that the benchmark's source names.
+fn versions(root: &Path, benchmark: &Benchmark) -> anyhow::Result<Vec<String>> {
+    let rustc = output_of(Command::new("rustc").arg("--version").current_dir(root))?;
+    let (rustc, _commit) = rustc.split_once(" (").unwrap_or((&rustc, ""));
+    let mut versions = vec![rustc.to_owned()];
+
+    let mut tree = cargo(root);
+    tree.arg("tree").args(benchmark.package_args);
+    tree.args(["--depth=1", "--edges=normal,dev", "--prefix=none"]);
+    for line in output_of(&mut tree)?.lines() {
+        let Some((name, version)) = line.split_once(" v") else { continue };
+        // The version of a package in this workspace is followed by its path in parentheses.
+        let is_ours = version.contains('(');
+        let is_used = benchmark.source.contains(&format!("{}::", name.replace('-', "_")));
+        if is_used && !is_ours {
+            versions.push(format!("{name} {}", version.trim()));
+        }
+    }
+    Ok(versions)
+}
+
+/// Runs a command, and returns its trimmed standard output.
+///
+/// The exit status is ignored. The output only fills in a record's header, and an incomplete header
+/// is better than losing minutes of measurements.
+fn output_of(command: &mut Command) -> anyhow::Result<String> {
+    let output = command.output().with_context(|| format!("cannot start {command:?}"))?;
+    Ok(String::from_utf8(output.stdout)?.trim().to_owned())
+}
+
+fn cargo(root: &Path) -> Command {
+    let mut cargo = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    cargo.current_dir(root);
+    cargo
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_charts_and_the_chapter_match_the_records() {
+        let root = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."));
+
+        let outdated: Vec<_> =
+            outdated_files(root).unwrap().into_iter().map(|(path, _)| path).collect();
+
+        assert!(outdated.is_empty(), "run `cargo run --release -- redraw` to update {outdated:?}");
+    }
+}

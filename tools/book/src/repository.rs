@@ -1,0 +1,50 @@
+//! Finds the repository, and the recipes and files in it.
+
+use std::path::{Path, PathBuf};
+use std::{env, fs, io};
+
+use anyhow::Context as _;
+
+/// The top-level folders that contain recipes.
+pub(crate) const GROUPS: [&str; 3] = ["patterns", "consensus", "election"];
+
+/// Finds the workspace that contains the current folder.
+pub(crate) fn root() -> anyhow::Result<PathBuf> {
+    let current = env::current_dir()?;
+    let root = current.ancestors().find(|folder| folder.join("tools/book/Cargo.toml").is_file());
+    root.map(PathBuf::from).context("this folder is not in a clone of the cookbook")
+}
+
+/// Returns the pages of the recipes in some [`GROUPS`], sorted and relative to `root`.
+pub(crate) fn recipes(root: &Path, groups: &[&str]) -> Vec<PathBuf> {
+    let mut pages = Vec::new();
+    for group in groups {
+        let Ok(folders) = fs::read_dir(root.join(group)) else { continue };
+        for folder in folders.flatten() {
+            pages.push(Path::new(group).join(folder.file_name()).join("README.md"));
+        }
+    }
+    pages.retain(|page| root.join(page).is_file());
+    pages.sort();
+    pages
+}
+
+/// Returns all files in a folder and its subfolders, sorted by path.
+pub(crate) fn files(folder: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut all = Vec::new();
+    for entry in fs::read_dir(folder)? {
+        let path = entry?.path();
+        if path.is_dir() {
+            all.extend(files(&path)?);
+        } else {
+            all.push(path);
+        }
+    }
+    all.sort();
+    Ok(all)
+}
+
+/// Returns the relative path from the folder of `file` to the root, such as `../../`.
+pub(crate) fn path_to_root(file: &str) -> String {
+    "../".repeat(file.matches('/').count())
+}

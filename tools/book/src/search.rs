@@ -1,0 +1,104 @@
+//! Writes `search.json`, the text of the book's pages by section. The browser loads it for the first
+//! search, and `docs/theme/ranking.js` ranks the pages.
+
+use anyhow::Context as _;
+use serde::Serialize;
+
+use crate::html::{self, Site};
+
+/// These pages repeat or list what other pages explain, so only their titles and keywords are searched.
+const LISTS: &[&str] = &[
+    "README.html",
+    "CHANGELOG.html",
+    "docs/costs.html",
+    "docs/faults.html",
+    "docs/measured.html",
+    "docs/origin.html",
+    "docs/skill/concurrency-cookbook/SKILL.html",
+];
+
+#[derive(Serialize)]
+struct Page<'a> {
+    url: &'a str,
+    keywords: Vec<String>,
+    /// The first section has the page's title and introduction.
+    sections: Vec<Section>,
+}
+
+#[derive(Serialize)]
+struct Section {
+    id: String,
+    heading: String,
+    text: String,
+    /// Code blocks are searched, but not quoted in a result.
+    code: String,
+}
+
+/// Adds the index of the pages at `urls` to the site.
+pub(crate) fn add_to(site: &mut Site, urls: &[String]) -> anyhow::Result<()> {
+    let mut pages = Vec::new();
+    for url in urls {
+        let page = page(url, &String::from_utf8_lossy(&site[url]));
+        pages.push(page.with_context(|| format!("{url} has no heading"))?);
+    }
+    site.insert("search.json".to_owned(), serde_json::to_vec(&pages)?);
+    Ok(())
+}
+
+fn page<'a>(url: &'a str, html: &str) -> Option<Page<'a>> {
+    let main = html::between(html, "<main>", "</main>").next()?;
+    let keywords = html::between(main, "<!-- keywords:", "-->").flat_map(|list| list.split(','));
+    let keywords = keywords.map(|keyword| keyword.trim().to_owned()).collect();
+
+    let mut main = main.to_owned();
+    for element in ["svg", "script", "style"] {
+        main = html::without(&main, &format!("<{element}"), &format!("</{element}>"));
+    }
+    for level in ["<h2 id=", "<h3 id="] {
+        main = main.replace(level, "<h1 id=");
+    }
+    let mut sections: Vec<_> = main.split("<h1 id=\"").skip(1).filter_map(section).collect();
+    if LISTS.contains(&url) {
+        sections.truncate(1);
+    }
+    (!sections.is_empty()).then_some(Page { url, keywords, sections })
+}
+
+/// Parses the HTML from the id of one heading to the start of the next heading.
+fn section(html: &str) -> Option<Section> {
+    let (id, rest) = html.split_once('"')?;
+    let (_attributes, rest) = rest.split_once('>')?;
+    let (heading, rest) = rest.split_once("</h")?;
+    let (_level, body) = rest.split_once('>')?;
+    let code: Vec<_> = html::between(body, "<pre>", "</pre>").map(html::text).collect();
+    Some(Section {
+        id: id.to_owned(),
+        heading: html::text(heading),
+        text: html::text(&html::without(body, "<pre>", "</pre>")),
+        code: code.join(" "),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_page_is_split_into_keywords_and_sections_of_plain_text() {
+        let html = r##"<h1>Menu</h1><main><h1 id="locks"><a href="#locks">Locks</a></h1>
+            <p>Use an <code>Arc&lt;T&gt;</code>.</p><svg><text>thread 1</text></svg>
+            <h2 id="more">More</h2><table><tr><td>a</td><td>b</td></tr></table>
+            <pre><code>lock()</code></pre><!-- keywords: mutex, share a -> map --></main>"##;
+        let expected = json!({
+            "url": "locks.html",
+            "keywords": ["mutex", "share a -> map"],
+            "sections": [
+                { "id": "locks", "heading": "Locks", "text": "Use an Arc<T>.", "code": "" },
+                { "id": "more", "heading": "More", "text": "a b", "code": "lock()" },
+            ],
+        });
+        assert_eq!(json!(page("locks.html", html)), expected);
+    }
+}

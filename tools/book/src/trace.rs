@@ -1,0 +1,415 @@
+//! Builds the page that shows a failing schedule step by step, next to the code.
+//!
+//! A test names its stored trace with `schedule.matches("tests/schedules/name.txt")`. That trace has
+//! no line numbers, so each step is found again by the text of its line. In the browser,
+//! `docs/lab/trace.js` steps through the result.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::path::Path;
+use std::{fs, iter};
+
+use anyhow::Context as _;
+
+use crate::html::{HIDE_SIDEBAR, escape};
+use crate::repository::{self, path_to_root};
+use crate::source::{Page, declared, doc_comment, excerpt, title_of_test};
+
+/// Returns a page for each stored trace that the tests in a file name.
+pub(crate) fn pages(root: &Path, path: &str, code: &str) -> anyhow::Result<Vec<Page>> {
+    let Some((package, _)) = path.split_once("/tests/") else { return Ok(Vec::new()) };
+
+    let mut pages = Vec::new();
+    for (index, line) in code.lines().enumerate() {
+        let Some(rest) = line.trim().strip_prefix("schedule.matches(\"") else { continue };
+        let Some(trace_path) = rest.strip_suffix("\");") else { continue };
+        let trace_path = format!("{package}/{trace_path}");
+        let context = || format!("cannot make a page of {trace_path}");
+
+        let trace = fs::read_to_string(root.join(&trace_path)).with_context(context)?;
+        let files = source_files(root, package, path)?;
+        pages.push(render(&files, index, &trace).with_context(context)?);
+    }
+    Ok(pages)
+}
+
+struct File {
+    path: String,
+    text: String,
+}
+
+/// Reads all Rust files of a package, because a step may be in any of them.
+///
+/// The file at `test_path` comes first in the result.
+fn source_files(root: &Path, package: &str, test_path: &str) -> anyhow::Result<Vec<File>> {
+    let mut files = Vec::new();
+    for file in repository::files(&root.join(package))? {
+        if file.extension().is_some_and(|extension| extension == "rs") {
+            let path = file.strip_prefix(root)?.display().to_string();
+            files.push(File { path, text: fs::read_to_string(file)? });
+        }
+    }
+    files.sort_by_key(|file| file.path != test_path);
+    Ok(files)
+}
+
+/// Renders the page of one test and its trace.
+///
+/// The test is in `files[0]`, and `matches_line` is the index of its call to `schedule.matches`.
+fn render(files: &[File], matches_line: usize, trace: &str) -> anyhow::Result<Page> {
+    let File { path, text } = &files[0];
+    let (folder, file_name) = path.rsplit_once('/').context("the test is in no folder")?;
+    let test = Test::containing(text, matches_line)?;
+    let (introduction, explanation) =
+        test.comment.split_once("\n\n").unwrap_or((&test.comment, ""));
+
+    let (trace, failure) = trace.trim_end().rsplit_once('\n').context("the trace is empty")?;
+    let mut listing = Listing::new(files, &test, trace);
+    let mut steps = listing.thread_names();
+    for line in trace.lines() {
+        steps += &listing.add_line(line)?;
+    }
+
+    let title = title_of_test(test.name);
+    let markdown = format!(
+        "{HIDE_SIDEBAR}# {title}\n\n{introduction}\n\n\
+         <div class=\"trace\">\n<ol>\n{steps}<li class=\"end\">{failure}</li>\n</ol>\n\
+         <div class=\"trace-code\">\n\n{code}</div>\n</div>\n\n\
+         {explanation}\n\n[The whole test]({file_name}#L{first_line})\n\n\
+         <link rel=\"stylesheet\" href=\"{root}docs/lab/trace.css\">\n\
+         <script src=\"{root}docs/lab/trace.js\"></script>\n",
+        failure = escape(failure),
+        code = listing.code(),
+        first_line = test.lines.start + 1,
+        root = path_to_root(path),
+    );
+    Ok(Page { path: format!("{folder}/{}.md", test.name), title, markdown })
+}
+
+struct Test<'a> {
+    name: &'a str,
+    comment: String,
+    /// The indexes of the lines to show. They start at `fn` and stop before the assertions about
+    /// the schedule, because the page shows the schedule itself.
+    lines: Range<usize>,
+}
+
+impl<'a> Test<'a> {
+    /// Finds the test that contains the line with this index.
+    fn containing(code: &'a str, line: usize) -> anyhow::Result<Self> {
+        let lines: Vec<_> = code.lines().collect();
+        let attribute = lines[..line].iter().rposition(|line| *line == "#[test]");
+        let attribute = attribute.context("the trace is not named in a test")?;
+        let start = attribute + 1;
+
+        let mut end =
+            (start..line).find(|&index| lines[index].contains("schedule.")).unwrap_or(line);
+        // A long assertion starts in the line above its arguments.
+        if lines[end - 1].trim() == "assert_eq!(" {
+            end -= 1;
+        }
+        Ok(Self {
+            name: declared(lines[start]).context("the test has no name")?,
+            comment: doc_comment(&lines[..attribute]),
+            lines: start..end,
+        })
+    }
+}
+
+/// A thread of a trace. Each has its own column, so sorting by `indent` gives the column order.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Thread<'a> {
+    indent: usize,
+    name: &'a str,
+}
+
+/// A line of a stored trace.
+struct Step<'a> {
+    thread: Thread<'a>,
+    /// The path of the function that the step is in. A step in a closure has none.
+    function: Option<&'a str>,
+    text: &'a str,
+}
+
+impl<'a> Step<'a> {
+    /// Parses the columns `FUNCTION  THREAD TEXT`, of which the first may be blank.
+    ///
+    /// Returns `None` for the line that says that steps were omitted.
+    fn parse(line: &'a str) -> Option<Self> {
+        let (function, rest) = if line.starts_with(' ') {
+            (None, line)
+        } else {
+            let (function, rest) = line.split_once("  ")?;
+            (Some(function), rest)
+        };
+        let rest = rest.trim_start();
+        let (name, text) = rest.split_once(' ')?;
+        if name == "..." {
+            return None;
+        }
+        let thread = Thread { indent: line.len() - rest.len(), name };
+        Some(Self { thread, function, text: text.trim_start() })
+    }
+
+    /// Describes a step that has no line of code: a preemption, or a wait at an unknown place.
+    fn event(&self) -> Option<&'a str> {
+        if let Some(rest) = self.text.strip_prefix("---- ") {
+            return rest.strip_suffix(" ----");
+        }
+        self.text.strip_prefix("// ").filter(|remark| remark.starts_with("waits forever "))
+    }
+}
+
+/// Renders the steps of a trace, and collects the functions in which they are.
+struct Listing<'a> {
+    files: &'a [File],
+    test: &'a Test<'a>,
+    threads: BTreeSet<Thread<'a>>,
+    /// The functions to show, each with the index of the line after it.
+    functions: BTreeMap<FunctionStart, usize>,
+}
+
+/// The indexes of a file and of a line in it. Functions are shown in this order.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct FunctionStart {
+    file: usize,
+    line: usize,
+}
+
+/// Where the code of a step is. The ranges hold indexes of lines.
+struct Location {
+    file: usize,
+    function: Range<usize>,
+    step: Range<usize>,
+}
+
+impl<'a> Listing<'a> {
+    fn new(files: &'a [File], test: &'a Test<'a>, trace: &'a str) -> Self {
+        let threads = trace.lines().filter_map(Step::parse).map(|step| step.thread).collect();
+        Self { files, test, threads, functions: BTreeMap::new() }
+    }
+
+    /// Returns the first list item, which has a heading for each column.
+    fn thread_names(&self) -> String {
+        let mut names = String::new();
+        for thread in &self.threads {
+            names += &format!("<b {}>{}</b>", self.attributes(thread), escape(thread.name));
+        }
+        format!("<li class=\"threads\">{names}</li>\n")
+    }
+
+    /// Returns the list item for a line of the trace, and remembers the function that it is in.
+    fn add_line(&mut self, line: &str) -> anyhow::Result<String> {
+        let Some(step) = Step::parse(line) else {
+            return Ok(format!("<li class=\"mark\">{}</li>\n", escape(line.trim())));
+        };
+        if let Some(event) = step.event() {
+            return Ok(format!("<li class=\"mark\">{}: {event}</li>\n", escape(step.thread.name)));
+        }
+
+        let (code, remark) = step.text.split_once("  // ").unwrap_or((step.text, ""));
+        let Location { file, function, step: lines } =
+            self.locate(step.function, code).with_context(|| {
+                format!("no line of {} has `{code}`", step.function.unwrap_or("a closure"))
+            })?;
+        if self.files[file].path.contains("/src/") {
+            // Omit the steps inside the library, because the mistake is in the test's code.
+            return Ok(String::new());
+        }
+        self.functions.insert(FunctionStart { file, line: function.start }, function.end);
+
+        let tag = if code.starts_with("// ") { "i" } else { "code" };
+        Ok(format!(
+            "<li {attributes}><a href=\"#l{file}-{first}\" data-end=\"{last}\">\
+             <{tag}>{code}</{tag}></a><i>{remark}</i></li>\n",
+            attributes = self.attributes(&step.thread),
+            first = lines.start + 1,
+            last = lines.end,
+            code = escape(code.trim_start_matches("// ")),
+            remark = escape(remark),
+        ))
+    }
+
+    /// Renders the functions that contain the steps.
+    fn code(&self) -> String {
+        let mut html = String::new();
+        for (start, &end) in &self.functions {
+            let File { path, text } = &self.files[start.file];
+            let name = path.rsplit('/').next().unwrap_or(path);
+            let no_highlight = 0..0;
+            let function = excerpt(text, start.file, start.line..end, no_highlight);
+            html += &format!("<p>{name}</p>\n{function}");
+        }
+        html
+    }
+
+    /// Returns the HTML attributes that give an element the color and column of a thread.
+    fn attributes(&self, thread: &Thread<'_>) -> String {
+        let column = self.threads.iter().take_while(|other| *other < thread).count();
+        let position = column as f64 / (self.threads.len() - 1).max(1) as f64;
+        format!("class=\"t{column}\" style=\"--column: {position}\"")
+    }
+
+    /// Finds the lines that contain the `code` of a step.
+    ///
+    /// It searches the test first, and then the functions named like the last segment of
+    /// `function_path`. If there is no path, it searches all functions.
+    fn locate(&self, function_path: Option<&str>, code: &str) -> Option<Location> {
+        let name =
+            function_path.and_then(|path| path.rsplit("::").next()).filter(|name| !name.is_empty());
+        for (file, File { text, .. }) in self.files.iter().enumerate() {
+            let lines: Vec<_> = text.lines().collect();
+            let test = (file == 0).then(|| self.test.lines.clone());
+
+            for function in test.clone().into_iter().chain(functions(&lines, name)) {
+                let Some(step) = find_code(&lines, function.clone(), code) else { continue };
+                // A function inside the test is shown as a part of the test.
+                let enclosing = test.filter(|test| test.contains(&function.start));
+                return Some(Location { file, function: enclosing.unwrap_or(function), step });
+            }
+        }
+        None
+    }
+}
+
+/// Returns the line ranges of the functions with this name, or of all functions if it is `None`.
+///
+/// This relies on rustfmt, which gives the closing brace the same indent as the signature.
+fn functions(lines: &[&str], name: Option<&str>) -> Vec<Range<usize>> {
+    let mut found = Vec::new();
+    for (start, line) in lines.iter().enumerate() {
+        let has_name = name.is_none() || declared(line) == name;
+        if !line.contains("fn ") || !has_name {
+            continue;
+        }
+        let indent = &line[..line.len() - line.trim_start().len()];
+        let closing_line = format!("{indent}}}");
+        let last = (start..lines.len()).find(|&index| lines[index] == closing_line);
+        found.push(start..last.unwrap_or(start) + 1);
+    }
+    found
+}
+
+/// Returns the first lines within `range` that contain `code`.
+fn find_code(lines: &[&str], range: Range<usize>, code: &str) -> Option<Range<usize>> {
+    let end = range.end;
+    range.into_iter().find_map(|start| {
+        let count = matching_lines(&lines[start..end], code)?;
+        Some(start..start + count)
+    })
+}
+
+/// Returns how many lines `code` spans, if `lines` start with it.
+fn matching_lines(lines: &[&str], code: &str) -> Option<usize> {
+    let first = lines.first()?;
+    if let Some(note) = code.strip_prefix("// ") {
+        return prints_note(first, note).then_some(1);
+    }
+
+    let code = without_spaces_and_comments(code);
+    let first = without_spaces_and_comments(first);
+    let mut joined = start_of_code(&first, &code)?.to_owned();
+
+    // A trace joins the lines of a statement, so add lines for as long as they agree with it.
+    let mut count = 1;
+    while joined.len() < code.len() && code.starts_with(&joined) {
+        joined += &without_spaces_and_comments(lines.get(count)?);
+        count += 1;
+    }
+    joined.starts_with(&code).then_some(count)
+}
+
+/// Returns the rest of `line` from where `code` may start in it. Neither may contain whitespace.
+///
+/// A trace has only the body of a one-line closure or async block, so it can start after `|` or `{`.
+fn start_of_code<'a>(line: &'a str, code: &str) -> Option<&'a str> {
+    let bodies = line.match_indices(['|', '{']).map(|(index, _)| &line[index + 1..]);
+    let mut candidates = iter::once(line).chain(bodies).filter(|rest| !rest.is_empty());
+    candidates.find(|&rest| code.starts_with(rest) || rest.starts_with(code))
+}
+
+/// Returns whether a line such as `note!("reads {seen}")` can print a note such as "reads 0".
+fn prints_note(line: &str, note: &str) -> bool {
+    let Some((_, arguments)) = line.split_once("note!(\"") else { return false };
+    let template = arguments.split('"').next().unwrap_or_default();
+
+    // Literal text and placeholders alternate. The note must contain the literals in their order.
+    let mut rest = note;
+    for literal in template.split(['{', '}']).step_by(2) {
+        let Some((_, after)) = rest.split_once(literal) else { return false };
+        rest = after;
+    }
+    true
+}
+
+/// Normalizes code, so that it can be compared regardless of its formatting.
+fn without_spaces_and_comments(line: &str) -> String {
+    line.split("// ").next().unwrap_or_default().split_whitespace().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const TEST: &str = "\
+fn other() {
+    a.send(1);
+}
+
+/// What it does.
+///
+/// So do not.
+#[test]
+fn it_fails() {
+    let schedule = fails(|| {
+        a.send(
+            1, // one
+        );
+        note!(\"sent {n} of 2\");
+    });
+    schedule.matches(\"tests/it.txt\");
+}
+";
+
+    fn page(trace: &str) -> anyhow::Result<String> {
+        let file = File { path: "x/tests/t.rs".to_owned(), text: TEST.to_owned() };
+        let matches_line = TEST.lines().position(|line| line.contains("schedule.matches")).unwrap();
+        Ok(render(&[file], matches_line, trace)?.markdown)
+    }
+
+    #[test]
+    fn a_closure_finds_its_line() {
+        let lines = ["(1..=3).for_each(|n| jobs.send(n).unwrap());", "x"];
+        assert_eq!(matching_lines(&lines, "jobs.send(n).unwrap()"), Some(1));
+        assert_eq!(matching_lines(&lines, "jobs.send(m).unwrap()"), None);
+    }
+
+    #[test]
+    fn each_step_finds_its_line() {
+        let page =
+            page("  main a.send(1, );\n      T1   // sent 1 of 2\nT1 panicked: no\n").unwrap();
+        assert!(page.contains("# It fails\n\nWhat it does.\n"), "{page}");
+        assert!(page.contains("href=\"#l0-11\" data-end=\"13\"><code>a.send("), "{page}");
+        assert!(page.contains("href=\"#l0-14\" data-end=\"14\"><i>sent 1 of 2"), "{page}");
+        assert!(page.contains("So do not.\n\n[The whole test](t.rs#L9)"), "{page}");
+    }
+
+    #[test]
+    fn named_threads_keep_the_order_of_their_columns() {
+        let trace =
+            "      baker ---- preempted ----\n  ... steps omitted\n  main a.send(1, );\nend\n";
+        let page = page(trace).unwrap();
+        assert!(
+            page.contains(">main</b><b class=\"t1\" style=\"--column: 1\">baker</b></li>"),
+            "{page}"
+        );
+        assert!(page.contains("<li class=\"mark\">baker: preempted</li>"), "{page}");
+    }
+
+    #[test]
+    fn a_step_without_its_line_is_an_error() {
+        for step in ["a.send(2);", "// sent it", "a.send(1); b"] {
+            assert!(page(&format!("  main {step}\nmain panicked: no\n")).is_err(), "{step}");
+        }
+    }
+}

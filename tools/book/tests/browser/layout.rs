@@ -1,0 +1,118 @@
+//! Navigation, and whether the book's pages fit the screen.
+
+use anyhow::ensure;
+use serde_json::json;
+
+use crate::reader::Reader;
+
+/// Lists what is cut off or scrolls sideways, and words in tables that are split across lines.
+///
+/// Code may scroll on a phone, and so may the output of a program at any width.
+const PROBLEMS: &str = r"
+    const width = document.documentElement.clientWidth;
+    const problems = [];
+    for (const element of document.querySelectorAll('.content, .content *')) {
+        const mustFit = width > 600 && element.matches('main > pre > code:not(.language-text)');
+        if (element.closest('pre, .buttons, svg') && !mustFit) continue;
+        const scrolls = element.clientWidth > 0 && element.scrollWidth > element.clientWidth + 1
+            && getComputedStyle(element).display !== 'inline';
+        if (scrolls || element.getBoundingClientRect().right > width + 1) problems.push(element.outerHTML.slice(0, 90));
+    }
+    for (const table of document.querySelectorAll('main table')) {
+        const texts = document.createTreeWalker(table, NodeFilter.SHOW_TEXT);
+        const range = new Range();
+        while (texts.nextNode()) {
+            for (const word of texts.currentNode.data.matchAll(/(?<!\S)[A-Za-z]{2,20}(?!\S)/g)) {
+                range.setStart(texts.currentNode, word.index);
+                range.setEnd(texts.currentNode, word.index + word[0].length);
+                if (range.getClientRects().length > 1) problems.push(`the word ${word[0]} is split`);
+            }
+        }
+    }
+    return problems.slice(0, 3);
+";
+
+/// Follows links between a card, a recipe and its source, and opens folders by their URLs.
+pub(crate) async fn navigate(reader: &Reader<'_>) -> anyhow::Result<()> {
+    reader.open("").await?;
+    for (link, heading) in [
+        (".cb-card[href*='semaphore']", "Semaphore"),
+        ("main a[href*='src/lock.rs']", "patterns/semaphore/src/lock.rs"),
+        (".cb-parent a", "Semaphore"),
+    ] {
+        reader.press(link).await?;
+        reader.sees("main h1", heading).await?;
+    }
+
+    for (folder, heading) in [
+        ("patterns/retry/", "Retry"),
+        ("patterns/semaphore", "Semaphore"),
+        ("patterns/worker-pool/src/", "Worker pool"),
+        ("patterns/", "Concurrency Cookbook"),
+    ] {
+        reader.open(folder).await?;
+        reader.sees("main h1", heading).await?;
+    }
+    Ok(())
+}
+
+/// Checks one page of each kind, which is fast enough for every commit.
+pub(crate) async fn check_main_pages(reader: &Reader<'_>) -> anyhow::Result<()> {
+    let pages = [
+        "README.html",
+        "patterns/semaphore/README.html",
+        "docs/choose.html",
+        "docs/channel-or-lock.html",
+        "docs/scheduler.html",
+        "docs/lab.html",
+        "examples/logs/README.html",
+    ];
+    let sidebar = pages_in_sidebar(reader).await?;
+    for page in pages {
+        ensure!(sidebar.iter().any(|listed| listed == page), "the sidebar lacks {page}");
+    }
+    check_pages(reader, &pages.map(String::from)).await
+}
+
+pub(crate) async fn check_every_page(reader: &Reader<'_>) -> anyhow::Result<()> {
+    let pages = pages_in_sidebar(reader).await?;
+    check_pages(reader, &pages).await
+}
+
+async fn pages_in_sidebar(reader: &Reader<'_>) -> anyhow::Result<Vec<String>> {
+    reader.open("").await?;
+    let script = "return [...document.querySelectorAll('.chapter > li > span a')].map(link => link.pathname.slice(1))";
+    let pages: Vec<String> = reader.run(script, json!(null)).await?;
+    ensure!(pages.len() > 30, "the sidebar has only {pages:?}");
+    ensure!(!pages.iter().any(|page| page.contains("/tests/")), "the sidebar lists test files");
+    Ok(pages)
+}
+
+/// Opens each page, and reports everything that does not fit the screen.
+async fn check_pages(reader: &Reader<'_>, pages: &[String]) -> anyhow::Result<()> {
+    check_that_overflow_is_noticed(reader).await?;
+
+    let mut problems = Vec::new();
+    for page in pages {
+        reader.open(page).await?;
+        // A page fits its tables to the screen again once its fonts have loaded.
+        let script =
+            format!("return document.fonts.ready.then(() => {{ fitToScreen(); {PROBLEMS} }})");
+        for problem in reader.run::<Vec<String>>(&script, json!(null)).await? {
+            problems.push(format!("{page}: {problem}"));
+        }
+        reader.screenshot(page).await?;
+    }
+    ensure!(problems.is_empty(), "these do not fit: {problems:#?}");
+    Ok(())
+}
+
+/// Makes the open page too wide, to prove that [`PROBLEMS`] is able to find something.
+async fn check_that_overflow_is_noticed(reader: &Reader<'_>) -> anyhow::Result<()> {
+    let add_to_page =
+        "document.querySelector('main').insertAdjacentHTML('afterbegin', arguments[0])";
+    reader.run::<()>(add_to_page, json!("<hr style='width: 2000px'>")).await?;
+    let problems: Vec<String> = reader.run(PROBLEMS, json!(null)).await?;
+    ensure!(!problems.is_empty(), "a line of 2000 pixels was not noticed");
+    Ok(())
+}

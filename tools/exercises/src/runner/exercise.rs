@@ -1,0 +1,159 @@
+//! Loads the exercises from disk.
+//!
+//! Each has a folder such as `02-seat-booking`. The reader edits the file that is named after the
+//! exercise, here `seat_booking.rs`, so that one is read again for every check. The other files do
+//! not change and are read once.
+
+use std::path::{Path, PathBuf};
+use std::time::SystemTime;
+use std::{env, fs, io};
+
+/// A broken program for the reader to fix, with its hints, its solution and its test.
+#[derive(Clone, Debug)]
+pub(crate) struct Exercise {
+    pub(crate) number: usize,
+    pub(crate) name: String,
+    pub(crate) title: String,
+    /// These and the explanation are Markdown, of which only code spans and links are used.
+    pub(crate) hints: Vec<String>,
+    pub(crate) explanation: String,
+    /// The source of the broken program, before the reader's changes.
+    pub(crate) original: String,
+    pub(crate) solution: String,
+    /// The source of the test that decides whether the exercise is solved.
+    pub(crate) judge: String,
+    folder: PathBuf,
+}
+
+/// Identifies one saved version of a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Stamp {
+    modified: SystemTime,
+    length: u64,
+}
+
+impl Exercise {
+    /// Reads a folder. Its `about.md` has a title, a section for each hint, and the explanation.
+    fn load(folder: PathBuf, number: usize, name: &str) -> io::Result<Self> {
+        let about = read(&folder.join("about.md"))?;
+        let mut sections = about.split("\n## ");
+        let title = sections.next().unwrap_or_default().trim_start_matches("# ").trim();
+        let mut hints = Vec::new();
+        let mut explanation = String::new();
+        for (heading, text) in sections.filter_map(|section| section.split_once('\n')) {
+            if heading.starts_with("Hint") {
+                hints.push(text.trim().to_owned());
+            } else {
+                text.trim().clone_into(&mut explanation);
+            }
+        }
+        Ok(Self {
+            number,
+            name: name.to_owned(),
+            title: title.to_owned(),
+            hints,
+            explanation,
+            original: read(&folder.join("original.rs"))?,
+            solution: read(&folder.join("solution.rs"))?,
+            judge: read(&folder.join("judge.rs"))?,
+            folder,
+        })
+    }
+
+    /// Returns the name of the module as which the reader's file is compiled.
+    pub(crate) fn module(&self) -> String {
+        self.name.replace('-', "_")
+    }
+
+    /// Returns the name of the file that the reader edits.
+    pub(crate) fn file_name(&self) -> String {
+        self.module() + ".rs"
+    }
+
+    pub(crate) fn path(&self) -> PathBuf {
+        self.folder.join(self.file_name())
+    }
+
+    /// Returns the current content of the file that the reader edits.
+    pub(crate) fn read(&self) -> io::Result<String> {
+        read(&self.path())
+    }
+
+    /// Returns a value that changes at every save, or `None` while an editor replaces the file.
+    pub(crate) fn stamp(&self) -> Option<Stamp> {
+        let metadata = fs::metadata(self.path()).ok()?;
+        Some(Stamp { modified: metadata.modified().ok()?, length: metadata.len() })
+    }
+
+    /// Returns the comment at the top of the file, which says what to do.
+    pub(crate) fn task(&self) -> String {
+        let lines = self.original.lines().map_while(|line| line.strip_prefix("//!"));
+        lines.map(str::trim).collect::<Vec<_>>().join("\n")
+    }
+}
+
+/// Loads the exercises in order. Tests set `EXERCISES_DIR` to work on copies.
+pub(crate) fn load_all() -> io::Result<Vec<Exercise>> {
+    let repository = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2);
+    let originals = repository.expect("this package is in `tools`").join("docs/exercises");
+    let root = env::var_os("EXERCISES_DIR").map_or(originals, PathBuf::from);
+    let mut exercises = Vec::new();
+    for entry in fs::read_dir(root)? {
+        let entry = entry?;
+        if let Some((number, name)) = entry.file_name().to_string_lossy().split_once('-')
+            && let Ok(number) = number.parse()
+        {
+            exercises.push(Exercise::load(entry.path(), number, name)?);
+        }
+    }
+    if exercises.is_empty() {
+        return Err(io::Error::other("there are no exercises"));
+    }
+    exercises.sort_by_key(|exercise| exercise.number);
+    Ok(exercises)
+}
+
+/// Finds an exercise by its name, its number or the name of its folder.
+pub(crate) fn find<'a>(exercises: &'a [Exercise], name: &str) -> io::Result<&'a Exercise> {
+    let is_match = |exercise: &&Exercise| {
+        exercise.name == name.replace('_', "-")
+            || name.parse() == Ok(exercise.number)
+            || exercise.folder.file_name() == Some(name.as_ref())
+    };
+    let unknown = || io::Error::other(format!("there is no exercise `{name}`; `list` shows all"));
+    exercises.iter().find(is_match).ok_or_else(unknown)
+}
+
+/// Returns a path as the reader would type it.
+pub(crate) fn display_path(path: &Path) -> String {
+    let current = env::current_dir().unwrap_or_default();
+    path.strip_prefix(current).unwrap_or(path).display().to_string()
+}
+
+/// Returns the code below the comment at the top of a file.
+pub(crate) fn without_task(source: &str) -> String {
+    let lines = source.lines().skip_while(|line| line.starts_with("//!") || line.is_empty());
+    lines.collect::<Vec<_>>().join("\n")
+}
+
+/// Splits Markdown into paragraphs of one line each. A link becomes its text, followed by its path
+/// in the repository.
+pub(crate) fn paragraphs(markdown: &str) -> Vec<String> {
+    // Links start in an exercise's folder, which is three levels below the repository's root.
+    // `[label](../../../path)` becomes `label (path)`.
+    let mut text = markdown.to_owned();
+    while let Some((before, target)) = text.split_once("](../../../")
+        && let Some((before, label)) = before.rsplit_once('[')
+    {
+        text = format!("{before}{label} ({target}");
+    }
+    text.split("\n\n").map(|paragraph| paragraph.replace('\n', " ")).collect()
+}
+
+/// Reads a file with Unix line endings, and names the file if that fails.
+fn read(path: &Path) -> io::Result<String> {
+    match fs::read_to_string(path) {
+        Ok(text) => Ok(text.replace("\r\n", "\n")),
+        Err(error) => Err(io::Error::other(format!("cannot read {}: {error}", display_path(path)))),
+    }
+}
