@@ -37,6 +37,10 @@ trait Server: Session {
     /// Opens the participant under test.
     fn open(url: &str) -> Result<Database<Self>, BoxError>;
     fn kill_connections(&mut self, database: &str);
+    /// Returns whether a connection to `database`, or one that is closing, still owns a transaction.
+    fn owns_transaction(&mut self, _database: &str) -> bool {
+        false // In PostgreSQL, a prepared transaction belongs to no connection.
+    }
 }
 
 impl Server for PostgresSession {
@@ -77,6 +81,17 @@ impl Server for Conn {
             // This fails if the connection has closed in the meantime.
             let _ = self.run(&format!("KILL {id}"));
         }
+    }
+
+    fn owns_transaction(&mut self, database: &str) -> bool {
+        // MariaDB refreshes this table only if it has not been read for 100 ms.
+        thread::sleep(Duration::from_millis(150));
+        let query = format!(
+            "SELECT trx_id FROM information_schema.innodb_trx
+             WHERE trx_mysql_thread_id <> 0 AND trx_mysql_thread_id NOT IN
+                 (SELECT id FROM information_schema.processlist WHERE db <> '{database}')"
+        );
+        !self.run(&query).unwrap().is_empty()
     }
 }
 
@@ -122,6 +137,14 @@ impl<S: Server> Bank<S> {
     fn kill_connections(&self) {
         S::connect(&self.server_url).kill_connections(&self.name);
     }
+
+    /// Waits until the server has taken over the prepared transactions of closed connections.
+    ///
+    /// MariaDB can lose a decision that arrives during the takeover, about once in 300 attempts.
+    /// The participant then reports that the server needs a restart, which another test covers.
+    fn wait_for_takeover(&self) {
+        wait_until(|| !S::connect(&self.server_url).owns_transaction(&self.name));
+    }
 }
 
 impl<S: Server> Drop for Bank<S> {
@@ -149,7 +172,7 @@ fn wait_until(condition: impl Fn() -> bool) {
     }
 }
 
-/// Retries, because a server may need a moment to notice that a connection has closed.
+/// Retries, because the participant notices a closed connection only when it uses it.
 fn decide_with_retries(participant: &impl Participant, tx: TxId, outcome: Outcome) {
     let start = Instant::now();
     loop {
@@ -165,6 +188,7 @@ fn a_prepared_transaction_survives_lost_connections<S: Server>(bank: &Bank<S>) {
         assert_eq!(participant.in_doubt().unwrap(), [tx(number)]);
 
         bank.kill_connections();
+        bank.wait_for_takeover();
         // The second decision is a duplicate and must change nothing.
         decide_with_retries(&participant, tx(number), outcome);
         decide_with_retries(&participant, tx(number), outcome);
@@ -174,6 +198,7 @@ fn a_prepared_transaction_survives_lost_connections<S: Server>(bank: &Bank<S>) {
 
     // Dropping the participant closes its connections too.
     bank.participant().prepare(tx(3), &add(-30)).unwrap();
+    bank.wait_for_takeover();
     let restarted = bank.participant();
     assert_eq!(restarted.in_doubt().unwrap(), [tx(3)]);
     decide_with_retries(&restarted, tx(3), Outcome::Committed);
