@@ -1,8 +1,7 @@
-//! An election node whose state is owned by one task and reached through a channel.
+//! A Bully node whose state is owned by one task and reached through a channel.
 //!
 //! The task waits for an event or for its deadline, whichever comes first. The algorithm is in the
-//! neighboring `core` module: the `bully` and `ring` crates both compile this file, each with its
-//! own `core`.
+//! neighboring `core` module.
 
 use scopeguard::defer;
 use tokio::sync::{mpsc, watch};

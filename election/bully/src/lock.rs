@@ -1,9 +1,8 @@
-//! An election node whose state is shared behind a mutex.
+//! A Bully node whose state is shared behind a mutex.
 //!
 //! The caller of `receive` locks the state and handles the message itself. A background task
 //! watches the deadline, and sends and saves with the mutex released. The algorithm is in the
-//! neighboring `core` module: the `bully` and `ring` crates both compile this file, each with its
-//! own `core`.
+//! neighboring `core` module.
 
 use std::sync::Arc;
 

@@ -1,12 +1,7 @@
 #![doc = include_str!("../README.md")]
 
-pub mod core;
-
-// The two variants are the `bully` crate's source files. They contain no algorithm and import it
-// from `super::core`, so compiling them here makes them drive the ring.
-#[path = "../../bully/src/channel.rs"]
 pub mod channel;
-#[path = "../../bully/src/lock.rs"]
+pub mod core;
 pub mod lock;
 
 pub use self::channel::Node;

@@ -4,21 +4,19 @@
 //! an epoch to disk. The tests replace both, and run on tokio's paused clock, which jumps ahead
 //! whenever all tasks are waiting.
 //!
-//! The `bully` and `ring` crates both compile this file. Each one's `main.rs` provides the crate
-//! under test as `crate::algorithm`, one of its variants as `super::variant`, and
-//! `RECOVERY_DELAYS`, the number of message delays within which a leader is guaranteed.
+//! `main.rs` compiles this file once per variant and provides that variant as `super::variant`.
 
 use std::collections::BTreeMap;
 use std::future::ready;
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
+use bully::{Core, Message, NodeId, Token};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, advance, interval, timeout};
 
 use super::variant::Node;
 use crate::RECOVERY_DELAYS;
-use crate::algorithm::{Core, Message, NodeId, Token};
 
 const MAX_DELAY: Duration = Duration::from_millis(10);
 /// No wait in these tests takes this long unless it would never end.

@@ -3,32 +3,31 @@
 //! It checks that no fencing token is used twice, even across crashes. A message that was sent can
 //! arrive at any later time, any number of times, or never. That covers loss, delay, reordering and
 //! duplication.
-//!
-//! The `bully` and `ring` crates both compile this file. Each one's `main.rs` provides the crate
-//! under test as `crate::algorithm` and the cluster sizes as `MODEL_BOUNDS`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::thread;
 use std::time::Duration;
 
+use bully::{Core, Message, NodeId, Outgoing, Token};
 use stateright::{Checker, Model, Property};
 
-use crate::MODEL_BOUNDS;
-use crate::algorithm::{Core, Message, NodeId, Outgoing, Token};
+/// The clusters that are explored exhaustively.
+const BOUNDS: [Bounds; 2] =
+    [Bounds { nodes: 2, timeouts: 4, crashes: 1 }, Bounds { nodes: 3, timeouts: 4, crashes: 0 }];
 
 /// At this time every deadline has passed, so any tick is a timeout and time adds no states.
 const NOW: Duration = Duration::MAX;
 
 /// The size of the cluster, and how many timeouts and crashes one run may have.
-pub(crate) struct Bounds {
-    pub(crate) nodes: NodeId,
-    pub(crate) timeouts: u32,
-    pub(crate) crashes: u32,
+struct Bounds {
+    nodes: NodeId,
+    timeouts: u32,
+    crashes: u32,
 }
 
 /// The whole cluster at one moment.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct State {
+struct State {
     machines: BTreeMap<NodeId, Machine>,
     /// Every message ever sent. Delivering one does not remove it, so it can arrive again.
     network: BTreeSet<Envelope>,
@@ -49,14 +48,14 @@ struct Machine {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct Envelope {
+struct Envelope {
     from: NodeId,
     to: NodeId,
     message: Message,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Action {
+enum Action {
     Deliver(Envelope),
     TimeOut(NodeId),
     FinishWrite(NodeId),
@@ -164,7 +163,7 @@ impl Model for Bounds {
 #[test]
 fn no_token_is_used_twice_in_any_order_of_events() {
     let threads = thread::available_parallelism().map_or(1, usize::from);
-    for bounds in MODEL_BOUNDS {
+    for bounds in BOUNDS {
         let checker = bounds.checker().threads(threads).spawn_bfs();
         checker.join().assert_properties();
     }

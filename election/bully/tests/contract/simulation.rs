@@ -1,22 +1,17 @@
-//! Runs an election algorithm on a simulated network with injected faults.
+//! Runs the Bully algorithm on a simulated network with injected faults.
 //!
 //! A `simnet::World` holds the nodes, their disks, the network and a virtual clock. All its
 //! randomness comes from one seed, and `seeds` repeats a scenario with many seeds.
-//!
-//! The `bully` and `ring` crates both compile this file. Each one's `main.rs` provides the crate
-//! under test as `crate::algorithm`, `RECOVERY_DELAYS`, the number of message delays within which a
-//! leader is guaranteed, and an `UNRELATED_MESSAGE` that says nothing about the leader.
 
 use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
+use bully::{Core, Message, NodeId, Outgoing, Token};
 use simnet::{Chaos, Fault, Input, Outbox, Process, World, seeds};
 
-use crate::algorithm::{Core, Message, NodeId, Outgoing, Token};
-use crate::{RECOVERY_DELAYS, UNRELATED_MESSAGE};
+use crate::RECOVERY_DELAYS;
 
-/// The order matters only for the ring.
 const NODE_IDS: [NodeId; 5] = [2, 5, 1, 4, 3];
 /// This is the longest delay of a simulated link without faults.
 const MAX_DELAY: Duration = ms(2);
@@ -263,7 +258,7 @@ fn unrelated_messages_do_not_postpone_an_election() {
     for _ in 0..RECOVERY_TIME.as_millis() {
         for from in 1..=4 {
             let to = from % 4 + 1;
-            world.call(from, |_, _, out| out.send(to, Traced(UNRELATED_MESSAGE)));
+            world.call(from, |_, _, out| out.send(to, Traced(Message::Ok)));
         }
         world.run_for(ms(1));
     }
