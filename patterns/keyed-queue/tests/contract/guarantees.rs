@@ -10,11 +10,10 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::runtime::Handle;
+use tokio::runtime::{Builder, Handle};
 use tokio::time::{sleep, timeout};
 
 use super::variant::{Job, KeyedQueue, Limits, PushError};
-use crate::allocator::bytes_in_use;
 
 const SECOND: Duration = Duration::from_secs(1);
 const LIMITS: Limits = Limits { total: 10, per_key: 5 };
@@ -208,21 +207,23 @@ async fn dropping_the_queue_frees_its_jobs_and_leaves_no_task() {
 }
 
 /// Every key gets two jobs and is never used again. `COOKBOOK_DEEP=1` uses a million keys.
-#[tokio::test(start_paused = true)]
-async fn short_lived_keys_leave_no_memory_behind() {
+#[test]
+fn short_lived_keys_leave_no_memory_behind() {
     let keys = if env::var_os("COOKBOOK_DEEP").is_some() { 1_000_000 } else { 5_000 };
-    let queue = KeyedQueue::new(LIMITS);
-    let before = bytes_in_use();
+    // Allocations are counted per thread, so the queue's task must run on this one.
+    let runtime = Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
+    let queue = runtime.block_on(async { KeyedQueue::new(LIMITS) });
+    let use_keys = async {
+        for key in 0..keys {
+            let key = key.to_string();
+            without_hanging(queue.push(&key, ())).await.unwrap();
+            without_hanging(queue.push(&key, ())).await.unwrap();
+            drop(start_job(&queue).await);
+            drop(start_job(&queue).await);
+        }
+    };
 
-    for key in 0..keys {
-        let key = key.to_string();
-        without_hanging(queue.push(&key, ())).await.unwrap();
-        without_hanging(queue.push(&key, ())).await.unwrap();
-        drop(start_job(&queue).await);
-        drop(start_job(&queue).await);
-    }
-
-    let growth = bytes_in_use() - before;
+    let growth = allocation_counter::measure(|| runtime.block_on(use_keys)).bytes_current;
     println!("{keys} keys left {growth} bytes");
     assert!(growth < 10_000);
 }

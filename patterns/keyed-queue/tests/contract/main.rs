@@ -24,6 +24,4 @@ mod lock {
     mod stress;
 }
 
-#[path = "../../../../tools/test-support/standalone/allocator.rs"]
-mod allocator;
 mod mistakes;

@@ -32,8 +32,6 @@ mod lock {
     mod stress;
 }
 
-#[path = "../../../../tools/test-support/standalone/allocator.rs"]
-mod allocator;
 mod memory;
 mod mistakes;
 

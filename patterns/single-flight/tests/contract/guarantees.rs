@@ -16,7 +16,6 @@ use tokio_test::task::{Spawn, spawn};
 use tokio_test::{assert_pending, assert_ready, assert_ready_eq};
 
 use super::variant::SingleFlight;
-use crate::allocator::bytes_in_use;
 
 /// A call to `run` whose work returns what the test sends it.
 struct Call<'a, V> {
@@ -215,26 +214,27 @@ fn the_result_is_dropped_once_all_callers_have_it() {
     assert_eq!(Arc::strong_count(&value), 1);
 }
 
-/// `bytes_in_use` comes from a counting allocator. Set `COOKBOOK_DEEP=1` to use a million keys.
+/// Set `COOKBOOK_DEEP=1` to use a million keys.
 #[test]
 fn short_lived_keys_leave_no_memory_behind() {
     let keys = if env::var_os("COOKBOOK_DEEP").is_some() { 1_000_000 } else { 5_000 };
     let group = SingleFlight::new();
-    let before = bytes_in_use();
 
-    for number in 0..keys {
-        let key = number.to_string();
-        let leader = Call::start(&group, &key);
-        let waiter = Call::start(&group, &key);
-        // Every other key ends by cancellation.
-        if number % 2 == 0 {
-            leader.finish(number);
-            assert_eq!(waiter.output(), number);
+    let allocations = allocation_counter::measure(|| {
+        for number in 0..keys {
+            let key = number.to_string();
+            let leader = Call::start(&group, &key);
+            let waiter = Call::start(&group, &key);
+            // Every other key ends by cancellation.
+            if number % 2 == 0 {
+                leader.finish(number);
+                assert_eq!(waiter.output(), number);
+            }
+            group.forget(&key);
         }
-        group.forget(&key);
-    }
+    });
 
-    let growth = bytes_in_use() - before;
+    let growth = allocations.bytes_current;
     println!("{keys} keys left {growth} bytes");
     assert!(growth < 10_000, "memory grows with the number of keys");
 }

@@ -21,8 +21,6 @@ mod lock {
     mod stress;
 }
 
-#[path = "../../../../tools/test-support/standalone/allocator.rs"]
-mod allocator;
 mod mistakes;
 
 #[test]
