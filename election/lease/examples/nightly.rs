@@ -1,7 +1,7 @@
 //! Three machines could write the nightly report, and a lease picks one of them. When it is killed,
 //! another takes over, so every night gets exactly one report.
 //!
-//! Run it with `cargo run -p lease -F database --example nightly`. Here each machine is a process,
+//! Run it with `cargo run -p lease --example nightly`. Here each machine is a process,
 //! and a night passes every 300 ms.
 
 use std::collections::BTreeMap;

@@ -1,7 +1,6 @@
 #![doc = include_str!("../README.md")]
 
 #[cfg(feature = "database")]
-#[path = "../../job-queue/src/connection.rs"]
 mod connection;
 #[cfg(feature = "database")]
 pub mod database;

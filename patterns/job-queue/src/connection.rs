@@ -1,4 +1,4 @@
-//! Transactions on SQLite or PostgreSQL. The job queue, the event log and the lease share this file.
+//! Transactions on SQLite or PostgreSQL.
 //!
 //! Three rules let them survive a pooler, a failover and a rolling deploy:
 //!
@@ -78,7 +78,7 @@ const TRANSIENT_SQLSTATE_CLASSES: [&str; 7] = [
     "58", // System error, such as an I/O error.
 ];
 
-/// The table that a recipe keeps its data in.
+/// The table that a queue keeps its jobs in.
 pub(super) struct Table {
     /// Statements refer to it as `{table}`, so it must be safe to use in SQL without quotes.
     pub(super) name: String,
@@ -243,14 +243,6 @@ impl Transaction<'_> {
         with_timeout(*timeout, rows).await
     }
 
-    /// Waits until no other writing transaction holds the lock with this number, and takes it.
-    pub(super) async fn lock(&mut self, number: i64) -> Result<(), Error> {
-        if self.database.is_postgres {
-            self.query(&format!("SELECT 1 FROM pg_advisory_xact_lock({number})"), &[]).await?;
-        }
-        Ok(())
-    }
-
     /// Commits. After an error, the transaction may or may not have been committed.
     pub(super) async fn commit(mut self) -> Result<(), Error> {
         self.query("COMMIT", &[]).await?;
@@ -292,7 +284,10 @@ impl Transaction<'_> {
     /// It looks for the table first, because even `IF NOT EXISTS` needs the permission to create.
     async fn create_table_if_missing(&mut self) -> Result<(), Error> {
         let table = &self.database.table;
-        self.lock(CREATE_LOCK).await?;
+        if self.database.is_postgres {
+            // Processes that start together take turns. On SQLite, `BEGIN IMMEDIATE` has done that.
+            self.query(&format!("SELECT 1 FROM pg_advisory_xact_lock({CREATE_LOCK})"), &[]).await?;
+        }
 
         if !self.has_table(&table.name).await? {
             let version = table.format_version.to_string();

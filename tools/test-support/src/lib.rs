@@ -19,7 +19,7 @@ pub mod sql;
 
 pub use mariadb::MariaDb;
 pub use pgbouncer::PgBouncer;
-pub use postgres::{Postgres, ReplicatedPostgres, Replication};
+pub use postgres::{Postgres, ReplicatedPostgres, Replication, postgres_url};
 pub use process::{ClockShift, Process, report};
 pub use proxy::Proxy;
 pub use redis::{Redis, ReplicatedRedis};

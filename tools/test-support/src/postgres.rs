@@ -188,13 +188,13 @@ impl ReplicatedPostgres {
     pub async fn start(replication: Replication) -> Self {
         let primary = Postgres::start_with(replication.settings(), &[]).await;
         let standby = primary.start_standby(replication).await;
-        let address = Proxy::start(&primary).await;
+        let address = Proxy::start(primary.port()).await;
         Self { primary, standby, address, replication }
     }
 
     /// Returns the URL that stays the same across failovers.
     pub fn url(&self) -> String {
-        self.address.url()
+        postgres_url(self.port())
     }
 
     /// Returns the port of [`url`](Self::url).
@@ -236,7 +236,8 @@ impl ReplicatedPostgres {
     }
 }
 
-pub(crate) fn postgres_url(port: u16) -> String {
+/// Returns the URL of the PostgreSQL server at `port`, which may be that of a [`Proxy`].
+pub fn postgres_url(port: u16) -> String {
     format!("postgres://root@127.0.0.1:{port}/postgres")
 }
 

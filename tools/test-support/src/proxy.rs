@@ -8,8 +8,6 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use crate::postgres::{Postgres, postgres_url};
-
 /// Forwards connections to a server. Dropping it closes them and refuses new ones.
 #[derive(Debug)]
 pub struct Proxy {
@@ -22,13 +20,8 @@ pub struct Proxy {
 }
 
 impl Proxy {
-    /// Starts forwarding from a free port to a PostgreSQL server.
-    pub async fn start(postgres: &Postgres) -> Self {
-        Self::to_port(postgres.port()).await
-    }
-
-    /// Starts forwarding from a free port to any server on this machine.
-    pub async fn to_port(server_port: u16) -> Self {
+    /// Starts forwarding from a free port to a server on this machine.
+    pub async fn start(server_port: u16) -> Self {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
         let port = listener.local_addr().unwrap().port();
         let server_port = watch::Sender::new(server_port);
@@ -37,11 +30,6 @@ impl Proxy {
         let mut acceptor = JoinSet::new();
         acceptor.spawn(accept(listener, server_port.subscribe(), hang.clone()));
         Self { port, server_port, hang, _acceptor: acceptor }
-    }
-
-    /// Returns the URL that reaches a PostgreSQL server through the proxy.
-    pub fn url(&self) -> String {
-        postgres_url(self.port)
     }
 
     /// Returns the port that the proxy listens on.

@@ -118,7 +118,7 @@ impl ReplicatedRedis {
         let mut primary = Redis::spawn(tempfile::tempdir().unwrap(), None);
         let mut replica = Redis::spawn(tempfile::tempdir().unwrap(), None);
         replica.follow(&mut primary).await;
-        let address = Proxy::to_port(primary.server.port).await;
+        let address = Proxy::start(primary.server.port).await;
         Self { primary, replica, address }
     }
 

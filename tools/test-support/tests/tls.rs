@@ -72,8 +72,7 @@ async fn assert_sql_recipes_connect() {
     let dependencies: Vec<_> =
         cargo_add_arguments(&lease_page).filter(|line| !line.starts_with("lease")).collect();
 
-    // The other two recipes connect with the same file and the same line for sqlx, so one program
-    // covers all three.
+    // The other two recipes connect with the same line for sqlx, so one program covers all three.
     let sqlx = dependencies.iter().find(|line| line.starts_with("sqlx")).unwrap();
     for recipe in ["event-log", "job-queue"] {
         let page = read(&format!("patterns/{recipe}/README.md"));
@@ -89,7 +88,7 @@ async fn assert_sql_recipes_connect() {
         }";
     let program = NewCrate::new(dependencies, main);
     program.write_source("lease.rs", &read("election/lease/src/database.rs"));
-    program.write_source("connection.rs", &read("patterns/job-queue/src/connection.rs"));
+    program.write_source("connection.rs", &read("election/lease/src/connection.rs"));
     program.assert_connects(&url, &root_certificate);
 }
 

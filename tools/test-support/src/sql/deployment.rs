@@ -4,7 +4,7 @@ use std::fmt;
 
 use tempfile::TempDir;
 
-use crate::{PgBouncer, Postgres, Proxy, ReplicatedPostgres, Replication};
+use crate::{PgBouncer, Postgres, Proxy, ReplicatedPostgres, Replication, postgres_url};
 
 /// The number of server connections that pgbouncer shares among its clients.
 const POOL_SIZE: usize = 8;
@@ -29,7 +29,7 @@ impl Deployment {
     /// Starts one server, or reports `test` as skipped if PostgreSQL is not installed.
     pub async fn single(test: &str) -> Option<Self> {
         let postgres = Box::new(Postgres::start(test).await?);
-        let proxy = Proxy::start(&postgres).await;
+        let proxy = Proxy::start(postgres.port()).await;
         Some(Self::Single { postgres, proxy })
     }
 
@@ -44,7 +44,7 @@ impl Deployment {
     pub fn url(&self) -> String {
         match self {
             Self::Sqlite(folder) => format!("sqlite:{}", folder.path().join("database").display()),
-            Self::Single { proxy, .. } => proxy.url(),
+            Self::Single { proxy, .. } => postgres_url(proxy.port()),
             Self::Replicated { pooler, .. } => pooler.url(),
         }
     }

@@ -164,7 +164,7 @@ async fn drain_queue(queue: &JobQueue<Value>, workers: &mut [Process], jobs: &mu
 }
 
 fn start_worker(url: &str, index: usize) -> Process {
-    Process::start("chaos::worker", &[("URL", url), ("VERSION", VERSIONS[index])])
+    Process::start("job_queue::chaos::worker", &[("URL", url), ("VERSION", VERSIONS[index])])
 }
 
 fn take_reports(workers: &mut [Process]) -> Vec<String> {

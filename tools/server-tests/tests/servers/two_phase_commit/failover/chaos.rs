@@ -181,7 +181,7 @@ impl System {
             ("MYSQL_URL", &self.mariadb.url()),
             ("INTERVAL_MS", &self.interval.as_millis().to_string()),
         ];
-        Process::start("chaos::coordinator", &variables)
+        Process::start("two_phase_commit::failover::chaos::coordinator", &variables)
     }
 
     async fn restart_coordinator(&mut self, index: usize) {

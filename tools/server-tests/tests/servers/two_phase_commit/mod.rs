@@ -1,11 +1,13 @@
 //! Two-phase commit against real servers, with killed connections and a killed coordinator.
 //!
-//! `.ci/databases cargo test -p server-tests --test two_phase_commit` starts PostgreSQL and MariaDB. Without
-//! `POSTGRES_URL` and `MYSQL_URL`, the tests print SKIP and pass.
+//! `.ci/databases cargo test -p server-tests two_phase_commit::` starts PostgreSQL and MariaDB.
+//! Without `POSTGRES_URL` and `MYSQL_URL`, the tests print SKIP and pass.
 //!
 //! Each test creates its own database, a `Bank`. The functions that are generic over `Server` call
 //! one participant directly, and `test_on_both_servers!` turns each of them into two tests. The last
 //! test runs a real coordinator in a child process that crashes.
+
+mod failover;
 
 use std::env;
 use std::marker::PhantomData;
@@ -456,7 +458,7 @@ fn crash_and_recover(variant: &str, moment: &str, expected: [i64; 2]) {
     // The child crashes after both databases have prepared the transfer.
     let arguments = [variant, moment, directory.path().to_str().unwrap(), &ann.url, &bob.url];
     let child = Command::new(env::current_exe().unwrap())
-        .args(["--exact", "crashing_child"])
+        .args(["--exact", "two_phase_commit::crashing_child"])
         .env("CHILD_ARGUMENTS", arguments.join("\n"))
         .output()
         .unwrap();

@@ -15,7 +15,7 @@ use test_support::{
 };
 use tokio::time::{Instant, timeout};
 
-use super::{Group, MAX_OVERTIME, SECOND, sleep_up_to};
+use crate::chaos::{Group, MAX_OVERTIME, SECOND, sleep_up_to};
 
 /// The publisher's random ID, a sequence number, and the time of sending in milliseconds.
 type Body = (u32, u32, u64);
@@ -131,8 +131,8 @@ async fn publishing_resumes_when_the_primary_becomes_a_replica() {
 #[tokio::test(flavor = "multi_thread")]
 async fn subscribers_are_told_about_every_gap() {
     let mut redis = ReplicatedRedis::start().await;
-    let mut publishers = Group::start("pub_sub::publisher", redis.url(), 2);
-    let mut subscribers = Group::start("pub_sub::subscriber", redis.url(), 3);
+    let mut publishers = Group::start("pub_sub::chaos::publisher", redis.url(), 2);
+    let mut subscribers = Group::start("pub_sub::chaos::subscriber", redis.url(), 3);
     // This process is never restarted, so it has to recover from every fault by itself.
     let topics = PubSub::<Body>::open(&redis.url(), "shop", 10).await.unwrap();
     let mut faults = 0;

@@ -14,7 +14,7 @@ use job_queue::database::Priority::{High, Normal};
 use job_queue::database::{Options, Policy};
 use sqlx::{AnyConnection, Connection as _, query_scalar, raw_sql};
 use test_support::sql::{for_each_backend, on_postgres, pause_between_writes};
-use test_support::{ClockShift, Postgres, Process, Proxy, report, sleep, unix_time};
+use test_support::{ClockShift, Postgres, Process, Proxy, postgres_url, report, sleep, unix_time};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
@@ -60,7 +60,7 @@ async fn worker_process() {
 }
 
 fn start_worker(variables: &[(&str, &str)]) -> Process {
-    Process::start("faults::worker_process", variables)
+    Process::start("job_queue::faults::worker_process", variables)
 }
 
 /// What the workers have reported.
@@ -327,8 +327,8 @@ async fn done_outlasts_an_outage_that_fails_other_calls() {
 #[tokio::test]
 async fn a_connection_that_hangs_is_replaced() {
     let Some(postgres) = Postgres::start("a_connection_that_hangs").await else { return };
-    let proxy = Proxy::start(&postgres).await;
-    let queue = open(&proxy.url(), Policy { lease: 9 * SECOND, ..POLICY }).await;
+    let proxy = Proxy::start(postgres.port()).await;
+    let queue = open(&postgres_url(proxy.port()), Policy { lease: 9 * SECOND, ..POLICY }).await;
 
     // The connection hangs before `next`, before `done` and before `push`.
     for body in 0..4 {
@@ -353,8 +353,8 @@ async fn a_connection_that_hangs_is_replaced() {
 #[tokio::test]
 async fn a_worker_that_is_cut_off_stops_before_another_gets_the_job() {
     let Some(postgres) = Postgres::start("a_worker_that_is_cut_off").await else { return };
-    let proxy = Proxy::start(&postgres).await;
-    let cut_off = open(&proxy.url(), Policy { lease: 3 * SECOND, ..POLICY }).await;
+    let proxy = Proxy::start(postgres.port()).await;
+    let cut_off = open(&postgres_url(proxy.port()), Policy { lease: 3 * SECOND, ..POLICY }).await;
     let other = open(&postgres.url(), POLICY).await;
     cut_off.push(High, 7).await.unwrap();
     let job = lease_next(&cut_off).await;

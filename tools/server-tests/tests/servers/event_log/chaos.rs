@@ -14,7 +14,7 @@ use test_support::sql::Deployment;
 use test_support::{chaos_duration, open_with_retries, report, sleep, unix_time, wait_until};
 use tokio::time::Instant;
 
-use super::{Group, MAX_OVERTIME, RETRY_DELAY, SECOND, sleep_up_to};
+use crate::chaos::{Group, MAX_OVERTIME, RETRY_DELAY, SECOND, sleep_up_to};
 
 const WRITE_INTERVAL: Duration = Duration::from_millis(200);
 /// The chaos continues until the writers have appended this number of events.
@@ -112,12 +112,13 @@ async fn read_whole_log(url: &str) -> Vec<Event> {
 async fn run_chaos_test(mut deployment: Deployment) {
     let url = deployment.url();
     let is_sqlite = matches!(deployment, Deployment::Sqlite(_));
-    let other_writer = if is_sqlite { "event_log::blocking_writer" } else { "event_log::writer" };
+    let other_writer =
+        if is_sqlite { "event_log::chaos::blocking_writer" } else { "event_log::chaos::writer" };
     let mut writers = [
-        Group::start("event_log::writer", url.clone(), 2),
+        Group::start("event_log::chaos::writer", url.clone(), 2),
         Group::start(other_writer, url.clone(), 1),
     ];
-    let mut readers = Group::start("event_log::reader", url.clone(), 3);
+    let mut readers = Group::start("event_log::chaos::reader", url.clone(), 3);
 
     let faults = inject_faults(&mut deployment, &mut writers, &mut readers).await;
     readers.resume_all();

@@ -1,46 +1,41 @@
-//! Chaos tests of the event log on SQL databases, and of pub-sub and the rate limiter on Redis.
+//! Helpers for the chaos tests of the event log, pub-sub and the rate limiter.
 //!
 //! Processes are killed and paused at random, and the server crashes. `CHAOS_SECONDS=1800` runs
-//! each test for half an hour. The tests in `cancellation` drop futures instead.
+//! each test for half an hour.
 //!
 //! Each of those processes is this test binary again, running one ignored test. It prints a line
 //! for everything that it has done, and the chaos test checks these lines at the end.
-
-mod cancellation;
-mod event_log;
-mod pub_sub;
-mod rate_limiter;
 
 use std::time::Duration;
 
 use test_support::{Process, sleep};
 
-const SECOND: Duration = Duration::from_secs(1);
-const RETRY_DELAY: Duration = Duration::from_millis(20);
+pub(crate) const SECOND: Duration = Duration::from_secs(1);
+pub(crate) const RETRY_DELAY: Duration = Duration::from_millis(20);
 /// How long a chaos test may run past its planned end to collect enough results.
-const MAX_OVERTIME: Duration = Duration::from_mins(2);
+pub(crate) const MAX_OVERTIME: Duration = Duration::from_mins(2);
 
 /// Sleeps for a random number of milliseconds below `limit`.
-async fn sleep_up_to(limit: Duration) {
+pub(crate) async fn sleep_up_to(limit: Duration) {
     let millis = fastrand::u64(..limit.as_millis() as u64);
     sleep(Duration::from_millis(millis)).await;
 }
 
 /// Processes that all run the same ignored test. One that is killed is replaced.
-struct Group {
+pub(crate) struct Group {
     test: &'static str,
     url: String,
-    members: Vec<Member>,
+    pub(crate) members: Vec<Member>,
 }
 
-struct Member {
+pub(crate) struct Member {
     process: Process,
     /// The lines that this process and its predecessors have reported.
-    lines: Vec<String>,
+    pub(crate) lines: Vec<String>,
 }
 
 impl Group {
-    fn start(test: &'static str, url: String, size: usize) -> Self {
+    pub(crate) fn start(test: &'static str, url: String, size: usize) -> Self {
         let mut members = Vec::new();
         for _ in 0..size {
             let process = Process::start(test, &[("URL", &url)]);
@@ -50,7 +45,7 @@ impl Group {
     }
 
     /// Kills, pauses or resumes a random member. The first is never paused, so work continues.
-    async fn inject_fault(&mut self) {
+    pub(crate) async fn inject_fault(&mut self) {
         let index = fastrand::usize(..self.members.len());
         let member = &mut self.members[index];
 
@@ -67,23 +62,23 @@ impl Group {
         }
     }
 
-    fn collect_lines(&mut self) {
+    pub(crate) fn collect_lines(&mut self) {
         for member in &mut self.members {
             member.lines.extend(member.process.take_lines());
         }
     }
 
-    fn all_lines(&self) -> impl Iterator<Item = &String> {
+    pub(crate) fn all_lines(&self) -> impl Iterator<Item = &String> {
         self.members.iter().flat_map(|member| &member.lines)
     }
 
-    fn resume_all(&self) {
+    pub(crate) fn resume_all(&self) {
         for member in &self.members {
             member.process.resume();
         }
     }
 
-    async fn kill_all(&mut self) {
+    pub(crate) async fn kill_all(&mut self) {
         for member in &mut self.members {
             member.lines.extend(member.process.kill().await);
         }

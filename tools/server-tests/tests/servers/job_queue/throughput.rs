@@ -1,7 +1,7 @@
 //! Measures how the job queue's throughput grows with the number of callers. Concurrent calls share
 //! a transaction (group commit), so more callers need fewer disk syncs per job.
 //!
-//! Run it with `cargo test --release -p server-tests --test job_queue -- --ignored throughput --nocapture`.
+//! Run it with `cargo test --release -p server-tests -- --ignored throughput --nocapture`.
 
 use job_queue::database::JobQueue;
 use job_queue::database::Priority::Normal;

@@ -12,7 +12,7 @@ use test_support::{
 };
 use tokio::time::Instant;
 
-use super::{Group, MAX_OVERTIME, RETRY_DELAY, SECOND, sleep_up_to};
+use crate::chaos::{Group, MAX_OVERTIME, RETRY_DELAY, SECOND, sleep_up_to};
 
 const CALLS_PER_SECOND: u32 = 20;
 const BURST: u32 = 20;
@@ -67,7 +67,7 @@ fn count_calls(versions: &[Group], period: Range<u128>) -> u32 {
 #[tokio::test(flavor = "multi_thread")]
 async fn four_processes_keep_one_limit() {
     let mut redis = ReplicatedRedis::start().await;
-    let mut versions = ["rate_limiter::old_caller", "rate_limiter::new_caller"]
+    let mut versions = ["rate_limiter::chaos::old_caller", "rate_limiter::chaos::new_caller"]
         .map(|test| Group::start(test, redis.url(), 2));
     let mut faults = 0;
     let mut total_calls = 0;

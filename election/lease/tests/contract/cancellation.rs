@@ -1,0 +1,77 @@
+//! Tests the cancel safety of the lease.
+//!
+//! The `holds_on_*` functions rerun a test for every point at which a future wrapped in
+//! `cancel_anywhere` can be dropped.
+
+use cancel_anywhere::cancel_anywhere;
+use lease::Lease;
+use test_support::sleep;
+use test_support::sql::{execute, holds_on_each_backend, holds_on_sqlite};
+use tokio::sync::mpsc;
+use tokio::time::timeout;
+
+use super::{SECOND, acquire, open};
+
+#[test]
+#[ignore = "slow, so `.ci/nightly cancel` runs it"]
+fn a_cancelled_open_leaves_a_database_that_can_be_opened() {
+    holds_on_each_backend(async |url| {
+        cancel_anywhere(Lease::open(&url, "report", SECOND)).await.transpose().unwrap();
+        open(&url, SECOND).await;
+        execute(&url, "SELECT token FROM leases").await;
+    });
+}
+
+#[test]
+fn a_cancelled_acquire_releases_the_lease() {
+    holds_on_each_backend(async |url| {
+        let lease = open(&url, 20 * SECOND).await;
+        drop(cancel_anywhere(lease.acquire("test")).await.transpose().unwrap());
+
+        // The background task of the cancelled call gets a head start.
+        sleep(SECOND / 10).await;
+        let next = timeout(15 * SECOND, lease.acquire("test")).await;
+        drop(next.expect("the lease was not released").unwrap());
+    });
+}
+
+#[test]
+#[ignore = "slow, so `.ci/nightly cancel` runs it"]
+fn a_cancelled_holder_query_affects_no_later_call() {
+    holds_on_each_backend(async |url| {
+        let lease = open(&url, 20 * SECOND).await;
+        cancel_anywhere(lease.holder()).await.transpose().unwrap();
+
+        let _guard = acquire(&lease).await;
+        assert_eq!(lease.holder().await.unwrap().unwrap().name, "test");
+    });
+}
+
+/// A guard never talks to the database itself, so this test and the next need only one backend.
+#[test]
+fn a_cancelled_lost_does_not_miss_the_loss() {
+    holds_on_sqlite(async |url| {
+        let guard = acquire(&open(&url, SECOND).await).await;
+        // This looks to the holder as if another process had taken over.
+        execute(&url, "UPDATE leases SET token = token + 1").await;
+
+        while cancel_anywhere(guard.lost()).await.is_none() {}
+        assert_eq!(guard.run(async {}).await, None);
+    });
+}
+
+#[test]
+fn a_cancelled_run_keeps_the_lease_and_loses_no_output_of_cancel_safe_work() {
+    holds_on_sqlite(async |url| {
+        let guard = acquire(&open(&url, 60 * SECOND).await).await;
+        let (sender, mut receiver) = mpsc::channel(1);
+        tokio::spawn(async move { sender.send(7).await });
+
+        let mut result = None;
+        while result.is_none() {
+            result = cancel_anywhere(guard.run(receiver.recv())).await;
+        }
+        let output = result.unwrap().expect("the lease is still held");
+        assert_eq!(output, Some(7));
+    });
+}
