@@ -5,9 +5,10 @@
 
 use std::time::Instant;
 
+use bench_results::{Costs, Measured, Ratio, median};
+
 use crate::Contender;
 use crate::race::{Timing, observe};
-use crate::results::{Costs, Measured, Ratio, median};
 use crate::usage::{Usage, count_allocations};
 
 /// An odd number, so that the median is one of the rounds.

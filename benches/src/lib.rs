@@ -20,7 +20,6 @@ use criterion::{BenchmarkGroup, BenchmarkId, Criterion, SamplingMode};
 mod compare;
 mod figure;
 mod race;
-pub mod results;
 pub mod summary;
 mod usage;
 

@@ -8,8 +8,9 @@ use std::io::Write as _;
 use std::path::Path;
 use std::sync::Mutex;
 
+use bench_results::{Comparison, Measured, TIE, Verdict, format_time};
+
 use crate::compare::{ROUNDS, compare};
-use crate::results::{Comparison, Measured, TIE, Verdict, format_time};
 use crate::{Contender, record_path};
 
 /// The table mentions a drawback of the faster variant only if it is worse by more than this ratio.
@@ -167,8 +168,9 @@ fn parameter_name(recipe: &str, id: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    use bench_results::{Costs, Ratio};
+
     use super::*;
-    use crate::results::{Costs, Ratio};
 
     fn measured(ratios: &[f64], costs: Costs) -> Measured {
         Measured { name: String::new(), time: 1.0, ratio: Ratio::of(ratios), costs }

@@ -12,7 +12,7 @@ use std::num::NonZeroUsize;
 use std::time::Duration;
 use std::{env, iter, thread};
 
-use benches::results::Comparison;
+use bench_results::Comparison;
 use benches::{Contender, compare, is_test, summary};
 use tokio::runtime::Runtime;
 

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use mdbook_html::HtmlHandlebars;
@@ -14,11 +14,11 @@ use mdbook_renderer::book::{Book, BookItem, Chapter};
 use mdbook_renderer::config::Config;
 use mdbook_renderer::{RenderContext, Renderer as _};
 
-use crate::contents::{self, FRONT_PAGE};
+use crate::contents::{self, CHECKERS, FRONT_PAGE};
 use crate::html::{self, Site};
-use crate::repository::{GROUPS, files, path_to_root, recipes};
+use crate::repository::{GROUPS, files, path_to_root, recipes, with_slashes};
 use crate::source::{self, Page};
-use crate::{comparisons, front, lab, line_links, links, mistake, record, search, trace};
+use crate::{comparisons, front, lab, links, mistake, record, search, trace};
 
 /// The title of the last part, which holds the pages of linked files.
 const LINKED_FILES_TITLE: &str = "Linked files";
@@ -91,7 +91,7 @@ fn run_mdbook(root: &Path, items: Vec<BookItem>) -> anyhow::Result<Site> {
 
     let mut site = Site::new();
     for file in files(output.path())? {
-        let path = file.strip_prefix(&output)?.to_string_lossy().into_owned();
+        let path = with_slashes(file.strip_prefix(&output)?);
         site.insert(path, fs::read(file)?);
     }
     Ok(site)
@@ -115,11 +115,14 @@ fn hide_linked_files(site: &mut Site, last_page: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Collects the section "Common mistakes" of every recipe, for a page in `docs`.
+/// Collects the section "Common mistakes" of every recipe and checker, for a page in `docs`.
 fn mistakes(root: &Path) -> anyhow::Result<String> {
+    let mut pages = recipes(root, &GROUPS);
+    pages.extend(CHECKERS.iter().map(PathBuf::from));
+
     let mut all = String::new();
-    for page in recipes(root, &GROUPS) {
-        let text = line_links::with_names(&fs::read_to_string(root.join(&page))?)?;
+    for page in pages {
+        let text = fs::read_to_string(root.join(&page))?;
         let Some((_, section)) = text.split_once("## Common mistakes\n") else { continue };
         let section = section.split("\n## ").next().unwrap_or_default();
         let section = html::without(section, "<!-- keywords:", "-->");
@@ -136,7 +139,7 @@ fn mistakes(root: &Path) -> anyhow::Result<String> {
 
 /// Reads a page, fills in its generated parts, and collects the files that it links to.
 fn chapter(root: &Path, path: &Path, linked: &mut LinkedFiles) -> anyhow::Result<Chapter> {
-    let text = line_links::with_names(&fs::read_to_string(root.join(path))?)?;
+    let text = fs::read_to_string(root.join(path))?;
     let text = without_front_matter(&text);
     let title = text.lines().find_map(|line| line.strip_prefix("# ")).unwrap_or("Untitled");
     let folder = path.parent().unwrap_or(Path::new(""));
@@ -213,14 +216,14 @@ impl LinkedFiles {
     }
 }
 
-/// Returns a link to the page of the recipe that contains `file`, if it is in one.
+/// Returns a link to the page of the recipe, program or tool that contains `file`, if the book has one.
 fn link_to_recipe(root: &Path, file: &str) -> Option<String> {
     let (group, rest) = file.split_once('/')?;
     let (recipe, _) = rest.split_once('/')?;
-    if group == "docs" {
+    let page = format!("{group}/{recipe}/README.md");
+    if !contents::parts(root).iter().any(|part| part.pages.contains(&PathBuf::from(&page))) {
         return None;
     }
-    let page = format!("{group}/{recipe}/README.md");
     let text = fs::read_to_string(root.join(&page)).ok()?;
     let title = text.lines().next()?.strip_prefix("# ")?;
     Some(format!("[{title}](ROOT/{page})"))

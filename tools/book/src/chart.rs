@@ -1,7 +1,8 @@
 //! Draws a recipe's measurements as horizontal bars, and has the parts that all charts share.
 
+use bench_results::format_time;
+
 use crate::record::{Measurement, Record};
-use crate::results::format_time;
 
 /// A phone shows a chart of this width without shrinking it.
 pub(crate) const WIDTH: f64 = 360.0;

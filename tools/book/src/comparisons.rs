@@ -13,11 +13,11 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Context as _, bail, ensure};
+use bench_results::{Comparison, Measured, Verdict};
 use serde::{Deserialize, Serialize};
 
 use crate::record;
 use crate::repository::{GROUPS, recipes};
-use crate::results::{Comparison, Measured, Verdict};
 
 pub(crate) const CHAPTER: &str = "docs/channel-or-lock.md";
 
@@ -211,8 +211,9 @@ fn costs_line(label: &str, contender: &Measured) -> String {
 
 #[cfg(test)]
 mod tests {
+    use bench_results::{Costs, Ratio};
+
     use super::*;
-    use crate::results::{Costs, Ratio};
 
     fn row(ratios: &[f64]) -> Comparison {
         let measured = |ratios| Measured {

@@ -22,7 +22,7 @@ const BASICS: &[&str] = &[
     "docs/async-basics.md",
 ];
 const PRACTICE: &[&str] = &["docs/scheduler.md", "docs/exercises.md", "docs/lab.md"];
-const CHECKERS: &[&str] =
+pub(crate) const CHECKERS: &[&str] =
     &["tools/interleave/README.md", "tools/cancel-anywhere/README.md", "tools/simnet/README.md"];
 const GUIDES: &[&str] = &[
     "docs/channels.md",

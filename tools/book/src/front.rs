@@ -118,5 +118,6 @@ fn preview(root: &Path, path: &str) -> Option<String> {
     let sentences = page.split("\n\n").nth(1)?.split_inclusive(". ");
     // The card is a link, and links cannot be nested.
     let text: String = sentences.filter(|sentence| !sentence.contains("](")).collect();
-    Some(format!("<p>{text}</p>"))
+    // Markdown is not rendered inside HTML, so the backticks of code would show.
+    Some(format!("<p>{}</p>", text.replace('`', "")))
 }

@@ -63,7 +63,7 @@ const SCENES: [(&str, &str); 5] = [
 /// Adds what the interactive pages load to the site: scripts, styles and recordings.
 pub(crate) fn add_to(site: &mut Site, root: &Path) -> anyhow::Result<()> {
     for file in repository::files(&root.join("docs/lab"))? {
-        site.insert(file.strip_prefix(root)?.display().to_string(), fs::read(&file)?);
+        site.insert(repository::with_slashes(file.strip_prefix(root)?), fs::read(&file)?);
     }
     for (scene, run) in SCENES {
         let recording = play(run).with_context(|| format!("the scene {scene} is invalid"))?;

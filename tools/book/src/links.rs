@@ -1,4 +1,7 @@
 //! Turns links between the repository's files into links between the book's pages, and checks them.
+//!
+//! A link to a Rust item names it, as in `src/lock.rs#acquire`. GitHub then opens the file, and the
+//! book opens it at the line that declares the item.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -7,6 +10,7 @@ use std::path::Path;
 use anyhow::ensure;
 
 use crate::html::{self, Site};
+use crate::repository::with_slashes;
 
 /// The ids of the elements on each page.
 type Ids<'a> = BTreeMap<&'a str, BTreeSet<&'a str>>;
@@ -26,7 +30,7 @@ pub(crate) fn add_folder_pages(site: &mut Site) {
     let folders: BTreeSet<_> = folders.map(Path::to_owned).collect();
     for folder in folders {
         let has_readme =
-            |folder: &Path| site.contains_key(&*folder.join("README.html").to_string_lossy());
+            |folder: &Path| site.contains_key(&with_slashes(&folder.join("README.html")));
         let Some(levels) = folder.ancestors().position(has_readme) else { continue };
         let url = "../".repeat(levels) + "README.html";
         let page = format!(
@@ -34,7 +38,7 @@ pub(crate) fn add_folder_pages(site: &mut Site) {
              <script>location.replace('{url}' + location.search + location.hash)</script>\n\
              <meta http-equiv=\"refresh\" content=\"0; url={url}\">\n"
         );
-        site.entry(folder.join("index.html").display().to_string()).or_insert(page.into_bytes());
+        site.entry(with_slashes(&folder.join("index.html"))).or_insert(page.into_bytes());
     }
 }
 
@@ -102,9 +106,8 @@ fn link_in_book(site: &Site, ids: &Ids<'_>, from: &str, url: &str) -> Option<Str
     let absolute = if relative.is_empty() { from.to_owned() } else { resolve(from, relative)? };
 
     // A test that shows a mistake has a page of its own, next to that of its file.
-    let test_page = |file: &str| {
-        Path::new(file).with_file_name(format!("{fragment}.html")).display().to_string()
-    };
+    let test_page =
+        |file: &str| with_slashes(&Path::new(file).with_file_name(format!("{fragment}.html")));
     let is_rust = Path::new(&absolute).extension().is_some_and(|extension| extension == "rs");
     if is_rust && site.contains_key(&test_page(&absolute)) {
         return Some(test_page(relative));
@@ -142,7 +145,11 @@ fn resolve(from: &str, url: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+    use std::path::PathBuf;
+
     use super::*;
+    use crate::source::declared;
 
     fn site(index: &str) -> Site {
         let pages = [
@@ -185,5 +192,41 @@ mod tests {
             "[a](src/lock.rs#x) [b](../rw-lock/README.md) [c](https://a.b/c.rs) [d](gone.rs)";
         let files = linked_files(&root, Path::new("patterns/semaphore"), text);
         assert_eq!(files, ["patterns/semaphore/src/lock.rs"]);
+    }
+
+    /// Building the book checks only its own pages, and GitHub shows the other files too.
+    #[test]
+    fn every_item_that_a_markdown_file_links_to_exists() {
+        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+        let mut checked = 0;
+        let mut broken = Vec::new();
+        for page in markdown_files(&root) {
+            let text = fs::read_to_string(&page).unwrap();
+            for target in html::between(&text, "](", ")").filter(|url| !url.contains("://")) {
+                let Some((stem, item)) = target.split_once(".rs#") else { continue };
+                let file = page.with_file_name(format!("{stem}.rs"));
+                let code = fs::read_to_string(file).unwrap_or_default();
+                if !code.lines().any(|line| declared(line) == Some(item)) {
+                    let page = page.strip_prefix(&root).unwrap();
+                    broken.push(format!("{}: {target}", page.display()));
+                }
+                checked += 1;
+            }
+        }
+        assert!(broken.is_empty(), "these links name no item of their file: {broken:#?}");
+        assert!(checked > 300, "only {checked} links were found");
+    }
+
+    fn markdown_files(folder: &Path) -> Vec<PathBuf> {
+        let mut found = Vec::new();
+        for entry in fs::read_dir(folder).unwrap() {
+            let path = entry.unwrap().path();
+            if path.is_dir() && !path.ends_with("target") && !path.ends_with(".git") {
+                found.extend(markdown_files(&path));
+            } else if path.extension().is_some_and(|extension| extension == "md") {
+                found.push(path);
+            }
+        }
+        found
     }
 }

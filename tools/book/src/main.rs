@@ -7,16 +7,12 @@ mod contents;
 mod front;
 mod html;
 mod lab;
-mod line_links;
 mod links;
 mod mistake;
 mod plot;
 mod record;
 mod report;
 mod repository;
-#[path = "../../../benches/src/results.rs"]
-#[expect(unreachable_pub, reason = "the file is also a public module of `benches`")]
-mod results;
 mod search;
 mod serve;
 mod source;
@@ -43,7 +39,6 @@ cargo run --release -- report RECIPE..    compares recipes with other crates, fo
 cargo run --release -- report channel-or-lock study
                                           measures what the chapter \"Channel or lock?\" shows
 cargo run --release -- redraw             updates the charts and that chapter without measuring
-cargo run --release -- links              updates the line numbers in links to Rust items
 ";
 
 fn main() -> ExitCode {
@@ -59,6 +54,7 @@ fn main() -> ExitCode {
     }
 }
 
+/// Runs a command. This does without clap, which every visitor would have to compile first.
 fn run(arguments: &[&str]) -> anyhow::Result<()> {
     match arguments {
         ["--help" | "-h", ..] | [_, "--help" | "-h"] => print!("{HELP}"),
@@ -70,17 +66,8 @@ fn run(arguments: &[&str]) -> anyhow::Result<()> {
         }
         ["build", folder] => build(Path::new(folder))?,
         ["redraw"] => report::redraw(&root()?)?,
-        ["links"] => update_links()?,
         ["report", recipes @ ..] if !recipes.is_empty() => report::run(&root()?, recipes)?,
         _ => bail!("`{}` is not a command; --help lists them", arguments.join(" ")),
-    }
-    Ok(())
-}
-
-fn update_links() -> anyhow::Result<()> {
-    for page in line_links::updates(&root()?)? {
-        fs::write(&page.path, page.text)?;
-        println!("updated {}", page.path.display());
     }
     Ok(())
 }

@@ -8,9 +8,10 @@
 //! Colors are CSS classes that [`crate::chart`] defines. For example, `cb-c1` is the blue fill
 //! of locks, `cb-c2` is the orange fill of channels, and the `cb-s-` classes color strokes.
 
+use bench_results::{Comparison, TIE, Verdict, format_time};
+
 use crate::chart::{WIDTH, document, text};
 use crate::comparisons::Comparisons;
-use crate::results::{Comparison, TIE, Verdict, format_time};
 
 /// The SVG attributes of a grid line.
 const GRID: &str = "class=\"cb-s-grid\" stroke-width=\"0.5\"";

@@ -7,10 +7,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
+use bench_results::{Ratio, format_time, median};
 use serde::{Deserialize, Serialize};
 
 use crate::repository::{GROUPS, recipes};
-use crate::results::{Ratio, format_time, median};
 
 /// The benchmark results of one recipe.
 #[derive(Debug)]

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::SystemTime;
 use std::{env, fs, thread};
 
 use anyhow::{Context as _, bail, ensure};
@@ -71,7 +72,7 @@ fn outdated_files(root: &Path) -> anyhow::Result<Vec<(PathBuf, String)>> {
 fn record_comparisons(root: &Path, name: &str, target: &str) -> anyhow::Result<()> {
     let folder = tempfile::tempdir()?;
     let record = folder.path().join("record");
-    let origin = Origin::new(today()?, machine());
+    let origin = Origin::new(date(SystemTime::now()), machine());
     fs::write(&record, serde_json::to_string(&origin)? + "\n")?;
 
     let mut cargo = cargo(root);
@@ -130,7 +131,7 @@ fn measure(root: &Path, recipe: &str) -> anyhow::Result<()> {
     sort_in_source_order(&mut measurements, root, recipe, &benchmark.source);
 
     let versions = versions(root, &benchmark)?;
-    let header = Header { date: today()?, machine: machine(), versions, scenarios };
+    let header = Header { date: date(SystemTime::now()), machine: machine(), versions, scenarios };
     Record { header, measurements }.save(root, recipe)
 }
 
@@ -227,8 +228,16 @@ fn scenarios(source: &str, recipe: &str) -> Vec<Scenario> {
     source.split("\n\n").filter_map(parse).collect()
 }
 
-fn today() -> anyhow::Result<String> {
-    output_of(Command::new("date").args(["-u", "+%F"]))
+/// Returns the date in UTC, such as `2026-12-27`. It uses `httpdate`, which hyper needs anyway.
+fn date(time: SystemTime) -> String {
+    const MONTHS: [&str; 12] =
+        ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
+
+    let text = httpdate::fmt_http_date(time);
+    let words: Vec<_> = text.split(' ').collect();
+    let [_weekday, day, month, year, ..] = words[..] else { unreachable!("{text} is no date") };
+    let index = MONTHS.iter().position(|name| *name == month).expect("HTTP has these months");
+    format!("{year}-{:02}-{day}", index + 1)
 }
 
 /// Describes this machine by its CPU model and its number of cores.
@@ -277,7 +286,14 @@ fn cargo(root: &Path) -> Command {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
+
+    #[test]
+    fn a_date_is_written_as_year_month_and_day() {
+        assert_eq!(date(SystemTime::UNIX_EPOCH + Duration::from_hours(33 * 24)), "1970-02-03");
+    }
 
     #[test]
     fn the_charts_and_the_chapter_match_the_records() {

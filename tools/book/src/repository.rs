@@ -16,12 +16,15 @@ pub(crate) fn root() -> anyhow::Result<PathBuf> {
 }
 
 /// Returns the pages of the recipes in some [`GROUPS`], sorted and relative to `root`.
+///
+/// The paths become URLs, so they are written with slashes on Windows too.
 pub(crate) fn recipes(root: &Path, groups: &[&str]) -> Vec<PathBuf> {
     let mut pages = Vec::new();
     for group in groups {
         let Ok(folders) = fs::read_dir(root.join(group)) else { continue };
         for folder in folders.flatten() {
-            pages.push(Path::new(group).join(folder.file_name()).join("README.md"));
+            let name = folder.file_name();
+            pages.push(PathBuf::from(format!("{group}/{}/README.md", name.display())));
         }
     }
     pages.retain(|page| root.join(page).is_file());
@@ -42,6 +45,11 @@ pub(crate) fn files(folder: &Path) -> io::Result<Vec<PathBuf>> {
     }
     all.sort();
     Ok(all)
+}
+
+/// Writes a path as in a URL, without the backslashes of Windows.
+pub(crate) fn with_slashes(path: &Path) -> String {
+    path.to_string_lossy().replace('\\', "/")
 }
 
 /// Returns the relative path from the folder of `file` to the root, such as `../../`.

@@ -20,7 +20,7 @@ use hyper::service::service_fn;
 use hyper::{HeaderMap, Request, Response, StatusCode, Uri, header};
 use hyper_util::rt::TokioIo;
 use tokio::net::TcpListener;
-use tokio::signal::unix::{SignalKind, signal};
+use tokio::signal;
 
 use crate::html::Site;
 use crate::{book, lab};
@@ -38,12 +38,11 @@ pub(crate) fn run(root: &Path, port: u16) -> anyhow::Result<()> {
         let listener = listen(port).await?;
         eprintln!("Building the book");
         let site = Arc::new(book::render(root)?);
-        let mut interrupt = signal(SignalKind::interrupt())?; // Ctrl-C is handled from here on.
         println!("http://{}/", listener.local_addr()?);
         std::io::stdout().flush()?;
         tokio::select! {
             () = serve(listener, site) => {}
-            _ = interrupt.recv() => {}
+            result = signal::ctrl_c() => result.context("cannot wait for Ctrl-C")?,
         }
         Ok(())
     })

@@ -45,7 +45,7 @@ fn source_files(root: &Path, package: &str, test_path: &str) -> anyhow::Result<V
     let mut files = Vec::new();
     for file in repository::files(&root.join(package))? {
         if file.extension().is_some_and(|extension| extension == "rs") {
-            let path = file.strip_prefix(root)?.display().to_string();
+            let path = repository::with_slashes(file.strip_prefix(root)?);
             files.push(File { path, text: fs::read_to_string(file)? });
         }
     }

@@ -56,6 +56,8 @@ fn pages_and_the_files_that_they_link_to_are_served() {
         ("/patterns/semaphore/src/lock.rs.html", "pub async fn acquire"),
         ("/llms.txt", "(patterns/semaphore/README.html)"),
         ("/docs/measured.html", "best other"),
+        ("/docs/faults.html", "href=\"../patterns/semaphore/README.html\""),
+        ("/docs/faults.html", "href=\"../tools/simnet/README.html\""),
         ("/../../etc/passwd", "HTTP/1.1 404"),
     ] {
         assert!(server.get(path).contains(expected), "{path} lacks {expected}");

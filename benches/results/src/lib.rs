@@ -1,6 +1,6 @@
 //! The data types for benchmark results, and the functions that format them.
 //!
-//! The program in `tools/book` includes this file too, to read the results and draw them.
+//! They are a crate of their own so that `tools/book` can draw them without building criterion.
 
 use std::fmt;
 
