@@ -12,57 +12,69 @@ mod server;
 mod terminal;
 mod watch;
 
-use std::env;
 use std::io::{self, Write};
 use std::process::ExitCode;
 
 use check::{Checker, Verdict};
+use clap::{Parser, Subcommand, value_parser};
 use exercise::Exercise;
 use process::Cancel;
-
-const USAGE: &str = "\
-Usage: cargo run -p exercises -- [COMMAND]
-
-  (nothing)        open the first unsolved exercise, and check it after every save
-  NAME             the same, but open this exercise
-  check NAME       check it once; the exit status is 0 if it passes and 1 if not
-  hint NAME [2]    show its first or its second hint
-  solution NAME    show a solution, and explain it
-  reset NAME       restore the broken program
-  list             list the exercises, and which of them are solved
-
-NAME is the name or the number of an exercise.
-";
 
 /// The exit status if the runner itself fails. Status 1 means that an exercise does not pass.
 const RUNNER_ERROR: u8 = 2;
 
+/// Opens an exercise, and checks it after every save.
+#[derive(Parser)]
+#[command(version, args_conflicts_with_subcommands = true)]
+#[command(bin_name = "cargo run -p exercises --")]
+#[command(after_help = "NAME is the name or the number of an exercise.")]
+struct Arguments {
+    /// The exercise to open, instead of the first unsolved one
+    name: Option<String>,
+    #[command(subcommand)]
+    command: Option<Command>,
+}
+
+#[derive(Subcommand)]
+enum Command {
+    /// Check an exercise once; the exit status is 0 if it passes and 1 if not
+    Check { name: String },
+    /// Show the first or the second hint
+    Hint {
+        name: String,
+        #[arg(default_value_t = 1, value_parser = value_parser!(u8).range(1..=2))]
+        number: u8,
+    },
+    /// Show a solution, and explain it
+    Solution { name: String },
+    /// Restore the broken program
+    Reset { name: String },
+    /// List the exercises, and which of them are solved
+    List,
+}
+
 fn main() -> ExitCode {
-    let arguments: Vec<String> = env::args().skip(1).collect();
-    let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
-    run(&arguments).unwrap_or_else(|error| {
+    run(&Arguments::parse()).unwrap_or_else(|error| {
         eprintln!("error: {error}");
         ExitCode::from(RUNNER_ERROR)
     })
 }
 
-fn run(arguments: &[&str]) -> io::Result<ExitCode> {
+fn run(arguments: &Arguments) -> io::Result<ExitCode> {
     let exercises = exercise::load_all()?;
     let find = |name| exercise::find(&exercises, name);
-    let text = match *arguments {
-        ["help" | "--help" | "-h"] => USAGE.to_owned(),
-        ["--version" | "-V"] => format!("exercises {}\n", env!("CARGO_PKG_VERSION")),
-        ["check", name] => return check_once(find(name)?),
-        ["hint", name] | ["hint", name, "1"] => terminal::hint(find(name)?, 0),
-        ["hint", name, "2"] => terminal::hint(find(name)?, 1),
-        ["solution", name] => terminal::solution(find(name)?),
-        ["reset", name] => Checker::new()?.reset(find(name)?)?,
-        ["list"] => terminal::list(&exercises, &Checker::new()?.solved(&exercises)?),
-        [] => watch::run(&exercises, None)?,
-        [name] if !["check", "hint", "solution", "reset"].contains(&name) => {
-            watch::run(&exercises, Some(find(name)?))?
+    let text = match &arguments.command {
+        Some(Command::Check { name }) => return check_once(find(name)?),
+        Some(Command::Hint { name, number }) => {
+            terminal::hint(find(name)?, usize::from(number - 1))
         }
-        _ => return Err(io::Error::other(format!("that is not a command\n\n{USAGE}"))),
+        Some(Command::Solution { name }) => terminal::solution(find(name)?),
+        Some(Command::Reset { name }) => Checker::new()?.reset(find(name)?)?,
+        Some(Command::List) => terminal::list(&exercises, &Checker::new()?.solved(&exercises)?),
+        None => {
+            let first = arguments.name.as_deref().map(find).transpose()?;
+            watch::run(&exercises, first)?
+        }
     };
     io::stdout().write_all(text.as_bytes())?;
     Ok(ExitCode::SUCCESS)

@@ -162,7 +162,7 @@ fn assert_status(address: &str, head: &str, status: &str) {
 fn request(address: &str, head: &str) -> String {
     let mut stream = TcpStream::connect(address).unwrap();
     stream.set_read_timeout(Some(TIMEOUT)).unwrap();
-    stream.write_all(format!("{head}\r\n\r\n").as_bytes()).unwrap();
+    stream.write_all(format!("{head}\r\nConnection: close\r\n\r\n").as_bytes()).unwrap();
 
     let mut response = String::new();
     stream.read_to_string(&mut response).unwrap();
