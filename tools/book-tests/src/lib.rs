@@ -1,4 +1,4 @@
-//! Includes pages of the book, so that `cargo test -p book` runs their Rust code as doctests.
+//! Includes pages of the book, so that `cargo test -p book-tests` runs their Rust code as doctests.
 
 #[doc = include_str!("../../../docs/from-go.md")]
 pub mod from_go {}

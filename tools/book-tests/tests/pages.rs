@@ -17,7 +17,9 @@ fn entries(folders: &[&str]) -> Vec<PathBuf> {
     let mut paths = Vec::new();
     for folder in folders {
         for entry in fs::read_dir(Path::new(ROOT).join(folder)).unwrap() {
-            paths.push(Path::new(folder).join(entry.unwrap().file_name()));
+            // The paths are searched for in links, so they need a slash on Windows too.
+            let name = entry.unwrap().file_name();
+            paths.push(PathBuf::from(format!("{folder}/{}", name.display())));
         }
     }
     paths

@@ -3,7 +3,7 @@
 //! Each module but `recorder` is the code that the player sees in one level. The functions here run
 //! it on two threads and assert what should hold, and the player wins by breaking that.
 //!
-//! `DRAW=1 cargo test -p book --test levels` writes `levels.json`, which the page loads.
+//! `DRAW=1 cargo test -p book-tests --test levels` writes `levels.json`, which the page loads.
 
 #![allow(unreachable_pub, reason = "the programs are shown as a reader would write them")]
 

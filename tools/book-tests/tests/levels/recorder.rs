@@ -255,5 +255,8 @@ pub fn compare_with_recording(levels: &[Level]) {
         fs::write(file, &recording).unwrap();
     }
     let is_current = fs::read_to_string(file).is_ok_and(|stored| stored == recording);
-    assert!(is_current, "{file} is out of date: run `DRAW=1 cargo test -p book --test levels`");
+    assert!(
+        is_current,
+        "{file} is out of date: run `DRAW=1 cargo test -p book-tests --test levels`"
+    );
 }

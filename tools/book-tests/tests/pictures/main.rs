@@ -1,7 +1,7 @@
 //! Draws the picture on each recipe's page by running the recipe's own code on a paused clock.
 //!
-//! `DRAW=1 cargo test -p book -p raft-cluster --test 'picture*'` writes them all into this
-//! folder. Without `DRAW`, a test fails if its picture is out of date.
+//! `DRAW=1 cargo test -p book-tests --test pictures` writes them all into `docs/pictures`.
+//! Without `DRAW`, a test fails if its picture is out of date.
 
 #![allow(dead_code, unreachable_pub, reason = "a picture uses only part of a recipe's file")]
 #![expect(clippy::disallowed_methods, reason = "the sleeps are on a paused clock")]
@@ -12,6 +12,7 @@ extern crate interleave as std;
 
 mod basics;
 mod distributed;
+mod raft_cluster;
 mod tasks;
 mod threads;
 mod timeline;

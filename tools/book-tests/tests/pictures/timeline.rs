@@ -102,10 +102,7 @@ pub(crate) async fn record_while<F: Future>(
 ///
 /// The legend must explain exactly the shapes that the picture uses, except for moments.
 pub(crate) fn draw(name: &str, legend: &[(Shape, &str)]) {
-    // `raft-cluster` includes this file too, so the manifest may be that of another package.
-    let mut folders = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors();
-    let root = folders.find(|folder| folder.join("docs/pictures").is_dir()).unwrap();
-
+    let root = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."));
     let picture = svg(&title(root, name), legend);
     let file = root.join(format!("docs/pictures/{name}.svg"));
     if env::var_os("DRAW").is_some() {
@@ -124,7 +121,7 @@ fn title(root: &Path, name: &str) -> String {
         format!("docs/{name}.md"),
     ];
     let page = pages.iter().find_map(|page| fs::read_to_string(root.join(page)).ok()).unwrap();
-    let image = page.lines().find(|line| line.ends_with(&format!("/pictures/{name}.svg)")));
+    let image = page.lines().find(|line| line.ends_with(&format!("pictures/{name}.svg)")));
     let (title, _path) = image.expect("the page shows its picture").split_once("](").unwrap();
     title.trim_start_matches("![").to_owned()
 }

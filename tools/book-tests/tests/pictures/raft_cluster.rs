@@ -1,17 +1,13 @@
-//! Draws the picture on the recipe's page. The other pictures are in `tools/book-tests/tests/pictures`. This
-//! one is here because a plain `cargo test` does not build this crate.
-
-#[allow(dead_code, reason = "other pictures need more of it")]
-#[path = "../../../tools/book-tests/tests/pictures/timeline.rs"]
-mod timeline;
+//! The picture of `raft-cluster`: a rolling restart of three nodes, during which a client writes.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use raft_cluster::rules::Core;
 use raft_cluster::{Config, Index, NodeId, Stored};
-use timeline::Shape::{self, Bar, Dot, DottedLine, Moment, ThinLine};
-use timeline::{add_lanes, now, record};
+
+use super::timeline::Shape::{self, Bar, Dot, DottedLine, Moment, ThinLine};
+use super::timeline::{add_lanes, draw, now, record};
 
 const IDS: [NodeId; 3] = [1, 2, 3];
 const STEP: Duration = Duration::from_millis(5);
@@ -127,7 +123,6 @@ impl Scene {
 }
 
 #[tokio::test(start_paused = true)]
-#[expect(clippy::disallowed_methods, reason = "the picture shows time, on a paused clock")]
 async fn each_node_is_restarted_and_no_client_waits() {
     let mut scene = Scene::default();
     for id in IDS {
@@ -154,5 +149,5 @@ async fn each_node_is_restarted_and_no_client_waits() {
         (DottedLine, "write pending"),
         (Dot, "committed"),
     ];
-    timeline::draw("raft-cluster", &legend);
+    draw("raft-cluster", &legend);
 }
