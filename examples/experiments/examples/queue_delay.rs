@@ -1,6 +1,6 @@
 //! Simulates latency against load. Requests arrive at random, and each needs 10 ms of work on average.
 //!
-//! `cargo run -p book --example queue_delay`. Pass a file name to draw the chart.
+//! `cargo run -p experiments --example queue_delay`. Pass a file name to draw the chart.
 
 use std::collections::VecDeque;
 use std::{env, fs, io};

@@ -1,6 +1,6 @@
 //! A page that calls three services concurrently, with spans that show where the time goes.
 //!
-//! `cargo run -p book --example spans`
+//! `cargo run -p experiments --example spans`
 
 use std::time::Duration;
 

@@ -3,7 +3,7 @@
 //! Five nodes on a simulated network keep two logs. One uses Raft, which waits for a majority, and
 //! the other uses asynchronous replication, which does not wait at all.
 //!
-//! `cargo run -p book --example theorems`
+//! `cargo run -p experiments --example theorems`
 
 use std::convert::Infallible;
 use std::fmt;

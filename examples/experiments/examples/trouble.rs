@@ -1,6 +1,6 @@
 //! Four programs with one bug each, on which to try debugging tools. Each exits after a minute.
 //!
-//! `cargo run -p book --example trouble deadlock`, or `blocked`, `busy`, `grows`
+//! `cargo run -p experiments --example trouble deadlock`, or `blocked`, `busy`, `grows`
 
 #![expect(clippy::disallowed_methods, reason = "the sleeps simulate work and pace the reports")]
 
