@@ -155,8 +155,10 @@ impl Sources {
 
     /// Returns whether a file counts as the user's code.
     fn is_visible(&self, file: &Path) -> bool {
-        let path = file.to_string_lossy().replace('\\', "/");
-        if path.is_empty() || LIBRARY_FOLDERS.iter().any(|folder| path.contains(folder)) {
+        let with_slashes = |path: &str| path.replace('\\', "/");
+        let path = with_slashes(&file.to_string_lossy());
+        let is_library = LIBRARY_FOLDERS.iter().any(|folder| path.contains(&with_slashes(folder)));
+        if path.is_empty() || is_library {
             return false;
         }
         if let Some(only) = &self.only {
