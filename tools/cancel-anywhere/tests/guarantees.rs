@@ -357,7 +357,7 @@ fn coverage_names_each_await_once() {
 
     let expected = [first_line, first_line + 1].map(|line| format!("guarantees.rs:{line}"));
     let coverage = result.unwrap();
-    assert_eq!(coverage.await_points, Some(expected.into()));
+    assert_eq!(coverage.await_points, Some(expected.into()), "{coverage}");
     assert_contains(&coverage.to_string(), "runs passed, covering 2 await points");
 }
 

@@ -14,6 +14,10 @@ use crate::scheduler::{Ending, Run};
 use crate::source::Sources;
 use crate::trace::{self, Event, Location, Step, text};
 
+const NO_DEBUG_INFORMATION: &str = "\
+The trace has no source lines, probably because debug information is off. The profile that you test
+with needs at least `debug = \"line-tables-only\"`. Check Cargo.toml and CARGO_PROFILE_DEV_DEBUG.";
+
 /// How shuttle, which runs the threads, starts its message for a run with too many steps.
 const SHUTTLE_STEP_LIMIT: &str = "exceeded max_steps bound";
 
@@ -195,7 +199,8 @@ impl Schedule {
     ///
     /// # Panics
     ///
-    /// Panics if the traces differ, with both of them and the command that accepts the new one.
+    /// Panics if the traces differ, with both of them and the command that accepts the new one. If
+    /// the build has no debug information, the message says that instead.
     pub fn matches(&self, file: impl AsRef<Path>) {
         let root = env::var_os("CARGO_MANIFEST_DIR").map(PathBuf::from).unwrap_or_default();
         let steps = self.steps_from(Sources::hiding(root.join("src")));
@@ -208,6 +213,8 @@ impl Schedule {
             return;
         }
 
+        // This comes first, so that a trace without source lines is never accepted.
+        assert!(self.has_source_lines(), "{NO_DEBUG_INFORMATION}");
         assert!(
             environment::number("INTERLEAVE_ACCEPT", 0) > 0,
             "the trace differs from the one stored in {}\n\nstored:\n{stored}\nfound:\n{found}\n\
@@ -217,6 +224,10 @@ impl Schedule {
         );
         fs::create_dir_all(path.parent().unwrap_or(&root)).expect("the folder can be created");
         fs::write(&path, found).expect("the trace can be stored");
+    }
+
+    fn has_source_lines(&self) -> bool {
+        self.steps().iter().any(|step| step.location.is_some())
     }
 
     fn steps_from(&self, sources: Sources) -> Vec<Step> {
@@ -245,6 +256,9 @@ impl fmt::Display for Schedule {
         let plural = if *preemptions == 1 { "" } else { "s" };
         writeln!(f, "schedule {index} fails, with {preemptions} preemption{plural}\n")?;
         writeln!(f, "{}", self.trace())?;
+        if !self.has_source_lines() {
+            writeln!(f, "\n{NO_DEBUG_INFORMATION}")?;
+        }
         if let Some(command) = &self.command {
             writeln!(f, "\nTo replay this schedule, for `dbg!` or a debugger:\n{command}")?;
         }

@@ -24,6 +24,7 @@ const CHAPTER: &str = include_str!("../../../../docs/cancel-safety.md");
 #[track_caller]
 fn assert_found(result: Result<Coverage, Failure>) {
     let failure = result.expect_err("the bug was missed").to_string();
+    assert!(!failure.contains("debug information is off"), "{failure}");
     // The first paragraph is a heading, and the second is the trace.
     let trace = failure.split("\n\n").nth(1).unwrap();
     let is_in_chapter = code_blocks("text").any(|block| block == trace);

@@ -85,7 +85,7 @@ fn a_random_failure_is_shrunk_and_can_be_replayed() {
     let Outcome::Failed(schedule) = explore(&generous(), &scenario) else { panic!("it passed") };
     assert_eq!(schedule.preemptions(), 1, "{schedule}");
     let points = schedule.preemption_points();
-    assert!(points.len() == 1 && points[0].file.ends_with("search.rs"), "{points:?}");
+    assert!(points.len() == 1 && points[0].file.ends_with("search.rs"), "{points:?}\n{schedule}");
 
     let replayed = replay(&generous(), &schedule.id(), &scenario).unwrap().unwrap();
     assert_eq!(replayed.steps(), schedule.steps());

@@ -207,7 +207,7 @@ fn a_condvar_wakes_a_thread_once_even_if_the_mutex_is_still_locked() {
     });
 
     let trace = schedule.trace();
-    assert!(trace.contains("// waits for the lock"), "{trace}");
+    assert!(trace.contains("// waits for the lock"), "{schedule}");
     assert_eq!(trace.matches("// wakes up").count(), 1, "{trace}");
 }
 
@@ -264,7 +264,7 @@ fn locking_a_mutex_twice_has_its_own_message() {
 
     assert_eq!(schedule.message(), "deadlock: main locks a mutex that it already holds");
     let last = schedule.steps().pop().unwrap();
-    assert_eq!(last.event, Event::WaitsForever(Wait::OwnLock));
+    assert_eq!(last.event, Event::WaitsForever(Wait::OwnLock), "{schedule}");
     assert_eq!(last.location.unwrap().code, "let _second = mutex.lock().unwrap();");
 }
 
