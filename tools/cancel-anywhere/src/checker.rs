@@ -14,7 +14,8 @@ use std::time::Duration;
 use std::{env, fmt, thread};
 
 use crate::plan::{Moment, Plan};
-use crate::run::{self, Record};
+use crate::record::Record;
+use crate::run;
 use crate::stack::{Stack, await_chain};
 use crate::trace;
 

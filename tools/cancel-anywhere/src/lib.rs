@@ -5,6 +5,7 @@ mod checker;
 mod io;
 mod mark;
 mod plan;
+mod record;
 mod run;
 mod stack;
 mod trace;

@@ -16,7 +16,8 @@ use tokio::time::{Instant, sleep};
 
 use crate::budget;
 use crate::plan::{Moment, Stop};
-use crate::run::{Action, Run};
+use crate::record::Action;
+use crate::run::Run;
 use crate::stack::Stack;
 use crate::waker::{Observer, observe};
 

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use crate::plan::Moment;
-use crate::run::{Action, Event, Problem, Record};
+use crate::record::{Action, Event, Problem, Record};
 use crate::stack::{Line, Stack, await_chain};
 
 pub(crate) const NO_LINE_TABLES: &str = "\
-Source lines are missing because this build has no line tables. In Cargo.toml, set
-`debug = \"line-tables-only\"` and `strip = false` for the profile that you test with.";
+Source lines are missing because debug information is off. The profile that you test with needs
+`debug = \"line-tables-only\"` and `strip = false`. Check Cargo.toml and CARGO_PROFILE_DEV_DEBUG.";
 
 const FORCED_YIELD: &str = "\
 A forced yield can happen in production too: once a task has used up its cooperative
