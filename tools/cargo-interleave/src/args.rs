@@ -3,6 +3,10 @@
 //! It mixes this program's own options with those of `cargo test` and of the test binaries. Only the
 //! first are interpreted here. The others are kept as they were typed, so that they can be passed on
 //! and repeated in the `replay` and `confirm` commands that a failing test prints.
+//!
+//! clap cannot collect unknown options while it keeps looking for known ones, as
+//! `test --lib --budget 5` requires. Declaring all of cargo's options instead would reject each one
+//! that cargo adds later.
 
 use std::time::Duration;
 

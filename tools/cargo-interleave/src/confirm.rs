@@ -8,7 +8,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{File, TryLockError};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::io::Write as _;
-use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, Stdio};
 use std::time::{Duration, Instant};
@@ -20,6 +19,7 @@ use syn::spanned::Spanned as _;
 use syn::visit::{self, Visit};
 use syn::{Arm, Block, Expr, ExprClosure, ExprMethodCall, Stmt};
 
+use crate::mirror::mirror;
 use crate::{FAILED, Workspace, exit_code, watchdog, wrapper};
 
 /// The variable that tells the wrapper where the mirror is.
@@ -185,24 +185,6 @@ fn parse_pause(pause: &str) -> Option<(&str, Position)> {
     let line = parts.next()?.parse().ok()?;
     let column = parts.next().map(str::parse).transpose().ok()?;
     Some((file, Position { line, column }))
-}
-
-/// Recreates `from` at `to`, with the files in `edited` replaced.
-pub(crate) fn mirror(from: &Path, to: &Path, edited: &BTreeMap<PathBuf, String>) -> io::Result<()> {
-    fs::create_dir_all(to)?;
-    for entry in fs::read_dir(from)? {
-        let entry = entry?;
-        let original = entry.path();
-        let copy = to.join(entry.file_name());
-        if let Some(source) = edited.get(&original) {
-            fs::write(copy, source)?;
-        } else if edited.keys().any(|file| file.starts_with(&original)) {
-            mirror(&original, &copy, edited)?;
-        } else {
-            symlink(original, copy)?;
-        }
-    }
-    Ok(())
 }
 
 /// Returns `source` with sleeps around each position. All lines keep their numbers.

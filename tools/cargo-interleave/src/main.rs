@@ -9,6 +9,7 @@ mod checker;
 mod confirm;
 mod harness;
 mod miri;
+mod mirror;
 mod report;
 mod tokio;
 mod watchdog;

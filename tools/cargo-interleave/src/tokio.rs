@@ -13,7 +13,7 @@ use std::time::SystemTime;
 
 use anyhow::{Context as _, Result, ensure};
 
-use crate::confirm::mirror;
+use crate::mirror::mirror;
 
 /// The variable that passes the option `--multi-thread` on to the tests.
 pub(crate) const MULTI_THREAD: &str = "INTERLEAVE_MULTI_THREAD";

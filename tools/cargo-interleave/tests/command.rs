@@ -187,6 +187,21 @@ fn help_and_version_are_printed() {
         .assert(PASSED, &[concat!("cargo-interleave ", env!("CARGO_PKG_VERSION"))]);
 }
 
+/// The library is tested with the workspace's lock file, but the command builds it from its own
+/// manifest.
+#[test]
+fn the_command_pins_the_version_of_shuttle_that_the_library_is_tested_with() {
+    let manifest = include_str!("../checker/manifest.toml");
+    let lock_file = include_str!("../../../Cargo.lock");
+    for name in ["shuttle", "shuttle-engine"] {
+        let entry = format!("name = \"{name}\"\nversion = \"");
+        let (_, rest) = lock_file.split_once(&entry).unwrap();
+        let (version, _) = rest.split_once('"').unwrap();
+        let pin = format!("{name} = \"={version}\"");
+        assert!(manifest.lines().any(|line| line == pin), "checker/manifest.toml needs `{pin}`");
+    }
+}
+
 #[test]
 fn replaying_an_unknown_test_is_an_error() {
     interleave("replay cases::missing default")

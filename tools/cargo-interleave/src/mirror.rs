@@ -1,0 +1,24 @@
+//! Mirrors a source tree, so that it can be compiled with edits while the original stays untouched.
+
+use std::collections::BTreeMap;
+use std::os::unix::fs::symlink;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+/// Recreates `from` at `to`, with the files in `edited` replaced and symbolic links to the rest.
+pub(crate) fn mirror(from: &Path, to: &Path, edited: &BTreeMap<PathBuf, String>) -> io::Result<()> {
+    fs::create_dir_all(to)?;
+    for entry in fs::read_dir(from)? {
+        let entry = entry?;
+        let original = entry.path();
+        let copy = to.join(entry.file_name());
+        if let Some(source) = edited.get(&original) {
+            fs::write(copy, source)?;
+        } else if edited.keys().any(|file| file.starts_with(&original)) {
+            mirror(&original, &copy, edited)?;
+        } else {
+            symlink(original, copy)?;
+        }
+    }
+    Ok(())
+}
