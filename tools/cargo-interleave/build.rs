@@ -1,26 +1,42 @@
-//! Embeds every file under `checker/`, so that the installed command does not need this source tree.
+//! Embeds the text of the checker's files, so that the installed command does not need this source
+//! tree.
 //!
-//! The library's sources are there as symbolic links, which `cargo package` replaces with copies.
+//! The command compiles the checker on the user's machine. Depending on that crate would not provide
+//! its source, and would make every installation compile shuttle for nothing.
 
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
 fn main() -> io::Result<()> {
-    println!("cargo::rerun-if-changed=checker");
-    let root = env::current_dir()?.join("checker");
+    let package = env::current_dir()?;
+    // `.ci/packages` copies the library's sources into the published package.
+    let is_packaged = package.join("library").exists();
+    let library = package.join(if is_packaged { "library" } else { "../interleave" });
+
+    let mut entries = embed(&package.join("checker"), Path::new(""))?;
+    for sources in ["src", "macros/src"] {
+        entries += &embed(&library.join(sources), Path::new(sources))?;
+    }
+    let out_dir = PathBuf::from(env::var_os("OUT_DIR").expect("cargo sets OUT_DIR"));
+    fs::write(out_dir.join("sources.rs"), format!("&[{entries}]"))
+}
+
+/// Returns a `(name, text),` line of Rust for each file in `folder`. The names start with `prefix`.
+fn embed(folder: &Path, prefix: &Path) -> io::Result<String> {
+    println!("cargo::rerun-if-changed={}", folder.display());
     let mut files = Vec::new();
-    list_files(&root, &mut files)?;
+    list_files(folder, &mut files)?;
     files.sort();
 
     let mut entries = String::new();
     for file in &files {
-        let name = file.strip_prefix(&root).expect("the file was found under the root");
+        let name = prefix.join(file.strip_prefix(folder).expect("the file is in the folder"));
         // `cargo package` leaves out every folder that contains a Cargo.toml.
         let name = name.to_string_lossy().replace("manifest.toml", "Cargo.toml");
-        entries += &format!("({name:?}, include_str!({:?})),\n", file.to_string_lossy());
+        let text = fs::read_to_string(file)?;
+        entries += &format!("({name:?}, {text:?}),\n");
     }
-    let out_dir = PathBuf::from(env::var_os("OUT_DIR").expect("cargo sets OUT_DIR"));
-    fs::write(out_dir.join("sources.rs"), format!("&[{entries}]"))
+    Ok(entries)
 }
 
 fn list_files(directory: &Path, files: &mut Vec<PathBuf>) -> io::Result<()> {

@@ -1,8 +1,6 @@
 #![doc = include_str!("../README.md")]
-#![allow(unexpected_cfgs, reason = "`wal` is a feature of the `concurrency-cookbook` crate")]
 
-// In the `concurrency-cookbook` crate, `crate::wal` is a module instead.
-#[cfg(not(feature = "wal"))]
+// `log.rs` imports it as `crate::wal`.
 use ::wal;
 
 mod admission;

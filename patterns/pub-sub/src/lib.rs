@@ -1,11 +1,6 @@
 #![doc = include_str!("../README.md")]
-#![allow(
-    unexpected_cfgs,
-    reason = "`broadcast-hub` is a feature of the `concurrency-cookbook` crate"
-)]
 
-// In the `concurrency-cookbook` crate, `crate::broadcast_hub` is a module instead.
-#[cfg(not(feature = "broadcast-hub"))]
+// `lock.rs` imports it as `crate::broadcast_hub`.
 use ::broadcast_hub;
 
 pub mod channel;
