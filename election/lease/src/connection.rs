@@ -199,7 +199,7 @@ impl Database {
         )
     }
 
-    fn check_version(&self, found: Option<i64>) -> Result<(), Error> {
+    fn check_version(found: Option<i64>) -> Result<(), Error> {
         let message = match found {
             Some(version) if version == FORMAT_VERSION => return Ok(()),
             Some(version) => format!(
@@ -244,12 +244,12 @@ impl Transaction<'_> {
         // The rows of all statements arrive in one list. The `is_standby` query returns a row only
         // on a standby, and runs before `READ_VERSION`, so the first row's column name tells which
         // of the two it came from.
-        let Some(row) = rows.first() else { return database.check_version(None) };
+        let Some(row) = rows.first() else { return Database::check_version(None) };
         if row.try_column("is_standby").is_ok() {
             // It may be about to be promoted, but until then its data can be out of date.
             return Err(io::Error::other("the server is a standby").into());
         }
-        database.check_version(row.try_get("version")?)
+        Database::check_version(row.try_get("version")?)
     }
 
     async fn check_settings(&mut self) -> Result<(), Error> {
@@ -276,11 +276,11 @@ impl Transaction<'_> {
         }
 
         if !self.has_table("format_versions").await? {
-            return self.database.check_version(None);
+            return Database::check_version(None);
         }
         let rows = self.query(READ_VERSION, &[]).await?;
         let version = rows.first().map(|row| row.try_get("version")).transpose()?;
-        self.database.check_version(version)
+        Database::check_version(version)
     }
 
     async fn has_table(&mut self, name: &str) -> Result<bool, Error> {

@@ -84,7 +84,7 @@ fn run_mdbook(root: &Path, items: Vec<BookItem>) -> anyhow::Result<Site> {
     let mut config = Config::from_disk(folder.join("book.toml"))?;
     // mdBook copies its source folder into the site, but our pages come from all over the repository.
     let empty = tempfile::tempdir()?;
-    config.book.src = empty.path().to_owned();
+    config.book.src = empty.path().into();
     let output = tempfile::tempdir()?;
     let book = Book::new_with_items(items);
     HtmlHandlebars::new().render(&RenderContext::new(folder, book, config, output.path()))?;
