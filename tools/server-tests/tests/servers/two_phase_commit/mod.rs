@@ -85,6 +85,7 @@ impl Server for Conn {
         }
     }
 
+    #[expect(clippy::disallowed_methods, reason = "the server requires a pause")]
     fn owns_transaction(&mut self, database: &str) -> bool {
         // MariaDB refreshes this table only if it has not been read for 100 ms.
         thread::sleep(Duration::from_millis(150));
