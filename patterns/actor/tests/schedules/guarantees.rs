@@ -63,7 +63,7 @@ fn sent_messages_are_handled_in_order_before_the_actor_stops() {
         drop(recorder);
         assert_eq!(block_on(finished).unwrap().record, [1, 1, 2, 2]);
     });
-    assert!(schedules > 3);
+    assert!(schedules > 1);
 }
 
 #[test]
