@@ -8,10 +8,6 @@ use benches::{Caller, Contender, Scenario, race};
 use criterion::Criterion;
 use parking_lot::RwLock;
 
-#[cfg(feature = "competitors")]
-#[path = "../consensus/peers/raft_rs.rs"]
-mod raft_rs;
-
 type Command = [u8; 64];
 
 const COMMAND: Command = [7; 64];
@@ -93,7 +89,7 @@ fn agree(criterion: &mut Criterion) {
     let lock = start_cluster!(lock);
     // These nodes cannot be stopped. They have no timer, so they block once the proposals end.
     #[cfg(feature = "competitors")]
-    let propose_to_raft_rs = raft_rs::start(|_| |_: &[u8]| ());
+    let propose_to_raft_rs = benches::raft_rs::start(|_| |_: &[u8]| ());
 
     let mut scenario = Scenario::new(criterion, "raft/agree");
     for count in [1, 64] {

@@ -20,6 +20,8 @@ use criterion::{BenchmarkGroup, BenchmarkId, Criterion, SamplingMode};
 mod compare;
 mod figure;
 mod race;
+#[cfg(feature = "raft-rs")]
+pub mod raft_rs;
 pub mod summary;
 mod usage;
 

@@ -9,14 +9,11 @@ use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use benches::{Contender, Scenario, settings};
+use benches::{Contender, Scenario, raft_rs, settings};
 use criterion::{Criterion, criterion_group, criterion_main};
 use raft_cluster::disk::Folder;
 use raft_cluster::{Answerer, Config, Index, Machine, Network, Node, NodeId, Request};
 use wal::{Options, Record, Wal};
-
-#[path = "../peers/raft_rs.rs"]
-mod raft_rs;
 
 /// The peer in `raft_rs` proposes the same bytes.
 const COMMAND: [u8; 64] = [7; 64];

@@ -19,7 +19,7 @@ const INBOX_CAPACITY: usize = 1 << 16;
 
 /// Starts the nodes, which run until the process ends. Returns a function that proposes a command,
 /// and whose result receives a message once that command has been applied.
-pub(crate) fn start<S: Fn(&[u8]) + Send + 'static>(
+pub fn start<S: Fn(&[u8]) + Send + 'static>(
     open_log: impl Fn(u64) -> S,
 ) -> impl Fn() -> Receiver<()> {
     let (inboxes, receivers): (Vec<_>, Vec<_>) = (0..3).map(|_| bounded(INBOX_CAPACITY)).unzip();
