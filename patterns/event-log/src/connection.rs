@@ -127,6 +127,7 @@ impl Database {
             let mut transaction = Transaction { database: self, connection };
             match transaction.begin(access).await {
                 Ok(()) => return Ok(transaction),
+                Err(error @ Error::Configuration(_)) => return Err(error),
                 // The other idle connections lead to the same server, which may be gone.
                 Err(_) => self.idle.lock().unwrap().clear(),
             }

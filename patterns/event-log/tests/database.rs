@@ -7,6 +7,7 @@
 //! position, where 0 is the start of the log.
 
 use std::env;
+use std::io::{self, Write as _};
 use std::time::{Duration, SystemTime};
 
 use event_log::database::{AppendError, Event, EventLog};
@@ -29,7 +30,8 @@ async fn for_each_backend(name: &str, test: impl AsyncFn(String)) {
 /// Recreates the schema `name` and returns a URL that uses it, or `None` if there is no server.
 async fn empty_postgres_schema(name: &str) -> Option<String> {
     let Ok(url) = env::var("POSTGRES_URL") else {
-        eprintln!("SKIP {name} on PostgreSQL: POSTGRES_URL is not set");
+        // What a passing test prints with `println!` is discarded.
+        writeln!(io::stderr(), "SKIP {name} on PostgreSQL: POSTGRES_URL is not set").unwrap();
         return None;
     };
 

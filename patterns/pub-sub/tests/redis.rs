@@ -6,6 +6,7 @@
 //! `1 NUMBER@TIME`, and some tests overwrite it.
 
 use std::future::pending;
+use std::io::{self, Write as _};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::time::Duration;
@@ -31,7 +32,8 @@ static SERVER: Mutex<()> = Mutex::const_new(());
 fn redis_url() -> Option<String> {
     let url = env::var("REDIS_URL").ok();
     if url.is_none() {
-        println!("SKIP: set REDIS_URL to test the Redis variant");
+        // What a passing test prints with `println!` is discarded.
+        writeln!(io::stderr(), "SKIP set REDIS_URL to test the Redis variant").unwrap();
     }
     url
 }

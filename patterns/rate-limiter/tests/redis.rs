@@ -7,6 +7,7 @@
 #![expect(clippy::disallowed_methods, reason = "the server's clock cannot be paused")]
 
 use std::future::pending;
+use std::io::{self, Write as _};
 use std::process::{self, Child, Command, Stdio};
 use std::time::{Duration, SystemTime};
 use std::{env, thread};
@@ -26,7 +27,8 @@ const HOUR: Duration = Duration::from_hours(1);
 fn redis_url() -> Option<String> {
     let url = env::var("REDIS_URL").ok();
     if url.is_none() {
-        println!("SKIP: set REDIS_URL to test the Redis variant");
+        // What a passing test prints with `println!` is discarded.
+        writeln!(io::stderr(), "SKIP set REDIS_URL to test the Redis variant").unwrap();
     }
     url
 }

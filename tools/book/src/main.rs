@@ -58,7 +58,7 @@ fn main() -> ExitCode {
 fn run(arguments: &[&str]) -> anyhow::Result<()> {
     match arguments {
         ["--help" | "-h", ..] | [_, "--help" | "-h"] => print!("{HELP}"),
-        ["--version" | "-V"] => println!("cookbook {}", env!("CARGO_PKG_VERSION")),
+        ["--version" | "-V"] => println!("Concurrency Cookbook {}", env!("CARGO_PKG_VERSION")),
         [] => serve::run(&root()?, DEFAULT_PORT)?,
         ["--port", port] => {
             let port = port.parse().with_context(|| format!("`{port}` is not a port"))?;

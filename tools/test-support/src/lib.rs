@@ -2,8 +2,8 @@
 //! and processes that are killed, paused or given a wrong clock.
 //!
 //! The servers are Debian's packages. Each runs in a temporary folder on a free port, and is
-//! stopped on drop. A helper panics if it fails. Those that return an `Option` instead print a line
-//! that starts with `SKIP` if the server is not installed, which fails CI.
+//! stopped on drop. A helper panics if it fails. Those that return an `Option` instead call
+//! [`report_skip`] if the server is not installed.
 
 #[cfg(feature = "browser")]
 pub mod browser;
@@ -26,7 +26,15 @@ pub use redis::{Redis, ReplicatedRedis};
 pub use server::free_port;
 
 use std::env;
+use std::io::{self, Write as _};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+
+/// Reports that a test passes without having run, which fails CI.
+///
+/// It writes to stderr directly, because what a passing test prints with `eprintln!` is discarded.
+pub fn report_skip(reason: &str) {
+    writeln!(io::stderr(), "SKIP {reason}").unwrap();
+}
 
 /// Returns how long a chaos test runs. `CHAOS_SECONDS=1800` overrides the default.
 pub fn chaos_duration(default_seconds: u64) -> Duration {

@@ -36,7 +36,7 @@ impl Postgres {
     /// Starts a server, or reports `test` as skipped if PostgreSQL is not installed.
     pub async fn start(test: &str) -> Option<Self> {
         if programs_folder().is_none() {
-            eprintln!("SKIP {test}: PostgreSQL is not installed");
+            crate::report_skip(&format!("{test}: PostgreSQL is not installed"));
             return None;
         }
         Some(Self::start_with(&[], &[]).await)

@@ -23,7 +23,7 @@ impl Redis {
     /// It does not wait until the server accepts connections, but [`command`](Self::command) does.
     pub fn start(test: &str) -> Option<Self> {
         if Command::new("redis-server").arg("--version").output().is_err() {
-            eprintln!("SKIP {test}: Redis is not installed");
+            crate::report_skip(&format!("{test}: Redis is not installed"));
             return None;
         }
         Some(Self::spawn(tempfile::tempdir().unwrap(), None))

@@ -115,7 +115,7 @@ struct Queue {
 impl Queue {
     async fn create(arguments: &[(&str, &str)]) -> Option<Self> {
         let Ok(url) = env::var("AMQP_URL") else {
-            println!("SKIP a test of RabbitMQ, because AMQP_URL is not set");
+            test_support::report_skip("a test of RabbitMQ, because AMQP_URL is not set");
             return None;
         };
         let connection = Connection::connect(&url, ConnectionProperties::default()).await.unwrap();

@@ -41,7 +41,7 @@ pub(crate) struct Store {
 pub(crate) async fn on_each_store(test: impl AsyncFn(&Store)) {
     let on_postgres = async {
         let Ok(url) = env::var("POSTGRES_URL") else {
-            eprintln!("SKIP courier on PostgreSQL: POSTGRES_URL is not set");
+            test_support::report_skip("courier on PostgreSQL: POSTGRES_URL is not set");
             return;
         };
         let schema = format!("test_{:x}", fastrand::u64(..));

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
+use std::io::{self, Write as _};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::process::{Child, Command, ExitStatus, Stdio};
@@ -284,7 +285,8 @@ pub(crate) fn memory(pid: u32) -> f64 {
 pub(crate) fn is_installed(program: &str) -> bool {
     let found = Command::new(program).arg("--help").output().is_ok();
     if !found {
-        eprintln!("SKIP {program} is not installed");
+        // What a passing test prints with `println!` is discarded.
+        writeln!(io::stderr(), "SKIP {program} is not installed").unwrap();
     }
     found
 }

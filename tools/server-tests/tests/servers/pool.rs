@@ -31,7 +31,9 @@ async fn ping(client: Client) -> Option<Client> {
 #[tokio::test]
 async fn no_query_fails_after_the_server_closes_idle_connections() {
     let Ok(url) = env::var("POSTGRES_URL") else {
-        eprintln!("SKIP no_query_fails_after_the_server_closes_idle_connections: no POSTGRES_URL");
+        test_support::report_skip(
+            "no_query_fails_after_the_server_closes_idle_connections: no POSTGRES_URL",
+        );
         return;
     };
     let admin = connect(url.clone()).await.unwrap();

@@ -21,7 +21,7 @@ pub fn holds_on_sqlite(test: impl AsyncFn(String) + Send + Sync + 'static) {
 pub fn holds_on_each_backend(test: impl AsyncFn(String) + Copy + Send + Sync + 'static) {
     holds_on_sqlite(test);
     if env::var_os("POSTGRES_URL").is_none() {
-        eprintln!("SKIP cancellation on PostgreSQL: POSTGRES_URL is not set");
+        crate::report_skip("cancellation on PostgreSQL: POSTGRES_URL is not set");
         return;
     }
     server_checker().holds(async move || on_postgres("cancellation", test).await);

@@ -29,7 +29,7 @@ async fn on_sqlite(test: impl AsyncFn(String)) {
 /// Runs a test with the URL of a new schema on the PostgreSQL server at `POSTGRES_URL`.
 pub async fn on_postgres(name: &str, test: impl AsyncFn(String)) {
     let Ok(server) = env::var("POSTGRES_URL") else {
-        eprintln!("SKIP {name} on PostgreSQL: POSTGRES_URL is not set");
+        crate::report_skip(&format!("{name} on PostgreSQL: POSTGRES_URL is not set"));
         return;
     };
 

@@ -111,7 +111,10 @@ impl<S: Server> Bank<S> {
     fn create() -> Option<Self> {
         static NEXT: AtomicU64 = AtomicU64::new(0);
         let Ok(server_url) = env::var(S::URL_VARIABLE) else {
-            eprintln!("SKIP: {} is not set; see .ci/databases", S::URL_VARIABLE);
+            test_support::report_skip(&format!(
+                "{} is not set; see .ci/databases",
+                S::URL_VARIABLE
+            ));
             return None;
         };
 
