@@ -31,7 +31,8 @@ async fn for_each_backend(name: &str, test: impl AsyncFn(String)) {
 async fn empty_postgres_schema(name: &str) -> Option<String> {
     let Ok(url) = env::var("POSTGRES_URL") else {
         // What a passing test prints with `println!` is discarded.
-        writeln!(io::stderr(), "SKIP {name} on PostgreSQL: POSTGRES_URL is not set").unwrap();
+        writeln!(io::stderr(), "SKIP {name} on PostgreSQL: POSTGRES_URL is not set")
+            .expect("stderr is open");
         return None;
     };
 

@@ -28,7 +28,8 @@ fn redis_url() -> Option<String> {
     let url = env::var("REDIS_URL").ok();
     if url.is_none() {
         // What a passing test prints with `println!` is discarded.
-        writeln!(io::stderr(), "SKIP set REDIS_URL to test the Redis variant").unwrap();
+        writeln!(io::stderr(), "SKIP set REDIS_URL to test the Redis variant")
+            .expect("stderr is open");
     }
     url
 }

@@ -33,7 +33,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 ///
 /// It writes to stderr directly, because what a passing test prints with `eprintln!` is discarded.
 pub fn report_skip(reason: &str) {
-    writeln!(io::stderr(), "SKIP {reason}").unwrap();
+    writeln!(io::stderr(), "SKIP {reason}").expect("stderr is open");
 }
 
 /// Returns how long a chaos test runs. `CHAOS_SECONDS=1800` overrides the default.

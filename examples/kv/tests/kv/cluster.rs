@@ -286,7 +286,7 @@ pub(crate) fn is_installed(program: &str) -> bool {
     let found = Command::new(program).arg("--help").output().is_ok();
     if !found {
         // What a passing test prints with `println!` is discarded.
-        writeln!(io::stderr(), "SKIP {program} is not installed").unwrap();
+        writeln!(io::stderr(), "SKIP {program} is not installed").expect("stderr is open");
     }
     found
 }
