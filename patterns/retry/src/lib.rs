@@ -3,4 +3,4 @@
 
 mod retry;
 
-pub use retry::{Next, Policy, Retry};
+pub use retry::{Next, Policy, Retry, parse_retry_after};

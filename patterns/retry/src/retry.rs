@@ -37,6 +37,18 @@ pub struct Policy {
     pub budget_percent: u32,
 }
 
+impl Default for Policy {
+    /// Three retries, a backoff from 100 ms up to 10 s, and a budget of 20 percent.
+    fn default() -> Self {
+        Self {
+            max_retries: 3,
+            initial_backoff: Duration::from_millis(100),
+            max_backoff: Duration::from_secs(10),
+            budget_percent: 20,
+        }
+    }
+}
+
 /// The caller's decision about the result of an attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Next {
@@ -150,13 +162,15 @@ impl Next {
     ///
     /// Returns [`Next::Retry`] if the header is missing or invalid.
     pub fn from_header(retry_after: Option<impl AsRef<[u8]>>) -> Self {
-        let delay = retry_after.and_then(|value| parse_retry_after(value.as_ref()));
-        delay.map_or(Self::Retry, Self::RetryAfter)
+        retry_after.and_then(parse_retry_after).map_or(Self::Retry, Self::RetryAfter)
     }
 }
 
-fn parse_retry_after(value: &[u8]) -> Option<Duration> {
-    let text = str::from_utf8(value).ok()?.trim();
+/// Returns the delay that the HTTP header `Retry-After` asks for, or `None` if it is invalid.
+///
+/// The server chooses the delay, so limit it before you pause a rate limiter for that long.
+pub fn parse_retry_after(value: impl AsRef<[u8]>) -> Option<Duration> {
+    let text = str::from_utf8(value.as_ref()).ok()?.trim();
     if let Ok(seconds) = text.parse() {
         return Some(Duration::from_secs(seconds));
     }
