@@ -57,6 +57,55 @@ fn every_recipe_shows_a_picture() {
     }
 }
 
+/// Only the recipes and the workspace's dependencies count as crates, and features are not checked.
+#[test]
+fn every_recipe_page_adds_the_crates_that_its_examples_use() {
+    let recipes = entries(&GROUPS);
+    let manifest = read("Cargo.toml");
+    let (_, dependencies) = manifest.split_once("[workspace.dependencies]").unwrap();
+    let (dependencies, _) = dependencies.split_once("\n[").unwrap();
+    let mut crates: Vec<_> = recipes.iter().map(|recipe| name_of(recipe)).collect();
+    crates.extend(dependencies.lines().filter_map(|line| line.split([' ', '.']).next()));
+
+    for recipe in &recipes {
+        let name = name_of(recipe);
+        let page = read(recipe.join("README.md"));
+        let (introduction, _) = page.split_once("```rust").unwrap();
+        let first = format!("cargo add {name} --path ../concurrency-cookbook/{}", recipe.display());
+        assert!(introduction.contains(&first), "`{first}` must come before the first example");
+
+        let commands = introduction.lines().filter(|line| line.starts_with("cargo add "));
+        let added: Vec<_> = commands.flat_map(str::split_whitespace).collect();
+        for root in path_roots(&visible_code(&page)) {
+            let used = root.replace('_', "-");
+            let is_crate = crates.iter().any(|name| *name == used || *name == root);
+            let is_added = added.contains(&used.as_str()) || added.contains(&root);
+            assert!(is_added || !is_crate, "the page of {name} uses {used} but does not add it");
+        }
+    }
+}
+
+fn name_of(recipe: &Path) -> &str {
+    recipe.file_name().unwrap().to_str().unwrap()
+}
+
+/// Returns the Rust code on a page, without the lines that the book hides.
+fn visible_code(page: &str) -> String {
+    let blocks = page.split("```").filter(|block| block.starts_with("rust"));
+    let lines = blocks.flat_map(|block| block.split_inclusive('\n'));
+    lines.filter(|line| !line.trim_start().starts_with("# ")).collect()
+}
+
+/// Returns the first name of each path, except for modules that the code imports, such as `oneshot`.
+fn path_roots(code: &str) -> impl Iterator<Item = &str> {
+    let words = |text| str::split(text, |c: char| !c.is_alphanumeric() && c != '_' && c != ':');
+    let imports = code.lines().filter(|line| line.starts_with("use "));
+    let names = imports.flat_map(words).filter_map(|path| path.rsplit("::").next());
+    let imported: Vec<_> = names.collect();
+    let roots = words(code).filter_map(|path| Some(path.split_once("::")?.0));
+    roots.filter(move |root| !root.is_empty() && !imported.contains(root))
+}
+
 /// For each `cargo run -p PACKAGE --example NAME` on a page, the example must exist, and the command
 /// must enable features if the example requires any. Nothing is run.
 #[test]

@@ -40,6 +40,8 @@ impl Block {
 }
 
 /// Turns each table row of the form `| [Name](page.md) | problem |` into a card.
+///
+/// The row of a recipe has a third cell, which says whether it is for threads or for async code.
 pub(crate) fn cards(root: &Path, text: &str) -> String {
     let text = with_search_button(text);
     let is_shown = |line: &&str| !HIDDEN.iter().any(|start| line.starts_with(start));
@@ -92,10 +94,15 @@ fn group_links(text: &str) -> String {
 fn card(root: &Path, line: &str) -> Option<String> {
     let row = line.strip_prefix("| [")?.strip_suffix(" |")?;
     let (name, rest) = row.split_once("](")?;
-    let (path, problem) = rest.split_once(".md) | ")?;
+    let (path, cells) = rest.split_once(".md) | ")?;
+    let (problem, label) = match cells.split_once(" | ") {
+        Some((problem, "both")) => (problem, " <small>threads and async</small>".to_owned()),
+        Some((problem, kind)) => (problem, format!(" <small>{kind}</small>")),
+        None => (cells, String::new()),
+    };
     let preview = preview(root, path)?;
     Some(format!(
-        "<a class=\"cb-card\" href=\"{path}\"><b>{name}</b>\n<span>{problem}</span>\n{preview}\n</a>\n"
+        "<a class=\"cb-card\" href=\"{path}\"><b>{name}{label}</b>\n<span>{problem}</span>\n{preview}\n</a>\n"
     ))
 }
 

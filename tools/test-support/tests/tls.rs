@@ -10,6 +10,8 @@ use tempfile::TempDir;
 use test_support::{MariaDb, Postgres, Redis};
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
+/// Where the pages expect the reader's clone of this repository.
+const CLONE: &str = "../concurrency-cookbook";
 
 /// The programs share one target folder, so the recipes take turns.
 #[tokio::test]
@@ -22,10 +24,10 @@ async fn the_documented_dependencies_connect_with_tls() {
 }
 
 async fn assert_rate_limiter_connects() {
-    let code = "let second = std::time::Duration::from_secs(1);
-        let limiter = redis::RateLimiter::open(&url, \"api\", 1, second, 1).await.unwrap();
+    let code = "let rate = redis::Rate::per_second(1);
+        let limiter = redis::RateLimiter::open(&url, \"api\", rate).await.unwrap();
         limiter.acquire().await.unwrap();";
-    assert_redis_variant_connects("rate-limiter", &["redis"], code).await;
+    assert_redis_variant_connects("rate-limiter", &["rate", "redis"], code).await;
 }
 
 async fn assert_pub_sub_connects() {
@@ -41,9 +43,10 @@ async fn assert_redis_variant_connects(recipe: &str, modules: &[&str], code: &st
     let redis_cell = dependencies_row.split('|').find(|cell| cell.contains("`redis ")).unwrap();
 
     let mut declarations: Vec<_> = modules.iter().map(|name| format!("pub mod {name};")).collect();
-    // The page of pub-sub tells the reader to add this line to the root of the crate.
-    let imports = code_spans(&page).filter(|code| *code == "use broadcast_hub;");
-    declarations.extend(imports.map(str::to_owned));
+    // A copy finds the recipe that it is built on in the root of the crate.
+    if redis_cell.contains("`broadcast-hub ") {
+        declarations.push("use broadcast_hub;".to_owned());
+    }
     let main = format!(
         "{} fn main() {{
             let url = std::env::args().nth(1).unwrap();
@@ -68,9 +71,7 @@ async fn assert_sql_recipes_connect() {
     let url = format!("{}?sslmode=verify-full", postgres.url());
 
     let lease_page = read("election/lease/README.md");
-    // The program copies the recipe's source, so it needs every crate but the recipe itself.
-    let dependencies: Vec<_> =
-        cargo_add_arguments(&lease_page).filter(|line| !line.starts_with("lease")).collect();
+    let dependencies: Vec<_> = cargo_add_arguments(&lease_page).collect();
 
     // The other two recipes connect with the same line for sqlx, so one program covers all three.
     let sqlx = dependencies.iter().find(|line| line.starts_with("sqlx")).unwrap();
@@ -94,7 +95,9 @@ async fn assert_sql_recipes_connect() {
 
 async fn assert_two_phase_commit_connects() {
     let page = read("consensus/two-phase-commit/README.md");
-    let dependency = cargo_add_arguments(&page).next().unwrap();
+    let recipe = page.lines().find_map(|line| line.strip_prefix("cargo add ")).unwrap();
+    let features = code_spans(&page).find(|code| code.starts_with("-F ")).unwrap();
+    let dependency = format!("{recipe} {features}");
     let main = "fn main() {
         let url = std::env::args().nth(1).unwrap();
         if url.starts_with(\"mysql\") {
@@ -103,7 +106,7 @@ async fn assert_two_phase_commit_connects() {
             two_phase_commit::Postgres::open(&url).unwrap();
         }
     }";
-    let program = NewCrate::new([dependency], main);
+    let program = NewCrate::new([dependency.as_str()], main);
 
     let mut postgres = Postgres::start_with(&[], &[]).await;
     let root_certificate = postgres.require_tls().await;
@@ -126,8 +129,7 @@ impl NewCrate {
         let program = Self { folder: tempfile::tempdir().unwrap() };
         assert_succeeds(program.cargo("init").args(["--name", "reader", "--vcs", "none"]));
         for dependency in dependencies {
-            // The pages write `CLONE` for the path of the reader's clone of this repository.
-            let arguments = dependency.split(' ').map(|word| word.replace("CLONE", ROOT));
+            let arguments = dependency.split(' ').map(|word| word.replace(CLONE, ROOT));
             assert_succeeds(program.cargo("add").args(arguments));
         }
         program.write_source("main.rs", main);
@@ -166,7 +168,7 @@ fn read(path: &str) -> String {
     fs::read_to_string(Path::new(ROOT).join(path)).unwrap()
 }
 
-/// Returns the arguments of each `cargo add` command on a page.
+/// Returns the arguments of each `cargo add` command in the text of a page.
 fn cargo_add_arguments(page: &str) -> impl Iterator<Item = &str> {
     code_spans(page).filter_map(|code| code.strip_prefix("cargo add "))
 }
