@@ -8,7 +8,7 @@ use benches::{Contender, Scenario};
 use criterion::Criterion;
 #[cfg(feature = "competitors")]
 use governor::{DefaultDirectRateLimiter as Governor, DefaultKeyedRateLimiter, Quota};
-use rate_limiter::{PerKey, channel, lock};
+use rate_limiter::{PerKey, Rate, channel, lock};
 use tokio::runtime::{Builder, Runtime};
 use tokio::task::JoinSet;
 
@@ -62,7 +62,7 @@ fn keys(criterion: &mut Criterion) {
 
     let mut scenario = Scenario::new(criterion, "rate-limiter/keys");
     for tasks in [1, 2] {
-        let keyed = PerKey::new(GENEROUS.tokens, GENEROUS.period, GENEROUS.burst);
+        let keyed = PerKey::new(rate(GENEROUS));
         #[cfg(feature = "competitors")]
         let governor = DefaultKeyedRateLimiter::keyed(quota(GENEROUS));
 
@@ -88,10 +88,11 @@ fn waits(criterion: &mut Criterion) {
     let mut scenario = Scenario::new(criterion, "rate-limiter/waits");
     for tokens in [1_000, 100_000] {
         let burst = tokens / 100;
-        let lock = lock::RateLimiter::new(tokens, SECOND, burst);
-        let channel = channel::RateLimiter::new(tokens, SECOND, burst);
+        let limit = Limit { tokens, period: SECOND, burst };
+        let lock = lock::RateLimiter::new(rate(limit));
+        let channel = channel::RateLimiter::new(rate(limit));
         #[cfg(feature = "competitors")]
-        let governor = Governor::direct(quota(Limit { tokens, period: SECOND, burst }));
+        let governor = Governor::direct(quota(limit));
 
         let contenders = vec![
             acquires("lock", &runtime, burst, async || lock.acquire().await),
@@ -110,8 +111,8 @@ fn compare_checks(criterion: &mut Criterion, name: &str, limit: Limit, expected:
 
     let mut scenario = Scenario::new(criterion, name);
     for tasks in [1, 2] {
-        let lock = lock::RateLimiter::new(limit.tokens, limit.period, limit.burst);
-        let channel = channel::RateLimiter::new(limit.tokens, limit.period, limit.burst);
+        let lock = lock::RateLimiter::new(rate(limit));
+        let channel = channel::RateLimiter::new(rate(limit));
         #[cfg(feature = "competitors")]
         let governor = Governor::direct(quota(limit));
 
@@ -191,6 +192,10 @@ fn acquires<'a>(
             start.elapsed().mul_f64(operations as f64 / f64::from(calls))
         })
     })
+}
+
+fn rate(limit: Limit) -> Rate {
+    Rate::new(limit.tokens, limit.period).with_burst(limit.burst)
 }
 
 #[cfg(feature = "competitors")]

@@ -8,16 +8,16 @@ use std::time::{Duration, SystemTime};
 
 use circuit_breaker::{CallError, CircuitBreaker, Policy, State};
 use parking_lot::Mutex;
-use rate_limiter::RateLimiter;
+use rate_limiter::{Rate, RateLimiter};
 use reqwest::{Client, StatusCode, Url, header, redirect};
-use retry::Next;
+use retry::parse_retry_after;
 use tokio::time::{Instant, sleep_until, timeout};
 
 use crate::config::ReceiverConfig;
 use crate::message::Message;
 
-/// The number of consecutive failures that opens the circuit. Overlapping ones count once.
-const FAILURE_THRESHOLD: u32 = 5;
+/// It takes at least this many failures to open the circuit.
+const MIN_FAILURES: u32 = 10;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 const MAX_RETRY_AFTER: Duration = Duration::from_hours(1);
 
@@ -59,10 +59,15 @@ impl Endpoint {
         // A large burst would let twice the limit through in the second after a pause.
         let limiter = config.limit.map(|limit| {
             let burst = limit.get().div_ceil(100);
-            RateLimiter::new(limit.get(), Duration::from_secs(1), burst)
+            RateLimiter::new(Rate::per_second(limit.get()).with_burst(burst))
         });
+        // One hiccup can fail the requests of all workers, which must not be enough.
+        let failures = MIN_FAILURES.max(u32::from(config.workers.get()) + 1);
         let breaker = CircuitBreaker::new(Policy {
-            failure_threshold: FAILURE_THRESHOLD,
+            failure_percent: 50,
+            // Every failure uses up an attempt of a message, so count requests instead of time.
+            window: Duration::ZERO,
+            window_calls: 2 * failures,
             call_timeout: REQUEST_TIMEOUT,
             cooldown: config.cooldown,
         });
@@ -139,8 +144,8 @@ impl Endpoint {
         };
 
         let outcome = classify(response.status());
-        let next = Next::from_header(response.headers().get(header::RETRY_AFTER));
-        if let (Outcome::Unavailable, Next::RetryAfter(delay)) = (outcome, next) {
+        let retry_after = response.headers().get(header::RETRY_AFTER).and_then(parse_retry_after);
+        if let (Outcome::Unavailable, Some(delay)) = (outcome, retry_after) {
             self.pause(delay);
         }
         (outcome, response.status().to_string())

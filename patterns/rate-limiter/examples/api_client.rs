@@ -9,7 +9,7 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use axum::{Router, http::StatusCode, routing::get};
-use rate_limiter::RateLimiter;
+use rate_limiter::{Rate, RateLimiter};
 use reqwest::Client;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
@@ -28,7 +28,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
 
     let start = Instant::now();
     // A burst of 1 spaces the requests evenly.
-    let limiter = RateLimiter::new(40, SECOND, 1);
+    let limiter = RateLimiter::new(Rate::per_second(40));
     let rejected = send_requests(&url, Some(limiter)).await?;
     println!("40 per second: {rejected} of {REQUESTS} rejected, in {:.1?}", start.elapsed());
     assert_eq!(rejected, 0);

@@ -13,7 +13,7 @@ use axum::http::{StatusCode, header::RETRY_AFTER};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::{Router, routing::get};
-use rate_limiter::PerKey;
+use rate_limiter::{PerKey, Rate};
 use reqwest::Client;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
@@ -37,7 +37,7 @@ async fn limit(State(users): State<Arc<PerKey<String>>>, request: Request, next:
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
-    let users = Arc::new(PerKey::new(5, Duration::from_secs(1), 10));
+    let users = Arc::new(PerKey::new(Rate::per_second(5).with_burst(10)));
     let app = Router::new().route("/", get(|| async { "hello" }));
     let app = app.layer(from_fn_with_state(users, limit));
 

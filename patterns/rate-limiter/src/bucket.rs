@@ -9,22 +9,17 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::rate::Rate;
+
 /// How late a timer may fire without lowering the rate.
 const TIMER_SLACK: Duration = Duration::from_millis(10);
 
 /// The error returned when there are not enough tokens. None were taken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RateLimited {
-    /// How long until there are enough tokens for the current waiters and for this request.
+    /// How long until any pause is over and there are enough tokens for the current waiters and
+    /// for this request.
     pub retry_after: Duration,
-}
-
-/// A validated limit: `tokens` per `period`, of which up to `burst` can be saved up.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Rate {
-    pub(crate) tokens: u32,
-    pub(crate) period: Duration,
-    pub(crate) burst: u32,
 }
 
 #[derive(Debug)]
@@ -33,26 +28,14 @@ pub(crate) struct Bucket {
     /// The contents of the bucket, in parts of a token. See [`Rate::to_parts`].
     level: u128,
     refilled_at: Instant,
+    /// The rest of the pause at `refilled_at`. An `Instant` could not hold the end of a huge one.
+    pause_left: Duration,
+    overfill_expires_at: Instant,
     /// The total number of tokens that callers are waiting for.
     waiting: u64,
 }
 
 impl Rate {
-    pub(crate) fn new(tokens: u32, period: Duration, burst: u32) -> Self {
-        assert!(tokens > 0, "the rate must be at least 1 token per period");
-        assert!(!period.is_zero(), "the period must be longer than zero");
-        assert!(burst > 0, "the burst must be at least 1 token");
-        Self { tokens, period, burst }
-    }
-
-    pub(crate) fn assert_within_burst(self, count: u32) {
-        assert!(
-            count <= self.burst,
-            "{count} tokens exceed the burst of {}: split the request or raise the burst",
-            self.burst
-        );
-    }
-
     /// Converts tokens to parts. A token has as many parts as the period has nanoseconds, so each
     /// nanosecond earns a whole number of parts and nothing is lost to rounding.
     fn to_parts(self, count: u64) -> u128 {
@@ -72,13 +55,23 @@ impl Rate {
 impl Bucket {
     /// Creates a full bucket.
     pub(crate) fn new(rate: Rate) -> Self {
-        let level = rate.to_parts(rate.burst.into());
-        Self { rate, level, refilled_at: Instant::now(), waiting: 0 }
+        let now = Instant::now();
+        Self {
+            rate,
+            level: rate.to_parts(rate.burst.into()),
+            refilled_at: now,
+            pause_left: Duration::ZERO,
+            overfill_expires_at: now,
+            waiting: 0,
+        }
     }
 
     /// Returns how many tokens a newcomer could take.
     pub(crate) fn available(&mut self) -> u32 {
         self.refill();
+        if !self.pause_left.is_zero() {
+            return 0;
+        }
         let tokens = self.level / self.rate.to_parts(1);
         let unclaimed = tokens.saturating_sub(self.waiting.into());
         unclaimed.min(self.rate.burst.into()) as u32
@@ -113,23 +106,40 @@ impl Bucket {
         self.waiting -= u64::from(count);
     }
 
-    /// Checks that the bucket holds `count` tokens.
+    /// Stops handing out and earning tokens for `duration`, and discards all saved tokens but one.
+    pub(crate) fn pause(&mut self, duration: Duration) {
+        self.refill();
+        self.pause_left = self.pause_left.max(duration);
+        self.level = self.level.min(self.rate.to_parts(1));
+    }
+
+    /// Checks that the bucket holds `count` tokens and is not paused.
     fn require(&self, count: u64) -> Result<(), RateLimited> {
-        match self.rate.to_parts(count).saturating_sub(self.level) {
-            0 => Ok(()),
-            missing => Err(RateLimited { retry_after: self.rate.time_to_earn(missing) }),
+        let missing = self.rate.to_parts(count).saturating_sub(self.level);
+        if missing == 0 && self.pause_left.is_zero() {
+            return Ok(());
         }
+        let retry_after = self.pause_left.saturating_add(self.rate.time_to_earn(missing));
+        Err(RateLimited { retry_after })
     }
 
     fn refill(&mut self) {
         let now = Instant::now();
-        let earned = self.rate.parts_earned_in(now - self.refilled_at);
+        let elapsed = now - self.refilled_at;
         self.refilled_at = now;
 
+        let earned = self.rate.parts_earned_in(elapsed.saturating_sub(self.pause_left));
+        self.pause_left = self.pause_left.saturating_sub(elapsed);
+
         // Timers fire late. If the tokens earned meanwhile spilled over, every wait would lower the
-        // rate. So the bucket may overfill a little while callers wait, and until that is used up.
+        // rate. So the bucket may overfill a little while callers wait, and they have a moment
+        // afterwards to use that up.
+        if self.waiting > 0 {
+            self.overfill_expires_at = now + TIMER_SLACK;
+        }
         let mut capacity = self.rate.to_parts(self.rate.burst.into());
-        if self.waiting > 0 || self.level > capacity {
+        let is_catching_up = self.level > capacity && now < self.overfill_expires_at;
+        if self.waiting > 0 || is_catching_up {
             capacity += self.rate.parts_earned_in(TIMER_SLACK);
         }
         self.level = capacity.min(self.level + earned);

@@ -5,16 +5,19 @@
 //! of the reply channel, which tells the task to skip it.
 
 use std::collections::VecDeque;
-use std::mem;
 use std::time::Duration;
 
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::sleep;
 
-use super::bucket::{Bucket, Rate, RateLimited};
+use super::bucket::Bucket;
+pub use super::bucket::RateLimited;
+pub use super::rate::Rate;
 
 /// The task receives requests promptly even while callers wait, so a small channel is enough.
 const CHANNEL_CAPACITY: usize = 64;
+
+const SHUT_DOWN: &str = "the runtime that created the rate limiter has shut down";
 
 /// A token bucket that serves waiters in order of arrival. Clones share the same bucket.
 ///
@@ -30,13 +33,12 @@ pub struct RateLimiter {
 }
 
 impl RateLimiter {
-    /// Creates a limiter that earns `tokens` per `period` and saves up to `burst`. It starts full.
+    /// Creates a limiter with a full bucket.
     ///
     /// # Panics
     ///
-    /// If any argument is zero, or if called outside a tokio runtime.
-    pub fn new(tokens: u32, period: Duration, burst: u32) -> Self {
-        let rate = Rate::new(tokens, period, burst);
+    /// If called outside a tokio runtime.
+    pub fn new(rate: Rate) -> Self {
         let (requests, receiver) = mpsc::channel(CHANNEL_CAPACITY);
         let owner = Owner { bucket: Bucket::new(rate), waiters: VecDeque::new() };
         tokio::spawn(owner.run(receiver));
@@ -66,11 +68,25 @@ impl RateLimiter {
         self.ask(|reply| Request::Acquire(Waiter { count, reply })).await;
     }
 
+    /// Blocks the thread until it has one token. Threads and tasks wait in the same queue.
+    ///
+    /// Another thread must keep the limiter's runtime running meanwhile.
+    ///
+    /// # Panics
+    ///
+    /// If called from an async task, where blocking would stall the runtime.
+    pub fn acquire_blocking(&self) {
+        let (reply, granted) = oneshot::channel();
+        let request = Request::Acquire(Waiter { count: 1, reply });
+        self.requests.blocking_send(request).expect(SHUT_DOWN);
+        granted.blocking_recv().expect(SHUT_DOWN);
+    }
+
     /// Takes one token if there is one. It waits only for the task's reply.
     ///
     /// # Errors
     ///
-    /// If there is no token beyond those that other callers are waiting for.
+    /// If there is no token beyond those that other callers are waiting for, or during a pause.
     ///
     /// # Cancel safety
     ///
@@ -83,7 +99,8 @@ impl RateLimiter {
     ///
     /// # Errors
     ///
-    /// If there are not enough tokens beyond those that other callers are waiting for.
+    /// If there are not enough tokens beyond those that other callers are waiting for, or during a
+    /// pause.
     ///
     /// # Panics
     ///
@@ -106,12 +123,24 @@ impl RateLimiter {
         self.ask(|reply| Request::Available { reply }).await
     }
 
+    /// Admits no call for `duration`, as a server's `Retry-After` header asks.
+    ///
+    /// This also holds back the callers that are already waiting, and it never shortens an earlier
+    /// pause. The bucket keeps at most one token and earns none, so no burst follows the pause.
+    ///
+    /// # Cancel safety
+    ///
+    /// A cancelled call may still pause the limiter.
+    pub async fn pause(&self, duration: Duration) {
+        self.ask(|reply| Request::Pause { duration, reply }).await;
+    }
+
     /// Sends a request to the task and waits for the reply.
     async fn ask<T>(&self, request: impl FnOnce(oneshot::Sender<T>) -> Request) -> T {
         let (sender, reply) = oneshot::channel();
         // If sending fails, the request is dropped along with `sender`, and the next line panics.
         let _ = self.requests.send(request(sender)).await;
-        reply.await.expect("the runtime that created the rate limiter has shut down")
+        reply.await.expect(SHUT_DOWN)
     }
 }
 
@@ -119,6 +148,7 @@ enum Request {
     Acquire(Waiter),
     TryAcquire { count: u32, reply: oneshot::Sender<Result<(), RateLimited>> },
     Available { reply: oneshot::Sender<u32> },
+    Pause { duration: Duration, reply: oneshot::Sender<()> },
 }
 
 struct Waiter {
@@ -147,10 +177,8 @@ impl Owner {
 
     fn handle(&mut self, request: Request) {
         match request {
-            Request::Acquire(waiter) => {
-                self.bucket.add_waiter(waiter.count);
-                self.waiters.push_back(waiter);
-            }
+            Request::Acquire(waiter) if waiter.reply.is_closed() => {}
+            Request::Acquire(waiter) => self.serve_or_queue(waiter),
             Request::TryAcquire { count, reply } => {
                 self.remove_cancelled_waiters();
                 let _ = reply.send(self.bucket.try_take(count));
@@ -159,7 +187,20 @@ impl Owner {
                 self.remove_cancelled_waiters();
                 let _ = reply.send(self.bucket.available());
             }
+            Request::Pause { duration, reply } => {
+                self.bucket.pause(duration);
+                let _ = reply.send(());
+            }
         }
+    }
+
+    fn serve_or_queue(&mut self, waiter: Waiter) {
+        let Err(_) = self.bucket.try_take(waiter.count) else {
+            let _ = waiter.reply.send(());
+            return;
+        };
+        self.bucket.add_waiter(waiter.count);
+        self.waiters.push_back(waiter);
     }
 
     /// Waits until the first waiter has its tokens or is cancelled, and removes it from the queue.
@@ -186,12 +227,12 @@ impl Owner {
 
     /// Scans the whole queue, because only the first waiter is watched for cancellation.
     fn remove_cancelled_waiters(&mut self) {
-        for waiter in mem::take(&mut self.waiters) {
-            if waiter.reply.is_closed() {
+        self.waiters.retain(|waiter| {
+            let is_cancelled = waiter.reply.is_closed();
+            if is_cancelled {
                 self.bucket.cancel_waiter(waiter.count);
-            } else {
-                self.waiters.push_back(waiter);
             }
-        }
+            !is_cancelled
+        });
     }
 }

@@ -1,7 +1,8 @@
 //! One rate limiter per key, in a map behind a mutex.
 //!
 //! The map would grow forever if keys were never removed. A limiter that is full and not in use
-//! behaves like a new one, so it can be removed without giving its key an extra burst.
+//! behaves like a new one, so it can be removed without giving its key an extra burst. A paused
+//! limiter has no tokens available, so it is kept.
 
 use std::collections::HashMap;
 use std::hash::Hash;
@@ -11,23 +12,24 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use super::bucket::{Rate, RateLimited};
+pub use super::bucket::RateLimited;
 use super::lock::RateLimiter;
+pub use super::rate::Rate;
 
 /// How often idle keys are removed from a map that is not growing.
 const SWEEP_INTERVAL: Duration = Duration::from_mins(1);
 
-/// A separate [`RateLimiter`] for each key, such as a user or an IP address.
+/// A separate [`RateLimiter`] for each key, such as a user or a host. Clones share the buckets.
 ///
 /// A call removes the idle keys if the map has doubled in size, or a minute has passed, since the
 /// last removal. That call scans the whole map and blocks all other callers meanwhile. With
-/// hundreds of thousands of keys the pause is noticeable, so spread them over several `PerKey`s.
+/// hundreds of thousands of keys the delay is noticeable, so spread them over several `PerKey`s.
 ///
 /// The key's `Hash` and `Eq` run while the map is locked, so they must not use this limiter.
 #[derive(Debug)]
 pub struct PerKey<K> {
     rate: Rate,
-    map: Mutex<Map<K>>,
+    map: Arc<Mutex<Map<K>>>,
 }
 
 #[derive(Debug)]
@@ -39,15 +41,17 @@ struct Map<K> {
     last_sweep: Instant,
 }
 
+impl<K> Clone for PerKey<K> {
+    fn clone(&self) -> Self {
+        Self { rate: self.rate, map: Arc::clone(&self.map) }
+    }
+}
+
 impl<K: Eq + Hash> PerKey<K> {
-    /// Creates a limiter in which each key earns `tokens` per `period` and saves up to `burst`.
-    ///
-    /// # Panics
-    ///
-    /// If any argument is zero.
-    pub fn new(tokens: u32, period: Duration, burst: u32) -> Self {
+    /// Creates a limiter in which each key has its own bucket, which starts full.
+    pub fn new(rate: Rate) -> Self {
         let map = Map { limiters: HashMap::new(), sweep_at: 0, last_sweep: Instant::now() };
-        Self { rate: Rate::new(tokens, period, burst), map: Mutex::new(map) }
+        Self { rate, map: Arc::new(Mutex::new(map)) }
     }
 
     /// Waits for one token of `key` and takes it.
@@ -72,11 +76,20 @@ impl<K: Eq + Hash> PerKey<K> {
         self.limiter(key).acquire_many(count).await;
     }
 
+    /// Blocks the thread until it has one token of `key`. This needs no runtime.
+    ///
+    /// # Panics
+    ///
+    /// If called from an async task, where blocking would stall the runtime.
+    pub fn acquire_blocking(&self, key: K) {
+        self.limiter(key).acquire_blocking();
+    }
+
     /// Takes one token of `key` without waiting.
     ///
     /// # Errors
     ///
-    /// If there is no token beyond those that other callers are waiting for.
+    /// If there is no token beyond those that other callers are waiting for, or during a pause.
     pub fn try_acquire(&self, key: K) -> Result<(), RateLimited> {
         self.try_acquire_many(key, 1)
     }
@@ -85,7 +98,8 @@ impl<K: Eq + Hash> PerKey<K> {
     ///
     /// # Errors
     ///
-    /// If there are not enough tokens beyond those that other callers are waiting for.
+    /// If there are not enough tokens beyond those that other callers are waiting for, or during a
+    /// pause.
     ///
     /// # Panics
     ///
@@ -94,9 +108,13 @@ impl<K: Eq + Hash> PerKey<K> {
         self.limiter(key).try_acquire_many(count)
     }
 
+    /// Admits no call for `key` for `duration`. See [`RateLimiter::pause`].
+    pub fn pause(&self, key: K, duration: Duration) {
+        self.limiter(key).pause(duration);
+    }
+
     /// Returns the limiter for `key`, creating it if necessary.
     fn limiter(&self, key: K) -> Arc<RateLimiter> {
-        let Rate { tokens, period, burst } = self.rate;
         let now = Instant::now();
 
         // `entry` would drop the key while the map is locked.
@@ -104,13 +122,13 @@ impl<K: Eq + Hash> PerKey<K> {
         let limiter = if let Some(limiter) = map.limiters.get(&key) {
             Arc::clone(limiter)
         } else {
-            let limiter = Arc::new(RateLimiter::new(tokens, period, burst));
+            let limiter = Arc::new(RateLimiter::new(self.rate));
             map.limiters.insert(key, Arc::clone(&limiter));
             limiter
         };
 
         if map.limiters.len() >= map.sweep_at || now >= map.last_sweep + SWEEP_INTERVAL {
-            let idle = map.remove_idle(burst);
+            let idle = map.remove_idle(self.rate.burst);
             // Dropping a key can run arbitrary code, so the lock is released first.
             drop(map);
             drop(idle);

@@ -3,11 +3,13 @@
 
 mod bucket;
 pub mod channel;
-mod keyed;
+pub mod keyed;
 pub mod lock;
+mod rate;
 #[cfg(feature = "redis")]
 pub mod redis;
 
 pub use bucket::RateLimited;
 pub use keyed::PerKey;
 pub use lock::RateLimiter;
+pub use rate::Rate;

@@ -2,16 +2,20 @@
 //!
 //! A caller that finds enough tokens takes them and goes on. The others queue for an async mutex,
 //! which tokio hands out in order of arrival. Only its holder sleeps until there are enough tokens,
-//! and it takes them after waking up, so a cancelled waiter has taken nothing.
+//! and it takes them after waking up, so a cancelled waiter has taken nothing and a pause
+//! applies to those that already wait.
 
 use std::sync::Arc;
+use std::thread;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::task::coop::consume_budget;
 use tokio::time::sleep;
 
-use super::bucket::{Bucket, Rate, RateLimited};
+use super::bucket::Bucket;
+pub use super::bucket::RateLimited;
+pub use super::rate::Rate;
 
 /// A token bucket that serves waiters in order of arrival. Clones share the same bucket.
 #[derive(Clone, Debug)]
@@ -28,13 +32,8 @@ struct Shared {
 }
 
 impl RateLimiter {
-    /// Creates a limiter that earns `tokens` per `period` and saves up to `burst`. It starts full.
-    ///
-    /// # Panics
-    ///
-    /// If any argument is zero.
-    pub fn new(tokens: u32, period: Duration, burst: u32) -> Self {
-        let rate = Rate::new(tokens, period, burst);
+    /// Creates a limiter with a full bucket.
+    pub fn new(rate: Rate) -> Self {
         let bucket = Mutex::new(Bucket::new(rate));
         let turn = tokio::sync::Mutex::new(());
         Self { shared: Arc::new(Shared { rate, bucket, turn }) }
@@ -71,11 +70,30 @@ impl RateLimiter {
         }
     }
 
+    /// Blocks the thread until it has one token. Threads and tasks wait in the same queue.
+    ///
+    /// This needs no runtime.
+    ///
+    /// # Panics
+    ///
+    /// If called from an async task, where blocking would stall the runtime.
+    pub fn acquire_blocking(&self) {
+        assert_not_in_async_task();
+
+        let Err(_) = self.try_acquire() else { return };
+
+        let mut waiter = Waiter::new(&self.shared.bucket, 1);
+        let _turn = self.shared.turn.blocking_lock();
+        while let Err(limited) = waiter.try_take() {
+            thread::sleep(limited.retry_after);
+        }
+    }
+
     /// Takes one token without waiting.
     ///
     /// # Errors
     ///
-    /// If there is no token beyond those that other callers are waiting for.
+    /// If there is no token beyond those that other callers are waiting for, or during a pause.
     pub fn try_acquire(&self) -> Result<(), RateLimited> {
         self.try_acquire_many(1)
     }
@@ -84,7 +102,8 @@ impl RateLimiter {
     ///
     /// # Errors
     ///
-    /// If there are not enough tokens beyond those that other callers are waiting for.
+    /// If there are not enough tokens beyond those that other callers are waiting for, or during a
+    /// pause.
     ///
     /// # Panics
     ///
@@ -98,6 +117,20 @@ impl RateLimiter {
     pub fn available_tokens(&self) -> u32 {
         self.shared.bucket.lock().available()
     }
+
+    /// Admits no call for `duration`, as a server's `Retry-After` header asks.
+    ///
+    /// This also holds back the callers that are already waiting, and it never shortens an earlier
+    /// pause. The bucket keeps at most one token and earns none, so no burst follows the pause.
+    pub fn pause(&self, duration: Duration) {
+        self.shared.bucket.lock().pause(duration);
+    }
+}
+
+/// Makes the mistake show on the first call, and not only under load. Tokio offers this check only
+/// as a part of its blocking methods.
+fn assert_not_in_async_task() {
+    drop(tokio::sync::Mutex::new(()).blocking_lock());
 }
 
 /// Counts a caller as waiting until it has its tokens or is cancelled.

@@ -17,6 +17,8 @@ use redis::aio::{ConnectionManager, ConnectionManagerConfig};
 use redis::{Client, RedisError, Script};
 use tokio::time::{Instant, sleep};
 
+pub use super::rate::Rate;
+
 /// The bucket holds at least the tokens earned in this time, so that late timers and round trips
 /// do not lower the rate.
 const TIMER_SLACK: Duration = Duration::from_millis(10);
@@ -82,9 +84,9 @@ pub struct RateLimiter {
     server: Arc<Server>,
     /// The Redis key.
     name: String,
+    rate: Rate,
     /// The time it takes to earn one token.
     interval_micros: f64,
-    burst: u32,
     queue: Arc<Queue>,
 }
 
@@ -101,7 +103,7 @@ pub enum TryAcquireError {
 }
 
 impl RateLimiter {
-    /// Opens the limiter `name`, which earns `tokens` per `period` and saves up to `burst`.
+    /// Opens the limiter `name`. A new one starts with a full bucket.
     ///
     /// The URL looks like `redis://:password@host`, or `rediss://` for TLS. If more than `burst`
     /// tokens are earned in 10 ms, the bucket holds that many instead. On top of that, a waiter
@@ -117,33 +119,23 @@ impl RateLimiter {
     ///
     /// # Panics
     ///
-    /// If `tokens`, `period` or `burst` is zero, or if earning the burst takes more than 100 years.
+    /// If earning the burst takes more than 100 years.
     ///
     /// # Cancel safety
     ///
     /// This method is cancel safe, because it changes nothing in Redis.
-    pub async fn open(
-        url: &str,
-        name: &str,
-        tokens: u32,
-        period: Duration,
-        burst: u32,
-    ) -> Result<Self, RedisError> {
-        assert!(tokens > 0, "the rate must be at least 1 token per period");
-        assert!(!period.is_zero(), "the period must be longer than zero");
-        assert!(burst > 0, "the burst must be at least 1 token");
-
-        let interval_micros = micros(period) / f64::from(tokens);
+    pub async fn open(url: &str, name: &str, rate: Rate) -> Result<Self, RedisError> {
+        let interval_micros = micros(rate.period) / f64::from(rate.tokens);
         assert!(
-            f64::from(burst) * interval_micros <= micros(MAX_FILL_TIME),
+            f64::from(rate.burst) * interval_micros <= micros(MAX_FILL_TIME),
             "the bucket must fill within 100 years: shorten the period or lower the burst"
         );
 
         let limiter = Self {
             server: Arc::new(Server::connect(url).await?),
             name: name.to_owned(),
+            rate,
             interval_micros,
-            burst,
             queue: Arc::default(),
         };
         // Taking no tokens checks the server and the key.
@@ -189,7 +181,7 @@ impl RateLimiter {
     ///
     /// A call that is cancelled during a request to Redis may still take the tokens.
     pub async fn acquire_many(&self, count: u32) -> Result<(), RedisError> {
-        self.assert_within_burst(count);
+        self.rate.assert_within_burst(count);
 
         let arrived = Instant::now();
         let _waiter = Waiter::new(&self.queue, count);
@@ -237,7 +229,7 @@ impl RateLimiter {
     ///
     /// A cancelled call may still take the tokens.
     pub async fn try_acquire_many(&self, count: u32) -> Result<(), TryAcquireError> {
-        self.assert_within_burst(count);
+        self.rate.assert_within_burst(count);
         match self.take(count, self.queue.waiting.load(Relaxed), Duration::ZERO).await {
             Ok(Duration::ZERO) => Ok(()),
             Ok(retry_after) => Err(TryAcquireError::RateLimited { retry_after }),
@@ -253,7 +245,7 @@ impl RateLimiter {
         waited: Duration,
     ) -> Result<Duration, RedisError> {
         let slack_tokens = micros(TIMER_SLACK) / self.interval_micros;
-        let capacity = slack_tokens.max(self.burst.into());
+        let capacity = slack_tokens.max(self.rate.burst.into());
         let earned_while_waiting = micros(waited.min(MAX_LATENESS)) / self.interval_micros;
         let extra = earned_while_waiting.min(slack_tokens.max(1.0));
 
@@ -266,14 +258,6 @@ impl RateLimiter {
             self.server.handle_error(error);
         }
         result.map(Duration::from_micros)
-    }
-
-    fn assert_within_burst(&self, count: u32) {
-        assert!(
-            count <= self.burst,
-            "{count} tokens exceed the burst of {}: split the request or raise the burst",
-            self.burst
-        );
     }
 }
 

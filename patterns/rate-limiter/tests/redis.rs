@@ -1,6 +1,6 @@
 //! Tests of the Redis variant against a real server. They are skipped unless `REDIS_URL` is set.
 //!
-//! `RateLimiter::open(url, name, tokens, period, burst)` earns `tokens` per `period` and saves up
+//! `RateLimiter::open(url, name, Rate::new(tokens, period).with_burst(burst))` earns `tokens` per `period` and saves up
 //! to `burst`. The key `name` holds `VERSION TOKENS COUNTED_AT FILL_TIME`, and some tests overwrite
 //! it. The server's clock cannot be paused, so times are checked with a wide margin.
 
@@ -12,7 +12,7 @@ use std::process::{self, Child, Command, Stdio};
 use std::time::{Duration, SystemTime};
 use std::{env, thread};
 
-use rate_limiter::redis::{RateLimiter, TryAcquireError};
+use rate_limiter::redis::{Rate, RateLimiter, TryAcquireError};
 use redis::Commands as _;
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
@@ -96,7 +96,7 @@ async fn child_process() {
     let window = start..start + 5 * SECOND;
 
     // The burst makes up for late timers on a busy machine.
-    let limiter = RateLimiter::open(&url, &name, 100, SECOND, 10).await.unwrap();
+    let limiter = RateLimiter::open(&url, &name, Rate::per_second(100).with_burst(10)).await.unwrap();
     let mut taken = 0;
     while unix_time() < window.end {
         limiter.acquire().await.unwrap();
@@ -108,7 +108,7 @@ async fn child_process() {
 #[tokio::test]
 async fn each_key_has_its_own_bucket() {
     let Some(url) = redis_url() else { return };
-    let limiter = RateLimiter::open(&url, &unique_name("keys"), 1, HOUR, 2).await.unwrap();
+    let limiter = RateLimiter::open(&url, &unique_name("keys"), Rate::new(1, HOUR).with_burst(2)).await.unwrap();
 
     for user in ["ann", "bob"] {
         limiter.for_key(user).try_acquire().await.unwrap();
@@ -121,7 +121,7 @@ async fn each_key_has_its_own_bucket() {
 #[tokio::test]
 async fn many_tokens_are_taken_all_at_once_or_not_at_all() {
     let Some(url) = redis_url() else { return };
-    let limiter = RateLimiter::open(&url, &unique_name("many"), 7, HOUR * 7, 10).await.unwrap();
+    let limiter = RateLimiter::open(&url, &unique_name("many"), Rate::new(7, HOUR * 7).with_burst(10)).await.unwrap();
     limiter.for_key("whole burst").try_acquire_many(10).await.unwrap();
 
     // Four tokens are left after this. A call for six is two hours short, and takes none of them.
@@ -136,7 +136,7 @@ async fn a_late_timer_does_not_lower_a_byte_rate() {
     const BURST: u32 = 500_000;
     let Some(url) = redis_url() else { return };
     let name = unique_name("late");
-    let limiter = RateLimiter::open(&url, &name, 1_000_000, SECOND, BURST).await.unwrap();
+    let limiter = RateLimiter::open(&url, &name, Rate::per_second(1_000_000).with_burst(BURST)).await.unwrap();
     limiter.acquire_many(BURST).await.unwrap();
 
     // The waiter is due after 500 ms, but the runtime is blocked until 600 ms.
@@ -154,13 +154,13 @@ async fn a_late_timer_does_not_lower_a_byte_rate() {
 #[tokio::test]
 #[should_panic(expected = "the bucket must fill within 100 years")]
 async fn a_period_too_long_for_redis_panics() {
-    let _ = RateLimiter::open("not a URL", "name", 1, Duration::MAX, 1).await;
+    let _ = RateLimiter::open("not a URL", "name", Rate::new(1, Duration::MAX)).await;
 }
 
 #[tokio::test]
 async fn a_retry_after_the_given_delay_succeeds_although_others_were_waiting() {
     let Some(url) = redis_url() else { return };
-    let limiter = RateLimiter::open(&url, &unique_name("retry"), 2, SECOND, 1).await.unwrap();
+    let limiter = RateLimiter::open(&url, &unique_name("retry"), Rate::per_second(2)).await.unwrap();
     limiter.acquire().await.unwrap();
 
     let mut waiters = JoinSet::new();
@@ -179,7 +179,7 @@ async fn a_retry_after_the_given_delay_succeeds_although_others_were_waiting() {
 #[tokio::test]
 async fn cancelled_waiters_do_not_delay_the_next() {
     let Some(url) = redis_url() else { return };
-    let limiter = RateLimiter::open(&url, &unique_name("cancel"), 2, SECOND, 1).await.unwrap();
+    let limiter = RateLimiter::open(&url, &unique_name("cancel"), Rate::per_second(2)).await.unwrap();
     let start = Instant::now();
     limiter.acquire().await.unwrap();
 
@@ -198,7 +198,7 @@ async fn cancelled_waiters_do_not_delay_the_next() {
 async fn setting_the_clock_back_does_not_lock_callers_out() {
     let Some(url) = redis_url() else { return };
     let name = unique_name("clock");
-    let limiter = RateLimiter::open(&url, &name, 100, SECOND, 1).await.unwrap();
+    let limiter = RateLimiter::open(&url, &name, Rate::per_second(100)).await.unwrap();
 
     // This is what the key holds after the clock was set back by an hour.
     let empty_bucket = format!("1 0 {} 0", (unix_time() + HOUR).as_micros());
@@ -211,8 +211,8 @@ async fn setting_the_clock_back_does_not_lock_callers_out() {
 async fn two_limits_under_one_name_allow_at_most_the_higher_one() {
     let Some(url) = redis_url() else { return };
     let name = unique_name("deploy");
-    let old = RateLimiter::open(&url, &name, 1, HOUR, 10).await.unwrap();
-    let new = RateLimiter::open(&url, &name, 1, 2 * HOUR, 1).await.unwrap();
+    let old = RateLimiter::open(&url, &name, Rate::new(1, HOUR).with_burst(10)).await.unwrap();
+    let new = RateLimiter::open(&url, &name, Rate::new(1, 2 * HOUR)).await.unwrap();
 
     let mut allowed = 0;
     for limiter in [&old, &old, &old, &new].repeat(20) {
@@ -229,8 +229,8 @@ async fn a_small_bucket_does_not_refill_a_huge_one_under_the_same_name() {
     const BURST: u32 = 1_000_000;
     let Some(url) = redis_url() else { return };
     let name = unique_name("huge");
-    let huge = RateLimiter::open(&url, &name, 10, SECOND, BURST).await.unwrap();
-    let small = RateLimiter::open(&url, &name, 10, SECOND, 1).await.unwrap();
+    let huge = RateLimiter::open(&url, &name, Rate::per_second(10).with_burst(BURST)).await.unwrap();
+    let small = RateLimiter::open(&url, &name, Rate::per_second(10)).await.unwrap();
 
     huge.try_acquire_many(BURST).await.unwrap();
     small.acquire().await.unwrap();
@@ -246,12 +246,12 @@ async fn a_small_bucket_does_not_refill_a_huge_one_under_the_same_name() {
 async fn a_key_in_an_unknown_format_is_refused_and_left_alone() {
     let Some(url) = redis_url() else { return };
     let name = unique_name("format");
-    let running = RateLimiter::open(&url, &name, 1, SECOND, 1).await.unwrap();
+    let running = RateLimiter::open(&url, &name, Rate::per_second(1)).await.unwrap();
 
     // A newer program has written the key in format version 2.
     connect(&url).set_ex::<_, _, ()>(&name, "2 1 0 0", 600).unwrap();
 
-    let on_open = RateLimiter::open(&url, &name, 1, SECOND, 1).await.unwrap_err();
+    let on_open = RateLimiter::open(&url, &name, Rate::per_second(1)).await.unwrap_err();
     let on_acquire = running.acquire().await.unwrap_err();
     for error in [on_open, on_acquire] {
         assert!(error.to_string().contains("format version 1"), "{error}");
@@ -264,7 +264,7 @@ async fn calls_fail_quickly_while_redis_hangs_and_succeed_afterwards() {
     let Some(url) = redis_url() else { return };
     let (set_healthy, healthy) = watch::channel(true);
     let url = start_proxy(&url, healthy).await;
-    let limiter = RateLimiter::open(&url, &unique_name("hang"), 100, SECOND, 1).await.unwrap();
+    let limiter = RateLimiter::open(&url, &unique_name("hang"), Rate::per_second(100)).await.unwrap();
     limiter.acquire().await.unwrap();
 
     set_healthy.send_replace(false);
@@ -299,7 +299,7 @@ async fn calls_resume_after_a_refused_login() {
         .unwrap();
     let user_url = format!("redis://{user}:secret@{}", server_address(&url));
     let name = unique_name("login");
-    let limiter = RateLimiter::open(&user_url, &name, 100, SECOND, 1).await.unwrap();
+    let limiter = RateLimiter::open(&user_url, &name, Rate::per_second(100)).await.unwrap();
 
     // The first call finds its connection closed, and the second is refused a new one.
     redis::cmd("ACL").arg(&["SETUSER", &user, "off"]).exec(&mut admin).unwrap();

@@ -11,7 +11,7 @@ use std::time::Duration;
 use cancel_anywhere::{cancel_anywhere, holds};
 use tokio::time::{Instant, sleep_until};
 
-use super::variant::RateLimiter;
+use super::variant::{Rate, RateLimiter};
 use super::{REPLY_CARRIES_TOKENS, available_tokens};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -31,7 +31,7 @@ fn a_cancelled_acquire_many_takes_no_tokens_and_delays_no_other_caller() {
 /// The bucket is emptied first and earns one token per second, so times and tokens are easy to
 /// compare.
 async fn cancel_a_waiter(count: u32, acquire: impl AsyncFnOnce(&RateLimiter)) {
-    let limiter = RateLimiter::new(1, SECOND, 10);
+    let limiter = RateLimiter::new(Rate::per_second(1).with_burst(10));
     limiter.acquire_many(10).await;
     let start = Instant::now();
     let shared = limiter.clone();

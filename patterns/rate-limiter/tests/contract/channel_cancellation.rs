@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use cancel_anywhere::{cancel_anywhere, holds};
-use rate_limiter::channel::RateLimiter;
+use rate_limiter::channel::{Rate, RateLimiter};
 
 /// The time to earn one token, which is so long that none is earned during a test.
 const HOUR: Duration = Duration::from_hours(1);
@@ -16,7 +16,7 @@ const BURST: u32 = 10;
 #[test]
 fn a_cancelled_try_acquire_takes_all_of_its_tokens_or_none() {
     holds(async || {
-        let limiter = RateLimiter::new(1, HOUR, BURST);
+        let limiter = RateLimiter::new(Rate::new(1, HOUR).with_burst(BURST));
         let one = cancel_anywhere(limiter.try_acquire()).await;
         let three = cancel_anywhere(limiter.try_acquire_many(3)).await;
 
@@ -34,7 +34,7 @@ fn a_cancelled_try_acquire_takes_all_of_its_tokens_or_none() {
 #[test]
 fn a_cancelled_available_tokens_changes_nothing() {
     holds(async || {
-        let limiter = RateLimiter::new(1, HOUR, BURST);
+        let limiter = RateLimiter::new(Rate::new(1, HOUR).with_burst(BURST));
         cancel_anywhere(limiter.available_tokens()).await;
         assert_eq!(limiter.available_tokens().await, BURST);
     });

@@ -1,6 +1,6 @@
 //! Tests of the in-memory rate limiter, one per guarantee.
 //!
-//! `RateLimiter::new(tokens, period, burst)` earns `tokens` per `period`, saves up to `burst`, and
+//! `RateLimiter::new(Rate::new(tokens, period).with_burst(burst))` earns `tokens` per `period`, saves up to `burst`, and
 //! starts full. The tests pause tokio's clock, which then jumps ahead whenever all tasks are
 //! waiting. So they can assert exact times.
 //!
@@ -15,7 +15,7 @@ use tokio::task::{JoinHandle, yield_now};
 use tokio::time::{Instant, advance, sleep, timeout};
 use tokio_test::{assert_pending, task::spawn};
 
-use super::variant::RateLimiter;
+use super::variant::{Rate, RateLimiter};
 use super::{available_tokens, try_acquire};
 
 const HOUR: Duration = Duration::from_hours(1);
@@ -42,7 +42,7 @@ async fn spawn_waiter(limiter: &RateLimiter, count: u32) -> JoinHandle<Instant> 
 
 #[tokio::test(start_paused = true)]
 async fn a_burst_passes_at_once_and_then_one_call_per_interval() {
-    let limiter = RateLimiter::new(100, SECOND, 3);
+    let limiter = RateLimiter::new(Rate::per_second(100).with_burst(3));
     for _ in 0..2 {
         let start = Instant::now();
         for expected_millis in [0, 0, 0, 10, 20, 30] {
@@ -56,7 +56,7 @@ async fn a_burst_passes_at_once_and_then_one_call_per_interval() {
 
 #[tokio::test(start_paused = true)]
 async fn the_burst_is_exact_even_at_a_high_rate() {
-    let limiter = RateLimiter::new(100_000, SECOND, 2);
+    let limiter = RateLimiter::new(Rate::per_second(100_000).with_burst(2));
     sleep(SECOND).await;
 
     assert_eq!(try_acquire(&limiter, 2).await, Ok(()));
@@ -66,7 +66,7 @@ async fn the_burst_is_exact_even_at_a_high_rate() {
 #[tokio::test(start_paused = true)]
 async fn acquire_many_keeps_a_high_byte_rate_exactly() {
     // One token takes 3.33 ns, so rounding to whole nanoseconds would be 10% off.
-    let limiter = RateLimiter::new(300_000_000, SECOND, 1_000_000);
+    let limiter = RateLimiter::new(Rate::per_second(300_000_000).with_burst(1_000_000));
     acquire(&limiter, 1_000_000).await;
 
     let start = Instant::now();
@@ -79,7 +79,7 @@ async fn acquire_many_keeps_a_high_byte_rate_exactly() {
 /// A token takes 10 microseconds, while tokio's timer has a resolution of one millisecond.
 #[tokio::test(start_paused = true)]
 async fn the_rate_can_be_finer_than_the_timer() {
-    let limiter = RateLimiter::new(100_000, SECOND, 1);
+    let limiter = RateLimiter::new(Rate::per_second(100_000));
     let start = Instant::now();
 
     // The first token is already in the bucket, and the other 2,000 take 20 ms to earn.
@@ -91,7 +91,7 @@ async fn the_rate_can_be_finer_than_the_timer() {
 
 #[tokio::test(start_paused = true)]
 async fn a_busy_runtime_does_not_lower_the_rate() {
-    let limiter = RateLimiter::new(1_000, SECOND, 1);
+    let limiter = RateLimiter::new(Rate::per_second(1_000));
     let start = Instant::now();
     let caller = tokio::spawn(async move {
         for _ in 0..=100 {
@@ -113,7 +113,7 @@ async fn a_busy_runtime_does_not_lower_the_rate() {
 
 #[tokio::test(start_paused = true)]
 async fn waiters_do_not_pass_all_at_once_after_the_runtime_was_blocked() {
-    let limiter = RateLimiter::new(200, SECOND, 3);
+    let limiter = RateLimiter::new(Rate::per_second(200).with_burst(3));
     acquire(&limiter, 3).await;
     let mut waiters = Vec::new();
     for _ in 0..20 {
@@ -134,7 +134,7 @@ async fn waiters_do_not_pass_all_at_once_after_the_runtime_was_blocked() {
 
 #[tokio::test(start_paused = true)]
 async fn small_requests_do_not_overtake_a_large_one() {
-    let limiter = RateLimiter::new(1, SECOND, 5);
+    let limiter = RateLimiter::new(Rate::per_second(1).with_burst(5));
     acquire(&limiter, 5).await;
     let start = Instant::now();
     let large = spawn_waiter(&limiter, 5).await;
@@ -149,7 +149,7 @@ async fn small_requests_do_not_overtake_a_large_one() {
 
 #[tokio::test(start_paused = true)]
 async fn a_retry_after_the_given_delay_succeeds() {
-    let limiter = RateLimiter::new(3, SECOND, 2);
+    let limiter = RateLimiter::new(Rate::per_second(3).with_burst(2));
     acquire(&limiter, 2).await;
 
     for count in [1, 2, 2, 1] {
@@ -161,7 +161,7 @@ async fn a_retry_after_the_given_delay_succeeds() {
 
 #[tokio::test(start_paused = true)]
 async fn a_retry_after_the_given_delay_succeeds_although_others_were_waiting() {
-    let limiter = RateLimiter::new(10, SECOND, 1);
+    let limiter = RateLimiter::new(Rate::per_second(10));
     for _ in 0..20 {
         spawn_waiter(&limiter, 1).await;
     }
@@ -174,7 +174,7 @@ async fn a_retry_after_the_given_delay_succeeds_although_others_were_waiting() {
 
 #[tokio::test(start_paused = true)]
 async fn a_cancelled_waiter_does_not_lengthen_the_retry_delay() {
-    let limiter = RateLimiter::new(1, SECOND, 5);
+    let limiter = RateLimiter::new(Rate::per_second(1).with_burst(5));
     acquire(&limiter, 5).await;
     let _first = spawn_waiter(&limiter, 1).await;
     let second = spawn_waiter(&limiter, 5).await;
@@ -188,7 +188,7 @@ async fn a_cancelled_waiter_does_not_lengthen_the_retry_delay() {
 
 #[tokio::test(start_paused = true)]
 async fn available_tokens_excludes_those_that_waiters_need() {
-    let limiter = RateLimiter::new(1, SECOND, 5);
+    let limiter = RateLimiter::new(Rate::per_second(1).with_burst(5));
     acquire(&limiter, 2).await;
     assert!(try_acquire(&limiter, 4).await.is_err());
     assert_eq!(available_tokens(&limiter).await, 3, "a failed attempt takes nothing");
@@ -199,7 +199,7 @@ async fn available_tokens_excludes_those_that_waiters_need() {
 
 #[tokio::test]
 async fn a_caller_that_always_finds_a_token_lets_other_tasks_run() {
-    let limiter = RateLimiter::new(1, SECOND, 1_000);
+    let limiter = RateLimiter::new(Rate::per_second(1).with_burst(1_000));
     let mut caller = spawn(async {
         for _ in 0..1_000 {
             limiter.acquire().await;
@@ -212,11 +212,11 @@ async fn a_caller_that_always_finds_a_token_lets_other_tasks_run() {
 
 #[tokio::test(start_paused = true)]
 async fn extreme_arguments_do_not_overflow() {
-    let fastest = RateLimiter::new(u32::MAX, Duration::from_nanos(1), u32::MAX);
+    let fastest = RateLimiter::new(Rate::new(u32::MAX, Duration::from_nanos(1)).with_burst(u32::MAX));
     acquire(&fastest, u32::MAX).await;
     acquire(&fastest, u32::MAX).await;
 
-    let slowest = RateLimiter::new(1, Duration::MAX, u32::MAX);
+    let slowest = RateLimiter::new(Rate::new(1, Duration::MAX).with_burst(u32::MAX));
     acquire(&slowest, u32::MAX).await;
     for _ in 0..5 {
         spawn_waiter(&slowest, u32::MAX).await;
@@ -228,7 +228,7 @@ async fn extreme_arguments_do_not_overflow() {
 #[test]
 fn a_zero_argument_panics() {
     for (tokens, period, burst) in [(0, SECOND, 1), (1, Duration::ZERO, 1), (1, SECOND, 0)] {
-        let panic = catch_unwind(|| RateLimiter::new(tokens, period, burst)).unwrap_err();
+        let panic = catch_unwind(|| RateLimiter::new(Rate::new(tokens, period).with_burst(burst))).unwrap_err();
         let message = *panic.downcast::<&str>().unwrap();
         assert!(message.contains("must be"), "{message}");
     }
@@ -237,18 +237,18 @@ fn a_zero_argument_panics() {
 #[tokio::test(start_paused = true)]
 #[should_panic(expected = "4 tokens exceed the burst of 3")]
 async fn waiting_for_more_than_the_burst_panics() {
-    acquire(&RateLimiter::new(1, SECOND, 3), 4).await;
+    acquire(&RateLimiter::new(Rate::per_second(1).with_burst(3)), 4).await;
 }
 
 #[tokio::test(start_paused = true)]
 #[should_panic(expected = "4 tokens exceed the burst of 3")]
 async fn trying_for_more_than_the_burst_panics() {
-    let _ = try_acquire(&RateLimiter::new(1, SECOND, 3), 4).await;
+    let _ = try_acquire(&RateLimiter::new(Rate::per_second(1).with_burst(3)), 4).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn no_task_outlives_the_last_clone() {
-    let limiter = RateLimiter::new(1, SECOND, 1);
+    let limiter = RateLimiter::new(Rate::per_second(1));
     drop(limiter.clone());
     acquire(&limiter, 1).await;
 

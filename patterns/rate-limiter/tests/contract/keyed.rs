@@ -1,6 +1,6 @@
 //! Tests of `PerKey`, which keeps one token bucket per key and removes idle keys in a *sweep*.
 //!
-//! `PerKey::new(tokens, period, burst)` gives each key `tokens` per `period`, of which it can save
+//! `PerKey::new(Rate::new(tokens, period).with_burst(burst))` gives each key `tokens` per `period`, of which it can save
 //! up to `burst`. Most tests pause tokio's clock, which then jumps ahead whenever all tasks are
 //! waiting.
 
@@ -9,7 +9,7 @@ use std::time::Duration;
 use std::{env, thread};
 
 use cancel_anywhere::{cancel_anywhere, holds};
-use rate_limiter::PerKey;
+use rate_limiter::{PerKey, Rate};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_test::{assert_pending, assert_ready, task::spawn};
 
@@ -26,7 +26,7 @@ fn trigger_a_sweep(limiter: &PerKey<u32>) {
 
 #[tokio::test(start_paused = true)]
 async fn each_key_has_its_own_bucket() {
-    let limiter = PerKey::new(1, SECOND, 2);
+    let limiter = PerKey::new(Rate::per_second(1).with_burst(2));
     let start = Instant::now();
 
     // Both get their burst at once, and Bob keeps earning tokens while Ann waits.
@@ -39,7 +39,7 @@ async fn each_key_has_its_own_bucket() {
 
 #[tokio::test(start_paused = true)]
 async fn a_newcomer_does_not_take_the_token_of_a_waiter() {
-    let limiter = PerKey::new(1, SECOND, 1);
+    let limiter = PerKey::new(Rate::per_second(1));
     limiter.try_acquire("ann").unwrap();
     let mut waiter = spawn(limiter.acquire("ann"));
     assert_pending!(waiter.poll());
@@ -51,7 +51,7 @@ async fn a_newcomer_does_not_take_the_token_of_a_waiter() {
 
 #[tokio::test(start_paused = true)]
 async fn idle_keys_do_not_accumulate() {
-    let limiter = PerKey::new(1, SECOND, 1);
+    let limiter = PerKey::new(Rate::per_second(1));
     // Every key holds a clone, so the reference count tells how many keys are stored.
     let tracker = Arc::new(());
 
@@ -65,7 +65,7 @@ async fn idle_keys_do_not_accumulate() {
 
 #[tokio::test(start_paused = true)]
 async fn the_keys_of_a_spike_are_removed_even_if_no_new_key_arrives() {
-    let limiter = PerKey::new(1, SECOND, 1);
+    let limiter = PerKey::new(Rate::per_second(1));
     // Every key holds a clone, in addition to this one.
     let tracker = Arc::new(());
     for number in 0..1_000 {
@@ -80,7 +80,7 @@ async fn the_keys_of_a_spike_are_removed_even_if_no_new_key_arrives() {
 
 #[tokio::test(start_paused = true)]
 async fn a_key_is_kept_until_its_bucket_is_full() {
-    let limiter = PerKey::new(1, SECOND, 2);
+    let limiter = PerKey::new(Rate::per_second(1).with_burst(2));
     limiter.try_acquire_many(KEY, 2).unwrap();
     sleep(SECOND).await;
 
@@ -90,7 +90,7 @@ async fn a_key_is_kept_until_its_bucket_is_full() {
 
 #[tokio::test(start_paused = true)]
 async fn a_key_is_kept_while_a_caller_waits_for_it() {
-    let limiter = PerKey::new(1, SECOND, 1);
+    let limiter = PerKey::new(Rate::per_second(1));
     limiter.try_acquire(KEY).unwrap();
     let mut waiter = spawn(limiter.acquire(KEY));
     assert_pending!(waiter.poll());
@@ -112,7 +112,7 @@ fn random_operations_never_give_a_key_an_extra_burst() {
     let end = Instant::now() + Duration::from_secs_f64(seconds);
 
     while Instant::now() < end {
-        let limiter = PerKey::new(1, SECOND * 3600, 1);
+        let limiter = PerKey::new(Rate::new(1, SECOND * 3600));
         let try_all_keys = || {
             let mut keys: Vec<_> = (0..KEYS).collect();
             fastrand::shuffle(&mut keys);
@@ -137,7 +137,7 @@ fn random_operations_never_give_a_key_an_extra_burst() {
 #[test]
 fn a_cancelled_call_takes_no_tokens_of_its_key() {
     holds(async || {
-        let limiter = PerKey::new(1, SECOND, 10);
+        let limiter = PerKey::new(Rate::per_second(1).with_burst(10));
         limiter.try_acquire_many("ada", 10).unwrap();
         let start = Instant::now();
 

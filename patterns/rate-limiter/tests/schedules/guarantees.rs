@@ -13,14 +13,14 @@ use std::time::Duration;
 use interleave::{block_on, holds};
 use tokio::time::Instant;
 
-use super::variant::RateLimiter;
+use super::variant::{Rate, RateLimiter};
 
 const SECOND: Duration = Duration::from_secs(1);
 
 #[test]
 fn two_callers_never_get_the_same_tokens() {
     let schedules = holds(2, || {
-        let limiter = RateLimiter::new(1, SECOND, 2);
+        let limiter = RateLimiter::new(Rate::per_second(1).with_burst(2));
         let start = Instant::now();
 
         let shared = limiter.clone();
@@ -38,7 +38,7 @@ fn two_callers_never_get_the_same_tokens() {
 #[test]
 fn a_cancelled_waiter_does_not_block_the_next() {
     let schedules = holds(2, || {
-        let limiter = RateLimiter::new(1, SECOND, 1);
+        let limiter = RateLimiter::new(Rate::per_second(1));
         block_on(limiter.acquire());
 
         let shared = limiter.clone();

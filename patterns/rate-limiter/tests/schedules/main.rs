@@ -23,6 +23,8 @@ mod channel;
 mod keyed;
 #[path = "../../src/lock.rs"]
 mod lock;
+#[path = "../../src/rate.rs"]
+mod rate;
 
 #[path = "."]
 mod channel_variant {

@@ -4,21 +4,18 @@
 //! if one panics or deadlocks. It returns the number of schedules, which each test checks to be
 //! sure that it explored something.
 
-use std::sync::Arc;
 use std::thread;
-use std::time::Duration;
 
 use interleave::{calls, holds, in_turn};
 
+use crate::rate::Rate;
 use crate::{keyed, lock};
-
-const SECOND: Duration = Duration::from_secs(1);
 
 /// `in_turn` checks that two threads get results that some sequential order of the calls gives.
 #[test]
 fn concurrent_try_acquire_calls_behave_like_sequential_ones() {
     let schedules = in_turn(
-        || lock::RateLimiter::new(1, SECOND, 2),
+        || lock::RateLimiter::new(Rate::per_second(1).with_burst(2)),
         calls![|limiter| limiter.try_acquire(), |limiter| limiter.try_acquire_many(2)],
     );
     assert!(schedules > 10);
@@ -29,8 +26,8 @@ fn concurrent_try_acquire_calls_behave_like_sequential_ones() {
 #[test]
 fn a_sweep_does_not_remove_a_limiter_that_is_about_to_be_used() {
     let schedules = holds(2, || {
-        let limiter = Arc::new(keyed::PerKey::new(1, SECOND, 1));
-        let shared = Arc::clone(&limiter);
+        let limiter = keyed::PerKey::new(Rate::per_second(1));
+        let shared = limiter.clone();
         // Adding a second key triggers a sweep.
         let other = thread::spawn(move || shared.try_acquire("bob"));
 

@@ -42,7 +42,8 @@ async fn semaphore() {
 /// Eight calls arrive at once. A burst of three passes, and the rest follow at ten per second.
 #[tokio::test(start_paused = true)]
 async fn rate_limiter() {
-    let limiter = &rate_limiter::RateLimiter::new(10, ms(1000), 3);
+    let rate = rate_limiter::Rate::per_second(10).with_burst(3);
+    let limiter = &rate_limiter::RateLimiter::new(rate);
     let call = async |number| {
         let name = format!("call {number}");
         record_while(&name, DottedLine, limiter.acquire()).await;
@@ -76,7 +77,7 @@ async fn fan_out() {
 /// The same computation delays a heartbeat when it runs in a task, but not when it runs on the pool.
 #[tokio::test(start_paused = true)]
 async fn fork_join() {
-    let pool = fork_join::CpuPool::new(1, 1).unwrap();
+    let pool = fork_join::CpuPool::new(fork_join::Limits { threads: 1, max_jobs: 1 }).unwrap();
     add_lanes(["in a task", "on the pool", "heartbeat"]);
     let heartbeat = async {
         while now() < ms(1000) {
@@ -165,7 +166,7 @@ async fn batcher() {
 #[tokio::test(start_paused = true)]
 async fn keyed_queue() {
     let limits = keyed_queue::Limits { total: 20, per_key: 10 };
-    let queue = keyed_queue::KeyedQueue::<u64>::new(limits);
+    let queue = keyed_queue::KeyedQueue::<&str, u64>::new(limits);
     add_lanes(["slow key", "busy key", "key a", "key b", "key c"]);
     // Each job is the time that it takes.
     let worker = async |_| {
@@ -431,8 +432,12 @@ async fn retry() {
 /// During an outage the breaker rejects most calls, and lets probes through until one succeeds.
 #[tokio::test(start_paused = true)]
 async fn circuit_breaker() {
-    let policy =
-        circuit_breaker::Policy { failure_threshold: 3, call_timeout: ms(5000), cooldown: ms(500) };
+    let policy = circuit_breaker::Policy {
+        window: ms(180),
+        window_calls: 6,
+        cooldown: ms(500),
+        ..circuit_breaker::Policy::default()
+    };
     let breaker = &circuit_breaker::CircuitBreaker::new(policy);
     let service = async {
         work("service", 320).await;

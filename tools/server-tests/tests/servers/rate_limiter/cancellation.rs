@@ -7,18 +7,18 @@
 use std::time::Duration;
 
 use cancel_anywhere::cancel_anywhere;
-use rate_limiter::redis::RateLimiter;
+use rate_limiter::redis::{Rate, RateLimiter};
 
 use crate::redis_checker::{connect, holds_on_redis};
 
-const HOUR: Duration = Duration::from_hours(1);
 /// The number of tokens in a full bucket. It refills by one an hour, so never during a test.
 const BURST: u32 = 5;
+const RATE: Rate = Rate::new(1, Duration::from_hours(1)).with_burst(BURST);
 
 #[test]
 fn a_cancelled_open_of_a_rate_limiter_changes_nothing() {
     holds_on_redis(async |url| {
-        cancel_anywhere(RateLimiter::open(url, "api", 1, HOUR, 1)).await.transpose().unwrap();
+        cancel_anywhere(RateLimiter::open(url, "api", RATE)).await.transpose().unwrap();
 
         let mut connection = connect(url).await;
         let keys = redis::cmd("DBSIZE").query_async::<u32>(&mut connection).await;
@@ -28,7 +28,7 @@ fn a_cancelled_open_of_a_rate_limiter_changes_nothing() {
 
 /// Cancels a call that asks for `count` tokens, and checks that it took all of them or none.
 async fn takes_all_tokens_or_none(url: &str, count: u32, call: impl AsyncFnOnce(&RateLimiter)) {
-    let limiter = RateLimiter::open(url, "api", 1, HOUR, BURST).await.unwrap();
+    let limiter = RateLimiter::open(url, "api", RATE).await.unwrap();
     let finished = cancel_anywhere(call(&limiter)).await;
 
     // Count what is left. `acquire` hangs if the cancelled call still has its place in the queue.

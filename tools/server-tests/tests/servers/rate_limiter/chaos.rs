@@ -6,7 +6,7 @@
 
 use std::ops::Range;
 
-use rate_limiter::redis::RateLimiter;
+use rate_limiter::redis::{Rate, RateLimiter};
 use test_support::{
     ReplicatedRedis, chaos_duration, open_with_retries, report, sleep, unix_time, wait_until,
 };
@@ -32,7 +32,8 @@ async fn new_caller() {
 
 /// Calls as fast as the limit allows, and reports the time of each call in milliseconds.
 async fn call(rate: u32, burst: u32) {
-    let open = async |url: &str| RateLimiter::open(url, "mail", rate, SECOND, burst).await;
+    let rate = Rate::per_second(rate).with_burst(burst);
+    let open = async |url: &str| RateLimiter::open(url, "mail", rate).await;
     let limiter = open_with_retries(open).await;
     loop {
         match limiter.acquire().await {
@@ -45,13 +46,14 @@ async fn call(rate: u32, burst: u32) {
 #[tokio::test(flavor = "multi_thread")]
 async fn calls_resume_when_the_primary_becomes_a_replica() {
     let mut redis = ReplicatedRedis::start().await;
-    let limiter = RateLimiter::open(&redis.url(), "mail", 100, SECOND, 1).await.unwrap();
+    let rate = Rate::per_second(100);
+    let limiter = RateLimiter::open(&redis.url(), "mail", rate).await.unwrap();
 
     redis.switch_over().await;
     limiter.acquire().await.expect_err("the old connection is read-only");
     wait_until("a call is allowed", async || limiter.acquire().await.is_ok()).await;
 
-    let error = RateLimiter::open(&redis.replica.url(), "mail", 100, SECOND, 1).await.unwrap_err();
+    let error = RateLimiter::open(&redis.replica.url(), "mail", rate).await.unwrap_err();
     assert_eq!(error.code(), Some("READONLY"));
 }
 
