@@ -1,9 +1,9 @@
-//! Compares the actor's variants with a hand-written loop, a plain mutex and kameo.
+//! Compares the actor with a hand-written loop, a plain mutex and kameo.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use actor::{channel, lock};
+use actor::{Actor, Handle};
 use benches::{Contender, Scenario, race_tasks};
 use criterion::Criterion;
 use tokio::runtime::Builder;
@@ -22,8 +22,7 @@ fn call(criterion: &mut Criterion) {
     let mut scenario = Scenario::new(criterion, "actor/call");
     for tasks in [1, 64] {
         let contenders = vec![
-            contender::<channel::Handle<Counter>>("channel", tasks, Mode::Call),
-            contender::<lock::Handle<Counter>>("lock", tasks, Mode::Call),
+            contender::<Handle<Counter>>("actor", tasks, Mode::Call),
             contender::<HandWritten>("hand-written", tasks, Mode::Call),
             contender::<Arc<Mutex<u64>>>("plain mutex", tasks, Mode::Call),
             #[cfg(feature = "competitors")]
@@ -37,8 +36,7 @@ fn call(criterion: &mut Criterion) {
 fn send(criterion: &mut Criterion) {
     let tasks = 4;
     let contenders = vec![
-        contender::<channel::Handle<Counter>>("channel", tasks, Mode::Send),
-        contender::<lock::Handle<Counter>>("lock", tasks, Mode::Send),
+        contender::<Handle<Counter>>("actor", tasks, Mode::Send),
         contender::<HandWritten>("hand-written", tasks, Mode::Send),
         #[cfg(feature = "competitors")]
         contender::<kameo::actor::ActorRef<Counter>>("kameo", tasks, Mode::Send),
@@ -89,37 +87,30 @@ struct Counter {
     total: u64,
 }
 
-macro_rules! impl_for_variant {
-    ($variant:ident, $spawn:expr) => {
-        impl $variant::Actor for Counter {
-            type Message = u64;
-            type Reply = u64;
+impl Actor for Counter {
+    type Message = u64;
+    type Reply = u64;
 
-            async fn handle(&mut self, amount: u64) -> u64 {
-                self.total += amount;
-                self.total
-            }
-        }
-
-        impl SharedCounter for $variant::Handle<Counter> {
-            fn start() -> Self {
-                let (handle, _task) = $spawn;
-                handle
-            }
-
-            async fn add(&self, amount: u64) -> u64 {
-                self.call(amount).await.unwrap()
-            }
-
-            async fn add_without_reply(&self, amount: u64) {
-                self.send(amount).await.unwrap();
-            }
-        }
-    };
+    async fn handle(&mut self, amount: u64) -> u64 {
+        self.total += amount;
+        self.total
+    }
 }
 
-impl_for_variant!(channel, channel::spawn(Counter::default(), CAPACITY));
-impl_for_variant!(lock, lock::spawn(Counter::default()));
+impl SharedCounter for Handle<Counter> {
+    fn start() -> Self {
+        let (handle, _task) = actor::spawn(Counter::default(), CAPACITY);
+        handle
+    }
+
+    async fn add(&self, amount: u64) -> u64 {
+        self.call(amount).await.unwrap()
+    }
+
+    async fn add_without_reply(&self, amount: u64) {
+        self.send(amount).await.unwrap();
+    }
+}
 
 #[derive(Clone)]
 struct HandWritten {

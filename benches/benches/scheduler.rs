@@ -1,4 +1,4 @@
-//! Compares the scheduler's variants with tokio's `interval` and with tokio-cron-scheduler: what a
+//! Compares the scheduler with tokio's `interval` and with tokio-cron-scheduler: what a
 //! run costs, and how late it starts.
 
 use std::future::{Ready, ready};
@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use benches::{Contender, Scenario, record_path};
 use chrono::Utc;
 use criterion::Criterion;
-use scheduler::{channel, lock};
+use scheduler::Scheduler;
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::{Notify, mpsc};
 
@@ -28,16 +28,8 @@ pub(crate) fn run(criterion: &mut Criterion) {
 /// `scheduler/runs` by jobs: the time per run when more jobs are due than one thread can run.
 fn runs(criterion: &mut Criterion) {
     let contenders = vec![
-        time_per_run("channel", |counter| {
-            let mut jobs = channel::Scheduler::new();
-            for _ in 0..JOBS {
-                let counter = Arc::clone(counter);
-                jobs.every(MILLISECOND, move || counter.count_run());
-            }
-            jobs
-        }),
-        time_per_run("lock", |counter| {
-            let mut jobs = lock::Scheduler::new();
+        time_per_run("scheduler", |counter| {
+            let mut jobs = Scheduler::new();
             for _ in 0..JOBS {
                 let counter = Arc::clone(counter);
                 jobs.every(MILLISECOND, move || counter.count_run());
@@ -97,14 +89,8 @@ fn time_per_run<'a, Jobs>(
 /// `scheduler/late` by jobs: how late a job starts that is due every second.
 fn late(criterion: &mut Criterion) {
     let mut contenders = vec![
-        lateness("channel", async |sender| {
-            let mut jobs = channel::Scheduler::new();
-            let work = move || send_lateness(sender.clone());
-            jobs.cron(EVERY_SECOND, Utc::now, work).expect("the expression is valid");
-            jobs
-        }),
-        lateness("lock", async |sender| {
-            let mut jobs = lock::Scheduler::new();
+        lateness("scheduler", async |sender| {
+            let mut jobs = Scheduler::new();
             let work = move || send_lateness(sender.clone());
             jobs.cron(EVERY_SECOND, Utc::now, work).expect("the expression is valid");
             jobs

@@ -9,6 +9,7 @@
 use std::error::Error;
 use std::fmt;
 
+pub use tokio::sync::mpsc::error::SendError;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
 
@@ -34,7 +35,7 @@ pub struct Handle<A: Actor> {
     mailbox: mpsc::Sender<Envelope<A>>,
 }
 
-/// The error that a handle returns after the actor has panicked or its task was cancelled.
+/// The error that [`Handle::call`] returns after the actor has panicked or its task was cancelled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Stopped;
 
@@ -59,7 +60,7 @@ impl<A: Actor> Handle<A> {
     ///
     /// # Errors
     ///
-    /// If the actor stops before it replies.
+    /// If the actor stops before it replies. If it panicked, its `JoinHandle` has the panic.
     ///
     /// # Cancel safety
     ///
@@ -83,14 +84,15 @@ impl<A: Actor> Handle<A> {
     ///
     /// # Errors
     ///
-    /// If the actor has stopped. After `Ok`, it can still panic before it reaches this message.
+    /// Gives the message back if the actor has stopped. After `Ok`, the actor can still panic
+    /// before it reaches this message.
     ///
     /// # Cancel safety
     ///
     /// If the future is dropped before it completes, the message is dropped and never handled.
-    pub async fn send(&self, message: A::Message) -> Result<(), Stopped> {
+    pub async fn send(&self, message: A::Message) -> Result<(), SendError<A::Message>> {
         let envelope = Envelope { message, reply_to: None };
-        self.mailbox.send(envelope).await.map_err(|_| Stopped)
+        self.mailbox.send(envelope).await.map_err(|SendError(unsent)| SendError(unsent.message))
     }
 }
 

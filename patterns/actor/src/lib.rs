@@ -1,6 +1,5 @@
 #![doc = include_str!("../README.md")]
 
-pub mod channel;
-pub mod lock;
+mod channel;
 
-pub use channel::{Actor, Handle, Stopped, spawn};
+pub use channel::{Actor, Handle, SendError, Stopped, spawn};

@@ -1,7 +1,6 @@
 #![doc = include_str!("../README.md")]
 
-pub mod channel;
-pub mod lock;
+mod scheduler;
 mod trigger;
 
-pub use channel::Scheduler;
+pub use scheduler::Scheduler;

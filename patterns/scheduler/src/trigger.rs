@@ -1,4 +1,4 @@
-//! Decides when a job is due. Both variants use this, and differ only in how they wait.
+//! Decides when a job is due.
 
 use std::time::Duration;
 

@@ -2,18 +2,14 @@
 //!
 //! `holds` reruns a test once for every point at which a future wrapped in `cancel_anywhere` can be
 //! dropped. The wrapper returns `None` if it dropped the future, and otherwise `Some(output)`.
-//!
-//! `main.rs` compiles this file once per variant. It provides `variant`, and a `spawn` that starts
-//! an actor whose mailbox holds `CAPACITY` messages.
 
 use std::time::Duration;
 
+use actor::{Actor, Handle, spawn};
 use cancel_anywhere::{cancel_anywhere, holds};
 use tokio::time::sleep;
 
-use super::variant::{Actor, Handle};
-use super::{CAPACITY, spawn};
-
+const CAPACITY: usize = 2;
 const CANCELLED_AMOUNT: u32 = 10;
 const OTHER_AMOUNT: u32 = 1;
 const BOTH_AMOUNTS: u32 = CANCELLED_AMOUNT + OTHER_AMOUNT;
@@ -46,7 +42,7 @@ async fn fill_mailbox(transfers: &Handle<Transfers>) {
 #[test]
 fn a_cancelled_send_has_no_effect() {
     holds(async || {
-        let (transfers, finished) = spawn(Transfers::default());
+        let (transfers, finished) = spawn(Transfers::default(), CAPACITY);
         fill_mailbox(&transfers).await;
 
         let cancellable = cancel_anywhere(transfers.send(CANCELLED_AMOUNT));
@@ -62,7 +58,7 @@ fn a_cancelled_send_has_no_effect() {
 #[test]
 fn a_cancelled_call_is_handled_completely_or_not_at_all() {
     holds(async || {
-        let (transfers, finished) = spawn(Transfers::default());
+        let (transfers, finished) = spawn(Transfers::default(), CAPACITY);
         fill_mailbox(&transfers).await;
 
         let cancellable = cancel_anywhere(transfers.call(CANCELLED_AMOUNT));

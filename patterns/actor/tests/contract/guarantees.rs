@@ -1,20 +1,15 @@
 //! One test for each guarantee of the actor.
 //!
 //! The clock is paused and jumps ahead whenever all tasks are waiting, so times are exact.
-//!
-//! `main.rs` compiles this file once per variant. It provides `variant`, and a `spawn` that starts
-//! an actor whose mailbox holds `CAPACITY` messages. `spawn` returns a handle, and a future that
-//! resolves to the actor's final state.
 
 use std::time::Duration;
 
+use actor::{Actor, SendError, Stopped, spawn};
 use tokio::runtime::Builder;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::variant::{Actor, Stopped};
-use super::{CAPACITY, spawn};
-
+const CAPACITY: usize = 2;
 const SECOND: Duration = Duration::from_secs(1);
 
 /// Takes one second per message, and replies with the number of messages that it has handled.
@@ -44,7 +39,7 @@ async fn without_hanging<T>(future: impl Future<Output = T>) -> T {
 
 #[tokio::test(start_paused = true)]
 async fn messages_are_handled_one_at_a_time() {
-    let (recorder, _finished) = spawn(Recorder::default());
+    let (recorder, _finished) = spawn(Recorder::default(), CAPACITY);
     let start = Instant::now();
 
     let calls = async { tokio::join!(biased; recorder.call(1), recorder.call(2)) };
@@ -56,7 +51,7 @@ async fn messages_are_handled_one_at_a_time() {
 
 #[tokio::test(start_paused = true)]
 async fn the_messages_of_one_caller_are_handled_in_order() {
-    let (recorder, finished) = spawn(Recorder::default());
+    let (recorder, finished) = spawn(Recorder::default(), CAPACITY);
     for message in 1..=5 {
         without_hanging(recorder.send(message)).await.unwrap();
     }
@@ -68,7 +63,7 @@ async fn the_messages_of_one_caller_are_handled_in_order() {
 
 #[tokio::test(start_paused = true)]
 async fn send_waits_while_the_mailbox_is_full() {
-    let (recorder, _finished) = spawn(Recorder::default());
+    let (recorder, _finished) = spawn(Recorder::default(), CAPACITY);
     let start = Instant::now();
 
     // One message is being handled, and the others fill the mailbox.
@@ -83,7 +78,7 @@ async fn send_waits_while_the_mailbox_is_full() {
 
 #[tokio::test(start_paused = true)]
 async fn the_actor_drains_and_stops_when_the_last_handle_is_dropped() {
-    let (recorder, mut finished) = spawn(Recorder::default());
+    let (recorder, mut finished) = spawn(Recorder::default(), CAPACITY);
     let last_handle = recorder.clone();
     drop(recorder);
     assert!(timeout(SECOND, &mut finished).await.is_err(), "one handle is left");
@@ -97,7 +92,7 @@ async fn the_actor_drains_and_stops_when_the_last_handle_is_dropped() {
 
 #[tokio::test(start_paused = true)]
 async fn after_a_panic_every_caller_gets_an_error() {
-    let (recorder, finished) = spawn(Recorder::default());
+    let (recorder, finished) = spawn(Recorder::default(), CAPACITY);
 
     // When it panics, some callers are in the mailbox and some are waiting for space.
     let mut callers = JoinSet::new();
@@ -109,12 +104,12 @@ async fn after_a_panic_every_caller_gets_an_error() {
 
     without_hanging(finished).await.expect_err("the panic is reported although a handle is left");
     assert_eq!(without_hanging(recorder.call(5)).await, Err(Stopped));
-    assert_eq!(without_hanging(recorder.send(6)).await, Err(Stopped));
+    assert_eq!(without_hanging(recorder.send(6)).await, Err(SendError(6)));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_reply_from_before_a_panic_is_delivered() {
-    let (recorder, finished) = spawn(Recorder::default());
+    let (recorder, finished) = spawn(Recorder::default(), CAPACITY);
     let mut call = Box::pin(recorder.call(1));
     timeout(SECOND / 2, &mut call).await.expect_err("the handler is only halfway");
 
@@ -126,7 +121,7 @@ async fn a_reply_from_before_a_panic_is_delivered() {
 
 #[tokio::test(start_paused = true)]
 async fn a_caller_that_times_out_does_not_interrupt_the_handler() {
-    let (recorder, _finished) = spawn(Recorder::default());
+    let (recorder, _finished) = spawn(Recorder::default(), CAPACITY);
 
     timeout(SECOND / 2, recorder.call(1)).await.expect_err("the handler is only halfway");
 
@@ -138,7 +133,8 @@ async fn a_caller_that_times_out_does_not_interrupt_the_handler() {
 fn a_handler_outlives_the_runtime_of_its_caller() {
     let runtime = || Builder::new_current_thread().enable_time().start_paused(true).build();
     let actor_runtime = runtime().unwrap();
-    let (recorder, _finished) = actor_runtime.block_on(async { spawn(Recorder::default()) });
+    let (recorder, _finished) =
+        actor_runtime.block_on(async { spawn(Recorder::default(), CAPACITY) });
 
     let caller_runtime = runtime().unwrap();
     caller_runtime.block_on(without_hanging(recorder.send(1))).unwrap();

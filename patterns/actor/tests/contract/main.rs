@@ -1,40 +1,12 @@
-//! Tests of the actor's guarantees.
-//!
-//! Every variant must pass the same tests, so each test file is compiled once per variant and
-//! imports that variant as `super::variant`. (`#[path = "."]` finds the files in this folder.)
+//! Tests of the actor's guarantees, of well-known mistakes, and of how it differs from a mutex.
 
-#![expect(clippy::duplicate_mod, reason = "the same tests run against every variant")]
 #![allow(clippy::disallowed_methods, reason = "the tests sleep on a paused clock")]
 
-#[path = "."]
-mod channel {
-    use actor::channel as variant;
-    use tokio::task::JoinHandle;
-
-    const CAPACITY: usize = 2;
-
-    fn spawn<A: variant::Actor>(actor: A) -> (variant::Handle<A>, JoinHandle<A>) {
-        variant::spawn(actor, CAPACITY)
-    }
-
-    mod cancellation;
-    mod guarantees;
-    mod stress;
-}
-
-#[path = "."]
-mod lock {
-    use actor::lock::{self as variant, spawn};
-
-    /// This variant has no mailbox.
-    const CAPACITY: usize = 0;
-
-    mod cancellation;
-    mod guarantees;
-    mod stress;
-}
-
+mod cancellation;
+mod guarantees;
 mod mistakes;
+mod shared_state;
+mod stress;
 
 #[test]
 #[should_panic(expected = "at least one message")]

@@ -112,7 +112,7 @@ async fn a_slow_handler_blocks_the_mailbox() {
 /// A transfer runs in the caller, under a mutex, and the caller times out between its two steps.
 ///
 /// The guard is dropped and the money is gone. Run the change in a task that callers cannot cancel,
-/// as both variants do.
+/// as an actor does.
 #[tokio::test(start_paused = true)]
 async fn a_timeout_under_a_plain_mutex_loses_money() {
     struct Accounts {

@@ -2,18 +2,15 @@
 //! rounds the actor panics.
 //!
 //! Rounds repeat for a tenth of a second. Set `STRESS_SECONDS=180` for a longer run.
-//!
-//! `main.rs` compiles this file once per variant, and provides `variant` and its `spawn`.
 
 use std::env;
 use std::time::{Duration, Instant};
 
+use actor::{Actor, Handle, Stopped, spawn};
 use tokio::task::{JoinSet, yield_now};
 use tokio::time::timeout;
 
-use super::spawn;
-use super::variant::{Actor, Handle, Stopped};
-
+const CAPACITY: usize = 2;
 const CALLERS: usize = 4;
 /// The number of random operations per caller. Their messages are numbered from 1.
 const OPERATIONS: u32 = 20;
@@ -73,7 +70,7 @@ async fn random_operations_keep_the_order_and_never_hang() {
 
 async fn run_round() {
     let panics_at = fastrand::bool().then(|| fastrand::u32(1..=OPERATIONS));
-    let (checker, finished) = spawn(Checker { panics_at, ..Checker::default() });
+    let (checker, finished) = spawn(Checker { panics_at, ..Checker::default() }, CAPACITY);
     let mut callers = JoinSet::new();
     for caller in 0..CALLERS {
         callers.spawn(run_operations(checker.clone(), caller));
@@ -95,7 +92,7 @@ async fn run_operations(checker: Handle<Checker>, caller: usize) -> Result<(), S
     for number in 1..=OPERATIONS {
         let message = Message { caller, number };
         match fastrand::u8(0..4) {
-            0 => checker.send(message).await?,
+            0 => checker.send(message).await.map_err(|_| Stopped)?,
             1 => {
                 let reply = checker.call(message).await?;
                 assert_eq!(reply.caller, caller);
@@ -105,7 +102,7 @@ async fn run_operations(checker: Handle<Checker>, caller: usize) -> Result<(), S
             _ => cancel_soon(checker.call(message)).await,
         }
     }
-    checker.send(Message { caller, number: FINAL_NUMBER }).await
+    checker.send(Message { caller, number: FINAL_NUMBER }).await.map_err(|_| Stopped)
 }
 
 /// Drops `operation` unless it completes within two polls.

@@ -3,19 +3,17 @@
 //! `holds(PREEMPTIONS, scenario)` runs a scenario under every schedule with up to that many
 //! preemptions, and fails on a panic or a deadlock. It returns the number of schedules, which the
 //! tests check to be sure that they explored something.
-//!
-//! `main.rs` compiles this file once per variant. It provides `variant` and its `spawn`, and
-//! replaces `std` and `tokio` with the checker's versions.
 
 use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::task::{Context, Waker};
 use std::thread;
 
 use interleave::{block_on, holds};
 use tokio::task::yield_now;
 
-use super::spawn;
-use super::variant::Actor;
+use crate::channel::{Actor, spawn};
 
 const PREEMPTIONS: usize = 2;
 
@@ -40,7 +38,7 @@ impl Actor for Recorder {
 #[test]
 fn two_callers_take_turns_and_get_their_own_replies() {
     let schedules = holds(PREEMPTIONS, || {
-        let (recorder, finished) = spawn(Recorder::default());
+        let (recorder, finished) = spawn(Recorder::default(), 1);
         let shared = recorder.clone();
         let other = thread::spawn(move || assert_eq!(block_on(shared.call(1)), Ok(1)));
         assert_eq!(block_on(recorder.call(2)), Ok(2));
@@ -56,7 +54,7 @@ fn two_callers_take_turns_and_get_their_own_replies() {
 #[test]
 fn sent_messages_are_handled_in_order_before_the_actor_stops() {
     let schedules = holds(PREEMPTIONS, || {
-        let (recorder, finished) = spawn(Recorder::default());
+        let (recorder, finished) = spawn(Recorder::default(), 1);
         block_on(recorder.send(1)).unwrap();
         block_on(recorder.send(2)).unwrap();
 
@@ -69,7 +67,7 @@ fn sent_messages_are_handled_in_order_before_the_actor_stops() {
 #[test]
 fn a_cancelled_call_is_handled_completely_or_not_at_all() {
     let schedules = holds(PREEMPTIONS, || {
-        let (recorder, finished) = spawn(Recorder::default());
+        let (recorder, finished) = spawn(Recorder::default(), 1);
         let shared = recorder.clone();
         let cancelled = thread::spawn(move || {
             // The call is polled once and then dropped.
@@ -84,4 +82,36 @@ fn a_cancelled_call_is_handled_completely_or_not_at_all() {
         assert!(matches!(record[..], [2, 2] | [1, 1, 2, 2] | [2, 2, 1, 1]), "{record:?}");
     });
     assert!(schedules > 10);
+}
+
+/// The actor stops during a call, which must return `Ok` exactly if its message was handled.
+///
+/// The checker treats a panic in a task as a failure, so this test aborts the task instead. Either
+/// one drops the mailbox.
+#[test]
+fn a_call_that_races_with_the_end_of_the_actor_returns() {
+    struct Flag {
+        was_handled: Arc<AtomicBool>,
+    }
+
+    impl Actor for Flag {
+        type Message = ();
+        type Reply = ();
+
+        async fn handle(&mut self, (): ()) {
+            self.was_handled.store(true, SeqCst);
+        }
+    }
+
+    let schedules = holds(PREEMPTIONS, || {
+        let was_handled = Arc::new(AtomicBool::new(false));
+        let actor = Flag { was_handled: Arc::clone(&was_handled) };
+        let (flag, task) = spawn(actor, 1);
+        let aborter = thread::spawn(move || task.abort());
+
+        let reply = block_on(flag.call(()));
+        assert_eq!(reply.is_ok(), was_handled.load(SeqCst));
+        aborter.join().unwrap();
+    });
+    assert!(schedules > 50);
 }

@@ -7,6 +7,7 @@
 
 use std::mem;
 
+pub use shuttle_tokio::sync::mpsc::error;
 use shuttle_tokio::sync::mpsc::error::SendError;
 use shuttle_tokio::sync::{mpsc, watch};
 

@@ -2,17 +2,14 @@
 //!
 //! `cancel_anywhere` marks a call, and returns `None` if it was cancelled. `holds` reruns a test on
 //! a paused clock, once for every point at which a marked call can be dropped.
-//!
-//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::time::Duration;
 
 use cancel_anywhere::{cancel_anywhere, holds};
+use scheduler::Scheduler;
 use tokio::time::sleep;
-
-use super::variant::Scheduler;
 
 const SECOND: Duration = Duration::from_secs(1);
 

@@ -3,8 +3,6 @@
 //! The jobs run in Berlin, where the clock jumps from 02:00 CET to 03:00 CEST on March 29, 2026,
 //! and back from 03:00 CEST to 02:00 CET on October 25. A run is recorded as its day of the month
 //! and its time, such as `28 02:30 CET`. Tokio's clock is paused, so days pass in an instant.
-//!
-//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::future::ready;
 use std::mem;
@@ -14,9 +12,8 @@ use std::time::Duration;
 use chrono::{DateTime, NaiveDateTime, TimeDelta, TimeZone};
 use chrono_tz::Europe::Berlin;
 use chrono_tz::Tz;
+use scheduler::Scheduler;
 use tokio::time::{Instant, sleep, timeout};
-
-use super::variant::Scheduler;
 
 const SECOND: Duration = Duration::from_secs(1);
 const MINUTE: Duration = Duration::from_mins(1);

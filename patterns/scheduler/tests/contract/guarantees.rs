@@ -2,17 +2,14 @@
 //!
 //! The tests pause tokio's clock, which then jumps ahead whenever all tasks are waiting. So they
 //! can assert the exact millisecond at which each run starts.
-//!
-//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::future::{pending, ready};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use scheduler::Scheduler;
 use tokio::task::yield_now;
 use tokio::time::{Instant, Sleep, advance, sleep, timeout};
-
-use super::variant::Scheduler;
 
 const SECOND: Duration = Duration::from_secs(1);
 const HOUR: Duration = Duration::from_hours(1);

@@ -4,8 +4,6 @@
 //! then either stops or drops the scheduler.
 //!
 //! It repeats short rounds for 0.1 seconds. Set `STRESS_SECONDS` for a longer run.
-//!
-//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::env;
 use std::panic::resume_unwind;
@@ -13,11 +11,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::time::{Duration, Instant};
 
+use scheduler::Scheduler;
 use tokio::sync::mpsc;
 use tokio::task::yield_now;
 use tokio::time::timeout;
-
-use super::variant::Scheduler;
 
 const TIMEOUT: Duration = Duration::from_mins(1);
 

@@ -3,8 +3,6 @@
 //! `holds(2, scenario)` runs a scenario under every schedule with up to two preemptions, and fails
 //! if one panics or deadlocks. It returns the number of schedules, which each test checks to be
 //! sure that it explored something. No time passes, so each job runs only once.
-//!
-//! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::future::{pending, ready};
 use std::sync::Arc;
@@ -15,7 +13,7 @@ use interleave::{block_on, holds};
 use tokio::sync::oneshot;
 use tokio::task::yield_now;
 
-use super::variant::Scheduler;
+use crate::scheduler::Scheduler;
 
 const HOUR: Duration = Duration::from_hours(1);
 
