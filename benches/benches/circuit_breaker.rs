@@ -50,7 +50,9 @@ fn calls(criterion: &mut Criterion, name: &str, result: Result<(), ()>) {
 
 /// Returns a function that makes a call with this `result`, and reports whether it succeeded.
 fn breaker(result: Result<(), ()>) -> impl AsyncFn() -> bool + Sync {
-    let policy = Policy { failure_threshold: 5, call_timeout: HOUR, cooldown: HOUR };
+    // Without a time window, the first ten failures open the circuit.
+    let window = if result.is_ok() { Policy::default().window } else { Duration::ZERO };
+    let policy = Policy { window, cooldown: HOUR, ..Policy::default() };
     let breaker = CircuitBreaker::new(policy);
     async move || breaker.call(ready(result), Result::is_err).await == Ok(Ok(()))
 }
@@ -82,22 +84,28 @@ fn contender<'a>(
 #[cfg(feature = "competitors")]
 mod competitors {
     use std::future::ready;
+    use std::time::Duration;
 
     use failsafe::futures::CircuitBreaker as _;
-    use failsafe::{Config, backoff, failure_policy};
+    use failsafe::{Config, FailurePolicy as _, backoff, failure_policy};
     use recloser::{AsyncRecloser, Recloser};
 
     use super::HOUR;
 
     pub(super) fn failsafe(result: Result<(), ()>) -> impl AsyncFn() -> bool + Sync {
-        let policy = failure_policy::consecutive_failures(5, backoff::constant(HOUR));
+        // As in its default policy. The rate alone would not open before its window is over.
+        let window = Duration::from_secs(10);
+        let rate =
+            failure_policy::success_rate_over_time_window(0.5, 20, window, backoff::constant(HOUR));
+        let policy =
+            rate.or_else(failure_policy::consecutive_failures(10, backoff::constant(HOUR)));
         let breaker = Config::new().failure_policy(policy).build();
         async move || breaker.call(ready(result)).await.is_ok()
     }
 
     pub(super) fn recloser(result: Result<(), ()>) -> impl AsyncFn() -> bool + Sync {
         let breaker: AsyncRecloser =
-            Recloser::custom().closed_len(5).open_wait(HOUR).build().into();
+            Recloser::custom().closed_len(20).open_wait(HOUR).build().into();
         async move || breaker.call(ready(result)).await.is_ok()
     }
 }

@@ -62,7 +62,8 @@ impl Endpoint {
             RateLimiter::new(Rate::per_second(limit.get()).with_burst(burst))
         });
         // One hiccup can fail the requests of all workers, which must not be enough.
-        let failures = MIN_FAILURES.max(u32::from(config.workers.get()) + 1);
+        let workers = u32::try_from(config.workers).expect("the configuration was validated");
+        let failures = MIN_FAILURES.max(workers + 1);
         let breaker = CircuitBreaker::new(Policy {
             failure_percent: 50,
             // Every failure uses up an attempt of a message, so count requests instead of time.

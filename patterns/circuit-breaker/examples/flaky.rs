@@ -1,5 +1,5 @@
 //! Requests a page every 10 ms from a local server that fails for one second. The breaker lets only
-//! a handful of calls through during the outage, and all of them soon after it ends.
+//! a few calls through during the outage, and all of them soon after it ends.
 //!
 //! `cargo run -p circuit-breaker --example flaky`
 
@@ -32,9 +32,10 @@ async fn main() -> Result<(), Box<dyn Error>> {
     tokio::spawn(async { axum::serve(listener, app).await });
 
     let breaker = CircuitBreaker::new(Policy {
-        failure_threshold: 5,
-        call_timeout: Duration::from_secs(1),
+        // These times are short so that the example ends soon.
+        window: Duration::from_millis(100),
         cooldown: Duration::from_millis(200),
+        ..Policy::default()
     });
     tokio::spawn(print_state_changes(breaker.subscribe()));
 
@@ -56,7 +57,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     println!("{succeeded} calls succeeded, {rejected} were rejected, {failed} hit the outage");
     assert!(succeeded > 50, "the circuit did not close after the outage");
     assert!(rejected > 50, "the circuit did not stay open during the outage");
-    assert!(failed < 20, "too many calls reached the failing server");
+    assert!(failed < 40, "too many calls reached the failing server");
     Ok(())
 }
 

@@ -32,9 +32,11 @@ fn app() -> Router {
     let metrics = Metrics::default();
     let limit = Semaphore::new(MAX_CONCURRENT_REQUESTS);
     let breaker = CircuitBreaker::new(Policy {
-        failure_threshold: 3,
+        // So that `main` can open it quickly: three failures among the last six requests.
+        window: Duration::ZERO,
+        window_calls: 6,
         call_timeout: Duration::from_secs(3),
-        cooldown: Duration::from_secs(10),
+        ..Policy::default()
     });
 
     // The last layer sees a request first. The breaker is innermost, so that neither overload nor
@@ -122,7 +124,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     statuses.sort_unstable();
     assert_eq!(statuses, [503, 504, 504]);
 
-    println!("Three consecutive failures open the circuit.");
+    println!("Three failures open the circuit.");
     assert_eq!(status_of("/ok").await?, 200);
     for _ in 0..3 {
         assert_eq!(status_of("/fails").await?, 500);

@@ -1,11 +1,16 @@
 //! A circuit breaker: a small state machine behind a mutex, which is never held during a call.
 //!
-//! Consecutive failures open the circuit, and calls are then rejected. After each cooldown one call
+//! A high failure rate opens the circuit, and calls are then rejected. After each cooldown one call
 //! is let through as a probe, and its result closes the circuit or opens it again.
 //!
-//! Calls overlap, so a result can be out of date when it arrives. Each call therefore carries a
-//! ticket that records what the breaker knew when the call started.
+//! The failure rate is an average over the last few slots of time in which a call finished. Every
+//! slot has the same weight, so a moment in which a thousand calls fail is only one bad slot. Time
+//! without calls takes up no slot, so the failures of a rarely used service add up too.
+//!
+//! Calls overlap, so a result can be out of date when it arrives. Each call therefore remembers how
+//! often the state had changed when it started.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -25,11 +30,17 @@ pub struct CircuitBreaker {
 /// When a [`CircuitBreaker`] opens, and for how long.
 #[derive(Clone, Copy, Debug)]
 pub struct Policy {
-    /// The number of consecutive failures that opens the circuit.
+    /// The failure rate at which the circuit opens, from 1 to 100.
+    pub failure_percent: u32,
+    /// The time over which the failure rate of a busy service is measured.
     ///
-    /// Calls that were running at the same time count as one failure, so that a single stall of a
-    /// busy service does not open it.
-    pub failure_threshold: u32,
+    /// It is divided into `window_calls` slots, whose failure rates are averaged. If it is zero,
+    /// every call has its own slot.
+    pub window: Duration,
+    /// The number of calls over which the failure rate of a quiet service is measured.
+    ///
+    /// A circuit that has just closed counts as having seen that many successes.
+    pub window_calls: u32,
     /// How long a call may take before it is cancelled and counted as a failure.
     ///
     /// `Duration::MAX` turns the timeout off, for calls that have their own.
@@ -39,6 +50,20 @@ pub struct Policy {
     /// It is also the time between probes. If it is shorter than `call_timeout`, a probe can start
     /// while an earlier one is still running, and the first to finish decides.
     pub cooldown: Duration,
+}
+
+impl Default for Policy {
+    /// Opens at 50 percent failures over 10 seconds or 20 calls, whichever takes longer. The call
+    /// timeout is 5 seconds and the cooldown 10.
+    fn default() -> Self {
+        Self {
+            failure_percent: 50,
+            window: Duration::from_secs(10),
+            window_calls: 20,
+            call_timeout: Duration::from_secs(5),
+            cooldown: Duration::from_secs(10),
+        }
+    }
 }
 
 /// Whether a [`CircuitBreaker`] lets calls through.
@@ -69,18 +94,14 @@ impl CircuitBreaker {
     ///
     /// # Panics
     ///
-    /// If the failure threshold or the call timeout is zero.
+    /// If `failure_percent` is not from 1 to 100, or if `window_calls` or `call_timeout` is zero.
     pub fn new(policy: Policy) -> Self {
-        assert!(policy.failure_threshold > 0, "the failure threshold must be at least 1");
-        assert!(!policy.call_timeout.is_zero(), "the call timeout must be longer than zero");
+        assert!((1..=100).contains(&policy.failure_percent), "`failure_percent` must be 1 to 100");
+        assert!(policy.window_calls > 0, "`window_calls` must be at least 1");
+        assert!(!policy.call_timeout.is_zero(), "`call_timeout` must be longer than zero");
 
         let (published, _) = watch::channel(State::Closed);
-        let circuit = Circuit {
-            phase: Phase::Closed { consecutive_failures: 0 },
-            generation: 0,
-            total_failures: 0,
-            published,
-        };
+        let circuit = Circuit { phase: Phase::Closed(Window::default()), generation: 0, published };
         Self { policy, circuit: Arc::new(Mutex::new(circuit)) }
     }
 
@@ -108,15 +129,11 @@ impl CircuitBreaker {
         // Without this, a loop of rejected calls would never yield to other tasks.
         consume_budget().await;
 
-        let ticket = self.circuit.lock().admit(self.policy.cooldown).ok_or(CallError::Open)?;
+        let generation = self.circuit.lock().admit(self.policy.cooldown).ok_or(CallError::Open)?;
         let result = timeout(self.policy.call_timeout, future).await;
 
         let failed = result.as_ref().map_or(true, is_failure);
-        if failed {
-            self.circuit.lock().record_failure(ticket, self.policy.failure_threshold);
-        } else {
-            self.circuit.lock().record_success(ticket);
-        }
+        self.circuit.lock().record(generation, failed, &self.policy);
         result.map_err(|_| CallError::TimedOut)
     }
 
@@ -138,31 +155,36 @@ struct Circuit {
     phase: Phase,
     /// The number of state changes so far.
     generation: u64,
-    /// The number of failures that were counted so far. It is never reset.
-    total_failures: u64,
     published: watch::Sender<State>,
 }
 
 /// A [`State`] with its data.
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 enum Phase {
-    Closed { consecutive_failures: u32 },
+    Closed(Window),
     Open { since: Instant },
     HalfOpen { last_probe: Instant },
 }
 
-/// The circuit's counters at the start of a call.
-#[derive(Clone, Copy)]
-struct Ticket {
-    generation: u64,
-    total_failures: u64,
+/// The most recent results, oldest first.
+#[derive(Debug, Default)]
+struct Window {
+    slots: VecDeque<Slot>,
+}
+
+/// The calls that finished shortly after `start`. There is at least one.
+#[derive(Debug)]
+struct Slot {
+    start: Instant,
+    calls: u64,
+    failures: u64,
 }
 
 impl Circuit {
-    /// Returns a ticket if a call may start.
-    fn admit(&mut self, cooldown: Duration) -> Option<Ticket> {
+    /// Returns the current generation if a call may start.
+    fn admit(&mut self, cooldown: Duration) -> Option<u64> {
         match self.phase {
-            Phase::Closed { .. } => {}
+            Phase::Closed(_) => {}
             // A probe may be cancelled and never report back, so each cooldown allows a new one.
             Phase::Open { since } | Phase::HalfOpen { last_probe: since } => {
                 if since.elapsed() < cooldown {
@@ -171,29 +193,26 @@ impl Circuit {
                 self.enter(Phase::HalfOpen { last_probe: Instant::now() });
             }
         }
-        Some(Ticket { generation: self.generation, total_failures: self.total_failures })
+        Some(self.generation)
     }
 
-    fn record_success(&mut self, ticket: Ticket) {
+    /// Records the result of a call that was admitted in `generation`.
+    fn record(&mut self, generation: u64, failed: bool, policy: &Policy) {
         // A call from before the last state change says nothing about how the service is doing.
-        if ticket.generation == self.generation {
-            self.enter(Phase::Closed { consecutive_failures: 0 });
-        }
-    }
-
-    fn record_failure(&mut self, ticket: Ticket, threshold: u32) {
-        let is_outdated = ticket.generation != self.generation;
-        let overlaps_counted_failure = ticket.total_failures != self.total_failures;
-        if is_outdated || overlaps_counted_failure {
+        if generation != self.generation {
             return;
         }
 
-        self.total_failures += 1;
-        match self.phase {
-            Phase::Closed { consecutive_failures } if consecutive_failures + 1 < threshold => {
-                self.enter(Phase::Closed { consecutive_failures: consecutive_failures + 1 });
+        match &mut self.phase {
+            Phase::Closed(window) => {
+                window.add(failed, policy);
+                if failed && window.failure_percent(policy) >= f64::from(policy.failure_percent) {
+                    self.enter(Phase::Open { since: Instant::now() });
+                }
             }
-            _ => self.enter(Phase::Open { since: Instant::now() }),
+            // The call was a probe.
+            _ if failed => self.enter(Phase::Open { since: Instant::now() }),
+            _ => self.enter(Phase::Closed(Window::default())),
         }
     }
 
@@ -208,11 +227,35 @@ impl Circuit {
 }
 
 impl Phase {
-    fn state(self) -> State {
+    fn state(&self) -> State {
         match self {
-            Self::Closed { .. } => State::Closed,
+            Self::Closed(_) => State::Closed,
             Self::Open { .. } => State::Open,
             Self::HalfOpen { .. } => State::HalfOpen,
         }
+    }
+}
+
+impl Window {
+    fn add(&mut self, failed: bool, policy: &Policy) {
+        let now = Instant::now();
+        let failures = u64::from(failed);
+        match self.slots.back_mut() {
+            Some(slot) if now - slot.start < policy.window / policy.window_calls => {
+                slot.calls += 1;
+                slot.failures += failures;
+            }
+            _ => self.slots.push_back(Slot { start: now, calls: 1, failures }),
+        }
+
+        if self.slots.len() > policy.window_calls as usize {
+            self.slots.pop_front();
+        }
+    }
+
+    /// Returns the average over the slots. Those that are still missing count as successes.
+    fn failure_percent(&self, policy: &Policy) -> f64 {
+        let percent = |slot: &Slot| 100.0 * slot.failures as f64 / slot.calls as f64;
+        self.slots.iter().map(percent).sum::<f64>() / f64::from(policy.window_calls)
     }
 }

@@ -74,8 +74,8 @@ async fn dead_hanging_and_limited_receivers_do_not_delay_another_one() {
             good.wait_for_bodies(number).await;
         }
 
-        // Concurrent failures count as one, so each of the five may be a whole round of requests.
-        assert!(dead.requests().len() <= 6 * WORKERS, "{} requests", dead.requests().len());
+        // It takes one more failure than there are workers, and by then each has sent again.
+        assert!(dead.requests().len() <= 2 * WORKERS, "{} requests", dead.requests().len());
         assert!(limited.requests().len() as u64 <= 1 + start.elapsed().as_secs());
     })
     .await;
@@ -93,13 +93,13 @@ async fn an_outage_does_not_use_up_the_attempts_of_the_backlog() {
             program.api.send("shop", &number.to_string(), &[]).await;
         }
         program.api.wait_for("shop is down").await;
-        program.api.wait_for(&format!("{} waiting, 5 failed", MESSAGES - 5)).await;
+        program.api.wait_for(&format!("{} waiting, 10 failed", MESSAGES - 10)).await;
 
         // A new process has a closed circuit.
         program.stop();
         switch.store(200, SeqCst);
         program.start_again();
-        hook.wait_for_bodies(MESSAGES - 5).await;
+        hook.wait_for_bodies(MESSAGES - 10).await;
     })
     .await;
 }

@@ -15,7 +15,15 @@ use tokio::time::sleep;
 
 const SECOND: Duration = Duration::from_secs(1);
 const COOLDOWN: Duration = Duration::from_secs(10);
-const POLICY: Policy = Policy { failure_threshold: 2, call_timeout: COOLDOWN, cooldown: COOLDOWN };
+
+/// Two failures in a row open the circuit.
+const POLICY: Policy = Policy {
+    failure_percent: 100,
+    window: Duration::ZERO,
+    window_calls: 2,
+    call_timeout: COOLDOWN,
+    cooldown: COOLDOWN,
+};
 
 /// Makes one call that counts as a failure.
 async fn fail(breaker: &CircuitBreaker) {
@@ -46,7 +54,7 @@ fn a_cancelled_call_is_neither_a_success_nor_a_failure() {
         let success = cancel_anywhere(breaker.call(sleep(SECOND), |()| false)).await;
         assert_eq!(breaker.state(), State::Closed, "a second failure was counted");
 
-        // Only a success resets the count of failures.
+        // Only a success comes between the two failures.
         fail(&breaker).await;
         assert_eq!(breaker.state() == State::Closed, success.is_some());
     });

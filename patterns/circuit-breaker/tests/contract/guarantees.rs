@@ -1,13 +1,13 @@
 //! One test for each guarantee of the circuit breaker.
 //!
-//! Consecutive failures open the circuit. After a cooldown it lets one call through as a probe,
-//! whose result closes the circuit or opens it again.
+//! Failures open the circuit. After a cooldown it lets one call through as a probe, whose result
+//! closes the circuit or opens it again. `traffic.rs` tests when it opens under realistic load.
 //!
 //! The clock is paused and jumps ahead whenever all tasks are waiting, so times are exact. The
 //! `spawn` of `tokio_test` starts no task: it wraps a future so that a test can start it with one
 //! poll and finish it later.
 
-use std::future::{pending, ready};
+use std::future::ready;
 use std::time::Duration;
 
 use circuit_breaker::{CallError, CircuitBreaker, Policy, State};
@@ -19,7 +19,15 @@ use self::Health::{Down, Up};
 
 const SECOND: Duration = Duration::from_secs(1);
 const COOLDOWN: Duration = Duration::from_secs(10);
-const POLICY: Policy = Policy { failure_threshold: 3, call_timeout: SECOND, cooldown: COOLDOWN };
+
+/// Three failures in a row open the circuit.
+const POLICY: Policy = Policy {
+    failure_percent: 100,
+    window: Duration::ZERO,
+    window_calls: 3,
+    call_timeout: SECOND,
+    cooldown: COOLDOWN,
+};
 
 /// For tests of calls that take longer than a cooldown.
 const NO_TIMEOUT: Policy = Policy { call_timeout: Duration::MAX, ..POLICY };
@@ -50,36 +58,25 @@ async fn fail(breaker: &CircuitBreaker) -> Outcome {
     breaker.call(ready(Down), |response| *response == Down).await
 }
 
-/// Opens the circuit, and checks that this takes exactly `failure_threshold` failures.
+/// Opens the circuit, and checks that this takes exactly three failures.
 async fn open(breaker: &CircuitBreaker) {
-    for _ in 0..POLICY.failure_threshold {
+    for _ in 0..POLICY.window_calls {
         assert_eq!(fail(breaker).await, Ok(Down));
     }
     assert_eq!(breaker.state(), State::Open);
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_consecutive_failures_open_the_circuit() {
-    let breaker = CircuitBreaker::new(POLICY);
-    for health in [Down, Down, Up, Down, Down, Up, Down, Down] {
+async fn the_circuit_opens_when_enough_of_the_last_calls_have_failed() {
+    let breaker = CircuitBreaker::new(Policy { failure_percent: 50, window_calls: 6, ..POLICY });
+    // No six consecutive calls include three failures.
+    for health in [Down, Down, Up, Up, Up, Up, Down, Up, Down, Up] {
         assert_eq!(call(&breaker, health, Duration::ZERO).await, Ok(health));
     }
     assert_eq!(breaker.state(), State::Closed);
 
     assert_eq!(fail(&breaker).await, Ok(Down));
     assert_eq!(succeed(&breaker).await, Err(CallError::Open));
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_service_that_hangs_opens_the_circuit_although_callers_set_no_timeout() {
-    let breaker = CircuitBreaker::new(POLICY);
-    let start = Instant::now();
-    while breaker.state() == State::Closed {
-        assert!(start.elapsed() < SECOND * 4, "three timeouts should have opened it");
-        let breaker = breaker.clone();
-        tokio::spawn(async move { breaker.call(pending::<()>(), |()| false).await });
-        sleep(SECOND / 10).await;
-    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -91,25 +88,14 @@ async fn a_slow_call_is_cancelled_at_the_timeout() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn calls_that_overlap_count_as_one_failure() {
-    let breaker = CircuitBreaker::new(POLICY);
-    for _ in 0..POLICY.failure_threshold {
+async fn a_burst_of_failures_after_a_pause_counts_like_one_failure() {
+    let breaker = CircuitBreaker::new(Policy { window: SECOND, ..POLICY });
+    for _ in 0..POLICY.window_calls {
         assert_eq!(breaker.state(), State::Closed);
-        join_all((0..10).map(|_| call(&breaker, Down, SECOND / 2))).await;
+        sleep(Duration::from_hours(1)).await;
+        join_all((0..100).map(|_| call(&breaker, Down, SECOND / 2))).await;
     }
     assert_eq!(breaker.state(), State::Open);
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_success_that_overlaps_failures_still_resets_the_count() {
-    let breaker = CircuitBreaker::new(POLICY);
-    for _ in 0..POLICY.failure_threshold {
-        let mut slow_success = spawn(call(&breaker, Up, SECOND / 2));
-        assert_pending!(slow_success.poll());
-        assert_eq!(fail(&breaker).await, Ok(Down));
-        assert_eq!(slow_success.await, Ok(Up));
-    }
-    assert_eq!(breaker.state(), State::Closed);
 }
 
 #[tokio::test(start_paused = true)]
@@ -201,7 +187,7 @@ async fn a_result_from_before_the_last_state_change_is_ignored() {
 
 #[tokio::test(start_paused = true)]
 async fn a_subscriber_is_notified_of_state_changes() {
-    let breaker = CircuitBreaker::new(Policy { failure_threshold: 1, ..POLICY });
+    let breaker = CircuitBreaker::new(Policy { window_calls: 1, ..POLICY });
     let mut changes = breaker.subscribe();
     let subscriber = tokio::spawn(async move {
         let mut seen = Vec::new();
@@ -236,6 +222,12 @@ async fn a_loop_of_rejected_calls_yields_to_other_tasks() {
 
 #[test]
 #[should_panic(expected = "at least 1")]
-fn a_failure_threshold_of_zero_is_rejected() {
-    CircuitBreaker::new(Policy { failure_threshold: 0, ..POLICY });
+fn a_window_of_zero_calls_is_rejected() {
+    CircuitBreaker::new(Policy { window_calls: 0, ..POLICY });
+}
+
+#[test]
+#[should_panic(expected = "must be 1 to 100")]
+fn a_failure_rate_that_cannot_be_reached_is_rejected() {
+    CircuitBreaker::new(Policy { failure_percent: 101, ..POLICY });
 }

@@ -8,3 +8,4 @@
 mod cancellation;
 mod guarantees;
 mod stress;
+mod traffic;

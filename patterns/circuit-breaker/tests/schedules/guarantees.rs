@@ -19,7 +19,15 @@ use crate::{on_two_threads, time};
 
 const PREEMPTIONS: usize = 2;
 const SECOND: Duration = Duration::from_secs(1);
-const POLICY: Policy = Policy { failure_threshold: 3, call_timeout: SECOND, cooldown: SECOND };
+
+/// Three failures in a row open the circuit.
+const POLICY: Policy = Policy {
+    failure_percent: 100,
+    window: Duration::ZERO,
+    window_calls: 3,
+    call_timeout: SECOND,
+    cooldown: SECOND,
+};
 
 /// Makes one call that counts as a failure, if the breaker lets it through.
 fn fail(breaker: &CircuitBreaker) {
@@ -44,7 +52,7 @@ fn calls_run_concurrently() {
 #[test]
 fn only_one_of_two_callers_becomes_the_probe() {
     let schedules = holds(PREEMPTIONS, || {
-        let breaker = CircuitBreaker::new(Policy { failure_threshold: 1, ..POLICY });
+        let breaker = CircuitBreaker::new(Policy { window_calls: 1, ..POLICY });
         fail(&breaker);
         block_on(time::sleep(SECOND));
 
@@ -61,11 +69,9 @@ fn only_one_of_two_callers_becomes_the_probe() {
     assert!(schedules > 10);
 }
 
-/// Two concurrent failures count as one if the calls overlap, and otherwise as two.
-///
-/// The threshold is three. So they alone must not reach it, but two more failures must.
+/// It takes three failures to open the circuit, so these two alone must not, but one more must.
 #[test]
-fn two_concurrent_failures_count_as_one_or_two() {
+fn two_concurrent_failures_are_each_counted_once() {
     let schedules = holds(PREEMPTIONS, || {
         let breaker = CircuitBreaker::new(POLICY);
         let shared = breaker.clone();
@@ -73,8 +79,7 @@ fn two_concurrent_failures_count_as_one_or_two() {
         assert_eq!(breaker.state(), State::Closed, "a failure was counted twice");
 
         fail(&breaker);
-        fail(&breaker);
-        assert_eq!(breaker.state(), State::Open, "both failures were lost");
+        assert_eq!(breaker.state(), State::Open, "a failure was lost");
     });
     assert!(schedules > 10);
 }
