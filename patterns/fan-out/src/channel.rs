@@ -1,129 +1,97 @@
-//! Fan-out with worker tasks that receive items from one channel and send results into another.
+//! Fan-out with worker tasks that send their results to the caller over a channel.
 //!
-//! Each worker handles one item at a time, so the number of workers is the concurrency limit. The
-//! result channel has capacity for every result, so a slow consumer never blocks a worker. It
-//! closes when the last worker exits.
+//! Each worker runs one job at a time, so the number of workers is the concurrency limit. With each
+//! result it sends a reply channel, on which the caller sends its next job. When no items are left,
+//! the caller drops the reply channel, and the worker exits. The last exit closes the result channel.
+//!
+//! Jobs are not queued in advance, because calling `work` may already start a timeout or a request.
 
-use std::panic::AssertUnwindSafe;
-use std::sync::Arc;
+use std::panic::{AssertUnwindSafe, resume_unwind};
 use std::thread;
 
-use futures_util::stream::{self, BoxStream};
-use futures_util::{FutureExt, StreamExt};
-use tokio::sync::mpsc;
+use futures_util::FutureExt;
+use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::task::JoinSet;
+use tokio::task::coop::consume_budget;
 
 /// Runs `work` on every item, at most `limit` at a time, and returns the results in item order.
 ///
-/// If the work panics for an item, the result of that item is an `Err` with the panic payload.
+/// `work` is called in the caller's task, and the future that it returns runs in a worker task.
 ///
 /// # Panics
 ///
-/// If `limit` is 0, if called outside a tokio runtime, or if the runtime shuts down first.
+/// If `limit` is 0, if the work panics, if called outside a tokio runtime, or if the runtime shuts
+/// down first.
 ///
 /// # Cancel safety
 ///
 /// Dropping the future cancels the running work at its next `.await` and discards all results.
-pub async fn fan_out<I, F>(
-    items: impl IntoIterator<Item = I>,
+pub async fn fan_out<Iter, Item, Fut, T>(
+    items: impl IntoIterator<IntoIter = Iter>,
     limit: usize,
-    work: impl Fn(I) -> F + Send + Sync + 'static,
-) -> Vec<thread::Result<F::Output>>
+    mut work: impl FnMut(Item) -> Fut,
+) -> Vec<T>
 where
-    I: Send + 'static,
-    F: Future<Output: Send> + Send + 'static,
+    Iter: Iterator<Item = Item>,
+    Fut: Future<Output = T> + Send + 'static,
+    T: Send + 'static,
 {
-    let mut run = Run::start(items, limit, work);
-    while let Some(exit) = run.workers.join_next().await {
-        exit.expect("a worker was stopped before it finished");
-    }
+    assert!(limit > 0, "the limit must be at least 1: use `usize::MAX` for no limit");
 
+    let mut items = items.into_iter().fuse().enumerate();
     let mut results = Vec::new();
-    while let Some(result) = run.results.recv().await {
-        results.push(result);
+    // Each worker sends at most one report at a time, so sending never has to wait.
+    let (report_sender, mut reports) = mpsc::channel(limit.min(Semaphore::MAX_PERMITS));
+
+    // Dropping the set aborts the workers.
+    let mut workers = JoinSet::new();
+    for (index, item) in items.by_ref().take(limit) {
+        results.push(None);
+        workers.spawn(run_worker(Job { index, future: work(item) }, report_sender.clone()));
+
+        // Lets other tasks run now and then, even if the limit is very large.
+        consume_budget().await;
     }
-    results.sort_unstable_by_key(|(index, _)| *index);
-    results.into_iter().map(|(_, result)| result).collect()
-}
+    drop(report_sender);
 
-/// Like [`fan_out`], but yields each result as soon as it is ready, with the index of its item.
-///
-/// The work starts immediately and continues while the stream is not polled. Dropping the stream
-/// cancels it. If the runtime shuts down, the stream ends early.
-///
-/// # Panics
-///
-/// If `limit` is 0, or if called outside a tokio runtime.
-///
-/// # Cancel safety
-///
-/// Calling `next` on the stream is cancel safe. Dropping that future loses no result.
-pub fn as_completed<I, F>(
-    items: impl IntoIterator<Item = I>,
-    limit: usize,
-    work: impl Fn(I) -> F + Send + Sync + 'static,
-) -> BoxStream<'static, (usize, thread::Result<F::Output>)>
-where
-    I: Send + 'static,
-    F: Future<Output: Send> + Send + 'static,
-{
-    let run = Run::start(items, limit, work);
-    let results = stream::unfold(run, async |mut run| {
-        let result = run.results.recv().await?;
-        Some((result, run))
-    });
-    results.fuse().boxed()
-}
-
-/// A fan-out in progress. Dropping it aborts the workers.
-struct Run<T> {
-    workers: JoinSet<()>,
-    results: mpsc::Receiver<(usize, thread::Result<T>)>,
-}
-
-impl<T: Send + 'static> Run<T> {
-    fn start<I, F>(
-        items: impl IntoIterator<Item = I>,
-        limit: usize,
-        work: impl Fn(I) -> F + Send + Sync + 'static,
-    ) -> Self
-    where
-        I: Send + 'static,
-        F: Future<Output = T> + Send + 'static,
-    {
-        assert!(limit > 0, "the limit must be at least 1: use `usize::MAX` for no limit");
-
-        let items: Vec<I> = items.into_iter().collect();
-        let count = items.len();
-
-        // Unlike tokio's channel, crossbeam's can have several receivers. It is filled before the
-        // workers start, so they never block on it.
-        let (item_sender, queue) = crossbeam_channel::bounded(count);
-        for indexed_item in items.into_iter().enumerate() {
-            item_sender.send(indexed_item).expect("the receiver is still in scope");
+    while let Some(report) = reports.recv().await {
+        match report.result {
+            Ok(result) => results[report.index] = Some(result),
+            Err(panic) => resume_unwind(panic),
         }
-
-        // tokio rejects a capacity of 0.
-        let (result_sender, results) = mpsc::channel(count.max(1));
-        let work = Arc::new(work);
-        let mut workers = JoinSet::new();
-        for _ in 0..limit.min(count) {
-            workers.spawn(run_worker(queue.clone(), result_sender.clone(), Arc::clone(&work)));
+        if let Some((index, item)) = items.next() {
+            results.push(None);
+            // If the worker is gone, the missing result is noticed below.
+            let _ = report.next_job.send(Job { index, future: work(item) });
         }
-        Self { workers, results }
     }
+    results.into_iter().map(|result| result.expect("the runtime has shut down")).collect()
 }
 
-async fn run_worker<I, F: Future>(
-    queue: crossbeam_channel::Receiver<(usize, I)>,
-    results: mpsc::Sender<(usize, thread::Result<F::Output>)>,
-    work: Arc<impl Fn(I) -> F>,
+struct Job<Fut> {
+    index: usize,
+    future: Fut,
+}
+
+/// What a worker sends when it has finished a job.
+struct Report<Fut, T> {
+    index: usize,
+    result: thread::Result<T>,
+    next_job: oneshot::Sender<Job<Fut>>,
+}
+
+async fn run_worker<Fut: Future>(
+    mut job: Job<Fut>,
+    reports: mpsc::Sender<Report<Fut, Fut::Output>>,
 ) {
-    while let Ok((index, item)) = queue.try_recv() {
-        // `work` is called inside the async block, so that a panic in the call is caught too.
-        let result = AssertUnwindSafe(async { work(item).await }).catch_unwind().await;
+    loop {
+        let result = AssertUnwindSafe(job.future).catch_unwind().await;
 
-        // Sending fails if the caller has cancelled the fan-out.
-        let Ok(()) = results.send((index, result)).await else { return };
+        let (next_job, reply) = oneshot::channel();
+        // If the caller is gone, the report is dropped, which closes the reply channel too.
+        let _ = reports.send(Report { index: job.index, result, next_job }).await;
+
+        let Ok(received) = reply.await else { return };
+        job = received;
     }
 }

@@ -1,8 +1,7 @@
 #![doc = include_str!("../README.md")]
 
 pub mod channel;
-pub mod fast;
-pub mod joined;
+pub mod in_task;
 pub mod lock;
 
-pub use lock::{as_completed, fan_out};
+pub use in_task::{FanOut, fan_out};

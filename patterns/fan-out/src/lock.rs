@@ -1,158 +1,148 @@
-//! Fan-out with worker tasks that share a queue of items and a queue of results, each in a mutex.
+//! Fan-out with worker tasks that share a queue of jobs and a vector of results behind a mutex.
 //!
-//! Each worker handles one item at a time, so the number of workers is the concurrency limit. A
-//! lock is held only to push or pop, never while the work runs.
+//! The caller adds a job whenever fewer than `limit` are unfinished, and there is a worker for each
+//! of them. The lock is held only to add or take a job or to store a result, never while one runs.
+//!
+//! Jobs are not queued in advance, because calling `work` may already start a timeout or a request.
 
 use std::collections::VecDeque;
-use std::panic::AssertUnwindSafe;
+use std::mem;
+use std::panic::resume_unwind;
 use std::pin::pin;
 use std::sync::Arc;
-use std::{mem, thread};
 
-use futures_util::stream::{self, BoxStream};
-use futures_util::{FutureExt, StreamExt, future};
 use parking_lot::Mutex;
+use tokio::select;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio::task::coop::consume_budget;
 
 /// Runs `work` on every item, at most `limit` at a time, and returns the results in item order.
 ///
-/// If the work panics for an item, the result of that item is an `Err` with the panic payload.
+/// `work` is called in the caller's task, and the future that it returns runs in a worker task.
 ///
 /// # Panics
 ///
-/// If `limit` is 0, if called outside a tokio runtime, or if the runtime shuts down first.
+/// If `limit` is 0, if the work panics, if called outside a tokio runtime, or if the runtime shuts
+/// down first.
 ///
 /// # Cancel safety
 ///
 /// Dropping the future cancels the running work at its next `.await` and discards all results.
-pub async fn fan_out<I, F>(
-    items: impl IntoIterator<Item = I>,
+pub async fn fan_out<Iter, Item, Fut, T>(
+    items: impl IntoIterator<IntoIter = Iter>,
     limit: usize,
-    work: impl Fn(I) -> F + Send + Sync + 'static,
-) -> Vec<thread::Result<F::Output>>
+    mut work: impl FnMut(Item) -> Fut,
+) -> Vec<T>
 where
-    I: Send + 'static,
-    F: Future<Output: Send> + Send + 'static,
+    Iter: Iterator<Item = Item>,
+    Fut: Future<Output = T> + Send + 'static,
+    T: Send + 'static,
 {
-    let mut run = Run::start(items, limit, work);
-    while let Some(exit) = run.workers.join_next().await {
-        exit.expect("a worker was stopped before it finished");
-    }
+    assert!(limit > 0, "the limit must be at least 1: use `usize::MAX` for no limit");
 
-    let mut results = Vec::new();
-    while let Some(result) = run.next().await {
-        results.push(result);
-    }
-    results.sort_unstable_by_key(|(index, _)| *index);
-    results.into_iter().map(|(_, result)| result).collect()
-}
-
-/// Like [`fan_out`], but yields each result as soon as it is ready, with the index of its item.
-///
-/// The work starts immediately and continues while the stream is not polled. Dropping the stream
-/// cancels it. If the runtime shuts down, the stream ends early.
-///
-/// # Panics
-///
-/// If `limit` is 0, or if called outside a tokio runtime.
-///
-/// # Cancel safety
-///
-/// Calling `next` on the stream is cancel safe. Dropping that future loses no result.
-pub fn as_completed<I, F>(
-    items: impl IntoIterator<Item = I>,
-    limit: usize,
-    work: impl Fn(I) -> F + Send + Sync + 'static,
-) -> BoxStream<'static, (usize, thread::Result<F::Output>)>
-where
-    I: Send + 'static,
-    F: Future<Output: Send> + Send + 'static,
-{
-    let run = Run::start(items, limit, work);
-    let results = stream::unfold(run, async |mut run| {
-        let result = run.next().await?;
-        Some((result, run))
+    let shared = Arc::new(Shared {
+        state: Mutex::new(State { queue: VecDeque::new(), results: Vec::new(), unfinished: 0 }),
+        job_added: Notify::new(),
+        job_finished: Notify::new(),
     });
-    results.fuse().boxed()
-}
 
-/// A fan-out in progress. Dropping it aborts the workers.
-struct Run<I, T> {
-    workers: JoinSet<()>,
-    shared: Arc<Shared<I, T>>,
-}
-
-struct Shared<I, T> {
-    items: Mutex<VecDeque<(usize, I)>>,
-    results: Mutex<VecDeque<(usize, thread::Result<T>)>>,
-    result_added: Notify,
-}
-
-impl<I: Send + 'static, T: Send + 'static> Run<I, T> {
-    fn start<F: Future<Output = T> + Send + 'static>(
-        items: impl IntoIterator<Item = I>,
-        limit: usize,
-        work: impl Fn(I) -> F + Send + Sync + 'static,
-    ) -> Self {
-        assert!(limit > 0, "the limit must be at least 1: use `usize::MAX` for no limit");
-
-        let items: VecDeque<_> = items.into_iter().enumerate().collect();
-        let count = items.len();
-        let shared = Arc::new(Shared {
-            items: Mutex::new(items),
-            results: Mutex::new(VecDeque::new()),
-            result_added: Notify::new(),
-        });
-
-        let work = Arc::new(work);
-        let mut workers = JoinSet::new();
-        for _ in 0..limit.min(count) {
-            workers.spawn(run_worker(Arc::clone(&shared), Arc::clone(&work)));
+    // Dropping the set aborts the workers.
+    let mut workers = JoinSet::new();
+    for item in items {
+        shared.add_job(work(item));
+        if workers.len() < limit {
+            workers.spawn(run_worker(Arc::clone(&shared)));
         }
-        Self { workers, shared }
+        shared.wait_for_fewer_than(limit, &mut workers).await;
+    }
+    shared.wait_for_fewer_than(1, &mut workers).await;
+
+    let results = mem::take(&mut shared.state.lock().results);
+    results.into_iter().map(|result| result.expect("every job has finished")).collect()
+}
+
+struct Shared<Fut, T> {
+    state: Mutex<State<Fut, T>>,
+    job_added: Notify,
+    job_finished: Notify,
+}
+
+struct State<Fut, T> {
+    queue: VecDeque<Job<Fut>>,
+    /// Has one slot for each job that has been added.
+    results: Vec<Option<T>>,
+    /// The number of jobs that are queued or running.
+    unfinished: usize,
+}
+
+struct Job<Fut> {
+    index: usize,
+    future: Fut,
+}
+
+impl<Fut, T> Shared<Fut, T> {
+    fn add_job(&self, future: Fut) {
+        let mut state = self.state.lock();
+        let index = state.results.len();
+        state.results.push(None);
+        state.queue.push_back(Job { index, future });
+        state.unfinished += 1;
+        drop(state);
+
+        self.job_added.notify_one();
     }
 
-    /// Waits for the next result. Returns `None` once all workers have exited and none is left.
-    async fn next(&mut self) -> Option<(usize, thread::Result<T>)> {
-        // Lets other tasks run now and then, even if a result is always ready.
-        consume_budget().await;
-
+    async fn take_job(&self) -> Job<Fut> {
         loop {
-            let result = self.shared.results.lock().pop_front();
-            if result.is_some() || self.workers.is_empty() {
-                return result;
-            }
+            // `Notify` remembers only one notification, so each worker registers before it checks.
+            let mut job_added = pin!(self.job_added.notified());
+            job_added.as_mut().enable();
 
-            // `Notify` remembers a notification, so a result added just now is not missed.
-            let result_added = pin!(self.shared.result_added.notified());
-            let worker_exited = pin!(self.workers.join_next());
-            future::select(result_added, worker_exited).await;
+            let job = self.state.lock().queue.pop_front();
+            match job {
+                Some(job) => return job,
+                None => job_added.await,
+            }
+        }
+    }
+
+    fn finish_job(&self, index: usize, result: T) {
+        let mut state = self.state.lock();
+        state.results[index] = Some(result);
+        state.unfinished -= 1;
+        drop(state);
+
+        self.job_finished.notify_one();
+    }
+
+    /// Waits until fewer than `count` jobs are unfinished, or resumes the panic of a worker.
+    async fn wait_for_fewer_than(&self, count: usize, workers: &mut JoinSet<()>) {
+        // Lets other tasks run now and then, even if the limit is very large.
+        consume_budget().await;
+
+        while self.state.lock().unfinished >= count {
+            select! {
+                // A panic is checked first, so that a steady flow of results cannot hide it.
+                biased;
+                Some(Err(error)) = workers.join_next() => {
+                    assert!(error.is_panic(), "the runtime has shut down");
+                    resume_unwind(error.into_panic());
+                }
+                () = self.job_finished.notified() => {}
+            }
         }
     }
 }
 
-impl<I, T> Drop for Run<I, T> {
-    fn drop(&mut self) {
-        // An aborted worker runs on until it next has to wait, and must not start another item.
-        // The items are dropped after the lock is released.
-        let _items = mem::take(&mut *self.shared.items.lock());
-    }
-}
-
-async fn run_worker<I, F: Future>(shared: Arc<Shared<I, F::Output>>, work: Arc<impl Fn(I) -> F>) {
+/// Runs jobs until one of them panics or the task is aborted.
+async fn run_worker<Fut: Future>(shared: Arc<Shared<Fut, Fut::Output>>) {
     loop {
-        // Lets other tasks run now and then, even if the work never waits.
+        let job = shared.take_job().await;
+        let result = job.future.await;
+        shared.finish_job(job.index, result);
+
+        // Lets other tasks run now and then, even if the next job is always there already.
         consume_budget().await;
-
-        let next = shared.items.lock().pop_front();
-        let Some((index, item)) = next else { return };
-
-        // `work` is called inside the async block, so that a panic in the call is caught too.
-        let result = AssertUnwindSafe(async { work(item).await }).catch_unwind().await;
-
-        shared.results.lock().push_back((index, result));
-        shared.result_added.notify_one();
     }
 }

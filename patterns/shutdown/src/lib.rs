@@ -4,6 +4,8 @@ pub mod channel;
 pub mod lock;
 mod signal;
 mod timeout;
+#[cfg(feature = "tokio-util")]
+mod token;
 
 pub use lock::Shutdown;
 pub use signal::signal;

@@ -57,6 +57,22 @@ impl Shutdown {
         self.shared.changed.notify_waiters();
     }
 
+    /// Calls [`stop`](Self::stop) when `trigger` completes, as in `shutdown.stop_on(signal())`.
+    ///
+    /// `trigger` runs in a background task, which [`finish`](Self::finish) does not wait for. It is
+    /// dropped if something else calls `stop` first.
+    ///
+    /// # Panics
+    ///
+    /// If called outside a tokio runtime.
+    pub fn stop_on(&self, trigger: impl Future + Send + 'static) {
+        let shutdown = self.clone();
+        task::spawn(async move {
+            shutdown.run(trigger).await;
+            shutdown.stop();
+        });
+    }
+
     /// Returns whether [`stop`](Self::stop) has been called. Threads can check this in a loop.
     pub fn is_stopping(&self) -> bool {
         self.shared.state.lock().is_stopping

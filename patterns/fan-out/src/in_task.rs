@@ -1,0 +1,249 @@
+//! Fan-out inside the caller's task.
+//!
+//! The running futures are kept in a [`FuturesUnordered`], which polls those that have been woken.
+//! Each time the caller asks for a result, the set is first filled up to the limit.
+//!
+//! Nothing is spawned, so the work may borrow from the caller, runs in the caller's tracing span,
+//! and needs no synchronization. In return it uses only one core, and makes no progress while the
+//! caller awaits something else.
+
+use std::collections::VecDeque;
+use std::fmt;
+use std::future::{Pending, pending, poll_fn};
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+
+use futures_util::stream::{self, Fuse, FuturesUnordered};
+use futures_util::{Stream, StreamExt};
+use pin_project_lite::pin_project;
+use tokio::task::coop::{Unconstrained, has_budget_remaining, poll_proceed, unconstrained};
+
+/// Runs `work` on every item, at most `limit` at a time, and returns the results in item order.
+///
+/// # Panics
+///
+/// If `limit` is 0, or if the work panics.
+///
+/// # Cancel safety
+///
+/// Dropping the future drops the running work and discards all results. To stop early and keep
+/// them, use [`FanOut::until`].
+pub async fn fan_out<Iter, Item, Fut, T>(
+    items: impl IntoIterator<IntoIter = Iter>,
+    limit: usize,
+    work: impl FnMut(Item) -> Fut,
+) -> Vec<T>
+where
+    Iter: Iterator<Item = Item>,
+    Fut: Future<Output = T>,
+{
+    FanOut::new(items, limit, work).in_order().await
+}
+
+/// Runs an async function on many items, and yields each result as soon as it is ready.
+///
+/// The work makes progress only while a result is awaited. Dropping this cancels it.
+// Every type has a parameter of its own, here and in `fan_out`. With `Input::Item` or a `map`
+// adapter in a field, rustc could not prove that a task which borrows its items is `Send`.
+#[must_use = "no work is done until a result is awaited"]
+pub struct FanOut<Input, Item, Work, Fut, Stop = Pending<()>> {
+    input: Pin<Box<Fuse<Input>>>,
+    pushed: VecDeque<Item>,
+    limit: usize,
+    work: Work,
+    running: FuturesUnordered<Job<Fut>>,
+    next_index: usize,
+    /// Is `None` once the future has completed.
+    stop: Option<Pin<Box<Unconstrained<Stop>>>>,
+}
+
+impl<Iter, Item, Work, Fut> FanOut<stream::Iter<Iter>, Item, Work, Fut>
+where
+    Iter: Iterator<Item = Item>,
+    Work: FnMut(Item) -> Fut,
+    Fut: Future,
+{
+    /// Creates a fan-out that runs `work` on every item, at most `limit` at a time.
+    ///
+    /// An item is read only when it can start, so the iterator may be infinite.
+    ///
+    /// # Panics
+    ///
+    /// If `limit` is 0.
+    pub fn new(items: impl IntoIterator<IntoIter = Iter>, limit: usize, work: Work) -> Self {
+        Self::from_stream(stream::iter(items), limit, work)
+    }
+}
+
+impl<Input, Item, Work, Fut> FanOut<Input, Item, Work, Fut>
+where
+    Input: Stream<Item = Item>,
+    Work: FnMut(Item) -> Fut,
+    Fut: Future,
+{
+    /// Like [`new`](Self::new), but reads the items from a stream.
+    ///
+    /// # Panics
+    ///
+    /// If `limit` is 0.
+    pub fn from_stream(items: Input, limit: usize, work: Work) -> Self {
+        assert!(limit > 0, "the limit must be at least 1: use `usize::MAX` for no limit");
+
+        Self {
+            input: Box::pin(items.fuse()),
+            pushed: VecDeque::new(),
+            limit,
+            work,
+            running: FuturesUnordered::new(),
+            next_index: 0,
+            stop: Some(Box::pin(unconstrained(pending()))),
+        }
+    }
+
+    /// Starts no further item once `stop` has completed.
+    ///
+    /// The running items finish, and their results are still delivered.
+    pub fn until<Stop: Future>(self, stop: Stop) -> FanOut<Input, Item, Work, Fut, Stop> {
+        let Self { input, pushed, limit, work, running, next_index, .. } = self;
+
+        // In a task that has used up its budget, tokio's futures pretend not to be ready. Without
+        // `unconstrained`, more items could start after the signal.
+        let stop = Some(Box::pin(unconstrained(stop)));
+        FanOut { input, pushed, limit, work, running, next_index, stop }
+    }
+}
+
+impl<Input, Item, Work, Fut, Stop, T> FanOut<Input, Item, Work, Fut, Stop>
+where
+    Input: Stream<Item = Item>,
+    Work: FnMut(Item) -> Fut,
+    Fut: Future<Output = T>,
+    Stop: Future,
+{
+    /// Adds an item to an unbounded queue. Queued items start in order, before any further input.
+    pub fn push(&mut self, item: Item) {
+        self.pushed.push_back(item);
+    }
+
+    /// Waits for the next result. Returns `None` if nothing is running and nothing is left to start.
+    ///
+    /// # Panics
+    ///
+    /// If the work panics.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe.
+    pub async fn next(&mut self) -> Option<T> {
+        let (_, result) = poll_fn(|context| self.poll_result(context)).await?;
+        Some(result)
+    }
+
+    /// Waits for all remaining results, and returns them in the order in which their items started.
+    ///
+    /// # Panics
+    ///
+    /// If the work panics.
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future drops the running work and discards all results.
+    pub async fn in_order(mut self) -> Vec<T> {
+        let mut results = Vec::new();
+        while let Some(indexed_result) = poll_fn(|context| self.poll_result(context)).await {
+            results.push(indexed_result);
+        }
+        results.sort_unstable_by_key(|(index, _)| *index);
+        results.into_iter().map(|(_, result)| result).collect()
+    }
+
+    /// Starts as many items as possible, and then polls for a result and the index of its item.
+    fn poll_result(&mut self, context: &mut Context<'_>) -> Poll<Option<(usize, T)>> {
+        // Lets other tasks run now and then, even if the work never waits.
+        ready!(poll_proceed(context)).made_progress();
+
+        while self.running.len() < self.limit {
+            match self.poll_item(context) {
+                Poll::Ready(Some(item)) => self.start(item),
+                // An empty set would report the end, although more input may arrive.
+                Poll::Pending if self.running.is_empty() => return Poll::Pending,
+                Poll::Pending | Poll::Ready(None) => break,
+            }
+        }
+        self.running.poll_next_unpin(context)
+    }
+
+    /// Polls for the next item to start.
+    fn poll_item(&mut self, context: &mut Context<'_>) -> Poll<Option<Item>> {
+        let Some(stop) = &mut self.stop else { return Poll::Ready(None) };
+        if stop.as_mut().poll(context).is_ready() {
+            self.stop = None;
+            return Poll::Ready(None);
+        }
+
+        match self.pushed.pop_front() {
+            Some(item) => Poll::Ready(Some(item)),
+            None => self.input.poll_next_unpin(context),
+        }
+    }
+
+    fn start(&mut self, item: Item) {
+        let future = (self.work)(item);
+        self.running.push(Job { index: self.next_index, future });
+        self.next_index += 1;
+    }
+}
+
+impl<Input, Item, Work, Fut, Stop> Stream for FanOut<Input, Item, Work, Fut, Stop>
+where
+    Input: Stream<Item = Item>,
+    Work: FnMut(Item) -> Fut,
+    Fut: Future,
+    Stop: Future,
+{
+    type Item = Fut::Output;
+
+    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        let indexed_result = ready!(self.poll_result(context));
+        Poll::Ready(indexed_result.map(|(_, result)| result))
+    }
+}
+
+// Everything that must not move is on the heap.
+impl<Input, Item, Work, Fut, Stop> Unpin for FanOut<Input, Item, Work, Fut, Stop> {}
+
+impl<Input, Item, Work, Fut, Stop> fmt::Debug for FanOut<Input, Item, Work, Fut, Stop> {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter
+            .debug_struct("FanOut")
+            .field("pushed", &self.pushed.len())
+            .field("running", &self.running.len())
+            .finish_non_exhaustive()
+    }
+}
+
+pin_project! {
+    /// The work for one item. Its output is the item's index and the result.
+    struct Job<Fut> {
+        index: usize,
+        #[pin]
+        future: Fut,
+    }
+}
+
+impl<Fut: Future> Future for Job<Fut> {
+    type Output = (usize, Fut::Output);
+
+    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+        // When the task's budget is used up, `FuturesUnordered` would poll all other woken jobs in
+        // vain, which adds up to quadratic time. It stops early if jobs wake themselves.
+        if !has_budget_remaining() {
+            context.waker().wake_by_ref();
+            return Poll::Pending;
+        }
+
+        let job = self.project();
+        let result = ready!(job.future.poll(context));
+        Poll::Ready((*job.index, result))
+    }
+}
