@@ -4,7 +4,8 @@
 //! until it is dropped, so the count stays right when a call panics or is cancelled.
 //!
 //! Reports about a server's health come from callers and from a task that checks all servers
-//! periodically. They can arrive out of order, so each has a timestamp and the newest one wins.
+//! periodically. Either can be wrong, so a server is only ruled out for sure if both agree. They
+//! can arrive out of order, so each has a timestamp.
 
 use std::mem;
 use std::ops::Deref;
@@ -27,9 +28,11 @@ pub struct LoadBalancer<S> {
 }
 
 /// The server that was picked for a call. It counts as busy until this guard is dropped.
+///
+/// Dropping the guard says nothing about whether the call succeeded.
 #[derive(Debug)]
-#[must_use = "keep the pick until the call has finished"]
-pub struct Pick<S> {
+#[must_use = "keep the guard until the call has finished"]
+pub struct ServerGuard<S> {
     server: Arc<Server<S>>,
     state: Arc<Mutex<State<S>>>,
 }
@@ -40,7 +43,7 @@ pub enum NoServer {
     /// The list of servers is empty.
     #[error("the list of servers is empty")]
     EmptyList,
-    /// Callers have reported a failure of every server since its last health check.
+    /// Every server has failed its last health check, and a call since then.
     #[error("all servers have failed; try again after the next health check")]
     AllFailed,
 }
@@ -55,7 +58,7 @@ struct State<S> {
 #[derive(Debug)]
 struct Entry<S> {
     server: Arc<Server<S>>,
-    report: Report,
+    status: Status,
 }
 
 #[derive(Debug)]
@@ -64,19 +67,26 @@ struct Server<S> {
     in_flight: AtomicUsize,
 }
 
+/// What is known about a server's health.
 #[derive(Clone, Copy, Debug)]
-struct Report {
-    health: Health,
-    /// When the failure was reported, or when the health check started.
-    time: Instant,
+struct Status {
+    last_check: Check,
+    /// When a caller last reported a failure, unless a later check has finished.
+    failed_at: Option<Instant>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Check {
+    started_at: Instant,
+    passed: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Health {
     Healthy,
-    /// The last health check did not pass.
+    /// Either the last health check or a call since then has failed.
     Unhealthy,
-    /// A caller reported a failure, and no health check has started and finished since.
+    /// Both have failed.
     Failed,
 }
 
@@ -114,7 +124,7 @@ impl<S> LoadBalancer<S> {
     /// # Errors
     ///
     /// If no server is available. It does not wait for one.
-    pub fn pick(&self) -> Result<Pick<S>, NoServer> {
+    pub fn pick(&self) -> Result<ServerGuard<S>, NoServer> {
         let state = self.state.lock();
         if state.entries.is_empty() {
             return Err(NoServer::EmptyList);
@@ -126,7 +136,7 @@ impl<S> LoadBalancer<S> {
         let [first, second] = choose_two(&state.candidates).map(|index| &state.entries[index]);
         let best = if second.is_better_than(first) { second } else { first };
         best.server.in_flight.fetch_add(1, Relaxed);
-        Ok(Pick { server: Arc::clone(&best.server), state: Arc::clone(&self.state) })
+        Ok(ServerGuard { server: Arc::clone(&best.server), state: Arc::clone(&self.state) })
     }
 
     /// Replaces the list of servers without disturbing the calls in flight.
@@ -153,15 +163,14 @@ impl<S> LoadBalancer<S> {
     }
 }
 
-impl<S> Pick<S> {
-    /// Ends the call, and stops the server from being picked until after its next health check.
+impl<S> ServerGuard<S> {
+    /// Ends the call, and marks the server as unhealthy until it passes a later health check.
     pub fn report_failure(self) {
-        let report = Report { health: Health::Failed, time: Instant::now() };
-        self.state.lock().record(&self.server, report);
+        self.state.lock().update(&self.server, |status| status.failed_at = Some(Instant::now()));
     }
 }
 
-impl<S> Deref for Pick<S> {
+impl<S> Deref for ServerGuard<S> {
     type Target = S;
 
     fn deref(&self) -> &S {
@@ -169,7 +178,7 @@ impl<S> Deref for Pick<S> {
     }
 }
 
-impl<S> Drop for Pick<S> {
+impl<S> Drop for ServerGuard<S> {
     fn drop(&mut self) {
         self.server.in_flight.fetch_sub(1, Relaxed);
     }
@@ -178,12 +187,13 @@ impl<S> Drop for Pick<S> {
 impl<S> State<S> {
     /// Builds the state for `servers`. Those that are in `previous` keep their health.
     fn new(servers: &[Arc<Server<S>>], previous: &[Entry<S>]) -> Self {
-        let unchecked = Report { health: Health::Healthy, time: Instant::now() };
+        let last_check = Check { started_at: Instant::now(), passed: true };
+        let unchecked = Status { last_check, failed_at: None };
         let mut state = Self { entries: Vec::new(), candidates: Vec::new() };
         for server in servers {
             let existing = previous.iter().find(|entry| Arc::ptr_eq(&entry.server, server));
-            let report = existing.map_or(unchecked, |entry| entry.report);
-            state.entries.push(Entry { server: Arc::clone(server), report });
+            let status = existing.map_or(unchecked, |entry| entry.status);
+            state.entries.push(Entry { server: Arc::clone(server), status });
         }
         state.update_candidates();
         state
@@ -193,13 +203,14 @@ impl<S> State<S> {
         self.entries.iter().map(|entry| Arc::clone(&entry.server)).collect()
     }
 
-    /// Stores a report, unless the server has left the list or has a newer one.
-    fn record(&mut self, server: &Arc<Server<S>>, report: Report) {
+    /// Changes the status of a server, unless it has left the list.
+    fn update(&mut self, server: &Arc<Server<S>>, change: impl Fn(&mut Status)) {
         let mut changed = false;
         for entry in &mut self.entries {
-            if Arc::ptr_eq(&entry.server, server) && entry.report.time <= report.time {
-                changed |= entry.report.health != report.health;
-                entry.report = report;
+            if Arc::ptr_eq(&entry.server, server) {
+                let before = entry.status.health();
+                change(&mut entry.status);
+                changed |= entry.status.health() != before;
             }
         }
         if changed {
@@ -208,12 +219,12 @@ impl<S> State<S> {
     }
 
     fn update_candidates(&mut self) {
-        // If most servers look unhealthy, the checks may be at fault, and the remaining servers
+        // If most servers look unhealthy, the reports may be at fault, and the remaining servers
         // could not take the whole load anyway.
         let healthy = self.entries.iter().filter(|entry| entry.is_healthy()).count();
         let use_unhealthy = healthy * 2 < self.entries.len();
 
-        let is_candidate = |index: &usize| match self.entries[*index].report.health {
+        let is_candidate = |index: &usize| match self.entries[*index].status.health() {
             Health::Healthy => true,
             Health::Unhealthy => use_unhealthy,
             Health::Failed => false,
@@ -224,7 +235,7 @@ impl<S> State<S> {
 
 impl<S> Entry<S> {
     fn is_healthy(&self) -> bool {
-        self.report.health == Health::Healthy
+        self.status.health() == Health::Healthy
     }
 
     fn is_better_than(&self, other: &Self) -> bool {
@@ -232,6 +243,24 @@ impl<S> Entry<S> {
             return self.is_healthy();
         }
         self.server.in_flight.load(Relaxed) < other.server.in_flight.load(Relaxed)
+    }
+}
+
+impl Status {
+    fn health(&self) -> Health {
+        match (self.last_check.passed, self.failed_at) {
+            (true, None) => Health::Healthy,
+            (true, Some(_)) | (false, None) => Health::Unhealthy,
+            (false, Some(_)) => Health::Failed,
+        }
+    }
+
+    /// Stores the result of a check, which replaces only what was known when it started.
+    fn record_check(&mut self, check: Check) {
+        if self.last_check.started_at <= check.started_at {
+            self.last_check = check;
+            self.failed_at = self.failed_at.filter(|time| *time > check.started_at);
+        }
     }
 }
 
@@ -265,16 +294,13 @@ async fn run_health_checks<S, F>(
         for server in servers {
             let state = Arc::clone(&state);
             let is_healthy = Arc::clone(&is_healthy);
-            let time = Instant::now();
+            let check = Check { started_at: Instant::now(), passed: false };
             checks.spawn(async move {
                 // The guard records the result even if the check panics or is aborted.
-                let mut result = scopeguard::guard(Health::Unhealthy, |health| {
-                    state.lock().record(&server, Report { health, time });
+                let mut check = scopeguard::guard(check, |check| {
+                    state.lock().update(&server, |status| status.record_check(check));
                 });
-                let passed = is_healthy(server.address.clone()).await;
-                if passed {
-                    *result = Health::Healthy;
-                }
+                check.passed = is_healthy(server.address.clone()).await;
             });
         }
 

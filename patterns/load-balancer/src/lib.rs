@@ -3,4 +3,4 @@
 #[expect(clippy::disallowed_methods, reason = "health checks run on a timer")]
 pub mod balancer;
 
-pub use balancer::{LoadBalancer, NoServer, Pick};
+pub use balancer::{LoadBalancer, NoServer, ServerGuard};

@@ -1,6 +1,6 @@
 //! One test per guarantee of the load balancer.
 //!
-//! Servers are just names, and a call is in flight for as long as a test keeps its `Pick`. Most
+//! Servers are just names, and a call is in flight for as long as a test keeps its `ServerGuard`. Most
 //! tests run on a paused clock, which only advances when no task can run, so sleeping lets an exact
 //! number of health checks happen.
 
@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::sync::{Arc, Mutex, OnceLock, mpsc};
 use std::time::Duration;
 
-use load_balancer::{LoadBalancer, NoServer, Pick};
+use load_balancer::{LoadBalancer, NoServer, ServerGuard};
 use tokio::runtime::Handle;
 use tokio::task::yield_now;
 use tokio::time::{advance, sleep, timeout};
@@ -67,7 +67,7 @@ fn in_use(balancer: &Balancer) -> Vec<&'static str> {
 }
 
 /// Picks until it gets the server `name`.
-fn pick_server(balancer: &Balancer, name: &str) -> Pick<&'static str> {
+fn pick_server(balancer: &Balancer, name: &str) -> ServerGuard<&'static str> {
     for _ in 0..1_000 {
         let server = balancer.pick().unwrap();
         if *server == name {
@@ -191,7 +191,7 @@ async fn unhealthy_servers_get_calls_while_they_are_the_majority() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_failed_server_gets_no_calls_even_if_most_are_unhealthy() {
+async fn a_server_that_fails_its_check_and_a_call_gets_no_calls_even_if_most_are_unhealthy() {
     let servers = Servers::default();
     let all = ["a", "b", "c"];
     let balancer = servers.balancer(&all);
@@ -207,20 +207,33 @@ async fn a_failed_server_gets_no_calls_even_if_most_are_unhealthy() {
     assert_eq!(in_use(&balancer), all, "after its next check it is as unhealthy as the others");
 }
 
+/// At 1,000 calls per second, every server has a failure reported early in each interval.
+#[tokio::test(start_paused = true)]
+async fn rare_failures_of_busy_servers_do_not_take_them_all_out_of_service() {
+    let balancer = Servers::default().balancer(&["a", "b", "c"]);
+    for call in 1..=3_000 {
+        let server = balancer.pick().expect("99 calls in 100 would have succeeded");
+        if call % 100 == 0 {
+            server.report_failure();
+        }
+        sleep(INTERVAL / 1_000).await;
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_check_that_started_before_a_failure_does_not_undo_it() {
     let servers = Servers::default();
     servers.respond_after("a", 400);
-    let balancer = servers.balancer(&["a"]);
+    let balancer = servers.balancer(&["a", "b"]);
     sleep(INTERVAL / 5).await;
-    balancer.pick().unwrap().report_failure();
+    pick_server(&balancer, "a").report_failure();
 
     // The first check has passed by now, but only the second one started after the failure.
     sleep(INTERVAL / 2).await;
-    assert_eq!(balancer.pick().unwrap_err(), NoServer::AllFailed);
+    assert_eq!(in_use(&balancer), ["b"]);
 
     sleep(INTERVAL).await;
-    assert_eq!(in_use(&balancer), ["a"]);
+    assert_eq!(in_use(&balancer), ["a", "b"]);
 }
 
 /// A single tokio worker runs the most recently spawned task first. The second check of `b`
@@ -248,14 +261,15 @@ async fn a_check_that_timed_out_does_not_overrule_the_next_one() {
 
 #[tokio::test(start_paused = true)]
 async fn pick_says_why_there_is_no_server() {
-    let balancer = Servers::default().balancer(&[]);
+    let balancer = Balancer::new([], INTERVAL, async |_| false);
     assert_eq!(balancer.pick().unwrap_err(), NoServer::EmptyList);
 
     balancer.set_servers(["a"]);
+    sleep(INTERVAL / 2).await;
     balancer.pick().unwrap().report_failure();
     assert_eq!(balancer.pick().unwrap_err(), NoServer::AllFailed);
 
-    sleep(INTERVAL * 3 / 2).await;
+    sleep(INTERVAL).await;
     assert_eq!(in_use(&balancer), ["a"]);
 }
 
@@ -328,13 +342,13 @@ async fn dropping_the_last_clone_stops_the_health_checks() {
     sleep(INTERVAL / 2).await;
     assert_eq!(Handle::current().metrics().num_alive_tasks(), 0);
 
-    // A pick may outlive the balancer.
+    // A guard may outlive the balancer.
     server.report_failure();
 }
 
 #[tokio::test(start_paused = true)]
 async fn the_maximum_interval_checks_only_once() {
-    let balancer = LoadBalancer::new(["a"], Duration::MAX, async |_| true);
+    let balancer = LoadBalancer::new(["a"], Duration::MAX, async |_| false);
     sleep(INTERVAL).await;
     balancer.pick().unwrap().report_failure();
 

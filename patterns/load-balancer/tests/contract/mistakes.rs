@@ -4,7 +4,7 @@
 use std::cell::Cell;
 use std::time::Duration;
 
-use load_balancer::{LoadBalancer, Pick};
+use load_balancer::{LoadBalancer, ServerGuard};
 use tokio::time::{sleep, timeout};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -116,7 +116,7 @@ async fn all_clients_rush_to_the_least_busy_server() {
 /// It is never busy, so it wins every comparison and gets twice its share. Call `report_failure`.
 #[tokio::test]
 async fn a_server_that_fails_fast_attracts_calls() {
-    fn count_refused_calls(on_refusal: fn(Pick<&'static str>)) -> usize {
+    fn count_refused_calls(on_refusal: fn(ServerGuard<&'static str>)) -> usize {
         let balancer = LoadBalancer::new(["a", "b", "c", "d", "dead"], SECOND, async |_| true);
         fastrand::seed(7);
 
@@ -134,7 +134,7 @@ async fn a_server_that_fails_fast_attracts_calls() {
         refused
     }
 
-    assert_eq!(count_refused_calls(Pick::report_failure), 1);
+    assert_eq!(count_refused_calls(ServerGuard::report_failure), 1);
     assert!(count_refused_calls(drop) > 350);
 }
 

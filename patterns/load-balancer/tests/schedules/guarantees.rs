@@ -13,10 +13,10 @@ use interleave::{calm, holds};
 
 use crate::balancer::{LoadBalancer, NoServer};
 
-/// Returns a balancer with the server `a`, whose only health check has finished.
+/// Returns a balancer with the server `a`, whose only health check has failed.
 fn checked_balancer() -> LoadBalancer<&'static str> {
     calm(|| {
-        let balancer = LoadBalancer::new(["a"], Duration::MAX, |_| ready(true));
+        let balancer = LoadBalancer::new(["a"], Duration::MAX, |_| ready(false));
         // The checker runs tasks as threads, so yielding a few times lets the check finish.
         for _ in 0..9 {
             thread::yield_now();
