@@ -27,8 +27,7 @@ pub struct Supervisor {
 pub struct Policy {
     /// The delay before the first restart. Every delay is shortened at random by up to half.
     ///
-    /// The delay doubles, up to `window`, after every run that is shorter than the previous delay.
-    /// A longer run resets it.
+    /// The delay doubles with every further failure within `window`, and is at most `window`.
     pub backoff: Duration,
     /// The number of restarts allowed within `window`. Use `usize::MAX` to never give up.
     pub max_restarts: usize,
@@ -37,6 +36,17 @@ pub struct Policy {
     /// Only the time spent running counts. Otherwise long delays would spread the failures out, and
     /// a task that always fails would never reach the limit.
     pub window: Duration,
+}
+
+impl Default for Policy {
+    /// A backoff of 100 ms, and at most ten restarts within a minute.
+    fn default() -> Self {
+        Self {
+            backoff: Duration::from_millis(100),
+            max_restarts: 10,
+            window: Duration::from_mins(1),
+        }
+    }
 }
 
 /// A report that a supervised task has panicked, or has returned before the shutdown.
@@ -142,8 +152,6 @@ struct History {
     uptime: Duration,
     /// The uptime at each failure within the window.
     failures: Vec<Duration>,
-    /// The previous delay without its jitter, or zero before the first failure.
-    backoff: Duration,
 }
 
 impl History {
@@ -156,14 +164,13 @@ impl History {
             return None;
         }
 
-        self.backoff = if run_time < self.backoff {
-            self.backoff.saturating_mul(2).min(policy.window)
-        } else {
-            policy.backoff
-        };
+        let mut backoff = policy.backoff;
+        for _ in 1..self.failures.len() {
+            backoff = backoff.saturating_mul(2).min(policy.window);
+        }
         // Without jitter, all the clients that lost the same server would reconnect together.
         let jitter = 0.5 + fastrand::f64() / 2.0;
-        Some(self.backoff.mul_f64(jitter))
+        Some(backoff.mul_f64(jitter))
     }
 }
 

@@ -72,7 +72,7 @@ async fn a_task_is_restarted_however_it_ends() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_delay_doubles_after_short_runs_and_is_reset_by_a_long_one() {
+async fn the_delay_doubles_with_each_failure_and_is_reset_by_a_long_run() {
     const LONG_RUN: usize = 9;
     // The backoff is capped at the window of 60 seconds, and starts over after the long run.
     const EXPECTED_BACKOFF_SECONDS: [u32; 10] = [1, 2, 4, 8, 16, 32, 60, 60, 1, 2];
@@ -96,6 +96,18 @@ async fn the_delay_doubles_after_short_runs_and_is_reset_by_a_long_one() {
         assert!((backoff / 2..=backoff).contains(&delay), "{delay:?} for {backoff:?}");
         assert!(starts[index + 1] - starts[index] >= delay, "it restarted too early");
     }
+}
+
+/// Each run lasts longer than the first delay, like a handshake with a distant server that is down.
+#[tokio::test(start_paused = true)]
+async fn a_task_that_takes_a_moment_to_fail_backs_off_too() {
+    let fixture = Fixture::new();
+    let policy = Policy { max_restarts: usize::MAX, ..Policy::default() };
+    fixture.supervisor.spawn("prices", policy, |_| sleep(SECOND / 5));
+    sleep(MINUTE * 10).await;
+
+    let failures = fixture.failures().len();
+    assert!(failures <= 30, "{failures} attempts in ten minutes");
 }
 
 #[tokio::test(start_paused = true)]
@@ -142,7 +154,7 @@ async fn failures_outside_the_window_are_forgotten() {
     sleep(HOUR).await;
 
     assert!(!fixture.shutdown.is_stopping());
-    assert!(fixture.failures().len() > 200, "the task should have kept failing");
+    assert!(fixture.failures().len() > 100, "the task should have kept failing");
 }
 
 #[tokio::test(start_paused = true)]
