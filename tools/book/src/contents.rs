@@ -20,6 +20,7 @@ const BASICS: &[&str] = &[
     "docs/message-passing.md",
     "docs/deadlock.md",
     "docs/async-basics.md",
+    "docs/crawler.md",
 ];
 const PRACTICE: &[&str] = &["docs/scheduler.md", "docs/exercises.md", "docs/lab.md"];
 pub(crate) const CHECKERS: &[&str] =
@@ -38,6 +39,7 @@ const GUIDES: &[&str] = &[
 ];
 const BENCHMARKS: &[&str] = &["benches/README.md", "docs/costs.md", "docs/measured.md"];
 const PROGRAMS: &[&str] = &[
+    "examples/crawler/README.md",
     "examples/sitewatch/README.md",
     "examples/courier/README.md",
     "examples/consumer/README.md",

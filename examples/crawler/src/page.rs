@@ -1,0 +1,73 @@
+//! Reads a response, and finds its links. There is no concurrency in this file.
+
+use html5gum::{Token, Tokenizer};
+use reqwest::header::{CONTENT_TYPE, LOCATION};
+use reqwest::{Response, StatusCode, Url};
+
+const MAX_BYTES: usize = 10 << 20;
+
+pub(crate) struct Page {
+    pub(crate) status: StatusCode,
+    /// The page's links, or the target of a redirect.
+    pub(crate) links: Vec<Url>,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ReadError {
+    #[error("the page is larger than {} MiB", MAX_BYTES >> 20)]
+    TooLarge,
+    #[error(transparent)]
+    Body(#[from] reqwest::Error),
+}
+
+impl Page {
+    /// Reads the body only if it may be HTML.
+    pub(crate) async fn read(response: Response) -> Result<Self, ReadError> {
+        let status = response.status();
+        let url = response.url().clone();
+        let header = |name| Some(String::from_utf8_lossy(response.headers().get(name)?.as_bytes()));
+
+        let links = if status.is_redirection() {
+            header(LOCATION).and_then(|target| resolve(&url, &target)).into_iter().collect()
+        } else if header(CONTENT_TYPE).is_none_or(|kind| kind.to_lowercase().contains("html")) {
+            find_links(url, &read_body(response).await?)
+        } else {
+            Vec::new()
+        };
+        Ok(Self { status, links })
+    }
+}
+
+async fn read_body(mut response: Response) -> Result<Vec<u8>, ReadError> {
+    let mut body = Vec::new();
+    while let Some(chunk) = response.chunk().await? {
+        if body.len() + chunk.len() > MAX_BYTES {
+            return Err(ReadError::TooLarge);
+        }
+        body.extend_from_slice(&chunk);
+    }
+    Ok(body)
+}
+
+fn find_links(mut base: Url, html: &[u8]) -> Vec<Url> {
+    let mut links = Vec::new();
+    for token in Tokenizer::new(html).flatten() {
+        let Token::StartTag(tag) = token else { continue };
+        let Some(href) = tag.attributes.get(b"href".as_slice()) else { continue };
+        let Some(link) = resolve(&base, &String::from_utf8_lossy(href)) else { continue };
+        match tag.name.as_slice() {
+            b"a" => links.push(link),
+            b"base" => base = link,
+            _ => {}
+        }
+    }
+    links
+}
+
+/// Returns `None` unless the link leads to a web page.
+pub(crate) fn resolve(base: &Url, link: &str) -> Option<Url> {
+    let mut url = base.join(link).ok()?;
+    // `/page#top` and `/page` are the same request.
+    url.set_fragment(None);
+    matches!(url.scheme(), "http" | "https").then_some(url)
+}
