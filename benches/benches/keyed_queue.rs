@@ -14,9 +14,9 @@ use tokio::task::JoinSet;
 const WORKERS: usize = 8;
 const CAPACITY: usize = 1024;
 
-/// The jobs that one producer pushes. Job `n` has the key `n % keys.len()`.
+/// The jobs that one producer pushes. Job `n` has the key `n % keys`.
 struct Workload {
-    keys: Vec<String>,
+    keys: usize,
     jobs: usize,
     /// Returns how long the jobs of a key wait.
     duration: fn(usize) -> Duration,
@@ -32,7 +32,7 @@ pub(crate) fn run(criterion: &mut Criterion) {
 fn empty_jobs(criterion: &mut Criterion) {
     let mut scenario = Scenario::new(criterion, "keyed-queue/empty-jobs");
     for keys in [1, 1000] {
-        let workload = Workload { keys: key_names(keys), jobs: 5000, duration: |_| Duration::ZERO };
+        let workload = Workload { keys, jobs: 5000, duration: |_| Duration::ZERO };
         scenario.compare(keys, contenders(workload));
     }
 }
@@ -43,7 +43,7 @@ fn uneven(criterion: &mut Criterion) {
     // Every sixteenth key is slow, and `hashing` gives all of those to worker 0.
     let duration = |key| Duration::from_millis(if key % 16 == 0 { 10 } else { 1 });
     let keys = 64;
-    let workload = Workload { keys: key_names(keys), jobs: 128, duration };
+    let workload = Workload { keys, jobs: 128, duration };
     Scenario::new(criterion, "keyed-queue/uneven").compare(keys, contenders(workload));
 }
 
@@ -66,8 +66,8 @@ macro_rules! keyed_queue {
                     done
                 });
             }
-            for key in workload.key_indexes() {
-                let pushed = queue.push(&workload.keys[key], (workload.duration)(key)).await;
+            for key in workload.job_keys() {
+                let pushed = queue.push(key, (workload.duration)(key)).await;
                 pushed.expect("the queue is open, and a key may fill it");
             }
             queue.close();
@@ -123,7 +123,7 @@ async fn hashing(workload: Arc<Workload>) -> usize {
             done
         });
     }
-    for key in workload.key_indexes() {
+    for key in workload.job_keys() {
         let sent = senders[key % WORKERS].send((workload.duration)(key)).await;
         sent.expect("the worker runs until its channel is closed");
     }
@@ -133,13 +133,13 @@ async fn hashing(workload: Arc<Workload>) -> usize {
 
 /// Spawns a task per job, which takes its key's mutex and then one of the workers' permits.
 async fn mutex_map(workload: Arc<Workload>) -> usize {
-    let mut mutexes: HashMap<&str, Arc<Mutex<()>>> = HashMap::new();
+    let mut mutexes: HashMap<usize, Arc<Mutex<()>>> = HashMap::new();
     let slots = Arc::new(Semaphore::new(CAPACITY));
     let workers = Arc::new(Semaphore::new(WORKERS));
     let mut tasks = JoinSet::new();
-    for key in workload.key_indexes() {
+    for key in workload.job_keys() {
         let slot = Arc::clone(&slots).acquire_owned().await;
-        let mutex = Arc::clone(mutexes.entry(&workload.keys[key]).or_default());
+        let mutex = Arc::clone(mutexes.entry(key).or_default());
         let workers = Arc::clone(&workers);
         let duration = (workload.duration)(key);
         tasks.spawn(async move {
@@ -159,13 +159,9 @@ async fn work(duration: Duration) {
     }
 }
 
-fn key_names(count: usize) -> Vec<String> {
-    (0..count).map(|key| key.to_string()).collect()
-}
-
 impl Workload {
-    /// Returns the index of each job's key.
-    fn key_indexes(&self) -> impl Iterator<Item = usize> + use<> {
-        (0..self.keys.len()).cycle().take(self.jobs)
+    /// Returns each job's key.
+    fn job_keys(&self) -> impl Iterator<Item = usize> + use<> {
+        (0..self.keys).cycle().take(self.jobs)
     }
 }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::value_parser;
-use keyed_queue::{Job, KeyedQueue, Limits};
+use keyed_queue::{JobGuard, KeyedQueue, Limits};
 use tokio::select;
 use tokio::task::JoinSet;
 
@@ -43,12 +43,19 @@ pub(crate) struct Finished<R> {
 /// The unfinished messages. `R` is a receipt: what the broker needs to acknowledge a message.
 pub(crate) struct Workers<R> {
     settings: Arc<Settings>,
-    queue: KeyedQueue<Message<R>>,
+    queue: KeyedQueue<QueueKey, Message<R>>,
     running: JoinSet<Ended<R>>,
     /// The number of messages that were pushed, and not yet returned as finished.
     unfinished: usize,
     /// The number of messages so far that had no key.
     keyless: u64,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash)]
+enum QueueKey {
+    Shared(String),
+    /// A message without a key has to wait for nothing, so it gets a number of its own.
+    Unique(u64),
 }
 
 struct Message<R> {
@@ -81,14 +88,13 @@ impl<R: Clone + Send + Sync + 'static> Workers<R> {
         assert!(!self.is_full());
         let key = key.unwrap_or_default().escape_ascii().to_string();
         let queue_key = if key.is_empty() {
-            // It has to wait for nothing, so it gets a key of its own. No escaped key has a tab.
             self.keyless += 1;
-            format!("\t{}", self.keyless)
+            QueueKey::Unique(self.keyless)
         } else {
-            key.clone()
+            QueueKey::Shared(key.clone())
         };
 
-        let pushed = self.queue.push(&queue_key, Message { key, body, receipt }).await;
+        let pushed = self.queue.push(queue_key, Message { key, body, receipt }).await;
         pushed.expect("the queue is never closed, and has no lower limit per key");
         self.unfinished += 1;
     }
@@ -134,15 +140,15 @@ impl<R: Clone + Send + Sync + 'static> Workers<R> {
 }
 
 /// A job whose command has ended. It is still held, so the next message of its key cannot start.
-type Ended<R> = (Job<Message<R>>, Result<(), Failure>);
+type Ended<R> = (JobGuard<QueueKey, Message<R>>, Result<(), Failure>);
 
-async fn process<R>(settings: Arc<Settings>, job: Job<Message<R>>) -> Ended<R> {
+async fn process<R>(settings: Arc<Settings>, job: JobGuard<QueueKey, Message<R>>) -> Ended<R> {
     let timeout = Duration::from_secs(settings.timeout);
     let result = command::run(&settings.command, &job.key, &job.body, timeout).await;
     (job, result)
 }
 
-fn empty_queue<T>(settings: &Settings) -> KeyedQueue<T> {
+fn empty_queue<T>(settings: &Settings) -> KeyedQueue<QueueKey, T> {
     // A lower limit per key would reject messages, and a broker cannot hold back a single key.
     let capacity = usize::from(settings.capacity);
     KeyedQueue::new(Limits { total: capacity, per_key: capacity })

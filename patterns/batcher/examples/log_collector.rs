@@ -9,9 +9,8 @@ use std::error::Error;
 use std::thread;
 use std::time::Duration;
 
-use batcher::{Batcher, Limits, batcher};
+use batcher::{Batcher, Limits, TrySendError, batcher};
 use rusqlite::Connection;
-use tokio::sync::mpsc::error::TrySendError;
 
 const LINES: i64 = 20_000;
 const RETRY_DELAY: Duration = Duration::from_millis(60);

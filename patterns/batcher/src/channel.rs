@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use tokio::sync::mpsc::error::{SendError, TrySendError};
+pub use tokio::sync::mpsc::error::{SendError, TrySendError};
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::{Instant, timeout};
 
@@ -25,6 +25,13 @@ pub struct Limits {
     pub bytes: usize,
     /// How long the first item may wait for more items to arrive.
     pub age: Duration,
+}
+
+impl Default for Limits {
+    /// Allows 1,000 items, 1 MiB and one second.
+    fn default() -> Self {
+        Self { items: 1_000, bytes: 1 << 20, age: Duration::from_secs(1) }
+    }
 }
 
 /// The producers' half of a batcher. Clones add to the same batches.

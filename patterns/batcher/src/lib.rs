@@ -3,4 +3,4 @@
 pub mod channel;
 pub mod lock;
 
-pub use lock::{Batcher, Batches, Limits, batcher};
+pub use lock::{Batcher, Batches, Limits, SendError, TrySendError, batcher};

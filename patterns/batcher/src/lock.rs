@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::sync::mpsc::error::{SendError, TrySendError};
+pub use tokio::sync::mpsc::error::{SendError, TrySendError};
 use tokio::sync::{Notify, Semaphore};
 use tokio::task::coop::consume_budget;
 use tokio::time::{Instant, timeout};
@@ -30,6 +30,13 @@ pub struct Limits {
     pub bytes: usize,
     /// How long the first item may wait for more items to arrive.
     pub age: Duration,
+}
+
+impl Default for Limits {
+    /// Allows 1,000 items, 1 MiB and one second.
+    fn default() -> Self {
+        Self { items: 1_000, bytes: 1 << 20, age: Duration::from_secs(1) }
+    }
 }
 
 /// The producers' half of a batcher. Clones add to the same batches.

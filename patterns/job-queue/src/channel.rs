@@ -1,17 +1,21 @@
 //! A job queue whose jobs are owned by one task, the dispatcher, and reached by messages.
 //!
-//! The dispatcher sorts jobs by arrival, with an offset for lower priorities, so urgent jobs go
-//! first and no job starves. A worker asks for a job by sending a reply channel and borrows it as
-//! a [`Lease`], whose `Drop` sends the job back unless it was marked as done.
+//! The dispatcher sorts jobs by priority and then by arrival. A worker asks for a job by sending a
+//! reply channel and borrows it as a [`Lease`], whose `Drop` sends the job back unless it was
+//! marked as done.
 //!
 //! The dispatcher's inbox is unbounded, because `Drop` cannot wait. Backpressure comes from a
-//! second, bounded channel, in which every job reserves a slot until it is finished.
+//! semaphore permit, which every job holds until it is finished. Each priority has its own
+//! semaphore, so a backlog cannot keep urgent jobs out.
 
+use std::array;
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Deref;
+use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::{mpsc, oneshot};
+pub use tokio::sync::mpsc::error::TrySendError;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::{Instant, timeout_at};
 
 const DISPATCHER_GONE: &str = "a job queue must not outlive the runtime that it was created in";
@@ -19,21 +23,22 @@ const DISPATCHER_GONE: &str = "a job queue must not outlive the runtime that it 
 /// The backoff stops growing at about 30 years, so that adding it to an `Instant` cannot overflow.
 const MAX_DELAY: Duration = Duration::from_hours(30 * 365 * 24);
 
-/// How urgent a job is. A job that has waited long enough goes first whatever its priority.
+/// How urgent a job is. A job is only handed out while no more urgent job is ready.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Priority {
-    /// No job that is pushed later overtakes this one.
+    /// For the few jobs that must not wait behind a backlog.
     High = 0,
-    /// At most 100 jobs that are pushed later overtake this one.
-    Normal = 100,
-    /// At most 1,000 jobs that are pushed later overtake this one.
-    Low = 1_000,
+    /// For most jobs.
+    Normal = 1,
+    /// For jobs that can wait for as long as there is other work.
+    Low = 2,
 }
 
 /// The limits of a queue and how it retries failed jobs.
 #[derive(Clone, Copy, Debug)]
 pub struct Policy {
-    /// The maximum number of unfinished jobs, including those that are leased or await a retry.
+    /// The maximum number of unfinished jobs of each priority, including those that are leased or
+    /// await a retry.
     pub capacity: usize,
     /// The number of failed attempts after which a job is moved to the dead-letter queue.
     pub max_attempts: u32,
@@ -41,13 +46,20 @@ pub struct Policy {
     pub retry_delay: Duration,
 }
 
+impl Default for Policy {
+    /// Allows 10,000 jobs of each priority, and five attempts within about 15 seconds.
+    fn default() -> Self {
+        Self { capacity: 10_000, max_attempts: 5, retry_delay: Duration::from_secs(1) }
+    }
+}
+
 /// A bounded priority queue that retries failed jobs. Clones share the same queue.
 #[derive(Debug)]
 pub struct JobQueue<T> {
     policy: Policy,
     dispatcher: mpsc::UnboundedSender<Message<T>>,
-    /// Nothing is ever sent on this channel. Jobs only reserve its capacity.
-    slots: mpsc::Sender<()>,
+    /// For each priority, one permit per job that still fits into the queue.
+    slots: [Arc<Semaphore>; 3],
     dead_letter_sender: crossbeam_channel::Sender<T>,
     dead_letters: crossbeam_channel::Receiver<T>,
 }
@@ -77,7 +89,7 @@ impl<T: Send + 'static> JobQueue<T> {
         assert!(policy.max_attempts > 0, "a job needs at least one attempt");
 
         let (sender, inbox) = mpsc::unbounded_channel();
-        let (slots, slots_receiver) = mpsc::channel(policy.capacity);
+        let slots = array::from_fn(|_| Arc::new(Semaphore::new(policy.capacity)));
         let (dead_letter_sender, dead_letters) = crossbeam_channel::unbounded();
 
         let dispatcher = Dispatcher {
@@ -86,16 +98,15 @@ impl<T: Send + 'static> JobQueue<T> {
             ready: BTreeMap::new(),
             delayed: BTreeMap::new(),
             idle_workers: VecDeque::new(),
-            _slots: slots_receiver,
         };
         tokio::spawn(dispatcher.run());
 
         Self { policy, dispatcher: sender, slots, dead_letter_sender, dead_letters }
     }
 
-    /// Adds a job, waiting while the queue is full.
+    /// Adds a job, waiting while the queue is full for its priority.
     ///
-    /// Callers that have to wait are admitted in order of arrival, whatever their priority.
+    /// Callers that have to wait are admitted in order of arrival.
     ///
     /// # Panics
     ///
@@ -106,7 +117,8 @@ impl<T: Send + 'static> JobQueue<T> {
     /// If the future is dropped before it completes, the job is dropped and was not added. A future
     /// that is kept but not polled holds on to the slot that becomes free for it.
     pub async fn push(&self, priority: Priority, body: T) {
-        let slot = self.slots.clone().reserve_owned().await.expect(DISPATCHER_GONE);
+        let slots = Arc::clone(&self.slots[priority as usize]);
+        let slot = slots.acquire_owned().await.expect("the semaphore is never closed");
         self.dispatcher.send(Message::Push { priority, body, slot }).expect(DISPATCHER_GONE);
     }
 
@@ -114,17 +126,15 @@ impl<T: Send + 'static> JobQueue<T> {
     ///
     /// # Errors
     ///
-    /// Returns the job if the queue is full.
+    /// Returns the job in [`TrySendError::Full`] if the queue is full for its priority. The queue
+    /// is never closed.
     ///
     /// # Panics
     ///
     /// If the runtime that the queue was created in has shut down.
-    pub fn try_push(&self, priority: Priority, body: T) -> Result<(), T> {
-        let slot = match self.slots.clone().try_reserve_owned() {
-            Ok(slot) => slot,
-            Err(mpsc::error::TrySendError::Full(_)) => return Err(body),
-            Err(mpsc::error::TrySendError::Closed(_)) => panic!("{DISPATCHER_GONE}"),
-        };
+    pub fn try_push(&self, priority: Priority, body: T) -> Result<(), TrySendError<T>> {
+        let slots = Arc::clone(&self.slots[priority as usize]);
+        let Ok(slot) = slots.try_acquire_owned() else { return Err(TrySendError::Full(body)) };
         self.dispatcher.send(Message::Push { priority, body, slot }).expect(DISPATCHER_GONE);
         Ok(())
     }
@@ -216,7 +226,7 @@ impl<T> Drop for PendingRequest<'_, T> {
 }
 
 enum Message<T> {
-    Push { priority: Priority, body: T, slot: mpsc::OwnedPermit<()> },
+    Push { priority: Priority, body: T, slot: OwnedSemaphorePermit },
     Requeue { job: Job<T>, due: Instant },
     Next(oneshot::Sender<Job<T>>),
 }
@@ -229,8 +239,6 @@ struct Dispatcher<T> {
     /// Jobs that came back, sorted by when their retry is due.
     delayed: BTreeMap<(Instant, Rank), Job<T>>,
     idle_workers: VecDeque<oneshot::Sender<Job<T>>>,
-    /// Keeps the channel of slots open.
-    _slots: mpsc::Receiver<()>,
 }
 
 impl<T> Dispatcher<T> {
@@ -256,7 +264,7 @@ impl<T> Dispatcher<T> {
         match message {
             Message::Push { priority, body, slot } => {
                 self.pushed += 1;
-                let rank = Rank::new(priority, self.pushed);
+                let rank = Rank { priority: priority as u8, sequence: self.pushed };
                 self.ready.insert(rank, Job { body, rank, failures: 0, _slot: slot });
             }
             Message::Requeue { job, due } => {
@@ -299,22 +307,14 @@ struct Job<T> {
     rank: Rank,
     failures: u32,
     /// Dropping the job frees its slot.
-    _slot: mpsc::OwnedPermit<()>,
+    _slot: OwnedSemaphorePermit,
 }
 
-/// A job's place in the queue. The lowest rank goes first.
+/// A job's place in the queue. The lowest rank goes first, and the fields are compared in order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Rank {
-    /// The sequence number plus the priority's offset, as if the job had been pushed that late.
-    turn: u64,
-    /// Breaks ties in favor of the older job.
+    priority: u8,
     sequence: u64,
-}
-
-impl Rank {
-    fn new(priority: Priority, sequence: u64) -> Self {
-        Self { turn: sequence + priority as u64, sequence }
-    }
 }
 
 impl Policy {

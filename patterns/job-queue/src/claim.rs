@@ -31,6 +31,19 @@ pub struct Policy {
     pub key_retention: Duration,
 }
 
+impl Default for Policy {
+    /// Leases jobs for a minute, makes twelve attempts within about half an hour, and remembers
+    /// keys for a day.
+    fn default() -> Self {
+        Self {
+            lease: Duration::from_mins(1),
+            max_attempts: 12,
+            retry_delay: Duration::from_secs(1),
+            key_retention: Duration::from_hours(24),
+        }
+    }
+}
+
 impl Policy {
     pub(super) fn call_timeout(&self) -> Duration {
         self.lease.max(Duration::from_secs(10))

@@ -37,15 +37,15 @@ const MAX_KEY_BYTES: usize = 1_000;
 /// Lease renewals wait while a row is being written, so it must not take long.
 const MAX_ROW_BYTES: usize = 16_000_000;
 
-/// How urgent a job is. A job that has waited long enough goes first whatever its priority.
+/// How urgent a job is. A job is only handed out while no more urgent job is ready.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Priority {
-    /// No job that is pushed later overtakes this one.
+    /// For the few jobs that must not wait behind a backlog.
     High = 0,
-    /// At most 100 jobs that are pushed later overtake this one.
-    Normal = 100,
-    /// At most 1,000 jobs that are pushed later overtake this one.
-    Low = 1_000,
+    /// For most jobs.
+    Normal = 1,
+    /// For jobs that can wait for as long as there is other work.
+    Low = 2,
 }
 
 /// The settings of one job, as in `Options { delay, ..Priority::High.into() }`.

@@ -20,4 +20,4 @@ mod sql;
 )]
 mod writer;
 
-pub use lock::{JobQueue, Lease, Policy, Priority};
+pub use lock::{JobQueue, Lease, Policy, Priority, TrySendError};

@@ -1,20 +1,21 @@
 //! A job queue built on a sorted map behind a mutex.
 //!
-//! Jobs are sorted by arrival, with an offset for lower priorities, so urgent jobs go first and no
-//! job starves. A worker borrows a job as a [`Lease`], whose `Drop` puts the job back unless it
-//! was marked as done. Every job holds a semaphore permit, which bounds the queue.
+//! Jobs are sorted by priority and then by arrival. A worker borrows a job as a [`Lease`], whose
+//! `Drop` puts the job back unless it was marked as done. Every job holds a semaphore permit, which
+//! bounds the queue. Each priority has its own semaphore, so a backlog cannot keep urgent jobs out.
 //!
 //! There is no background task. Idle workers sleep until the next retry is due, and all of them
 //! are woken whenever a job is added. Waking only one would not be enough: it might be cancelled
 //! while it is the only worker that knows about a retry.
 
 use std::collections::BTreeMap;
-use std::mem;
 use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
+use std::{array, mem};
 
 use parking_lot::Mutex;
+pub use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 use tokio::task::coop::consume_budget;
 use tokio::time::{Instant, timeout_at};
@@ -22,26 +23,34 @@ use tokio::time::{Instant, timeout_at};
 /// The backoff stops growing at about 30 years, so that adding it to an `Instant` cannot overflow.
 const MAX_DELAY: Duration = Duration::from_hours(30 * 365 * 24);
 
-/// How urgent a job is. A job that has waited long enough goes first whatever its priority.
+/// How urgent a job is. A job is only handed out while no more urgent job is ready.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Priority {
-    /// No job that is pushed later overtakes this one.
+    /// For the few jobs that must not wait behind a backlog.
     High = 0,
-    /// At most 100 jobs that are pushed later overtake this one.
-    Normal = 100,
-    /// At most 1,000 jobs that are pushed later overtake this one.
-    Low = 1_000,
+    /// For most jobs.
+    Normal = 1,
+    /// For jobs that can wait for as long as there is other work.
+    Low = 2,
 }
 
 /// The limits of a queue and how it retries failed jobs.
 #[derive(Clone, Copy, Debug)]
 pub struct Policy {
-    /// The maximum number of unfinished jobs, including those that are leased or await a retry.
+    /// The maximum number of unfinished jobs of each priority, including those that are leased or
+    /// await a retry.
     pub capacity: usize,
     /// The number of failed attempts after which a job is moved to the dead-letter queue.
     pub max_attempts: u32,
     /// The delay before the first retry. It doubles with every further failure.
     pub retry_delay: Duration,
+}
+
+impl Default for Policy {
+    /// Allows 10,000 jobs of each priority, and five attempts within about 15 seconds.
+    fn default() -> Self {
+        Self { capacity: 10_000, max_attempts: 5, retry_delay: Duration::from_secs(1) }
+    }
 }
 
 /// A bounded priority queue that retries failed jobs. Clones share the same queue.
@@ -79,23 +88,23 @@ impl<T> JobQueue<T> {
         };
         let shared = Shared {
             policy,
-            slots: Arc::new(Semaphore::new(policy.capacity)),
+            slots: array::from_fn(|_| Arc::new(Semaphore::new(policy.capacity))),
             state: Mutex::new(state),
             job_added: Notify::new(),
         };
         Self { shared: Arc::new(shared) }
     }
 
-    /// Adds a job, waiting while the queue is full.
+    /// Adds a job, waiting while the queue is full for its priority.
     ///
-    /// Callers that have to wait are admitted in order of arrival, whatever their priority.
+    /// Callers that have to wait are admitted in order of arrival.
     ///
     /// # Cancel safety
     ///
     /// If the future is dropped before it completes, the job is dropped and was not added. A future
     /// that is kept but not polled holds on to the slot that becomes free for it.
     pub async fn push(&self, priority: Priority, body: T) {
-        let slots = Arc::clone(&self.shared.slots);
+        let slots = Arc::clone(&self.shared.slots[priority as usize]);
         let slot = slots.acquire_owned().await.expect("the semaphore is never closed");
         self.insert(priority, body, slot);
     }
@@ -104,10 +113,11 @@ impl<T> JobQueue<T> {
     ///
     /// # Errors
     ///
-    /// Returns the job if the queue is full.
-    pub fn try_push(&self, priority: Priority, body: T) -> Result<(), T> {
-        let slots = Arc::clone(&self.shared.slots);
-        let Ok(slot) = slots.try_acquire_owned() else { return Err(body) };
+    /// Returns the job in [`TrySendError::Full`] if the queue is full for its priority. The queue
+    /// is never closed.
+    pub fn try_push(&self, priority: Priority, body: T) -> Result<(), TrySendError<T>> {
+        let slots = Arc::clone(&self.shared.slots[priority as usize]);
+        let Ok(slot) = slots.try_acquire_owned() else { return Err(TrySendError::Full(body)) };
         self.insert(priority, body, slot);
         Ok(())
     }
@@ -151,7 +161,7 @@ impl<T> JobQueue<T> {
     fn insert(&self, priority: Priority, body: T, slot: OwnedSemaphorePermit) {
         let mut state = self.shared.state.lock();
         state.pushed += 1;
-        let rank = Rank::new(priority, state.pushed);
+        let rank = Rank { priority: priority as u8, sequence: state.pushed };
         state.ready.insert(rank, Job { body, rank, failures: 0, _slot: slot });
         drop(state);
 
@@ -199,8 +209,8 @@ impl<T> Drop for Lease<T> {
 #[derive(Debug)]
 struct Shared<T> {
     policy: Policy,
-    /// Has one permit for each job that still fits into the queue.
-    slots: Arc<Semaphore>,
+    /// For each priority, one permit per job that still fits into the queue.
+    slots: [Arc<Semaphore>; 3],
     state: Mutex<State<T>>,
     /// Notified when a job is added to `ready` or `delayed`.
     job_added: Notify,
@@ -237,19 +247,11 @@ struct Job<T> {
     _slot: OwnedSemaphorePermit,
 }
 
-/// A job's place in the queue. The lowest rank goes first.
+/// A job's place in the queue. The lowest rank goes first, and the fields are compared in order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Rank {
-    /// The sequence number plus the priority's offset, as if the job had been pushed that late.
-    turn: u64,
-    /// Breaks ties in favor of the older job.
+    priority: u8,
     sequence: u64,
-}
-
-impl Rank {
-    fn new(priority: Priority, sequence: u64) -> Self {
-        Self { turn: sequence + priority as u64, sequence }
-    }
 }
 
 impl Policy {

@@ -26,7 +26,7 @@ use super::connection::{Placeholder, Table};
 pub(super) fn table(queue: &str) -> Table {
     Table {
         name: format!("{queue}_jobs"),
-        format_version: 1,
+        format_version: 2,
         schema: SCHEMA,
         placeholders: &PLACEHOLDERS,
         postgres_settings: POSTGRES_SETTINGS,
@@ -65,8 +65,8 @@ const SCHEMA: &str = "
         id {auto_id},
         idempotency_key TEXT UNIQUE,
         ordering_key TEXT,
-        -- The ready job with the lowest `id + priority` runs next.
-        priority BIGINT NOT NULL DEFAULT 100,
+        -- 0 is high, 1 is normal and 2 is low.
+        priority BIGINT NOT NULL DEFAULT 1,
         state TEXT NOT NULL DEFAULT 'ready',
         first_due_at BIGINT NOT NULL DEFAULT ({now}),
         due_at BIGINT NOT NULL DEFAULT 0,
@@ -83,7 +83,7 @@ const SCHEMA: &str = "
     );
     CREATE INDEX {table}_blocked ON {table} (ordering_key, id) WHERE state = 'blocked';
     CREATE INDEX {table}_delayed ON {table} (due_at) WHERE state = 'delayed';
-    CREATE INDEX {table}_ready ON {table} ((id + priority)) WHERE state = 'ready';
+    CREATE INDEX {table}_ready ON {table} (priority, id) WHERE state = 'ready';
     CREATE INDEX {table}_leased ON {table} (id) WHERE state = 'leased';
     CREATE INDEX {table}_dead ON {table} (id) WHERE state = 'dead';
     CREATE INDEX {table}_done ON {table} (due_at) WHERE state = 'done';
@@ -105,17 +105,17 @@ pub(super) const INSERT_JOBS: &str = "
 /// megabyte.
 pub(super) const CLAIM_JOBS: &str = "
     WITH candidates AS MATERIALIZED (
-        SELECT id AS job, id + priority AS turn, octet_length(body) AS size FROM {table}
+        SELECT id AS job, priority, octet_length(body) AS size FROM {table}
         WHERE state = 'ready' AND skipped_by NOT LIKE '%' || $3 || '%'
-        ORDER BY id + priority LIMIT CAST($1 AS BIGINT) {skip_locked}
+        ORDER BY priority, id LIMIT CAST($1 AS BIGINT) {skip_locked}
     ), chosen AS MATERIALIZED (
-        SELECT job, sum(size) OVER (ORDER BY turn, job) - size AS bytes_before FROM candidates
+        SELECT job, sum(size) OVER (ORDER BY priority, job) - size AS bytes_before FROM candidates
     )
     UPDATE {table}
     SET state = 'leased', attempts = attempts + 1, token = token + 1,
         lease_millis = CAST($2 AS BIGINT)
     FROM chosen WHERE id = job AND bytes_before < 1000000
-    RETURNING id + priority AS turn, id, token, attempts, failures, last_error, ordering_key, body";
+    RETURNING priority, id, token, attempts, failures, last_error, ordering_key, body";
 
 /// Counts a heartbeat for each given lease that is still current, and returns those leases.
 pub(super) const RENEW_LEASES: &str = "

@@ -254,9 +254,10 @@ impl Writer {
         // `RETURNING` yields rows in no particular order, so they are sorted again here.
         let mut claims = BTreeMap::new();
         for row in rows {
-            let turn: i64 = row.try_get("turn")?;
+            let priority: i64 = row.try_get("priority")?;
             let lease = lease_id(row)?;
-            claims.insert((turn, lease.job), Claim::new(lease, row, leased_at, writer.clone())?);
+            let claim = Claim::new(lease, row, leased_at, writer.clone())?;
+            claims.insert((priority, lease.job), claim);
         }
 
         let workers = self.idle_workers.drain(..claims.len());

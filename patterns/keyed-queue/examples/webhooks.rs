@@ -11,10 +11,10 @@ use tokio::task::JoinSet;
 
 const WORKERS: usize = 4;
 const CUSTOMERS: u32 = 20;
-const SLOW_CUSTOMER: &str = "customer-00";
+const SLOW_CUSTOMER: u32 = 0;
 
 struct Delivery {
-    customer: String,
+    customer: u32,
     event: u32,
     time: Instant,
 }
@@ -37,14 +37,13 @@ async fn main() {
 }
 
 /// Pushes the events of all customers, and returns how many were rejected.
-async fn push_events(queue: &KeyedQueue<u32>) -> usize {
+async fn push_events(queue: &KeyedQueue<u32, u32>) -> usize {
     let mut rejected = 0;
     // The flood comes first, so a plain queue would deliver all of it before anything else.
     for customer in 0..CUSTOMERS {
-        let customer = format!("customer-{customer:02}");
         let events = if customer == SLOW_CUSTOMER { 1000 } else { 5 };
         for event in 0..events {
-            match queue.push(&customer, event).await {
+            match queue.push(customer, event).await {
                 Ok(()) => {}
                 // A real service would answer "429 Too Many Requests".
                 Err(PushError::KeyFull(_)) => rejected += 1,
@@ -60,29 +59,29 @@ fn print_by_customer(mut deliveries: Vec<Delivery>, start: Instant) {
     deliveries.sort_by_key(|delivery| delivery.time);
     let mut by_customer: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for delivery in &deliveries {
-        by_customer.entry(&delivery.customer).or_default().push(delivery);
+        by_customer.entry(delivery.customer).or_default().push(delivery);
     }
 
     for (customer, deliveries) in by_customer {
         let events: Vec<_> = deliveries.iter().map(|delivery| delivery.event).collect();
         let done = deliveries[deliveries.len() - 1].time - start;
-        println!("{customer}: done after {:4} ms, events {events:?}", done.as_millis());
+        println!("customer {customer:2}: done after {:4} ms, events {events:?}", done.as_millis());
         assert!(events.is_sorted());
     }
 }
 
 /// Runs one worker. Dropping `job` at the end of each iteration releases the customer's next event.
-async fn deliver_events(queue: KeyedQueue<u32>) -> Vec<Delivery> {
+async fn deliver_events(queue: KeyedQueue<u32, u32>) -> Vec<Delivery> {
     let mut deliveries = Vec::new();
     while let Some(job) = queue.next().await {
-        let customer = job.key().to_owned();
-        post(&customer).await;
+        let customer = *job.key();
+        post(customer).await;
         deliveries.push(Delivery { customer, event: *job, time: Instant::now() });
     }
     deliveries
 }
 
-async fn post(customer: &str) {
+async fn post(customer: u32) {
     let milliseconds = if customer == SLOW_CUSTOMER { 100 } else { 2 };
     #[expect(clippy::disallowed_methods, reason = "simulates an HTTP request")]
     tokio::time::sleep(Duration::from_millis(milliseconds)).await;

@@ -7,17 +7,18 @@
 //! backlog empty and removing its key.
 //!
 //! The channels are unbounded, because neither `Drop` nor the dispatcher may wait. Backpressure
-//! comes from another, bounded channel, in which every job reserves a slot until it is finished.
+//! comes from a semaphore, of which every job holds a permit until it is finished.
 
 use std::collections::{HashMap, VecDeque};
 use std::error::Error;
 use std::fmt;
+use std::hash::Hash;
 use std::ops::{Deref, DerefMut};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
-use tokio::sync::mpsc::{self, OwnedPermit, UnboundedReceiver, UnboundedSender};
-use tokio::sync::{Mutex, oneshot};
+use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender};
+use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore, oneshot};
 
 const DISPATCHER_GONE: &str = "a keyed queue must not outlive the runtime that it was created in";
 
@@ -31,30 +32,40 @@ pub struct Limits {
     pub per_key: usize,
 }
 
+impl Default for Limits {
+    /// Allows 1,000 jobs in total, and 100 per key.
+    fn default() -> Self {
+        Self { total: 1_000, per_key: 100 }
+    }
+}
+
 /// A queue that hands out the jobs of each key in order, one at a time.
 ///
 /// Clones share the same queue. Dropping the last clone discards the jobs that have not started.
+///
+/// Keys are hashed, compared, cloned and dropped by the dispatcher, so that must neither
+/// block nor panic.
 #[derive(Debug)]
-pub struct KeyedQueue<T> {
-    dispatcher: UnboundedSender<Message<T>>,
-    /// Nothing is ever sent on this channel. Jobs only reserve its capacity.
-    slots: mpsc::Sender<()>,
+pub struct KeyedQueue<K, T> {
+    dispatcher: UnboundedSender<Message<K, T>>,
+    /// Every unfinished job holds one of these permits.
+    slots: Arc<Semaphore>,
     /// A tokio channel has a single receiver, so the workers take turns with it.
-    ready: Arc<Mutex<UnboundedReceiver<Queued<T>>>>,
+    ready: Arc<Mutex<UnboundedReceiver<Queued<K, T>>>>,
 }
 
 /// A running job, which dereferences to the value that was pushed.
 ///
-/// Dropping this guard finishes the job and lets the next one with the same key start. To
-/// move a value out of the job, store it in an `Option` and call `take`.
+/// Dropping this guard lets the next job with the same key start, whether or not the work has
+/// succeeded. To move a value out of the job, store it in an `Option` and call `take`.
 #[derive(Debug)]
-#[must_use = "the job counts as finished as soon as this guard is dropped"]
-pub struct Job<T> {
+#[must_use = "the key's next job can start as soon as this guard is dropped"]
+pub struct JobGuard<K: Eq + Hash + Clone, T> {
     // Fields are dropped in this order. The key has free space by the time a waiting `push` gets
     // the slot, and both are released even if dropping the body panics.
     body: T,
-    turn: Turn<T>,
-    _slot: OwnedPermit<()>,
+    turn: Turn<K, T>,
+    _slot: OwnedSemaphorePermit,
 }
 
 /// The reason why [`KeyedQueue::push`] rejected a job. It contains the job.
@@ -66,7 +77,7 @@ pub enum PushError<T> {
     Closed(T),
 }
 
-impl<T: Send + 'static> KeyedQueue<T> {
+impl<K: Eq + Hash + Clone + Send + 'static, T: Send + 'static> KeyedQueue<K, T> {
     /// Creates an empty queue and spawns its dispatcher, which exits when the queue is dropped.
     ///
     /// # Panics
@@ -79,12 +90,11 @@ impl<T: Send + 'static> KeyedQueue<T> {
 
         let (sender, inbox) = mpsc::unbounded_channel();
         let (ready_sender, ready) = mpsc::unbounded_channel();
-        let (slots, slots_receiver) = mpsc::channel(limits.total);
+        let slots = Arc::new(Semaphore::new(limits.total));
         let dispatcher = Dispatcher {
             per_key: limits.per_key,
             ready: Some(ready_sender),
             backlogs: HashMap::new(),
-            slots: slots_receiver,
             closed: false,
         };
         tokio::spawn(dispatcher.run(inbox));
@@ -101,17 +111,17 @@ impl<T: Send + 'static> KeyedQueue<T> {
     ///
     /// # Panics
     ///
-    /// If the runtime that the queue was created in shuts down during the call.
+    /// If the runtime that the queue was created in has shut down.
     ///
     /// # Cancel safety
     ///
     /// If the future is dropped before it completes, the job may or may not have been added, so
     /// pushing it again can run it twice. No capacity is lost.
-    pub async fn push(&self, key: &str, body: T) -> Result<(), PushError<T>> {
-        let Ok(slot) = self.slots.clone().reserve_owned().await else {
+    pub async fn push(&self, key: K, body: T) -> Result<(), PushError<T>> {
+        let Ok(slot) = Arc::clone(&self.slots).acquire_owned().await else {
             return Err(PushError::Closed(body));
         };
-        let job = Queued { key: key.into(), body, slot };
+        let job = Queued { key, body, slot };
         let (reply, result) = oneshot::channel();
         self.dispatcher.send(Message::Push { job, reply }).expect(DISPATCHER_GONE);
         result.await.expect(DISPATCHER_GONE)
@@ -123,37 +133,38 @@ impl<T: Send + 'static> KeyedQueue<T> {
     /// # Cancel safety
     ///
     /// Dropping the future loses no job. A future that is kept but not polled holds up all workers.
-    pub async fn next(&self) -> Option<Job<T>> {
+    pub async fn next(&self) -> Option<JobGuard<K, T>> {
         let Queued { key, body, slot } = self.ready.lock().await.recv().await?;
         let turn = Turn { key, dispatcher: self.dispatcher.clone() };
-        Some(Job { body, turn, _slot: slot })
+        Some(JobGuard { body, turn, _slot: slot })
     }
 
     /// Rejects new jobs, including those of callers that are waiting. Queued jobs still run.
     pub fn close(&self) {
-        // Sending fails if the runtime has shut down, which closes the queue as well.
+        // Sending fails if the runtime has shut down, which stops the workers as well.
         let _ = self.dispatcher.send(Message::Close);
+        self.slots.close();
     }
 }
 
-impl<T> Clone for KeyedQueue<T> {
+impl<K, T> Clone for KeyedQueue<K, T> {
     fn clone(&self) -> Self {
         Self {
             dispatcher: self.dispatcher.clone(),
-            slots: self.slots.clone(),
+            slots: Arc::clone(&self.slots),
             ready: Arc::clone(&self.ready),
         }
     }
 }
 
-impl<T> Job<T> {
+impl<K: Eq + Hash + Clone, T> JobGuard<K, T> {
     /// Returns the key that the job was pushed with.
-    pub fn key(&self) -> &str {
+    pub fn key(&self) -> &K {
         &self.turn.key
     }
 }
 
-impl<T> Deref for Job<T> {
+impl<K: Eq + Hash + Clone, T> Deref for JobGuard<K, T> {
     type Target = T;
 
     fn deref(&self) -> &T {
@@ -161,7 +172,7 @@ impl<T> Deref for Job<T> {
     }
 }
 
-impl<T> DerefMut for Job<T> {
+impl<K: Eq + Hash + Clone, T> DerefMut for JobGuard<K, T> {
     fn deref_mut(&mut self) -> &mut T {
         &mut self.body
     }
@@ -189,43 +200,42 @@ impl<T> Error for PushError<T> {}
 
 /// A key's turn to run a job, which ends when this guard is dropped.
 #[derive(Debug)]
-struct Turn<T> {
-    key: Arc<str>,
-    dispatcher: UnboundedSender<Message<T>>,
+struct Turn<K: Eq + Hash + Clone, T> {
+    key: K,
+    dispatcher: UnboundedSender<Message<K, T>>,
 }
 
-impl<T> Drop for Turn<T> {
+impl<K: Eq + Hash + Clone, T> Drop for Turn<K, T> {
     fn drop(&mut self) {
         // Sending fails if the runtime has shut down, which discards the key's backlog anyway.
-        let _ = self.dispatcher.send(Message::Finished(Arc::clone(&self.key)));
+        let _ = self.dispatcher.send(Message::Finished(self.key.clone()));
     }
 }
 
-enum Message<T> {
-    Push { job: Queued<T>, reply: oneshot::Sender<Result<(), PushError<T>>> },
-    Finished(Arc<str>),
+enum Message<K, T> {
+    Push { job: Queued<K, T>, reply: oneshot::Sender<Result<(), PushError<T>>> },
+    Finished(K),
     Close,
 }
 
 #[derive(Debug)]
-struct Queued<T> {
-    key: Arc<str>,
+struct Queued<K, T> {
+    key: K,
     body: T,
-    slot: OwnedPermit<()>,
+    slot: OwnedSemaphorePermit,
 }
 
-struct Dispatcher<T> {
+struct Dispatcher<K, T> {
     per_key: usize,
     /// Dropped to stop the workers, once the queue is closed and all jobs have finished.
-    ready: Option<UnboundedSender<Queued<T>>>,
+    ready: Option<UnboundedSender<Queued<K, T>>>,
     /// For every key with a ready or running job, the jobs that wait behind that one.
-    backlogs: HashMap<Arc<str>, VecDeque<Queued<T>>>,
-    slots: mpsc::Receiver<()>,
+    backlogs: HashMap<K, VecDeque<Queued<K, T>>>,
     closed: bool,
 }
 
-impl<T> Dispatcher<T> {
-    async fn run(mut self, mut inbox: UnboundedReceiver<Message<T>>) {
+impl<K: Eq + Hash + Clone, T> Dispatcher<K, T> {
+    async fn run(mut self, mut inbox: UnboundedReceiver<Message<K, T>>) {
         while let Some(message) = inbox.recv().await {
             match message {
                 Message::Push { job, reply } => {
@@ -234,10 +244,7 @@ impl<T> Dispatcher<T> {
                     let _ = catch_unwind(AssertUnwindSafe(|| drop(reply.send(result))));
                 }
                 Message::Finished(key) => self.finish(&key),
-                Message::Close => {
-                    self.closed = true;
-                    self.slots.close();
-                }
+                Message::Close => self.closed = true,
             }
             if self.closed && self.backlogs.is_empty() {
                 self.ready = None;
@@ -245,7 +252,7 @@ impl<T> Dispatcher<T> {
         }
     }
 
-    fn add(&mut self, job: Queued<T>) -> Result<(), PushError<T>> {
+    fn add(&mut self, job: Queued<K, T>) -> Result<(), PushError<T>> {
         if self.closed {
             return Err(PushError::Closed(job.body));
         }
@@ -257,14 +264,14 @@ impl<T> Dispatcher<T> {
             }
             backlog.push_back(job);
         } else {
-            self.backlogs.insert(Arc::clone(&job.key), VecDeque::new());
+            self.backlogs.insert(job.key.clone(), VecDeque::new());
             self.make_ready(job);
         }
         Ok(())
     }
 
     /// Makes the key's next job ready, or removes the key if it has none.
-    fn finish(&mut self, key: &str) {
+    fn finish(&mut self, key: &K) {
         let next = self.backlogs.get_mut(key).and_then(VecDeque::pop_front);
         if let Some(job) = next {
             self.make_ready(job);
@@ -273,7 +280,7 @@ impl<T> Dispatcher<T> {
         }
     }
 
-    fn make_ready(&self, job: Queued<T>) {
+    fn make_ready(&self, job: Queued<K, T>) {
         let ready = self.ready.as_ref().expect("the sender is kept while there are jobs");
         // Sending fails if the queue was dropped, which discards its jobs.
         let _ = ready.send(job);

@@ -4,4 +4,4 @@
 pub mod channel;
 pub mod lock;
 
-pub use lock::{Job, KeyedQueue, Limits, PushError};
+pub use lock::{JobGuard, KeyedQueue, Limits, PushError};

@@ -10,6 +10,7 @@
 use std::collections::{HashMap, VecDeque};
 use std::error::Error;
 use std::fmt;
+use std::hash::Hash;
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
@@ -26,25 +27,35 @@ pub struct Limits {
     pub per_key: usize,
 }
 
+impl Default for Limits {
+    /// Allows 1,000 jobs in total, and 100 per key.
+    fn default() -> Self {
+        Self { total: 1_000, per_key: 100 }
+    }
+}
+
 /// A queue that hands out the jobs of each key in order, one at a time.
 ///
 /// Clones share the same queue. Dropping the last clone discards the jobs that have not started.
+///
+/// Keys are hashed, compared, cloned and dropped under the lock, so that must neither
+/// block nor panic.
 #[derive(Debug)]
-pub struct KeyedQueue<T> {
-    shared: Arc<Shared<T>>,
+pub struct KeyedQueue<K, T> {
+    shared: Arc<Shared<K, T>>,
 }
 
 /// A running job, which dereferences to the value that was pushed.
 ///
-/// Dropping this guard finishes the job and lets the next one with the same key start. To
-/// move a value out of the job, store it in an `Option` and call `take`.
+/// Dropping this guard lets the next job with the same key start, whether or not the work has
+/// succeeded. To move a value out of the job, store it in an `Option` and call `take`.
 #[derive(Debug)]
-#[must_use = "the job counts as finished as soon as this guard is dropped"]
-pub struct Job<T> {
+#[must_use = "the key's next job can start as soon as this guard is dropped"]
+pub struct JobGuard<K: Eq + Hash + Clone, T> {
     // Fields are dropped in this order. The key has free space by the time a waiting `push` gets
     // the slot, and both are released even if dropping the body panics.
     body: T,
-    turn: Turn<T>,
+    turn: Turn<K, T>,
     _slot: OwnedSemaphorePermit,
 }
 
@@ -57,7 +68,7 @@ pub enum PushError<T> {
     Closed(T),
 }
 
-impl<T> KeyedQueue<T> {
+impl<K: Eq + Hash + Clone, T> KeyedQueue<K, T> {
     /// Creates an empty queue.
     ///
     /// # Panics
@@ -87,11 +98,11 @@ impl<T> KeyedQueue<T> {
     /// # Cancel safety
     ///
     /// If the future is dropped before it completes, the job is dropped and was not added.
-    pub async fn push(&self, key: &str, body: T) -> Result<(), PushError<T>> {
+    pub async fn push(&self, key: K, body: T) -> Result<(), PushError<T>> {
         let Ok(slot) = Arc::clone(&self.shared.slots).acquire_owned().await else {
             return Err(PushError::Closed(body));
         };
-        self.shared.add(Queued { key: key.into(), body, slot })
+        self.shared.add(Queued { key, body, slot })
     }
 
     /// Waits for a job whose key has no running job. Returns `None` once the queue is closed and
@@ -100,14 +111,14 @@ impl<T> KeyedQueue<T> {
     /// # Cancel safety
     ///
     /// Dropping the future loses no job. A future that is kept but not polled can hold up one job.
-    pub async fn next(&self) -> Option<Job<T>> {
+    pub async fn next(&self) -> Option<JobGuard<K, T>> {
         let permit = self.shared.ready_count.acquire().await.ok()?;
         permit.forget();
 
         let queued = self.shared.state.lock().ready.pop_front();
         let Queued { key, body, slot } = queued.expect("there is a ready job for every permit");
         let turn = Turn { key, shared: Arc::clone(&self.shared) };
-        Some(Job { body, turn, _slot: slot })
+        Some(JobGuard { body, turn, _slot: slot })
     }
 
     /// Rejects new jobs, including those of callers that are waiting. Queued jobs still run.
@@ -124,20 +135,20 @@ impl<T> KeyedQueue<T> {
     }
 }
 
-impl<T> Clone for KeyedQueue<T> {
+impl<K, T> Clone for KeyedQueue<K, T> {
     fn clone(&self) -> Self {
         Self { shared: Arc::clone(&self.shared) }
     }
 }
 
-impl<T> Job<T> {
+impl<K: Eq + Hash + Clone, T> JobGuard<K, T> {
     /// Returns the key that the job was pushed with.
-    pub fn key(&self) -> &str {
+    pub fn key(&self) -> &K {
         &self.turn.key
     }
 }
 
-impl<T> Deref for Job<T> {
+impl<K: Eq + Hash + Clone, T> Deref for JobGuard<K, T> {
     type Target = T;
 
     fn deref(&self) -> &T {
@@ -145,7 +156,7 @@ impl<T> Deref for Job<T> {
     }
 }
 
-impl<T> DerefMut for Job<T> {
+impl<K: Eq + Hash + Clone, T> DerefMut for JobGuard<K, T> {
     fn deref_mut(&mut self) -> &mut T {
         &mut self.body
     }
@@ -173,44 +184,44 @@ impl<T> Error for PushError<T> {}
 
 /// A key's turn to run a job, which ends when this guard is dropped.
 #[derive(Debug)]
-struct Turn<T> {
-    key: Arc<str>,
-    shared: Arc<Shared<T>>,
+struct Turn<K: Eq + Hash + Clone, T> {
+    key: K,
+    shared: Arc<Shared<K, T>>,
 }
 
-impl<T> Drop for Turn<T> {
+impl<K: Eq + Hash + Clone, T> Drop for Turn<K, T> {
     fn drop(&mut self) {
         self.shared.finish(&self.key);
     }
 }
 
 #[derive(Debug)]
-struct Shared<T> {
+struct Shared<K, T> {
     per_key: usize,
     /// Every unfinished job holds one of these permits.
     slots: Arc<Semaphore>,
     /// Has one permit per ready job. Workers wait here, because a task cannot wait on a `Condvar`.
     ready_count: Semaphore,
-    state: Mutex<State<T>>,
+    state: Mutex<State<K, T>>,
 }
 
 #[derive(Debug)]
-struct State<T> {
-    ready: VecDeque<Queued<T>>,
+struct State<K, T> {
+    ready: VecDeque<Queued<K, T>>,
     /// For every key with a ready or running job, the jobs that wait behind that one.
-    backlogs: HashMap<Arc<str>, VecDeque<Queued<T>>>,
+    backlogs: HashMap<K, VecDeque<Queued<K, T>>>,
     closed: bool,
 }
 
 #[derive(Debug)]
-struct Queued<T> {
-    key: Arc<str>,
+struct Queued<K, T> {
+    key: K,
     body: T,
     slot: OwnedSemaphorePermit,
 }
 
-impl<T> Shared<T> {
-    fn add(&self, job: Queued<T>) -> Result<(), PushError<T>> {
+impl<K: Eq + Hash + Clone, T> Shared<K, T> {
+    fn add(&self, job: Queued<K, T>) -> Result<(), PushError<T>> {
         let mut state = self.state.lock();
         if state.closed {
             return Err(PushError::Closed(job.body));
@@ -223,7 +234,7 @@ impl<T> Shared<T> {
             }
             backlog.push_back(job);
         } else {
-            state.backlogs.insert(Arc::clone(&job.key), VecDeque::new());
+            state.backlogs.insert(job.key.clone(), VecDeque::new());
             state.ready.push_back(job);
             drop(state);
             self.ready_count.add_permits(1);
@@ -232,7 +243,7 @@ impl<T> Shared<T> {
     }
 
     /// Makes the key's next job ready, or removes the key if it has none.
-    fn finish(&self, key: &str) {
+    fn finish(&self, key: &K) {
         let mut state = self.state.lock();
         let next = state.backlogs.get_mut(key).and_then(VecDeque::pop_front);
         if let Some(job) = next {
@@ -250,7 +261,7 @@ impl<T> Shared<T> {
     }
 }
 
-impl<T> State<T> {
+impl<K, T> State<K, T> {
     fn is_drained(&self) -> bool {
         self.closed && self.backlogs.is_empty()
     }

@@ -69,9 +69,9 @@ async fn unknown_formats_are_reported() {
         store.execute("shop", &format!("INSERT INTO {{table}} (body) VALUES ('{message}')")).await;
         program.api.wait_for("shop has messages in an unknown format").await;
 
-        store.execute("shop", "UPDATE format_versions SET version = 2").await;
+        store.execute("shop", "UPDATE format_versions SET version = 9").await;
         assert!(!program.process.exit_status().success());
-        wait_until("the log says why", async || store.log().contains("has format version 2")).await;
+        wait_until("the log says why", async || store.log().contains("has format version 9")).await;
     })
     .await;
 }

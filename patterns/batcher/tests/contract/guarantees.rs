@@ -8,12 +8,11 @@
 
 use std::time::Duration;
 
-use tokio::sync::mpsc::error::{SendError, TrySendError};
 use tokio::time::{Instant, advance, timeout};
 use tokio_test::task::spawn;
 use tokio_test::{assert_pending, assert_ready_eq};
 
-use super::variant::{Batcher, Batches, Limits, batcher};
+use super::variant::{Batcher, Batches, Limits, SendError, TrySendError, batcher};
 
 const SECOND: Duration = Duration::from_secs(1);
 const NO_LIMIT: usize = usize::MAX;

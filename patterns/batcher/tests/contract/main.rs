@@ -8,7 +8,7 @@
 
 use std::time::Duration;
 
-use tokio::sync::mpsc::error::TrySendError;
+use batcher::TrySendError;
 
 #[path = "."]
 mod channel {

@@ -13,9 +13,8 @@ use std::thread;
 use std::time::Duration;
 
 use interleave::{block_on, holds};
-use tokio::sync::mpsc::error::SendError;
 
-use super::variant::{Batcher, Batches, Limits, batcher};
+use super::variant::{Batcher, Batches, Limits, SendError, batcher};
 
 const PREEMPTIONS: usize = 2;
 const MAX_SCHEDULES: usize = 50_000;

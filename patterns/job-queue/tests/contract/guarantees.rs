@@ -13,7 +13,7 @@ use tokio::time::{Instant, advance, timeout};
 use tokio_test::{assert_pending, assert_ready, task::spawn};
 
 use super::variant::Priority::{High, Low, Normal};
-use super::variant::{JobQueue, Lease, Policy};
+use super::variant::{JobQueue, Lease, Policy, TrySendError};
 
 const SECOND: Duration = Duration::from_secs(1);
 const HOUR: Duration = Duration::from_hours(1);
@@ -62,16 +62,26 @@ async fn jobs_run_by_priority_and_then_in_order_of_arrival() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn at_most_a_thousand_jobs_overtake_a_low_priority_job() {
-    let queue = with_capacity(10);
-    queue.push(Low, 1).await;
-    for _ in 0..999 {
-        queue.push(High, 0).await;
-        assert_eq!(finish_next(&queue).await, 0);
+async fn an_urgent_job_overtakes_a_long_backlog() {
+    let queue = with_capacity(10_000);
+    for _ in 0..2_000 {
+        queue.push(Low, 3).await;
     }
+    for _ in 0..2_000 {
+        queue.push(Normal, 2).await;
+    }
+    queue.push(High, 1).await;
 
-    queue.push(High, 0).await;
     assert_eq!(finish_next(&queue).await, 1);
+    assert_eq!(finish_next(&queue).await, 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_full_priority_does_not_keep_out_the_others() {
+    let queue = with_capacity(1);
+    for (priority, body) in [(Low, 3), (Normal, 2), (High, 1)] {
+        assert_eq!(queue.try_push(priority, body), Ok(()));
+    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -145,7 +155,7 @@ async fn dead_letters_do_not_count_toward_the_capacity() {
 #[tokio::test(start_paused = true)]
 async fn push_waits_until_a_job_is_done() {
     let queue = with_capacity(1);
-    queue.push(Low, 1).await;
+    queue.push(High, 1).await;
     let mut push = spawn(queue.push(High, 2));
 
     fail_next(&queue).await;
@@ -162,26 +172,26 @@ async fn push_waits_until_a_job_is_done() {
 #[tokio::test(start_paused = true)]
 async fn try_push_returns_the_job_if_the_queue_is_full() {
     let queue = with_capacity(1);
-    assert_eq!(queue.try_push(Low, 1), Ok(()));
-    assert_eq!(queue.try_push(High, 2), Err(2));
+    assert_eq!(queue.try_push(High, 1), Ok(()));
+    assert_eq!(queue.try_push(High, 2), Err(TrySendError::Full(2)));
 }
 
 #[tokio::test(start_paused = true)]
 async fn try_push_does_not_overtake_a_waiting_push() {
     let queue = with_capacity(1);
-    queue.push(Low, 1).await;
-    let mut push = spawn(queue.push(Low, 2));
+    queue.push(High, 1).await;
+    let mut push = spawn(queue.push(High, 2));
     assert_pending!(push.poll());
 
     finish_next(&queue).await;
-    assert_eq!(queue.try_push(High, 3), Err(3));
+    assert_eq!(queue.try_push(High, 3), Err(TrySendError::Full(3)));
 }
 
 #[tokio::test(start_paused = true)]
 async fn waiting_pushes_are_admitted_in_order_of_arrival() {
     let queue = with_capacity(1);
-    queue.push(Low, 1).await;
-    let mut first = spawn(queue.push(Low, 2));
+    queue.push(High, 1).await;
+    let mut first = spawn(queue.push(High, 2));
     let mut second = spawn(queue.push(High, 3));
     assert_pending!(first.poll());
     assert_pending!(second.poll());

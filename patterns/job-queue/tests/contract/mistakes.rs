@@ -34,23 +34,18 @@ async fn select_ignores_priorities() {
     assert!(low_jobs_run > 10, "only {low_jobs_run} low-priority jobs ran");
 }
 
-/// The worker always checks the urgent channel first, and that channel is never empty.
+/// Urgent jobs arrive as fast as the worker finishes them, so it never gets to the other one.
 #[tokio::test]
-async fn strict_priorities_starve_low_priority_jobs() {
-    let (high, mut high_jobs) = mpsc::channel(1);
-    let (low, mut low_jobs) = mpsc::channel(1);
-    low.try_send("low").unwrap();
+async fn a_steady_stream_of_urgent_jobs_starves_the_others() {
+    let queue = JobQueue::new(Policy::default());
+    queue.push(Priority::Normal, "invoice").await;
 
-    for _ in 0..10_000 {
-        high.try_send("high").unwrap();
-        tokio::select! {
-            biased;
-            _ = high_jobs.recv() => {}
-            _ = low_jobs.recv() => {}
-        }
+    for _ in 0..2_000 {
+        queue.push(Priority::High, "newsletter").await;
+        let job = queue.next().await;
+        assert_eq!(*job, "newsletter");
+        job.done();
     }
-
-    assert_eq!(low_jobs.len(), 1, "the low-priority job should still be waiting");
 }
 
 /// Every message has a priority field, but a channel delivers in order of arrival.

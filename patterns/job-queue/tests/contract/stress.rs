@@ -20,6 +20,7 @@ use super::variant::{JobQueue, Policy, Priority};
 const CAPACITY: usize = 3;
 const JOBS: usize = 60;
 const MAX_ATTEMPTS: u32 = 3;
+const PRIORITIES: [Priority; 3] = [Priority::High, Priority::Normal, Priority::Low];
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn random_operations_end_every_job_exactly_once() {
@@ -54,10 +55,12 @@ async fn run_round() {
     tasks.shutdown().await;
 
     // Every slot becomes free again, and there are no more slots than before.
-    for _ in 0..CAPACITY {
-        queue.push(Priority::High, JOBS).await;
+    for priority in PRIORITIES {
+        for _ in 0..CAPACITY {
+            queue.push(priority, JOBS).await;
+        }
+        assert!(queue.try_push(priority, JOBS).is_err());
     }
-    assert!(queue.try_push(Priority::High, JOBS).is_err());
 
     let mut dead_letters = queue.take_dead_letters();
     dead_letters.sort_unstable();
@@ -83,7 +86,7 @@ async fn count_failures(attempts: &mut mpsc::Receiver<Attempt>) -> [u32; JOBS] {
 /// Adds each job exactly once. It first tries a `try_push` or a `push` that is cancelled.
 async fn produce(queue: JobQueue<usize>, jobs: Range<usize>) {
     for job in jobs {
-        let priority = fastrand::choice([Priority::High, Priority::Normal, Priority::Low]).unwrap();
+        let priority = fastrand::choice(PRIORITIES).unwrap();
         let was_added = if fastrand::bool() {
             queue.try_push(priority, job).is_ok()
         } else {

@@ -13,7 +13,9 @@ use std::time::Duration;
 use tokio::runtime::{Builder, Handle};
 use tokio::time::{sleep, timeout};
 
-use super::variant::{Job, KeyedQueue, Limits, PushError};
+use super::variant::{JobGuard, KeyedQueue, Limits, PushError};
+
+type Queue<T> = KeyedQueue<&'static str, T>;
 
 const SECOND: Duration = Duration::from_secs(1);
 const LIMITS: Limits = Limits { total: 10, per_key: 5 };
@@ -27,12 +29,12 @@ async fn without_hanging<F: Future>(future: F) -> F::Output {
     timeout(SECOND, future).await.expect("the call hangs")
 }
 
-async fn start_job<T: Send + 'static>(queue: &KeyedQueue<T>) -> Job<T> {
+async fn start_job<T: Send + 'static>(queue: &Queue<T>) -> JobGuard<&'static str, T> {
     without_hanging(queue.next()).await.expect("the queue has a job")
 }
 
 /// Creates a queue with these jobs. The first letter of each is its key.
-async fn queue_of(limits: Limits, jobs: &[&'static str]) -> KeyedQueue<&'static str> {
+async fn queue_of(limits: Limits, jobs: &[&'static str]) -> Queue<&'static str> {
     let queue = KeyedQueue::new(limits);
     for job in jobs {
         without_hanging(queue.push(&job[..1], *job)).await.unwrap();
@@ -66,7 +68,7 @@ async fn a_backlog_does_not_block_other_keys() {
     let queue = queue_of(LIMITS, &["a1", "a2", "a3", "b1"]).await;
     let first = start_job(&queue).await;
     let second = start_job(&queue).await;
-    assert_eq!([first.key(), second.key()], ["a", "b"]);
+    assert_eq!([*first.key(), *second.key()], ["a", "b"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -215,11 +217,10 @@ fn short_lived_keys_leave_no_memory_behind() {
     let queue = runtime.block_on(async { KeyedQueue::new(LIMITS) });
     let use_keys = async {
         for key in 0..keys {
-            let key = key.to_string();
-            without_hanging(queue.push(&key, ())).await.unwrap();
-            without_hanging(queue.push(&key, ())).await.unwrap();
-            drop(start_job(&queue).await);
-            drop(start_job(&queue).await);
+            without_hanging(queue.push(key, ())).await.unwrap();
+            without_hanging(queue.push(key, ())).await.unwrap();
+            drop(without_hanging(queue.next()).await.unwrap());
+            drop(without_hanging(queue.next()).await.unwrap());
         }
     };
 
@@ -231,11 +232,11 @@ fn short_lived_keys_leave_no_memory_behind() {
 #[tokio::test]
 #[should_panic(expected = "`per_key` must be at least 1")]
 async fn a_limit_of_zero_is_rejected() {
-    KeyedQueue::<()>::new(Limits { total: 1, per_key: 0 });
+    Queue::<()>::new(Limits { total: 1, per_key: 0 });
 }
 
 #[tokio::test]
 #[should_panic(expected = "`per_key` must not be more than `total`")]
 async fn a_limit_per_key_above_the_total_is_rejected() {
-    KeyedQueue::<()>::new(Limits { total: 1, per_key: 2 });
+    Queue::<()>::new(Limits { total: 1, per_key: 2 });
 }

@@ -22,6 +22,13 @@ enum Workload {
     WithSlowAndFloodedKey,
 }
 
+#[derive(Clone, PartialEq, Eq, Hash)]
+enum Key {
+    Normal(u32),
+    Slow,
+    Flooded,
+}
+
 struct Work {
     duration: Duration,
     pushed: Instant,
@@ -43,12 +50,12 @@ async fn a_slow_and_a_flooded_key_hardly_delay_a_thousand_others() {
 /// On average two normal jobs arrive per millisecond and take 10 ms, which keeps 20 workers busy.
 async fn p99_of_normal_keys(workload: Workload) -> Duration {
     let with_bad_keys = workload == Workload::WithSlowAndFloodedKey;
-    let queue = KeyedQueue::new(Limits { total: 1_000, per_key: 100 });
+    let queue = KeyedQueue::new(Limits::default());
     let mut workers = JoinSet::new();
     for _ in 0..WORKERS {
         workers.spawn(run_worker(queue.clone()));
     }
-    let push = async |key: &str, milliseconds| {
+    let push = async |key, milliseconds| {
         let work = Work { duration: Duration::from_millis(milliseconds), pushed: Instant::now() };
         queue.push(key, work).await
     };
@@ -56,10 +63,10 @@ async fn p99_of_normal_keys(workload: Workload) -> Duration {
     let mut random = fastrand::Rng::with_seed(1);
     let mut rejected = 0;
     for _ in 0..NORMAL_JOBS {
-        let key = format!("normal {}", random.u32(..NORMAL_KEYS));
-        push(&key, random.u64(5..=15)).await.unwrap();
+        let key = Key::Normal(random.u32(..NORMAL_KEYS));
+        push(key, random.u64(5..=15)).await.unwrap();
         if with_bad_keys {
-            for result in [push("slow", 5_000).await, push("flooded", 10).await] {
+            for result in [push(Key::Slow, 5_000).await, push(Key::Flooded, 10).await] {
                 if let Err(PushError::KeyFull(_)) = result {
                     rejected += 1;
                 }
@@ -79,11 +86,11 @@ async fn p99_of_normal_keys(workload: Workload) -> Duration {
 }
 
 /// Runs jobs until the queue is drained, and returns the latencies of those with a normal key.
-async fn run_worker(queue: KeyedQueue<Work>) -> Vec<Duration> {
+async fn run_worker(queue: KeyedQueue<Key, Work>) -> Vec<Duration> {
     let mut latencies = Vec::new();
     while let Some(job) = queue.next().await {
         sleep(job.duration).await;
-        if job.key().starts_with("normal") {
+        if matches!(job.key(), Key::Normal(_)) {
             latencies.push(job.pushed.elapsed());
         }
     }

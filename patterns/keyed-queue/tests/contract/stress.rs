@@ -17,11 +17,11 @@ use tokio::time::timeout;
 use super::variant::{KeyedQueue, Limits};
 
 /// Each producer has its own keys, so it knows the order in which their jobs must run.
-const KEYS: [[&str; 2]; 2] = [["a", "b"], ["c", "d"]];
+const KEYS: [[char; 2]; 2] = [['a', 'b'], ['c', 'd']];
 
 #[derive(Clone, Debug, PartialEq)]
 struct Event {
-    key: String,
+    key: char,
     job: u32,
     step: Step,
 }
@@ -71,14 +71,14 @@ async fn run_round() {
 }
 
 /// Returns the events that the accepted jobs must cause. The first producer to end closes the queue.
-async fn produce(queue: KeyedQueue<u32>, keys: [&str; 2]) -> Vec<Event> {
+async fn produce(queue: KeyedQueue<char, u32>, keys: [char; 2]) -> Vec<Event> {
     let mut expected = Vec::new();
     for number in 0..50 {
         let key = keys[fastrand::usize(..keys.len())];
         let result = queue.push(key, number).await;
         if result.is_ok() {
-            expected.push(Event { key: key.to_owned(), job: number, step: Step::Started });
-            expected.push(Event { key: key.to_owned(), job: number, step: Step::Finished });
+            expected.push(Event { key, job: number, step: Step::Started });
+            expected.push(Event { key, job: number, step: Step::Finished });
         }
         if fastrand::bool() {
             yield_now().await;
@@ -89,7 +89,7 @@ async fn produce(queue: KeyedQueue<u32>, keys: [&str; 2]) -> Vec<Event> {
 }
 
 /// Runs and logs jobs until the queue is drained. Some calls to `next` are cancelled on the way.
-async fn work(queue: KeyedQueue<u32>, log: Log) {
+async fn work(queue: KeyedQueue<char, u32>, log: Log) {
     loop {
         let next = tokio::select! {
             next = queue.next() => next,
@@ -97,10 +97,10 @@ async fn work(queue: KeyedQueue<u32>, log: Log) {
         };
         let Some(job) = next else { return };
 
-        log.lock().push(Event { key: job.key().to_owned(), job: *job, step: Step::Started });
+        log.lock().push(Event { key: *job.key(), job: *job, step: Step::Started });
         if fastrand::bool() {
             yield_now().await;
         }
-        log.lock().push(Event { key: job.key().to_owned(), job: *job, step: Step::Finished });
+        log.lock().push(Event { key: *job.key(), job: *job, step: Step::Finished });
     }
 }

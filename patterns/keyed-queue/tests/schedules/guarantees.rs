@@ -16,33 +16,40 @@ use std::thread;
 
 use interleave::{block_on, calm, holds};
 
-use super::variant::{Job, KeyedQueue, Limits};
+use super::variant::{JobGuard, KeyedQueue, Limits};
 
-/// Creates a queue for `total` jobs, in which job 1 of key "a" is running.
-fn queue_with_running_job(total: usize) -> (KeyedQueue<u32>, Job<u32>) {
+/// Creates a queue for `total` jobs, in which job 1 of key 'a' is running.
+fn queue_with_running_job(total: usize) -> (KeyedQueue<char, u32>, JobGuard<char, u32>) {
     calm(|| {
         let queue = KeyedQueue::new(Limits { total, per_key: total });
-        block_on(queue.push("a", 1)).unwrap();
+        block_on(queue.push('a', 1)).unwrap();
         let running = block_on(queue.next()).unwrap();
         (queue, running)
     })
 }
 
-#[test]
-fn a_job_that_arrives_while_its_key_becomes_idle_runs_after_the_previous_one() {
-    let schedules = holds(2, || {
-        let (queue, running) = queue_with_running_job(2);
-        let finished = Arc::new(AtomicBool::new(false));
-        let flag = Arc::clone(&finished);
-        let worker = thread::spawn(move || {
-            flag.store(true, SeqCst);
-            drop(running);
-        });
+/// A job that sets a flag when it is dropped.
+struct SetOnDrop(Arc<AtomicBool>);
 
-        block_on(queue.push("a", 2)).unwrap();
-        let second = block_on(queue.next()).unwrap();
-        assert_eq!(*second, 2);
-        assert!(finished.load(SeqCst));
+impl Drop for SetOnDrop {
+    fn drop(&mut self) {
+        self.0.store(true, SeqCst);
+    }
+}
+
+#[test]
+fn a_job_that_arrives_while_its_key_becomes_idle_starts_after_the_previous_one_is_dropped() {
+    let schedules = holds(2, || {
+        let was_dropped = Arc::new(AtomicBool::new(false));
+        let queue = calm(|| KeyedQueue::new(Limits::default()));
+        let first = SetOnDrop(Arc::clone(&was_dropped));
+        calm(|| block_on(queue.push('a', Some(first)))).unwrap();
+        let running = calm(|| block_on(queue.next())).unwrap();
+        let worker = thread::spawn(move || drop(running));
+
+        block_on(queue.push('a', None)).unwrap();
+        let _second = block_on(queue.next()).unwrap();
+        assert!(was_dropped.load(SeqCst));
         worker.join().unwrap();
     });
     assert!(schedules > 10);
@@ -55,7 +62,7 @@ fn a_key_is_never_full_if_its_limit_equals_the_total() {
     let schedules = holds(2, || {
         let (queue, running) = queue_with_running_job(1);
         let worker = thread::spawn(move || drop(running));
-        block_on(queue.push("a", 2)).unwrap();
+        block_on(queue.push('a', 2)).unwrap();
         worker.join().unwrap();
     });
     assert!(schedules > 3);
@@ -66,7 +73,7 @@ fn a_push_that_races_with_close_is_either_rejected_or_runs() {
     let schedules = holds(2, || {
         let queue = KeyedQueue::new(Limits { total: 1, per_key: 1 });
         let shared = queue.clone();
-        let producer = thread::spawn(move || block_on(shared.push("a", 1)).is_ok());
+        let producer = thread::spawn(move || block_on(shared.push('a', 1)).is_ok());
 
         queue.close();
         let ran = block_on(queue.next()).is_some();
@@ -92,7 +99,7 @@ fn a_worker_stops_when_close_races_with_the_last_job() {
 fn a_cancelled_worker_leaves_the_job_to_another() {
     let schedules = holds(2, || {
         let (queue, running) = queue_with_running_job(2);
-        calm(|| block_on(queue.push("a", 2))).unwrap();
+        calm(|| block_on(queue.push('a', 2))).unwrap();
         let worker = thread::spawn(move || drop(running));
 
         // The first call to `next` is polled once and then dropped.

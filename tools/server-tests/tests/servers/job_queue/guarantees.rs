@@ -38,6 +38,24 @@ async fn jobs_run_by_priority_and_then_in_order_of_arrival() {
 }
 
 #[tokio::test]
+async fn an_urgent_job_overtakes_a_long_backlog() {
+    const ADD_NORMAL_JOBS: &str = "
+        WITH RECURSIVE numbers (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM numbers WHERE n < 2000)
+        INSERT INTO test_jobs (body) SELECT '2' FROM numbers";
+
+    for_each_backend("overtakes_a_long_backlog", async |url| {
+        let queue = open(&url, POLICY).await;
+        queue.push(Low, 3).await.unwrap();
+        execute(&url, ADD_NORMAL_JOBS).await;
+        queue.push(High, 1).await.unwrap();
+
+        assert_eq!(finish_next(&queue).await, 1);
+        assert_eq!(finish_next(&queue).await, 2);
+    })
+    .await;
+}
+
+#[tokio::test]
 async fn flush_waits_until_a_job_has_been_given_back() {
     for_each_backend("flush_waits", async |url| {
         let same_url = url.clone();

@@ -85,14 +85,14 @@ async fn an_unknown_format_stops_new_and_running_programs() {
 
     for_each_backend("an_unknown_format", async |url| {
         let running = Recipes::open(&url).await;
-        execute(&url, "UPDATE format_versions SET version = 2").await;
+        execute(&url, "UPDATE format_versions SET version = 99").await;
 
-        running.assert_each_fails("format version 2").await;
-        assert_each_refuses_to_open(&url, "format version 2").await;
+        running.assert_each_fails("format version 99").await;
+        assert_each_refuses_to_open(&url, "format version 99").await;
 
         // Nothing was written, and the version was not set back.
         assert_eq!(query_number(&url, COUNT_ROWS).await, 0);
-        assert_eq!(query_number(&url, "SELECT min(version) FROM format_versions").await, 2);
+        assert_eq!(query_number(&url, "SELECT min(version) FROM format_versions").await, 99);
     })
     .await;
 }
