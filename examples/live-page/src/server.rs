@@ -116,7 +116,7 @@ impl Server {
     where
         Subscribe: Fn() -> (Bytes, Subscriber<Bytes>) + Send + 'static,
     {
-        let Some(permit) = self.streams.try_acquire() else {
+        let Ok(permit) = self.streams.try_acquire() else {
             let (page, _) = subscribe();
             return event_stream([&page[..], FULL_EVENT].concat().into());
         };

@@ -74,7 +74,7 @@ async fn limit_concurrency(
     request: Request,
     next: Next,
 ) -> Result<Response, StatusCode> {
-    let _permit = limit.try_acquire().ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
+    let _permit = limit.try_acquire().map_err(|_| StatusCode::SERVICE_UNAVAILABLE)?;
     Ok(next.run(request).await)
 }
 

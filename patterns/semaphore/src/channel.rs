@@ -1,30 +1,44 @@
-//! A semaphore built on a bounded channel, in which each slot is one permit.
+//! A semaphore built on a bounded channel, which holds one token for each permit in use.
 //!
-//! A caller reserves a slot as if to send a token, and waits while the channel is full. Dropping
-//! the reservation frees the slot, so the token itself never has to be sent or received.
+//! A caller acquires a permit by sending a token, and waits while the channel is full. Dropping the
+//! permit receives a token, which lets the sender that has waited longest send its own.
 //!
-//! Slots are reserved one at a time. Two callers that each collected half of what they need would
-//! deadlock, so a second channel, with a single slot, lets only one caller collect at a time.
+//! Tokens are sent one at a time. Two callers that each sent half of theirs would deadlock, so a
+//! second channel, with space for one token, lets only one caller send at a time.
 
+use std::error::Error;
+use std::fmt;
 use std::sync::Arc;
 
-use tokio::runtime::Builder;
-use tokio::sync::mpsc::{self, OwnedPermit, Receiver, Sender};
+use parking_lot::Mutex;
+use tokio::sync::mpsc::{self, Receiver, Sender};
 
 /// Limits how many tasks or threads run at once. Clones share the same permits.
 #[derive(Clone, Debug)]
 pub struct Semaphore {
-    slots: Sender<()>,
-    turn: Sender<()>,
-    /// Never read. A channel closes when its receiver is dropped.
-    _receivers: Arc<[Receiver<()>; 2]>,
+    permits: Arc<Channel>,
+    turn: Arc<Channel>,
 }
 
 /// One or more permits, which are released when this guard is dropped.
 #[derive(Debug)]
 #[must_use = "the permits are released as soon as this guard is dropped"]
 pub struct Permit {
-    _slots: Vec<OwnedPermit<()>>,
+    /// The number of tokens sent so far, so a cancelled call also releases exactly what it took.
+    sent: usize,
+    channel: Arc<Channel>,
+}
+
+/// The error returned when the permits cannot be acquired without waiting. None were taken.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct NoPermits;
+
+#[derive(Debug)]
+struct Channel {
+    sender: Sender<()>,
+    /// A tokio channel has only one receiver, so all guards share it. None of them has to wait for
+    /// a token, because each takes out only as many as it has sent.
+    receiver: Mutex<Receiver<()>>,
 }
 
 impl Semaphore {
@@ -37,9 +51,7 @@ impl Semaphore {
     pub fn new(total: usize) -> Self {
         assert!(total > 0, "a semaphore needs at least one permit");
 
-        let (slots, slots_receiver) = mpsc::channel(total);
-        let (turn, turn_receiver) = mpsc::channel(1);
-        Self { slots, turn, _receivers: Arc::new([slots_receiver, turn_receiver]) }
+        Self { permits: Channel::new(total), turn: Channel::new(1) }
     }
 
     /// Waits for one permit.
@@ -53,7 +65,7 @@ impl Semaphore {
 
     /// Waits for `count` permits. Callers that arrive later wait too, even if they want fewer.
     ///
-    /// This takes time and memory in proportion to `count`, so do not use one permit per byte.
+    /// This takes time in proportion to `count`, so do not use one permit per byte.
     ///
     /// # Panics
     ///
@@ -65,13 +77,14 @@ impl Semaphore {
     pub async fn acquire_many(&self, count: usize) -> Permit {
         self.assert_within_total(count);
 
-        let _turn = self.turn.reserve().await.expect("the channel is never closed");
-        let mut slots = Vec::with_capacity(count);
+        let mut turn = Permit::empty(&self.turn);
+        turn.send_token().await;
+
+        let mut permit = Permit::empty(&self.permits);
         for _ in 0..count {
-            let slot = self.slots.clone().reserve_owned().await;
-            slots.push(slot.expect("the channel is never closed"));
+            permit.send_token().await;
         }
-        Permit { _slots: slots }
+        permit
     }
 
     /// Blocks the thread until it has one permit.
@@ -89,47 +102,106 @@ impl Semaphore {
     ///
     /// If `count` is more than the total, or if called from an async task.
     pub fn acquire_many_blocking(&self, count: usize) -> Permit {
-        // tokio has no blocking version of `reserve`, so this needs a minimal runtime.
-        let runtime = Builder::new_current_thread().build().expect("no I/O driver is started");
-        runtime.block_on(self.acquire_many(count))
+        self.assert_within_total(count);
+
+        let mut turn = Permit::empty(&self.turn);
+        turn.send_token_blocking();
+
+        let mut permit = Permit::empty(&self.permits);
+        for _ in 0..count {
+            permit.send_token_blocking();
+        }
+        permit
     }
 
-    /// Takes one permit if it is available.
+    /// Takes one permit without waiting.
     ///
     /// This can overtake a waiter that has been woken but has not run yet.
-    pub fn try_acquire(&self) -> Option<Permit> {
+    ///
+    /// # Errors
+    ///
+    /// If none is available.
+    pub fn try_acquire(&self) -> Result<Permit, NoPermits> {
         self.try_acquire_many(1)
     }
 
-    /// Takes `count` permits if they are available.
+    /// Takes `count` permits without waiting.
     ///
-    /// They are taken one at a time, so two callers that race for the last permits can both fail.
+    /// # Errors
+    ///
+    /// If too few are available. They are taken one at a time, so two callers that race for the
+    /// last permits can both fail.
     ///
     /// # Panics
     ///
     /// If `count` is more than the total, because no attempt could ever succeed.
-    pub fn try_acquire_many(&self, count: usize) -> Option<Permit> {
+    pub fn try_acquire_many(&self, count: usize) -> Result<Permit, NoPermits> {
         self.assert_within_total(count);
 
-        // A hopeless attempt would hold slots for a moment and could make another caller fail.
+        // A hopeless attempt would hold permits for a moment and could make another caller fail.
         if count > self.available_permits() {
-            return None;
+            return Err(NoPermits);
         }
-        let mut slots = Vec::with_capacity(count);
+        let mut permit = Permit::empty(&self.permits);
         for _ in 0..count {
-            let slot = self.slots.clone().try_reserve_owned().ok()?;
-            slots.push(slot);
+            permit.try_send_token()?;
         }
-        Some(Permit { _slots: slots })
+        Ok(permit)
     }
 
     /// Returns the number of permits that are neither in use nor collected by a waiter.
     pub fn available_permits(&self) -> usize {
-        self.slots.capacity()
+        self.permits.sender.capacity()
     }
 
     fn assert_within_total(&self, count: usize) {
-        let total = self.slots.max_capacity();
+        let total = self.permits.sender.max_capacity();
         assert!(count <= total, "cannot acquire {count} permits out of {total}");
     }
 }
+
+impl Permit {
+    fn empty(channel: &Arc<Channel>) -> Self {
+        Self { sent: 0, channel: Arc::clone(channel) }
+    }
+
+    async fn send_token(&mut self) {
+        self.channel.sender.send(()).await.expect("the channel is never closed");
+        self.sent += 1;
+    }
+
+    fn send_token_blocking(&mut self) {
+        self.channel.sender.blocking_send(()).expect("the channel is never closed");
+        self.sent += 1;
+    }
+
+    fn try_send_token(&mut self) -> Result<(), NoPermits> {
+        self.channel.sender.try_send(()).map_err(|_| NoPermits)?;
+        self.sent += 1;
+        Ok(())
+    }
+}
+
+impl Drop for Permit {
+    fn drop(&mut self) {
+        for _ in 0..self.sent {
+            let token = self.channel.receiver.lock().try_recv();
+            token.expect("the tokens that this guard sent are in the channel");
+        }
+    }
+}
+
+impl Channel {
+    fn new(capacity: usize) -> Arc<Self> {
+        let (sender, receiver) = mpsc::channel(capacity);
+        Arc::new(Self { sender, receiver: Mutex::new(receiver) })
+    }
+}
+
+impl fmt::Display for NoPermits {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("not enough permits are available")
+    }
+}
+
+impl Error for NoPermits {}

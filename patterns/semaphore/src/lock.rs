@@ -7,6 +7,8 @@
 //! An async task cannot wait on a `Condvar`, so each waiter is woken through its own `oneshot`.
 
 use std::collections::BTreeMap;
+use std::error::Error;
+use std::fmt;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -28,6 +30,10 @@ pub struct Permit {
     ticket: Option<u64>,
     state: Arc<Mutex<State>>,
 }
+
+/// The error returned when the permits cannot be acquired without waiting. None were taken.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct NoPermits;
 
 #[derive(Debug)]
 struct State {
@@ -100,25 +106,33 @@ impl Semaphore {
         permit
     }
 
-    /// Takes one permit if it is available and no other caller is waiting.
-    pub fn try_acquire(&self) -> Option<Permit> {
+    /// Takes one permit without waiting.
+    ///
+    /// # Errors
+    ///
+    /// If none is available, or if another caller is waiting.
+    pub fn try_acquire(&self) -> Result<Permit, NoPermits> {
         self.try_acquire_many(1)
     }
 
-    /// Takes `count` permits if they are available and no other caller is waiting.
+    /// Takes `count` permits without waiting.
+    ///
+    /// # Errors
+    ///
+    /// If too few are available, or if another caller is waiting.
     ///
     /// # Panics
     ///
     /// If `count` is more than the total, because no attempt could ever succeed.
-    pub fn try_acquire_many(&self, count: usize) -> Option<Permit> {
+    pub fn try_acquire_many(&self, count: usize) -> Result<Permit, NoPermits> {
         self.assert_within_total(count);
 
         let mut state = self.state.lock();
         if state.must_wait(count) {
-            return None;
+            return Err(NoPermits);
         }
         state.available -= count;
-        Some(Permit { count, ticket: None, state: Arc::clone(&self.state) })
+        Ok(Permit { count, ticket: None, state: Arc::clone(&self.state) })
     }
 
     /// Returns the number of permits that are not in use.
@@ -197,3 +211,11 @@ impl State {
         granted
     }
 }
+
+impl fmt::Display for NoPermits {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("not enough permits are available")
+    }
+}
+
+impl Error for NoPermits {}

@@ -10,7 +10,7 @@ use std::thread;
 use futures_util::FutureExt;
 use tokio_test::{assert_pending, assert_ready, task::spawn};
 
-use super::variant::Semaphore;
+use super::variant::{NoPermits, Semaphore};
 
 #[test]
 fn a_caller_waits_until_a_permit_is_released() {
@@ -31,7 +31,7 @@ fn available_permits_counts_the_permits_that_are_not_in_use() {
     assert_eq!(semaphore.available_permits(), 2);
 
     let too_many = semaphore.try_acquire_many(3);
-    assert!(too_many.is_none());
+    assert_eq!(too_many.unwrap_err(), NoPermits);
     assert_eq!(semaphore.available_permits(), 2, "a failed attempt keeps nothing");
 
     drop(held);
@@ -47,12 +47,31 @@ fn waiters_are_served_in_order_of_arrival() {
 
     assert_pending!(wants_two.poll());
     assert_pending!(wants_one.poll(), "one permit is unused, but this caller arrived second");
-    assert!(semaphore.try_acquire().is_none());
+    assert!(semaphore.try_acquire().is_err());
 
     drop(held);
     assert_pending!(wants_one.poll());
     drop(assert_ready!(wants_two.poll()));
     drop(assert_ready!(wants_one.poll()));
+}
+
+#[test]
+fn a_released_permit_is_kept_for_a_large_waiter_ahead_of_a_small_one() {
+    let semaphore = Semaphore::new(2);
+    let first = semaphore.try_acquire();
+    let second = semaphore.try_acquire();
+    let mut large = spawn(semaphore.acquire_many(2));
+    let mut small = spawn(semaphore.acquire());
+    assert_pending!(large.poll());
+    assert_pending!(small.poll());
+
+    drop(first);
+    assert_pending!(large.poll());
+    assert_pending!(small.poll());
+
+    drop(second);
+    drop(assert_ready!(large.poll()));
+    drop(assert_ready!(small.poll()));
 }
 
 #[test]
@@ -85,6 +104,14 @@ fn a_panic_releases_the_permit() {
 }
 
 #[test]
+fn a_huge_total_costs_nothing_up_front() {
+    let total = usize::MAX / 8;
+    let semaphore = Semaphore::new(total);
+    let _permit = semaphore.try_acquire();
+    assert_eq!(semaphore.available_permits(), total - 1);
+}
+
+#[test]
 #[should_panic(expected = "at least one permit")]
 fn a_semaphore_without_permits_is_rejected() {
     Semaphore::new(0);
@@ -99,7 +126,7 @@ fn waiting_for_more_than_the_total_panics() {
 #[test]
 #[should_panic(expected = "cannot acquire 3 permits out of 2")]
 fn trying_for_more_than_the_total_panics() {
-    Semaphore::new(2).try_acquire_many(3);
+    let _permit = Semaphore::new(2).try_acquire_many(3);
 }
 
 #[tokio::test]

@@ -29,5 +29,5 @@ fn try_acquire_does_not_overtake_a_woken_waiter_in_the_lock_variant() {
     tokio_test::assert_pending!(waiter.poll());
 
     drop(held);
-    assert!(semaphore.try_acquire().is_none());
+    assert!(semaphore.try_acquire().is_err());
 }

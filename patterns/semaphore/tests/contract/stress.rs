@@ -57,7 +57,7 @@ fn run_operations(semaphore: &Semaphore, in_use: &AtomicUsize) {
     for _ in 0..OPERATIONS_PER_THREAD {
         let count = fastrand::usize(0..=TOTAL_PERMITS);
         let permit = match fastrand::u8(0..4) {
-            0 => semaphore.try_acquire_many(count),
+            0 => semaphore.try_acquire_many(count).ok(),
             1 => Some(semaphore.acquire_many_blocking(count)),
             2 => Some(runtime.block_on(semaphore.acquire_many(count))),
             _ => {

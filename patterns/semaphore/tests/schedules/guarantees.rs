@@ -93,10 +93,10 @@ fn a_release_that_races_with_a_cancellation_reaches_the_other_waiter() {
 fn try_acquire_succeeds_while_there_are_enough_permits_for_all() {
     let schedules = holds(2, || {
         let semaphore = Semaphore::new(3);
-        let trying = spawn(&semaphore, |semaphore| assert!(semaphore.try_acquire().is_some()));
+        let trying = spawn(&semaphore, |semaphore| assert!(semaphore.try_acquire().is_ok()));
         let waiting = spawn(&semaphore, |semaphore| drop(semaphore.acquire_blocking()));
 
-        assert!(semaphore.try_acquire().is_some());
+        assert!(semaphore.try_acquire().is_ok());
         trying.join().unwrap();
         waiting.join().unwrap();
     });
