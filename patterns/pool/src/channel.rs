@@ -1,13 +1,11 @@
-//! A resource pool built on two channels: one limits the callers, and one holds idle resources.
+//! A resource pool built on a channel, through which the resources travel from caller to caller.
 //!
-//! A caller first reserves one of the `max_size` slots of the first channel, as if to send a token,
-//! and waits while there is none. It then tries to receive an idle resource from the second, and
-//! creates a new one only if that channel is empty. At that moment every other resource belongs to
-//! a caller that also holds a slot, so no more than `max_size` can exist.
+//! The pool has `max_size` slots, each of which is empty or holds a resource. A caller receives a
+//! slot, creates a resource if it is empty, and sends the slot back when it is done. No resource
+//! exists without a slot, so no more than `max_size` can exist.
 //!
-//! One channel would do if many tasks could wait to receive from it. A tokio channel has only one
-//! receiver, so callers wait on its sending side instead. The second channel is crossbeam's, which
-//! any thread can receive from. It is never waited on, so it does not block the runtime.
+//! A tokio channel has only one receiver. The callers take turns with it through an async mutex,
+//! which serves them in order of arrival.
 //!
 //! Only `run` returns a resource to the pool, and only after the work has finished. If the work
 //! panics or is cancelled, the resource is dropped, because its state is unknown.
@@ -15,9 +13,10 @@
 use std::fmt;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
-use crossbeam_channel::{Receiver, Sender, unbounded};
-use tokio::sync::mpsc;
+use tokio::sync::Mutex;
+use tokio::sync::mpsc::{self, Receiver, Sender};
 
 /// A pool of at most `max_size` resources of type `T`, whose operations fail with `E`.
 ///
@@ -27,17 +26,30 @@ pub struct Pool<T, E> {
 }
 
 struct Shared<T, E> {
-    slots: mpsc::Sender<()>,
-    /// Never read. A channel closes when its receiver is dropped.
-    _slots_receiver: mpsc::Receiver<()>,
-    idle_sender: Sender<Entry<T>>,
-    idle: Receiver<Entry<T>>,
+    sender: Sender<Slot<T>>,
+    free: Mutex<FreeSlots<T>>,
+    /// The number of slots in the channel that hold a resource.
+    idle: AtomicUsize,
     /// Every resource holds a clone, so the reference count tells how many exist.
     counter: Arc<()>,
     create: Box<dyn Fn() -> BoxFuture<Result<T, E>> + Send + Sync>,
     check: Box<dyn Fn(T) -> BoxFuture<Option<T>> + Send + Sync>,
     is_fatal: fn(&E) -> bool,
 }
+
+struct FreeSlots<T> {
+    receiver: Receiver<Slot<T>>,
+    /// The number of empty slots that are held back until no resource is idle. At first, all are.
+    empty: usize,
+}
+
+/// Sends a caller's slot back when it is dropped.
+struct SlotGuard<'a, T, E> {
+    slot: Slot<T>,
+    shared: &'a Shared<T, E>,
+}
+
+type Slot<T> = Option<Entry<T>>;
 
 struct Entry<T> {
     resource: T,
@@ -69,15 +81,11 @@ impl<T, E> Pool<T, E> {
     {
         assert!(max_size > 0, "a pool needs a `max_size` of at least 1");
 
-        let (slots, slots_receiver) = mpsc::channel(max_size);
-        // A bounded channel would allocate space for `max_size` resources up front.
-        #[allow(clippy::disallowed_methods, reason = "the slots limit the number of resources")]
-        let (idle_sender, idle) = unbounded();
+        let (sender, receiver) = mpsc::channel(max_size);
         let shared = Shared {
-            slots,
-            _slots_receiver: slots_receiver,
-            idle_sender,
-            idle,
+            sender,
+            free: Mutex::new(FreeSlots { receiver, empty: max_size }),
+            idle: AtomicUsize::new(0),
             counter: Arc::new(()),
             create: Box::new(move || Box::pin(create())),
             check: Box::new(move |resource| Box::pin(check(resource))),
@@ -103,9 +111,10 @@ impl<T, E> Pool<T, E> {
     /// A future that is kept but no longer polled holds on to its place or to its resource, and
     /// can block the other callers forever.
     pub async fn run<R>(&self, work: impl AsyncFnOnce(&mut T) -> Result<R, E>) -> Result<R, E> {
-        // Declared first, so that it is released after the resource has been returned or dropped.
-        let _slot = self.shared.slots.reserve().await.expect("the pool keeps the receiver");
-        let mut entry = match self.take_idle().await {
+        let slot = self.receive_slot().await;
+        // Declared before `entry`, so that a broken resource is dropped before its slot is reused.
+        let mut guard = SlotGuard { slot: None, shared: &self.shared };
+        let mut entry = match self.check(slot).await {
             Some(entry) => entry,
             None => self.create().await?,
         };
@@ -113,7 +122,7 @@ impl<T, E> Pool<T, E> {
         let result = work(&mut entry.resource).await;
         let is_broken = result.as_ref().is_err_and(self.shared.is_fatal);
         if !is_broken {
-            self.shared.idle_sender.send(entry).expect("the pool keeps the receiver");
+            guard.slot = Some(entry);
         }
         result
     }
@@ -125,7 +134,7 @@ impl<T, E> Pool<T, E> {
 
     /// Returns the number of resources that are waiting to be reused.
     pub fn idle(&self) -> usize {
-        self.shared.idle.len()
+        self.shared.idle.load(Relaxed)
     }
 
     /// Returns the number of resources that callers are using or checking.
@@ -134,19 +143,40 @@ impl<T, E> Pool<T, E> {
         self.size().saturating_sub(self.idle())
     }
 
-    /// Takes an idle resource that passes the check. Those that fail it are dropped.
-    async fn take_idle(&self) -> Option<Entry<T>> {
-        loop {
-            let Entry { resource, counter } = self.shared.idle.try_recv().ok()?;
-            if let Some(resource) = (self.shared.check)(resource).await {
-                return Some(Entry { resource, counter });
+    /// Waits for a free slot, and prefers one that holds a resource.
+    async fn receive_slot(&self) -> Slot<T> {
+        let mut free = self.shared.free.lock().await;
+        while free.empty == 0 || !free.receiver.is_empty() {
+            let slot = free.receiver.recv().await.expect("the pool keeps a sender");
+            if slot.is_some() {
+                self.shared.idle.fetch_sub(1, Relaxed);
+                return slot;
             }
+            free.empty += 1;
         }
+        free.empty -= 1;
+        None
+    }
+
+    /// Returns the slot's resource if it has one that passes the check.
+    async fn check(&self, slot: Slot<T>) -> Option<Entry<T>> {
+        let Entry { resource, counter } = slot?;
+        let resource = (self.shared.check)(resource).await?;
+        Some(Entry { resource, counter })
     }
 
     async fn create(&self) -> Result<Entry<T>, E> {
         let resource = (self.shared.create)().await?;
         Ok(Entry { resource, counter: Arc::clone(&self.shared.counter) })
+    }
+}
+
+impl<T, E> Drop for SlotGuard<'_, T, E> {
+    fn drop(&mut self) {
+        if self.slot.is_some() {
+            self.shared.idle.fetch_add(1, Relaxed);
+        }
+        self.shared.sender.try_send(self.slot.take()).expect("the channel has space for all slots");
     }
 }
 

@@ -83,6 +83,22 @@ fn an_idle_resource_is_reused_instead_of_creating_another() {
 }
 
 #[test]
+fn a_dropped_resource_is_not_replaced_while_another_is_idle() {
+    let pool = new_pool(2);
+    let (finish, finished) = oneshot::channel();
+    let mut cancelled = spawn(hold(&pool));
+    let mut finishing = spawn(pool.run(async |_| finished.await.unwrap()));
+    assert_pending!(cancelled.poll());
+    assert_pending!(finishing.poll());
+
+    drop(cancelled);
+    finish.send(Ok(())).unwrap();
+    assert_ready_eq!(finishing.poll(), Ok(()));
+
+    assert_eq!(expect_ready(connection_id(&pool)), 2);
+}
+
+#[test]
 fn a_resource_that_fails_the_check_is_replaced() {
     let pool = new_pool(1);
     expect_ready(set_health(&pool, Health::Dead));
