@@ -1,4 +1,4 @@
-//! Compares the variants of single-flight with moka's `get_with`.
+//! Compares single-flight with moka's `get_with`.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use benches::{Contender, Scenario};
 use criterion::Criterion;
-use single_flight::{channel, lock};
+use single_flight::SingleFlight;
 use tokio::runtime::Builder;
 use tokio::task::{JoinSet, LocalSet, yield_now};
 
@@ -19,20 +19,16 @@ pub(crate) fn run(criterion: &mut Criterion) {
 fn stampede(criterion: &mut Criterion) {
     let mut scenario = Scenario::new(criterion, "single-flight/stampede");
     for callers in [1, 100] {
-        let lock = lock::SingleFlight::new();
-        let channel = channel::SingleFlight::new();
+        let group = SingleFlight::new();
         #[cfg(feature = "competitors")]
         let moka = moka::future::Cache::new(1000);
         let contenders = vec![
-            contender("lock", callers, async move |round| {
-                lock.run(&round.key, || round.work()).await
-            }),
-            contender("channel", callers, async move |round| {
-                channel.run(&round.key, || round.work()).await
+            contender("single-flight", callers, async move |round| {
+                group.run(round.key, || round.work()).await
             }),
             #[cfg(feature = "competitors")]
             contender("moka", callers, async move |round| {
-                moka.get_with_by_ref(&round.key, round.work()).await
+                moka.get_with(round.key, round.work()).await
             }),
         ];
         scenario.compare(callers as usize, contenders);
@@ -41,7 +37,7 @@ fn stampede(criterion: &mut Criterion) {
 
 /// The calls for one key.
 struct Round {
-    key: String,
+    key: u64,
     missing_callers: Cell<u64>,
     executions: Cell<u64>,
 }
@@ -73,7 +69,7 @@ fn contender(
         let start = Instant::now();
         LocalSet::new().block_on(&runtime, async {
             for _ in 0..rounds {
-                let key = next_key.get().to_string();
+                let key = next_key.get();
                 next_key.update(|key| key + 1);
                 let missing_callers = Cell::new(callers);
                 let round = Rc::new(Round { key, missing_callers, executions: Cell::new(0) });

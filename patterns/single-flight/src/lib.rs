@@ -1,6 +1,5 @@
 #![doc = include_str!("../README.md")]
 
-pub mod channel;
-pub mod lock;
+mod single_flight;
 
-pub use channel::SingleFlight;
+pub use single_flight::SingleFlight;

@@ -2,16 +2,13 @@
 //!
 //! The checker reruns the test for every combination of up to two points at which the futures
 //! wrapped in `cancel_anywhere` can be dropped. It fails if any run panics or hangs.
-//!
-//! `main.rs` compiles this file once per variant and provides that variant as `super::variant`.
 
 use std::sync::Arc;
 
 use cancel_anywhere::{Checker, cancel_anywhere};
+use single_flight::SingleFlight;
 use tokio::sync::Mutex;
 use tokio::task::{JoinSet, yield_now};
-
-use super::variant::SingleFlight;
 
 #[test]
 fn cancelled_callers_strand_no_waiter_and_leave_no_result_behind() {

@@ -2,8 +2,6 @@
 //!
 //! The caller whose work runs is the leader, and the others for the same key are waiters. The tests
 //! use no runtime: they poll each call by hand through `Call`, so they decide the order of events.
-//!
-//! `main.rs` compiles this file once per variant and provides that variant as `super::variant`.
 
 use std::env;
 use std::future::pending;
@@ -11,11 +9,10 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
 use std::sync::Arc;
 
+use single_flight::SingleFlight;
 use tokio::sync::oneshot;
 use tokio_test::task::{Spawn, spawn};
 use tokio_test::{assert_pending, assert_ready, assert_ready_eq};
-
-use super::variant::SingleFlight;
 
 /// A call to `run` whose work returns what the test sends it.
 struct Call<'a, V> {
@@ -28,10 +25,10 @@ struct Call<'a, V> {
 
 impl<'a, V: Clone> Call<'a, V> {
     /// Calls `run` and polls it once, which makes it either the leader or a waiter.
-    fn start(group: &'a SingleFlight<V>, key: &'a str) -> Self {
+    fn start(group: &'a SingleFlight<String, V>, key: &str) -> Self {
         let (result, receiver) = oneshot::channel();
         let (start, started) = oneshot::channel();
-        let future = group.run(key, async move || {
+        let future = group.run(key.to_owned(), async move || {
             let _ = start.send(());
             receiver.await.expect("the test makes this work panic")
         });
@@ -115,14 +112,15 @@ fn one_waiter_takes_over_from_a_cancelled_leader() {
 }
 
 #[test]
-fn a_waiter_takes_over_from_a_leader_that_panics() {
+fn a_panic_reaches_only_the_leader_and_a_waiter_takes_over() {
     let group = SingleFlight::new();
     let mut leader = Call::start(&group, "key");
     let waiter = Call::start(&group, "key");
 
     // Without its sender, the leader's work panics when it is next polled.
     leader.result = None;
-    catch_unwind(AssertUnwindSafe(|| leader.future.poll())).unwrap_err();
+    let panic = catch_unwind(AssertUnwindSafe(|| leader.future.poll())).unwrap_err();
+    assert!(panic.downcast::<String>().unwrap().contains("the test makes this work panic"));
     assert!(waiter.future.is_woken());
     assert_eq!(waiter.finish(1), 1);
 }
@@ -138,6 +136,18 @@ fn a_cancelled_waiter_does_not_affect_the_others() {
     assert_eq!(waiter.output(), 1);
 }
 
+#[test]
+fn a_waiter_that_is_not_polled_delays_no_other_caller() {
+    let group = SingleFlight::new();
+    let leader = Call::start(&group, "key");
+    let _neglected = Call::start(&group, "key");
+    let waiter = Call::start(&group, "key");
+
+    assert_eq!(leader.finish(1), 1);
+    assert_eq!(waiter.output(), 1);
+    assert_eq!(Call::start(&group, "key").finish(2), 2);
+}
+
 /// Runs a closure when it is dropped.
 struct OnDrop<F: FnMut()>(F);
 
@@ -149,9 +159,9 @@ impl<F: FnMut()> Drop for OnDrop<F> {
 
 #[test]
 fn cancelled_work_is_dropped_before_the_next_execution_starts() {
-    let group = SingleFlight::<u32>::new();
+    let group = SingleFlight::<String, u32>::new();
     let mut overlapped = None;
-    let mut leader = spawn(group.run("key", async || {
+    let mut leader = spawn(group.run("key".to_owned(), async || {
         // A call that arrives while this work is being dropped must not become the leader yet.
         let _cleanup = OnDrop(|| {
             let mut newcomer = Call::start(&group, "key");

@@ -4,19 +4,16 @@
 //! Executions for one row must never overlap, and a read must never miss a write that finished
 //! before it began. The test runs for a tenth of a second. Set `STRESS_SECONDS=180` for a longer
 //! run.
-//!
-//! `main.rs` compiles this file once per variant and provides that variant as `super::variant`.
 
 use std::env;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::time::{Duration, Instant};
 
+use single_flight::SingleFlight;
 use tokio::sync::Mutex;
 use tokio::task::{JoinSet, yield_now};
 use tokio::time::timeout;
-
-use super::variant::SingleFlight;
 
 const TASKS: usize = 6;
 const OPERATIONS_PER_TASK: usize = 50;
@@ -54,16 +51,15 @@ async fn random_operations_never_overlap_executions_or_return_a_forgotten_result
     }
 }
 
-async fn run_operations(group: SingleFlight<Reading>, rows: Arc<[Row; 2]>) {
+async fn run_operations(group: SingleFlight<usize, Reading>, rows: Arc<[Row; 2]>) {
     for _ in 0..OPERATIONS_PER_TASK {
         let index = fastrand::usize(..rows.len());
-        let key = index.to_string();
         let row = &rows[index];
 
         let is_write = fastrand::u8(..4) == 0;
         if is_write {
             let version = row.version.fetch_add(1, SeqCst) + 1;
-            group.forget(&key);
+            group.forget(&index);
             row.announced.fetch_max(version, SeqCst);
             continue;
         }
@@ -78,7 +74,7 @@ async fn run_operations(group: SingleFlight<Reading>, rows: Arc<[Row; 2]>) {
 
         let may_cancel = fastrand::bool();
         tokio::select! {
-            reading = group.run(&key, read) => {
+            reading = group.run(index, read) => {
                 assert_eq!(reading.row, index);
                 assert!(reading.version >= oldest_allowed);
             }

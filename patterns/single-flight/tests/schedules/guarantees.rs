@@ -3,8 +3,6 @@
 //! `holds(n, scenario)` runs a scenario under every thread schedule with up to `n` preemptions, and
 //! fails if any of them panics or deadlocks. It returns the number of schedules, which each test
 //! checks to be sure that it explored something.
-//!
-//! `main.rs` compiles this file once per variant and provides that variant as `super::variant`.
 
 use std::future::pending;
 use std::pin::pin;
@@ -15,12 +13,12 @@ use std::thread::{self, JoinHandle};
 
 use interleave::{block_on, holds};
 
-use super::variant::SingleFlight;
+use crate::single_flight::SingleFlight;
 
 /// A group, and the data that its executions work on.
 #[derive(Default)]
 struct Shared {
-    group: SingleFlight<u32>,
+    group: SingleFlight<&'static str, u32>,
     executing: AtomicBool,
     data: AtomicU32,
 }
