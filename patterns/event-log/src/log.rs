@@ -8,6 +8,7 @@
 
 use std::fmt;
 use std::path::Path;
+use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use parking_lot::{Condvar, Mutex};
@@ -44,9 +45,14 @@ const INSERT: &str = "
 const READ_STREAM: &str = "SELECT * FROM events WHERE stream = ? ORDER BY version";
 const READ_AFTER: &str = "SELECT * FROM events WHERE position > ? ORDER BY position LIMIT 1000";
 
-/// A durable, append-only sequence of events. Share it by reference or in an `Arc`.
-#[derive(Debug)]
+/// A durable, append-only sequence of events. Clones share the same connections.
+#[derive(Clone, Debug)]
 pub struct EventLog {
+    shared: Arc<Shared>,
+}
+
+#[derive(Debug)]
+struct Shared {
     writer: Mutex<Connection>,
     /// `None` for an in-memory database, which a second connection could not see.
     reader: Option<Mutex<Connection>>,
@@ -98,12 +104,13 @@ impl EventLog {
         let is_file = writer.path().is_some_and(|path| !path.is_empty());
         let reader = if is_file { Some(connect(path.as_ref())?) } else { None };
 
-        Ok(Self {
+        let shared = Shared {
             writer: Mutex::new(writer),
             reader: reader.map(Mutex::new),
             appends: Mutex::new(0),
             appended: Condvar::new(),
-        })
+        };
+        Ok(Self { shared: Arc::new(shared) })
     }
 
     /// Appends events to a stream, provided that it has exactly `expected_version` events so far.
@@ -123,7 +130,7 @@ impl EventLog {
         expected_version: i64,
         bodies: &[&str],
     ) -> Result<(), AppendError> {
-        let mut writer = self.writer.lock();
+        let mut writer = self.shared.writer.lock();
         // This takes the write lock right away, so the version cannot change after the check.
         let transaction = writer.transaction_with_behavior(TransactionBehavior::Immediate)?;
         check_format(&transaction)?;
@@ -139,8 +146,8 @@ impl EventLog {
         }
         transaction.commit()?;
 
-        *self.appends.lock() += 1;
-        self.appended.notify_all();
+        *self.shared.appends.lock() += 1;
+        self.shared.appended.notify_all();
         Ok(())
     }
 
@@ -164,7 +171,7 @@ impl EventLog {
     pub fn read_after(&self, position: i64, timeout: Duration) -> Result<Vec<Event>> {
         let start = Instant::now();
         loop {
-            let appends_before = *self.appends.lock();
+            let appends_before = *self.shared.appends.lock();
             let events = self.query(READ_AFTER, position)?;
             let remaining = timeout.saturating_sub(start.elapsed());
             if !events.is_empty() || remaining.is_zero() {
@@ -172,15 +179,15 @@ impl EventLog {
             }
 
             // An append during the query has already sent its notification, so do not wait for it.
-            let mut appends = self.appends.lock();
+            let mut appends = self.shared.appends.lock();
             if *appends == appends_before {
-                self.appended.wait_for(&mut appends, remaining.min(POLL_INTERVAL));
+                self.shared.appended.wait_for(&mut appends, remaining.min(POLL_INTERVAL));
             }
         }
     }
 
     fn query(&self, sql: &str, parameter: impl ToSql) -> Result<Vec<Event>> {
-        let connection = self.reader.as_ref().unwrap_or(&self.writer).lock();
+        let connection = self.shared.reader.as_ref().unwrap_or(&self.shared.writer).lock();
         check_format(&connection)?;
         let mut statement = connection.prepare_cached(sql)?;
         statement.query_map([parameter], event_from_row)?.collect()

@@ -15,7 +15,8 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 
-use super::protocol::{CallError, Closed, Reader, encode_request, write_lines};
+pub use super::protocol::{CallError, Closed};
+use super::protocol::{Reader, encode_request, write_lines};
 
 /// The number of calls that can be queued for the task before callers have to wait.
 const QUEUE_CAPACITY: usize = 100;

@@ -17,7 +17,8 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 
-use super::protocol::{CallError, Closed, Reader, encode_request, write_lines};
+pub use super::protocol::{CallError, Closed};
+use super::protocol::{Reader, encode_request, write_lines};
 
 /// The number of requests that can be queued for writing before callers have to wait.
 const QUEUE_CAPACITY: usize = 100;

@@ -13,7 +13,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::Mutex;
 
 use super::lock::Client;
-use super::protocol::CallError;
+pub use super::protocol::CallError;
 
 /// Makes concurrent calls over one connection, which it opens whenever a call needs one.
 ///

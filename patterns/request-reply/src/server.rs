@@ -13,7 +13,8 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 
-use super::protocol::{self, Closed, Reader, Request, write_lines};
+pub use super::protocol::Closed;
+use super::protocol::{self, Reader, Request, write_lines};
 
 /// Further requests wait in the connection, which gives the client backpressure.
 const MAX_CONCURRENT_REQUESTS: usize = 100;
