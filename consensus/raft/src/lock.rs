@@ -180,7 +180,10 @@ impl<C: Clone, R> Shared<C, R> {
             // A full outbox drops the message. Raft recovers as from any other lost message.
             let _ = state.outboxes[&message.to].try_send(message);
         }
-        if state.raft.commit_index() > old_commit_index {
+        let has_committed = state.raft.commit_index() > old_commit_index;
+        drop(state);
+
+        if has_committed {
             self.wake_applier.notify_one();
         }
         true

@@ -213,10 +213,10 @@ impl Owner {
             return Ok(());
         }
 
-        let records: Vec<Record> = batch.values().cloned().collect();
+        let (transactions, records): (Vec<TxId>, Vec<Record>) = batch.into_iter().unzip();
         self.log.force(&records)?;
 
-        for tx in batch.into_keys() {
+        for tx in transactions {
             let participants = self.protocol.on_commit_logged(tx);
             self.dispatcher.send_outcome(tx, Outcome::Committed, &participants);
             self.respond(tx, Ok(()));
