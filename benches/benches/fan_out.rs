@@ -3,12 +3,11 @@
 use std::future::poll_fn;
 use std::hint::black_box;
 use std::task::Poll;
-use std::thread;
 use std::time::Instant;
 
 use benches::{Contender, Scenario};
 use criterion::Criterion;
-use fan_out::{channel, fast, joined, lock};
+use fan_out::{channel, in_task, lock};
 use tokio::runtime::Builder;
 
 pub(crate) fn run(criterion: &mut Criterion) {
@@ -37,11 +36,11 @@ fn computing(criterion: &mut Criterion) {
     const ITEMS: u64 = 256;
     const LIMIT: usize = 2;
 
-    let lock =
-        || async { values(lock::fan_out(0..ITEMS, LIMIT, async |item| compute(item)).await) };
+    let work = |item| async move { compute(item) };
 
     let contenders = vec![
-        contender("lock", ITEMS, lock),
+        contender("lock", ITEMS, move || lock::fan_out(0..ITEMS, LIMIT, work)),
+        contender("channel", ITEMS, move || channel::fan_out(0..ITEMS, LIMIT, work)),
         #[cfg(feature = "competitors")]
         contender("rayon", ITEMS, || async { competitors::with_rayon(ITEMS) }),
         #[cfg(feature = "competitors")]
@@ -53,18 +52,9 @@ fn computing(criterion: &mut Criterion) {
 /// Returns the contenders that run `items` futures, at most `limit` of them at a time.
 fn contenders(items: u64, limit: usize) -> Vec<Contender<'static>> {
     vec![
-        contender("lock", items, move || async move {
-            values(lock::fan_out(0..items, limit, yield_once).await)
-        }),
-        contender("channel", items, move || async move {
-            values(channel::fan_out(0..items, limit, yield_once).await)
-        }),
-        contender("joined", items, move || async move {
-            values(joined::fan_out(0..items, limit, yield_once).await)
-        }),
-        contender("fast", items, move || async move {
-            values(fast::fan_out(0..items, limit, yield_once).await)
-        }),
+        contender("lock", items, move || lock::fan_out(0..items, limit, yield_once)),
+        contender("channel", items, move || channel::fan_out(0..items, limit, yield_once)),
+        contender("in_task", items, move || in_task::fan_out(0..items, limit, yield_once)),
         #[cfg(feature = "competitors")]
         contender("futures-concurrency", items, move || {
             competitors::with_futures_concurrency(items, limit)
@@ -105,10 +95,6 @@ where
         let elapsed = runtime.block_on(task).unwrap();
         elapsed.mul_f64(operations as f64 / (calls * items) as f64)
     })
-}
-
-fn values(results: Vec<thread::Result<u64>>) -> Vec<u64> {
-    results.into_iter().map(Result::unwrap).collect()
 }
 
 /// Yields once. Unlike tokio's `yield_now`, it wakes itself the same way under every contender.

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use fan_out::fan_out;
-use tracing::{Instrument, Span, info, info_span};
+use tracing::{Instrument, info, info_span};
 use tracing_subscriber::fmt::format::FmtSpan;
 
 #[expect(clippy::disallowed_methods, reason = "the sleep simulates a slow service")]
@@ -16,11 +16,10 @@ async fn ask(service: &str) -> usize {
 }
 
 async fn page() -> usize {
-    let page = Span::current(); // A spawned task does not inherit the span.
-    let answers = fan_out(["stock", "prices", "recommendations"], 2, move |service| {
-        ask(service).instrument(info_span!(parent: &page, "ask", service))
-    });
-    answers.await.into_iter().flatten().sum()
+    let services = ["stock", "prices", "recommendations"];
+    let answers =
+        fan_out(services, 2, |service| ask(service).instrument(info_span!("ask", service)));
+    answers.await.into_iter().sum()
 }
 
 #[tokio::main]

@@ -10,8 +10,7 @@ use std::future::pending;
 use std::time::Duration;
 use std::{env, io};
 
-use fan_out::as_completed;
-use futures_util::StreamExt;
+use fan_out::FanOut;
 use reqwest::{Client, Url};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
@@ -24,27 +23,25 @@ async fn main() -> Result<(), Box<dyn Error>> {
     if urls.is_empty() {
         let client = Client::builder().timeout(Duration::from_secs(1)).no_proxy().build()?;
         let demo_urls = start_server().await?;
-        let failures = fetch_all(client, &demo_urls).await;
+        let failures = fetch_all(&client, &demo_urls).await;
         assert_eq!(failures, 2, "the missing page and the silent one");
         return Ok(());
     }
 
     let client = Client::builder().timeout(Duration::from_secs(10)).build()?;
-    match fetch_all(client, &urls).await {
+    match fetch_all(&client, &urls).await {
         0 => Ok(()),
         failures => Err(format!("{failures} of {} pages failed", urls.len()).into()),
     }
 }
 
 /// Prints the size of each page, and returns the number of pages that failed.
-async fn fetch_all(client: Client, urls: &[Url]) -> usize {
-    let mut results =
-        as_completed(urls.to_vec(), CONCURRENCY, move |url| fetch(client.clone(), url));
+async fn fetch_all(client: &Client, urls: &[Url]) -> usize {
+    let mut results = FanOut::new(urls, CONCURRENCY, async |url| (url, fetch(client, url).await));
 
     let mut failures = 0;
-    while let Some((index, result)) = results.next().await {
-        let url = &urls[index];
-        match result.expect("`fetch` does not panic") {
+    while let Some((url, result)) = results.next().await {
+        match result {
             Ok(size) => println!("{url}: {size} bytes"),
             Err(error) => {
                 println!("{url}: {}", root_cause(&error.without_url()));
@@ -56,8 +53,8 @@ async fn fetch_all(client: Client, urls: &[Url]) -> usize {
 }
 
 /// Downloads a page and returns its size in bytes.
-async fn fetch(client: Client, url: Url) -> reqwest::Result<usize> {
-    let response = client.get(url).send().await?.error_for_status()?;
+async fn fetch(client: &Client, url: &Url) -> reqwest::Result<usize> {
+    let response = client.get(url.clone()).send().await?.error_for_status()?;
     // The body is read here, because a response holds its connection until then.
     let body = response.bytes().await?;
     Ok(body.len())

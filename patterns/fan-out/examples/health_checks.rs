@@ -11,7 +11,7 @@ use std::error::Error;
 use std::future::pending;
 use std::time::Duration;
 
-use fan_out::joined::fan_out;
+use fan_out::fan_out;
 use reqwest::{Client, Url};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
@@ -39,10 +39,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
 
 /// Prints and returns whether each service is healthy.
 async fn check_all(client: &Client, services: &[Url]) -> Vec<bool> {
-    // With `joined` the checks run in this task, so they may borrow the client and the URLs.
-    let results = fan_out(services, CONCURRENCY, |service| is_healthy(client, service)).await;
-    // A result is an `Err` if its check panicked, which counts as unhealthy.
-    let health: Vec<bool> = results.into_iter().map(|result| result.unwrap_or(false)).collect();
+    let health = fan_out(services, CONCURRENCY, |service| is_healthy(client, service)).await;
 
     for (service, &healthy) in services.iter().zip(&health) {
         println!("{service} is {}", if healthy { "healthy" } else { "unhealthy" });

@@ -8,7 +8,6 @@
 use std::env;
 use std::error::Error;
 use std::path::Path;
-use std::sync::Arc;
 use std::time::Duration;
 
 use fan_out::fan_out;
@@ -42,17 +41,15 @@ async fn main() -> Result<(), Box<dyn Error>> {
 async fn warm_up(database: &AnyPool, servers: &[String]) -> Result<usize, sqlx::Error> {
     let most_viewed = "SELECT path, body FROM pages ORDER BY views DESC LIMIT 1000";
     let rows: Vec<(String, String)> = query_as(most_viewed).fetch_all(database).await?;
-    let pages: Arc<[Page]> = rows.into_iter().map(|(path, body)| Page { path, body }).collect();
+    let pages: Vec<Page> = rows.into_iter().map(|(path, body)| Page { path, body }).collect();
 
-    let fill_in_time = move |server: String| {
-        let pages = Arc::clone(&pages);
-        async move { timeout(TIMEOUT_PER_SERVER, fill(&server, &pages)).await }
-    };
-    let results = fan_out(servers.to_vec(), CONCURRENCY, fill_in_time).await;
+    let results =
+        fan_out(servers, CONCURRENCY, |server| timeout(TIMEOUT_PER_SERVER, fill(server, &pages)))
+            .await;
 
     let mut failures = 0;
     for (server, result) in servers.iter().zip(results) {
-        match result.expect("`fill` does not panic") {
+        match result {
             Ok(Ok(())) => continue,
             Ok(Err(error)) => println!("{server}: {error}"),
             Err(_) => println!("{server}: timed out after {TIMEOUT_PER_SERVER:?}"),

@@ -1,4 +1,4 @@
-//! Cancel safety of `fan_out`, and of `next` on the stream of `as_completed`.
+//! Cancel safety of `fan_out`.
 //!
 //! `holds` reruns a test once for every point at which a future wrapped in `cancel_anywhere` can be
 //! dropped. The wrapper returns `None` if it dropped the future, and otherwise `Some(output)`.
@@ -10,9 +10,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 
 use cancel_anywhere::{cancel_anywhere, holds};
-use futures_util::StreamExt;
 
-use super::variant::{as_completed, fan_out};
+use super::variant::fan_out;
 use crate::sleep_seconds;
 
 #[test]
@@ -33,20 +32,5 @@ fn a_cancelled_fan_out_stops_its_work_and_drops_its_items_and_results() {
         sleep_seconds(60).await;
         assert_eq!(finished.load(SeqCst), finished_before, "the work continued");
         assert_eq!(Arc::strong_count(&finished), 1, "an item or a result was not dropped");
-    });
-}
-
-#[test]
-fn a_cancelled_next_loses_no_result_of_the_stream() {
-    holds(async || {
-        let mut results = as_completed([3, 1, 4], 2, sleep_seconds);
-
-        let mut received = Vec::new();
-        loop {
-            let Some(next) = cancel_anywhere(results.next()).await else { continue };
-            let Some((_, result)) = next else { break };
-            received.push(result.unwrap());
-        }
-        assert_eq!(received, [1, 3, 4]);
     });
 }

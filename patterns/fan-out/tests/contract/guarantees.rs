@@ -1,45 +1,31 @@
 //! One test for each guarantee that all variants of the fan-out share.
 //!
-//! `fan_out(items, limit, work)` returns all results in item order, and `as_completed` yields
-//! `(index, result)` as each item finishes. A result is an `Err` if the work panicked. The clock is
-//! paused and jumps ahead whenever all tasks are waiting, so times are exact.
+//! `fan_out(items, limit, work)` returns all results in item order. The clock is paused and jumps
+//! ahead whenever all tasks are waiting, so times are exact.
 //!
 //! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`. It
 //! also provides `sleep_seconds`, which sleeps and returns its argument, and `finish`, which awaits
 //! a future but fails if it hangs.
 
-use std::future::pending;
+use std::cell::Cell;
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::time::Duration;
 
-use futures_util::{StreamExt, TryStreamExt};
+use futures_util::FutureExt;
 use tokio::task::yield_now;
 use tokio::time::{Instant, timeout};
+use tracing::{Instrument, Span, info_span};
 
-use super::variant::{as_completed, fan_out};
+use super::variant::fan_out;
 use crate::{finish, sleep_seconds};
 
 #[tokio::test(start_paused = true)]
 async fn results_are_in_item_order() {
     // Spawning also checks that the future is `Send`.
     let task = tokio::spawn(fan_out([3, 1, 2], 3, sleep_seconds));
-    let results = finish(task).await.unwrap();
-
-    let values: Vec<_> = results.into_iter().map(Result::unwrap).collect();
-    assert_eq!(values, [3, 1, 2]);
-}
-
-#[tokio::test(start_paused = true)]
-async fn as_completed_yields_each_result_as_soon_as_it_is_ready() {
-    let start = Instant::now();
-    let mut results = as_completed([3, 1, 2, 9], 3, sleep_seconds);
-
-    for expected_index in [1, 2, 0] {
-        let (index, result) = finish(results.next()).await.unwrap();
-        assert_eq!(index, expected_index);
-        assert_eq!(start.elapsed().as_secs(), result.unwrap());
-    }
+    assert_eq!(finish(task).await.unwrap(), [3, 1, 2]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -63,69 +49,63 @@ async fn a_limit_of_zero_panics() {
 #[tokio::test(start_paused = true)]
 async fn no_items_give_no_results() {
     assert!(finish(fan_out([], 8, sleep_seconds)).await.is_empty());
-    assert!(finish(as_completed([], 8, sleep_seconds).next()).await.is_none());
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_finished_stream_may_be_polled_again() {
-    let mut results = as_completed([1], 1, sleep_seconds);
-    assert!(finish(results.next()).await.is_some());
-    assert!(finish(results.next()).await.is_none());
-    assert!(finish(results.next()).await.is_none());
+async fn an_item_is_read_only_when_it_can_start() {
+    let read = Cell::new(0);
+    let items = (0..1_000).inspect(|_| read.update(|count| count + 1));
+
+    // Four items start at once, and four more after two seconds.
+    let results = fan_out(items, 4, |_| sleep_seconds(2));
+    timeout(Duration::from_secs(3), results).await.unwrap_err();
+    assert_eq!(read.get(), 8);
+}
+
+/// A timeout starts when it is created, so `work` must not be called ahead of time.
+#[tokio::test(start_paused = true)]
+async fn waiting_for_a_turn_does_not_count_towards_the_timeout_of_an_item() {
+    let work = |seconds| timeout(Duration::from_secs(3), sleep_seconds(seconds));
+    let results = finish(fan_out([2; 10], 2, work)).await;
+    assert!(results.iter().all(Result::is_ok), "{results:?}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_panic_becomes_the_result_of_its_item() {
-    let work = |item| {
-        assert!(item != 1, "in the call");
-        async move { assert!(item != 2, "in the future") }
+async fn a_panic_is_resumed_in_the_caller_without_waiting_for_other_items() {
+    let work = async |seconds| {
+        sleep_seconds(seconds).await;
+        assert!(seconds != 2, "a bad item");
     };
-    let results = finish(fan_out(0..4, 2, work)).await;
 
-    let message = |index: usize| results[index].as_ref().unwrap_err().downcast_ref::<&str>();
-    assert!(results[0].is_ok());
-    assert_eq!(message(1), Some(&"in the call"));
-    assert_eq!(message(2), Some(&"in the future"));
-    assert!(results[3].is_ok());
+    // The caller is waiting for a free slot with the first limit, and for the end with the second.
+    for limit in [2, usize::MAX] {
+        let start = Instant::now();
+        let results = AssertUnwindSafe(fan_out([9, 2, 9], limit, work)).catch_unwind();
+        let panic = finish(results).await.unwrap_err();
+
+        assert_eq!(panic.downcast_ref(), Some(&"a bad item"));
+        assert_eq!(start.elapsed().as_secs(), 2);
+    }
 }
 
 #[tokio::test(start_paused = true)]
-async fn stopping_at_the_first_error_cancels_the_remaining_items() {
-    let started = Arc::new(AtomicUsize::new(0));
-    let counter = Arc::clone(&started);
-    let results = as_completed(0..100, 1, move |item| {
-        counter.fetch_add(1, SeqCst);
-        async move {
-            sleep_seconds(1).await;
-            if item == 3 { Err("not found") } else { Ok(item) }
-        }
+async fn in_current_span_passes_on_the_span_of_the_caller() {
+    let _subscriber = tracing::subscriber::set_default(tracing_subscriber::registry());
+    let request = info_span!("request");
+
+    let work = |_| async { Span::current() }.in_current_span();
+    let spans = finish(fan_out(0..2, 1, work).instrument(request.clone())).await;
+    assert_eq!(spans, [request.clone(), request]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn items_may_be_borrowed_inside_a_spawned_task() {
+    let task = tokio::spawn(async {
+        let names = ["a".to_owned(), "bc".to_owned()];
+        let lengths = names.iter().map(|name| name.len() as u64);
+        fan_out(lengths, 2, sleep_seconds).await
     });
-
-    let collected = results.map(|(_, result)| result.unwrap()).try_collect::<Vec<_>>();
-    assert_eq!(finish(collected).await, Err("not found"));
-
-    sleep_seconds(100).await;
-    // Items 0 to 3 ran, and item 4 may have started before the stream was dropped.
-    assert!(started.load(SeqCst) <= 5);
-}
-
-#[tokio::test(start_paused = true)]
-async fn dropping_the_stream_drops_the_running_work() {
-    let resource = Arc::new(());
-    let items = vec![Arc::clone(&resource); 4];
-    let hold_forever = async |resource: Arc<()>| {
-        pending::<()>().await;
-        drop(resource);
-    };
-
-    let mut results = as_completed(items, 2, hold_forever);
-    timeout(Duration::from_secs(1), results.next()).await.unwrap_err();
-
-    drop(results);
-    // Aborted tasks drop their work the next time that the runtime gets to them.
-    sleep_seconds(1).await;
-
-    assert_eq!(Arc::strong_count(&resource), 1);
+    assert_eq!(finish(task).await.unwrap(), [1, 2]);
 }
 
 #[tokio::test]

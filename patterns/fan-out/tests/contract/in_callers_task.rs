@@ -1,35 +1,138 @@
-//! Additional guarantees of the fan-out variants that run the work in the caller's task.
+//! Additional guarantees of the default variant, which runs the work in the caller's task.
 //!
-//! `fan_out(items, limit, work)` returns all results in item order, and `as_completed` yields
-//! `(index, result)` as each item finishes. A result is an `Err` if the work panicked.
-//!
-//! `main.rs` compiles this file for `joined` and for `fast`, as `super::variant`. It also provides
-//! `sleep_seconds`, which sleeps and returns its argument, and `finish`, which awaits a future but
-//! fails if it hangs.
+//! The clock is paused and jumps ahead whenever all tasks are waiting, so times are exact. `main.rs`
+//! provides `sleep_seconds`, which sleeps and returns its argument, and `finish`, which awaits a
+//! future but fails if it hangs.
 
 use std::cell::Cell;
-use std::future::{pending, poll_fn};
+use std::future::{poll_fn, ready};
 use std::iter;
 
-use futures_util::{FutureExt, StreamExt};
+use cancel_anywhere::{cancel_anywhere, holds};
+use fan_out::{FanOut, fan_out};
+use futures_util::{StreamExt, stream};
+use shutdown::Shutdown;
 use tokio::sync::oneshot;
+use tokio::task::coop::consume_budget;
+use tokio::task::yield_now;
+use tokio::time::Instant;
+use tracing::{Instrument, Span, info_span};
 
-use super::variant::{as_completed, fan_out};
 use crate::{finish, sleep_seconds};
 
 #[tokio::test(start_paused = true)]
-async fn an_infinite_iterator_is_consumed_only_as_far_as_needed() {
-    const LIMIT: usize = 4;
-    const WANTED: usize = 100;
+async fn next_returns_each_result_as_soon_as_it_is_ready() {
+    let start = Instant::now();
+    let mut results = FanOut::new([3, 1, 2], 3, sleep_seconds);
 
-    let taken = Cell::new(0);
-    let items = iter::repeat_with(|| taken.update(|count| count + 1));
+    for seconds in [1, 2, 3] {
+        assert_eq!(finish(results.next()).await, Some(seconds));
+        assert_eq!(start.elapsed().as_secs(), seconds);
+    }
+    assert_eq!(finish(results.next()).await, None);
+}
 
-    let results = as_completed(items, LIMIT, async |()| {}).take(WANTED);
-    let received = finish(results.count()).await;
+#[test]
+fn a_cancelled_next_loses_no_item_and_no_result() {
+    holds(async || {
+        let input = stream::iter([4, 1, 3]).then(sleep_seconds);
+        let mut results = FanOut::from_stream(input, 2, sleep_seconds);
 
-    assert_eq!(received, WANTED);
-    assert!(taken.get() <= WANTED + LIMIT);
+        let mut received = Vec::new();
+        loop {
+            let Some(next) = cancel_anywhere(results.next()).await else { continue };
+            let Some(result) = next else { break };
+            received.push(result);
+        }
+        assert_eq!(received, [1, 4, 3]);
+    });
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_idle_input_stream_does_not_hold_back_results() {
+    let input = stream::iter([1]).chain(stream::pending());
+    let mut results = FanOut::from_stream(input, 2, sleep_seconds);
+    assert_eq!(finish(results.next()).await, Some(1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn pushed_items_run_under_the_limit_until_none_is_left() {
+    // Every item of depth 0, 1 or 2 discovers two more, which makes 15 items of one second each.
+    let mut results = FanOut::new([0], 2, async |depth| depth + sleep_seconds(1).await);
+
+    let start = Instant::now();
+    let mut count = 0;
+    while let Some(next_depth) = finish(results.next()).await {
+        count += 1;
+        if next_depth <= 3 {
+            results.push(next_depth);
+            results.push(next_depth);
+        }
+    }
+    assert_eq!(count, 15);
+    assert_eq!(start.elapsed().as_secs(), 8, "the first runs alone, and the others in pairs");
+}
+
+#[tokio::test(start_paused = true)]
+async fn pushed_items_start_in_order_and_before_further_input() {
+    let mut results = FanOut::new([1, 2], 1, ready);
+    finish(results.next()).await;
+    results.push(3);
+    results.push(4);
+    assert_eq!(finish(results.in_order()).await, [3, 4, 2]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stop_after_ten_results_keeps_those_and_the_running_ones() {
+    let shutdown = Shutdown::new();
+    let work = async |item| {
+        sleep_seconds(1).await;
+        item
+    };
+    let mut results = FanOut::new(0..100, 4, work).until(shutdown.stopped());
+
+    let mut received = Vec::new();
+    while let Some(item) = finish(results.next()).await {
+        received.push(item);
+        if received.len() == 10 {
+            results.push(100);
+            shutdown.stop();
+        }
+    }
+    received.sort_unstable();
+    assert_eq!(received, Vec::from_iter(0..10 + 3));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stop_ends_the_wait_for_an_idle_input_stream() {
+    let input = stream::iter([1]).chain(stream::pending());
+    let results = FanOut::from_stream(input, 2, sleep_seconds).until(sleep_seconds(5));
+    assert_eq!(finish(results.in_order()).await, [1]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stop_is_noticed_however_little_of_the_tasks_budget_is_left() {
+    // Tokio's budget is 128 operations.
+    for used in 0..200 {
+        yield_now().await;
+        for _ in 0..used {
+            consume_budget().await;
+        }
+
+        let shutdown = Shutdown::new();
+        shutdown.stop();
+        let results = FanOut::new([1], 1, ready).until(shutdown.stopped());
+        assert!(results.in_order().await.is_empty(), "an item started after {used} operations");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_work_runs_in_the_span_of_the_caller() {
+    let _subscriber = tracing::subscriber::set_default(tracing_subscriber::registry());
+    let request = info_span!("request");
+
+    let spans = fan_out(0..2, 1, async |_| Span::current()).instrument(request.clone());
+    assert_eq!(finish(spans).await, [request.clone(), request]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -48,33 +151,38 @@ async fn only_futures_that_were_woken_are_polled() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn many_items_without_a_limit_take_linear_time() {
+    const ITEMS: usize = 5_000;
+
+    // Every item is woken at the same time, and then uses a part of the task's budget.
+    let polls = &Cell::new(0);
+    let count_polls = |_| {
+        let mut future = Box::pin(async {
+            sleep_seconds(1).await;
+            consume_budget().await;
+        });
+        poll_fn(move |context| {
+            polls.update(|count| count + 1);
+            future.as_mut().poll(context)
+        })
+    };
+
+    finish(fan_out(0..ITEMS, usize::MAX, count_polls)).await;
+    assert!(polls.get() <= 3 * ITEMS, "{} polls", polls.get());
+}
+
+#[tokio::test(start_paused = true)]
 async fn items_that_never_wait_do_not_starve_one_that_was_woken() {
-    // Item 0 waits for a message, and endlessly many others finish at once.
+    // The first item waits for a message, and endlessly many others finish at once.
     let (sender, receiver) = oneshot::channel();
     let items = iter::once(Some(receiver)).chain(iter::repeat_with(|| None));
-    let mut results = as_completed(items, 2, async |item: Option<oneshot::Receiver<()>>| {
-        if let Some(receiver) = item {
-            receiver.await.unwrap();
-        }
+    let mut results = FanOut::new(items, 2, async |item| match item {
+        Some(receiver) => receiver.await.unwrap(),
+        None => "at once",
     });
     finish(results.next()).await;
 
-    sender.send(()).unwrap();
-    let indices: Vec<_> = finish(results.map(|(index, _)| index).take(10).collect()).await;
-    assert!(indices.contains(&0), "{indices:?}");
-}
-
-/// If each pass over the futures started only a few of them, the total time would be quadratic.
-#[tokio::test]
-async fn a_large_limit_is_reached_in_one_poll() {
-    let started = Cell::new(0);
-    let work = |_| {
-        started.update(|count| count + 1);
-        pending::<()>()
-    };
-
-    let first_poll = fan_out(0..1_000, usize::MAX, work).now_or_never();
-
-    assert!(first_poll.is_none());
-    assert_eq!(started.get(), 1_000);
+    sender.send("woken").unwrap();
+    let received: Vec<_> = finish(results.take(10).collect()).await;
+    assert!(received.contains(&"woken"), "{received:?}");
 }

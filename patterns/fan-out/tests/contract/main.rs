@@ -25,23 +25,15 @@ mod lock {
 }
 
 #[path = "."]
-mod joined {
-    use fan_out::joined as variant;
+mod in_task {
+    use fan_out::in_task as variant;
     mod cancellation;
     mod guarantees;
-    mod in_callers_task;
     mod stress;
 }
 
-#[path = "."]
-mod fast {
-    use fan_out::fast as variant;
-    mod cancellation;
-    mod guarantees;
-    mod in_callers_task;
-    mod stress;
-}
-
+mod borrowing;
+mod in_callers_task;
 mod mistakes;
 
 /// Work that takes `seconds` and returns that number.

@@ -10,12 +10,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::thread;
 
-use futures_util::StreamExt;
+use futures_util::FutureExt;
 use interleave::{block_on, holds};
 use tokio::sync::oneshot;
 use tokio::task::yield_now;
 
-use super::variant::{as_completed, fan_out};
+use super::variant::fan_out;
 
 const PREEMPTIONS: usize = 2;
 /// How many items may run at once.
@@ -35,45 +35,34 @@ fn every_item_has_a_result_and_the_limit_holds() {
                 item
             }
         }));
-
-        let values: Vec<_> = results.into_iter().map(Result::unwrap).collect();
-        assert_eq!(values, [1, 2, 3]);
+        assert_eq!(results, [1, 2, 3]);
     });
 }
 
 #[test]
-fn every_result_is_yielded_once() {
+fn no_worker_stays_idle_while_an_item_could_start() {
     holds(PREEMPTIONS, || {
-        let results = as_completed([1, 2, 3], LIMIT, async |item| item);
-        let mut values: Vec<_> = block_on(results.map(|(_, result)| result.unwrap()).collect());
-        values.sort_unstable();
-        assert_eq!(values, [1, 2, 3]);
+        // The third item waits for the fourth, so this deadlocks unless both workers take one.
+        let (sender, receiver) = oneshot::channel();
+        let jobs = [
+            async {}.boxed(),
+            async {}.boxed(),
+            async { receiver.await.unwrap() }.boxed(),
+            async { sender.send(()).unwrap() }.boxed(),
+        ];
+        block_on(fan_out(jobs, LIMIT, |job| job));
     });
 }
 
 #[test]
-fn no_wakeup_from_another_thread_is_lost() {
-    holds(PREEMPTIONS, || {
-        let (sender, first) = oneshot::channel();
-        let (_never_sent, second) = oneshot::channel();
-        thread::spawn(move || sender.send(()).unwrap());
-
-        // The second item never finishes, so only the first can wake the consumer.
-        let mut results = as_completed([first, second], 1, |receiver| receiver);
-        assert!(block_on(results.next()).is_some());
-    });
-}
-
-#[test]
-fn dropping_the_stream_drops_all_work() {
+fn dropping_the_future_drops_all_work() {
     holds(PREEMPTIONS, || {
         let resource = Arc::new(());
-        let mut results = as_completed(vec![Arc::clone(&resource); 3], LIMIT, async |resource| {
+        let results = fan_out(vec![Arc::clone(&resource); 3], LIMIT, async |resource| {
             yield_now().await;
             drop(resource);
         });
-        block_on(results.next());
-        drop(results);
+        block_on(async { results.now_or_never() });
 
         // If some work is never dropped, this loop never ends, and the checker reports that.
         while Arc::strong_count(&resource) > 1 {

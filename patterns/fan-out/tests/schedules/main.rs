@@ -2,7 +2,8 @@
 //!
 //! The `extern crate` lines replace the real threads, locks and channels with the checker's, and
 //! the variants are compiled from their source files so that the replacement applies to them.
-//! Every variant must pass the same tests, so `guarantees.rs` is compiled once per variant.
+//! Every variant must pass the same tests, so `guarantees.rs` is compiled once per variant. The
+//! default variant is not here, because it shares nothing between threads.
 
 #![expect(clippy::duplicate_mod, reason = "the same tests run against every variant")]
 #![allow(unreachable_pub, reason = "the variants' public items are private here")]
@@ -22,20 +23,6 @@ mod channel {
 mod lock {
     mod guarantees;
     #[path = "../../src/lock.rs"]
-    pub mod variant;
-}
-
-#[path = "."]
-mod joined {
-    mod guarantees;
-    #[path = "../../src/joined.rs"]
-    pub mod variant;
-}
-
-#[path = "."]
-mod fast {
-    mod guarantees;
-    #[path = "../../src/fast.rs"]
     pub mod variant;
 }
 

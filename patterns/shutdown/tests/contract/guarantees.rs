@@ -321,3 +321,24 @@ fn the_futures_are_send() {
     assert_send(shutdown.panicked());
     assert_send(shutdown.finish(SECOND));
 }
+
+#[tokio::test(start_paused = true)]
+async fn stop_on_stops_when_its_trigger_completes() {
+    let shutdown = Shutdown::new();
+    shutdown.stop_on(sleep(SECOND * 3));
+
+    let start = Instant::now();
+    timeout(SECOND * 10, shutdown.stopped()).await.unwrap();
+    assert_eq!(start.elapsed(), SECOND * 3);
+}
+
+#[tokio::test(start_paused = true)]
+async fn stop_on_drops_its_trigger_when_something_else_stops_first() {
+    let shutdown = Shutdown::new();
+    let (mut sender, trigger) = oneshot::channel::<()>();
+    shutdown.stop_on(trigger);
+    yield_now().await;
+
+    assert_eq!(finish(&shutdown, SECOND).await, 0);
+    timeout(SECOND, sender.closed()).await.unwrap();
+}

@@ -36,6 +36,8 @@ mod lock {
 
 mod mistakes;
 mod signals;
+#[cfg(feature = "tokio-util")]
+mod token;
 
 #[tokio::test(start_paused = true)]
 async fn the_lock_variant_names_unfinished_tasks_oldest_first() {

@@ -181,11 +181,11 @@ fn run_program(timeout: Duration, spawn_tasks: fn(&Shutdown)) -> ! {
         spawn_tasks(&shutdown);
 
         // The first poll installs the signal handlers.
-        let mut signal = task::spawn(signal());
-        assert_pending!(signal.poll());
+        assert_pending!(task::spawn(signal()).poll());
         println!("ready");
 
-        signal.await;
+        shutdown.stop_on(signal());
+        shutdown.stopped().await;
         shutdown.finish(timeout).await
     });
     exit(if unfinished.is_empty() { EXIT_SUCCESS } else { EXIT_UNFINISHED_TASKS })

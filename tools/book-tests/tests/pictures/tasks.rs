@@ -53,7 +53,7 @@ async fn rate_limiter() {
     draw("rate-limiter", &[(DottedLine, "waiting for a token"), (Dot, "call allowed")]);
 }
 
-/// Six pages are downloaded three at a time. One download panics, and the others continue.
+/// Six pages are downloaded three at a time. One download fails, and the others continue.
 #[tokio::test(start_paused = true)]
 async fn fan_out() {
     let pages = (1..=6).map(|number| format!("page {number}"));
@@ -64,13 +64,13 @@ async fn fan_out() {
         let last_byte = page.bytes().next_back().unwrap();
         sleep(ms(150 + u64::from(last_byte) * 97 % 260)).await;
         record(&page, if is_bad { RedBar } else { Bar }, start);
-        assert!(!is_bad, "this page breaks the parser");
+        if is_bad { Err("not found") } else { Ok(()) }
     };
-    let mut results = fan_out::as_completed(pages, 3, download);
-    while let Some((_, result)) = results.next().await {
+    let mut results = fan_out::FanOut::new(pages, 3, download);
+    while let Some(result) = results.next().await {
         record("results", if result.is_ok() { Dot } else { Cross }, now());
     }
-    let legend = [(Bar, "downloading"), (RedBar, "panics"), (Dot, "result"), (Cross, "error")];
+    let legend = [(Bar, "downloading"), (RedBar, "failed"), (Dot, "result"), (Cross, "error")];
     draw("fan-out", &legend);
 }
 
