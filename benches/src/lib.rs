@@ -7,12 +7,12 @@
 //! `cargo run --release -- report NAME` runs a benchmark several times and passes the number of the
 //! round in `COOKBOOK_ROUND`. Samples are then shorter, and the order of the contenders rotates.
 //! `report channel-or-lock` and `report study` name a file in `COOKBOOK_RECORD`, to which each
-//! comparison is appended.
+//! comparison is appended. Criterion does not measure those.
 
 use std::cell::Cell;
 use std::env;
 use std::ffi::OsString;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use criterion::measurement::WallTime;
 use criterion::{BenchmarkGroup, BenchmarkId, Criterion, SamplingMode};
@@ -29,12 +29,18 @@ pub use compare::compare;
 pub use figure::{Figure, figure, figures, is_test};
 pub use race::{Caller, Race, race, race_in_batches, race_tasks};
 
+/// When measuring for the book, a contender warms up for this long.
+const SHORT_WARM_UP: Duration = Duration::from_millis(100);
+
+/// When measuring for the book, one sample takes about this long.
+const SHORT_SAMPLE: Duration = Duration::from_millis(30);
+
 /// One variant or crate that is measured in a scenario.
 #[expect(missing_debug_implementations, reason = "it holds a closure")]
 pub struct Contender<'a> {
     name: &'static str,
     time: Box<dyn Fn(u64) -> Duration + 'a>,
-    /// The number of operations in criterion's last sample, unless a filter skipped this contender.
+    /// The number of operations in the last sample, unless a filter skipped this contender.
     sample_size: Cell<Option<u64>>,
 }
 
@@ -51,11 +57,24 @@ impl<'a> Contender<'a> {
         (self.time)(operations)
     }
 
+    /// Warms up and chooses the size of a sample in the way that criterion does.
+    fn calibrate(&self) {
+        let start = Instant::now();
+        let mut total = 0;
+        while start.elapsed() < SHORT_WARM_UP {
+            let operations = total + 1;
+            (self.time)(operations);
+            total += operations;
+        }
+        let size = total as f64 * SHORT_SAMPLE.div_duration_f64(start.elapsed());
+        self.sample_size.set(Some(size.ceil() as u64));
+    }
+
     fn was_measured(&self) -> bool {
         self.sample_size.get().is_some()
     }
 
-    /// Takes one more sample of the size that criterion chose.
+    /// Takes one more sample of the same size.
     fn nanoseconds_per_operation(&self) -> f64 {
         // The benchmark in `benches/study` does not use criterion, so it has no sample size. Any
         // number will do there, because its contenders run for a fixed time and scale the result.
@@ -76,7 +95,7 @@ pub fn settings() -> Criterion {
     let criterion = Criterion::default().nresamples(2_000);
     let ms = Duration::from_millis;
     if round().is_some() || record_path().is_some() {
-        criterion.sample_size(10).warm_up_time(ms(100)).measurement_time(ms(300))
+        criterion.sample_size(10).warm_up_time(SHORT_WARM_UP).measurement_time(10 * SHORT_SAMPLE)
     } else {
         criterion.sample_size(20).warm_up_time(ms(300)).measurement_time(ms(1000))
     }
@@ -111,12 +130,14 @@ impl<'c> Scenario<'c> {
     ///
     /// If two of them are named `channel` and `lock`, this also adds a row to the [`summary`].
     pub fn compare(&mut self, parameter: usize, mut contenders: Vec<Contender<'_>>) {
-        // When recording for the book, measure only the channel and lock variants.
+        // The record needs only the alternating rounds of the channel and lock variants.
         if record_path().is_some() {
             contenders.retain(|contender| matches!(contender.name, "channel" | "lock"));
-            if contenders.len() < 2 {
-                return;
+            if contenders.len() == 2 {
+                contenders.iter().for_each(Contender::calibrate);
+                self.add_to_summary(parameter, &contenders);
             }
+            return;
         }
 
         self.measure(parameter, &mut contenders);

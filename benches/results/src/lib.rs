@@ -67,6 +67,30 @@ impl Measured {
     }
 }
 
+/// The results of one contender of the service study, at one load.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Step {
+    /// The microseconds that a request computes for in the critical section.
+    pub section: u64,
+    /// Requests per second, or `None` for as many as the server takes.
+    pub offered: Option<f64>,
+    pub contender: String,
+    pub rounds: Vec<Outcome>,
+}
+
+/// One round of a [`Step`]. Times are in nanoseconds from a request's planned start.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Outcome {
+    /// Responses per second.
+    pub completed: f64,
+    /// A percentile of the latency is `None` if too many requests were never answered.
+    pub p50: Option<f64>,
+    pub p99: Option<f64>,
+    /// How late the load generator noticed that a request was due. The latency includes this.
+    pub late_p50: Option<f64>,
+    pub late_p99: Option<f64>,
+}
+
 /// One contender's time divided by another's, summarized over several rounds.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Ratio {

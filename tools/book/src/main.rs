@@ -9,12 +9,14 @@ mod html;
 mod lab;
 mod links;
 mod mistake;
+mod pairs;
 mod plot;
 mod record;
 mod report;
 mod repository;
 mod search;
 mod serve;
+mod service;
 mod source;
 mod trace;
 
@@ -36,9 +38,9 @@ cargo run --release -- --port 8000        on another port
 cargo run --release -- build FOLDER       writes the book into a folder, for a web server
 cargo run --release -- report RECIPE..    compares recipes with other crates, for a few minutes each,
                                           and draws their charts
-cargo run --release -- report channel-or-lock study
+cargo run --release -- report channel-or-lock service study
                                           measures what the chapter \"Channel or lock?\" shows
-cargo run --release -- redraw             updates the charts and that chapter without measuring
+cargo run --release -- redraw             updates the charts and generated text without measuring
 ";
 
 fn main() -> ExitCode {

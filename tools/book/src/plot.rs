@@ -1,4 +1,4 @@
-//! Draws the SVG charts of the chapter "Channel or lock?".
+//! Draws the SVG charts that compare channels with locks.
 //!
 //! The [`overview`] is a dot plot that compares the channel and lock variants of every pattern. A
 //! [`sweep`] is a line chart that follows one scenario while a parameter varies, such as the number
@@ -11,16 +11,16 @@
 use bench_results::{Comparison, TIE, Verdict, format_time};
 
 use crate::chart::{WIDTH, document, text};
-use crate::comparisons::Comparisons;
+use crate::pairs::{self, Pair};
 
 /// The SVG attributes of a grid line.
-const GRID: &str = "class=\"cb-s-grid\" stroke-width=\"0.5\"";
+pub(crate) const GRID: &str = "class=\"cb-s-grid\" stroke-width=\"0.5\"";
 
 /// The space to the left of all text.
-const MARGIN: f64 = 4.0;
+pub(crate) const MARGIN: f64 = 4.0;
 
 /// Text looks centered on a line if its baseline is this far below it.
-const BASELINE_OFFSET: f64 = 4.0;
+pub(crate) const BASELINE_OFFSET: f64 = 4.0;
 
 // The plot area of the overview leaves space for the patterns' names on the left.
 const OVERVIEW_LEFT: f64 = 114.0;
@@ -46,10 +46,10 @@ const SWEEP_FOOTER: f64 = 82.0;
 const MAX_PARAMETER_LABELS: usize = 5;
 
 /// Draws a line for each pattern, with a dot for each of its scenarios.
-pub(crate) fn overview(variants: &Comparisons) -> String {
-    let axis = ratio_axis(&variants.rows, OVERVIEW_LEFT, OVERVIEW_RIGHT);
+pub(crate) fn overview(pairs: &[Pair]) -> String {
+    let axis = ratio_axis(pairs.iter().flat_map(|pair| &pair.runs), OVERVIEW_LEFT, OVERVIEW_RIGHT);
     let top = OVERVIEW_TOP;
-    let bottom = top + ROW_HEIGHT * variants.groups().count() as f64;
+    let bottom = top + ROW_HEIGHT * pairs::by_recipe(pairs).count() as f64;
 
     let mut svg = band(axis.at(1.0 / TIE), top, axis.at(TIE), bottom);
     svg += &text(axis.at(1.0) - 8.0, 42.0, "end", "cb-c2", "&#8592; channel is faster");
@@ -60,17 +60,29 @@ pub(crate) fn overview(variants: &Comparisons) -> String {
     }
 
     let mut y = top + ROW_HEIGHT / 2.0;
-    for rows in variants.groups() {
-        svg += &text(MARGIN, y + BASELINE_OFFSET, "start", "cb-ink", &rows[0].group);
+    for recipe in pairs::by_recipe(pairs) {
+        svg += &text(MARGIN, y + BASELINE_OFFSET, "start", "cb-ink", recipe[0].recipe());
         svg += &horizontal_line(axis.start, axis.end, y, GRID);
-        for row in rows {
-            svg += &dot(row, axis, y);
+        for pair in recipe {
+            svg += &dot(pair, axis, y);
         }
         y += ROW_HEIGHT;
     }
-    let caption = "Each dot is a scenario. Grey dots have no winner.";
-    svg += &text(MARGIN, bottom + 16.0, "start", "cb-soft", caption);
-    document("Channel or lock, pattern by pattern", bottom + 24.0, &svg)
+    svg += &text(
+        MARGIN,
+        bottom + 16.0,
+        "start",
+        "cb-soft",
+        "A dot is a scenario, and its bar the range of the runs.",
+    );
+    svg += &text(
+        MARGIN,
+        bottom + 31.0,
+        "start",
+        "cb-soft",
+        "It is grey unless the same variant won in every run.",
+    );
+    document("Channel or lock, pattern by pattern", bottom + 39.0, &svg)
 }
 
 /// Draws a line for each contender: its time divided by the first contender's, at each parameter.
@@ -110,7 +122,7 @@ impl<'a> SweepPlot<'a> {
         let extra_legend_rows = (rows[0].contenders.len() - 1) / LEGEND_COLUMNS;
         let top = SWEEP_TOP + ROW_HEIGHT * extra_legend_rows as f64;
         let bottom = top + SWEEP_HEIGHT;
-        let axis = ratio_axis(rows, bottom, top);
+        let axis = ratio_axis(rows.iter(), bottom, top);
         Self { rows, left: SWEEP_LEFT, right: SWEEP_RIGHT, top, bottom, axis }
     }
 
@@ -177,24 +189,25 @@ impl<'a> SweepPlot<'a> {
 }
 
 /// Draws one scenario of the overview, in the color of its winner and with a tooltip.
-fn dot(row: &Comparison, axis: Axis, y: f64) -> String {
-    let Comparison { scenario, by, parameter, contenders, .. } = row;
-    let ratio = contenders[1].ratio;
-    let class = match ratio.verdict() {
+fn dot(pair: &Pair, axis: Axis, y: f64) -> String {
+    let ratio = pair.ratio();
+    let class = match pair.verdict() {
         Verdict::Faster => "cb-c2",
         Verdict::Slower => "cb-c1",
         Verdict::Tie | Verdict::Unclear => "cb-soft",
     };
+    let range = rectangle(axis.at(ratio.lowest), y - 1.0, axis.at(ratio.highest), y + 1.0);
     format!(
-        "<circle cx=\"{:.1}\" cy=\"{y:.1}\" r=\"3.5\" class=\"{class}\" opacity=\"0.8\">\
-         <title>{scenario}, {by} = {parameter}: {}</title></circle>\n",
+        "<path d=\"{range}\" class=\"{class}\" opacity=\"0.6\"/>\n\
+         <circle cx=\"{:.1}\" cy=\"{y:.1}\" r=\"3.5\" class=\"{class}\" opacity=\"0.8\">\
+         <title>{pair}: {}</title></circle>\n",
         axis.at(ratio.median),
         ratio.magnitude(),
     )
 }
 
 /// Draws a sample of a contender's line next to its name.
-fn legend_entry(index: usize, name: &str, stroke: &str) -> String {
+pub(crate) fn legend_entry(index: usize, name: &str, stroke: &str) -> String {
     let x = 6.0 + LEGEND_COLUMN_WIDTH * (index % LEGEND_COLUMNS) as f64;
     let y = 36.0 + ROW_HEIGHT * (index / LEGEND_COLUMNS) as f64;
     let sample = horizontal_line(x, x + 18.0, y, stroke);
@@ -202,14 +215,15 @@ fn legend_entry(index: usize, name: &str, stroke: &str) -> String {
 }
 
 /// Returns the attributes of a contender's line.
-fn stroke(contender: &str, is_baseline: bool) -> String {
+pub(crate) fn stroke(contender: &str, is_baseline: bool) -> String {
     let (class, dashes) = match contender {
         _ if is_baseline => ("cb-s-c1", "none"),
         "RwLock" => ("cb-s-c1", "7 4"),
         "tokio Mutex" | "AtomicU64" => ("cb-s-c1", "1 4"),
         "std channel" | "owner" => ("cb-s-c2", "none"),
-        "crossbeam" | "owner, batching" => ("cb-s-c3", "none"),
+        "crossbeam" | "owner, batching" | "sharded" => ("cb-s-c3", "none"),
         "flume" => ("cb-s-c4", "none"),
+        "generator late" => ("cb-s-ink", "1 4"),
         _ => ("cb-s-ink", "none"),
     };
     format!(
@@ -265,16 +279,16 @@ fn falls_below(ratios: &[f64], edge: f64) -> Option<Crossing> {
 
 /// Maps values to coordinates on a logarithmic axis.
 #[derive(Clone, Copy)]
-struct Axis {
-    lowest: f64,
-    highest: f64,
-    start: f64,
-    end: f64,
+pub(crate) struct Axis {
+    pub(crate) lowest: f64,
+    pub(crate) highest: f64,
+    pub(crate) start: f64,
+    pub(crate) end: f64,
 }
 
 impl Axis {
     /// Returns the coordinate of a value.
-    fn at(self, value: f64) -> f64 {
+    pub(crate) fn at(self, value: f64) -> f64 {
         let fraction = (value / self.lowest).ln() / (self.highest / self.lowest).ln();
         self.start + fraction * (self.end - self.start)
     }
@@ -297,30 +311,38 @@ impl Axis {
 }
 
 /// Returns an axis that holds the tie band and all the ratios.
-fn ratio_axis(rows: &[Comparison], start: f64, end: f64) -> Axis {
+fn ratio_axis<'a>(
+    rows: impl Iterator<Item = &'a Comparison> + Clone,
+    start: f64,
+    end: f64,
+) -> Axis {
     /// The axis reaches at least this factor in both directions.
     const MIN_FACTOR: f64 = 2.0;
     /// It extends by this factor beyond the extremes, so that no point lies on its edge.
     const PADDING: f64 = 1.15;
 
-    let contenders = rows.iter().flat_map(|row| &row.contenders);
+    let contenders = rows.flat_map(|row| &row.contenders);
     let ratios = contenders.map(|contender| contender.ratio.median);
     let lowest = ratios.clone().fold(1.0 / MIN_FACTOR, f64::min) / PADDING;
     let highest = ratios.fold(MIN_FACTOR, f64::max) * PADDING;
     Axis { lowest, highest, start, end }
 }
 
-fn horizontal_line(left: f64, right: f64, y: f64, attributes: &str) -> String {
+pub(crate) fn horizontal_line(left: f64, right: f64, y: f64, attributes: &str) -> String {
     format!("<path d=\"M{left:.1} {y:.1}L{right:.1} {y:.1}\" {attributes}/>\n")
 }
 
-fn vertical_line(x: f64, top: f64, bottom: f64, attributes: &str) -> String {
+pub(crate) fn vertical_line(x: f64, top: f64, bottom: f64, attributes: &str) -> String {
     format!("<path d=\"M{x:.1} {top:.1}L{x:.1} {bottom:.1}\" {attributes}/>\n")
 }
 
 fn band(left: f64, top: f64, right: f64, bottom: f64) -> String {
-    let path = format!("M{left:.1} {top:.1}H{right:.1}V{bottom:.1}H{left:.1}z");
+    let path = rectangle(left, top, right, bottom);
     format!("<path d=\"{path}\" class=\"cb-muted\" opacity=\"0.25\"/>\n")
+}
+
+fn rectangle(left: f64, top: f64, right: f64, bottom: f64) -> String {
+    format!("M{left:.1} {top:.1}H{right:.1}V{bottom:.1}H{left:.1}z")
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! Runs benchmarks in several rounds, stores their results, and regenerates the charts from them.
 
+use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::SystemTime;
@@ -8,19 +9,27 @@ use std::{env, fs, thread};
 use anyhow::{Context as _, bail, ensure};
 use serde_json::Value;
 
-use crate::comparisons::{self, CHAPTER, Comparisons, Origin};
+use crate::comparisons::{Comparisons, Origin, PAGES};
 use crate::record::{self, Header, Measurement, Record, Scenario, is_ours};
-use crate::{chart, plot, repository};
+use crate::repository::{self, GROUPS};
+use crate::{chart, plot, service};
 
 /// With this many rounds, a single outlier cannot move the median far.
 const ROUNDS: usize = 5;
+
+/// The number of separate runs, each a process of its own, that a variant has to win.
+const RUNS: usize = 3;
+
+/// All measurements of the package `benches` use these arguments, so that they share one build.
+const BENCHES: &[&str] = &["--package=benches", "--features=competitors"];
 
 /// Measures each of the recipes, and then updates the charts.
 pub(crate) fn run(root: &Path, recipes: &[&str]) -> anyhow::Result<()> {
     for recipe in recipes {
         let result = match *recipe {
-            "channel-or-lock" => record_comparisons(root, recipe, "recipes"),
-            "study" => record_comparisons(root, recipe, "study"),
+            "channel-or-lock" => record_comparisons(root, recipe, "recipes", RUNS),
+            "study" => record_comparisons(root, recipe, "study", 1),
+            "service" => record_service(root),
             _ => measure(root, recipe),
         };
         result.with_context(|| format!("cannot measure {recipe}"))?;
@@ -40,21 +49,26 @@ pub(crate) fn redraw(root: &Path) -> anyhow::Result<()> {
 /// Returns the generated files that no longer match the records, each with its new text.
 fn outdated_files(root: &Path) -> anyhow::Result<Vec<(PathBuf, String)>> {
     let chart_path = |name: &str| PathBuf::from(format!("docs/charts/{name}.svg"));
-    let variants = Comparisons::read(root, "channel-or-lock")?;
-    let study = Comparisons::read(root, "study")?;
+    let comparisons = Comparisons::read(root)?;
 
-    let mut files = vec![
-        (CHAPTER.into(), comparisons::chapter(root, &variants, &study)?),
-        (chart_path("channel-or-lock"), plot::overview(&variants)),
-    ];
-    for rows in study.sweeps() {
+    let mut files =
+        vec![(chart_path("channel-or-lock"), plot::overview(&comparisons.variants.rows))];
+    for page in PAGES.map(PathBuf::from).into_iter().chain(repository::recipes(root, &GROUPS)) {
+        let text = comparisons.fill(root, &page);
+        let text = text.with_context(|| format!("cannot update {}", page.display()))?;
+        files.push((page, text));
+    }
+    for (name, chart) in service::charts(&comparisons.service.rows) {
+        files.push((chart_path(&name), chart));
+    }
+    for rows in comparisons.sweeps() {
         let name = format!("study/{}-{}", rows[0].group, rows[0].scenario);
         files.push((chart_path(&name), plot::sweep(rows)));
     }
     for path in repository::files(&root.join("benches/record"))? {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         let Some(recipe) = name.strip_suffix(".jsonl") else { continue };
-        if matches!(recipe, "channel-or-lock" | "study") {
+        if Comparisons::NAMES.contains(&recipe) {
             continue;
         }
         let Some(record) = Record::read(root, recipe)? else { continue };
@@ -66,19 +80,42 @@ fn outdated_files(root: &Path) -> anyhow::Result<Vec<(PathBuf, String)>> {
     Ok(files)
 }
 
-/// Runs the bench `target`, and saves its comparisons as `benches/record/{name}.jsonl`.
-///
-/// The benchmark appends to a temporary file, so a failed run leaves the old record intact.
-fn record_comparisons(root: &Path, name: &str, target: &str) -> anyhow::Result<()> {
+/// Runs the bench `target` several times, and saves all comparisons in the record `name`.
+fn record_comparisons(root: &Path, name: &str, target: &str, runs: usize) -> anyhow::Result<()> {
+    replace_record(root, name, |record| {
+        let criterion_home = tempfile::tempdir()?;
+        for run in 1..=runs {
+            eprintln!("{name}: run {run} of {runs}");
+            let mut cargo = cargo(root);
+            cargo.arg("bench").args(BENCHES).args(["--bench", target, "--", "--quiet", "--noplot"]);
+            cargo.env("COOKBOOK_RECORD", record).env("CRITERION_HOME", criterion_home.path());
+            run_benchmark(cargo)?;
+        }
+        Ok(())
+    })
+}
+
+fn record_service(root: &Path) -> anyhow::Result<()> {
+    replace_record(root, "service", |record| {
+        let mut cargo = cargo(root);
+        cargo.args(["run", "--release", "--package=service-study"]);
+        cargo.stdout(File::options().append(true).open(record)?);
+        run_benchmark(cargo)
+    })
+}
+
+/// Lets `measure` append to a temporary file, so that a failed run leaves the old record intact.
+fn replace_record(
+    root: &Path,
+    name: &str,
+    measure: impl FnOnce(&Path) -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
     let folder = tempfile::tempdir()?;
     let record = folder.path().join("record");
     let origin = Origin::new(date(SystemTime::now()), machine());
     fs::write(&record, serde_json::to_string(&origin)? + "\n")?;
 
-    let mut cargo = cargo(root);
-    cargo.args(["bench", "--package=benches", "--bench", target, "--", "--quiet", "--noplot"]);
-    cargo.env("COOKBOOK_RECORD", &record).env("CRITERION_HOME", folder.path());
-    run_benchmark(cargo)?;
+    measure(&record)?;
 
     fs::copy(record, record::path(root, name))?;
     Ok(())
@@ -98,8 +135,7 @@ impl Benchmark {
     fn find(root: &Path, recipe: &str) -> anyhow::Result<Self> {
         let module = root.join(format!("benches/benches/{}.rs", recipe.replace('-', "_")));
         if let Ok(source) = fs::read_to_string(module) {
-            let package_args = &["--package=benches", "--features=competitors"];
-            return Ok(Self { package_args, target: "recipes".to_owned(), source });
+            return Ok(Self { package_args: BENCHES, target: "recipes".to_owned(), source });
         }
 
         let program = root.join(format!("benches/consensus/benches/{recipe}.rs"));
@@ -296,7 +332,7 @@ mod tests {
     }
 
     #[test]
-    fn the_charts_and_the_chapter_match_the_records() {
+    fn the_charts_and_the_pages_match_the_records() {
         let root = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."));
 
         let outdated: Vec<_> =
