@@ -122,10 +122,9 @@ fn compare_checks(criterion: &mut Criterion, name: &str, limit: Limit, expected:
         #[cfg(feature = "competitors")]
         governor.check().unwrap();
 
-        let ask_channel = move |_| {
-            let channel = channel.clone();
-            async move { channel.try_acquire().await.is_ok() }
-        };
+        // Cloning the handle for each call would be a cost that the other contenders do not have.
+        let channel: &'static channel::RateLimiter = Box::leak(Box::new(channel));
+        let ask_channel = move |_| async move { channel.try_acquire().await.is_ok() };
         let contenders = vec![
             checks("lock", &runtime, tasks, expected, move |_| ready(lock.try_acquire().is_ok())),
             checks("channel", &runtime, tasks, expected, ask_channel),

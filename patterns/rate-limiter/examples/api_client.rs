@@ -27,7 +27,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     tokio::spawn(async { axum::serve(listener, app).await });
 
     let start = Instant::now();
-    // A burst of 1 spaces the requests evenly.
+    // The default burst of 1 spaces the requests evenly.
     let limiter = RateLimiter::new(Rate::per_second(40));
     let rejected = send_requests(&url, Some(limiter)).await?;
     println!("40 per second: {rejected} of {REQUESTS} rejected, in {:.1?}", start.elapsed());

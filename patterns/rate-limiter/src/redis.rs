@@ -19,8 +19,8 @@ use tokio::time::{Instant, sleep};
 
 pub use super::rate::Rate;
 
-/// The bucket holds at least the tokens earned in this time, so that late timers and round trips
-/// do not lower the rate.
+/// A busy bucket holds at least the tokens earned in this time, so that late timers and round trips
+/// do not lower the rate. A bucket that was not used for longer than this is idle.
 const TIMER_SLACK: Duration = Duration::from_millis(10);
 
 /// A late waiter never makes up for more than this.
@@ -37,10 +37,12 @@ const REDIS_TIMEOUT: Duration = Duration::from_millis(500);
 /// The key holds `1 TOKENS COUNTED_AT FILL_TIME`, where 1 is the format version.
 const TAKE_SCRIPT: &str = "
     local interval = tonumber(ARGV[1]) -- The time it takes to earn one token.
-    local capacity = tonumber(ARGV[2]) -- The number of tokens in a full bucket.
+    local capacity = tonumber(ARGV[2]) -- The most tokens that a busy bucket holds.
     local count = tonumber(ARGV[3])    -- The number of tokens to take.
     local reserved = tonumber(ARGV[4]) -- The number of tokens to leave for waiters.
     local extra = tonumber(ARGV[5])    -- The tokens beyond the capacity that a late waiter may use.
+    local burst = tonumber(ARGV[6])    -- The most tokens that an idle bucket holds.
+    local slack = tonumber(ARGV[7])    -- The time after which a bucket is idle.
 
     local time = redis.call('TIME')
     local now = time[1] * 1000000 + time[2]
@@ -60,7 +62,8 @@ const TAKE_SCRIPT: &str = "
     end
 
     local elapsed = now - counted_at
-    tokens = math.min(tokens + math.max(elapsed, 0) / interval, capacity + extra)
+    local limit = elapsed > slack and burst or capacity
+    tokens = math.min(tokens + math.max(elapsed, 0) / interval, limit + extra)
     local wait = math.max(math.ceil((reserved + count - tokens) * interval), 0)
     if wait == 0 then
         tokens = tokens - count
@@ -105,9 +108,9 @@ pub enum TryAcquireError {
 impl RateLimiter {
     /// Opens the limiter `name`. A new one starts with a full bucket.
     ///
-    /// The URL looks like `redis://:password@host`, or `rediss://` for TLS. If more than `burst`
-    /// tokens are earned in 10 ms, the bucket holds that many instead. On top of that, a waiter
-    /// that wakes up late may use one more token, or those earned in 10 ms.
+    /// The URL looks like `redis://:password@host`, or `rediss://` for TLS. If more than the burst
+    /// is earned in 10 ms, the bucket holds that much instead, until it has been idle for 10 ms. On
+    /// top of that, a waiter that wakes up late may use one more token, or those earned in 10 ms.
     ///
     /// If processes open `name` with different limits, as they do during a deploy, together they
     /// stay within the highest rate and the highest burst. Those with a lower rate may starve.
@@ -251,6 +254,7 @@ impl RateLimiter {
 
         let mut call = self.server.script.key(&self.name);
         call.arg(self.interval_micros).arg(capacity).arg(count).arg(reserved).arg(extra);
+        call.arg(self.rate.burst).arg(micros(TIMER_SLACK));
 
         let mut connection = self.server.connection.lock().clone();
         let result = call.invoke_async(&mut connection).await;

@@ -1,7 +1,6 @@
 //! Tests of the Redis variant against a real server. They are skipped unless `REDIS_URL` is set.
 //!
-//! `RateLimiter::open(url, name, Rate::new(tokens, period).with_burst(burst))` earns `tokens` per `period` and saves up
-//! to `burst`. The key `name` holds `VERSION TOKENS COUNTED_AT FILL_TIME`, and some tests overwrite
+//! A limiter's key holds `VERSION TOKENS COUNTED_AT FILL_TIME`, and some tests read or overwrite
 //! it. The server's clock cannot be paused, so times are checked with a wide margin.
 
 #![expect(clippy::disallowed_methods, reason = "the server's clock cannot be paused")]
@@ -96,7 +95,8 @@ async fn child_process() {
     let window = start..start + 5 * SECOND;
 
     // The burst makes up for late timers on a busy machine.
-    let limiter = RateLimiter::open(&url, &name, Rate::per_second(100).with_burst(10)).await.unwrap();
+    let limiter =
+        RateLimiter::open(&url, &name, Rate::per_second(100).with_burst(10)).await.unwrap();
     let mut taken = 0;
     while unix_time() < window.end {
         limiter.acquire().await.unwrap();
@@ -108,7 +108,9 @@ async fn child_process() {
 #[tokio::test]
 async fn each_key_has_its_own_bucket() {
     let Some(url) = redis_url() else { return };
-    let limiter = RateLimiter::open(&url, &unique_name("keys"), Rate::new(1, HOUR).with_burst(2)).await.unwrap();
+    let limiter = RateLimiter::open(&url, &unique_name("keys"), Rate::new(1, HOUR).with_burst(2))
+        .await
+        .unwrap();
 
     for user in ["ann", "bob"] {
         limiter.for_key(user).try_acquire().await.unwrap();
@@ -121,7 +123,10 @@ async fn each_key_has_its_own_bucket() {
 #[tokio::test]
 async fn many_tokens_are_taken_all_at_once_or_not_at_all() {
     let Some(url) = redis_url() else { return };
-    let limiter = RateLimiter::open(&url, &unique_name("many"), Rate::new(7, HOUR * 7).with_burst(10)).await.unwrap();
+    let limiter =
+        RateLimiter::open(&url, &unique_name("many"), Rate::new(7, HOUR * 7).with_burst(10))
+            .await
+            .unwrap();
     limiter.for_key("whole burst").try_acquire_many(10).await.unwrap();
 
     // Four tokens are left after this. A call for six is two hours short, and takes none of them.
@@ -136,7 +141,9 @@ async fn a_late_timer_does_not_lower_a_byte_rate() {
     const BURST: u32 = 500_000;
     let Some(url) = redis_url() else { return };
     let name = unique_name("late");
-    let limiter = RateLimiter::open(&url, &name, Rate::per_second(1_000_000).with_burst(BURST)).await.unwrap();
+    let limiter = RateLimiter::open(&url, &name, Rate::per_second(1_000_000).with_burst(BURST))
+        .await
+        .unwrap();
     limiter.acquire_many(BURST).await.unwrap();
 
     // The waiter is due after 500 ms, but the runtime is blocked until 600 ms.
@@ -152,6 +159,21 @@ async fn a_late_timer_does_not_lower_a_byte_rate() {
 }
 
 #[tokio::test]
+async fn an_idle_bucket_holds_only_the_burst_even_at_a_high_rate() {
+    let Some(url) = redis_url() else { return };
+    let name = unique_name("idle");
+    let limiter = RateLimiter::open(&url, &name, Rate::per_second(5_000)).await.unwrap();
+    let overfilled_an_hour_ago = format!("1 50 {} 0", unix_time().saturating_sub(HOUR).as_micros());
+    let mut connection = connect(&url);
+    connection.set::<_, _, ()>(&name, overfilled_an_hour_ago).unwrap();
+
+    // A round trip earns new tokens, so only the key shows how many were left.
+    limiter.try_acquire().await.unwrap();
+    let stored: String = connection.get(&name).unwrap();
+    assert!(stored.starts_with("1 0 "), "{stored}");
+}
+
+#[tokio::test]
 #[should_panic(expected = "the bucket must fill within 100 years")]
 async fn a_period_too_long_for_redis_panics() {
     let _ = RateLimiter::open("not a URL", "name", Rate::new(1, Duration::MAX)).await;
@@ -160,7 +182,8 @@ async fn a_period_too_long_for_redis_panics() {
 #[tokio::test]
 async fn a_retry_after_the_given_delay_succeeds_although_others_were_waiting() {
     let Some(url) = redis_url() else { return };
-    let limiter = RateLimiter::open(&url, &unique_name("retry"), Rate::per_second(2)).await.unwrap();
+    let limiter =
+        RateLimiter::open(&url, &unique_name("retry"), Rate::per_second(2)).await.unwrap();
     limiter.acquire().await.unwrap();
 
     let mut waiters = JoinSet::new();
@@ -179,7 +202,8 @@ async fn a_retry_after_the_given_delay_succeeds_although_others_were_waiting() {
 #[tokio::test]
 async fn cancelled_waiters_do_not_delay_the_next() {
     let Some(url) = redis_url() else { return };
-    let limiter = RateLimiter::open(&url, &unique_name("cancel"), Rate::per_second(2)).await.unwrap();
+    let limiter =
+        RateLimiter::open(&url, &unique_name("cancel"), Rate::per_second(2)).await.unwrap();
     let start = Instant::now();
     limiter.acquire().await.unwrap();
 
@@ -229,7 +253,8 @@ async fn a_small_bucket_does_not_refill_a_huge_one_under_the_same_name() {
     const BURST: u32 = 1_000_000;
     let Some(url) = redis_url() else { return };
     let name = unique_name("huge");
-    let huge = RateLimiter::open(&url, &name, Rate::per_second(10).with_burst(BURST)).await.unwrap();
+    let huge =
+        RateLimiter::open(&url, &name, Rate::per_second(10).with_burst(BURST)).await.unwrap();
     let small = RateLimiter::open(&url, &name, Rate::per_second(10)).await.unwrap();
 
     huge.try_acquire_many(BURST).await.unwrap();
@@ -264,7 +289,8 @@ async fn calls_fail_quickly_while_redis_hangs_and_succeed_afterwards() {
     let Some(url) = redis_url() else { return };
     let (set_healthy, healthy) = watch::channel(true);
     let url = start_proxy(&url, healthy).await;
-    let limiter = RateLimiter::open(&url, &unique_name("hang"), Rate::per_second(100)).await.unwrap();
+    let limiter =
+        RateLimiter::open(&url, &unique_name("hang"), Rate::per_second(100)).await.unwrap();
     limiter.acquire().await.unwrap();
 
     set_healthy.send_replace(false);

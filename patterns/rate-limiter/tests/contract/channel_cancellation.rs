@@ -12,11 +12,12 @@ use rate_limiter::channel::{Rate, RateLimiter};
 const HOUR: Duration = Duration::from_hours(1);
 /// The number of tokens that each limiter starts with.
 const BURST: u32 = 10;
+const RATE: Rate = Rate::new(1, HOUR).with_burst(BURST);
 
 #[test]
 fn a_cancelled_try_acquire_takes_all_of_its_tokens_or_none() {
     holds(async || {
-        let limiter = RateLimiter::new(Rate::new(1, HOUR).with_burst(BURST));
+        let limiter = RateLimiter::new(RATE);
         let one = cancel_anywhere(limiter.try_acquire()).await;
         let three = cancel_anywhere(limiter.try_acquire_many(3)).await;
 
@@ -34,8 +35,21 @@ fn a_cancelled_try_acquire_takes_all_of_its_tokens_or_none() {
 #[test]
 fn a_cancelled_available_tokens_changes_nothing() {
     holds(async || {
-        let limiter = RateLimiter::new(Rate::new(1, HOUR).with_burst(BURST));
+        let limiter = RateLimiter::new(RATE);
         cancel_anywhere(limiter.available_tokens()).await;
         assert_eq!(limiter.available_tokens().await, BURST);
+    });
+}
+
+#[test]
+fn a_cancelled_pause_applies_in_full_or_not_at_all() {
+    holds(async || {
+        let limiter = RateLimiter::new(RATE);
+        let paused = cancel_anywhere(limiter.pause(HOUR)).await;
+
+        match limiter.available_tokens().await {
+            BURST => assert!(paused.is_none()),
+            tokens => assert_eq!(tokens, 0),
+        }
     });
 }

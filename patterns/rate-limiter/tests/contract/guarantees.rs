@@ -1,8 +1,7 @@
 //! Tests of the in-memory rate limiter, one per guarantee.
 //!
-//! `RateLimiter::new(Rate::new(tokens, period).with_burst(burst))` earns `tokens` per `period`, saves up to `burst`, and
-//! starts full. The tests pause tokio's clock, which then jumps ahead whenever all tasks are
-//! waiting. So they can assert exact times.
+//! The tests pause tokio's clock, which then jumps ahead whenever all tasks are waiting. So they
+//! can assert exact times.
 //!
 //! `main.rs` compiles this file once per variant. It provides that variant as `super::variant`, and
 //! async wrappers for the methods that are async in only one variant.
@@ -11,24 +10,24 @@ use std::panic::catch_unwind;
 use std::time::Duration;
 
 use tokio::runtime::Handle;
-use tokio::task::{JoinHandle, yield_now};
+use tokio::task::{JoinHandle, JoinSet, yield_now};
 use tokio::time::{Instant, advance, sleep, timeout};
 use tokio_test::{assert_pending, task::spawn};
 
 use super::variant::{Rate, RateLimiter};
 use super::{available_tokens, try_acquire};
 
-const HOUR: Duration = Duration::from_hours(1);
-const SECOND: Duration = Duration::from_secs(1);
-const MILLISECOND: Duration = Duration::from_millis(1);
+pub(super) const HOUR: Duration = Duration::from_hours(1);
+pub(super) const SECOND: Duration = Duration::from_secs(1);
+pub(super) const MILLISECOND: Duration = Duration::from_millis(1);
 
 /// Acquires tokens, but fails instead of hanging.
-async fn acquire(limiter: &RateLimiter, count: u32) {
+pub(super) async fn acquire(limiter: &RateLimiter, count: u32) {
     timeout(HOUR, limiter.acquire_many(count)).await.expect("the caller is never woken");
 }
 
 /// Spawns a task that acquires tokens and returns the time at which it got them.
-async fn spawn_waiter(limiter: &RateLimiter, count: u32) -> JoinHandle<Instant> {
+pub(super) async fn spawn_waiter(limiter: &RateLimiter, count: u32) -> JoinHandle<Instant> {
     let limiter = limiter.clone();
     let waiter = tokio::spawn(async move {
         acquire(&limiter, count).await;
@@ -49,7 +48,7 @@ async fn a_burst_passes_at_once_and_then_one_call_per_interval() {
             acquire(&limiter, 1).await;
             assert_eq!(start.elapsed(), MILLISECOND * expected_millis);
         }
-        // However long the pause, it saves up only one burst.
+        // However long the limiter is idle, it saves up only one burst.
         sleep(SECOND).await;
     }
 }
@@ -60,6 +59,24 @@ async fn the_burst_is_exact_even_at_a_high_rate() {
     sleep(SECOND).await;
 
     assert_eq!(try_acquire(&limiter, 2).await, Ok(()));
+    assert!(try_acquire(&limiter, 1).await.is_err());
+}
+
+/// The second call waits for a timer, and the bucket overfills meanwhile.
+#[tokio::test(start_paused = true)]
+async fn the_tokens_that_make_up_for_a_late_timer_expire() {
+    let limiter = RateLimiter::new(Rate::per_second(5_000));
+    acquire(&limiter, 1).await;
+    acquire(&limiter, 1).await;
+
+    // Calls far below the rate must not keep them alive.
+    for _ in 0..10 {
+        sleep(MILLISECOND * 5).await;
+        acquire(&limiter, 1).await;
+    }
+    sleep(MILLISECOND * 5).await;
+
+    assert_eq!(try_acquire(&limiter, 1).await, Ok(()));
     assert!(try_acquire(&limiter, 1).await.is_err());
 }
 
@@ -148,6 +165,32 @@ async fn small_requests_do_not_overtake_a_large_one() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_rejected_call_does_not_change_the_order_of_the_waiters() {
+    let limiter = RateLimiter::new(Rate::per_second(1));
+    acquire(&limiter, 1).await;
+    let first = spawn_waiter(&limiter, 1).await;
+    let second = spawn_waiter(&limiter, 1).await;
+
+    assert!(try_acquire(&limiter, 1).await.is_err());
+    assert!(first.await.unwrap() < second.await.unwrap());
+}
+
+/// The first waiter is often the one that times out, and must not take a token with it.
+#[tokio::test(start_paused = true)]
+async fn at_twice_the_rate_callers_with_a_timeout_still_get_the_full_rate() {
+    let limiter = RateLimiter::new(Rate::per_second(100));
+    let mut callers = JoinSet::new();
+    for _ in 0..1_000 {
+        let limiter = limiter.clone();
+        callers.spawn(async move { timeout(MILLISECOND * 102, limiter.acquire()).await });
+        sleep(MILLISECOND * 5).await;
+    }
+
+    let served = callers.join_all().await.into_iter().flatten().count();
+    assert_eq!(served, 510, "one every 10 ms until the last caller times out");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_retry_after_the_given_delay_succeeds() {
     let limiter = RateLimiter::new(Rate::per_second(3).with_burst(2));
     acquire(&limiter, 2).await;
@@ -212,7 +255,8 @@ async fn a_caller_that_always_finds_a_token_lets_other_tasks_run() {
 
 #[tokio::test(start_paused = true)]
 async fn extreme_arguments_do_not_overflow() {
-    let fastest = RateLimiter::new(Rate::new(u32::MAX, Duration::from_nanos(1)).with_burst(u32::MAX));
+    let fastest =
+        RateLimiter::new(Rate::new(u32::MAX, Duration::from_nanos(1)).with_burst(u32::MAX));
     acquire(&fastest, u32::MAX).await;
     acquire(&fastest, u32::MAX).await;
 
@@ -228,7 +272,7 @@ async fn extreme_arguments_do_not_overflow() {
 #[test]
 fn a_zero_argument_panics() {
     for (tokens, period, burst) in [(0, SECOND, 1), (1, Duration::ZERO, 1), (1, SECOND, 0)] {
-        let panic = catch_unwind(|| RateLimiter::new(Rate::new(tokens, period).with_burst(burst))).unwrap_err();
+        let panic = catch_unwind(|| Rate::new(tokens, period).with_burst(burst)).unwrap_err();
         let message = *panic.downcast::<&str>().unwrap();
         assert!(message.contains("must be"), "{message}");
     }

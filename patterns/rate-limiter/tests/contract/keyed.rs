@@ -1,10 +1,8 @@
 //! Tests of `PerKey`, which keeps one token bucket per key and removes idle keys in a *sweep*.
 //!
-//! `PerKey::new(Rate::new(tokens, period).with_burst(burst))` gives each key `tokens` per `period`, of which it can save
-//! up to `burst`. Most tests pause tokio's clock, which then jumps ahead whenever all tasks are
-//! waiting.
+//! Most tests pause tokio's clock, which then jumps ahead whenever all tasks are waiting.
 
-use std::sync::Arc;
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 use std::{env, thread};
 
@@ -99,6 +97,59 @@ async fn a_key_is_kept_while_a_caller_waits_for_it() {
     trigger_a_sweep(&limiter);
     assert_ready!(waiter.poll());
     assert!(limiter.try_acquire(KEY).is_err(), "the key got a new, full bucket");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_paused_key_is_kept_and_does_not_hold_back_the_others() {
+    let limiter = PerKey::new(Rate::per_second(1));
+    limiter.clone().pause(KEY, SECOND * 600);
+    sleep(SECOND * 100).await;
+
+    trigger_a_sweep(&limiter);
+    assert_eq!(limiter.try_acquire(KEY).unwrap_err().retry_after, SECOND * 500);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_key_that_once_had_to_wait_is_removed_when_it_is_idle() {
+    let limiter = PerKey::new(Rate::per_second(5_000));
+    let key = Arc::new("ann");
+    for _ in 0..2 {
+        timeout(SECOND, limiter.acquire(Arc::clone(&key))).await.unwrap();
+    }
+
+    sleep(SECOND * 60).await;
+    limiter.try_acquire(Arc::new("bob")).unwrap();
+    assert_eq!(Arc::strong_count(&key), 1);
+}
+
+/// If every call swept, each would take time in proportion to the number of keys.
+#[tokio::test(start_paused = true)]
+async fn a_call_soon_after_a_sweep_does_not_sweep_again() {
+    let limiter = PerKey::new(Rate::per_second(1));
+    sleep(SECOND * 60).await;
+    let key = Arc::new("ann");
+    limiter.try_acquire(Arc::new("bob")).unwrap();
+    // This doubles the map, and so triggers a sweep.
+    limiter.try_acquire(Arc::clone(&key)).unwrap();
+
+    sleep(SECOND * 10).await;
+    limiter.try_acquire(Arc::new("bob")).unwrap();
+    assert_eq!(Arc::strong_count(&key), 2, "the idle key stays until the next sweep");
+}
+
+#[test]
+fn a_thread_can_wait_in_a_program_without_a_runtime() {
+    let limiter = PerKey::new(Rate::per_second(100));
+    let start = Instant::now();
+    let (sender, served) = mpsc::sync_channel(1);
+    thread::spawn(move || {
+        limiter.acquire_blocking(KEY);
+        limiter.acquire_blocking(KEY);
+        sender.send(())
+    });
+
+    served.recv_timeout(SECOND * 30).expect("the thread is never woken");
+    assert!(start.elapsed() >= SECOND / 100);
 }
 
 /// Threads race for the only token of each key, while the growing map triggers sweeps. Set

@@ -2,16 +2,20 @@
 //!
 //! Every variant must pass the same tests, so each test file is compiled once per variant and
 //! imports that variant as `super::variant`. (`#[path = "."]` finds the files in this folder.)
-//! Two methods are async in only one variant, so the tests call them through the functions below.
+//! Three methods are async in only one variant, so the tests call them through the functions below.
 
 #![expect(clippy::duplicate_mod, reason = "the same tests run against every variant")]
 #![expect(clippy::disallowed_methods, reason = "the tests sleep on a paused clock")]
 
 #[path = "."]
 mod channel {
+    use std::time::Duration;
+
     use rate_limiter::{RateLimited, channel as variant};
+    mod blocking;
     mod cancellation;
     mod guarantees;
+    mod pause;
     mod stress;
 
     /// A caller that is cancelled while the reply is on its way has taken its tokens.
@@ -24,13 +28,21 @@ mod channel {
     async fn available_tokens(limiter: &variant::RateLimiter) -> u32 {
         limiter.available_tokens().await
     }
+
+    async fn pause(limiter: &variant::RateLimiter, duration: Duration) {
+        limiter.pause(duration).await;
+    }
 }
 
 #[path = "."]
 mod lock {
+    use std::time::Duration;
+
     use rate_limiter::{RateLimited, lock as variant};
+    mod blocking;
     mod cancellation;
     mod guarantees;
+    mod pause;
     mod stress;
 
     /// The caller takes its tokens itself, so a cancelled call has taken none.
@@ -42,6 +54,10 @@ mod lock {
 
     async fn available_tokens(limiter: &variant::RateLimiter) -> u32 {
         limiter.available_tokens()
+    }
+
+    async fn pause(limiter: &variant::RateLimiter, duration: Duration) {
+        limiter.pause(duration);
     }
 }
 

@@ -35,7 +35,9 @@ async fn random_operations_never_exceed_the_rate_or_leave_a_waiter_behind() {
 
 async fn run_round() {
     let start = Instant::now();
-    let limiter = RateLimiter::new(Rate::new(TOKENS_PER_MILLISECOND, Duration::from_millis(1)).with_burst(BURST));
+    let limiter = RateLimiter::new(
+        Rate::new(TOKENS_PER_MILLISECOND, Duration::from_millis(1)).with_burst(BURST),
+    );
     let callers: JoinSet<_> = (0..CALLERS).map(|_| run_operations(limiter.clone())).collect();
     let taken: u32 = callers.join_all().await.into_iter().sum();
 
