@@ -100,7 +100,7 @@ async fn a_stop_after_ten_results_keeps_those_and_the_running_ones() {
         }
     }
     received.sort_unstable();
-    assert_eq!(received, Vec::from_iter(0..10 + 3));
+    assert_eq!(received, (0..10 + 3).collect::<Vec<_>>());
 }
 
 #[tokio::test(start_paused = true)]
