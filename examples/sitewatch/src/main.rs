@@ -25,7 +25,6 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 use batcher::{Limits, batcher};
 use clap::Parser;
-use futures_util::FutureExt as _;
 use live_page::GRACE_PERIOD;
 use semaphore::Semaphore;
 use shutdown::{Shutdown, signal};
@@ -68,8 +67,8 @@ async fn run(arguments: Arguments) -> anyhow::Result<Vec<String>> {
 }
 
 async fn serve(config: Config) -> anyhow::Result<Vec<String>> {
-    // Polling once installs the signal handlers, before there is any work to lose.
-    signal().now_or_never();
+    // This installs the signal handlers, before there is any work to lose.
+    let signal = signal();
     let listener = live_page::listen(&config.listen).await?;
     let address = listener.local_addr()?;
     let shutdown = Shutdown::new();
@@ -112,7 +111,7 @@ async fn serve(config: Config) -> anyhow::Result<Vec<String>> {
     println!("http://{address}/");
 
     let panicked = tokio::select! {
-        () = signal() => None,
+        () = signal => None,
         () = shutdown.stopped() => None,
         task = shutdown.panicked() => Some(task),
     };

@@ -3,9 +3,9 @@
 //! A high failure rate opens the circuit, and calls are then rejected. After each cooldown one call
 //! is let through as a probe, and its result closes the circuit or opens it again.
 //!
-//! The failure rate is an average over the last few slots of time in which a call finished. Every
-//! slot has the same weight, so a moment in which a thousand calls fail is only one bad slot. Time
-//! without calls takes up no slot, so the failures of a rarely used service add up too.
+//! The failure rate is an average over the last few slots of time. Every slot has the same weight,
+//! so a moment in which a thousand calls of a busy service fail is only one bad slot. A slot needs
+//! at least one call, so the failures of a rarely used service add up too.
 //!
 //! Calls overlap, so a result can be out of date when it arrives. Each call therefore remembers how
 //! often the state had changed when it started.
@@ -31,6 +31,8 @@ pub struct CircuitBreaker {
 #[derive(Clone, Copy, Debug)]
 pub struct Policy {
     /// The failure rate at which the circuit opens, from 1 to 100.
+    ///
+    /// One failure can count as `100 / window_calls` percent, so choose several times that.
     pub failure_percent: u32,
     /// The time over which the failure rate of a busy service is measured.
     ///
@@ -172,7 +174,7 @@ struct Window {
     slots: VecDeque<Slot>,
 }
 
-/// The calls that finished shortly after `start`. There is at least one.
+/// The calls that stand for a short time from `start`. There is at least one.
 #[derive(Debug)]
 struct Slot {
     start: Instant,
@@ -240,12 +242,20 @@ impl Window {
     fn add(&mut self, failed: bool, policy: &Policy) {
         let now = Instant::now();
         let failures = u64::from(failed);
+        let slot_length = policy.window / policy.window_calls;
         match self.slots.back_mut() {
-            Some(slot) if now - slot.start < policy.window / policy.window_calls => {
+            Some(slot) if now - slot.start < slot_length => {
                 slot.calls += 1;
                 slot.failures += failures;
             }
-            _ => self.slots.push_back(Slot { start: now, calls: 1, failures }),
+            // Slots follow each other without gaps. After a time without results, the next calls
+            // therefore get one slot each, until the slots have caught up with the clock.
+            Some(slot) => {
+                let window_start = now.checked_sub(policy.window).unwrap_or(slot.start);
+                let start = window_start.max(slot.start + slot_length);
+                self.slots.push_back(Slot { start, calls: 1, failures });
+            }
+            None => self.slots.push_back(Slot { start: now, calls: 1, failures }),
         }
 
         if self.slots.len() > policy.window_calls as usize {

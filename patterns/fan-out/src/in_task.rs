@@ -1,7 +1,7 @@
 //! Fan-out inside the caller's task.
 //!
 //! The running futures are kept in a [`FuturesUnordered`], which polls those that have been woken.
-//! Each time the caller asks for a result, the set is first filled up to the limit.
+//! Whenever the caller has to wait for a result, the set is filled up to the limit.
 //!
 //! Nothing is spawned, so the work may borrow from the caller, runs in the caller's tracing span,
 //! and needs no synchronization. In return it uses only one core, and makes no progress while the
@@ -102,7 +102,8 @@ where
 
     /// Starts no further item once `stop` has completed.
     ///
-    /// The running items finish, and their results are still delivered.
+    /// The running items finish, and their results are still delivered. An item is running once
+    /// `work` has been called for it, which without a limit happens at once.
     pub fn until<Stop: Future>(self, stop: Stop) -> FanOut<Input, Item, Work, Fut, Stop> {
         let Self { input, pushed, limit, work, running, next_index, .. } = self;
 
@@ -157,10 +158,15 @@ where
         results.into_iter().map(|(_, result)| result).collect()
     }
 
-    /// Starts as many items as possible, and then polls for a result and the index of its item.
+    /// Polls for a result and the index of its item. If there is none, it starts more items.
     fn poll_result(&mut self, context: &mut Context<'_>) -> Poll<Option<(usize, T)>> {
         // Lets other tasks run now and then, even if the work never waits.
         ready!(poll_proceed(context)).made_progress();
+
+        // The running work goes first, because a busy input could use up the task's whole budget.
+        if let Poll::Ready(Some(result)) = self.running.poll_next_unpin(context) {
+            return Poll::Ready(Some(result));
+        }
 
         while self.running.len() < self.limit {
             match self.poll_item(context) {

@@ -6,6 +6,7 @@
 //! Jobs are not queued in advance, because calling `work` may already start a timeout or a request.
 
 use std::collections::VecDeque;
+use std::future::ready;
 use std::mem;
 use std::panic::resume_unwind;
 use std::pin::pin;
@@ -121,7 +122,8 @@ impl<Fut, T> Shared<Fut, T> {
         // Lets other tasks run now and then, even if the limit is very large.
         consume_budget().await;
 
-        while self.state.lock().unfinished >= count {
+        loop {
+            let has_capacity = self.state.lock().unfinished < count;
             select! {
                 // A panic is checked first, so that a steady flow of results cannot hide it.
                 biased;
@@ -129,6 +131,7 @@ impl<Fut, T> Shared<Fut, T> {
                     assert!(error.is_panic(), "the runtime has shut down");
                     resume_unwind(error.into_panic());
                 }
+                () = ready(()), if has_capacity => return,
                 () = self.job_finished.notified() => {}
             }
         }

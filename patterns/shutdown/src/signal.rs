@@ -19,7 +19,7 @@ const INTERRUPTED: i32 = 130;
 
 /// Waits for Ctrl-C or SIGTERM. Once either has arrived, the next Ctrl-C ends the process at once.
 ///
-/// The signal handlers are installed when this is first awaited. Until then, both signals end the
+/// The signal handlers are installed when this is first called. Until then, both signals end the
 /// process, as they do in any program.
 ///
 /// # Panics
@@ -29,12 +29,14 @@ const INTERRUPTED: i32 = 130;
 /// # Cancel safety
 ///
 /// This function is cancel safe. A signal is remembered, and every later call returns at once.
-pub async fn signal() {
+pub fn signal() -> impl Future<Output = ()> {
     static RECEIVED: LazyLock<watch::Receiver<bool>> =
         LazyLock::new(|| start_listener().expect("failed to listen for signals"));
 
     let mut received = RECEIVED.clone();
-    received.wait_for(|&received| received).await.expect("the listener never ends");
+    async move {
+        received.wait_for(|&received| received).await.expect("the listener never ends");
+    }
 }
 
 /// Starts the listener thread, and returns a channel on which it announces the first signal.

@@ -13,7 +13,7 @@ use sample_site::Site;
 use test_support::{Process, wait_until};
 use tokio::net::TcpListener;
 
-use crate::{requests_during_the_ban, sample_site, start};
+use crate::{assert_ban_was_respected, sample_site, start};
 
 fn crawler(arguments: &[&str]) -> Process {
     start(env!("CARGO_BIN_EXE_crawler"), arguments)
@@ -55,7 +55,7 @@ async fn it_fetches_every_page_once_and_sends_nothing_during_the_ban() {
     assert_eq!(count(&output, "200"), 60, "{output:?}");
     assert_eq!(served(&site), 60);
     assert_eq!(site.requests().iter().filter(|request| request.path == "/loop").count(), 1);
-    assert_eq!(requests_during_the_ban(&site), 0);
+    assert_ban_was_respected(&site);
     assert!(crawler.exit_status().success());
 }
 

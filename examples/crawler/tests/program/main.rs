@@ -4,7 +4,6 @@ mod crawler;
 mod tutorial;
 
 use std::process::Command;
-use std::time::Duration;
 
 use axum::http::StatusCode;
 use sample_site::{LATENCY, Site};
@@ -18,12 +17,12 @@ fn start(program: &str, arguments: &[&str]) -> Process {
     Process::spawn(Command::new(program).args(arguments))
 }
 
-/// Counts the requests that arrived during the ban, apart from those already on their way.
-fn requests_during_the_ban(site: &Site) -> usize {
+/// Checks that no request was sent once the crawler knew of the ban.
+///
+/// A refused request keeps its slot until the limiter is paused. So only those that were already
+/// on their way can be refused, and there are at most as many as a host has slots.
+fn assert_ban_was_respected(site: &Site) {
     let mut refused = site.requests();
     refused.retain(|request| request.status == StatusCode::TOO_MANY_REQUESTS);
-    let began = refused.first().expect("there was no ban").arrived;
-    // On a busy machine, the crawler may need this long to read the first refusal.
-    let noticed = began + Duration::from_millis(400);
-    refused.iter().filter(|request| request.arrived > noticed).count()
+    assert!((1..=4).contains(&refused.len()), "{refused:?}");
 }

@@ -4,7 +4,7 @@ use axum::http::StatusCode;
 use sample_site::LATENCY;
 use test_support::wait_until;
 
-use crate::{requests_during_the_ban, sample_site, start};
+use crate::{assert_ban_was_respected, sample_site, start};
 
 const TUTORIAL: &str = include_str!("../../../../docs/crawler.md");
 
@@ -68,7 +68,7 @@ async fn step_4_fetches_every_page_and_respects_the_ban() {
     let output = start(env!("CARGO_BIN_EXE_step4"), &[&site.url]).wait().await;
 
     assert_eq!(output, ["61 fetched, 0 failed"]);
-    assert_eq!(requests_during_the_ban(&site), 0);
+    assert_ban_was_respected(&site);
 }
 
 #[tokio::test]

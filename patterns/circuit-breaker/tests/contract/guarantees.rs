@@ -88,13 +88,17 @@ async fn a_slow_call_is_cancelled_at_the_timeout() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_burst_of_failures_after_a_pause_counts_like_one_failure() {
+async fn a_burst_of_failures_opens_the_circuit_only_if_the_window_has_no_successes() {
     let breaker = CircuitBreaker::new(Policy { window: SECOND, ..POLICY });
-    for _ in 0..POLICY.window_calls {
-        assert_eq!(breaker.state(), State::Closed);
-        sleep(Duration::from_hours(1)).await;
-        join_all((0..100).map(|_| call(&breaker, Down, SECOND / 2))).await;
+    let burst = || join_all((0..100).map(|_| call(&breaker, Down, SECOND / 100)));
+    for _ in 0..100 {
+        call(&breaker, Up, SECOND / 100).await.unwrap();
     }
+    burst().await;
+    assert_eq!(breaker.state(), State::Closed);
+
+    sleep(Duration::from_hours(1)).await;
+    burst().await;
     assert_eq!(breaker.state(), State::Open);
 }
 

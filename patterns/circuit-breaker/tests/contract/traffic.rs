@@ -97,3 +97,22 @@ async fn an_outage_of_a_quiet_service_opens_the_circuit_after_ten_calls() {
     assert!(!traffic.opens_within(QUIET * 9, down).await);
     assert!(traffic.opens_within(QUIET, down).await);
 }
+
+/// Workers that all wait for the same timeout finish their calls in bursts, with nothing between.
+#[tokio::test(start_paused = true)]
+async fn workers_that_time_out_together_open_the_circuit() {
+    let traffic = Traffic::new(BUSY);
+    assert!(!traffic.opens_within(SECOND * 30, Service::Healthy).await);
+
+    for _ in 0..64 {
+        let breaker = traffic.breaker.clone();
+        let hang = || respond(Service::Hangs { percent: 100 });
+        tokio::spawn(async move {
+            while breaker.state() == State::Closed {
+                let _ = breaker.call(hang(), Result::is_err).await;
+            }
+        });
+    }
+    sleep(SECOND * 11).await;
+    assert_eq!(traffic.breaker.state(), State::Open);
+}

@@ -129,3 +129,13 @@ async fn work_that_never_waits_lets_other_tasks_run() {
     assert!(started.load(SeqCst) < ITEMS, "all items ran before this task got a turn");
     finish(task).await.unwrap();
 }
+
+#[tokio::test]
+async fn a_panic_is_noticed_although_the_limit_is_never_reached() {
+    let read = Cell::new(0);
+    let items = (0..100_000).inspect(|_| read.set(read.get() + 1));
+    let run = fan_out(items, 1_000, async |item| assert_ne!(item, 0));
+
+    assert!(AssertUnwindSafe(run).catch_unwind().await.is_err());
+    assert!(read.get() < 10_000, "{} items were read first", read.get());
+}

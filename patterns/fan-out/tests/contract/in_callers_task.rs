@@ -100,7 +100,8 @@ async fn a_stop_after_ten_results_keeps_those_and_the_running_ones() {
         }
     }
     received.sort_unstable();
-    assert_eq!(received, (0..10 + 3).collect::<Vec<_>>());
+    // The items run in waves of four, and the stop comes during the third.
+    assert_eq!(received, (0..12).collect::<Vec<_>>());
 }
 
 #[tokio::test(start_paused = true)]
@@ -185,4 +186,18 @@ async fn items_that_never_wait_do_not_starve_one_that_was_woken() {
     sender.send("woken").unwrap();
     let received: Vec<_> = finish(results.take(10).collect()).await;
     assert!(received.contains(&"woken"), "{received:?}");
+}
+
+/// Like a channel, this input uses up the task's budget, and nothing passes its filter.
+#[tokio::test]
+async fn a_busy_input_stream_does_not_starve_the_running_items() {
+    let read = Cell::new(0);
+    let rejected = stream::iter(0..100_000).then(|_| consume_budget()).filter_map(|()| {
+        read.set(read.get() + 1);
+        ready(None)
+    });
+    let mut results = FanOut::from_stream(stream::iter([1]).chain(rejected), 8, ready);
+
+    assert_eq!(results.next().await, Some(1));
+    assert!(read.get() < 1_000, "{} items were read first", read.get());
 }

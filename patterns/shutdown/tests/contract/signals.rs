@@ -180,11 +180,9 @@ fn run_program(timeout: Duration, spawn_tasks: fn(&Shutdown)) -> ! {
         let shutdown = Shutdown::new();
         spawn_tasks(&shutdown);
 
-        // The first poll installs the signal handlers.
-        assert_pending!(task::spawn(signal()).poll());
+        shutdown.stop_on(signal());
         println!("ready");
 
-        shutdown.stop_on(signal());
         shutdown.stopped().await;
         shutdown.finish(timeout).await
     });
