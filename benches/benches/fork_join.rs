@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use benches::{Contender, Scenario};
 use criterion::Criterion;
-use fork_join::CpuPool;
+use fork_join::{CpuPool, Limits};
 use rayon::prelude::*;
 use tokio::runtime::{Builder, Runtime};
 use tokio::task::{JoinSet, spawn_blocking};
@@ -28,8 +28,9 @@ pub(crate) fn run(criterion: &mut Criterion) {
 /// `fork-join/primes` by numbers: one operation counts the primes in a range, where larger numbers
 /// take longer; scoped threads and the worker pool get one equal part per core.
 fn primes(criterion: &mut Criterion) {
-    let cpu_pool = CpuPool::new(cores(), 1).unwrap();
-    let worker_pool = worker_pool::Pool::new(cores(), cores()).unwrap();
+    let cpu_pool = CpuPool::new(Limits { threads: cores(), max_jobs: 1 }).unwrap();
+    let limits = worker_pool::Limits { workers: cores(), capacity: cores() };
+    let worker_pool = worker_pool::Pool::new(limits).unwrap();
     let mut scenario = Scenario::new(criterion, "fork-join/primes");
     for end in [100, 100_000] {
         let expected = count_primes(0..end) as u64;
@@ -71,7 +72,7 @@ fn chunks(criterion: &mut Criterion) {
         left + right
     }
 
-    let pool = CpuPool::new(cores(), 1).unwrap();
+    let pool = CpuPool::new(Limits { threads: cores(), max_jobs: 1 }).unwrap();
     let numbers: &[u64] = vec![1; COUNT as usize].leak();
     let mut scenario = Scenario::new(criterion, "fork-join/chunks");
     for chunk in [1, 16_384] {
@@ -87,7 +88,7 @@ fn chunks(criterion: &mut Criterion) {
 /// heartbeat, while a burst of requests on the same runtime thread count primes.
 fn heartbeat(criterion: &mut Criterion) {
     let job = || count_primes(0..black_box(REQUEST_LIMIT));
-    let pool = CpuPool::new(cores(), cores()).unwrap();
+    let pool = CpuPool::new(Limits { threads: cores(), max_jobs: cores() }).unwrap();
     let mut scenario = Scenario::new(criterion, "fork-join/heartbeat");
     for requests in [4, 32] {
         let pool = pool.clone();

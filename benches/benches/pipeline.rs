@@ -68,13 +68,15 @@ fn work(criterion: &mut Criterion) {
 
 fn lock(input: Numbers, workers: usize, work: fn(u64) -> u64) -> Numbers {
     let work = move |number| Ok::<_, ()>(work(number));
-    let results = pipeline::lock::stage(input.map(Ok), workers, CAPACITY, work);
+    let limits = pipeline::lock::Limits { workers, capacity: CAPACITY };
+    let results = pipeline::lock::stage(input.map(Ok), limits, work);
     Box::new(results.map(Result::unwrap))
 }
 
 fn channel(input: Numbers, workers: usize, work: fn(u64) -> u64) -> Numbers {
     let work = move |number| Ok::<_, ()>(work(number));
-    let results = pipeline::channel::stage(input.map(Ok), workers, CAPACITY, work);
+    let limits = pipeline::channel::Limits { workers, capacity: CAPACITY };
+    let results = pipeline::channel::stage(input.map(Ok), limits, work);
     Box::new(results.map(Result::unwrap))
 }
 

@@ -112,10 +112,11 @@ trait Pool {
 }
 
 macro_rules! impl_pool_for_variant {
-    ($pool:ty) => {
-        impl Pool for $pool {
+    ($variant:ident) => {
+        impl Pool for $variant::Pool {
             fn start(workers: usize) -> Self {
-                Self::new(workers, CAPACITY).expect("the threads start")
+                let limits = $variant::Limits { workers, capacity: CAPACITY };
+                Self::new(limits).expect("the threads start")
             }
 
             fn run(&self, job: impl FnOnce() + Send + 'static) {
@@ -133,8 +134,8 @@ macro_rules! impl_pool_for_variant {
     };
 }
 
-impl_pool_for_variant!(channel::Pool);
-impl_pool_for_variant!(lock::Pool);
+impl_pool_for_variant!(channel);
+impl_pool_for_variant!(lock);
 
 #[cfg(feature = "competitors")]
 mod competitors {

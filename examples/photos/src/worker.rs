@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use anyhow::{Result, anyhow, bail, ensure};
 use axum::body::Bytes;
-use pipeline::stage;
+use pipeline::{Limits, stage};
 use reqwest::{Client, RequestBuilder, Response, StatusCode, Url};
 use shutdown::Shutdown;
 use tokio::runtime::Handle;
@@ -82,9 +82,10 @@ impl Worker {
         };
         let report = move |picture| runtime.block_on(self.report(picture));
 
-        let resized = stage(iter::from_fn(fetch), threads, STAGE_CAPACITY, resize);
-        let compressed = stage(resized, threads, STAGE_CAPACITY, compress);
-        let reported = stage(compressed, threads, STAGE_CAPACITY, report);
+        let limits = Limits { workers: threads, capacity: STAGE_CAPACITY };
+        let resized = stage(iter::from_fn(fetch), limits, resize);
+        let compressed = stage(resized, limits, compress);
+        let reported = stage(compressed, limits, report);
         reported.collect()
     }
 

@@ -5,7 +5,6 @@
 use std::error::Error;
 use std::io;
 use std::net::SocketAddr;
-use std::sync::Arc;
 
 use axum::extract::State;
 use axum::extract::ws::{Message, Utf8Bytes, WebSocket, WebSocketUpgrade};
@@ -24,7 +23,7 @@ const SEND_BUFFER_BYTES: u32 = 8 * 1024;
 const LISTEN_BACKLOG: u32 = 1024;
 const DEMO_MESSAGES: u32 = 1_000;
 
-type Chat = Arc<Hub<Utf8Bytes>>;
+type Chat = Hub<Utf8Bytes>;
 
 pub(crate) fn router(chat: Chat) -> Router {
     let page = Html(include_str!("chat.html"));
@@ -91,7 +90,7 @@ fn start_server() -> io::Result<SocketAddr> {
         let _ = connection.set_nodelay(true);
     });
 
-    let chat = Arc::new(Hub::new(HUB_CAPACITY));
+    let chat = Hub::new(HUB_CAPACITY);
     tokio::spawn(async { axum::serve(listener, router(chat)).await });
     Ok(address)
 }

@@ -8,7 +8,7 @@
 //! receiver, which crossbeam's channels allow and tokio's do not. A crossbeam channel cannot be
 //! awaited, so each subscriber also has a tokio channel that only wakes it up.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use crossbeam_channel::{Receiver, Sender, TrySendError};
 use tokio::sync::mpsc;
@@ -19,14 +19,14 @@ const COMMAND_CAPACITY: usize = 64;
 
 /// Sends every message to every subscriber.
 ///
-/// To share a hub, put it in an `Arc`. Dropping the hub closes it, and so does the end of its task
-/// (when the runtime shuts down, or a message's destructor panics). A subscriber that is
-/// created at the very moment when the task ends may not see `None` until the hub is dropped.
+/// Clones share the same subscribers. Dropping the last clone closes the hub, and so does the end
+/// of its task (when the runtime shuts down, or a message's destructor panics). A subscriber that
+/// is created at the very moment when the task ends may not see `None` until all clones are gone.
 #[derive(Debug)]
 pub struct Hub<T> {
     commands: mpsc::Sender<Command<T>>,
     capacity: usize,
-    /// Each subscriber holds a clone, so the reference count says how many there are.
+    /// Each subscriber holds a weak reference, so the weak count says how many there are.
     token: Arc<()>,
 }
 
@@ -37,7 +37,7 @@ pub struct Subscriber<T> {
     wakeups: mpsc::Receiver<()>,
     /// The number of the next delivery, unless some are missed.
     next_number: u64,
-    _token: Arc<()>,
+    _token: Weak<()>,
 }
 
 enum Command<T> {
@@ -81,7 +81,7 @@ impl<T: Send + Sync + 'static> Hub<T> {
         let subscription = Subscription { sender, receiver, wakeups: wake, next_number: 0 };
         self.send(Command::Subscribe(subscription)).await;
 
-        Subscriber { deliveries, wakeups, next_number: 0, _token: Arc::clone(&self.token) }
+        Subscriber { deliveries, wakeups, next_number: 0, _token: Arc::downgrade(&self.token) }
     }
 
     /// Sends a message to all subscribers. It may wait for the hub's task, but not for them.
@@ -106,12 +106,20 @@ impl<T: Send + Sync + 'static> Hub<T> {
 
     /// Returns the number of subscribers.
     pub fn subscriber_count(&self) -> usize {
-        Arc::strong_count(&self.token) - 1
+        Arc::weak_count(&self.token)
     }
 
     async fn send(&self, command: Command<T>) {
         // Sending fails if the task has ended, and a closed hub ignores commands anyway.
         let _ = self.commands.send(command).await;
+    }
+}
+
+// Deriving `Clone` would require `T: Clone`.
+impl<T> Clone for Hub<T> {
+    fn clone(&self) -> Self {
+        let token = Arc::clone(&self.token);
+        Self { commands: self.commands.clone(), capacity: self.capacity, token }
     }
 }
 

@@ -14,10 +14,10 @@ use tokio::task::coop::consume_budget;
 
 /// Sends every message to every subscriber.
 ///
-/// To share a hub, put it in an `Arc`. Dropping the hub closes it.
+/// Clones share the same subscribers. Dropping the last clone closes the hub.
 #[derive(Debug)]
 pub struct Hub<T> {
-    shared: Arc<Shared<T>>,
+    owner: Arc<Owner<T>>,
 }
 
 /// Receives the messages that are published after it was created. Dropping it unsubscribes.
@@ -26,6 +26,12 @@ pub struct Subscriber<T> {
     shared: Arc<Shared<T>>,
     /// The number of the next message to receive.
     next: u64,
+}
+
+/// Closes the hub when it is dropped. The hub's clones keep it alive, but subscribers do not.
+#[derive(Debug)]
+struct Owner<T> {
+    shared: Arc<Shared<T>>,
 }
 
 #[derive(Debug)]
@@ -57,53 +63,62 @@ impl<T> Hub<T> {
 
         let state = State { buffer: VecDeque::new(), end: 0, subscribers: 0, closed: false };
         let shared = Shared { capacity, state: Mutex::new(state), changed: Notify::new() };
-        Self { shared: Arc::new(shared) }
+        let owner = Owner { shared: Arc::new(shared) };
+        Self { owner: Arc::new(owner) }
     }
 
     /// Creates a subscriber that receives the messages published after this call.
     pub fn subscribe(&self) -> Subscriber<T> {
-        let mut state = self.shared.state.lock();
+        let shared = &self.owner.shared;
+        let mut state = shared.state.lock();
         state.subscribers += 1;
-        Subscriber { shared: Arc::clone(&self.shared), next: state.end }
+        Subscriber { shared: Arc::clone(shared), next: state.end }
     }
 
     /// Sends a message to all subscribers without waiting for any of them.
     ///
     /// The message is dropped if the hub is closed or has no subscribers.
     pub fn publish(&self, message: T) {
+        let shared = &self.owner.shared;
         // Declared before the guard, so that an early return drops it after unlocking.
         let message = Arc::new(message);
-        let mut state = self.shared.state.lock();
+        let mut state = shared.state.lock();
         if state.closed || state.subscribers == 0 {
             return;
         }
 
-        let is_full = state.buffer.len() == self.shared.capacity;
+        let is_full = state.buffer.len() == shared.capacity;
         let evicted = if is_full { state.buffer.pop_front() } else { None };
         state.buffer.push_back(message);
         state.end += 1;
         drop(state);
 
-        self.shared.changed.notify_waiters();
+        shared.changed.notify_waiters();
         // A message's destructor is user code, so it runs last and without the lock.
         drop(evicted);
     }
 
     /// Closes the hub. Subscribers receive the messages that are left, and then `None`.
     pub fn close(&self) {
-        self.shared.state.lock().closed = true;
-        self.shared.changed.notify_waiters();
+        self.owner.shared.close();
     }
 
     /// Returns the number of subscribers.
     pub fn subscriber_count(&self) -> usize {
-        self.shared.state.lock().subscribers
+        self.owner.shared.state.lock().subscribers
     }
 }
 
-impl<T> Drop for Hub<T> {
+// Deriving `Clone` would require `T: Clone`.
+impl<T> Clone for Hub<T> {
+    fn clone(&self) -> Self {
+        Self { owner: Arc::clone(&self.owner) }
+    }
+}
+
+impl<T> Drop for Owner<T> {
     fn drop(&mut self) {
-        self.close();
+        self.shared.close();
     }
 }
 
@@ -164,6 +179,13 @@ impl<T> Drop for Subscriber<T> {
             drop(state);
             drop(unneeded);
         }
+    }
+}
+
+impl<T> Shared<T> {
+    fn close(&self) {
+        self.state.lock().closed = true;
+        self.changed.notify_waiters();
     }
 }
 

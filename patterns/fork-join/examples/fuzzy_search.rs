@@ -5,10 +5,9 @@
 
 use std::error::Error;
 use std::sync::Arc;
-use std::thread;
 use std::time::{Duration, Instant};
 
-use fork_join::CpuPool;
+use fork_join::{CpuPool, Limits};
 use rayon::prelude::*;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -32,8 +31,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     }
     let expected = with_heartbeat("in the tasks", searches).await;
 
-    let threads = thread::available_parallelism()?.get();
-    let pool = CpuPool::new(threads, MAX_SEARCHES)?;
+    let pool = CpuPool::new(Limits { max_jobs: MAX_SEARCHES, ..Limits::default() })?;
     let mut searches = JoinSet::new();
     for query in queries {
         let names = Arc::clone(&names);

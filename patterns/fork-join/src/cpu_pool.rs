@@ -9,6 +9,7 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
+use std::thread;
 
 use rayon::{ThreadPool, ThreadPoolBuildError, ThreadPoolBuilder};
 use tokio::sync::{Semaphore, oneshot};
@@ -22,8 +23,24 @@ pub struct CpuPool {
     permits: Arc<Semaphore>,
 }
 
+/// The size of a pool. The default is one thread and one job per core.
+#[derive(Clone, Copy, Debug)]
+pub struct Limits {
+    /// The number of threads that share the work of all jobs.
+    pub threads: usize,
+    /// The number of jobs that can be queued or running at once.
+    pub max_jobs: usize,
+}
+
+impl Default for Limits {
+    fn default() -> Self {
+        let cores = thread::available_parallelism().map_or(1, usize::from);
+        Self { threads: cores, max_jobs: cores }
+    }
+}
+
 impl CpuPool {
-    /// Starts `threads` threads, which accept up to `max_jobs` jobs at a time.
+    /// Starts the pool's threads.
     ///
     /// # Errors
     ///
@@ -31,8 +48,9 @@ impl CpuPool {
     ///
     /// # Panics
     ///
-    /// If either number is 0, or if `max_jobs` is more than [`Semaphore::MAX_PERMITS`].
-    pub fn new(threads: usize, max_jobs: usize) -> Result<Self, ThreadPoolBuildError> {
+    /// If either limit is 0, or if `max_jobs` is more than [`Semaphore::MAX_PERMITS`].
+    pub fn new(limits: Limits) -> Result<Self, ThreadPoolBuildError> {
+        let Limits { threads, max_jobs } = limits;
         assert!(threads > 0, "a pool needs at least one thread");
         assert!(max_jobs > 0, "a pool must accept at least one job");
 
@@ -53,7 +71,7 @@ impl CpuPool {
     ///
     /// # Panics
     ///
-    /// If the job panics, the panic continues in the caller. The pool stays usable.
+    /// If the job panics, the panic resumes in the caller. The pool stays usable.
     ///
     /// # Cancel safety
     ///

@@ -2,4 +2,4 @@
 
 mod cpu_pool;
 
-pub use cpu_pool::CpuPool;
+pub use cpu_pool::{CpuPool, Limits};

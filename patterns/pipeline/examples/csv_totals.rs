@@ -9,13 +9,11 @@ use std::io::{Seek, Write};
 use std::{env, iter};
 
 use csv::{Reader, StringRecord};
-use pipeline::stage;
+use pipeline::{Limits, stage};
 
 type Error = Box<dyn std::error::Error + Send + Sync>;
 
-const WORKERS: usize = 2;
-/// How many batches the stage may hold in addition to one per worker.
-const CAPACITY: usize = 4;
+const LIMITS: Limits = Limits { workers: 2, capacity: 4 };
 /// Handing a single record to another thread would take longer than summing it.
 const RECORDS_PER_BATCH: usize = 1_000;
 
@@ -30,7 +28,7 @@ fn main() -> Result<(), Error> {
     let file_kib = file.metadata()?.len() / 1024;
 
     let mut totals = Totals::new();
-    for subtotals in stage(batches(file), WORKERS, CAPACITY, sum_batch) {
+    for subtotals in stage(batches(file), LIMITS, sum_batch) {
         for (region, cents) in subtotals? {
             *totals.entry(region).or_default() += cents;
         }

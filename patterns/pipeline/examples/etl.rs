@@ -8,15 +8,14 @@ use std::error::Error;
 use std::time::Duration;
 use std::{env, iter, thread};
 
-use pipeline::stage;
+use pipeline::{Limits, stage};
 use sqlx::any::install_default_drivers;
 use sqlx::{AnyPool, AssertSqlSafe, query, query_as, query_scalar};
 use tokio::runtime::{Handle, Runtime};
 
 const MAX_ATTEMPTS: u32 = 10;
-const TRANSFORM_WORKERS: usize = 2;
-/// How many batches a stage may hold in addition to one per worker.
-const CAPACITY: usize = 4;
+const EXTRACT: Limits = Limits { workers: 1, capacity: 4 };
+const TRANSFORM: Limits = Limits { workers: 2, capacity: 4 };
 
 struct Order {
     number: i64,
@@ -76,10 +75,8 @@ fn copy(
 
     let batches = extract(runtime.clone(), source.clone(), last_copied);
     // This stage does no work of its own. It reads batches ahead, on a separate thread.
-    let orders = stage(batches, 1, CAPACITY, Ok);
-    let sales = stage(orders, TRANSFORM_WORKERS, CAPACITY, |orders| {
-        Ok(orders.iter().map(transform).collect())
-    });
+    let orders = stage(batches, EXTRACT, Ok);
+    let sales = stage(orders, TRANSFORM, |orders| Ok(orders.iter().map(transform).collect()));
     for batch in sales {
         runtime.block_on(load(&target, batch?))?;
         after_batch(&source);

@@ -1,6 +1,6 @@
 //! A pipeline stage built on channels.
 //!
-//! A feeder thread owns the input. For each item it creates a channel for that item's result. The
+//! A feeder thread owns the input. For each item it creates a one-shot channel for the result. The
 //! sending half goes to a worker along with the item, and the receiving half goes to the consumer
 //! through a *channel of channels*. Workers finish in any order, but the consumer reads the
 //! receivers one after another, so it sees the results in input order.
@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::thread::{self, JoinHandle};
 
-use crossbeam_channel::{Receiver, Sender, bounded};
+use flume::{Receiver, Sender, bounded};
 
 /// An iterator over the results of a stage, in the order of its input.
 ///
@@ -24,12 +24,28 @@ use crossbeam_channel::{Receiver, Sender, bounded};
 #[must_use = "the stage stops as soon as it is dropped"]
 pub struct Stage<T, E> {
     /// One receiver per item, in input order. `None` once the stage is closed.
-    pending: Option<Receiver<Receiver<Outcome<T, E>>>>,
+    pending: Option<Receiver<oneshot::Receiver<Outcome<T, E>>>>,
     cutoff: Arc<Cutoff>,
     threads: Vec<JoinHandle<()>>,
 }
 
-/// Starts `workers` threads that apply `work` to each item of `input`.
+/// The size of a stage. The default is one worker per core and a capacity of 8.
+#[derive(Clone, Copy, Debug)]
+pub struct Limits {
+    /// The number of threads, and so of items that can be worked on at once.
+    pub workers: usize,
+    /// The number of items that the stage can hold in addition to one per worker.
+    pub capacity: usize,
+}
+
+impl Default for Limits {
+    fn default() -> Self {
+        let cores = thread::available_parallelism().map_or(1, usize::from);
+        Self { workers: cores, capacity: 8 }
+    }
+}
+
+/// Starts threads that apply `work` to each item of `input`.
 ///
 /// The stage holds at most `workers + capacity` items in total, finished or not, and stops reading
 /// the input while it is full.
@@ -40,12 +56,10 @@ pub struct Stage<T, E> {
 ///
 /// # Panics
 ///
-/// If `workers` or `capacity` is 0, or the operating system refuses to start a thread. The queues
-/// are allocated up front, so a huge `capacity` panics too, or runs out of memory.
+/// If `workers` or `capacity` is 0, or the operating system refuses to start a thread.
 pub fn stage<A, B, E>(
     input: impl IntoIterator<Item = Result<A, E>, IntoIter: Send + 'static>,
-    workers: usize,
-    capacity: usize,
+    limits: Limits,
     work: impl Fn(A) -> Result<B, E> + Send + Sync + 'static,
 ) -> Stage<B, E>
 where
@@ -53,6 +67,7 @@ where
     B: Send + 'static,
     E: Send + 'static,
 {
+    let Limits { workers, capacity } = limits;
     assert!(workers > 0, "a stage needs at least one worker");
     assert!(capacity > 0, "a stage needs a capacity of at least one result");
 
@@ -137,18 +152,18 @@ enum Outcome<T, E> {
 struct Job<A, B, E> {
     index: u64,
     item: A,
-    result: Sender<Outcome<B, E>>,
+    result: oneshot::Sender<Outcome<B, E>>,
 }
 
 /// Turns the input into jobs. Returning drops the job sender, which makes the workers exit.
 fn feed<A, B, E>(
     mut input: impl Iterator<Item = Result<A, E>>,
     jobs: &Sender<Job<A, B, E>>,
-    pending: &Sender<Receiver<Outcome<B, E>>>,
+    pending: &Sender<oneshot::Receiver<Outcome<B, E>>>,
     cutoff: &Cutoff,
 ) {
     for index in 0.. {
-        let (result, receiver) = bounded(1);
+        let (result, receiver) = oneshot::channel();
         let queued = pending.send(receiver);
         // Checked after sending, so that a receiver which `close` has missed never gets a result.
         if queued.is_err() || cutoff.excludes(index) {

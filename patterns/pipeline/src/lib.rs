@@ -3,4 +3,4 @@
 pub mod channel;
 pub mod lock;
 
-pub use lock::{Stage, stage};
+pub use lock::{Limits, Stage, stage};

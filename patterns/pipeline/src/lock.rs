@@ -28,7 +28,23 @@ pub struct Stage<T, E> {
     workers: Vec<JoinHandle<()>>,
 }
 
-/// Starts `workers` threads that apply `work` to each item of `input`.
+/// The size of a stage. The default is one worker per core and a capacity of 8.
+#[derive(Clone, Copy, Debug)]
+pub struct Limits {
+    /// The number of threads, and so of items that can be worked on at once.
+    pub workers: usize,
+    /// The number of items that the stage can hold in addition to one per worker.
+    pub capacity: usize,
+}
+
+impl Default for Limits {
+    fn default() -> Self {
+        let cores = thread::available_parallelism().map_or(1, usize::from);
+        Self { workers: cores, capacity: 8 }
+    }
+}
+
+/// Starts threads that apply `work` to each item of `input`.
 ///
 /// The stage holds at most `workers + capacity` items in total, finished or not, and stops reading
 /// the input while it is full.
@@ -42,14 +58,14 @@ pub struct Stage<T, E> {
 /// If `workers` or `capacity` is 0, or the operating system refuses to start a thread.
 pub fn stage<A, B, E>(
     input: impl IntoIterator<Item = Result<A, E>, IntoIter: Send + 'static>,
-    workers: usize,
-    capacity: usize,
+    limits: Limits,
     work: impl Fn(A) -> Result<B, E> + Send + Sync + 'static,
 ) -> Stage<B, E>
 where
     B: Send + 'static,
     E: Send + 'static,
 {
+    let Limits { workers, capacity } = limits;
     assert!(workers > 0, "a stage needs at least one worker");
     assert!(capacity > 0, "a stage needs a capacity of at least one result");
 

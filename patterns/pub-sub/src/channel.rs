@@ -12,7 +12,8 @@ use std::sync::Arc;
 
 use tokio::sync::broadcast::{self, error::RecvError};
 
-use super::topic::{InvalidPattern, Message, validate_pattern};
+use super::topic::validate_pattern;
+pub use super::topic::{InvalidPattern, Message};
 
 /// Delivers messages to the subscribers of their topic.
 ///

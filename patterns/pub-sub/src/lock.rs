@@ -10,7 +10,8 @@ use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 
-use super::topic::{InvalidPattern, Message, validate_pattern};
+use super::topic::validate_pattern;
+pub use super::topic::{InvalidPattern, Message};
 use crate::broadcast_hub::{self, Hub};
 
 /// Delivers messages to the subscribers of their topic.
@@ -35,7 +36,7 @@ type Routes<T> = Mutex<HashMap<String, Route<T>>>;
 
 #[derive(Debug)]
 struct Route<T> {
-    hub: Arc<Hub<Arc<Message<T>>>>,
+    hub: Hub<Arc<Message<T>>>,
     /// Counted under the map's lock, so that exactly one subscriber sees that it is the last.
     subscribers: usize,
 }
@@ -60,7 +61,7 @@ impl<T> PubSub<T> {
         validate_pattern(pattern)?;
 
         let mut routes = self.routes.lock();
-        let new_route = || Route { hub: Arc::new(Hub::new(self.capacity)), subscribers: 0 };
+        let new_route = || Route { hub: Hub::new(self.capacity), subscribers: 0 };
         let route = routes.entry(pattern.to_owned()).or_insert_with(new_route);
         route.subscribers += 1;
 
@@ -77,7 +78,7 @@ impl<T> PubSub<T> {
     pub fn publish(&self, topic: &str, body: T) {
         let routes = self.routes.lock();
         let matching = matching_patterns(topic).filter_map(|pattern| routes.get(&pattern));
-        let hubs: Vec<_> = matching.map(|route| Arc::clone(&route.hub)).collect();
+        let hubs: Vec<_> = matching.map(|route| route.hub.clone()).collect();
         drop(routes);
 
         let message = Arc::new(Message { topic: topic.to_owned(), body });

@@ -24,7 +24,7 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use super::lock;
-use super::topic::{InvalidPattern, Message};
+pub use super::topic::{InvalidPattern, Message};
 
 /// How long Redis may take to respond, and how long the listener stays idle before it pings.
 const TIMEOUT: Duration = Duration::from_secs(2);

@@ -4,15 +4,13 @@
 //! some files in a temporary one.
 
 use std::collections::BTreeMap;
+use std::env;
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::process::exit;
-use std::{env, thread};
 
-use worker_pool::Pool;
-
-const QUEUE_CAPACITY: usize = 100;
+use worker_pool::{Limits, Pool};
 
 fn main() -> io::Result<()> {
     let arguments: Vec<PathBuf> = env::args_os().skip(1).map(PathBuf::from).collect();
@@ -31,8 +29,7 @@ fn main() -> io::Result<()> {
 }
 
 fn print_checksums(root: &Path) -> io::Result<()> {
-    let cpus = thread::available_parallelism()?.get();
-    let pool = Pool::with_name("checksum", cpus, QUEUE_CAPACITY)?;
+    let pool = Pool::with_name("checksum", Limits::default())?;
 
     let mut handles = BTreeMap::new();
     let mut folders = vec![root.to_owned()];

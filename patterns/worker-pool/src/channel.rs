@@ -2,47 +2,58 @@
 //!
 //! Callers send jobs into the channel and every worker receives from it. The channel does all the
 //! synchronization: a full channel blocks callers (backpressure), an empty one blocks workers, and
-//! dropping the sender tells the workers to exit once the queue is drained. Each result comes back
-//! through a one-shot channel of its own, so a worker never waits to deliver it.
+//! dropping the last sender tells the workers to exit once the queue is drained. Each result comes
+//! back through a one-shot channel of its own, so a worker never waits to deliver it.
 
-use std::any::Any;
-use std::error::Error;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
-use std::thread::{self, JoinHandle, ThreadId};
+pub use std::sync::mpsc::TrySendError;
+use std::thread::{self, ThreadId};
 use std::{fmt, io};
 
 use crossbeam_channel::{Receiver, Sender, bounded};
 
 /// A fixed number of worker threads that run jobs from a bounded queue.
 ///
-/// Dropping the pool blocks until all queued jobs have run and the workers have exited. If one of
-/// the pool's own jobs drops it, the workers finish the queue in the background instead.
-#[derive(Debug)]
+/// Clones share the workers and the queue. Dropping the last clone blocks until all queued jobs
+/// have run and the workers have exited. If one of the pool's own jobs drops it, the workers finish
+/// the queue in the background instead.
+#[derive(Clone, Debug)]
 pub struct Pool {
-    /// `None` only while the pool is being dropped.
-    jobs: Option<Sender<Box<dyn Run>>>,
+    /// Declared before `workers`, so that the last clone closes the channel before it joins them.
+    jobs: Sender<Job>,
     busy: Arc<AtomicUsize>,
-    workers: Vec<JoinHandle<()>>,
-    worker_ids: WorkerIds,
+    workers: Arc<Workers>,
 }
 
 /// The result of a submitted job. Call [`join`](Self::join) on it, or `.await` it in async code.
 ///
 /// Dropping the handle does not cancel the job.
-pub struct Handle<T> {
-    /// The mutex is never locked. It only makes the handle `Sync`, which the receiver is not.
-    result: Mutex<oneshot::Receiver<thread::Result<T>>>,
+pub struct JoinHandle<T> {
+    result: oneshot::Receiver<thread::Result<T>>,
     worker_ids: WorkerIds,
 }
 
-/// The error that [`Pool::try_submit`] returns when the queue is full. It contains the job.
-pub struct QueueFull<F>(pub F);
+/// The size of a pool. The default is one worker per core and a capacity of 100.
+#[derive(Clone, Copy, Debug)]
+pub struct Limits {
+    /// The number of threads, and so of jobs that can run at once.
+    pub workers: usize,
+    /// The number of jobs that can wait for a worker.
+    pub capacity: usize,
+}
+
+impl Default for Limits {
+    fn default() -> Self {
+        let cores = thread::available_parallelism().map_or(1, usize::from);
+        Self { workers: cores, capacity: 100 }
+    }
+}
 
 impl Pool {
-    /// Starts `workers` threads that share a queue of up to `capacity` waiting jobs.
+    /// Starts the worker threads.
     ///
     /// # Errors
     ///
@@ -52,8 +63,8 @@ impl Pool {
     ///
     /// If `workers` or `capacity` is 0. The queue is allocated up front, so a huge `capacity`
     /// panics too, or runs out of memory.
-    pub fn new(workers: usize, capacity: usize) -> io::Result<Self> {
-        Self::with_name("worker", workers, capacity)
+    pub fn new(limits: Limits) -> io::Result<Self> {
+        Self::with_name("worker", limits)
     }
 
     /// Starts a pool whose threads are named `{name}-0`, `{name}-1` and so on.
@@ -67,7 +78,8 @@ impl Pool {
     /// # Panics
     ///
     /// In the same cases as [`new`](Self::new), or if `name` contains a null byte.
-    pub fn with_name(name: &str, workers: usize, capacity: usize) -> io::Result<Self> {
+    pub fn with_name(name: &str, limits: Limits) -> io::Result<Self> {
+        let Limits { workers, capacity } = limits;
         assert!(workers > 0, "a pool needs at least one worker");
         assert!(capacity > 0, "a pool needs a capacity of at least one job");
 
@@ -83,8 +95,8 @@ impl Pool {
             threads.push(worker);
         }
 
-        let worker_ids = WorkerIds::of(&threads);
-        Ok(Self { jobs: Some(sender), busy, workers: threads, worker_ids })
+        let ids = WorkerIds::of(&threads);
+        Ok(Self { jobs: sender, busy, workers: Arc::new(Workers { threads, ids }) })
     }
 
     /// Queues a job, blocking while the queue is full.
@@ -93,42 +105,48 @@ impl Pool {
     ///
     /// If called from a job of this pool. Only workers take jobs from the queue, so workers that
     /// block on it can deadlock. Use [`try_submit`](Self::try_submit) there.
-    pub fn submit<F, T>(&self, job: F) -> Handle<T>
+    pub fn submit<F, T>(&self, job: F) -> JoinHandle<T>
     where
         F: FnOnce() -> T + Send + 'static,
         T: Send + 'static,
     {
-        assert!(!self.worker_ids.contains_current(), "use `try_submit` in a job of the same pool");
+        assert!(!self.workers.ids.contains_current(), "use `try_submit` in a job of the same pool");
 
-        let (sender, receiver) = oneshot::channel();
-        let task = Box::new(Task { job, result: sender });
-        self.sender().send(task).expect("workers outlive the sender");
-        Handle { result: Mutex::new(receiver), worker_ids: self.worker_ids.clone() }
+        let (job, handle) = self.package(job);
+        self.jobs.send(job).expect("workers outlive the sender");
+        handle
     }
 
     /// Queues a job without blocking.
     ///
     /// # Errors
     ///
-    /// If the queue is full. The error contains the job, so you can run it yourself or try again.
-    pub fn try_submit<F, T>(&self, job: F) -> Result<Handle<T>, QueueFull<F>>
+    /// [`TrySendError::Full`] if the queue is full. It contains the job, so you can run it yourself
+    /// or try again. `Disconnected` never occurs, because the workers outlive the pool.
+    pub fn try_submit<F, T>(&self, job: F) -> Result<JoinHandle<T>, TrySendError<F>>
     where
         F: FnOnce() -> T + Send + 'static,
         T: Send + 'static,
     {
-        let (sender, receiver) = oneshot::channel();
-        let task = Box::new(Task { job, result: sender });
-        if let Err(full) = self.sender().try_send(task) {
-            let task: Box<dyn Any> = full.into_inner();
-            let task = task.downcast::<Task<F, T>>().expect("the channel returns what was sent");
-            return Err(QueueFull(task.job));
+        // A boxed job could not be given back as an `F`. So a placeholder takes its place in the
+        // queue, and the job follows only if the placeholder was accepted.
+        let (sender, receiver) = oneshot::channel::<F>();
+        let (placeholder, handle) = self.package(move || {
+            let job = receiver.recv().expect("the job follows its placeholder");
+            job()
+        });
+
+        let queued = self.jobs.try_send(placeholder);
+        if queued.is_err() {
+            return Err(TrySendError::Full(job));
         }
-        Ok(Handle { result: Mutex::new(receiver), worker_ids: self.worker_ids.clone() })
+        sender.send(job).expect("the placeholder waits for its job");
+        Ok(handle)
     }
 
     /// Returns the number of jobs that are waiting for a worker.
     pub fn queued(&self) -> usize {
-        self.sender().len()
+        self.jobs.len()
     }
 
     /// Returns the number of workers that are running a job or delivering its result.
@@ -136,27 +154,23 @@ impl Pool {
         self.busy.load(Ordering::Relaxed)
     }
 
-    fn sender(&self) -> &Sender<Box<dyn Run>> {
-        self.jobs.as_ref().expect("the sender is only taken in `drop`")
+    /// Wraps a job so that it sends its result, or its panic, to the returned handle.
+    fn package<F, T>(&self, job: F) -> (Job, JoinHandle<T>)
+    where
+        F: FnOnce() -> T + Send + 'static,
+        T: Send + 'static,
+    {
+        let (sender, receiver) = oneshot::channel();
+        let job = Box::new(move || {
+            let result = catch_unwind(AssertUnwindSafe(job));
+            // Sending fails if the handle was dropped, in which case the result is not needed.
+            let _ = sender.send(result);
+        });
+        (job, JoinHandle { result: receiver, worker_ids: self.workers.ids.clone() })
     }
 }
 
-impl Drop for Pool {
-    fn drop(&mut self) {
-        // Closing the channel makes each worker exit once the queue is empty.
-        self.jobs = None;
-
-        // A job may hold the last `Arc<Pool>`, and a thread cannot join itself.
-        if self.worker_ids.contains_current() {
-            return;
-        }
-        for worker in self.workers.drain(..) {
-            let _ = worker.join();
-        }
-    }
-}
-
-impl<T> Handle<T> {
+impl<T> JoinHandle<T> {
     /// Blocks until the job has finished and returns its result.
     ///
     /// # Errors
@@ -173,11 +187,11 @@ impl<T> Handle<T> {
 
     fn into_receiver(self) -> oneshot::Receiver<thread::Result<T>> {
         assert!(!self.worker_ids.contains_current(), "a job must not wait for its own pool");
-        self.result.into_inner().expect("the mutex is never locked")
+        self.result
     }
 }
 
-impl<T: Send + 'static> IntoFuture for Handle<T> {
+impl<T: Send + 'static> IntoFuture for JoinHandle<T> {
     type Output = thread::Result<T>;
     type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send>>;
 
@@ -192,56 +206,39 @@ impl<T: Send + 'static> IntoFuture for Handle<T> {
     }
 }
 
-impl<T> fmt::Debug for Handle<T> {
+impl<T> fmt::Debug for JoinHandle<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Handle").finish_non_exhaustive()
+        f.debug_struct("JoinHandle").finish_non_exhaustive()
     }
 }
 
-impl<F> fmt::Debug for QueueFull<F> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("QueueFull").finish_non_exhaustive()
-    }
-}
+type Job = Box<dyn FnOnce() + Send>;
 
-impl<F> fmt::Display for QueueFull<F> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("the job queue is full")
-    }
-}
-
-impl<F> Error for QueueFull<F> {}
-
-fn run_worker(jobs: &Receiver<Box<dyn Run>>, busy: &AtomicUsize) {
-    for task in jobs {
+fn run_worker(jobs: &Receiver<Job>, busy: &AtomicUsize) {
+    for job in jobs {
         busy.fetch_add(1, Ordering::Relaxed);
-        // A task catches its job's panic. This catches an unwanted result that panics when dropped.
-        let _ = catch_unwind(AssertUnwindSafe(|| task.run()));
+        // Jobs catch their own panics. This catches an unwanted result that panics when dropped.
+        let _ = catch_unwind(AssertUnwindSafe(job));
         busy.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
-/// A job together with the channel for its result.
-struct Task<F, T> {
-    job: F,
-    result: oneshot::Sender<thread::Result<T>>,
+/// A pool's threads, which are joined when its last clone is dropped.
+#[derive(Debug)]
+struct Workers {
+    threads: Vec<thread::JoinHandle<()>>,
+    ids: WorkerIds,
 }
 
-/// Lets tasks of different types share a queue. Unlike a boxed closure, a boxed task can be
-/// downcast, which is how `try_submit` gets a rejected job back.
-trait Run: Any + Send {
-    fn run(self: Box<Self>);
-}
-
-impl<F, T> Run for Task<F, T>
-where
-    F: FnOnce() -> T + Send + 'static,
-    T: Send + 'static,
-{
-    fn run(self: Box<Self>) {
-        let result = catch_unwind(AssertUnwindSafe(self.job));
-        // Sending fails if the handle was dropped, in which case the result is not needed.
-        let _ = self.result.send(result);
+impl Drop for Workers {
+    fn drop(&mut self) {
+        // A job may hold the last clone of the pool, and a thread cannot join itself.
+        if self.ids.contains_current() {
+            return;
+        }
+        for thread in self.threads.drain(..) {
+            let _ = thread.join();
+        }
     }
 }
 
@@ -250,7 +247,7 @@ where
 struct WorkerIds(Arc<[ThreadId]>);
 
 impl WorkerIds {
-    fn of(workers: &[JoinHandle<()>]) -> Self {
+    fn of(workers: &[thread::JoinHandle<()>]) -> Self {
         Self(workers.iter().map(|worker| worker.thread().id()).collect())
     }
 

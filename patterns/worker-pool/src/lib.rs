@@ -3,4 +3,4 @@
 pub mod channel;
 pub mod lock;
 
-pub use channel::{Handle, Pool, QueueFull};
+pub use channel::{JoinHandle, Limits, Pool, TrySendError};

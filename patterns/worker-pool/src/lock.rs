@@ -6,41 +6,55 @@
 //! in a slot of its own, so a worker never waits to deliver it.
 
 use std::collections::VecDeque;
-use std::error::Error;
 use std::future::poll_fn;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
 use std::sync::Arc;
+pub use std::sync::mpsc::TrySendError;
 use std::task::{Context, Poll, Waker};
-use std::thread::{self, JoinHandle, ThreadId};
+use std::thread::{self, ThreadId};
 use std::{fmt, io};
 
 use parking_lot::{Condvar, Mutex, MutexGuard};
 
 /// A fixed number of worker threads that run jobs from a bounded queue.
 ///
-/// Dropping the pool blocks until all queued jobs have run and the workers have exited. If one of
-/// the pool's own jobs drops it, the workers finish the queue in the background instead.
+/// Clones share the workers and the queue. Dropping the last clone blocks until all queued jobs
+/// have run and the workers have exited. If one of the pool's own jobs drops it, the workers finish
+/// the queue in the background instead.
+#[derive(Clone)]
 pub struct Pool {
     queue: Arc<Queue>,
     capacity: usize,
-    workers: Vec<JoinHandle<()>>,
-    worker_ids: WorkerIds,
+    workers: Arc<Workers>,
 }
 
 /// The result of a submitted job. Call [`join`](Self::join) on it, or `.await` it in async code.
 ///
 /// Dropping the handle does not cancel the job.
-pub struct Handle<T> {
+pub struct JoinHandle<T> {
     slot: Arc<Slot<T>>,
     worker_ids: WorkerIds,
 }
 
-/// The error that [`Pool::try_submit`] returns when the queue is full. It contains the job.
-pub struct QueueFull<F>(pub F);
+/// The size of a pool. The default is one worker per core and a capacity of 100.
+#[derive(Clone, Copy, Debug)]
+pub struct Limits {
+    /// The number of threads, and so of jobs that can run at once.
+    pub workers: usize,
+    /// The number of jobs that can wait for a worker.
+    pub capacity: usize,
+}
+
+impl Default for Limits {
+    fn default() -> Self {
+        let cores = thread::available_parallelism().map_or(1, usize::from);
+        Self { workers: cores, capacity: 100 }
+    }
+}
 
 impl Pool {
-    /// Starts `workers` threads that share a queue of up to `capacity` waiting jobs.
+    /// Starts the worker threads.
     ///
     /// # Errors
     ///
@@ -49,8 +63,8 @@ impl Pool {
     /// # Panics
     ///
     /// If `workers` or `capacity` is 0.
-    pub fn new(workers: usize, capacity: usize) -> io::Result<Self> {
-        Self::with_name("worker", workers, capacity)
+    pub fn new(limits: Limits) -> io::Result<Self> {
+        Self::with_name("worker", limits)
     }
 
     /// Starts a pool whose threads are named `{name}-0`, `{name}-1` and so on.
@@ -64,26 +78,24 @@ impl Pool {
     /// # Panics
     ///
     /// If `workers` or `capacity` is 0, or `name` contains a null byte.
-    pub fn with_name(name: &str, workers: usize, capacity: usize) -> io::Result<Self> {
+    pub fn with_name(name: &str, limits: Limits) -> io::Result<Self> {
+        let Limits { workers, capacity } = limits;
         assert!(workers > 0, "a pool needs at least one worker");
         assert!(capacity > 0, "a pool needs a capacity of at least one job");
 
+        let queue = Arc::default();
         // Built first, so that an early return drops it and stops the workers started so far.
-        let mut pool = Self {
-            queue: Arc::default(),
-            capacity,
-            workers: Vec::new(),
-            worker_ids: WorkerIds::default(),
-        };
+        let mut started =
+            Workers { queue: Arc::clone(&queue), threads: Vec::new(), ids: WorkerIds::default() };
         for index in 0..workers {
-            let queue = Arc::clone(&pool.queue);
+            let queue = Arc::clone(&queue);
             let builder = thread::Builder::new().name(format!("{name}-{index}"));
             let worker = builder.spawn(move || run_worker(&queue))?;
-            pool.workers.push(worker);
+            started.threads.push(worker);
         }
 
-        pool.worker_ids = WorkerIds::of(&pool.workers);
-        Ok(pool)
+        started.ids = WorkerIds::of(&started.threads);
+        Ok(Self { queue, capacity, workers: Arc::new(started) })
     }
 
     /// Queues a job, blocking while the queue is full.
@@ -92,12 +104,12 @@ impl Pool {
     ///
     /// If called from a job of this pool. Only workers take jobs from the queue, so workers that
     /// block on it can deadlock. Use [`try_submit`](Self::try_submit) there.
-    pub fn submit<F, T>(&self, job: F) -> Handle<T>
+    pub fn submit<F, T>(&self, job: F) -> JoinHandle<T>
     where
         F: FnOnce() -> T + Send + 'static,
         T: Send + 'static,
     {
-        assert!(!self.worker_ids.contains_current(), "use `try_submit` in a job of the same pool");
+        assert!(!self.workers.ids.contains_current(), "use `try_submit` in a job of the same pool");
 
         let mut state = self.queue.state.lock();
         while state.jobs.len() == self.capacity {
@@ -110,15 +122,16 @@ impl Pool {
     ///
     /// # Errors
     ///
-    /// If the queue is full. The error contains the job, so you can run it yourself or try again.
-    pub fn try_submit<F, T>(&self, job: F) -> Result<Handle<T>, QueueFull<F>>
+    /// [`TrySendError::Full`] if the queue is full. It contains the job, so you can run it yourself
+    /// or try again. `Disconnected` never occurs, because the workers outlive the pool.
+    pub fn try_submit<F, T>(&self, job: F) -> Result<JoinHandle<T>, TrySendError<F>>
     where
         F: FnOnce() -> T + Send + 'static,
         T: Send + 'static,
     {
         let state = self.queue.state.lock();
         if state.jobs.len() == self.capacity {
-            return Err(QueueFull(job));
+            return Err(TrySendError::Full(job));
         }
         Ok(self.push(state, job))
     }
@@ -134,13 +147,13 @@ impl Pool {
     }
 
     /// Appends a job under the same lock that the caller used to check for free space.
-    fn push<F, T>(&self, mut state: MutexGuard<'_, State>, job: F) -> Handle<T>
+    fn push<F, T>(&self, mut state: MutexGuard<'_, State>, job: F) -> JoinHandle<T>
     where
         F: FnOnce() -> T + Send + 'static,
         T: Send + 'static,
     {
         let slot = Arc::new(Slot::new());
-        let handle = Handle { slot: Arc::clone(&slot), worker_ids: self.worker_ids.clone() };
+        let handle = JoinHandle { slot: Arc::clone(&slot), worker_ids: self.workers.ids.clone() };
         state.jobs.push_back(Box::new(move || {
             let result = catch_unwind(AssertUnwindSafe(job));
             slot.fill(result);
@@ -158,22 +171,7 @@ impl fmt::Debug for Pool {
     }
 }
 
-impl Drop for Pool {
-    fn drop(&mut self) {
-        self.queue.state.lock().closed = true;
-        self.queue.not_empty.notify_all();
-
-        // A job may hold the last `Arc<Pool>`, and a thread cannot join itself.
-        if self.worker_ids.contains_current() {
-            return;
-        }
-        for worker in self.workers.drain(..) {
-            let _ = worker.join();
-        }
-    }
-}
-
-impl<T> Handle<T> {
+impl<T> JoinHandle<T> {
     /// Blocks until the job has finished and returns its result.
     ///
     /// # Errors
@@ -194,7 +192,7 @@ impl<T> Handle<T> {
     }
 }
 
-impl<T: Send + 'static> IntoFuture for Handle<T> {
+impl<T: Send + 'static> IntoFuture for JoinHandle<T> {
     type Output = thread::Result<T>;
     type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send>>;
 
@@ -209,25 +207,11 @@ impl<T: Send + 'static> IntoFuture for Handle<T> {
     }
 }
 
-impl<T> fmt::Debug for Handle<T> {
+impl<T> fmt::Debug for JoinHandle<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Handle").finish_non_exhaustive()
+        f.debug_struct("JoinHandle").finish_non_exhaustive()
     }
 }
-
-impl<F> fmt::Debug for QueueFull<F> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("QueueFull").finish_non_exhaustive()
-    }
-}
-
-impl<F> fmt::Display for QueueFull<F> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("the job queue is full")
-    }
-}
-
-impl<F> Error for QueueFull<F> {}
 
 fn run_worker(queue: &Queue) {
     while let Some(job) = queue.start_job() {
@@ -250,7 +234,7 @@ struct Queue {
 struct State {
     jobs: VecDeque<Job>,
     busy: usize,
-    /// Set when the pool is dropped.
+    /// Set when the last clone of the pool is dropped.
     closed: bool,
 }
 
@@ -268,6 +252,28 @@ impl Queue {
 
         self.not_full.notify_one();
         Some(job)
+    }
+}
+
+/// A pool's threads, which are stopped and joined when its last clone is dropped.
+struct Workers {
+    queue: Arc<Queue>,
+    threads: Vec<thread::JoinHandle<()>>,
+    ids: WorkerIds,
+}
+
+impl Drop for Workers {
+    fn drop(&mut self) {
+        self.queue.state.lock().closed = true;
+        self.queue.not_empty.notify_all();
+
+        // A job may hold the last clone of the pool, and a thread cannot join itself.
+        if self.ids.contains_current() {
+            return;
+        }
+        for thread in self.threads.drain(..) {
+            let _ = thread.join();
+        }
     }
 }
 
@@ -326,7 +332,7 @@ impl<T> Slot<T> {
 struct WorkerIds(Arc<[ThreadId]>);
 
 impl WorkerIds {
-    fn of(workers: &[JoinHandle<()>]) -> Self {
+    fn of(workers: &[thread::JoinHandle<()>]) -> Self {
         Self(workers.iter().map(|worker| worker.thread().id()).collect())
     }
 

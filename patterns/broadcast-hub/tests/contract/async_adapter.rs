@@ -9,6 +9,7 @@ use super::synchronous;
 pub(crate) use super::synchronous::Subscriber;
 
 /// A hub whose async methods complete on their first poll.
+#[derive(Clone)]
 pub(crate) struct Hub<T> {
     inner: synchronous::Hub<T>,
 }

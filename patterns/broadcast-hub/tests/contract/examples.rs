@@ -55,7 +55,7 @@ async fn request_prices(client: &Client, address: &str, last_id: &str) -> Respon
 
 #[tokio::test]
 async fn an_oversized_chat_message_disconnects_only_its_sender() {
-    let address = serve(chat::router(Arc::new(Hub::new(100)))).await;
+    let address = serve(chat::router(Hub::new(100))).await;
     let page = client().get(format!("http://{address}")).send().await.unwrap();
     assert!(page.text().await.unwrap().contains("/room"));
 

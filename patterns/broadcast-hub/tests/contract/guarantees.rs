@@ -137,7 +137,19 @@ async fn close_delivers_what_is_left_and_rejects_the_rest() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn dropping_the_hub_closes_it() {
+async fn clones_share_the_subscribers_and_keep_the_hub_open() {
+    let hub = Hub::new(1);
+    let mut subscriber = hub.subscribe().await;
+    let clone = hub.clone();
+    assert_eq!(clone.subscriber_count(), 1);
+
+    drop(hub);
+    clone.publish(1).await;
+    assert_eq!(drain(&mut subscriber).await, [(0, 1)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn dropping_the_last_clone_closes_the_hub() {
     let hub = Hub::new(2);
     let mut behind = hub.subscribe().await;
     hub.publish(1).await;

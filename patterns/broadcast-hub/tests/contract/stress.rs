@@ -6,7 +6,6 @@
 //! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::env;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures_util::FutureExt;
@@ -34,10 +33,10 @@ async fn random_operations_keep_the_order_and_count_every_gap() {
 
 /// One publisher overruns a small hub and closes it, while subscribers come and go.
 async fn round_with_gaps() {
-    let hub = Arc::new(Hub::new(fastrand::usize(1..8)));
+    let hub = Hub::new(fastrand::usize(1..8));
     let mut tasks = JoinSet::new();
     for _ in 0..SUBSCRIBERS {
-        let hub = Arc::clone(&hub);
+        let hub = hub.clone();
         tasks.spawn(async move {
             for _ in 0..10 {
                 let subscriber = hub.subscribe().await;
@@ -75,7 +74,7 @@ async fn check_gaps(mut subscriber: Subscriber<u64>, count: usize) {
 
 /// Two publishers share a hub that is large enough, and that stays open until all is received.
 async fn round_without_gaps() {
-    let hub = Arc::new(Hub::new(MESSAGES as usize));
+    let hub = Hub::new(MESSAGES as usize);
     let mut readers = JoinSet::new();
     for _ in 0..SUBSCRIBERS {
         let mut subscriber = hub.subscribe().await;
@@ -91,7 +90,7 @@ async fn round_without_gaps() {
     }
 
     for publisher in 0..PUBLISHERS {
-        let hub = Arc::clone(&hub);
+        let hub = hub.clone();
         tokio::spawn(async move {
             for number in messages_of(publisher) {
                 hub.publish(number).await;

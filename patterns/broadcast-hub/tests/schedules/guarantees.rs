@@ -10,7 +10,6 @@
 //! also replaces `std` and `tokio` with the checker's versions.
 
 use std::pin::pin;
-use std::sync::Arc;
 use std::task::{Context, Waker};
 use std::thread;
 
@@ -57,8 +56,8 @@ fn every_message_is_received_or_counted_as_missed() {
 #[test]
 fn a_subscriber_that_races_with_close_still_ends() {
     let schedules = holds(PREEMPTIONS, || {
-        let hub = Arc::new(Hub::new(2));
-        let shared = Arc::clone(&hub);
+        let hub = Hub::new(2);
+        let shared = hub.clone();
         let publisher = thread::spawn(move || {
             block_on(shared.publish(1));
             block_on(shared.close());

@@ -35,12 +35,10 @@ mod mistakes;
 /// There is only one thread, so the checker needs no preemptions to find that deadlock.
 #[test]
 fn a_destructor_may_use_the_hub_in_the_lock_variant() {
-    use std::sync::Arc;
-
     use lock::synchronous::Hub;
 
     struct Message {
-        hub: Arc<Hub<Message>>,
+        hub: Hub<Message>,
     }
 
     impl Drop for Message {
@@ -50,8 +48,8 @@ fn a_destructor_may_use_the_hub_in_the_lock_variant() {
     }
 
     interleave::holds(0, || {
-        let hub = Arc::new(Hub::new(1));
-        let publish = || hub.publish(Message { hub: Arc::clone(&hub) });
+        let hub = Hub::new(1);
+        let publish = || hub.publish(Message { hub: hub.clone() });
 
         // A message is dropped when it is rejected, evicted, or left over.
         publish();

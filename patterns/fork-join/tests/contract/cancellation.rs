@@ -7,14 +7,14 @@
 use std::sync::Arc;
 
 use cancel_anywhere::{Checker, cancel_anywhere};
-use fork_join::CpuPool;
+use fork_join::{CpuPool, Limits};
 
 use crate::TIMEOUT;
 
 #[test]
 fn a_cancelled_caller_leaks_neither_its_permit_nor_its_job() {
     Checker::new().real_clock().timeout(TIMEOUT).holds(async || {
-        let pool = CpuPool::new(1, 1).unwrap();
+        let pool = CpuPool::new(Limits { threads: 1, max_jobs: 1 }).unwrap();
         let input = Arc::new(2);
         let shared = Arc::clone(&input);
 

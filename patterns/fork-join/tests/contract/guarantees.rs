@@ -1,5 +1,4 @@
-//! One test per guarantee of `CpuPool`, whose constructor takes the number of threads and then the
-//! limit on jobs.
+//! One test per guarantee of `CpuPool`.
 //!
 //! `tokio_test::task::spawn` lets a test poll a future by hand. Polling `run` once queues the job
 //! or starts waiting for a permit, and dropping the future then cancels the caller.
@@ -8,7 +7,7 @@ use std::sync::Arc;
 use std::thread;
 
 use crossbeam_channel::{Sender, bounded};
-use fork_join::CpuPool;
+use fork_join::{CpuPool, Limits};
 use tokio_test::{assert_pending, task::spawn};
 
 use crate::{TIMEOUT, without_hanging};
@@ -28,7 +27,7 @@ fn occupy(pool: &CpuPool) -> Sender<()> {
 
 #[tokio::test]
 async fn other_tasks_run_while_a_job_does() {
-    let pool = CpuPool::new(1, 1).unwrap();
+    let pool = CpuPool::new(Limits { threads: 1, max_jobs: 1 }).unwrap();
     let (sender, receiver) = bounded(1);
 
     // This runtime has one thread, so the task can only run if `run` leaves that thread free.
@@ -39,14 +38,14 @@ async fn other_tasks_run_while_a_job_does() {
 
 #[tokio::test]
 async fn a_job_forks_onto_the_threads_of_its_pool() {
-    let pool = CpuPool::new(3, 1).unwrap();
+    let pool = CpuPool::new(Limits { threads: 3, max_jobs: 1 }).unwrap();
     let names = pool.run(|| rayon::broadcast(|_| thread::current().name().unwrap().to_owned()));
     assert_eq!(without_hanging(names).await, ["cpu-0", "cpu-1", "cpu-2"]);
 }
 
 #[tokio::test]
 async fn a_job_counts_against_the_limit_until_it_ends_even_if_its_caller_is_gone() {
-    let pool = CpuPool::new(1, 1).unwrap();
+    let pool = CpuPool::new(Limits { threads: 1, max_jobs: 1 }).unwrap();
     let release = occupy(&pool);
 
     // A job that had entered rayon's queue would stay there, and keep `input` alive.
@@ -63,7 +62,7 @@ async fn a_job_counts_against_the_limit_until_it_ends_even_if_its_caller_is_gone
 
 #[tokio::test]
 async fn a_second_job_runs_next_to_the_first_if_the_limit_allows() {
-    let pool = CpuPool::new(2, 2).unwrap();
+    let pool = CpuPool::new(Limits { threads: 2, max_jobs: 2 }).unwrap();
     let release = occupy(&pool);
 
     without_hanging(pool.run(|| ())).await;
@@ -72,7 +71,7 @@ async fn a_second_job_runs_next_to_the_first_if_the_limit_allows() {
 
 #[tokio::test]
 async fn waiting_callers_are_admitted_in_order_of_arrival() {
-    let pool = CpuPool::new(1, 1).unwrap();
+    let pool = CpuPool::new(Limits { threads: 1, max_jobs: 1 }).unwrap();
     let release = occupy(&pool);
     let (sender, order) = bounded(2);
     let second_sender = sender.clone();
@@ -89,7 +88,7 @@ async fn waiting_callers_are_admitted_in_order_of_arrival() {
 
 #[test]
 fn a_queued_job_does_not_start_if_its_caller_is_gone() {
-    let pool = CpuPool::new(1, 2).unwrap();
+    let pool = CpuPool::new(Limits { threads: 1, max_jobs: 2 }).unwrap();
     let release = occupy(&pool);
     let (started, has_started) = bounded(1);
     let mut caller = spawn(pool.run(move || started.send(())));
@@ -105,7 +104,7 @@ fn a_queued_job_does_not_start_if_its_caller_is_gone() {
 
 #[tokio::test]
 async fn a_panic_in_a_forked_part_reaches_the_caller_and_the_pool_survives() {
-    let pool = CpuPool::new(2, 1).unwrap();
+    let pool = CpuPool::new(Limits { threads: 2, max_jobs: 1 }).unwrap();
     let shared = pool.clone();
     let job = || rayon::join(|| (), || panic!("in the second half"));
     let caller = tokio::spawn(async move { shared.run(job).await });
@@ -126,7 +125,7 @@ async fn a_panic_without_a_caller_does_not_abort_the_process() {
         }
     }
 
-    let pool = CpuPool::new(1, 2).unwrap();
+    let pool = CpuPool::new(Limits { threads: 1, max_jobs: 2 }).unwrap();
     let release = occupy(&pool);
     let input = PanicsOnDrop;
     let mut caller = spawn(pool.run(move || drop(input)));
@@ -139,7 +138,7 @@ async fn a_panic_without_a_caller_does_not_abort_the_process() {
 
 #[test]
 fn dropping_the_pool_does_not_wait_for_a_running_job() {
-    let pool = CpuPool::new(1, 1).unwrap();
+    let pool = CpuPool::new(Limits { threads: 1, max_jobs: 1 }).unwrap();
     let release = occupy(&pool);
 
     drop(pool);
@@ -149,11 +148,11 @@ fn dropping_the_pool_does_not_wait_for_a_running_job() {
 #[test]
 #[should_panic(expected = "at least one thread")]
 fn a_pool_without_threads_is_rejected() {
-    let _pool = CpuPool::new(0, 1);
+    let _pool = CpuPool::new(Limits { threads: 0, max_jobs: 1 });
 }
 
 #[test]
 #[should_panic(expected = "at least one job")]
 fn a_pool_that_accepts_no_jobs_is_rejected() {
-    let _pool = CpuPool::new(1, 0);
+    let _pool = CpuPool::new(Limits { threads: 1, max_jobs: 0 });
 }

@@ -7,7 +7,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use crossbeam_channel::bounded;
-use fork_join::CpuPool;
+use fork_join::{CpuPool, Limits};
 use rayon::prelude::*;
 use tokio::task::{JoinSet, spawn_blocking, yield_now};
 use tokio::time::interval;
@@ -71,7 +71,7 @@ async fn spawn_blocking_starts_a_thread_for_every_request() {
 /// half cannot start before the first has returned. Return values instead of sending them.
 #[tokio::test]
 async fn waiting_on_a_channel_inside_rayon_deadlocks() {
-    let pool = CpuPool::new(1, 1).unwrap();
+    let pool = CpuPool::new(Limits { threads: 1, max_jobs: 1 }).unwrap();
     let job = || {
         let (sender, receiver) = bounded(1);
         // Without this timeout, it would wait forever.
@@ -89,7 +89,7 @@ async fn waiting_on_a_channel_inside_rayon_deadlocks() {
 /// second piece, on top of the stack that holds the guard. Unlock before you call rayon.
 #[tokio::test]
 async fn holding_a_lock_across_a_rayon_call_deadlocks() {
-    let pool = CpuPool::new(1, 1).unwrap();
+    let pool = CpuPool::new(Limits { threads: 1, max_jobs: 1 }).unwrap();
     let job = || {
         let cache = Mutex::new(());
         let mut would_block = false;
@@ -125,7 +125,7 @@ async fn splitting_down_to_single_items_forks_once_per_item() {
         left + right
     }
 
-    let pool = CpuPool::new(1, 1).unwrap();
+    let pool = CpuPool::new(Limits { threads: 1, max_jobs: 1 }).unwrap();
     let job = || {
         let numbers = vec![1; 10_000];
         let chunks = numbers.par_iter().fold(|| 0, |sum, number| sum + number).count();

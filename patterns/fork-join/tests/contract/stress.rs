@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::time::{Duration, Instant};
 use std::{env, thread};
 
-use fork_join::CpuPool;
+use fork_join::{CpuPool, Limits};
 use rayon::prelude::*;
 use tokio::task::{JoinSet, yield_now};
 
@@ -31,7 +31,7 @@ async fn random_operations_never_exceed_the_limit_or_hang() {
     let end = Instant::now() + Duration::from_secs_f64(seconds);
 
     // One pool for all rounds, so that lost permits add up until a caller hangs.
-    let pool = CpuPool::new(4, MAX_JOBS).unwrap();
+    let pool = CpuPool::new(Limits { threads: 4, max_jobs: MAX_JOBS }).unwrap();
     let jobs = Arc::new(Jobs::default());
     while Instant::now() < end {
         let mut callers = JoinSet::new();

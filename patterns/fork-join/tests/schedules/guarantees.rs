@@ -13,7 +13,7 @@ use std::thread;
 
 use interleave::{block_on, holds};
 
-use crate::cpu_pool::CpuPool;
+use crate::cpu_pool::{CpuPool, Limits};
 
 /// Returns a job that fails if another one with the same flag is running.
 fn exclusive_job(is_running: &Arc<AtomicBool>, result: u32) -> impl FnOnce() -> u32 + use<> {
@@ -29,7 +29,7 @@ fn exclusive_job(is_running: &Arc<AtomicBool>, result: u32) -> impl FnOnce() -> 
 #[test]
 fn two_callers_stay_within_the_limit_and_get_their_own_results() {
     let schedules = holds(2, || {
-        let pool = CpuPool::new(2, 1).unwrap();
+        let pool = CpuPool::new(Limits { threads: 2, max_jobs: 1 }).unwrap();
         let is_running = Arc::default();
         let shared = pool.clone();
         let job = exclusive_job(&is_running, 1);
@@ -45,7 +45,7 @@ fn two_callers_stay_within_the_limit_and_get_their_own_results() {
 #[test]
 fn a_cancelled_caller_neither_raises_nor_lowers_the_limit() {
     let schedules = holds(2, || {
-        let pool = CpuPool::new(2, 1).unwrap();
+        let pool = CpuPool::new(Limits { threads: 2, max_jobs: 1 }).unwrap();
         let is_running = Arc::default();
         let shared = pool.clone();
         let job = exclusive_job(&is_running, 1);

@@ -1,9 +1,8 @@
 //! One test per guarantee of a pipeline stage.
 //!
-//! `stage(input, workers, capacity, work)` starts a stage, and with `Ok` as its work it passes
-//! every item through. To see whether its threads have exited, a test gives them a clone of an
-//! `Arc` and watches the reference count. Items panic with `resume_unwind`, which prints no
-//! message.
+//! A stage with `Ok` as its work passes every item through. To see whether its threads have exited,
+//! a test gives them a clone of an `Arc` and watches the reference count. Items panic with
+//! `resume_unwind`, which prints no message.
 //!
 //! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
@@ -13,7 +12,7 @@ use std::sync::mpsc::{SyncSender, sync_channel};
 use std::sync::{Arc, Barrier};
 use std::{iter, thread};
 
-use super::variant::stage;
+use super::variant::{Limits, stage};
 use crate::{wait_until_unique, with_timeout};
 
 /// An item or a result. The error is the number that failed.
@@ -39,8 +38,8 @@ fn the_results_are_those_of_a_plain_loop() {
     with_timeout(|| {
         for (workers, capacity) in [(1, 1), (1, 64), (4, 1), (4, 64)] {
             let input = (0..1_000).map(Number::Ok);
-            let doubled = stage(input, workers, capacity, |number| Ok(number * 2));
-            let results = stage(doubled, workers, capacity, |number| Ok(number + 1));
+            let doubled = stage(input, Limits { workers, capacity }, |number| Ok(number * 2));
+            let results = stage(doubled, Limits { workers, capacity }, |number| Ok(number + 1));
             assert!(results.eq((0..1_000).map(|number| Ok(number * 2 + 1))));
         }
     });
@@ -50,7 +49,8 @@ fn the_results_are_those_of_a_plain_loop() {
 fn a_slow_item_keeps_its_position_while_other_workers_continue() {
     with_timeout(|| {
         let barrier = Barrier::new(2);
-        let results = stage((0..10).map(Number::Ok), 2, 8, move |number| {
+        let limits = Limits { workers: 2, capacity: 8 };
+        let results = stage((0..10).map(Number::Ok), limits, move |number| {
             // Item 0 cannot finish until the other worker has finished items 1 to 3.
             if number == 0 || number == 4 {
                 barrier.wait();
@@ -77,8 +77,8 @@ fn stages_run_at_the_same_time() {
 
         // The barrier only opens if the first stage works on item 1 while the second works on item
         // 0.
-        let first = stage((0..2).map(Number::Ok), 1, 1, meet_at(1));
-        let second = stage(first, 1, 1, meet_at(0));
+        let first = stage((0..2).map(Number::Ok), Limits { workers: 1, capacity: 1 }, meet_at(1));
+        let second = stage(first, Limits { workers: 1, capacity: 1 }, meet_at(0));
         assert_eq!(second.count(), 2);
     });
 }
@@ -88,8 +88,8 @@ fn results_are_delivered_while_the_input_is_blocked() {
     with_timeout(|| {
         for workers in [1, 3] {
             let (requests, input) = sync_channel::<Number>(1);
-            let first = stage(input, workers, 64, Ok);
-            let mut results = stage(first, workers, 64, Ok);
+            let first = stage(input, Limits { workers, capacity: 64 }, Ok);
+            let mut results = stage(first, Limits { workers, capacity: 64 }, Ok);
 
             for number in 0..20 {
                 requests.send(Ok(number)).unwrap();
@@ -106,7 +106,7 @@ fn a_stage_holds_at_most_workers_plus_capacity_items() {
             let taken = Arc::new(AtomicUsize::new(0));
             let counter = Arc::clone(&taken);
             let input = iter::repeat_with(move || Number::Ok(counter.fetch_add(1, SeqCst)));
-            let mut results = stage(input, workers, capacity, Ok);
+            let mut results = stage(input, Limits { workers, capacity }, Ok);
 
             for read in 0..50 {
                 // The stage reads ahead without being asked, but not too far.
@@ -124,8 +124,8 @@ fn the_first_error_is_the_last_result_and_stops_every_stage() {
         for workers in [1, 3] {
             let alive = Arc::new(());
             let fail_at_50 = |number| if number == 50 { Err(number) } else { Ok(number) };
-            let first = stage(numbers(&alive), workers, 8, Ok);
-            let mut results = stage(first, workers, 8, fail_at_50);
+            let first = stage(numbers(&alive), Limits { workers, capacity: 8 }, Ok);
+            let mut results = stage(first, Limits { workers, capacity: 8 }, fail_at_50);
 
             assert!(results.by_ref().take(50).eq((0..50).map(Ok)));
             assert_eq!(results.next(), Some(Err(50)));
@@ -149,12 +149,13 @@ fn a_panic_resumes_at_its_position_and_stops_every_stage() {
             let alive = Arc::new(());
 
             // One stage panics in its work, and the other in its input.
-            let in_work = stage(numbers(&alive), workers, 8, |number| Ok(panic_at_50(number)));
+            let limits = Limits { workers, capacity: 8 };
+            let in_work = stage(numbers(&alive), limits, |number| Ok(panic_at_50(number)));
             let input = numbers(&alive).map(|number| number.map(panic_at_50));
-            let in_input = stage(input, workers, 8, Ok);
+            let in_input = stage(input, Limits { workers, capacity: 8 }, Ok);
 
             for first in [in_work, in_input] {
-                let mut results = stage(first, workers, 8, Ok);
+                let mut results = stage(first, Limits { workers, capacity: 8 }, Ok);
                 assert!(results.by_ref().take(50).eq((0..50).map(Ok)));
 
                 let payload = catch_unwind(AssertUnwindSafe(|| results.next())).unwrap_err();
@@ -171,10 +172,10 @@ fn errors_and_panics_are_delivered_while_the_input_is_blocked() {
     with_timeout(|| {
         for panics in [false, true] {
             let (requests, input) = sync_channel::<Number>(1);
-            let first = stage(input, 2, 1, move |number| -> Number {
+            let first = stage(input, Limits { workers: 2, capacity: 1 }, move |number| -> Number {
                 if panics { resume_unwind(Box::new(number)) } else { Err(number) }
             });
-            let mut results = stage(first, 1, 1, Ok);
+            let mut results = stage(first, Limits { workers: 1, capacity: 1 }, Ok);
 
             requests.send(Ok(7)).unwrap();
             let next = catch_unwind(AssertUnwindSafe(|| results.next()));
@@ -204,7 +205,7 @@ fn an_input_that_has_ended_or_failed_is_not_read_again() {
                 items[index]
             });
 
-            let results = stage(input, 3, 8, Ok);
+            let results = stage(input, Limits { workers: 3, capacity: 8 }, Ok);
             assert!(results.eq(items.into_iter().flatten()));
             assert_eq!(reads.load(SeqCst), 3);
         }
@@ -216,9 +217,9 @@ fn dropping_the_last_stage_stops_every_stage() {
     with_timeout(|| {
         for read in [0, 1, 100] {
             let alive = Arc::new(());
-            let first = stage(numbers(&alive), 3, 4, Ok);
-            let second = stage(first, 1, 1, Ok);
-            let results = stage(second, 3, 4, Ok);
+            let first = stage(numbers(&alive), Limits { workers: 3, capacity: 4 }, Ok);
+            let second = stage(first, Limits { workers: 1, capacity: 1 }, Ok);
+            let results = stage(second, Limits { workers: 3, capacity: 4 }, Ok);
 
             assert_eq!(results.take(read).count(), read);
             wait_until_unique(&alive);
@@ -230,9 +231,9 @@ fn dropping_the_last_stage_stops_every_stage() {
 fn no_thread_is_left_when_the_results_end() {
     with_timeout(|| {
         let alive = Arc::new(());
-        let first = stage(numbers(&alive).take(50), 3, 4, Ok);
+        let first = stage(numbers(&alive).take(50), Limits { workers: 3, capacity: 4 }, Ok);
         let held = Arc::clone(&alive);
-        let results = stage(first, 3, 4, move |number| {
+        let results = stage(first, Limits { workers: 3, capacity: 4 }, move |number| {
             let _ = &held; // This moves the clone into the closure.
             Ok(number)
         });
@@ -267,7 +268,7 @@ fn buffers(reads: &Arc<AtomicUsize>) -> impl Iterator<Item = Result<Buffer, ()>>
 fn unread_results_are_dropped_with_the_stage() {
     with_timeout(|| {
         let reads = Arc::new(AtomicUsize::new(0));
-        let results = stage(buffers(&reads), 1, 4, Ok);
+        let results = stage(buffers(&reads), Limits { workers: 1, capacity: 4 }, Ok);
         wait_until(|| reads.load(SeqCst) == 2);
 
         // The input can only return, and be dropped, once the unread buffer is released.
@@ -282,7 +283,7 @@ fn a_result_that_finishes_after_the_stage_was_dropped_is_dropped_too() {
         let reads = Arc::new(AtomicUsize::new(0));
         let barrier = Arc::new(Barrier::new(2));
         let shared = Arc::clone(&barrier);
-        let results = stage(buffers(&reads), 2, 4, move |buffer| {
+        let results = stage(buffers(&reads), Limits { workers: 2, capacity: 4 }, move |buffer| {
             // The first wait tells the test that the work has started. The second lets it finish.
             shared.wait();
             shared.wait();
@@ -301,17 +302,17 @@ fn a_result_that_finishes_after_the_stage_was_dropped_is_dropped_too() {
 
 #[test]
 fn an_empty_input_has_no_results() {
-    with_timeout(|| assert_eq!(stage(iter::empty::<Number>(), 2, 1, Ok).next(), None));
+    with_timeout(|| assert_eq!(stage(iter::empty::<Number>(), Limits::default(), Ok).next(), None));
 }
 
 #[test]
 #[should_panic(expected = "at least one worker")]
 fn zero_workers_are_rejected() {
-    let _ = stage([Number::Ok(1)], 0, 1, Ok);
+    let _ = stage([Number::Ok(1)], Limits { workers: 0, capacity: 1 }, Ok);
 }
 
 #[test]
 #[should_panic(expected = "at least one result")]
 fn zero_capacity_is_rejected() {
-    let _ = stage([Number::Ok(1)], 1, 0, Ok);
+    let _ = stage([Number::Ok(1)], Limits { workers: 1, capacity: 0 }, Ok);
 }

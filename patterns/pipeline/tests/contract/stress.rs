@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::time::{Duration, Instant};
 use std::{env, iter, thread};
 
-use super::variant::stage;
+use super::variant::{Limits, stage};
 use crate::{wait_until_unique, with_timeout};
 
 struct Item {
@@ -73,7 +73,8 @@ fn run_round() {
         let workers = fastrand::usize(1..=3);
         let capacity = fastrand::usize(1..=4);
         limit += workers + capacity;
-        results = Box::new(stage(results, workers, capacity, move |item| fault.apply(step, item)));
+        let limits = Limits { workers, capacity };
+        results = Box::new(stage(results, limits, move |item| fault.apply(step, item)));
     }
 
     let max_reads = fastrand::usize(0..100);

@@ -1,5 +1,4 @@
-//! Checks a pipeline stage for race conditions. `stage(input, workers, capacity, work)` starts one,
-//! and with `Ok` as its work it passes every item through.
+//! Checks a pipeline stage for race conditions. With `Ok` as its work, it passes every item through.
 //!
 //! `holds(n, scenario)` runs a scenario under every schedule with up to `n` preemptions, and fails
 //! on a panic or a deadlock. It returns the number of schedules, which the tests check to be sure
@@ -15,7 +14,7 @@ use std::sync::{Arc, Mutex};
 
 use interleave::{calm, holds, until_others_wait};
 
-use super::variant::stage;
+use super::variant::{Limits, stage};
 
 /// An item or a result. The error is the number that failed.
 type Number = Result<usize, usize>;
@@ -24,7 +23,8 @@ type Number = Result<usize, usize>;
 fn the_results_are_those_of_a_plain_loop() {
     for (workers, preemptions) in [(1, 1), (2, 0)] {
         let schedules = holds(preemptions, move || {
-            let results = calm(|| stage((0..3).map(Number::Ok), workers, 1, Ok));
+            let limits = Limits { workers, capacity: 1 };
+            let results = calm(|| stage((0..3).map(Number::Ok), limits, Ok));
             assert!(results.eq((0..3).map(Ok)));
         });
         assert!(schedules > 1, "{schedules}");
@@ -35,7 +35,8 @@ fn the_results_are_those_of_a_plain_loop() {
 fn an_error_does_not_cancel_earlier_items() {
     let schedules = holds(1, || {
         let fail_at_1 = |number| if number == 1 { Err(number) } else { Ok(number) };
-        let mut results = calm(|| stage((0..2).map(Number::Ok), 2, 1, fail_at_1));
+        let limits = Limits { workers: 2, capacity: 1 };
+        let mut results = calm(|| stage((0..2).map(Number::Ok), limits, fail_at_1));
         until_others_wait();
         assert_eq!(results.next(), Some(Ok(0)));
         assert_eq!(results.next(), Some(Err(1)));
@@ -50,7 +51,8 @@ fn no_item_starts_after_an_error_even_before_the_consumer_sees_it() {
         let released = Mutex::new(released);
         let started = Arc::new(AtomicUsize::new(0));
         let counter = Arc::clone(&started);
-        let _results = stage((0..3).map(Number::Ok), 2, 2, move |number| {
+        let limits = Limits { workers: 2, capacity: 2 };
+        let _results = stage((0..3).map(Number::Ok), limits, move |number| {
             counter.fetch_add(1, SeqCst);
             if number == 0 {
                 let _ = released.lock().unwrap().recv();
@@ -72,7 +74,7 @@ fn an_error_is_delivered_while_the_input_is_blocked() {
     let schedules = holds(1, || {
         let (_requests, blocked) = sync_channel(1);
         let input = iter::once(Number::Ok(0)).chain(blocked);
-        let mut results = calm(|| stage(input, 2, 1, Number::Err));
+        let mut results = calm(|| stage(input, Limits { workers: 2, capacity: 1 }, Number::Err));
         assert_eq!(results.next(), Some(Err(0)));
     });
     assert!(schedules > 10, "{schedules}");
@@ -90,7 +92,8 @@ fn an_item_that_arrives_after_the_stage_was_dropped_is_the_last_and_is_not_proce
         });
         let processed = Arc::new(AtomicUsize::new(0));
         let counter = Arc::clone(&processed);
-        let results = stage(input, 2, 1, move |_| Ok(counter.fetch_add(1, SeqCst)));
+        let limits = Limits { workers: 2, capacity: 1 };
+        let results = stage(input, limits, move |_| Ok(counter.fetch_add(1, SeqCst)));
 
         // The stage is dropped while one of its threads is blocked in the input.
         until_others_wait();
@@ -108,7 +111,8 @@ fn dropping_the_stage_stops_threads_that_wait_for_capacity() {
     let schedules = holds(2, || {
         let alive = Arc::new(());
         let held = Arc::clone(&alive);
-        let results = stage((0..).map(Number::Ok), 1, 1, move |number| {
+        let limits = Limits { workers: 1, capacity: 1 };
+        let results = stage((0..).map(Number::Ok), limits, move |number| {
             let _ = &held; // This moves the clone into the closure.
             Ok(number)
         });
@@ -142,7 +146,7 @@ fn dropping_the_stage_unblocks_an_input_that_waits_for_a_buffer_in_a_result() {
             Ok::<_, ()>(Buffer(release.clone()))
         });
         let (start, started) = sync_channel(1);
-        let results = stage(input, 2, 1, move |buffer| {
+        let results = stage(input, Limits { workers: 2, capacity: 1 }, move |buffer| {
             start.send(()).unwrap();
             Ok(buffer)
         });

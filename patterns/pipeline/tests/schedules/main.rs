@@ -7,9 +7,17 @@
 #![expect(clippy::duplicate_mod, reason = "the same tests run against every variant")]
 #![allow(dead_code, unreachable_pub, reason = "the variants' public items are private here")]
 
-extern crate interleave as crossbeam_channel;
+extern crate interleave as flume;
 extern crate interleave as parking_lot;
 extern crate interleave as std;
+// The checker has no one-shot channel, so this test crate provides one under that name.
+extern crate self as oneshot;
+
+use interleave::{Receiver, Sender};
+
+fn channel<T>() -> (Sender<T>, Receiver<T>) {
+    interleave::bounded(1)
+}
 
 #[path = "."]
 mod channel {

@@ -1,4 +1,4 @@
-//! Tests that awaiting a job's `Handle` can be cancelled without affecting the job.
+//! Tests that awaiting a job's `JoinHandle` can be cancelled without affecting the job.
 //!
 //! `holds` reruns the test once for every point at which the future wrapped in `cancel_anywhere`
 //! can be dropped. It uses the real clock, because the jobs run on real threads.
@@ -11,12 +11,12 @@ use std::sync::mpsc::sync_channel;
 
 use cancel_anywhere::{Checker, cancel_anywhere};
 
-use super::variant::Pool;
+use super::variant::{Limits, Pool};
 
 #[test]
 fn a_job_still_runs_and_its_result_is_dropped_if_its_handle_is_cancelled() {
     Checker::new().real_clock().holds(async || {
-        let pool = Pool::new(1, 3).unwrap();
+        let pool = Pool::new(Limits { workers: 1, capacity: 3 }).unwrap();
         let (unblock, unblocked) = sync_channel(1);
         let _blocker = pool.submit(move || unblocked.recv());
 

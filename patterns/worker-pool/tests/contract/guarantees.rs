@@ -1,11 +1,10 @@
 //! Tests of the pool's guarantees: concurrency, capacity, order, panics and shutdown.
 //!
-//! `Pool::new` takes the number of workers and the capacity of the queue. `with_timeout` turns a
-//! deadlock into a failure. Jobs panic with `resume_unwind`, which prints no message.
+//! `with_timeout` turns a deadlock into a failure. Jobs panic with `resume_unwind`, which prints no
+//! message.
 //!
 //! `main.rs` compiles this file once per variant and provides that variant as `super::variant`.
 
-use std::cell::Cell;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::sync::mpsc::{SyncSender, sync_channel};
@@ -14,7 +13,7 @@ use std::thread;
 
 use tokio_test::{assert_pending, assert_ready, task::spawn};
 
-use super::variant::{Handle, Pool, QueueFull};
+use super::variant::{Limits, Pool, TrySendError};
 use crate::with_timeout;
 
 /// Keeps one worker busy until the returned sender is dropped.
@@ -32,7 +31,7 @@ fn occupy_worker(pool: &Pool) -> SyncSender<()> {
 #[test]
 fn all_workers_run_jobs_at_the_same_time() {
     with_timeout(|| {
-        let pool = Pool::new(3, 1).unwrap();
+        let pool = Pool::new(Limits { workers: 3, capacity: 1 }).unwrap();
         // The barrier opens only if all three jobs run at once. Otherwise dropping the pool hangs.
         let barrier = Arc::new(Barrier::new(3));
         for _ in 0..3 {
@@ -45,11 +44,12 @@ fn all_workers_run_jobs_at_the_same_time() {
 #[test]
 fn try_submit_returns_the_job_when_the_queue_is_full() {
     with_timeout(|| {
-        let pool = Pool::new(1, 1).unwrap();
+        let pool = Pool::new(Limits { workers: 1, capacity: 1 }).unwrap();
         let occupied = occupy_worker(&pool);
         let queued = pool.try_submit(|| "queued").unwrap();
 
-        let QueueFull(job) = pool.try_submit(|| "rejected").unwrap_err();
+        let rejected = pool.try_submit(|| "rejected");
+        let Err(TrySendError::Full(job)) = rejected else { panic!("the queue is not full") };
         assert_eq!(job(), "rejected");
 
         drop(occupied);
@@ -60,8 +60,8 @@ fn try_submit_returns_the_job_when_the_queue_is_full() {
 #[test]
 fn jobs_that_submit_jobs_cannot_exceed_the_capacity() {
     with_timeout(|| {
-        let pool = Arc::new(Pool::new(1, 2).unwrap());
-        let shared = Arc::clone(&pool);
+        let pool = Pool::new(Limits { workers: 1, capacity: 2 }).unwrap();
+        let shared = pool.clone();
         let parent = pool.submit(move || {
             // The only worker is running this job, so every accepted job is still waiting.
             let mut accepted = 0;
@@ -82,7 +82,7 @@ fn jobs_that_submit_jobs_cannot_exceed_the_capacity() {
 #[test]
 fn one_worker_runs_jobs_in_order_even_if_they_submit_jobs() {
     with_timeout(|| {
-        let pool = Arc::new(Pool::new(1, 2).unwrap());
+        let pool = Pool::new(Limits { workers: 1, capacity: 2 }).unwrap();
         let order = Arc::new(Mutex::new(Vec::new()));
         let record = |name| {
             let order = Arc::clone(&order);
@@ -90,7 +90,7 @@ fn one_worker_runs_jobs_in_order_even_if_they_submit_jobs() {
         };
 
         let (resume, resumed) = sync_channel(0);
-        let shared = Arc::clone(&pool);
+        let shared = pool.clone();
         let nested = record("nested");
         let parent = pool.submit(move || {
             resumed.recv().unwrap();
@@ -111,7 +111,7 @@ fn one_worker_runs_jobs_in_order_even_if_they_submit_jobs() {
 #[test]
 fn a_panic_is_returned_by_the_handle_and_the_worker_continues() {
     with_timeout(|| {
-        let pool = Pool::new(1, 2).unwrap();
+        let pool = Pool::new(Limits { workers: 1, capacity: 2 }).unwrap();
         let failing = pool.submit(|| resume_unwind(Box::new("corrupt file")));
         let next = pool.submit(|| 7);
 
@@ -124,7 +124,7 @@ fn a_panic_is_returned_by_the_handle_and_the_worker_continues() {
 #[test]
 fn an_unwanted_panic_payload_is_dropped() {
     with_timeout(|| {
-        let pool = Pool::new(1, 1).unwrap();
+        let pool = Pool::new(Limits { workers: 1, capacity: 1 }).unwrap();
         let payload = Arc::new(());
         for _ in 0..10 {
             let payload = Arc::clone(&payload);
@@ -147,7 +147,7 @@ fn a_result_that_panics_when_dropped_neither_kills_the_worker_nor_leaks() {
     }
 
     with_timeout(|| {
-        let pool = Pool::new(1, 1).unwrap();
+        let pool = Pool::new(Limits { workers: 1, capacity: 1 }).unwrap();
         let payload = Arc::new(());
         let result = PanicsOnDrop(Arc::clone(&payload));
 
@@ -164,7 +164,7 @@ fn a_result_that_panics_when_dropped_neither_kills_the_worker_nor_leaks() {
 #[test]
 fn dropping_the_pool_waits_for_all_queued_jobs() {
     with_timeout(|| {
-        let pool = Pool::new(1, 100).unwrap();
+        let pool = Pool::new(Limits { workers: 1, capacity: 100 }).unwrap();
         let occupied = occupy_worker(&pool);
         let runs = Arc::new(AtomicUsize::new(0));
         for _ in 0..100 {
@@ -182,9 +182,9 @@ fn dropping_the_pool_waits_for_all_queued_jobs() {
 #[test]
 fn a_job_may_drop_its_own_pool() {
     with_timeout(|| {
-        let pool = Arc::new(Pool::new(1, 2).unwrap());
+        let pool = Pool::new(Limits { workers: 1, capacity: 2 }).unwrap();
         let occupied = occupy_worker(&pool);
-        let last_owner = Arc::clone(&pool);
+        let last_owner = pool.clone();
         let dropping = pool.submit(move || drop(last_owner));
         let next = pool.submit(|| 7);
 
@@ -198,9 +198,9 @@ fn a_job_may_drop_its_own_pool() {
 #[test]
 fn a_job_that_waits_for_its_own_pool_panics() {
     with_timeout(|| {
-        let pool = Arc::new(Pool::new(1, 8).unwrap());
+        let pool = Pool::new(Limits { workers: 1, capacity: 8 }).unwrap();
 
-        let shared = Arc::clone(&pool);
+        let shared = pool.clone();
         let submits = pool.submit(move || shared.submit(|| ()));
         assert!(submits.join().is_err());
 
@@ -217,8 +217,8 @@ fn a_job_that_waits_for_its_own_pool_panics() {
 #[test]
 fn a_job_may_wait_for_another_pool() {
     with_timeout(|| {
-        let outer = Pool::new(1, 1).unwrap();
-        let inner = Pool::new(1, 1).unwrap();
+        let outer = Pool::new(Limits { workers: 1, capacity: 1 }).unwrap();
+        let inner = Pool::new(Limits { workers: 1, capacity: 1 }).unwrap();
         let handle = outer.submit(move || inner.submit(|| 7).join().unwrap());
         assert_eq!(handle.join().unwrap(), 7);
     });
@@ -227,7 +227,7 @@ fn a_job_may_wait_for_another_pool() {
 #[test]
 fn an_awaited_handle_wakes_the_task_that_polled_it_last() {
     with_timeout(|| {
-        let pool = Pool::new(1, 1).unwrap();
+        let pool = Pool::new(Limits { workers: 1, capacity: 1 }).unwrap();
         let occupied = occupy_worker(&pool);
         let mut future = pool.submit(|| 7).into_future();
 
@@ -246,7 +246,7 @@ fn an_awaited_handle_wakes_the_task_that_polled_it_last() {
 #[test]
 fn queued_and_busy_report_the_load() {
     with_timeout(|| {
-        let pool = Pool::new(1, 8).unwrap();
+        let pool = Pool::new(Limits { workers: 1, capacity: 8 }).unwrap();
         assert_eq!(pool.busy(), 0);
 
         let occupied = occupy_worker(&pool);
@@ -268,7 +268,7 @@ fn queued_and_busy_report_the_load() {
 #[test]
 fn threads_are_named_after_the_pool() {
     with_timeout(|| {
-        let pool = Pool::with_name("resize", 1, 1).unwrap();
+        let pool = Pool::with_name("resize", Limits { workers: 1, capacity: 1 }).unwrap();
         let worker = pool.submit(thread::current).join().unwrap();
         assert_eq!(worker.name(), Some("resize-0"));
     });
@@ -277,20 +277,27 @@ fn threads_are_named_after_the_pool() {
 #[test]
 #[should_panic(expected = "at least one worker")]
 fn zero_workers_are_rejected() {
-    let _ = Pool::new(0, 1);
+    let _ = Pool::new(Limits { workers: 0, capacity: 1 });
 }
 
 #[test]
 #[should_panic(expected = "at least one job")]
 fn zero_capacity_is_rejected() {
-    let _ = Pool::new(1, 0);
+    let _ = Pool::new(Limits { workers: 1, capacity: 0 });
 }
 
 #[test]
-fn pools_and_handles_can_be_shared_between_threads() {
-    fn assert_send_and_sync<T: Send + Sync>() {}
+fn clones_share_the_workers_and_outlive_the_original() {
+    with_timeout(|| {
+        let pool = Pool::new(Limits::default()).unwrap();
+        let clone = pool.clone();
+        let occupied = occupy_worker(&pool);
 
-    assert_send_and_sync::<Pool>();
-    // A `Cell` is not `Sync`, but a shared reference to a handle gives no access to the result.
-    assert_send_and_sync::<Handle<Cell<u32>>>();
+        // This would hang if it waited for the workers.
+        drop(pool);
+        assert_eq!(clone.busy(), 1);
+
+        drop(occupied);
+        assert_eq!(clone.submit(|| 7).join().unwrap(), 7);
+    });
 }

@@ -13,7 +13,7 @@ use std::{env, thread};
 
 use tokio_test::{block_on, task::spawn};
 
-use super::variant::Pool;
+use super::variant::{Limits, Pool};
 use crate::with_timeout;
 
 const CALLERS: usize = 3;
@@ -44,7 +44,7 @@ fn random_operations_run_every_job_once_and_respect_the_limits() {
 fn run_round() {
     let workers = fastrand::usize(1..=3);
     let capacity = fastrand::usize(1..=4);
-    let pool = Pool::new(workers, capacity).unwrap();
+    let pool = Pool::new(Limits { workers, capacity }).unwrap();
     let counts = Arc::new(Counts::default());
 
     thread::scope(|scope| {

@@ -2,8 +2,7 @@
 //!
 //! `holds(n, scenario)` runs a scenario under every thread schedule with up to `n` preemptions, and
 //! fails if any of them panics or deadlocks. It returns the number of schedules, which each test
-//! checks to be sure that it explored something. `Pool::new` takes the number of workers and the
-//! capacity of the queue.
+//! checks to be sure that it explored something.
 //!
 //! `main.rs` compiles this file once per variant and provides that variant as `super::variant`.
 
@@ -14,7 +13,7 @@ use std::thread;
 
 use interleave::{block_on, holds, until_others_wait};
 
-use super::variant::{Pool, QueueFull};
+use super::variant::{Limits, Pool, TrySendError};
 
 fn counting_job(runs: &Arc<AtomicUsize>) -> impl FnOnce() -> usize + Send + use<> {
     let runs = Arc::clone(runs);
@@ -24,11 +23,11 @@ fn counting_job(runs: &Arc<AtomicUsize>) -> impl FnOnce() -> usize + Send + use<
 #[test]
 fn callers_that_compete_for_a_full_queue_lose_no_job() {
     let schedules = holds(1, || {
-        let pool = Arc::new(Pool::new(1, 1).unwrap());
+        let pool = Pool::new(Limits { workers: 1, capacity: 1 }).unwrap();
         let runs = Arc::new(AtomicUsize::new(0));
         pool.submit(counting_job(&runs));
 
-        let shared = Arc::clone(&pool);
+        let shared = pool.clone();
         let job = counting_job(&runs);
         let other = thread::spawn(move || drop(shared.submit(job)));
         pool.submit(counting_job(&runs));
@@ -43,13 +42,13 @@ fn callers_that_compete_for_a_full_queue_lose_no_job() {
 #[test]
 fn submit_blocks_while_the_queue_is_full() {
     let schedules = holds(1, || {
-        let pool = Arc::new(Pool::new(1, 1).unwrap());
+        let pool = Pool::new(Limits { workers: 1, capacity: 1 }).unwrap();
         // One job occupies the worker, and a second one fills the queue.
         let (release, released) = sync_channel::<()>(1);
         pool.submit(move || released.recv());
         pool.submit(|| ());
 
-        let shared = Arc::clone(&pool);
+        let shared = pool.clone();
         let caller = thread::spawn(move || drop(shared.submit(|| ())));
         until_others_wait();
         assert!(!caller.is_finished());
@@ -63,7 +62,7 @@ fn submit_blocks_while_the_queue_is_full() {
 #[test]
 fn an_idle_worker_starts_a_job_while_the_other_is_blocked() {
     let schedules = holds(1, || {
-        let pool = Pool::new(2, 2).unwrap();
+        let pool = Pool::new(Limits { workers: 2, capacity: 2 }).unwrap();
         let (sender, receiver) = sync_channel(1);
 
         // The first job blocks until the second has run, which takes the other worker.
@@ -77,7 +76,7 @@ fn an_idle_worker_starts_a_job_while_the_other_is_blocked() {
 #[test]
 fn join_is_woken_by_the_result() {
     let schedules = holds(2, || {
-        let pool = Pool::new(1, 1).unwrap();
+        let pool = Pool::new(Limits { workers: 1, capacity: 1 }).unwrap();
         assert_eq!(pool.submit(|| 7).join().unwrap(), 7);
     });
     assert!(schedules > 10, "{schedules}");
@@ -86,7 +85,7 @@ fn join_is_woken_by_the_result() {
 #[test]
 fn an_awaiting_task_is_woken_by_the_result() {
     let schedules = holds(2, || {
-        let pool = Pool::new(1, 1).unwrap();
+        let pool = Pool::new(Limits { workers: 1, capacity: 1 }).unwrap();
         let handle = pool.submit(|| 7);
         assert_eq!(block_on(handle.into_future()).unwrap(), 7);
     });
@@ -96,14 +95,14 @@ fn an_awaiting_task_is_woken_by_the_result() {
 #[test]
 fn a_follow_up_job_runs_even_if_its_parent_drops_the_pool() {
     let schedules = holds(2, || {
-        let pool = Arc::new(Pool::new(1, 1).unwrap());
+        let pool = Pool::new(Limits { workers: 1, capacity: 1 }).unwrap();
         let (sender, receiver) = sync_channel(1);
 
-        // Depending on the schedule, either this job or the main thread drops the last `Arc`.
-        let shared = Arc::clone(&pool);
+        // Depending on the schedule, either this job or the main thread drops the last clone.
+        let shared = pool.clone();
         pool.submit(move || {
             let follow_up = shared.try_submit(move || sender.send(7).unwrap());
-            if let Err(QueueFull(job)) = follow_up {
+            if let Err(TrySendError::Full(job)) = follow_up {
                 job();
             }
         });

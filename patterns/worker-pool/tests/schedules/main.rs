@@ -13,7 +13,7 @@ extern crate interleave as std;
 // The checker has no one-shot channel, so this test crate provides one under that name.
 extern crate self as oneshot;
 
-use oneshot_model::{Receiver, Sender, channel};
+use oneshot_model::{Receiver, channel};
 
 #[path = "."]
 mod channel {

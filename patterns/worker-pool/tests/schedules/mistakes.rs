@@ -10,7 +10,7 @@ use std::thread;
 
 use interleave::{fails, note, threads_may_panic};
 
-use crate::lock::variant::Pool;
+use crate::lock::variant::{Limits, Pool};
 
 /// A worker puts a mail that it failed to send back into its own bounded queue.
 ///
@@ -108,8 +108,8 @@ fn unread_results_block_the_workers() {
 #[test]
 fn a_job_waits_for_its_pool_through_another_thread() {
     let schedule = fails(|| {
-        let pool = Arc::new(Pool::new(1, 1).unwrap());
-        let shared = Arc::clone(&pool);
+        let pool = Pool::new(Limits { workers: 1, capacity: 1 }).unwrap();
+        let shared = pool.clone();
         let outer = pool.submit(move || {
             let helper = thread::spawn(move || {
                 let inner = shared.submit(|| ());

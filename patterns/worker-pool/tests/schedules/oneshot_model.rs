@@ -6,8 +6,7 @@
 
 use std::pin::Pin;
 
-use interleave::RecvError;
-pub use interleave::Sender;
+use interleave::{RecvError, Sender};
 
 /// Receives a single value, either by blocking in `recv` or by being awaited.
 pub struct Receiver<T>(interleave::Receiver<T>);

@@ -42,7 +42,8 @@ pub(crate) fn work(lane: &str, millis: u64) {
 #[test]
 fn worker_pool() {
     with_paused_clock(|| {
-        let pool = worker_pool::Pool::with_name("worker", 3, 2).unwrap();
+        let limits = worker_pool::Limits { workers: 3, capacity: 2 };
+        let pool = worker_pool::Pool::with_name("worker", limits).unwrap();
         add_lanes(["caller", "worker-0", "worker-1", "worker-2"]);
 
         for number in 1..=14 {
@@ -67,11 +68,12 @@ fn worker_pool() {
 fn pipeline() {
     with_paused_clock(|| {
         add_lanes(["read", "shrink", "upload"]);
-        let photos = pipeline::stage((0..8).map(Ok::<u64, ()>), 1, 1, |number| {
+        let limits = pipeline::Limits { workers: 1, capacity: 1 };
+        let photos = pipeline::stage((0..8).map(Ok::<u64, ()>), limits, |number| {
             work("read", 60);
             Ok(number)
         });
-        let thumbnails = pipeline::stage(photos, 1, 1, |number| {
+        let thumbnails = pipeline::stage(photos, limits, |number| {
             let uneven_millis = 90 + number * 37 % 50;
             work("shrink", uneven_millis);
             Ok(number)
@@ -170,10 +172,10 @@ fn byte_queue() {
 #[test]
 fn event_log() {
     with_paused_clock(|| {
-        let log = Arc::new(event_log::EventLog::open(":memory:").unwrap());
+        let log = event_log::EventLog::open(":memory:").unwrap();
         add_lanes(["events", "stock", "new view"]);
         let spawn_view = |name: &'static str, start_delay| {
-            let log = Arc::clone(&log);
+            let log = log.clone();
             thread::spawn(move || {
                 thread::sleep(ms(start_delay));
                 let mut position = 0;
