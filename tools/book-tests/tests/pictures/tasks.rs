@@ -10,7 +10,6 @@ use std::cell::Cell;
 use std::future::ready;
 use std::time::Duration;
 
-use futures_util::StreamExt as _;
 use futures_util::future::join_all;
 use serde_json::json;
 use tokio::sync::oneshot;
