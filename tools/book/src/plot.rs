@@ -24,7 +24,7 @@ pub(crate) const BASELINE_OFFSET: f64 = 4.0;
 
 // The plot area of the overview leaves space for the patterns' names on the left.
 const OVERVIEW_LEFT: f64 = 114.0;
-const OVERVIEW_RIGHT: f64 = WIDTH - 8.0;
+const OVERVIEW_RIGHT: f64 = WIDTH - 22.0;
 const OVERVIEW_TOP: f64 = 66.0;
 
 /// The height of a pattern's row in the overview, and of a row in a legend.
