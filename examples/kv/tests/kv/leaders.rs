@@ -32,10 +32,16 @@ fn a_call_that_requires_a_leader_is_refused_by_a_node_that_has_none() {
     let mut cluster = Cluster::start("");
     let client = cluster.client(1);
     cluster.kill(&others(1));
-    until("the node has no leader", || number(&client.status()["leader"]) == 0);
+
+    // The status would show that the leader is gone a moment before calls are refused.
+    let read = json!({ "key": encode("first"), "serializable": true });
+    until("the node has no leader", || {
+        let response = client.send("POST /v3/kv/range", "hasleader: true\r\n", &read.to_string());
+        response.unwrap().next().is_err()
+    });
 
     let calls = [
-        ("kv/range", json!({ "key": encode("first"), "serializable": true })),
+        ("kv/range", read),
         ("kv/put", put("key", "1")),
         ("watch", watch_from(0)),
         ("lease/keepalive", json!({ "ID": 1 })),
