@@ -160,6 +160,13 @@ impl Process {
         self.signal("STOP");
     }
 
+    /// Returns whether the process has stopped running, because it is paused or has exited.
+    pub fn is_paused(&self) -> bool {
+        let pid = self.child.id().to_string();
+        let state = Command::new("ps").args(["-o", "state=", "-p", &pid]).output().unwrap().stdout;
+        matches!(state.first(), Some(b'T' | b'Z') | None)
+    }
+
     /// Resumes the process if it is paused.
     pub fn resume(&self) {
         self.signal("CONT");

@@ -57,5 +57,7 @@ pub async fn pause_between_writes(process: &Process, url: &str) {
         query("BEGIN IMMEDIATE").execute(&mut connection).await.unwrap();
     }
     process.pause();
+    // A signal takes effect only when the process next runs. Until then it could take the lock.
+    crate::wait_until("the process has stopped", async || process.is_paused()).await;
     connection.close().await.unwrap();
 }
