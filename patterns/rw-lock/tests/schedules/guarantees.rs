@@ -6,7 +6,7 @@
 //!
 //! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
-use std::sync::Arc;
+use std::sync::{Arc, Barrier};
 use std::thread::{self, JoinHandle};
 
 use interleave::{calm, holds, until_others_wait};
@@ -71,6 +71,25 @@ fn a_writer_starts_once_the_last_reader_is_done() {
 
         writer.join().unwrap();
         reader.join().unwrap();
+    });
+    assert!(schedules > 20);
+}
+
+#[test]
+fn all_readers_that_waited_for_a_write_then_read_together() {
+    let schedules = holds(2, || {
+        let lock = Arc::new(RwLock::new(String::new()));
+        let both_reading = Arc::new(Barrier::new(2));
+        let spawn = || {
+            let lock = Arc::clone(&lock);
+            let both_reading = Arc::clone(&both_reading);
+            thread::spawn(move || _ = lock.read(|_| both_reading.wait()))
+        };
+
+        let readers = lock.write(|_| [enqueue(spawn), enqueue(spawn)]);
+        for reader in readers {
+            reader.join().unwrap();
+        }
     });
     assert!(schedules > 20);
 }

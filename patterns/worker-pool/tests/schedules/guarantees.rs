@@ -74,6 +74,60 @@ fn an_idle_worker_starts_a_job_while_the_other_is_blocked() {
 }
 
 #[test]
+fn two_callers_cannot_both_take_the_last_place_in_the_queue() {
+    let schedules = holds(1, || {
+        let pool = Pool::new(Limits { workers: 1, capacity: 1 }).unwrap();
+        let (release, released) = sync_channel::<()>(1);
+        pool.submit(move || released.recv());
+        until_others_wait();
+
+        let shared = pool.clone();
+        let caller = thread::spawn(move || drop(shared.submit(|| ())));
+        let _ = pool.try_submit(|| ());
+        until_others_wait();
+        assert_eq!(pool.queued(), 1);
+
+        drop(release);
+        caller.join().unwrap();
+    });
+    assert!(schedules > 10, "{schedules}");
+}
+
+#[test]
+fn a_worker_that_loses_the_race_for_a_job_stays_alive() {
+    let schedules = holds(1, || {
+        let pool = Pool::new(Limits { workers: 2, capacity: 2 }).unwrap();
+        pool.submit(|| ());
+        until_others_wait();
+
+        // The first job blocks until the second has run, which takes both workers.
+        let (sender, receiver) = sync_channel(1);
+        let waiting = pool.submit(move || receiver.recv().unwrap());
+        pool.submit(move || sender.send(7).unwrap());
+        assert_eq!(waiting.join().unwrap(), 7);
+    });
+    assert!(schedules > 10, "{schedules}");
+}
+
+/// A worker that stays blocked after the scenario has ended counts as a deadlock.
+#[test]
+fn idle_workers_exit_when_a_job_drops_the_pool() {
+    holds(0, || {
+        let pool = Pool::new(Limits { workers: 2, capacity: 1 }).unwrap();
+        let (release, released) = sync_channel::<()>(1);
+        let last_owner = pool.clone();
+        pool.submit(move || {
+            let _ = released.recv();
+            drop(last_owner);
+        });
+        until_others_wait();
+
+        drop(pool);
+        drop(release);
+    });
+}
+
+#[test]
 fn join_is_woken_by_the_result() {
     let schedules = holds(2, || {
         let pool = Pool::new(Limits { workers: 1, capacity: 1 }).unwrap();

@@ -20,7 +20,7 @@ use crate::process::{self, Cancel};
 /// How long a judge may run, unless `EXERCISES_TIMEOUT` gives another number of seconds.
 const JUDGE_TIMEOUT: Duration = Duration::from_secs(10);
 
-const COMPILER_TIMEOUT: Duration = Duration::from_mins(5);
+pub(crate) const COMPILER_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// A work directory of this age was left behind by a runner that was interrupted.
 const STALE_AGE: Duration = Duration::from_hours(1);
@@ -29,7 +29,7 @@ const STALE_AGE: Duration = Duration::from_hours(1);
 const MAX_OUTPUT_LINES: usize = 20;
 
 /// Shuttle, on which the checker runs, prints lines that start like this for a failure.
-const CHECKER_LINES: [&str; 2] = ["test panicked ", "Test deadlocked, "];
+pub(crate) const CHECKER_LINES: [&str; 2] = ["test panicked ", "Test deadlocked, "];
 
 /// The result of checking the reader's file.
 #[derive(Debug)]
@@ -73,17 +73,8 @@ pub(crate) struct Checker {
 impl Checker {
     /// Finds the library that exercises are linked with, and prepares the cache directory.
     pub(crate) fn new() -> io::Result<Self> {
-        let program = env::current_exe()?;
-        let (library_built, library) = newest_library(&program.with_file_name("deps"))
-            .ok_or_else(|| io::Error::other("start the runner with `cargo run -p exercises`"))?;
-        let cache = program.with_file_name("exercises-cache");
-        for directory in ["work", "passed", "before-reset"] {
-            fs::create_dir_all(cache.join(directory))?;
-        }
-        remove_stale(&cache.join("work"))?;
-        let seconds = env::var("EXERCISES_TIMEOUT").ok().and_then(|text| text.parse().ok());
-        let timeout = seconds.map_or(JUDGE_TIMEOUT, Duration::from_secs);
-        Ok(Self { library, library_built, cache, timeout })
+        let (library_built, library) = newest_library("exercises")?;
+        Ok(Self { library, library_built, cache: cache()?, timeout: judge_timeout() })
     }
 
     /// Judges `source` as the content of the exercise's file.
@@ -194,9 +185,8 @@ impl Checker {
 
     fn rustc(&self, directory: &Path) -> Command {
         let dependencies = self.library.parent().expect("the library is in a directory");
-        let mut rustc = Command::new(env::var_os("RUSTC").unwrap_or_else(|| "rustc".into()));
-        rustc.current_dir(directory);
-        rustc.args(["main.rs", "--edition=2024", "-Cdebuginfo=line-tables-only", "-Awarnings"]);
+        let mut rustc = rustc();
+        rustc.current_dir(directory).arg("main.rs");
         rustc.arg(format!("--extern=exercises={}", self.library.display()));
         rustc.arg(format!("-Ldependency={}", dependencies.display()));
         rustc
@@ -220,14 +210,38 @@ fn crate_root(exercise: &Exercise) -> String {
     )
 }
 
-/// Finds this package's library. There are several if cargo has built it with different features,
+/// Returns a command that starts rustc with the options for a reader's code.
+pub(crate) fn rustc() -> Command {
+    let mut rustc = Command::new(env::var_os("RUSTC").unwrap_or_else(|| "rustc".into()));
+    rustc.args(["--edition=2024", "-Cdebuginfo=line-tables-only", "-Awarnings"]);
+    rustc
+}
+
+pub(crate) fn judge_timeout() -> Duration {
+    let seconds = env::var("EXERCISES_TIMEOUT").ok().and_then(|text| text.parse().ok());
+    seconds.map_or(JUDGE_TIMEOUT, Duration::from_secs)
+}
+
+/// Prepares the runner's directory below `target`, and returns its path.
+pub(crate) fn cache() -> io::Result<PathBuf> {
+    let cache = env::current_exe()?.with_file_name("exercises-cache");
+    for directory in ["work", "passed", "before-reset", "crates"] {
+        fs::create_dir_all(cache.join(directory))?;
+    }
+    remove_stale(&cache.join("work"))?;
+    Ok(cache)
+}
+
+/// Finds a library that cargo has built. There are several if it was built with different features,
 /// and the newest was built from the current source.
-fn newest_library(directory: &Path) -> Option<(SystemTime, PathBuf)> {
-    let libraries = fs::read_dir(directory).ok()?.flatten().filter(|entry| {
-        entry.file_name().to_string_lossy().starts_with("libexercises-")
+pub(crate) fn newest_library(name: &str) -> io::Result<(SystemTime, PathBuf)> {
+    let directory = env::current_exe()?.with_file_name("deps");
+    let libraries = fs::read_dir(directory).into_iter().flatten().flatten().filter(|entry| {
+        entry.file_name().to_string_lossy().starts_with(&format!("lib{name}-"))
             && entry.path().extension().is_some_and(|extension| extension == "rlib")
     });
-    libraries.filter_map(|entry| Some((modified(&entry)?, entry.path()))).max()
+    let newest = libraries.filter_map(|entry| Some((modified(&entry)?, entry.path()))).max();
+    newest.ok_or_else(|| io::Error::other("start the runner with `cargo run -p exercises`"))
 }
 
 /// Removes the work directories that are older than [`STALE_AGE`].

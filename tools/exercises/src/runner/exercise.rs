@@ -32,6 +32,14 @@ pub(crate) struct Stamp {
     length: u64,
 }
 
+impl Stamp {
+    /// Returns a value that changes at every save, or `None` while an editor replaces the file.
+    pub(crate) fn of(file: &Path) -> Option<Self> {
+        let metadata = fs::metadata(file).ok()?;
+        Some(Self { modified: metadata.modified().ok()?, length: metadata.len() })
+    }
+}
+
 impl Exercise {
     /// Reads a folder. Its `about.md` has a title, a section for each hint, and the explanation.
     fn load(folder: PathBuf, number: usize, name: &str) -> io::Result<Self> {
@@ -79,10 +87,8 @@ impl Exercise {
         read(&self.path())
     }
 
-    /// Returns a value that changes at every save, or `None` while an editor replaces the file.
     pub(crate) fn stamp(&self) -> Option<Stamp> {
-        let metadata = fs::metadata(self.path()).ok()?;
-        Some(Stamp { modified: metadata.modified().ok()?, length: metadata.len() })
+        Stamp::of(&self.path())
     }
 
     /// Returns the comment at the top of the file, which says what to do.
@@ -92,10 +98,13 @@ impl Exercise {
     }
 }
 
+pub(crate) fn repository() -> &'static Path {
+    Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).expect("this package is in `tools`")
+}
+
 /// Loads the exercises in order. Tests set `EXERCISES_DIR` to work on copies.
 pub(crate) fn load_all() -> io::Result<Vec<Exercise>> {
-    let repository = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2);
-    let originals = repository.expect("this package is in `tools`").join("docs/exercises");
+    let originals = repository().join("docs/exercises");
     let root = env::var_os("EXERCISES_DIR").map_or(originals, PathBuf::from);
     let mut exercises = Vec::new();
     for entry in fs::read_dir(root)? {
@@ -151,7 +160,7 @@ pub(crate) fn paragraphs(markdown: &str) -> Vec<String> {
 }
 
 /// Reads a file with Unix line endings, and names the file if that fails.
-fn read(path: &Path) -> io::Result<String> {
+pub(crate) fn read(path: &Path) -> io::Result<String> {
     match fs::read_to_string(path) {
         Ok(text) => Ok(text.replace("\r\n", "\n")),
         Err(error) => Err(io::Error::other(format!("cannot read {}: {error}", display_path(path)))),

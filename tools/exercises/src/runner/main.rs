@@ -2,12 +2,13 @@
 //!
 //! An [`exercise`] is a broken program, and its judge is a test that runs it under many schedules.
 //! [`check`] produces the verdict, which [`terminal`] formats as text and [`page`] as HTML. Without a
-//! command, [`watch`] repeats the check after every save.
+//! command, [`watch`] repeats the check after every save. The command `build` is in [`project`].
 
 mod check;
 mod exercise;
 mod page;
 mod process;
+mod project;
 mod server;
 mod terminal;
 mod watch;
@@ -51,6 +52,8 @@ enum Command {
     Reset { name: String },
     /// List the exercises, and which of them are solved
     List,
+    /// Write a recipe yourself, with its tests as the judge
+    Build(project::session::Arguments),
 }
 
 fn main() -> ExitCode {
@@ -64,6 +67,7 @@ fn run(arguments: &Arguments) -> io::Result<ExitCode> {
     let exercises = exercise::load_all()?;
     let find = |name| exercise::find(&exercises, name);
     let text = match &arguments.command {
+        Some(Command::Build(arguments)) => return project::session::run(arguments),
         Some(Command::Check { name }) => return check_once(find(name)?),
         Some(Command::Hint { name, number }) => {
             terminal::hint(find(name)?, usize::from(number - 1))

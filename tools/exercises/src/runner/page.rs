@@ -138,7 +138,7 @@ fn details(id: &str, summary: &str, html: &str) -> String {
     format!(r#"<details id="{id}"><summary>{summary}</summary>{html}</details>"#)
 }
 
-fn preformatted(text: &str) -> String {
+pub(crate) fn preformatted(text: &str) -> String {
     if text.is_empty() { String::new() } else { format!("<pre>{}</pre>", escape(text)) }
 }
 
@@ -160,6 +160,6 @@ fn prose(markdown: &str) -> String {
     html
 }
 
-fn escape(text: &str) -> String {
+pub(crate) fn escape(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }

@@ -167,7 +167,7 @@ fn program_output(output: &str) -> String {
 }
 
 /// Turns Markdown into wrapped paragraphs of plain text. The result ends with a line break.
-fn wrap_markdown(markdown: &str) -> String {
+pub(crate) fn wrap_markdown(markdown: &str) -> String {
     let wrapped: Vec<_> = paragraphs(markdown).iter().map(|text| wrap_paragraph(text)).collect();
     wrapped.join("\n\n") + "\n"
 }
@@ -189,7 +189,7 @@ fn wrap_paragraph(paragraph: &str) -> String {
 
 /// The color and weight of a piece of text.
 #[derive(Clone, Copy)]
-enum Style {
+pub(crate) enum Style {
     Bold,
     Dim,
     BoldRed,
@@ -202,7 +202,7 @@ enum Style {
 
 impl Style {
     /// Returns `text` in this style, or unchanged if the output is plain text.
-    fn paint(self, text: &str) -> String {
+    pub(crate) fn paint(self, text: &str) -> String {
         const RESET_STYLE: &str = "\x1b[0m";
 
         if use_escape_codes() {

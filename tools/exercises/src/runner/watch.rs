@@ -14,13 +14,25 @@ use crate::process::Cancel;
 use crate::server::Server;
 use crate::{page, terminal};
 
-const POLL_INTERVAL: Duration = Duration::from_millis(40);
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(40);
 
 /// The number of events that can wait for the loop before their senders block.
-const EVENT_CAPACITY: usize = 16;
+pub(crate) const EVENT_CAPACITY: usize = 16;
 
 const COMMANDS: &str =
     "Type a letter and Enter: h hint, n next, l list, s solution, r reset, q quit";
+
+const HELP: &str = "\
+h      shows the first hint, and then the second
+n      opens the next unsolved exercise
+NAME   opens the exercise with that name or number
+l      lists all exercises, and which are solved
+s      shows a solution and explains it
+reset  restores the broken program
+Enter  checks the file again, as saving it does
+q      quits
+
+You can use `std` and parts of `tokio`, which docs/exercises.md lists.";
 
 /// A message from another thread to the loop.
 #[derive(Debug)]
@@ -168,6 +180,7 @@ impl<'a> Session<'a> {
                 self.hints_shown += 1;
                 reply(&hint)
             }
+            "help" | "?" => reply(HELP),
             "s" | "solution" => reply(&terminal::solution(self.current)),
             "l" | "list" => {
                 let list = terminal::list(self.exercises, &self.checker.solved(self.exercises)?);
@@ -230,7 +243,7 @@ impl<'a> SaveWatcher<'a> {
 }
 
 /// Starts a thread that sends each line of stdin to the loop.
-fn read_commands(events: SyncSender<Event>) {
+pub(crate) fn read_commands(events: SyncSender<Event>) {
     thread::spawn(move || {
         for line in io::stdin().lines().map_while(Result::ok) {
             _ = events.send(Event::Typed(line));
@@ -247,6 +260,6 @@ fn reply(text: &str) -> io::Result<()> {
     write(&format!("{}\n\n{COMMANDS}\n", text.trim_end()))
 }
 
-fn write(text: &str) -> io::Result<()> {
+pub(crate) fn write(text: &str) -> io::Result<()> {
     io::stdout().write_all(text.as_bytes())
 }

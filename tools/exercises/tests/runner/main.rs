@@ -1,8 +1,10 @@
 //! Runs the `exercises` program on copies of the exercises, as a reader would run it.
 //!
-//! [`proof`] tests the judges of all exercises, and [`watch`] tests the runner itself. This file has
-//! what they share: a [`Sandbox`] in which a test can edit files without touching the repository.
+//! [`proof`] tests the judges of all exercises, [`projects`] the projects, and [`watch`] the runner
+//! itself. This file has what they share, such as a [`Sandbox`] in which a test can edit files
+//! without touching the repository.
 
+mod projects;
 mod proof;
 mod watch;
 

@@ -1,0 +1,18 @@
+//! Runs the recipe's schedule tests on the reader's file, with the checker's threads and locks.
+
+extern crate interleave as crossbeam_channel;
+extern crate interleave as parking_lot;
+extern crate interleave as std;
+extern crate self as tokio;
+
+use interleave::models::time;
+use shuttle_tokio::{pin, select, spawn, sync, task};
+
+include!(env!("PROJECT_VARIANT"));
+
+#[path = "../../../patterns/rate-limiter/src/bucket.rs"]
+mod bucket;
+#[path = "../../../patterns/rate-limiter/tests/schedules/guarantees.rs"]
+mod guarantees;
+#[path = "../../../patterns/rate-limiter/src/rate.rs"]
+mod rate;

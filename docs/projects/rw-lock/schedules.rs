@@ -1,0 +1,10 @@
+//! Runs the recipe's schedule tests on the reader's file, with the checker's threads and locks.
+
+extern crate interleave as crossbeam_channel;
+extern crate interleave as parking_lot;
+extern crate interleave as std;
+
+include!(env!("PROJECT_VARIANT"));
+
+#[path = "../../../patterns/rw-lock/tests/schedules/guarantees.rs"]
+mod guarantees;

@@ -1,0 +1,268 @@
+//! Compiles the reader's file with a project's test programs, and runs the stages in order.
+//!
+//! As for the exercises, this calls rustc directly. Each test runs in a process of its own, so that
+//! one that hangs can be stopped, and its output belongs to no other.
+
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::time::Duration;
+use std::{env, fs, io, thread};
+
+use super::{PROJECTS, Project, Stage};
+use crate::check::{CHECKER_LINES, COMPILER_TIMEOUT, cache, judge_timeout, newest_library, rustc};
+use crate::exercise::repository;
+use crate::process::{self, Cancel};
+
+/// The crates that `project_crates::crates` re-exports.
+const CRATES: &str = "cancel_anywhere crossbeam_channel fastrand flume futures_util interleave \
+    oneshot parking_lot scopeguard shuttle_tokio simnet tokio tokio_test tracing tracing_subscriber";
+
+/// After this time, the reader is told which test is taking so long.
+const SLOW_TEST: Duration = Duration::from_secs(2);
+
+const MAX_COMPILE_ERRORS: usize = 3;
+const MAX_OUTPUT_LINES: usize = 120;
+
+/// Lines that start like this come from the test harness, and tell the reader nothing.
+const HARNESS_LINES: [&str; 7] = [
+    "running 1 test",
+    "failures:",
+    "test result:",
+    "---- ",
+    "note: run with",
+    "To replay",
+    "INTERLEAVE_",
+];
+
+/// The result of checking the reader's file.
+#[derive(Debug)]
+pub(super) enum Verdict {
+    Passes,
+    DoesNotCompile { errors: String },
+    Fails(Failure),
+}
+
+/// The first test that fails.
+#[derive(Debug)]
+pub(super) struct Failure {
+    /// The index of its stage.
+    pub(super) stage: usize,
+    pub(super) test: String,
+    pub(super) has_timed_out: bool,
+    pub(super) output: String,
+    /// The HTML that the test has written to the file named in `PROJECT_DIAGRAM`, if any.
+    pub(super) diagram: String,
+}
+
+/// Checks one file of the reader against one project.
+#[derive(Debug)]
+pub(super) struct Judge<'a> {
+    project: &'a Project,
+    file: &'a Path,
+    /// Holds the test programs and rustc's incremental state, which makes later checks faster.
+    directory: PathBuf,
+    /// The arguments with which rustc finds the [`CRATES`].
+    externs: Vec<String>,
+}
+
+impl<'a> Judge<'a> {
+    /// Prepares to check `file`, whose path is absolute. The first call builds the dependencies.
+    pub(super) fn new(project: &'a Project, file: &'a Path) -> io::Result<Self> {
+        let mut hasher = DefaultHasher::new();
+        file.hash(&mut hasher);
+        let directory = cache()?.join(format!("work/{}-{:016x}", project.name, hasher.finish()));
+        Ok(Self { project, file, directory, externs: build_crates()? })
+    }
+
+    /// Judges the file. `on_slow_test` is called with the name of a test that may be hanging.
+    pub(super) fn check(
+        &self,
+        cancel: &Cancel,
+        on_slow_test: impl Fn(&str) + Sync,
+    ) -> io::Result<Verdict> {
+        if let Some(errors) = self.compile_all(cancel)? {
+            return Ok(Verdict::DoesNotCompile { errors });
+        }
+        let diagram = self.directory.join("diagram.html");
+        _ = fs::remove_file(&diagram);
+
+        for (stage, tests) in self.tests_by_stage()?.into_iter().enumerate() {
+            for test in tests {
+                let (program, name) = test.split_once("::").expect("it starts with its program");
+                let mut command = self.program(program);
+                command.args([name, "--exact", "--nocapture", "--quiet"]);
+                command.env("PROJECT_DIAGRAM", &diagram).env("RUST_BACKTRACE", "0");
+                let run = || process::run(command, judge_timeout(), cancel);
+                let ended = notice_if_slow(run, || on_slow_test(&test))?;
+
+                if !ended.status.is_some_and(|status| status.success()) {
+                    return Ok(Verdict::Fails(Failure {
+                        stage,
+                        has_timed_out: ended.status.is_none(),
+                        output: self.shorten_paths(&without_harness(&ended.output, name)),
+                        diagram: fs::read_to_string(diagram).unwrap_or_default(),
+                        test,
+                    }));
+                }
+            }
+        }
+        Ok(Verdict::Passes)
+    }
+
+    /// Compiles all programs at once, and returns the errors of the first one that has any.
+    fn compile_all(&self, cancel: &Cancel) -> io::Result<Option<String>> {
+        // Each program includes this line, and so gets the reader's file as a module.
+        let module = format!("#[path = {:?}] pub mod variant;", self.file.display().to_string());
+        fs::create_dir_all(&self.directory)?;
+        fs::write(self.directory.join("variant.rs"), module)?;
+
+        thread::scope(|scope| {
+            let spawn = |program| scope.spawn(move || self.compile(program, cancel));
+            let compilers: Vec<_> =
+                self.project.programs.iter().map(String::as_str).map(spawn).collect();
+            for compiler in compilers {
+                if let Some(errors) = compiler.join().expect("compiling does not panic")? {
+                    return Ok(Some(errors));
+                }
+            }
+            Ok(None)
+        })
+    }
+
+    /// Compiles one program, and returns its first errors if it has any.
+    fn compile(&self, program: &str, cancel: &Cancel) -> io::Result<Option<String>> {
+        let mut rustc = rustc();
+        rustc.current_dir(repository()).env("PROJECT_VARIANT", self.directory.join("variant.rs"));
+        rustc.arg(format!("{PROJECTS}/{}/{program}.rs", self.project.name));
+        rustc.args(["--test", "--out-dir"]).arg(&self.directory);
+        rustc.arg(format!("-Cincremental={}", self.directory.join("incremental").display()));
+        rustc.args(&self.externs).args(&self.project.rustc_flags);
+
+        let compiled = process::run(rustc, COMPILER_TIMEOUT, cancel)?;
+        if compiled.status.is_some_and(|status| status.success()) {
+            return Ok(None);
+        }
+        let messages = compiled.output.split("\n\n");
+        let errors = messages.take_while(|message| !message.starts_with("error: aborting due to"));
+        let errors: Vec<_> = errors.take(MAX_COMPILE_ERRORS).collect();
+        Ok(Some(self.shorten_paths(&errors.join("\n\n"))))
+    }
+
+    /// Returns the tests of each stage. It is an error if they differ from those in the programs.
+    fn tests_by_stage(&self) -> io::Result<Vec<Vec<String>>> {
+        let mut tests = Vec::new();
+        for program in &self.project.programs {
+            let list = self.program(program).arg("--list").output()?.stdout;
+            let list = String::from_utf8_lossy(&list);
+            let names = list.lines().filter_map(|line| line.strip_suffix(": test"));
+            // The reader's file may have tests of its own.
+            let names = names.filter(|name| !name.starts_with("variant::"));
+            tests.extend(names.map(|name| format!("{program}::{name}")));
+        }
+        assign(tests, &self.project.stages).map_err(|problem| {
+            io::Error::other(format!("{PROJECTS}/{}/project.md {problem}", self.project.name))
+        })
+    }
+
+    fn program(&self, name: &str) -> Command {
+        let file = format!("{name}{}", env::consts::EXE_SUFFIX);
+        let mut command = Command::new(self.directory.join(file));
+        command.current_dir(repository());
+        command
+    }
+
+    /// Makes the paths in `text` relative to the repository.
+    fn shorten_paths(&self, text: &str) -> String {
+        let detour = format!("{PROJECTS}/{}/../../../", self.project.name);
+        text.replace(&detour, "").replace(&format!("{}/", repository().display()), "")
+    }
+}
+
+/// Divides the tests among the stages, and requires that each belongs to exactly one.
+fn assign(mut tests: Vec<String>, stages: &[Stage]) -> Result<Vec<Vec<String>>, String> {
+    let mut by_stage = Vec::new();
+    for stage in stages {
+        let mut assigned = Vec::new();
+        for entry in &stage.tests {
+            let is_module = entry.ends_with("::");
+            let is_meant =
+                |test: &mut String| test == entry || is_module && test.starts_with(entry);
+            let meant: Vec<_> = tests.extract_if(.., is_meant).collect();
+            if meant.is_empty() {
+                return Err(format!("lists `{entry}`, which does not exist or is listed twice"));
+            }
+            assigned.extend(meant);
+        }
+        by_stage.push(assigned);
+    }
+    if tests.is_empty() { Ok(by_stage) } else { Err(format!("has no stage for {tests:?}")) }
+}
+
+/// Builds the [`CRATES`] if necessary, and returns the arguments with which rustc finds them.
+///
+/// Cargo may have left several builds of each, and only `project_crates` knows which ones belong
+/// together. So each name refers to a library of one line, which re-exports the crate from there.
+fn build_crates() -> io::Result<Vec<String>> {
+    // With this feature, cargo has built them along with the runner.
+    if !cfg!(feature = "projects") {
+        let mut cargo = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+        cargo.args(["build", "--package=project-crates"]).current_dir(repository());
+        cargo.args((!cfg!(debug_assertions)).then_some("--release"));
+        succeed(cargo)?;
+    }
+    let (built, library) = newest_library("project_crates")?;
+    let dependencies = library.parent().expect("the library is in a directory");
+    let search_path = format!("-Ldependency={}", dependencies.display());
+    let directory = cache()?.join("crates");
+
+    let mut externs = vec![search_path.clone()];
+    for name in CRATES.split_whitespace() {
+        let facade = directory.join(format!("lib{name}.rlib"));
+        let modified = fs::metadata(&facade).and_then(|metadata| metadata.modified());
+        if !modified.is_ok_and(|modified| modified > built) {
+            let source = directory.join(format!("{name}.rs"));
+            fs::write(&source, format!("pub use project_crates::crates::{name}::*;"))?;
+            let mut rustc = rustc();
+            rustc.arg(source).args(["--crate-type=lib", &search_path, "-o"]).arg(&facade);
+            rustc.arg(format!("--extern=project_crates={}", library.display()));
+            succeed(rustc)?;
+        }
+        externs.push(format!("--extern={name}={}", facade.display()));
+    }
+    Ok(externs)
+}
+
+/// Runs a command whose output goes to the terminal.
+fn succeed(mut command: Command) -> io::Result<()> {
+    if command.stdin(Stdio::null()).status()?.success() {
+        return Ok(());
+    }
+    Err(io::Error::other(format!("{} has failed", command.get_program().display())))
+}
+
+/// Returns the result of `work`, and calls `notice` if that is not there after [`SLOW_TEST`].
+fn notice_if_slow<T>(work: impl FnOnce() -> T, notice: impl FnOnce() + Send) -> T {
+    thread::scope(|scope| {
+        // The channel disconnects when this closure returns.
+        let (_working, finished) = mpsc::sync_channel::<()>(0);
+        scope.spawn(move || {
+            if finished.recv_timeout(SLOW_TEST) == Err(RecvTimeoutError::Timeout) {
+                notice();
+            }
+        });
+        work()
+    })
+}
+
+/// Returns the end of what the test `name` itself has printed.
+fn without_harness(output: &str, name: &str) -> String {
+    let is_noise = |line: &str| {
+        let mut starts = HARNESS_LINES.iter().chain(&CHECKER_LINES);
+        line.starts_with(name) || starts.any(|start| line.starts_with(start))
+    };
+    let mut lines: Vec<_> = output.lines().filter(|line| !is_noise(line.trim_start())).collect();
+    lines.dedup_by(|line, previous| line.is_empty() && previous.is_empty());
+    lines[lines.len().saturating_sub(MAX_OUTPUT_LINES)..].join("\n").trim().to_owned()
+}

@@ -1,0 +1,101 @@
+//! Tests that the projects keep up with their recipes, and that every kind of file gets a verdict.
+//!
+//! The runner itself refuses a project whose stages and tests do not match.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use tempfile::TempDir;
+
+use crate::Outcome;
+
+const REPOSITORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
+
+fn entries(folder: &Path) -> Vec<PathBuf> {
+    fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect()
+}
+
+fn projects() -> Vec<PathBuf> {
+    entries(&Path::new(REPOSITORY).join("docs/projects"))
+}
+
+/// Returns the recipe's file that the reader replaces in a project.
+fn source(project: &Path) -> PathBuf {
+    let text = fs::read_to_string(project.join("project.md")).unwrap();
+    let (_, rest) = text.split_once("<!-- source: ").unwrap();
+    Path::new(REPOSITORY).join(rest.split_once(" -->").unwrap().0)
+}
+
+/// Returns a command that checks `file` once. It writes the starting file if there is none.
+fn check(project: &Path, file: &Path) -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_exercises"));
+    command.arg("build").arg(project.file_name().unwrap()).args(["--check", "--file"]).arg(file);
+    command.env("EXERCISES_TIMEOUT", "300"); // The machine may be busy.
+    command
+}
+
+#[test]
+fn the_starting_file_fails_the_first_stage_and_the_recipe_passes_all() {
+    for project in projects() {
+        let folder = TempDir::new().unwrap();
+        let file = folder.path().join("mine.rs");
+        let Outcome { status, text } = Outcome::of(check(&project, &file).arg("--hint=2"));
+        assert_eq!(status, Some(1), "{text}");
+        assert!(text.contains("not yet implemented") && text.contains("Hint 2 of 2"), "{text}");
+        assert!(text.contains("Stage 1 of") && !text.contains("Stage 2 of"), "{text}");
+
+        fs::copy(source(&project), &file).unwrap();
+        let Outcome { status, text } = Outcome::of(&mut check(&project, &file));
+        assert_eq!(status, Some(0), "{text}");
+        assert!(text.contains("Solved") && !text.contains(" fails"), "{text}");
+    }
+}
+
+#[test]
+fn every_stage_has_two_hints_and_only_the_last_may_be_optional() {
+    for project in projects() {
+        let text = fs::read_to_string(project.join("project.md")).unwrap();
+        for stage in text.split("\n## ").skip(1) {
+            assert_eq!(stage.matches("\n### Hint").count(), 2, "{stage}");
+            assert!(!stage.starts_with("Optional") || text.ends_with(stage), "{stage}");
+        }
+    }
+}
+
+#[test]
+fn a_project_for_a_variant_has_all_test_files_that_the_variants_share() {
+    for project in projects() {
+        let source = source(&project);
+        if !source.ends_with("lock.rs") && !source.ends_with("channel.rs") {
+            continue;
+        }
+        for program in ["contract", "schedules"] {
+            let root = fs::read_to_string(project.join(format!("{program}.rs"))).unwrap();
+            for file in entries(&source.ancestors().nth(2).unwrap().join("tests").join(program)) {
+                let is_shared = fs::read_to_string(&file).unwrap().contains("use super::variant");
+                let name = file.file_name().unwrap().to_str().unwrap();
+                assert!(!is_shared || root.contains(name), "{} is missing", file.display());
+            }
+        }
+    }
+}
+
+#[test]
+fn a_file_that_does_not_compile_or_hangs_is_told_so() {
+    let project = Path::new(REPOSITORY).join("docs/projects/semaphore");
+    let recipe = fs::read_to_string(source(&project)).unwrap();
+    let folder = TempDir::new().unwrap();
+    let file = folder.path().join("mine.rs");
+
+    for (statement, verdict) in
+        [("oops;", "cannot find value `oops`"), ("loop {}", "It was stopped after 1 s")]
+    {
+        let start = "pub fn new(total: usize) -> Self {";
+        fs::write(&file, recipe.replace(start, &format!("{start} {statement}"))).unwrap();
+        let Outcome { status, text } =
+            Outcome::of(check(&project, &file).env("EXERCISES_TIMEOUT", "1"));
+        assert_eq!(status, Some(1), "{text}");
+        assert!(text.contains(verdict), "{text}");
+    }
+}
