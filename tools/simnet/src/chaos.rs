@@ -6,6 +6,7 @@ use std::time::Duration;
 use crate::network::Link;
 use crate::process::{NodeId, Process};
 use crate::rng::Rng;
+use crate::seeds::select_fault;
 use crate::world::World;
 
 /// A probability of one half, in parts per thousand.
@@ -148,6 +149,24 @@ impl Chaos {
         let ids: Vec<NodeId> = world.ids().collect();
         let Some(parameters) = self.draw_parameters(&ids, &mut world.chaos_rng) else { return };
         let Parameters { node, other, group, max_write_delay, drift, link } = parameters;
+
+        let is_selected = select_fault(|| {
+            let target = match fault {
+                Fault::Crash if world.node(node).is_none() => format!("ends on node {node}"),
+                Fault::Pause if !world.is_running(node) => format!("ends on node {node}"),
+                Fault::Crash | Fault::Pause => format!("of node {node}"),
+                Fault::Partition => format!("of {group:?} from the rest"),
+                Fault::CutOneWay => format!("from node {node} to node {other}"),
+                Fault::Heal => "of all cuts".to_owned(),
+                Fault::ChangeLinks => link.map(|link| format!("to {link:?}")).unwrap_or_default(),
+                Fault::SlowDisk => format!("on node {node}, up to {max_write_delay:?} per write"),
+                Fault::Drift => format!("on node {node}, by {drift} ppm"),
+            };
+            format!("    at {:?}: {fault:?} {target}\n", world.now())
+        });
+        if !is_selected {
+            return;
+        }
 
         match fault {
             Fault::Crash | Fault::Pause | Fault::SlowDisk | Fault::Drift

@@ -95,13 +95,13 @@ fn every_message_arrives_after_the_faults_have_ended() {
 }
 
 const FAILING_SEED: &str = "SIMNET_TEST_FAILING_SEED";
-const CHILD_TEST: &str = "chaos::a_failing_seed_is_printed_and_can_be_repeated";
+const CHILD_TEST: &str = "chaos::a_failing_seed_is_shrunk_and_can_be_repeated";
 
 /// Runs ten seeds in a child process, where `failing_seed` panics.
 fn run_child(failing_seed: &str, variables: &[(&str, &str)]) -> Output {
     let mut command = Command::new(env::current_exe().unwrap());
     command.args(["--exact", CHILD_TEST, "--nocapture"]);
-    for inherited in ["COOKBOOK_DEEP", simnet::SEEDS, simnet::SEED] {
+    for inherited in ["COOKBOOK_DEEP", simnet::SEEDS, simnet::SEED, simnet::FAULTS] {
         command.env_remove(inherited);
     }
     command.env("CI", "true").env(FAILING_SEED, failing_seed).envs(variables.iter().copied());
@@ -109,10 +109,18 @@ fn run_child(failing_seed: &str, variables: &[(&str, &str)]) -> Output {
 }
 
 #[test]
-fn a_failing_seed_is_printed_and_can_be_repeated() {
+fn a_failing_seed_is_shrunk_and_can_be_repeated() {
     // This test is also the child process.
     if let Ok(failing_seed) = env::var(FAILING_SEED) {
-        seeds(10, |seed| assert_ne!(seed.to_string(), failing_seed));
+        seeds(10, |seed| {
+            let mut world = idle_world(seed, 4);
+            Chaos::default().run(&mut world, ms(20_000), |world| {
+                let both_are_down = world.node(1).is_none() && world.node(2).is_none();
+                assert!(!both_are_down || seed.to_string() != failing_seed, "both are down");
+            });
+            // Shrinking must not take this other failure for the same one.
+            assert!(!world.counts().is_fault_free());
+        });
         return;
     }
 
@@ -122,8 +130,17 @@ fn a_failing_seed_is_printed_and_can_be_repeated() {
     let command = format!("SIMNET_SEED=7 cargo test -p simnet -- --exact {CHILD_TEST}");
     assert!(stderr.contains(&command), "{stderr}");
 
-    let repeated = run_child("7", &[(simnet::SEED, "7")]);
-    assert!(!repeated.status.success(), "the printed seed fails again");
+    assert!(stderr.contains("it also fails with 2 of its"), "{stderr}");
+    assert!(stderr.contains("Crash of node 1") && stderr.contains("Crash of node 2"), "{stderr}");
+
+    let (_, rest) = stderr.split_once("SIMNET_FAULTS=").unwrap();
+    let (needed, _) = rest.split_once(' ').unwrap();
+    let repeated = run_child("7", &[(simnet::SEED, "7"), (simnet::FAULTS, needed)]);
+    assert!(String::from_utf8_lossy(&repeated.stderr).contains("both are down"));
+
+    let (first, _) = needed.split_once(',').unwrap();
+    let fewer = run_child("7", &[(simnet::SEED, "7"), (simnet::FAULTS, first)]);
+    assert!(fewer.status.success(), "only the listed faults are injected");
 }
 
 #[test]
@@ -136,4 +153,10 @@ fn selecting_a_seed_skips_all_others() {
 fn no_seed_beyond_the_count_runs() {
     let output = run_child("11", &[]);
     assert!(output.status.success());
+}
+
+#[test]
+fn shrinking_removes_steps_that_can_only_go_together() {
+    let fails = |steps: &[u32]| steps.contains(&50) && steps.contains(&7) == steps.contains(&90);
+    assert_eq!(simnet::shrink((0..100).collect(), fails), [50]);
 }
