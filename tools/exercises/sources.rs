@@ -3,6 +3,7 @@
 #![allow(dead_code, unreachable_pub, missing_debug_implementations, reason = "nothing here is run")]
 #![allow(clippy::disallowed_methods, reason = "time is simulated, and the inputs are small")]
 #![allow(clippy::needless_pass_by_value, clippy::unused_self, reason = "a solution may need them")]
+#![allow(clippy::await_holding_lock, clippy::unused_async, reason = "these are bugs to fix")]
 
 #[path = "../../docs/exercises/01-counter"]
 mod exercise_01 {
@@ -232,5 +233,61 @@ mod exercise_32 {
 mod exercise_33 {
     mod judge;
     mod raft_commit;
+    mod solution;
+}
+
+#[path = "../../docs/exercises/34-backup"]
+mod exercise_34 {
+    mod backup;
+    mod judge;
+    mod solution;
+}
+
+#[path = "../../docs/exercises/35-login"]
+mod exercise_35 {
+    mod judge;
+    mod login;
+    mod solution;
+}
+
+#[path = "../../docs/exercises/36-cut-messages"]
+mod exercise_36 {
+    mod cut_messages;
+    mod judge;
+    mod solution;
+}
+
+#[path = "../../docs/exercises/37-chat"]
+mod exercise_37 {
+    mod chat;
+    mod judge;
+    mod solution;
+}
+
+#[path = "../../docs/exercises/38-mailer"]
+mod exercise_38 {
+    mod judge;
+    mod mailer;
+    mod solution;
+}
+
+#[path = "../../docs/exercises/39-api-client"]
+mod exercise_39 {
+    mod api_client;
+    mod judge;
+    mod solution;
+}
+
+#[path = "../../docs/exercises/40-price-lookup"]
+mod exercise_40 {
+    mod judge;
+    mod price_lookup;
+    mod solution;
+}
+
+#[path = "../../docs/exercises/41-busy-server"]
+mod exercise_41 {
+    mod busy_server;
+    mod judge;
     mod solution;
 }

@@ -9,6 +9,7 @@ use exercises::{Judge, role, together};
 use super::bakery::Bakery;
 
 pub(crate) fn scenarios(judge: &mut Judge) {
+    judge.has_spurious_wakeups = false; // The next exercise introduces them.
     judge.check("A customer buys a loaf, while the baker bakes one.", || {
         let bakery = Bakery::default();
         together([

@@ -11,9 +11,23 @@ use exercises::{Judge, note, role, together};
 use super::trip_booking::{Service, book_trip};
 
 pub(crate) fn scenarios(judge: &mut Judge) {
-    judge.check("Two seats and one room are left. Alice and Bob each book a trip.", || book(2, 1));
-    judge.check("One seat and two rooms are left. Alice and Bob each book a trip.", || book(1, 2));
-    judge.check("Two seats and two rooms are left. Alice and Bob each book a trip.", || book(2, 2));
+    judge.check("Two seats and one room are left. Alice and Bob each book a trip.", || {
+        book(2, 1, book_trip);
+    });
+    judge.check("One seat and two rooms are left. Alice and Bob each book a trip.", || {
+        book(1, 2, book_trip);
+    });
+    judge.check("Two seats and two rooms are left. Alice and Bob each book a trip.", || {
+        book(2, 2, book_trip);
+    });
+
+    // Bob's agency takes none of the reader's locks.
+    judge.check("Two seats and one room are left. Bob books through another agency.", || {
+        book(2, 1, |airline, hotel| hotel.book() && airline.book());
+    });
+    judge.check("One seat and two rooms are left. Bob books through another agency.", || {
+        book(1, 2, |airline, hotel| airline.book() && hotel.book());
+    });
 }
 
 /// An airline or a hotel, with a number of free seats or rooms.
@@ -40,12 +54,14 @@ impl Service for Company {
 }
 
 /// Lets Alice and Bob each book a trip, and checks the number of trips and what is left over.
-fn book(seats: usize, rooms: usize) {
+fn book(seats: usize, rooms: usize, bobs_agency: fn(&Company, &Company) -> bool) {
     let airline = Company { free: AtomicUsize::new(seats), sells: "seat" };
     let hotel = Company { free: AtomicUsize::new(rooms), sells: "room" };
-    let customer = || book_trip(&airline, &hotel);
 
-    let [alice, bob] = together([role("alice", customer), role("bob", customer)]);
+    let [alice, bob] = together([
+        role("alice", || book_trip(&airline, &hotel)),
+        role("bob", || bobs_agency(&airline, &hotel)),
+    ]);
 
     let trips = usize::from(alice) + usize::from(bob);
     let possible = seats.min(rooms);

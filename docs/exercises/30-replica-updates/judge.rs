@@ -4,7 +4,10 @@
 //! The runner compiles this file with the reader's `replica_updates.rs`. Each scenario runs under
 //! many thread schedules, and fails if one of them panics or deadlocks.
 
-use exercises::{Judge, note, role, together};
+use std::thread;
+use std::time::Duration;
+
+use exercises::{Judge, note, role, set_clock_back, together};
 
 use super::replica_updates::{Primary, Replica, Update};
 
@@ -19,12 +22,51 @@ pub(crate) fn scenarios(judge: &mut Judge) {
     );
 
     judge.check(
-        "The primary writes 'red' and then 'blue'. They may arrive in either order.",
+        "The primary writes 'blue', 'yellow' and 'green'. They arrive in any order.",
         || {
-            let [value, _] = replicate();
-            assert!(value == "blue", "both replicas have {value:?} instead of the last value");
+            let mut primary = Primary::default();
+            let replica = &Replica::default();
+            together(["blue", "yellow", "green"].map(|value| {
+                let update = primary.write(value.to_owned());
+                role(value, move || replica.receive(update))
+            }));
+            assert_has(replica, "green");
         },
     );
+
+    judge.check(
+        "The primary writes 'red', and a minute later 'blue'. Then its clock is set back by an \
+         hour, and it writes 'red' again. The updates arrive in order.",
+        || {
+            let mut primary = Primary::default();
+            let first = primary.write("red".to_owned());
+            thread::sleep(Duration::from_mins(1));
+            let second = primary.write("blue".to_owned());
+            set_clock_back(Duration::from_hours(1));
+            let third = primary.write("red".to_owned());
+
+            let replica = Replica::default();
+            for (update, value) in [(first, "red"), (second, "blue"), (third, "red")] {
+                replica.receive(update);
+                assert_has(&replica, value);
+            }
+        },
+    );
+
+    judge.check("The primary writes the numbers up to 300. They arrive in reverse order.", || {
+        let mut primary = Primary::default();
+        let updates: Vec<_> = (1..=300).map(|number| primary.write(number.to_string())).collect();
+        let replica = Replica::default();
+        for update in updates.into_iter().rev() {
+            replica.receive(update);
+        }
+        assert_has(&replica, "300");
+    });
+}
+
+fn assert_has(replica: &Replica, expected: &str) {
+    let value = replica.read().unwrap_or_default();
+    assert!(value == expected, "the replica has '{value}' instead of '{expected}'");
 }
 
 /// Delivers two updates concurrently to two replicas, which they visit in opposite orders. Returns

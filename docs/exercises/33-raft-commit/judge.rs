@@ -17,7 +17,7 @@ pub(crate) fn scenarios(judge: &mut Judge) {
     judge.check(
         "Each entry is shown as its term. Nodes 1 and 2 have the log [1, 2], nodes 3 and 4 have \
          [1], and node 5 has [1, 3]. Node 1 is the leader of term 4. It copies its log to nodes \
-         2 and 3, and then adds an entry and copies that too. Node 5 does not hear from it, and \
+         2 to 4, and then adds an entry and copies that too. Node 5 does not hear from it, and \
          starts an election for term 5.",
         || {
             let followers =
@@ -35,25 +35,47 @@ pub(crate) fn scenarios(judge: &mut Judge) {
         },
     );
 
-    judge.check(
-        "The leader of term 4 has the log [1, 2, 4, 4], in which each entry is shown as its \
-         term.",
-        || {
-            assert_commits([4, 3, 3, 1, 1], 3);
-            assert_commits([4, 1, 4, 2, 4], 4);
-            assert_commits([4, 4, 0, 0, 0], 0);
-        },
-    );
+    for (term, log) in [(4, &[1, 2, 4, 4][..]), (9, &[4, 7, 9]), (9, &[4, 7]), (1, &[1]), (1, &[])]
+    {
+        let description = format!(
+            "The leader of term {term} has the log {log:?}, with each entry shown as its term."
+        );
+        judge.check(&description, move || {
+            // The digits of `number` say how many entries each follower has.
+            let base = log.len() + 1;
+            for number in 0..base.pow(4) {
+                let [a, b, c, d] = [0, 1, 2, 3].map(|digit| number / base.pow(digit) % base);
+                assert_commits(&Leader {
+                    term,
+                    log: log.to_vec(),
+                    copied: [log.len(), a, b, c, d],
+                });
+            }
+        });
+    }
 }
 
-/// Checks how many entries the leader commits if each node has `copied` this many of them.
-fn assert_commits(copied: [usize; 5], expected: usize) {
-    let leader = Leader { term: 4, log: vec![1, 2, 4, 4], copied };
+/// Checks that the leader commits what it must, and nothing that can still be overwritten.
+fn assert_commits(leader: &Leader) {
+    let copied = leader.copied;
+    let mut sorted = copied;
+    sorted.sort_unstable();
+    let on_majority = sorted[sorted.len() - MAJORITY];
+    let on_all = sorted[0];
+
     let committed = leader.committed();
-    assert!(
-        committed == expected,
-        "for {copied:?} copies, it commits {committed} instead of {expected}"
-    );
+    if leader.log[..on_majority].last() == Some(&leader.term) {
+        assert!(
+            committed == on_majority,
+            "for {copied:?} copies, it commits {committed} instead of {on_majority}"
+        );
+    } else {
+        // Raft commits nothing here, but an entry that every node has is safe too.
+        assert!(
+            committed <= on_all,
+            "for {copied:?} copies, it commits {committed}, but a node without that entry can win"
+        );
+    }
 }
 
 /// One of the nodes 2, 3 and 4.
@@ -63,25 +85,25 @@ struct Follower {
     log: Vec<u64>,
 }
 
-/// Plays node 1, which copies its log to nodes 2 and 3, adds an entry, and copies it again. Returns
+/// Plays node 1, which copies its log to nodes 2 to 4, adds an entry, and copies it again. Returns
 /// the entries that it has declared committed.
 fn lead(followers: &[Mutex<Follower>; 3]) -> Vec<u64> {
     let mut leader = Leader { term: 4, log: Vec::new(), copied: [2, 2, 1, 1, 1] };
     let mut committed = 0;
     for log in [vec![1, 2], vec![1, 2, 4]] {
         leader.copied[0] = log.len();
-        for (index, follower) in (1..).zip(&followers[..2]) {
+        leader.log.clone_from(&log);
+        for (index, follower) in (1..).zip(followers) {
             let mut follower = follower.lock().unwrap();
             // A follower that has heard of node 5's election ignores the old leader.
             if follower.term == leader.term {
-                note!("copies {log:?} to node {}", index + 1);
                 follower.log.clone_from(&log);
                 leader.copied[index] = log.len();
+                let answer = leader.committed();
+                note!("copies {log:?} to node {}, and `committed` returns {answer}", index + 1);
+                committed = committed.max(answer);
             }
         }
-        leader.log = log;
-        committed = committed.max(leader.committed());
-        note!("`committed` returns {}", leader.committed());
     }
     leader.log[..committed].to_vec()
 }

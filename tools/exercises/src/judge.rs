@@ -1,9 +1,19 @@
 //! Runs the test scenarios of one exercise under many thread schedules, and writes the result to a
 //! file for the runner.
 
+use std::sync::Arc;
 use std::{fs, io, process, thread};
 
+use crate::faults;
 use crate::report::{Failure, REPORT_FILE, RUN_MARKER, Report};
+
+/// The number of spurious wakeups in a run that has any. With one, two `if`s would pass for a loop.
+const SPURIOUS_WAKEUPS: usize = 3;
+
+const SPURIOUS_WAKEUPS_TEXT: &str =
+    "A `Condvar` may wake a thread without a notification, which is called a spurious wakeup.";
+
+type Scenario = Arc<dyn Fn() + Send + Sync>;
 
 /// Checks scenarios one after the other, until one of them fails.
 #[derive(Debug)]
@@ -13,6 +23,9 @@ pub struct Judge {
     pub preemptions: usize,
     /// The name that traces use for the threads that the exercise spawns itself, such as `worker`.
     pub spawned_threads: &'static str,
+    /// Whether a scenario in which a thread waits on a `Condvar` is repeated with spurious wakeups.
+    /// It is true at first.
+    pub has_spurious_wakeups: bool,
     file: &'static str,
     schedules: usize,
     failure: Option<Failure>,
@@ -23,12 +36,27 @@ impl Judge {
     ///
     /// The reader sees `description` above the trace and the message of the panic below it, but not
     /// the scenario's code.
-    pub fn check(&mut self, description: &str, scenario: fn()) {
+    pub fn check(&mut self, description: &str, scenario: impl Fn() + Send + Sync + 'static) {
+        let scenario: Scenario = Arc::new(scenario);
+        self.search(description, Arc::clone(&scenario), 0);
+
+        // This comes second, so that the reader first sees the bug that the exercise is about.
+        let has_waited = faults::take_has_waited();
+        if has_waited && self.has_spurious_wakeups {
+            let description = format!("{description} {SPURIOUS_WAKEUPS_TEXT}");
+            self.search(&description, scenario, SPURIOUS_WAKEUPS);
+        }
+    }
+
+    fn search(&mut self, description: &str, scenario: Scenario, spurious_wakeups: usize) {
         if self.failure.is_some() {
             return;
         }
-        let result = interleave::try_holds(self.preemptions, move || {
+        // A spurious wakeup takes the place of a preemption.
+        let preemptions = self.preemptions.saturating_sub(spurious_wakeups.min(1));
+        let result = interleave::try_holds(preemptions, move || {
             println!("{RUN_MARKER}");
+            faults::start_run(spurious_wakeups);
             scenario();
         });
         match result {
@@ -50,8 +78,14 @@ pub fn run(file: &'static str, scenarios: fn(&mut Judge)) {
         process::exit(1);
     });
 
-    let mut judge =
-        Judge { preemptions: 2, spawned_threads: "thread", file, schedules: 0, failure: None };
+    let mut judge = Judge {
+        preemptions: 2,
+        spawned_threads: "thread",
+        has_spurious_wakeups: true,
+        file,
+        schedules: 0,
+        failure: None,
+    };
     scenarios(&mut judge);
     let report = match judge.failure {
         None => Report::Passes { schedules: judge.schedules },

@@ -1,10 +1,15 @@
-//! Helpers for a judge's test scenarios: named threads, and ways to observe and to delay them.
+//! Helpers for a judge's test scenarios: named threads, ways to observe and to delay them, and a
+//! socket.
 
-use std::fmt;
+use std::pin::Pin;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::task::{Context, Poll, ready};
+use std::{fmt, io};
 
 use interleave::sync::{Condvar, Mutex};
 use interleave::{note, thread};
+use tokio::io::{AsyncRead, ReadBuf};
+use tokio::sync::mpsc;
 
 use crate::report::{END_OF_WAIT_MARKER, WAIT_MARKER};
 
@@ -101,5 +106,38 @@ impl Signal {
         note!("{WAIT_MARKER}{reason}");
         drop(self.changed.wait_while(self.is_set.lock().unwrap(), |is_set| !*is_set));
         note!("{END_OF_WAIT_MARKER}");
+    }
+}
+
+/// The reading end of a TCP connection. No read returns bytes from more than one packet.
+#[derive(Debug)]
+pub struct Socket {
+    packets: mpsc::UnboundedReceiver<&'static [u8]>,
+    /// The rest of the packet that arrived last.
+    unread: &'static [u8],
+}
+
+/// Returns a socket, and a sender for its packets. Dropping the sender closes the connection.
+#[expect(clippy::disallowed_methods, reason = "a scenario has only a few packets")]
+pub fn socket() -> (mpsc::UnboundedSender<&'static [u8]>, Socket) {
+    let (sender, packets) = mpsc::unbounded_channel();
+    (sender, Socket { packets, unread: &[] })
+}
+
+impl AsyncRead for Socket {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        take_time();
+        if self.unread.is_empty() {
+            self.unread = ready!(self.packets.poll_recv(context)).unwrap_or_default();
+        }
+        let (bytes, rest) = self.unread.split_at(self.unread.len().min(buffer.remaining()));
+        note!("reads \"{}\"", bytes.escape_ascii());
+        buffer.put_slice(bytes);
+        self.unread = rest;
+        Poll::Ready(Ok(()))
     }
 }

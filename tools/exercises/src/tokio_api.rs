@@ -1,11 +1,11 @@
 //! A replacement for the `tokio` crate, against which the async exercises are compiled.
 //!
-//! Tokio's locks and channels work on any executor, so they are the real ones. Spawning and timers
-//! come from the checker, so that it controls the order in which tasks run.
+//! Tokio's locks, channels and I/O traits work on any executor, so they are the real ones. Spawning
+//! and timers come from the checker, so that it controls the order in which tasks run.
 
 pub use interleave::models::time;
-pub use shuttle::future::spawn;
-pub use tokio::{join, pin, try_join};
+pub use task::spawn;
+pub use tokio::{io, join, pin, try_join};
 
 pub use crate::select;
 
@@ -21,10 +21,110 @@ pub use tokio::select as real_select;
 
 /// Replaces `tokio::task` with tasks that the checker schedules.
 pub mod task {
-    pub use shuttle::future::{JoinHandle, spawn, yield_now};
+    use std::cell::Cell;
+    use std::future::poll_fn;
+    use std::pin::Pin;
+    use std::task::Poll;
+
+    pub use shuttle::future::{JoinError, JoinHandle, yield_now};
+
+    shuttle::thread_local! {
+        static IS_SPAWNED: Cell<bool> = Cell::new(false);
+    }
+
+    /// Returns whether the caller is a task from [`spawn`]. The checker gives each task a thread of
+    /// its own, so a judge has to ask this to notice one that would block a real runtime.
+    pub fn is_spawned() -> bool {
+        IS_SPAWNED.with(Cell::get)
+    }
+
+    /// Starts a task.
+    pub fn spawn<F: Future<Output: Send> + Send + 'static>(future: F) -> JoinHandle<F::Output> {
+        shuttle::future::spawn(async {
+            IS_SPAWNED.with(|is_spawned| is_spawned.set(true));
+            future.await
+        })
+    }
+
+    /// Calls `work` on a thread that may block.
+    pub fn spawn_blocking<T: Send + 'static>(
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> JoinHandle<T> {
+        shuttle::future::spawn(async { work() })
+    }
+
+    /// A set of tasks. Dropping it aborts them.
+    #[derive(Debug)]
+    pub struct JoinSet<T>(Vec<JoinHandle<T>>);
+
+    impl<T: Send + 'static> JoinSet<T> {
+        /// Creates an empty set.
+        #[expect(clippy::new_without_default, reason = "only what the exercises need is here")]
+        pub fn new() -> Self {
+            Self(Vec::new())
+        }
+
+        /// Starts a task in the set.
+        pub fn spawn(&mut self, future: impl Future<Output = T> + Send + 'static) {
+            self.0.push(spawn(future));
+        }
+
+        /// Returns the number of tasks that have not been joined.
+        pub fn len(&self) -> usize {
+            self.0.len()
+        }
+
+        /// Returns whether all tasks have been joined.
+        pub fn is_empty(&self) -> bool {
+            self.0.is_empty()
+        }
+
+        /// Waits for any task to end, or returns `None` if the set is empty.
+        ///
+        /// # Cancel safety
+        ///
+        /// Dropping the future leaves all tasks in the set.
+        pub async fn join_next(&mut self) -> Option<Result<T, JoinError>> {
+            poll_fn(|context| {
+                for index in 0..self.len() {
+                    if let Poll::Ready(result) = Pin::new(&mut self.0[index]).poll(context) {
+                        self.0.remove(index);
+                        return Poll::Ready(Some(result));
+                    }
+                }
+                if self.is_empty() { Poll::Ready(None) } else { Poll::Pending }
+            })
+            .await
+        }
+
+        /// Waits for all tasks, and returns their results.
+        ///
+        /// # Cancel safety
+        ///
+        /// Dropping the future aborts the tasks.
+        pub async fn join_all(mut self) -> Vec<T> {
+            let mut results = Vec::new();
+            while let Some(result) = self.join_next().await {
+                results.push(result.expect("only dropping the set aborts its tasks"));
+            }
+            results
+        }
+    }
+
+    impl<F: Future<Output: Send> + Send + 'static> FromIterator<F> for JoinSet<F::Output> {
+        fn from_iter<I: IntoIterator<Item = F>>(futures: I) -> Self {
+            Self(futures.into_iter().map(spawn).collect())
+        }
+    }
+
+    impl<T> Drop for JoinSet<T> {
+        fn drop(&mut self) {
+            self.0.iter().for_each(JoinHandle::abort);
+        }
+    }
 }
 
-/// Re-exports `tokio::sync`, with a `Mutex` whose `lock` calls appear in traces.
+/// Re-exports `tokio::sync`, with a `Mutex` and an `mpsc::Receiver` that appear in traces.
 pub mod sync {
     use std::ops::Deref;
 
@@ -63,6 +163,50 @@ pub mod sync {
 
         fn deref(&self) -> &Self::Target {
             &self.0
+        }
+    }
+
+    /// Re-exports `tokio::sync::mpsc`.
+    pub mod mpsc {
+        use std::ops::{Deref, DerefMut};
+
+        #[doc(no_inline)]
+        pub use tokio::sync::mpsc::*;
+
+        /// Creates a bounded channel.
+        pub fn channel<T>(capacity: usize) -> (Sender<T>, Receiver<T>) {
+            let (sender, receiver) = tokio::sync::mpsc::channel(capacity);
+            (sender, Receiver(receiver))
+        }
+
+        /// Tokio's receiver, with a switch point in `recv` so that traces show the call.
+        #[derive(Debug)]
+        pub struct Receiver<T>(tokio::sync::mpsc::Receiver<T>);
+
+        impl<T> Receiver<T> {
+            /// Waits for the next message, or returns `None` if the channel is closed and empty.
+            ///
+            /// # Cancel safety
+            ///
+            /// Dropping the future loses no message.
+            pub async fn recv(&mut self) -> Option<T> {
+                crate::take_time();
+                self.0.recv().await
+            }
+        }
+
+        impl<T> Deref for Receiver<T> {
+            type Target = tokio::sync::mpsc::Receiver<T>;
+
+            fn deref(&self) -> &Self::Target {
+                &self.0
+            }
+        }
+
+        impl<T> DerefMut for Receiver<T> {
+            fn deref_mut(&mut self) -> &mut Self::Target {
+                &mut self.0
+            }
         }
     }
 }

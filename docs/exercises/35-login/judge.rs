@@ -1,0 +1,47 @@
+//! Judges the exercise `login`: another request on the same thread must be answered while a
+//! password is being hashed.
+//!
+//! The runner compiles this file with the reader's `login.rs`. Each scenario runs under many thread
+//! schedules, and fails if one of them panics or deadlocks.
+
+use std::sync::Arc;
+
+use exercises::tokio_api::task::is_spawned;
+use exercises::{Judge, Signal, block_on, note};
+use tokio::sync::Notify;
+
+use super::login::log_in;
+
+pub(crate) fn scenarios(judge: &mut Judge) {
+    for (password, is_right) in [("secret", true), ("guess", false)] {
+        judge.check(
+            "A user logs in. Another request arrives during the hashing, which ends only after \
+             that request is answered.",
+            move || {
+                let result = log_in_during_request(password);
+                assert!(result == is_right, "`log_in` returns {result} for '{password}'");
+            },
+        );
+    }
+}
+
+/// Runs a login and another request on one thread, and returns the result of the login.
+fn log_in_during_request(password: &str) -> bool {
+    let hashing_started = Arc::new(Notify::new());
+    let answered = Arc::new(Signal::default());
+    let request = async {
+        hashing_started.notified().await;
+        note!("answers the other request");
+        answered.set();
+    };
+    let hashing_started = Arc::clone(&hashing_started);
+    let answered = Arc::clone(&answered);
+    let hash = move |password: &str| {
+        assert!(!is_spawned(), "a spawned task runs on the runtime's thread too, and blocks it");
+        hashing_started.notify_one();
+        answered.wait("for the hash");
+        u64::from(password == "secret")
+    };
+
+    block_on(async { tokio::join!(log_in(password.to_owned(), 1, hash), request).0 })
+}

@@ -1,0 +1,58 @@
+//! Judges the exercise `chat`: lines must be shown whole, and a notice must not wait for the end of
+//! a line.
+//!
+//! The runner compiles this file with the reader's `chat.rs`. Each scenario runs under many thread
+//! schedules, and fails if one of them panics or deadlocks.
+
+use exercises::{Judge, block_on, note, role, socket, together, until_others_wait};
+use tokio::sync::mpsc;
+
+use super::chat::run;
+
+pub(crate) fn scenarios(judge: &mut Judge) {
+    judge.spawned_threads = "task";
+    judge.preemptions = 1;
+    judge.check("The line 'hello' arrives in two packets, with a notice between them.", || {
+        chat(&[b"hel", b"lo\n"], &["notice", "hello"]);
+    });
+    judge.check("Two lines arrive in three packets, with notices between them.", || {
+        chat(&[b"he", b"l", b"lo\nbye\n"], &["notice", "notice", "hello", "bye"]);
+    });
+    judge.check("The server closes the connection, while notices could still come.", || {
+        let (_, socket) = socket();
+        let (_notify, notices) = mpsc::channel(1);
+        block_on(run(socket, notices, |_| {})).unwrap();
+    });
+}
+
+/// Sends the packets with a notice between each two, and checks what the client shows.
+fn chat(packets: &[&'static [u8]], expected: &[&str]) {
+    let (server, socket) = socket();
+    let (notify, notices) = mpsc::channel(packets.len());
+    let (display, screen) = std::sync::mpsc::channel();
+    let show = move |text: &str| {
+        display.send(text.to_owned()).unwrap();
+        note!("shows '{text}'");
+    };
+    let others = move || {
+        let (last, earlier) = packets.split_last().unwrap();
+        for packet in earlier {
+            _ = server.send(packet);
+            until_others_wait();
+            note!("a notice arrives");
+            _ = notify.try_send("notice".to_owned());
+            until_others_wait();
+        }
+        drop(notify);
+        until_others_wait();
+        _ = server.send(last);
+    };
+
+    together([
+        role("client", || block_on(run(socket, notices, show)).unwrap()),
+        role("outside", others),
+    ]);
+
+    let shown: Vec<_> = screen.try_iter().collect();
+    assert!(shown == expected, "the client shows {shown:?} instead of {expected:?}");
+}

@@ -1,0 +1,24 @@
+//! A web shop puts mails into a queue, and a task sends them. Whenever the shop is restarted, a few
+//! customers get no mail, although the queue had accepted it.
+//!
+//! Fix `run`. Once `stop` has completed, it must refuse new mails, send all accepted ones, and
+//! return. The request handlers may keep their senders for much longer.
+
+use tokio::sync::mpsc::Receiver;
+
+/// Sends the mails from the queue, until `stop` completes.
+pub async fn run(
+    mut queue: Receiver<usize>,
+    stop: impl Future<Output = ()>,
+    send: impl AsyncFn(usize),
+) {
+    let work = async {
+        while let Some(mail) = queue.recv().await {
+            send(mail).await;
+        }
+    };
+    tokio::select! {
+        () = stop => {}
+        () = work => {}
+    }
+}

@@ -1,0 +1,58 @@
+//! Judges the exercise `price-lookup`: a lookup must return its own price, however many earlier
+//! ones were cancelled and at whichever await.
+//!
+//! The runner compiles this file with the reader's `price_lookup.rs`. Each scenario runs under many
+//! thread schedules, and fails if one of them panics or deadlocks.
+
+use std::time::Duration;
+
+use exercises::{Judge, Signal, block_on, note, role, together};
+use tokio::sync::mpsc;
+use tokio::time::timeout;
+
+use super::price_lookup::Client;
+
+const PRICES: [(&str, u32); 2] = [("tea", 2), ("cake", 4)];
+const COFFEE_PRICE: u32 = 3;
+
+pub(crate) fn scenarios(judge: &mut Judge) {
+    judge.spawned_threads = "task";
+    judge.preemptions = 1;
+    judge.check("A lookup of coffee times out. Then the server recovers.", || look_up(1));
+    judge.check("Two lookups of coffee time out. Then the server recovers.", || look_up(2));
+    judge.check(
+        "Three lookups of coffee time out, the last while it waits to send on the full connection. \
+         Then the server recovers.",
+        || look_up(3),
+    );
+}
+
+/// Lets a number of lookups time out, and checks the ones that follow.
+fn look_up(timeouts: usize) {
+    let (requests, mut received) = mpsc::channel::<String>(1);
+    let (reply, replies) = mpsc::channel(timeouts + PRICES.len());
+    let recovered = Signal::default();
+    let server = async {
+        while let Some(item) = received.recv().await {
+            recovered.wait("until it recovers");
+            let listed = PRICES.into_iter().find(|(name, _)| *name == item);
+            let price = listed.map_or(COFFEE_PRICE, |(_, price)| price);
+            note!("answers that {item} costs {price}");
+            _ = reply.try_send(price);
+        }
+    };
+    let shop = async {
+        let mut client = Client::new(requests, replies);
+        for _ in 0..timeouts {
+            _ = timeout(Duration::from_secs(1), client.price("coffee")).await;
+            note!("the lookup of coffee times out");
+        }
+        recovered.set();
+        for (item, expected) in PRICES {
+            let price = client.price(item).await;
+            assert!(price == expected, "the price of {item} is {price} instead of {expected}");
+        }
+    };
+
+    together([role("shop", || block_on(shop)), role("server", || block_on(server))]);
+}

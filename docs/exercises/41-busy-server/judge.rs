@@ -1,0 +1,58 @@
+//! Judges the exercise `busy-server`: a busy server must leave requests in the queue, run exactly
+//! two at a time, and drop none.
+//!
+//! The runner compiles this file with the reader's `busy_server.rs`. Each scenario runs under many
+//! thread schedules, and fails if one of them panics or deadlocks.
+
+use std::sync::Arc;
+
+use exercises::{Judge, Tally, block_on, note, role, together, until_others_wait};
+use tokio::sync::{Semaphore, mpsc};
+
+use super::busy_server::serve;
+
+const LIMIT: usize = 2;
+
+/// The requests that run, one in the queue, and a few that the server may hold ready.
+const MAX_ACCEPTED: usize = 5;
+
+pub(crate) fn scenarios(judge: &mut Judge) {
+    judge.spawned_threads = "task";
+    judge.preemptions = 0;
+    judge
+        .check("The queue holds one request. A client sends slow ones until it is full.", overload);
+}
+
+/// Fills the server, and then lets the requests end one at a time.
+fn overload() {
+    let (sender, queue) = mpsc::channel(1);
+    let may_end = Arc::new(Semaphore::new(0));
+    let started = Arc::new(Tally::default());
+    let request = || {
+        let may_end = Arc::clone(&may_end);
+        let started = Arc::clone(&started);
+        async move {
+            note!("starts request {}", started.increment());
+            may_end.acquire().await.unwrap().forget();
+        }
+    };
+    let client = || {
+        let mut accepted = 0;
+        while sender.try_send(request()).is_ok() {
+            accepted += 1;
+            note!("sends request {accepted}");
+            assert!(accepted <= MAX_ACCEPTED, "{accepted} requests are in, and no client waits");
+            until_others_wait();
+        }
+        for ended in 0..accepted {
+            let running = started.get() - ended;
+            let expected = LIMIT.min(accepted - ended);
+            assert!(running == expected, "{running} requests run instead of {expected}");
+            note!("a request ends");
+            may_end.add_permits(1);
+            until_others_wait();
+        }
+        drop(sender);
+    };
+    together([role("client", client), role("server", || block_on(serve(queue)))]);
+}
