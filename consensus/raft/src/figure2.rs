@@ -17,7 +17,7 @@ pub type Term = u64;
 pub type Index = usize;
 
 /// The election timeout in ticks. It is random so that nodes rarely become candidates together.
-const ELECTION_TIMEOUT: Range<u32> = 10..20;
+pub const ELECTION_TIMEOUT: Range<u32> = 10..20;
 
 /// A log entry holds a command for the state machine and the term in which a leader received it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -169,7 +169,7 @@ impl<C: Clone> Node<C> {
         }
     }
 
-    /// Advances time by one heartbeat interval.
+    /// Advances time by one heartbeat interval, so a leader sends heartbeats on every tick.
     pub fn tick(&mut self) {
         if matches!(self.role, Role::Leader { .. }) {
             self.send_append_entries(); // [Leaders 1]
@@ -260,6 +260,16 @@ impl<C: Clone> Node<C> {
     /// Returns the index of the highest entry that this node knows to be committed.
     pub fn commit_index(&self) -> Index {
         self.commit_index
+    }
+
+    /// Returns all entries of this node, whether or not they are committed.
+    pub fn log(&self) -> &[Entry<C>] {
+        &self.log
+    }
+
+    /// Returns the latest term that this node has seen.
+    pub fn current_term(&self) -> Term {
+        self.current_term
     }
 
     /// Returns the role of this node.

@@ -5,6 +5,7 @@
 
 #![expect(clippy::duplicate_mod, reason = "the same tests run against every variant")]
 
+mod invariants;
 mod lock_only;
 mod mistakes;
 mod rules;

@@ -5,9 +5,9 @@
 
 use std::mem;
 
-use raft::figure2::{Body, EntryId};
+use raft::figure2::EntryId;
 
-use crate::server::{Server, append, request_vote};
+use crate::server::{Server, append};
 
 /// The number of ticks without a message after which a node starts an election.
 const ELECTION_TIMEOUT: u32 = 3;
@@ -215,19 +215,17 @@ fn an_entry_on_a_majority_is_overwritten() {
     const TERM: u64 = 5;
 
     // A log is written as the terms of its entries. The candidate's log is `[1, 3]`.
-    let request = request_vote(EntryId { term: 3, index: 2 });
+    let last_log = EntryId { term: 3, index: 2 };
 
     for id in 1..=3 {
         // An entry from the term of the last leader, 4, would have protected the old one.
         let mut protected = Server::new(id, CLUSTER_SIZE, &[1, 2, 4]);
-        let replies = protected.receive(CANDIDATE, TERM, request.clone());
-        assert_eq!(replies, []);
+        assert!(!protected.votes_for(CANDIDATE, TERM, last_log));
 
         let mut server = Server::new(id, CLUSTER_SIZE, &[1, 2]);
-        let replies = server.receive(CANDIDATE, TERM, request.clone());
-        assert_eq!(replies, [Body::VoteGranted]);
+        assert!(server.votes_for(CANDIDATE, TERM, last_log));
 
         server.receive(CANDIDATE, TERM, append(EntryId { term: 1, index: 1 }, &[3], 0));
-        assert_eq!(server.saved_log(), [1, 3]);
+        assert_eq!(server.log(), [1, 3]);
     }
 }

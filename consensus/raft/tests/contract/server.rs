@@ -4,7 +4,9 @@
 //! Commands do not matter to these tests, so a log is written as the terms of its entries.
 
 use fastrand::Rng;
-use raft::figure2::{Body, Entry, EntryId, Index, Message, Node, NodeId, Role, StateChange, Term};
+use raft::figure2::{
+    Body, ELECTION_TIMEOUT, Entry, EntryId, Index, Message, Node, NodeId, Role, StateChange, Term,
+};
 
 /// A node and its disk.
 pub(crate) struct Server {
@@ -12,25 +14,31 @@ pub(crate) struct Server {
     id: NodeId,
     cluster: Vec<NodeId>,
     disk: Vec<StateChange<u32>>,
+    /// Every start uses this seed, so a run does not depend on how often the node has restarted.
+    seed: u64,
 }
 
 impl Server {
     /// Creates node `id` of the cluster `1..=size`, whose log has one entry for each of `terms`.
     pub(crate) fn new(id: NodeId, size: NodeId, terms: &[Term]) -> Self {
-        let disk = vec![StateChange {
-            current_term: terms.last().copied().unwrap_or(0),
-            voted_for: None,
-            kept_entries: 0,
-            new_entries: entries(terms),
-        }];
+        let mut server = Self::with_seed(id, size, id);
+        // The entries come from a leader, so that only `restart` depends on persistence.
+        if let Some(&term) = terms.last() {
+            server.receive(id % size + 1, term, append(START, terms, 0));
+        }
+        server
+    }
+
+    /// Creates node `id` of the cluster `1..=size`, with an empty log.
+    pub(crate) fn with_seed(id: NodeId, size: NodeId, seed: u64) -> Self {
         let cluster: Vec<_> = (1..=size).collect();
-        let node = Node::new(id, &cluster, disk.clone(), Rng::with_seed(id));
-        Self { node, id, cluster, disk }
+        let node = Node::new(id, &cluster, Vec::new(), Rng::with_seed(seed));
+        Self { node, id, cluster, disk: Vec::new(), seed }
     }
 
     /// Simulates a crash: the node keeps only what is on its disk.
     pub(crate) fn restart(&mut self) {
-        self.node = Node::new(self.id, &self.cluster, self.disk.clone(), Rng::with_seed(self.id));
+        self.node = Node::new(self.id, &self.cluster, self.disk.clone(), Rng::with_seed(self.seed));
     }
 
     /// Saves the persistent state and returns the outgoing messages.
@@ -52,12 +60,27 @@ impl Server {
         self.flush().into_iter().map(|message| message.body).collect()
     }
 
+    /// Proposes a command, and lets a tick pass in case the leader only sends it then.
+    pub(crate) fn propose(&mut self) {
+        self.node.propose(1).expect("a leader accepts commands");
+        self.tick();
+    }
+
+    /// Asks for the node's vote, and returns whether it is granted.
+    pub(crate) fn votes_for(&mut self, candidate: NodeId, term: Term, last_log: EntryId) -> bool {
+        self.receive(candidate, term, request_vote(last_log)).contains(&Body::VoteGranted)
+    }
+
     /// Lets the election timer expire, and returns the new term.
     pub(crate) fn start_election(&mut self) -> Term {
-        for _ in 0..self.node.ticks_until_election().unwrap() {
+        let term = self.node.current_term();
+        for _ in 0..=ELECTION_TIMEOUT.end {
             self.tick();
+            if self.node.current_term() != term {
+                return self.node.current_term();
+            }
         }
-        self.disk.last().unwrap().current_term
+        panic!("the election timeout has passed, but the node has not started a new term");
     }
 
     /// Makes this node the leader with the votes of `voters`, and returns its term.
@@ -66,7 +89,7 @@ impl Server {
         for voter in voters {
             self.receive(voter, term, Body::VoteGranted);
         }
-        assert!(self.is_leader());
+        assert!(self.is_leader(), "a majority has voted for the node, including itself");
         term
     }
 
@@ -74,14 +97,9 @@ impl Server {
         matches!(self.node.role(), Role::Leader { .. })
     }
 
-    /// Returns the term of each entry on the disk.
-    pub(crate) fn saved_log(&self) -> Vec<Term> {
-        let mut log = Vec::new();
-        for change in &self.disk {
-            log.truncate(change.kept_entries);
-            log.extend(change.new_entries.iter().map(|entry| entry.term));
-        }
-        log
+    /// Returns the term of each entry.
+    pub(crate) fn log(&self) -> Vec<Term> {
+        self.node.log().iter().map(|entry| entry.term).collect()
     }
 }
 

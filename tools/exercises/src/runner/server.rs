@@ -58,7 +58,8 @@ impl Server {
 }
 
 fn router(server: Server) -> Router {
-    let style = ([(header::CONTENT_TYPE, "text/css")], include_str!("page.css"));
+    let css = [include_str!("page.css"), simnet::diagram::CSS].concat();
+    let style = ([(header::CONTENT_TYPE, "text/css")], css);
     let script = ([(header::CONTENT_TYPE, "text/javascript")], include_str!("page.js"));
     Router::new()
         .route("/", get(page))

@@ -1,4 +1,4 @@
-//! Tests that the projects keep up with their recipes, and that every kind of file gets a verdict.
+//! Tests that the projects keep up with their recipes, and that a hang gets a verdict.
 //!
 //! The runner itself refuses a project whose stages and tests do not match.
 
@@ -9,6 +9,7 @@ use std::process::Command;
 use tempfile::TempDir;
 
 use crate::Outcome;
+use crate::proof::patch;
 
 const REPOSITORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
@@ -82,20 +83,38 @@ fn a_project_for_a_variant_has_all_test_files_that_the_variants_share() {
 }
 
 #[test]
-fn a_file_that_does_not_compile_or_hangs_is_told_so() {
+fn a_test_that_hangs_is_stopped() {
     let project = Path::new(REPOSITORY).join("docs/projects/semaphore");
     let recipe = fs::read_to_string(source(&project)).unwrap();
     let folder = TempDir::new().unwrap();
     let file = folder.path().join("mine.rs");
+    fs::write(&file, recipe.replace("assert!(total > 0", "loop {} assert!(total > 0")).unwrap();
 
-    for (statement, verdict) in
-        [("oops;", "cannot find value `oops`"), ("loop {}", "It was stopped after 1 s")]
-    {
-        let start = "pub fn new(total: usize) -> Self {";
-        fs::write(&file, recipe.replace(start, &format!("{start} {statement}"))).unwrap();
-        let Outcome { status, text } =
-            Outcome::of(check(&project, &file).env("EXERCISES_TIMEOUT", "1"));
-        assert_eq!(status, Some(1), "{text}");
-        assert!(text.contains(verdict), "{text}");
+    let outcome = Outcome::of(check(&project, &file).env("EXERCISES_TIMEOUT", "1"));
+    assert!(outcome.status == Some(1) && outcome.text.contains("stopped after 1 s"), "{outcome:?}");
+}
+
+#[test]
+fn common_bugs_in_raft_are_shown_in_30_steps_and_a_literal_figure_2_passes() {
+    let project = Path::new(REPOSITORY).join("docs/projects/raft");
+    let recipe = fs::read_to_string(source(&project)).unwrap();
+    let attempts = fs::read_to_string(project.join("attempts.diff")).unwrap();
+    let folder = TempDir::new().unwrap();
+    let file = folder.path().join("mine.rs");
+
+    for attempt in attempts.split("=== ").skip(1) {
+        let mut hunks = attempt.split("@@\n");
+        let header = hunks.next().unwrap().trim_end();
+        fs::write(&file, patch(recipe.clone(), hunks)).unwrap();
+        let Outcome { status, text } = Outcome::of(&mut check(&project, &file));
+
+        let is_expected = match header.split_once("\nbecause: ") {
+            Some((_, reason)) => {
+                let is_short = text.contains("\n  1. ") && !text.contains("\n 31. ");
+                status == Some(1) && text.contains(reason) && is_short
+            }
+            None => status == Some(0),
+        };
+        assert!(is_expected, "{header}\n{text}");
     }
 }

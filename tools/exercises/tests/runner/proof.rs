@@ -121,13 +121,7 @@ impl Attempt {
         let rejection = header.next().map(|line| line["because: ".len()..].to_owned());
         assert_eq!(name.starts_with("reject: "), rejection.is_some(), "{folder}, {name}");
 
-        let mut source = read(folder, "original.rs");
-        for hunk in hunks {
-            let old = lines_without(hunk, '+');
-            let new = lines_without(hunk, '-');
-            assert_eq!(source.matches(&old).count(), 1, "{folder}, {name}: cannot place\n{old}");
-            source = source.replace(&old, &new);
-        }
+        let source = patch(read(folder, "original.rs"), hunks);
         Self { folder: folder.to_owned(), name, source, rejection }
     }
 
@@ -149,6 +143,16 @@ impl Attempt {
             Err(format!("==== {}, {}\n{}", self.folder, self.name, outcome.text))
         }
     }
+}
+
+/// Applies hunks, each of which must fit in exactly one place.
+pub(crate) fn patch<'a>(mut source: String, hunks: impl Iterator<Item = &'a str>) -> String {
+    for hunk in hunks {
+        let old = lines_without(hunk, '+');
+        assert_eq!(source.matches(&old).count(), 1, "cannot place this hunk:\n{hunk}");
+        source = source.replace(&old, &lines_without(hunk, '-'));
+    }
+    source
 }
 
 /// Returns one side of a hunk: the old code if `marker` is `+`, and the new code if it is `-`.
