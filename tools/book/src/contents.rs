@@ -22,7 +22,8 @@ const BASICS: &[&str] = &[
     "docs/async-basics.md",
     "docs/crawler.md",
 ];
-const PRACTICE: &[&str] = &["docs/scheduler.md", "docs/exercises.md", "docs/lab.md"];
+const PRACTICE: &[&str] =
+    &["docs/scheduler.md", "docs/exercises.md", "docs/projects.md", "docs/lab.md"];
 pub(crate) const CHECKERS: &[&str] =
     &["tools/interleave/README.md", "tools/cancel-anywhere/README.md", "tools/simnet/README.md"];
 const GUIDES: &[&str] = &[

@@ -34,6 +34,8 @@ fn a_reader_solves_an_exercise_and_continues_with_the_next_after_a_restart() {
         runner.enter(command);
         runner.wait_for(reply);
     }
+    runner.enter("help");
+    runner.wait_for("opens the next unsolved exercise");
 
     // The reader fixes it, goes on to the next exercise, and quits.
     sandbox.save(COUNTER, &read(COUNTER, "solution.rs"));
@@ -46,6 +48,28 @@ fn a_reader_solves_an_exercise_and_continues_with_the_next_after_a_restart() {
     let restarted = Runner::start(&sandbox);
     let heading = restarted.wait_for("Exercise ");
     assert!(heading.contains("seat-booking"), "{heading}");
+}
+
+#[test]
+fn a_project_is_checked_after_every_save_even_if_the_last_check_hangs() {
+    let sandbox = Sandbox::new(&[COUNTER]);
+    let file = sandbox.0.path().join("mine.rs");
+    let arguments = ["build", "semaphore", "--file", file.to_str().unwrap()];
+    let mut runner = Runner::with_arguments(&sandbox, &arguments);
+    runner.wait_for("Stage 1 of 7 fails");
+    for reply in ["Hint 1 of 2", "Hint 2 of 2"] {
+        runner.enter("h");
+        runner.wait_for(reply);
+    }
+
+    let blank = fs::read_to_string(&file).unwrap();
+    fs::write(&file, blank.replace("todo!()", "loop {}")).unwrap();
+    runner.wait_for("is slow or hangs");
+    fs::write(&file, blank.replace("todo!()", "oops")).unwrap();
+    runner.wait_for("cannot find value `oops`");
+
+    runner.enter("q");
+    assert!(runner.child.wait().unwrap().success());
 }
 
 #[test]
@@ -183,7 +207,11 @@ struct Runner {
 
 impl Runner {
     fn start(sandbox: &Sandbox) -> Self {
-        let mut command = sandbox.command(&[]);
+        Self::with_arguments(sandbox, &[])
+    }
+
+    fn with_arguments(sandbox: &Sandbox, arguments: &[&str]) -> Self {
+        let mut command = sandbox.command(arguments);
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
         let stdout = BufReader::new(child.stdout.take().unwrap());
         let (sender, lines) = mpsc::sync_channel(BUFFERED_LINES);

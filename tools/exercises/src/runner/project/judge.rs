@@ -5,7 +5,7 @@
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::{Command, ExitStatus, Stdio};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 use std::{env, fs, io, thread};
@@ -26,7 +26,7 @@ const MAX_COMPILE_ERRORS: usize = 3;
 const MAX_OUTPUT_LINES: usize = 120;
 
 /// Lines that start like this come from the test harness, and tell the reader nothing.
-const HARNESS_LINES: [&str; 7] = [
+const HARNESS_LINES: [&str; 8] = [
     "running 1 test",
     "failures:",
     "test result:",
@@ -34,7 +34,13 @@ const HARNESS_LINES: [&str; 7] = [
     "note: run with",
     "To replay",
     "INTERLEAVE_",
+    "CANCEL_ANYWHERE_",
 ];
+
+/// Follows the errors of the schedule tests, which are shown only if the contract tests compile.
+const CHECKER_LACKS_IT: &str = "\
+Your file compiles with the real crates. But the schedule tests replace their threads,
+locks and channels with the checker's, which lack some methods. Please do without this one.";
 
 /// The result of checking the reader's file.
 #[derive(Debug)]
@@ -50,7 +56,8 @@ pub(super) struct Failure {
     /// The index of its stage.
     pub(super) stage: usize,
     pub(super) test: String,
-    pub(super) has_timed_out: bool,
+    /// This is `None` if the test was stopped.
+    pub(super) status: Option<ExitStatus>,
     pub(super) output: String,
     /// The HTML that the test has written to the file named in `PROJECT_DIAGRAM`, if any.
     pub(super) diagram: String,
@@ -100,7 +107,7 @@ impl<'a> Judge<'a> {
                 if !ended.status.is_some_and(|status| status.success()) {
                     return Ok(Verdict::Fails(Failure {
                         stage,
-                        has_timed_out: ended.status.is_none(),
+                        status: ended.status,
                         output: self.shorten_paths(&without_harness(&ended.output, name)),
                         diagram: fs::read_to_string(diagram).unwrap_or_default(),
                         test,
@@ -146,7 +153,10 @@ impl<'a> Judge<'a> {
         }
         let messages = compiled.output.split("\n\n");
         let errors = messages.take_while(|message| !message.starts_with("error: aborting due to"));
-        let errors: Vec<_> = errors.take(MAX_COMPILE_ERRORS).collect();
+        let mut errors: Vec<_> = errors.take(MAX_COMPILE_ERRORS).collect();
+        if program == "schedules" {
+            errors.push(CHECKER_LACKS_IT);
+        }
         Ok(Some(self.shorten_paths(&errors.join("\n\n"))))
     }
 

@@ -138,6 +138,7 @@ impl Session<'_> {
         let title = &self.project.title;
         let file = display_path(self.file);
         write(&format!("{}\nThe file to edit is {file}\n\n", Style::Bold.paint(title)))?;
+        write("Checking ...\n\n")?;
 
         let verdict = self.judge.check(cancel, |test| {
             let seconds = judge_timeout().as_secs();
@@ -160,7 +161,7 @@ impl Session<'_> {
         write(&self.describe(&verdict, Style::paint))?;
         if let Some(server) = server {
             let text = preformatted(&self.describe(&verdict, |_, text| text.to_owned()));
-            server.publish(format!("<h1>{}</h1>{text}{diagram}", escape(title)));
+            server.publish(format!("<h1>{}</h1>{diagram}{text}", escape(title)));
             let what = if diagram.is_empty() { "This is also shown" } else { "There is a diagram" };
             write(&format!("\n{what} at {}\n{COMMANDS}\n", server.url()))?;
         }
@@ -210,11 +211,17 @@ impl Session<'_> {
         if !output.is_empty() {
             text += &format!("{output}\n");
         }
-        if failure.has_timed_out {
-            let seconds = judge_timeout().as_secs();
-            text += &format!(
-                "=> It was stopped after {seconds} s. Does a call block or loop forever?\n"
-            );
+        match failure.status {
+            None => {
+                text += &format!("=> It was stopped after {} s. ", judge_timeout().as_secs());
+                text += "Does a call block or loop forever?\n";
+                text +=
+                    "If it is only slow, set EXERCISES_TIMEOUT to a larger number of seconds.\n";
+            }
+            Some(status) if status.code().is_none() => {
+                text += &format!("=> It crashed ({status}).\n");
+            }
+            Some(_) => {}
         }
         text
     }
