@@ -15,6 +15,7 @@ use std::thread;
 
 use flume::{Receiver, Sender};
 use tempfile::NamedTempFile;
+use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
 const BLOCK_SIZE: usize = 4096;

@@ -32,7 +32,7 @@ pub struct Pool {
 ///
 /// Dropping the handle does not cancel the job.
 pub struct JoinHandle<T> {
-    result: oneshot::Receiver<thread::Result<T>>,
+    result: flume::Receiver<thread::Result<T>>,
     worker_ids: WorkerIds,
 }
 
@@ -130,7 +130,7 @@ impl Pool {
     {
         // A boxed job could not be given back as an `F`. So a placeholder takes its place in the
         // queue, and the job follows only if the placeholder was accepted.
-        let (sender, receiver) = oneshot::channel::<F>();
+        let (sender, receiver) = flume::bounded::<F>(1);
         let (placeholder, handle) = self.package(move || {
             let job = receiver.recv().expect("the job follows its placeholder");
             job()
@@ -160,7 +160,8 @@ impl Pool {
         F: FnOnce() -> T + Send + 'static,
         T: Send + 'static,
     {
-        let (sender, receiver) = oneshot::channel();
+        // The `oneshot` crate would be faster, but in 0.2.1 cancelling its future is a use after free.
+        let (sender, receiver) = flume::bounded(1);
         let job = Box::new(move || {
             let result = catch_unwind(AssertUnwindSafe(job));
             // Sending fails if the handle was dropped, in which case the result is not needed.
@@ -185,7 +186,7 @@ impl<T> JoinHandle<T> {
         self.into_receiver().recv().expect("every queued job runs")
     }
 
-    fn into_receiver(self) -> oneshot::Receiver<thread::Result<T>> {
+    fn into_receiver(self) -> flume::Receiver<thread::Result<T>> {
         assert!(!self.worker_ids.contains_current(), "a job must not wait for its own pool");
         self.result
     }
@@ -202,7 +203,7 @@ impl<T: Send + 'static> IntoFuture for JoinHandle<T> {
     /// Dropping the future discards the result. The job still runs.
     fn into_future(self) -> Self::IntoFuture {
         let receiver = self.into_receiver();
-        Box::pin(async move { receiver.await.expect("every queued job runs") })
+        Box::pin(async move { receiver.recv_async().await.expect("every queued job runs") })
     }
 }
 

@@ -8,12 +8,9 @@
 #![allow(dead_code, unreachable_pub, reason = "the variants' public items are private here")]
 
 extern crate interleave as crossbeam_channel;
+extern crate interleave as flume;
 extern crate interleave as parking_lot;
 extern crate interleave as std;
-// The checker has no one-shot channel, so this test crate provides one under that name.
-extern crate self as oneshot;
-
-use oneshot_model::{Receiver, channel};
 
 #[path = "."]
 mod channel {
@@ -30,4 +27,3 @@ mod lock {
 }
 
 mod mistakes;
-mod oneshot_model;
