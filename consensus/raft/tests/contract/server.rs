@@ -89,7 +89,8 @@ impl Server {
         for voter in voters {
             self.receive(voter, term, Body::VoteGranted);
         }
-        assert!(self.is_leader(), "a majority has voted for the node, including itself");
+        let size = self.cluster.len();
+        assert!(self.is_leader(), "the node has a majority of {size} votes, counting its own");
         term
     }
 
