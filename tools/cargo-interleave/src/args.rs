@@ -10,12 +10,12 @@
 
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result, bail, ensure};
 
 pub(crate) const USAGE: &str = "\
 Runs your tests under many thread schedules, and shows the schedule that breaks one.
 
-Usage: cargo interleave test [--budget SECONDS] [--multi-thread] [OPTIONS] [FILTER] [-- TEST_OPTIONS]
+Usage: cargo interleave test [OPTIONS] [FILTER] [-- TEST_OPTIONS]
        cargo interleave replay TEST SCHEDULE [OPTIONS]
        cargo interleave confirm TEST [FILE:LINE[:COLUMN]]... [OPTIONS]
 
@@ -23,11 +23,18 @@ Usage: cargo interleave test [--budget SECONDS] [--multi-thread] [OPTIONS] [FILT
   replay    Runs one schedule again and shows the test's output, for dbg! or a debugger
   confirm   Repeats the test on real threads, with short sleeps at the given lines
 
---multi-thread gives two worker threads to tests on tokio's current_thread runtime.
-OPTIONS, FILTER and TEST_OPTIONS are those of `cargo test`. A failing test prints its
-`replay` and `confirm` commands.
+  --budget SECONDS      The CPU time for each test
+  --max-delay SECONDS   How long a thread may be held up, so that sleeps and timeouts
+                        up to this length can end first. The default is 0.001
+  --multi-thread        Gives two workers to tests on tokio's current_thread runtime
+
+The other OPTIONS, FILTER and TEST_OPTIONS are those of `cargo test`. A failing test prints
+its `replay` and `confirm` commands.
 
 Not covered: memory orderings weaker than SeqCst, and doctests.";
+
+/// The variable that passes the option `--max-delay` on to the tests.
+pub(crate) const MAX_DELAY: &str = "INTERLEAVE_MAX_DELAY";
 
 const DEFAULT_BUDGET: Duration = Duration::from_millis(200);
 
@@ -44,6 +51,8 @@ pub(crate) struct Args {
     pub(crate) mode: Mode,
     /// How long each test is explored.
     pub(crate) budget: Duration,
+    /// The value of `--max-delay`, in seconds.
+    pub(crate) max_delay: Option<String>,
     pub(crate) multi_thread: bool,
     pub(crate) target_dir: Option<String>,
     cargo_options: Vec<CargoOption>,
@@ -80,6 +89,7 @@ impl Args {
         let mut args = Self {
             mode: Mode::Test,
             budget: DEFAULT_BUDGET,
+            max_delay: None,
             multi_thread: false,
             target_dir: None,
             cargo_options: Vec::new(),
@@ -97,7 +107,14 @@ impl Args {
             match name {
                 "--" => args.test_options.extend(words.by_ref().map(str::to_owned)),
                 "--doc" => bail!("doctests cannot be explored"),
-                "--budget" => args.budget = parse_seconds(&value()?)?,
+                "--budget" => {
+                    args.budget = parse_seconds(name, &value()?)?;
+                    ensure!(!args.budget.is_zero(), "the budget must be above zero");
+                }
+                "--max-delay" => {
+                    let seconds = parse_seconds(name, &value()?)?.as_secs_f64();
+                    args.max_delay = Some(seconds.to_string());
+                }
                 "--multi-thread" => args.multi_thread = true,
                 "--target-dir" => args.target_dir = Some(value()?),
                 _ if OPTIONS_WITH_VALUE.split(' ').any(|option| option == name) => {
@@ -164,6 +181,9 @@ impl Args {
         words.extend(action);
         let options = self.cargo_words().into_iter();
         words.extend(options.filter(|option| *option != "--no-fail-fast"));
+        if let Some(seconds) = &self.max_delay {
+            words.extend(["--max-delay", seconds]);
+        }
         if self.multi_thread {
             words.push("--multi-thread");
         }
@@ -182,11 +202,9 @@ fn split_attached_value(word: &str) -> (&str, Option<&str>) {
     }
 }
 
-fn parse_seconds(text: &str) -> Result<Duration> {
-    let seconds = text.parse().ok().filter(|seconds| *seconds > 0.0);
-    let duration = seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
-    duration
-        .with_context(|| format!("the budget must be a positive number of seconds, not `{text}`"))
+fn parse_seconds(option: &str, text: &str) -> Result<Duration> {
+    let duration = text.parse().ok().and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
+    duration.with_context(|| format!("`{option}` needs a number of seconds, not `{text}`"))
 }
 
 /// Quotes a word for the shell if it needs that.

@@ -12,26 +12,26 @@ use std::sync::{Mutex, mpsc};
 use std::time::{Duration, Instant};
 use std::{env, fs, thread};
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 
-use crate::args::{Args, Mode, quote};
-use crate::report::{FEW_SCHEDULES, Report, Summary, plural};
+use crate::args::{Args, MAX_DELAY, Mode, quote};
+use crate::report::{Report, Summary, plural};
 use crate::tokio::MULTI_THREAD;
 use crate::{ARGS, FAILED, STATUS, confirm, miri, status_byte, watchdog, wrapper};
 
 /// Longer test names do not move the column of results further to the right.
 const MAX_NAME_WIDTH: usize = 56;
 
-/// A slow test may use this multiple of its budget to reach [`FEW_SCHEDULES`]. A test counts as too
-/// slow if a single run takes longer than that.
+/// A single run may take this multiple of the budget.
 const MAX_BUDGETS: u32 = 10;
 
 /// How much real time a test binary gets to start and to list its tests.
 const START_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// A test is killed after this multiple of its budget in real time, plus [`START_TIMEOUT`]. The
-/// runner has shorter timeouts, but they work inside the test's process, which the test can break.
-const WATCHDOG_BUDGETS: u32 = 500;
+/// runner's own limits count CPU time, but they work inside the test's process, which the test can
+/// break. This is the last resort, and so long that no load on the machine should reach it.
+const WATCHDOG_BUDGETS: u32 = 5_000;
 
 /// Runs the test binary that cargo names in `words`.
 pub(crate) fn run(words: &[String]) -> Result<ExitCode> {
@@ -125,8 +125,14 @@ impl Binary {
     }
 
     /// Explores the schedules of one test in a new process, and returns what that process reports.
-    fn explore(&self, name: &str, budget: Duration, run_timeout: Duration) -> Result<Report> {
+    ///
+    /// With `only_short`, a long test is reported as too slow, instead of exploring its beginning.
+    fn explore(&self, name: &str, budget: Duration, only_short: bool) -> Result<Report> {
         let mut command = self.command(name);
+        if only_short {
+            command.env("INTERLEAVE_ONLY_SHORT", "1");
+        }
+        let run_timeout = budget.saturating_mul(MAX_BUDGETS);
         command.env("INTERLEAVE_BUDGET", budget.as_secs_f64().to_string());
         command.env("INTERLEAVE_RUN_TIMEOUT", run_timeout.as_secs_f64().to_string());
         // Expected panics happen in every run, and a backtrace takes longer than a thousand runs.
@@ -134,7 +140,7 @@ impl Binary {
         command.stdout(Stdio::null()).stderr(Stdio::piped());
         let timeout = budget.saturating_mul(WATCHDOG_BUDGETS).saturating_add(START_TIMEOUT);
         let Some(output) = watchdog::run(&mut command, timeout)? else {
-            return Ok(Report::Skipped(format!("it did not end within {} s", timeout.as_secs())));
+            bail!("`{name}` did not end within {} s", timeout.as_secs());
         };
         let report = Report::parse(&String::from_utf8_lossy(&output.stderr));
         let status = output.status;
@@ -150,11 +156,12 @@ fn replay(binary: &Binary, name: &str, schedule: &str) -> Result<u8> {
     let status = binary.command(name).env("INTERLEAVE_REPLAY", schedule).status()?;
 
     let path = quote(&binary.path.to_string_lossy());
-    let is_multi_thread = env::var(MULTI_THREAD).is_ok();
-    let flavor = if is_multi_thread { format!("{MULTI_THREAD}=1 ") } else { String::new() };
+    let setting = |variable| Some(format!("{variable}={} ", env::var(variable).ok()?));
+    let settings: String = [MAX_DELAY, MULTI_THREAD].into_iter().filter_map(setting).collect();
+    let schedule = quote(schedule);
     println!("\nTo run this schedule in a debugger:");
     println!(
-        "  {flavor}INTERLEAVE_REPLAY={schedule} rust-gdb --args {path} --exact {name} --nocapture\n"
+        "  {settings}INTERLEAVE_REPLAY={schedule} rust-gdb --args {path} --exact {name} --nocapture\n"
     );
     Ok(status_byte(status))
 }
@@ -175,6 +182,9 @@ fn explore_all(binary: &Binary, args: &Args) -> Result<ExitCode> {
     explore_in_parallel(&explorer, &tests, args, &mut summary)?;
 
     println!("{}, in {:.1} s\n", summary.describe(), start.elapsed().as_secs_f64());
+    if let Some(advice) = summary.advice(args.budget) {
+        println!("{advice}\n");
+    }
     Ok(if summary.failed == 0 { ExitCode::SUCCESS } else { ExitCode::from(FAILED) })
 }
 
@@ -207,7 +217,7 @@ fn explore_in_parallel(
                 let note = if is_small { ", compiled with cfg(miri)" } else { "" };
                 println!("{name:width$}  {verdict}{note}");
             }
-            if let Some(details) = report.details(&format!("{crate_name}::{name}"), args) {
+            if let Some(details) = report.details(&format!("{crate_name}::{name}"), args)? {
                 println!("{details}");
             }
         }
@@ -261,18 +271,16 @@ impl<'a> Explorer<'a> {
     }
 
     fn explore(&self, name: &str) -> Result<Explored> {
-        let longest_run = MAX_BUDGETS * self.budget;
         let has_small = self.small_tests.iter().any(|test| test == name);
-        // If there is a fallback, give up on the full size unless it is fast enough for many runs.
-        let run_timeout = if has_small { longest_run / FEW_SCHEDULES } else { longest_run };
-        let report = self.full.explore(name, self.budget, run_timeout)?;
-        if !has_small || !matches!(report, Report::TooSlow { .. }) {
+        // If there is a fallback, give up on the full size unless it is short enough for many runs.
+        let report = self.full.explore(name, self.budget, has_small)?;
+        if !has_small || !matches!(report, Report::TooSlow) {
             return Ok(Explored { report, is_small: false });
         }
 
-        let mut report = self.small.explore(name, self.budget, longest_run)?;
-        if let Report::Failed { schedule, .. } = &mut report {
-            schedule.insert_str(0, miri::SCHEDULE_PREFIX);
+        let mut report = self.small.explore(name, self.budget, false)?;
+        if let Report::Failed(failure) = &mut report {
+            failure.schedule_prefix = miri::SCHEDULE_PREFIX;
         }
         Ok(Explored { report, is_small: true })
     }

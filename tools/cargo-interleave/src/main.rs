@@ -38,6 +38,9 @@ const STATUS: &str = "INTERLEAVE_STATUS";
 /// The variable that tells the harness where the workspace is.
 const ROOT: &str = "INTERLEAVE_ROOT";
 
+/// The variable that names the folder for traces and schedules that are too long to print.
+const FAILURES: &str = "INTERLEAVE_FAILURES";
+
 /// The exit status of `cargo test` when a test fails.
 const FAILED: u8 = 101;
 
@@ -89,8 +92,12 @@ fn run_cargo_test(words: &[String]) -> Result<ExitCode> {
     cargo.arg("test").args(args.cargo_words());
     cargo.arg(format!("--config=target.{target}.runner={}", json!([program, RUN_TESTS])));
     cargo.env(ARGS, json!(words).to_string()).env(STATUS, &status_file).env(ROOT, &workspace.root);
+    cargo.env(FAILURES, workspace.scratch.join("failures"));
     if args.multi_thread {
         cargo.env(tokio::MULTI_THREAD, "1");
+    }
+    if let Some(seconds) = &args.max_delay {
+        cargo.env(args::MAX_DELAY, seconds);
     }
     if !args.selects_targets() {
         cargo.arg("--tests"); // Doctests are compiled by rustdoc, which has no wrapper.

@@ -3,14 +3,26 @@
 //! Each test runs in its own process, which writes its result to stderr. [`Report`] parses that and
 //! formats it for the user, and [`Summary`] counts the reports of one test binary.
 
-use std::env;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use std::{env, fs};
 
-use crate::ROOT;
+use anyhow::Result;
+
 use crate::args::Args;
+use crate::{FAILURES, ROOT};
 
 /// A result that rests on fewer random schedules than this says why there were so few.
-pub(crate) const FEW_SCHEDULES: u32 = 100;
+const FEW_SCHEDULES: usize = 100;
+
+/// If many tests got fewer random schedules than this, the summary suggests a budget that reaches it.
+const ENOUGH_SCHEDULES: usize = 1_000;
+
+/// That is the case if they are at least one in this number of the tests that passed.
+const MANY_TESTS: usize = 4;
+
+/// A schedule with a longer ID is written to a file.
+const MAX_ID_LENGTH: usize = 60;
 
 /// What the checker found out about one test.
 pub(crate) enum Report {
@@ -19,21 +31,55 @@ pub(crate) enum Report {
     /// The test uses one thread, on which it runs tokio's `current_thread` runtime.
     CurrentThread,
     /// It passed under all schedules with up to this number of preemptions.
-    Exhaustive { schedules: usize, preemptions: usize },
+    Exhaustive {
+        schedules: usize,
+        preemptions: usize,
+    },
     /// It passed under a random sample of its schedules.
-    Random { schedules: usize, milliseconds: usize },
-    /// A single run takes longer than this.
-    TooSlow { seconds: String },
+    Random {
+        schedules: usize,
+        milliseconds: usize,
+    },
+    /// It is long. It passed under `schedules` that were cut off, and under `whole` ones.
+    Beginning {
+        schedules: usize,
+        whole: usize,
+    },
+    /// Not even its beginning ends in time.
+    TooSlow,
+    /// It failed once with this message in a process that had run it before, and never in a new one.
+    Unrepeated(String),
     /// It cannot be explored, for this reason.
     Skipped(String),
-    /// It failed under `schedule`. `pauses` are the places at which `confirm` should sleep.
-    Failed { preemptions: usize, schedule: String, pauses: Vec<String>, trace: String },
+    Failed(Failure),
+}
+
+pub(crate) struct Failure {
+    preemptions: usize,
+    schedule: String,
+    /// Tells `replay` which binary the schedule belongs to.
+    pub(crate) schedule_prefix: &'static str,
+    /// The trace that is printed, and the one without omissions.
+    trace: String,
+    full_trace: String,
+    /// The places at which `confirm` should sleep.
+    pauses: Vec<String>,
 }
 
 impl Report {
-    /// Parses what `interleave::runner` wrote: a marker, then fields that each end with a NUL.
+    /// Parses what `interleave::runner` wrote, which can be several reports. Later ones know more,
+    /// but none of them takes a failure back.
     pub(crate) fn parse(stderr: &str) -> Option<Self> {
-        let (_, report) = stderr.split_once("interleave-report\0")?;
+        let reports = stderr.split("interleave-report\0").skip(1).filter_map(Self::parse_one);
+        reports.max_by_key(|report| match report {
+            Self::Failed(_) => 2,
+            Self::Unrepeated(_) => 1,
+            _ => 0,
+        })
+    }
+
+    /// Parses the fields of one report, each of which ends with a NUL.
+    fn parse_one(report: &str) -> Option<Self> {
         Some(match report.split_terminator('\0').collect::<Vec<_>>()[..] {
             ["single-threaded"] => Self::SingleThreaded,
             ["current-thread"] => Self::CurrentThread,
@@ -45,14 +91,22 @@ impl Report {
                 schedules: schedules.parse().ok()?,
                 milliseconds: milliseconds.parse().ok()?,
             },
-            ["too-slow", seconds] => Self::TooSlow { seconds: seconds.to_owned() },
+            ["beginning", schedules, whole] => {
+                Self::Beginning { schedules: schedules.parse().ok()?, whole: whole.parse().ok()? }
+            }
+            ["too-slow"] => Self::TooSlow,
+            ["unrepeated", message] => Self::Unrepeated(message.to_owned()),
             ["skipped", reason] => Self::Skipped(reason.to_owned()),
-            ["failed", preemptions, schedule, trace, ref pauses @ ..] => Self::Failed {
-                preemptions: preemptions.parse().ok()?,
-                schedule: schedule.to_owned(),
-                pauses: pauses.iter().copied().filter_map(relative_to_workspace).collect(),
-                trace: trace.to_owned(),
-            },
+            ["failed", preemptions, schedule, trace, full_trace, ref pauses @ ..] => {
+                Self::Failed(Failure {
+                    preemptions: preemptions.parse().ok()?,
+                    schedule: schedule.to_owned(),
+                    pauses: pauses.iter().copied().filter_map(relative_to_workspace).collect(),
+                    schedule_prefix: "",
+                    trace: trace.to_owned(),
+                    full_trace: full_trace.to_owned(),
+                })
+            }
             _ => return None,
         })
     }
@@ -68,7 +122,7 @@ impl Report {
                 let schedules = plural(*schedules, "schedule");
                 format!("ok      all {schedules} with up to {}", plural(*preemptions, "preemption"))
             }
-            Self::Random { schedules, milliseconds } if *schedules < FEW_SCHEDULES as usize => {
+            Self::Random { schedules, milliseconds } if *schedules < FEW_SCHEDULES => {
                 // The search begins with two runs of the default schedule.
                 let each = milliseconds / (schedules + 2);
                 let schedules = plural(*schedules, "random schedule");
@@ -77,24 +131,46 @@ impl Report {
             Self::Random { schedules, .. } => {
                 format!("ok      {}", plural(*schedules, "random schedule"))
             }
-            Self::TooSlow { seconds } => format!("skipped: one run takes more than {seconds} s"),
+            Self::Beginning { schedules, whole } => format!(
+                "ok      {}{} of its beginning, and {whole} of the whole test",
+                if *schedules < FEW_SCHEDULES { "only " } else { "" },
+                plural(*schedules, "random schedule"),
+            ),
+            Self::TooSlow => "skipped: it computes for longer than the budget allows".to_owned(),
+            Self::Unrepeated(message) => format!(
+                "unclear: it failed after earlier runs in the same process, but not in a new one: {}",
+                message.lines().next().unwrap_or_default()
+            ),
             Self::Skipped(reason) => format!("skipped: {reason}"),
-            Self::Failed { preemptions: 0, .. } => "FAILED  without a preemption".to_owned(),
-            Self::Failed { preemptions, .. } => {
+            Self::Failed(Failure { preemptions: 0, .. }) => {
+                "FAILED  without a preemption".to_owned()
+            }
+            Self::Failed(Failure { preemptions, .. }) => {
                 format!("FAILED  with {}", plural(*preemptions, "preemption"))
             }
         })
     }
 
     /// For a failure, returns its trace and the commands that reproduce it.
-    pub(crate) fn details(&self, test: &str, args: &Args) -> Option<String> {
-        let Self::Failed { schedule, pauses, trace, .. } = self else { return None };
+    pub(crate) fn details(&self, test: &str, args: &Args) -> Result<Option<String>> {
+        let Self::Failed(failure) = self else { return Ok(None) };
+        let Failure { schedule, schedule_prefix, trace, full_trace, pauses, .. } = failure;
         let mut text = String::new();
         for line in trace.lines() {
             text += &format!("  {line}\n");
         }
 
-        let replay = args.command_for(&["replay", test, schedule]);
+        if !trace.starts_with(full_trace) {
+            let file = save(test, "txt", full_trace)?;
+            text += &format!("\n  All steps:                {}", file.display());
+        }
+
+        let schedule = if schedule.len() > MAX_ID_LENGTH {
+            format!("{schedule_prefix}{}", save(test, "schedule", schedule)?.display())
+        } else {
+            format!("{schedule_prefix}{schedule}")
+        };
+        let replay = args.command_for(&["replay", test, &schedule]);
         text += &format!("\n  Run this schedule again:  {replay}");
 
         let mut confirm = vec!["confirm", test];
@@ -103,8 +179,17 @@ impl Report {
         if args.multi_thread {
             text += "  `confirm` ignores --multi-thread, so set flavor = \"multi_thread\" on the test first.\n";
         }
-        Some(text)
+        Ok(Some(text))
     }
+}
+
+/// Writes a text that is too long for the terminal to a file, and returns its path.
+fn save(test: &str, extension: &str, text: &str) -> Result<PathBuf> {
+    let folder = PathBuf::from(env::var(FAILURES)?);
+    fs::create_dir_all(&folder)?;
+    let file = folder.join(format!("{}.{extension}", test.replace("::", "-")));
+    fs::write(&file, format!("{text}\n"))?;
+    Ok(file)
 }
 
 /// Returns `None` for a file outside the workspace, where `confirm` cannot add a sleep.
@@ -122,7 +207,10 @@ pub(crate) struct Summary {
     skipped: usize,
     single_threaded: usize,
     current_thread: usize,
+    unclear: usize,
     ignored: usize,
+    /// For each test with less than [`ENOUGH_SCHEDULES`], the seconds that it would need for them.
+    seconds_needed: Vec<f64>,
 }
 
 impl Summary {
@@ -134,16 +222,43 @@ impl Summary {
         match report {
             Report::SingleThreaded => self.single_threaded += 1,
             Report::CurrentThread => self.current_thread += 1,
-            Report::Exhaustive { .. } | Report::Random { .. } => self.ok += 1,
-            Report::TooSlow { .. } | Report::Skipped(_) => self.skipped += 1,
-            Report::Failed { .. } => self.failed += 1,
+            Report::Exhaustive { .. } | Report::Random { .. } | Report::Beginning { .. } => {
+                self.ok += 1;
+            }
+            Report::TooSlow | Report::Skipped(_) => self.skipped += 1,
+            Report::Unrepeated(_) => self.unclear += 1,
+            Report::Failed(_) => self.failed += 1,
         }
+
+        let seconds = match *report {
+            Report::Random { schedules, milliseconds } if schedules < ENOUGH_SCHEDULES => {
+                milliseconds as f64 / 1000.0 / schedules.max(1) as f64
+            }
+            _ => return,
+        };
+        self.seconds_needed.push(seconds * ENOUGH_SCHEDULES as f64);
+    }
+
+    /// Suggests a larger budget, if many tests had few schedules.
+    pub(crate) fn advice(&mut self, budget: Duration) -> Option<String> {
+        let count = self.seconds_needed.len();
+        if count == 0 || count * MANY_TESTS < self.ok {
+            return None;
+        }
+        self.seconds_needed.sort_by(f64::total_cmp);
+        let median = self.seconds_needed[count / 2].max(2.0 * budget.as_secs_f64()).ceil();
+        Some(format!(
+            "{} had fewer than {}. `--budget {median}` would give most of them about that many.",
+            plural(count, "test"),
+            plural(ENOUGH_SCHEDULES, "schedule"),
+        ))
     }
 
     /// Returns a line such as "3 ok, 0 failed, 1 skipped".
     pub(crate) fn describe(&self) -> String {
         let mut text = format!("{} ok, {} failed", self.ok, self.failed);
         let others = [
+            (self.unclear, "unclear"),
             (self.skipped, "skipped"),
             (self.single_threaded, "single-threaded"),
             (self.current_thread, "single-threaded on tokio (try --multi-thread)"),

@@ -14,11 +14,11 @@ use crate::executor::{Executor, Limit, Scenario};
 use crate::plan::{ExtraPoints, Plan};
 use crate::record::Mode;
 use crate::schedule::Schedule;
-use crate::scheduler::{Rules, Run};
+use crate::scheduler::{Ending, Length, Rules, Run};
 use crate::search::random::Random;
 use crate::search::shrink::shrink;
 use crate::search::systematic::Systematic;
-use crate::search::{MAX_SCHEDULES, Outcome, diagnose};
+use crate::search::{MAX_SCHEDULES, describe_divergence};
 use crate::{source, stopwatch};
 
 /// [`fails`] gives up after trying every schedule with this number of preemptions.
@@ -116,7 +116,12 @@ pub(crate) fn check(bound: usize, extent: Extent, scenario: Scenario) -> usize {
 #[track_caller]
 fn search(bound: usize, extent: Extent, scenario: Scenario) -> Result<usize, Box<Schedule>> {
     SEARCHES.set(SEARCHES.get() + 1);
-    let rules = Rules { is_adversarial: true, timeout: None };
+    let rules = Rules {
+        is_adversarial: true,
+        max_delay: Duration::MAX,
+        timeout: None,
+        length: Length::Unlimited,
+    };
     let executor = Executor { scenario, rules, isolate: None };
 
     // If the selected schedule passes, the code has changed since, and all schedules are tried.
@@ -139,7 +144,7 @@ fn search(bound: usize, extent: Extent, scenario: Scenario) -> Result<usize, Box
         let failed = executor.run(&mut random, Limit::runs(RANDOM_SCHEDULES));
         if let Some(run) = failed {
             let run = shrink(&executor, run, Some(bound), Limit::runs(SHRINK_SCHEDULES));
-            return Err(confirm(&executor, run, passed + random.passed + 1));
+            return Err(confirm(&executor, &run, passed + random.passed + 1));
         }
     }
     Ok(passed)
@@ -155,7 +160,7 @@ fn search_within_bound(executor: &Executor, bound: usize) -> Result<Systematic, 
 
     let passed = systematic.passed_up_to(bound);
     if let Some(run) = failed {
-        return Err(confirm(executor, run, passed + 1));
+        return Err(confirm(executor, &run, passed + 1));
     }
     if systematic.completed() != Some(bound) {
         let log = executor.run_plan(Plan::default(), Mode::Recording).log;
@@ -190,15 +195,26 @@ fn run_with_progress(
 
 /// Repeats a failed run to record its trace. `index` counts the schedules tried, including this one.
 #[track_caller]
-fn confirm(executor: &Executor, run: Run, index: usize) -> Box<Schedule> {
-    match diagnose(executor, run, index) {
-        Outcome::Failed(schedule) => with_command(schedule),
-        Outcome::Nondeterministic(reason) => panic!(
-            "the scenario is not deterministic: {reason}. Remove real time, randomness, hash order, \
-             statics and real threads from it"
-        ),
-        outcome => unreachable!("a run without a timeout ended as {outcome:?}"),
-    }
+fn confirm(executor: &Executor, run: &Run, index: usize) -> Box<Schedule> {
+    let reason = if let Ending::Diverged(stack) = &run.ending {
+        describe_divergence(stack)
+    } else {
+        let again = executor.run_plan(run.plan.clone(), Mode::Recording);
+        let first = run.failure().expect("a run without a timeout passes, fails or diverges");
+        match again.failure() {
+            Some(second) if second == first => {
+                return with_command(Schedule::of(again, index).expect("the run has failed"));
+            }
+            Some(second) => {
+                format!("the same schedule failed first with `{first}` and then with `{second}`")
+            }
+            None => format!("the same schedule failed with `{first}` and then passed"),
+        }
+    };
+    panic!(
+        "the scenario is not deterministic: {reason}. Remove real time, randomness, hash order, \
+         statics and real threads from it"
+    )
 }
 
 /// Returns the schedule that the user selected, if it belongs to the current search.

@@ -17,7 +17,7 @@ use shuttle::{FailurePersistence, MaxSteps};
 use crate::models::{self, panics};
 use crate::plan::Plan;
 use crate::record::Mode;
-use crate::scheduler::{Ending, Request, Rules, Run, Scheduler};
+use crate::scheduler::{Ending, Length, Request, Rules, Run, Scheduler};
 use crate::{stopwatch, tasks};
 
 /// Under adversarial rules, a run with more steps than this is reported as endless.
@@ -29,6 +29,18 @@ pub type Scenario = Arc<dyn Fn() + Send + Sync>;
 /// A function that calls its argument in a forked process. It returns the bytes that the argument
 /// returned there, or says why the process died.
 pub type Isolate = fn(&mut dyn FnMut() -> Vec<u8>) -> Result<Vec<u8>, String>;
+
+thread_local! {
+    /// The scheduler of the run in progress.
+    static SCHEDULER: RefCell<Option<Scheduler>> = const { RefCell::new(None) };
+}
+
+/// Ends the run in progress because its process has crashed, and returns what it did until then.
+#[cfg(feature = "command")]
+pub(crate) fn abandon_run(message: String) -> Option<Run> {
+    let scheduler = SCHEDULER.with(|scheduler| scheduler.try_borrow_mut().ok()?.take())?;
+    Some(scheduler.finish(Ending::Crashed(message)))
+}
 
 /// A source of schedules.
 pub(crate) trait Strategy: Default + Send + 'static {
@@ -84,12 +96,17 @@ impl Executor {
         None
     }
 
-    /// Runs one schedule.
-    pub(crate) fn run_plan(&self, plan: Plan, mode: Mode) -> Run {
-        self.run_request(Request { plan, mode, ..Request::default() })
+    /// Returns an executor whose runs have another length.
+    pub(crate) fn with_length(&self, length: Length) -> Self {
+        Self { rules: Rules { length, ..self.rules }, ..self.clone() }
     }
 
-    fn run_request(&self, request: Request) -> Run {
+    /// Runs one schedule that is given by all of its switches, as the plan of a [`Run`] is.
+    pub(crate) fn run_plan(&self, plan: Plan, mode: Mode) -> Run {
+        self.run_request(Request { plan, is_complete: true, mode, ..Request::default() })
+    }
+
+    pub(crate) fn run_request(&self, request: Request) -> Run {
         let mut single = Single { request: Some(request), run: None };
         let failed = self.run(&mut single, Limit::runs(1));
         failed.or(single.run).expect("the request was run")
@@ -108,7 +125,7 @@ impl Executor {
                 // What the run really did is lost with the process, so the count is an estimate.
                 let plan = request.plan.clone();
                 let preemptions = plan.random.map_or(plan.switches.len(), |seed| seed.demotions);
-                Run { ending: Ending::Failed(reason), plan, preemptions, ..Run::default() }
+                Run { ending: Ending::Crashed(reason), plan, preemptions, ..Run::default() }
             }
         }
     }
@@ -126,7 +143,6 @@ impl Executor {
                 rules,
                 limit,
                 runs: 0,
-                scheduler: None,
                 failed: None,
             }));
 
@@ -140,7 +156,10 @@ impl Executor {
             }));
 
             let mut batch = batch.borrow_mut();
-            batch.finish_run(result.err().map(|payload| panics::message_of(&*payload)));
+            batch.finish_run(match result {
+                Ok(_) => Ending::Passed,
+                Err(payload) => Ending::Failed(panics::message_of(&*payload)),
+            });
             *strategy = mem::take(&mut batch.strategy);
             batch.failed.take()
         };
@@ -183,27 +202,25 @@ struct Batch<S> {
     rules: Rules,
     limit: Limit,
     runs: usize,
-    /// The scheduler of the run in progress.
-    scheduler: Option<Scheduler>,
     failed: Option<Run>,
 }
 
 impl<S: Strategy> Batch<S> {
-    /// Ends the run in progress, if any. `failure` is the message of the panic that ended it.
-    fn finish_run(&mut self, failure: Option<String>) {
-        let Some(scheduler) = self.scheduler.take() else { return };
+    /// Ends the run in progress, if any.
+    fn finish_run(&mut self, ending: Ending) {
+        let Some(scheduler) = SCHEDULER.take() else { return };
         self.runs += 1;
-        let run = scheduler.finish(failure);
+        let run = scheduler.finish(ending);
         if run.ending == Ending::Passed {
             self.strategy.passed(run);
         } else {
             self.failed = Some(run);
         }
     }
+}
 
-    fn scheduler(&mut self) -> &mut Scheduler {
-        self.scheduler.as_mut().expect("a run is in progress")
-    }
+fn with_scheduler<R>(call: impl FnOnce(&mut Scheduler) -> R) -> R {
+    SCHEDULER.with_borrow_mut(|scheduler| call(scheduler.as_mut().expect("a run is in progress")))
 }
 
 /// Shuttle takes ownership of its scheduler, but the batch is still needed after a failure.
@@ -212,13 +229,13 @@ struct SharedBatch<S>(Rc<RefCell<Batch<S>>>);
 impl<S: Strategy> shuttle::scheduler::Scheduler for SharedBatch<S> {
     fn new_execution(&mut self) -> Option<shuttle::scheduler::Schedule> {
         let mut batch = self.0.borrow_mut();
-        batch.finish_run(None);
+        batch.finish_run(Ending::Passed);
         if batch.failed.is_some() || (batch.runs > 0 && batch.limit.is_reached(batch.runs)) {
             return None;
         }
 
         let request = batch.strategy.next()?;
-        batch.scheduler = Some(Scheduler::start(request, batch.rules));
+        SCHEDULER.set(Some(Scheduler::start(request, batch.rules)));
         // The seed does not matter, because our scheduler makes all choices.
         Some(shuttle::scheduler::Schedule::new(0))
     }
@@ -229,10 +246,10 @@ impl<S: Strategy> shuttle::scheduler::Scheduler for SharedBatch<S> {
         current: Option<TaskId>,
         is_yielding: bool,
     ) -> Option<TaskId> {
-        self.0.borrow_mut().scheduler().next_task(tasks, current, is_yielding)
+        with_scheduler(|scheduler| scheduler.next_task(tasks, current, is_yielding))
     }
 
     fn next_u64(&mut self) -> u64 {
-        self.0.borrow_mut().scheduler().random_number()
+        with_scheduler(Scheduler::random_number)
     }
 }

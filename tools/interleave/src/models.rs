@@ -31,15 +31,16 @@ pub(crate) mod waiters;
 pub use iter::{Iter, Receives};
 
 use crate::plan::ExtraPoints;
+use crate::scheduler::Rules;
 
 /// Resets the state of the models at the start of a run.
-pub(crate) fn reset(is_adversarial: bool, extra_points: ExtraPoints) {
+pub(crate) fn reset(rules: Rules, extra_points: ExtraPoints) {
     calm::reset();
     clock::reset();
     locks::reset(extra_points.before_unlock);
     panics::reset();
     thread::reset(extra_points.before_end);
-    turns::reset(is_adversarial);
+    turns::reset(rules);
 }
 
 /// Returns the extra switch points that the run started with or has turned on since.

@@ -11,6 +11,12 @@ use std::thread::panicking;
 use crate::encode::encode;
 use crate::tasks;
 
+/// This number of steps is always recorded. A backtrace takes as long as a hundred steps do.
+const RECORDED_BEGINNING: usize = 30_000;
+
+/// After the beginning, a step is recorded if it is this close to one of interest.
+const FOCUS_DISTANCE: usize = 2_000;
+
 /// Return addresses, innermost first.
 pub(crate) type Stack = Vec<usize>;
 
@@ -59,6 +65,8 @@ pub(crate) enum State {
 pub(crate) enum Preemption {
     /// A thread is stopped although it could continue.
     Preempted,
+    /// The same, but just after an atomic operation instead of before the next one.
+    PreemptedAfterAtomic,
     /// A timeout expires although other threads could still run.
     TimeoutExpires,
     /// A parked thread wakes although no thread has woken it.
@@ -88,6 +96,7 @@ encode!(
 encode!(
     enum Preemption {
         Preempted,
+        PreemptedAfterAtomic,
         TimeoutExpires,
         SpuriousWakeup,
         OutOfTurn,
@@ -111,6 +120,8 @@ pub(crate) enum Mode {
 thread_local! {
     static MODE: Cell<Mode> = const { Cell::new(Mode::Outside) };
     static LOG: RefCell<Vec<Entry>> = const { RefCell::new(Vec::new()) };
+    /// While steps are left out of the log, this lists the threads that have taken some.
+    static GAP: RefCell<Option<Vec<usize>>> = const { RefCell::new(None) };
     /// The backtrace with which the current thread entered its operation, saved for the scheduler.
     ///
     /// It is only needed while some thread unwinds. Shuttle then switches away from the current
@@ -124,10 +135,41 @@ pub(crate) fn mode() -> Mode {
 
 pub(crate) fn set_mode(mode: Mode) {
     MODE.set(mode);
+    GAP.take();
 }
 
 pub(crate) fn is_recording() -> bool {
     matches!(mode(), Mode::Recording | Mode::Replaying)
+}
+
+/// Starts or ends a gap in the log, depending on whether `step` is near one in `focus`.
+pub(crate) fn focus_on(step: usize, focus: &[usize]) {
+    if !is_recording() || step <= RECORDED_BEGINNING {
+        return;
+    }
+    if focus.iter().any(|center| center.abs_diff(step) <= FOCUS_DISTANCE) {
+        GAP.take();
+    } else {
+        GAP.with_borrow_mut(|gap| _ = gap.get_or_insert_default());
+    }
+}
+
+/// Returns whether an action falls into a gap. The first one of each thread leaves a note instead.
+fn is_left_out(thread: usize, action: &Action) -> bool {
+    GAP.with_borrow_mut(|gap| {
+        let Some(threads) = gap.as_mut().filter(|_| !matches!(action, Action::Panics(_))) else {
+            return false;
+        };
+        if !threads.contains(&thread) {
+            threads.push(thread);
+            // The empty stack says that it is no longer known where the thread is.
+            let note = Action::Note("takes many steps that were not recorded".to_owned());
+            let entries =
+                [Action::Waits, note].map(|action| Entry { thread, stack: Vec::new(), action });
+            LOG.with_borrow_mut(|log| log.extend(entries));
+        }
+        true
+    })
 }
 
 pub(crate) fn take_log() -> Vec<Entry> {
@@ -153,6 +195,7 @@ pub fn note(line: impl Display) {
 pub(crate) fn record(action: Action) {
     if is_recording()
         && let Some(thread) = tasks::current()
+        && !is_left_out(thread, &action)
     {
         let stack = stack();
         if matches!(action, Action::Waits | Action::WaitsForLock(_)) && panicking() {
@@ -164,7 +207,7 @@ pub(crate) fn record(action: Action) {
 
 /// Records an action for the scheduler, which is called on the stack of the thread that stops.
 pub(crate) fn record_for(thread: usize, action: Action) {
-    if is_recording() {
+    if is_recording() && !is_left_out(thread, &action) {
         // Use the saved stack while a thread unwinds. A preemption only copies it, because the
         // `Stops` entry that follows needs it too.
         let stack = match action {

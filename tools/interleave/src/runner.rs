@@ -2,32 +2,41 @@
 //!
 //! The process that calls [`run`] never runs the test itself, so its statics stay as they were at
 //! the start, and every child that it forks begins from there. One child first tries the whole
-//! search, which is the fast way. If the test turns out to keep state between runs, the search is
-//! repeated with a new child for every run.
+//! search, which is the fast way. Everything else gets a new child for every run: a test that keeps
+//! state between runs, a long one whose runs are cut off, and the explanation of a failure.
 
+mod crash;
+#[cfg(target_env = "gnu")]
+pub(crate) mod heap;
 #[cfg(target_os = "linux")]
 mod interpose;
 pub mod parking_lot_core;
 mod process;
 pub mod tokio;
 
-use std::env;
 use std::fmt::Debug;
 use std::hint::black_box;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 use std::time::Duration;
+use std::{env, fs};
 
 /// The built-in attribute, which the checker's `#[test]` expands to.
 pub use std::prelude::v1::test;
 
 use crate::models::panics::message_of;
-use crate::search::{self, Config, Outcome, Scenario};
+use crate::record::Mode;
+use crate::schedule::Explanation;
+use crate::scheduler::{Ending, Length, Run};
+use crate::search::{self, Config, Outcome, Scenario, Stop};
 use crate::{Schedule, stopwatch, tasks, threads_may_panic};
 use process::{in_child, report};
 
 /// The exit code of a replay that fails, which is that of a failed `cargo test`.
 const TEST_FAILED: i32 = 101;
+
+/// `confirm` is given at most this number of places to sleep at.
+const MAX_PAUSES: usize = 5;
 
 /// What a test can return.
 pub trait TestResult {
@@ -63,22 +72,31 @@ pub fn run<T: TestResult + 'static>(test: fn() -> T, expected_panic: Option<&'st
         interpose::reset();
         parking_lot_core::reset();
         tokio::reset();
+        process::clear_error_output();
+        crash::install_handler();
+        #[cfg(target_env = "gnu")]
+        heap::reset();
         threads_may_panic();
         match expected_panic {
             Some(expected) => assert_panics(test, expected),
             None => test().assert_success(),
         }
+        #[cfg(target_env = "gnu")]
+        heap::check_writes();
     });
-    if let Ok(id) = env::var("INTERLEAVE_REPLAY") {
-        replay(&id, &scenario);
-    }
 
     let defaults = Config::default();
-    let mut config = Config {
+    let config = Config {
         budget: seconds("INTERLEAVE_BUDGET").unwrap_or(defaults.budget),
         run_timeout: seconds("INTERLEAVE_RUN_TIMEOUT").unwrap_or(defaults.run_timeout),
+        max_delay: seconds("INTERLEAVE_MAX_DELAY").unwrap_or(defaults.max_delay),
+        explores_long: env::var_os("INTERLEAVE_ONLY_SHORT").is_none(),
         ..defaults
     };
+    if let Ok(id) = env::var("INTERLEAVE_REPLAY") {
+        // A long ID is passed as the name of a file.
+        replay(&config, fs::read_to_string(&id).unwrap_or(id).trim(), &scenario);
+    }
     process::prepare(&config);
 
     // Make one allocation to see whether the global allocator uses the checker's primitives. The
@@ -88,14 +106,15 @@ pub fn run<T: TestResult + 'static>(test: fn() -> T, expected_panic: Option<&'st
         skip("its global allocator uses atomics or thread-locals");
     }
 
-    search_in_one_process(&config, &scenario);
+    let stop = search_in_one_process(&config, &scenario);
 
-    // A conclusive search ends the process. This one has returned, so search again with a new child
-    // for every run.
-    config.isolate = Some(in_child);
+    let config = Config { isolate: Some(in_child), ..config };
     let start = stopwatch::now();
-    let outcome = search::explore(&config, &scenario);
-    report_outcome(&config, start, &outcome);
+    let outcome = match stop.and_then(|run| check_in_new_process(&config, &scenario, run)) {
+        Some(run) => search::follow_up(&config, &scenario, Stop { run, passed: 0 }),
+        None => search::explore(&config, &scenario),
+    };
+    report_outcome(start, &outcome);
 }
 
 /// Ends the test as skipped, because it does something that the checker cannot control.
@@ -115,29 +134,58 @@ fn assert_panics<T>(test: fn() -> T, expected: &str) {
     assert!(message.contains(expected), "the panic {message:?} does not contain {expected:?}");
 }
 
-/// Reports the test's result and ends the process, or returns if every run needs a new process.
-fn search_in_one_process(config: &Config, scenario: &Scenario) {
-    // The child reports a success itself. Otherwise it returns the ID of a failing schedule, if any.
-    let failing_id = in_child(&mut || match search::explore(config, scenario) {
-        Outcome::Failed(schedule) => schedule.id().into_bytes(),
-        Outcome::Nondeterministic(_) => Vec::new(),
-        outcome => report_outcome(config, Duration::ZERO, &outcome), // A child starts at zero.
+/// Reports that the test has passed and ends the process, or else returns the run that has stopped
+/// the search. There is none if the runs differ, or if the process has died without a trace.
+fn search_in_one_process(config: &Config, scenario: &Scenario) -> Option<Run> {
+    let result = in_child(&mut || match search::explore_short(config, scenario) {
+        Ok(Outcome::Nondeterministic(_)) => Vec::new(),
+        Ok(outcome) => report_outcome(Duration::ZERO, &outcome), // A child starts at zero.
+        Err(stop) => encode(&stop.run),
     });
-    let Ok(id) = failing_id.as_deref().map(String::from_utf8_lossy) else { return };
-    if id.is_empty() {
-        return;
-    }
+    borsh::from_slice(&result.ok()?).ok()
+}
 
-    // Replay the failure in a new process, because it may be due to state that earlier runs left
-    // behind. If it occurs again, the child reports it and this call does not return.
-    _ = in_child(&mut || match search::replay(config, &id, scenario) {
-        Ok(Some(schedule)) => report_failure(&schedule),
-        _ => Vec::new(),
-    });
+/// Returns the run that has stopped a search, unless state that earlier runs left behind is to blame.
+fn check_in_new_process(config: &Config, scenario: &Scenario, run: Run) -> Option<Run> {
+    let Some(message) = run.failure() else {
+        let is_long = !matches!(run.ending, Ending::Diverged(_));
+        return is_long.then_some(run);
+    };
+
+    let executor = config.executor(scenario).with_length(run.reached.unwrap_or(Length::Unlimited));
+    let again = executor.run_plan(run.plan.clone(), Mode::Searching);
+    if again.failure().is_some() {
+        return Some(Run { is_minimal: run.is_minimal, ..again });
+    }
+    // A test with a static usually fails in its second run, which is no news.
+    if run.preemptions > 0 {
+        process::send(&["unrepeated", message]);
+    }
+    None
+}
+
+fn encode(run: &Run) -> Vec<u8> {
+    borsh::to_vec(run).expect("writing to a vector does not fail")
+}
+
+/// Ends a process that has crashed during `run`.
+fn end_with_crash(run: Option<Run>) -> ! {
+    match run {
+        Some(run) if process::is_exploring() => process::finish_child(&encode(&run)),
+        Some(run) => end_replay(Schedule::of(run, 1)),
+        None => std::process::abort(),
+    }
+}
+
+/// Reports a failure before it is shrunk and recorded, so that nothing in those runs can hide it.
+pub(crate) fn report_early(run: &Run) {
+    let message = run.failure().unwrap_or_default();
+    let preemptions = run.preemptions.to_string();
+    process::send(&["failed", &preemptions, &run.plan.to_string(), message, message]);
 }
 
 /// Reports the outcome of a search that began at the stopwatch reading `start`.
-fn report_outcome(config: &Config, start: Duration, outcome: &Outcome) -> ! {
+fn report_outcome(start: Duration, outcome: &Outcome) -> ! {
     match outcome {
         Outcome::SingleThreaded if tokio::could_switch_flavor() => report(&["current-thread"]),
         Outcome::SingleThreaded => report(&["single-threaded"]),
@@ -149,23 +197,23 @@ fn report_outcome(config: &Config, start: Duration, outcome: &Outcome) -> ! {
             &schedules.to_string(),
             &stopwatch::since(start).as_millis().to_string(),
         ]),
+        Outcome::Beginning { schedules, whole } => {
+            report(&["beginning", &schedules.to_string(), &whole.to_string()])
+        }
         Outcome::Failed(schedule) => report_failure(schedule),
         Outcome::Nondeterministic(difference) => {
             skip(&format!("it is not deterministic: {difference}"))
         }
-        Outcome::TooSlow => report(&["too-slow", &config.run_timeout.as_secs_f64().to_string()]),
+        Outcome::TooSlow => report(&["too-slow"]),
     }
 }
 
 /// Reports a failure, with the places at which `cargo interleave confirm` should pause a thread.
 fn report_failure(schedule: &Schedule) -> ! {
-    let mut fields = vec![
-        "failed".to_owned(),
-        schedule.preemptions().to_string(),
-        schedule.id(),
-        schedule.trace_with_next_calls().replace('\0', "\\0"), // NUL separates the fields.
-    ];
-    for point in schedule.preemption_points() {
+    let Explanation { short, full } = explanation(schedule);
+    let preemptions = schedule.preemptions().to_string();
+    let mut fields = vec!["failed".to_owned(), preemptions, schedule.id(), short, full];
+    for point in schedule.preemption_points().into_iter().take(MAX_PAUSES) {
         let pause = format!("{}:{}:{}", point.file.display(), point.line, point.column);
         if !fields.contains(&pause) {
             fields.push(pause);
@@ -174,8 +222,19 @@ fn report_failure(schedule: &Schedule) -> ! {
     report(&fields.iter().map(String::as_str).collect::<Vec<_>>())
 }
 
+/// Returns the trace of a failure, and says so if a value in it comes from freed memory.
+fn explanation(schedule: &Schedule) -> Explanation {
+    let mut explanation = schedule.explain();
+    #[cfg(target_env = "gnu")]
+    if heap::mentions_poison(schedule.message()) {
+        explanation.short +=
+            "\nThe checker fills freed memory with 0xde, so this is a use after free.";
+    }
+    explanation
+}
+
 /// Runs one schedule in this process, where a debugger can follow it.
-fn replay(id: &str, scenario: &Scenario) -> ! {
+fn replay(config: &Config, id: &str, scenario: &Scenario) -> ! {
     let test = Arc::clone(scenario);
     let scenario: Scenario = Arc::new(move || {
         if let Err(payload) = catch_unwind(AssertUnwindSafe(&*test)) {
@@ -185,20 +244,22 @@ fn replay(id: &str, scenario: &Scenario) -> ! {
         }
     });
 
-    match search::replay(&Config::default(), id, &scenario) {
-        Ok(Some(schedule)) => {
-            println!("\n{}", schedule.trace_with_next_calls());
-            std::process::exit(TEST_FAILED)
-        }
-        Ok(None) => {
-            println!(
-                "\nThe test passes under this schedule. If you have changed the code, explore it again."
-            );
-            std::process::exit(0)
-        }
+    match search::replay(config, id, &scenario) {
+        Ok(failure) => end_replay(failure),
         Err(error) => {
             eprintln!("error: {error}");
             std::process::exit(1)
         }
     }
+}
+
+fn end_replay(failure: Option<Schedule>) -> ! {
+    let Some(schedule) = failure else {
+        println!(
+            "\nThe test passes under this schedule. If you have changed the code, explore it again."
+        );
+        std::process::exit(0)
+    };
+    println!("\n{}", explanation(&schedule).short);
+    std::process::exit(TEST_FAILED)
 }

@@ -3,6 +3,9 @@
 //! A search repeats the failing run with recording switched on, and makes a [`Schedule`] from its log.
 //! The log is turned into lines of source code only when a trace is asked for, because that is slow.
 
+#[cfg(feature = "command")]
+mod explanation;
+
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::{env, fmt, fs};
@@ -12,7 +15,9 @@ use crate::executor::MAX_STEPS;
 use crate::record::{Action, Entry};
 use crate::scheduler::{Ending, Run};
 use crate::source::Sources;
-use crate::trace::{self, Event, Location, Step, text};
+use crate::trace::{self, Location, Step, text};
+#[cfg(feature = "command")]
+pub(crate) use explanation::Explanation;
 
 const NO_DEBUG_INFORMATION: &str = "\
 The trace has no source lines, probably because debug information is off. The profile that you test
@@ -39,6 +44,8 @@ pub struct Schedule {
     log: Vec<Entry>,
     threads: Vec<String>,
     failure: Failure,
+    /// Whether the failure ends the process, instead of unwinding.
+    is_crash: bool,
     message: String,
     /// The shell command that replays the schedule.
     pub(crate) command: Option<String>,
@@ -59,7 +66,7 @@ enum Failure {
 impl Schedule {
     /// Returns the schedule of a recorded run, if that run failed. See [`Self::index`] for `index`.
     pub(crate) fn of(run: Run, index: usize) -> Option<Self> {
-        let Ending::Failed(message) = run.ending else { return None };
+        let message = run.failure()?.to_owned();
         let mut schedule = Self {
             id: run.plan.to_string(),
             index,
@@ -67,6 +74,7 @@ impl Schedule {
             log: run.log,
             threads: thread_names(run.threads, &run.names),
             failure: Failure::Other,
+            is_crash: matches!(run.ending, Ending::Crashed(_)),
             message,
             command: None,
         };
@@ -139,24 +147,15 @@ impl Schedule {
 
     /// Returns the places in the source at which a thread was preempted.
     pub fn preemption_points(&self) -> Vec<Location> {
-        let preempted = self.steps().into_iter().filter(|step| step.event == Event::Preempted);
+        let preempted = self.steps().into_iter().filter(|step| step.event.stops_the_thread());
         preempted.filter_map(|step| step.location).collect()
     }
 
     /// Returns the trace as text, with a column for each thread and the failure in the last line.
     /// Of a long trace it keeps the beginning, the end and the steps around each preemption.
     pub fn trace(&self) -> String {
-        text::render(&self.steps(), Location::to_string, |_| None) + &self.last_line()
-    }
-
-    /// Returns the trace, and says at each preemption what the thread was about to do.
-    #[cfg(feature = "command")]
-    pub(crate) fn trace_with_next_calls(&self) -> String {
-        let next_call = |location: &Location| match location.call.as_str() {
-            "" => Some(format!("before {location}")),
-            call => Some(format!("before `{call}` in {location}")),
-        };
-        text::render(&self.steps(), Location::to_string, next_call) + &self.last_line()
+        text::render(&text::shorten(&self.steps()), Location::to_string, |_| None)
+            + &self.last_line()
     }
 
     /// Returns only the lines written with [`note!`](crate::note!) and the failure. A test that
@@ -204,7 +203,8 @@ impl Schedule {
     pub fn matches(&self, file: impl AsRef<Path>) {
         let root = env::var_os("CARGO_MANIFEST_DIR").map(PathBuf::from).unwrap_or_default();
         let steps = self.steps_from(Sources::hiding(root.join("src")));
-        let lines = text::render(&steps, |location| location.function.clone(), |_| None);
+        let lines =
+            text::render(&text::shorten(&steps), |location| location.function.clone(), |_| None);
         let found = format!("{lines}{}\n", self.last_line());
 
         let path = root.join(file.as_ref());
@@ -244,6 +244,9 @@ impl Schedule {
     fn last_line(&self) -> String {
         let message = text::one_line(&self.message);
         match self.failure {
+            Failure::Panic { thread } if self.is_crash => {
+                format!("{} crashed: {message}", self.threads[thread])
+            }
             Failure::Panic { thread } => format!("{} panicked: {message}", self.threads[thread]),
             _ => message,
         }

@@ -14,129 +14,56 @@
 //! A scenario can exclude its setup from the search by wrapping it in [`calm`](calm::calm). While
 //! that runs, the default thread is the only candidate.
 
-use std::collections::BTreeMap;
+mod fairness;
+mod run;
+
 use std::mem;
 use std::ops::ControlFlow;
 use std::time::Duration;
 
 use shuttle::scheduler::{Task, TaskId};
 
-use crate::encode::encode;
-use crate::models::turns::{self, Candidates};
-use crate::models::{self, calm};
-use crate::plan::{ExtraPoints, Plan, Switch};
+use crate::models::turns::{self, Candidates, Point};
+use crate::models::{self, calm, panics};
+use crate::plan::{Plan, Switch};
 use crate::priorities::{Priorities, Rng};
-use crate::record::{self, Action, Entry, Mode, Stack, State};
+use crate::record::{self, Action, Stack, State};
 use crate::stopwatch;
 use crate::tasks::{self, WATCHDOG};
+use fairness::Fairness;
+pub(crate) use run::{Branch, Ending, Length, Prefix, Request, Rules, Run};
 
 /// Reading the stopwatch at every step would slow the search down.
 const STEPS_PER_TIMEOUT_CHECK: usize = 1024;
 
+/// Unless the rules are adversarial, a ready thread runs once it was passed over this often.
+const TIME_SLICE: usize = 1_000;
+
+/// The time slice of a complete plan. It matters only if the code has changed and now spins.
+const ENDLESS_SLICE: usize = 1_000_000;
+
+/// A run that has held a sleeper back for this many steps is waiting for it, and not in a livelock.
+const LONG_SLEEP: usize = 100;
+
+/// A trace shows the steps around at most this number of preemptions in a long run.
+const MAX_FOCUSED_PREEMPTIONS: usize = 10;
+
 /// The multiplier of the 64-bit FNV hash.
 const FNV_PRIME: u64 = 0x0100_0000_01B3;
-
-/// The settings that all runs of a search share. [`Config`](crate::search::Config) explains them.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Rules {
-    pub(crate) is_adversarial: bool,
-    pub(crate) timeout: Option<Duration>,
-}
-
-/// A run that a search asks for.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Request {
-    pub(crate) plan: Plan,
-    pub(crate) mode: Mode,
-    /// Up to here the run must repeat an earlier one.
-    pub(crate) prefix: Option<Prefix>,
-    /// Asks for the branches after the prefix that have at most this number of preemptions.
-    pub(crate) bound: Option<usize>,
-}
-
-/// The first steps of a run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Prefix {
-    pub(crate) steps: usize,
-    /// A hash of the candidates at all of these steps.
-    fingerprint: u64,
-}
-
-/// A choice that a run could have made instead.
-#[derive(Debug)]
-pub(crate) struct Branch {
-    pub(crate) prefix: Prefix,
-    pub(crate) switch: Switch,
-    /// The number of preemptions up to and including this choice.
-    pub(crate) preemptions: usize,
-}
-
-/// The result of a run.
-#[derive(Debug, Default)]
-pub(crate) struct Run {
-    pub(crate) ending: Ending,
-    /// The switches that were really taken. This plan repeats the run.
-    pub(crate) plan: Plan,
-    pub(crate) preemptions: usize,
-    /// The number of steps that chose among several ready threads, or among several values.
-    pub(crate) choices: usize,
-    /// The number of threads that were started, including the main thread.
-    pub(crate) threads: usize,
-    /// Whether the scheduler had several threads to consider outside of [`calm`](calm::calm).
-    pub(crate) is_concurrent: bool,
-    /// A hash of the candidates at all steps.
-    pub(crate) fingerprint: u64,
-    /// The extra switch points of the plan, and those that this run has turned out to need.
-    pub(crate) extra_points: ExtraPoints,
-    pub(crate) branches: Vec<Branch>,
-    /// Whether a branch was left out because it exceeds the bound.
-    pub(crate) exceeded_bound: bool,
-    /// The threads that are blocked forever, if the run has failed because of that.
-    pub(crate) deadlocked: Vec<usize>,
-    /// The log and the names that threads were given are empty unless the run was recorded.
-    pub(crate) log: Vec<Entry>,
-    pub(crate) names: BTreeMap<usize, String>,
-}
-
-/// How a run has ended.
-#[derive(Debug, Default, PartialEq)]
-pub(crate) enum Ending {
-    #[default]
-    Passed,
-    /// The scenario panicked or deadlocked, with this message.
-    Failed(String),
-    TimedOut,
-    /// The run did not repeat its prefix. The stack shows where that was noticed.
-    Diverged(Stack),
-}
-
-encode!(Prefix { steps, fingerprint });
-encode!(Branch { prefix, switch, preemptions });
-encode!(Run {
-    ending,
-    plan,
-    preemptions,
-    choices,
-    threads,
-    is_concurrent,
-    fingerprint,
-    extra_points,
-    branches,
-    exceeded_bound,
-    deadlocked,
-    log,
-    names
-});
-encode!(enum Ending { Passed, Failed { 0: message }, TimedOut, Diverged { 0: stack } });
 
 /// The state of a run in progress.
 #[derive(Debug)]
 pub(crate) struct Scheduler {
     request: Request,
+    rules: Rules,
     deadline: Option<Duration>,
     /// This is set if the schedule is random.
     priorities: Option<Priorities>,
-    step: usize,
+    fairness: Fairness,
+    /// The last step before the first one with several candidates.
+    setup_steps: usize,
+    /// What the choices so far have cost, for the bound of a systematic search.
+    cost: usize,
     /// How many switch points each thread has reached.
     points: Vec<usize>,
     /// The buffer that each step fills with its candidates.
@@ -151,14 +78,17 @@ impl Scheduler {
     pub(crate) fn start(mut request: Request, rules: Rules) -> Self {
         record::set_mode(request.mode);
         let extra_points = request.plan.extra_points;
-        models::reset(rules.is_adversarial, extra_points);
+        models::reset(rules, extra_points);
         request.plan.switches.sort_unstable();
 
         Self {
             deadline: rules.timeout.and_then(|timeout| stopwatch::now().checked_add(timeout)),
-            priorities: request.plan.random.map(Priorities::new),
+            priorities: request.plan.random.map(|seed| Priorities::new(seed, rules)),
             request,
-            step: 0,
+            rules,
+            fairness: Fairness::default(),
+            setup_steps: 0,
+            cost: 0,
             points: Vec::new(),
             candidates: Candidates::default(),
             rng: Rng::default(),
@@ -166,19 +96,21 @@ impl Scheduler {
         }
     }
 
-    /// Ends the run. `failure` is the message of the panic that ended it.
-    pub(crate) fn finish(self, failure: Option<String>) -> Run {
+    /// Ends the run. `ending` says how, unless the scheduler has stopped it or seen a deadlock.
+    pub(crate) fn finish(self, ending: Ending) -> Run {
         let mut run = self.run;
         run.deadlocked = tasks::take_deadlocked();
         if run.ending == Ending::Passed {
-            if self.request.prefix.is_some_and(|prefix| self.step < prefix.steps) {
+            if self.request.prefix.is_some_and(|prefix| run.steps < prefix.steps) {
                 run.ending = Ending::Diverged(Stack::new());
             } else if !run.deadlocked.is_empty() {
                 run.ending = Ending::Failed("deadlock".to_owned());
-            } else if let Some(message) = failure {
-                run.ending = Ending::Failed(message);
+            } else {
+                run.ending = ending;
             }
         }
+        // A systematic search tries the cheapest schedules first, but time slices cost it nothing.
+        run.is_minimal = self.priorities.is_none() && run.preemptions <= self.cost;
         run.extra_points = models::extra_points();
         run.log = record::take_log();
         run
@@ -204,11 +136,15 @@ impl Scheduler {
             return next;
         }
 
-        self.step += 1;
-        if self.is_past_deadline() {
-            self.run.ending = Ending::TimedOut;
+        self.run.steps += 1;
+        if !self.run.is_concurrent && self.run.choices == 0 {
+            self.setup_steps = self.run.steps;
+        }
+        if let Some(ending) = self.check_limits() {
+            self.run.ending = ending;
             return None;
         }
+        record::focus_on(self.run.steps, &self.request.focus);
 
         let current = current.map(tasks::number);
         let value_count = turns::take_value_count();
@@ -245,10 +181,12 @@ impl Scheduler {
         let next = self.choose(candidates, current)?;
         let is_preemption = candidates.is_preemption(next);
         if is_preemption {
-            self.run.preemptions += 1;
+            self.count_preemption();
         }
-        if record::is_recording() {
-            record_switch(tasks, current, next, is_preemption);
+        // The line of an atomic operation is in the log already.
+        let is_uneventful = candidates.point == Point::AfterAtomic && next == current;
+        if record::is_recording() && !is_uneventful {
+            record_switch(tasks, candidates, current, next);
         }
         turns::resume(next, is_preemption);
         Some(next)
@@ -275,16 +213,49 @@ impl Scheduler {
         }
     }
 
-    fn is_past_deadline(&self) -> bool {
-        self.step.is_multiple_of(STEPS_PER_TIMEOUT_CHECK)
-            && self.deadline.is_some_and(|deadline| deadline <= stopwatch::now())
+    /// Returns how the run ends, if it has taken too long or too many steps.
+    ///
+    /// Stopping must not hide a failure. If a thread has panicked and the test has yet to notice,
+    /// the run continues until its timeout, and then fails.
+    fn check_limits(&mut self) -> Option<Ending> {
+        let is_late = self.run.steps.is_multiple_of(STEPS_PER_TIMEOUT_CHECK)
+            && self.deadline.is_some_and(|deadline| deadline <= stopwatch::now());
+        if is_late {
+            return Some(panics::unnoticed().map_or(Ending::TimedOut, Ending::Failed));
+        }
+
+        let steps = self.run.steps - self.setup_steps;
+        let ending = match self.rules.length {
+            Length::Beginning(limit) if steps > limit && panics::unnoticed().is_none() => {
+                Ending::Passed
+            }
+            Length::MustEndWithin(limit) if steps > limit => match panics::unnoticed() {
+                Some(message) => Ending::Failed(message),
+                None if turns::longest_sleep() > LONG_SLEEP => Ending::TimedOut,
+                None => Ending::Failed(format!(
+                    "livelock: the test has not ended after {limit} steps, far more than it usually takes"
+                )),
+            },
+            _ => return None,
+        };
+        self.run.reached = Some(self.rules.length);
+        Some(ending)
+    }
+
+    fn count_preemption(&mut self) {
+        self.run.preemptions += 1;
+        if self.run.preempted_at.len() < MAX_FOCUSED_PREEMPTIONS {
+            self.run.preempted_at.push(self.run.steps);
+        }
     }
 
     /// Makes a step in which `current` receives one of `count` values, and continues.
     fn choose_value(&mut self, count: usize, current: usize) -> Option<usize> {
         let candidates = Candidates::values(count);
         let value = self.choose(&candidates, current)?;
-        self.run.preemptions += usize::from(candidates.is_preemption(value));
+        if candidates.is_preemption(value) {
+            self.count_preemption();
+        }
         turns::set_chosen_value(value);
         // Log this like any other switch point. No other thread runs, so `next` is `current`.
         record::record_for(current, Action::Stops { next: current, state: State::Runnable });
@@ -298,17 +269,20 @@ impl Scheduler {
         self.points[from] += 1;
 
         self.run.fingerprint = extend_hash(self.run.fingerprint, &candidates.options);
-        let prefix = Prefix { steps: self.step, fingerprint: self.run.fingerprint };
+        let prefix = Prefix { steps: self.run.steps, fingerprint: self.run.fingerprint };
         if self.has_diverged(prefix) {
             self.run.ending = Ending::Diverged(record::stack());
             return None;
         }
+
+        let starving = self.starving_thread(candidates);
         // The branches within the requested prefix have been reported by an earlier run.
         if self.is_past_prefix() {
-            self.add_branches(candidates, prefix, from, nth);
+            self.add_branches(candidates, starving, prefix, from, nth);
         }
 
-        let to = self.pick(candidates, from, nth);
+        let to = self.pick(candidates, starving, from, nth);
+        self.cost += cost(candidates, starving, to);
         self.record_choice(candidates, Switch { from, nth, to });
         Some(to)
     }
@@ -321,22 +295,36 @@ impl Scheduler {
     }
 
     fn is_past_prefix(&self) -> bool {
-        self.request.prefix.is_none_or(|prefix| self.step > prefix.steps)
+        self.request.prefix.is_none_or(|prefix| self.run.steps > prefix.steps)
+    }
+
+    /// Returns the thread that should run now because its time slice has come, if there is one.
+    fn starving_thread(&mut self, candidates: &Candidates) -> Option<usize> {
+        let time_slice = match &self.priorities {
+            _ if self.rules.is_adversarial => return None,
+            _ if matches!(candidates.point, Point::Value | Point::AfterAtomic) => return None,
+            Some(priorities) if priorities.is_unfair(self.run.choices) => return None,
+            None if self.request.is_complete => ENDLESS_SLICE,
+            _ => TIME_SLICE,
+        };
+        self.fairness.starving(candidates.ready(), time_slice)
     }
 
     /// Picks a candidate: at random if the schedule is random, and otherwise as the plan says.
-    fn pick(&mut self, candidates: &Candidates, from: usize, nth: usize) -> usize {
-        match &mut self.priorities {
-            None => self.planned_choice(candidates, from, nth),
-            Some(priorities) if candidates.are_values => {
-                priorities.choose_value(candidates.options.len())
-            }
-            Some(priorities) => priorities.choose(
-                self.run.choices,
-                candidates.ready(),
-                from,
-                candidates.is_yielding,
-            ),
+    fn pick(
+        &mut self,
+        candidates: &Candidates,
+        starving: Option<usize>,
+        from: usize,
+        nth: usize,
+    ) -> usize {
+        if let Some(priorities) = &mut self.priorities {
+            return priorities.choose(self.run.choices, candidates, starving, from);
+        }
+        let switches = &self.request.plan.switches;
+        match switches.binary_search_by_key(&(from, nth), |switch| (switch.from, switch.nth)) {
+            Ok(index) if candidates.options.contains(&switches[index].to) => switches[index].to,
+            _ => starving.unwrap_or(candidates.default_choice()),
         }
     }
 
@@ -345,32 +333,42 @@ impl Scheduler {
         if candidates.ready().len() > 1 {
             self.run.choices += 1;
         }
+        if candidates.point != Point::Value {
+            self.fairness.count(candidates.ready(), choice.to);
+        }
         if choice.to != candidates.default_choice() {
             self.run.plan.switches.push(choice);
         }
     }
 
-    /// Returns the candidate that the plan names for this switch point, or else the default.
-    fn planned_choice(&self, candidates: &Candidates, from: usize, nth: usize) -> usize {
-        let switches = &self.request.plan.switches;
-        match switches.binary_search_by_key(&(from, nth), |switch| (switch.from, switch.nth)) {
-            Ok(index) if candidates.options.contains(&switches[index].to) => switches[index].to,
-            _ => candidates.default_choice(),
-        }
-    }
-
-    /// Reports each candidate except the default as a branch, if it stays within the bound.
-    fn add_branches(&mut self, candidates: &Candidates, prefix: Prefix, from: usize, nth: usize) {
+    /// Reports each candidate that this run does not take as a branch, if it stays within the bound.
+    fn add_branches(
+        &mut self,
+        candidates: &Candidates,
+        starving: Option<usize>,
+        prefix: Prefix,
+        from: usize,
+        nth: usize,
+    ) {
         let Some(bound) = self.request.bound else { return };
-        for &to in &candidates.options[1..] {
-            let preemptions = self.run.preemptions + usize::from(candidates.is_preemption(to));
-            if preemptions <= bound {
-                let switch = Switch { from, nth, to };
-                self.run.branches.push(Branch { prefix, switch, preemptions });
+        let taken = starving.unwrap_or(candidates.default_choice());
+        for &to in candidates.options.iter().filter(|option| **option != taken) {
+            let cost = self.cost + cost(candidates, starving, to);
+            if cost <= bound {
+                self.run.branches.push(Branch { prefix, switch: Switch { from, nth, to }, cost });
             } else {
                 self.run.exceeded_bound = true;
             }
         }
+    }
+}
+
+/// Returns how much of its bound a systematic search spends on a choice. If a thread is starving, it
+/// is the only free one.
+fn cost(candidates: &Candidates, starving: Option<usize>, choice: usize) -> usize {
+    match starving {
+        Some(thread) => usize::from(choice != thread),
+        None => candidates.cost(choice),
     }
 }
 
@@ -400,13 +398,13 @@ fn extend_hash(hash: u64, options: &[usize]) -> u64 {
 }
 
 /// Logs a step for the trace. Steps inside `calm` are logged only as waits, which a trace omits.
-fn record_switch(tasks: &[&Task], current: usize, next: usize, is_preemption: bool) {
+fn record_switch(tasks: &[&Task], candidates: &Candidates, current: usize, next: usize) {
     if calm::is_calm() {
         record::record_for(current, Action::Waits);
         return;
     }
-    if is_preemption {
-        let (thread, preemption) = turns::explain_preemption(current, next);
+    if candidates.is_preemption(next) {
+        let (thread, preemption) = turns::explain_preemption(current, next, candidates.point);
         record::record_for(thread, Action::Preemption(preemption));
     }
     let state = turns::state(tasks, current);

@@ -1,7 +1,8 @@
 //! Explores a scenario of any size within a time budget. `cargo interleave` is built on this.
 //!
 //! Two strategies share the budget. The systematic one tries every schedule up to a number of
-//! preemptions, which is feasible for small scenarios. The random one samples larger ones.
+//! preemptions, which is feasible for small scenarios. The random one samples larger ones. Of a long
+//! scenario, such as a stress test, mostly the beginning is explored.
 //!
 //! ```
 //! extern crate interleave as std;
@@ -22,6 +23,8 @@
 //! # }
 //! ```
 
+mod failure;
+mod long;
 pub(crate) mod random;
 pub(crate) mod shrink;
 pub(crate) mod systematic;
@@ -32,14 +35,12 @@ use std::time::Duration;
 use crate::executor::{Executor, Limit};
 pub use crate::executor::{Isolate, Scenario};
 pub use crate::plan::InvalidId;
-use crate::plan::Plan;
-use crate::record::Mode;
+use crate::record::{Mode, Stack};
 use crate::schedule::Schedule;
-use crate::scheduler::{Ending, Rules, Run};
+use crate::scheduler::{Ending, Length, Request, Rules, Run};
 use crate::source::Sources;
 use crate::stopwatch;
 use random::Random;
-use shrink::shrink;
 use systematic::Systematic;
 
 /// With more threads than this, random schedules are tried first.
@@ -74,14 +75,16 @@ const BATCH_SPEEDUP: f64 = 20.0;
 /// The queue of a systematic search has at least this capacity, however slow the scenario is.
 const MIN_QUEUE_CAPACITY: usize = 1_000;
 
-/// The timeout of a recorded run is this many times as long, because it takes a backtrace per step.
-const RECORDING_SLOWDOWN: u32 = 4;
+/// A scenario is long if its default schedule has more steps than this.
+const LONG_RUN: usize = 30_000;
+
+/// A run is in a livelock if it takes this many times as long as the default schedule, and
+/// [`LIVELOCK_STEPS`] more.
+const LIVELOCK_FACTOR: usize = 20;
+const LIVELOCK_STEPS: usize = 500_000;
 
 /// The maximum number of schedules that a systematic search queues.
 pub(crate) const MAX_SCHEDULES: usize = 1_000_000;
-
-/// The maximum number of schedules in each phase of shrinking a failure.
-const MAX_SHRINK_SCHEDULES: usize = 100_000;
 
 /// The settings of a search.
 #[derive(Clone, Debug)]
@@ -93,13 +96,18 @@ pub struct Config {
     pub run_timeout: Duration,
     /// The bound of the systematic search. The default is 3.
     pub preemptions: usize,
-    /// Whether to apply the rules of [`holds`](crate::holds): a timeout may expire while other
+    /// How long threads that could run may be delayed in one run, so that timeouts up to this length
+    /// can expire before they continue. The default is 1 ms.
+    pub max_delay: Duration,
+    /// Whether to explore the beginning of a long scenario, instead of returning
+    /// [`Outcome::TooSlow`]. The default is `true`.
+    pub explores_long: bool,
+    /// Whether to apply the rules of [`holds`](crate::holds): any timeout may expire while other
     /// threads can still run, `park` may wake spuriously, a thread that never yields is never
     /// descheduled for free, and all threads must end or become idle.
     ///
-    /// The default is `false`, which suits tests that were written for real threads. Time then passes
-    /// only when all threads are blocked or have been busy for long, and a run ends when its main
-    /// thread returns.
+    /// The default is `false`, which suits tests that were written for real threads. A thread can then
+    /// also be preempted just after an atomic operation, and a run ends when its main thread returns.
     pub adversarial: bool,
     /// Runs every schedule in a new process, for a scenario that keeps state between runs.
     pub isolate: Option<Isolate>,
@@ -111,6 +119,8 @@ impl Default for Config {
             budget: Duration::from_millis(200),
             run_timeout: Duration::from_secs(2),
             preemptions: 3,
+            max_delay: Duration::from_millis(1),
+            explores_long: true,
             adversarial: false,
             isolate: None,
         }
@@ -118,8 +128,13 @@ impl Default for Config {
 }
 
 impl Config {
-    fn executor(&self, scenario: &Scenario) -> Executor {
-        let rules = Rules { is_adversarial: self.adversarial, timeout: Some(self.run_timeout) };
+    pub(crate) fn executor(&self, scenario: &Scenario) -> Executor {
+        let rules = Rules {
+            is_adversarial: self.adversarial,
+            max_delay: self.max_delay,
+            timeout: Some(self.run_timeout),
+            length: Length::Unlimited,
+        };
         Executor { scenario: Arc::clone(scenario), rules, isolate: self.isolate }
     }
 
@@ -148,11 +163,18 @@ pub enum Outcome {
         /// The size of the sample.
         schedules: usize,
     },
+    /// The scenario is long, so most schedules were cut off. All of them passed until then.
+    Beginning {
+        /// The number of random schedules that were cut off.
+        schedules: usize,
+        /// The number of schedules that ran to the end of the scenario.
+        whole: usize,
+    },
     /// The scenario fails under this schedule.
     Failed(Schedule),
     /// The scenario behaved differently in two runs of the same schedule. The text says how.
     Nondeterministic(String),
-    /// A run took longer than [`Config::run_timeout`].
+    /// Not even the beginning of a run ended within [`Config::run_timeout`].
     TooSlow,
 }
 
@@ -162,43 +184,76 @@ pub enum Outcome {
 /// With more threads it tries random schedules first. A failure is shrunk to the fewest preemptions
 /// that can be found in time.
 pub fn explore(config: &Config, scenario: &Scenario) -> Outcome {
-    let executor = config.executor(scenario);
-    let first = executor.run_plan(Plan::default(), Mode::Searching);
-    if first.ending != Ending::Passed {
-        return diagnose(&executor, first, 1);
+    explore_short(config, scenario).unwrap_or_else(|stop| follow_up(config, scenario, *stop))
+}
+
+/// A run that has ended a search because it did not pass, or was too long.
+pub(crate) struct Stop {
+    pub(crate) run: Run,
+    /// The number of schedules that had passed before.
+    pub(crate) passed: usize,
+}
+
+/// Explores a scenario whose runs are short, until one of them needs [`follow_up`].
+pub(crate) fn explore_short(config: &Config, scenario: &Scenario) -> Result<Outcome, Box<Stop>> {
+    let executor = config.executor(scenario).with_length(Length::Beginning(LONG_RUN));
+    let first = executor.run_request(Request::default());
+    if first.ending != Ending::Passed || first.reached.is_some() {
+        return Err(Box::new(Stop { run: first, passed: 0 }));
     }
     if first.threads == 1 && first.choices == 0 {
-        return Outcome::SingleThreaded;
+        return Ok(Outcome::SingleThreaded);
     }
 
     // A second run of the same schedule shows if the scenario is deterministic, and how fast it is.
     let start = stopwatch::now();
-    let second = executor.run_plan(Plan::default(), Mode::Searching);
-    if second.ending == Ending::TimedOut {
-        return Outcome::TooSlow;
+    let second = executor.run_request(Request::default());
+    if second.ending != Ending::Passed {
+        return Err(Box::new(Stop { run: second, passed: 1 }));
     }
-    if second.ending != Ending::Passed || second.fingerprint != first.fingerprint {
-        return Outcome::Nondeterministic("its second run differs from its first".to_owned());
+    if second.fingerprint != first.fingerprint {
+        return Ok(Outcome::Nondeterministic("its second run differs from its first".to_owned()));
     }
 
     // Do not queue more schedules than there is time to run.
     let runs_in_budget = BATCH_SPEEDUP * config.budget.div_duration_f64(stopwatch::since(start));
     let capacity = (runs_in_budget as usize).clamp(MIN_QUEUE_CAPACITY, MAX_SCHEDULES);
     let min_demotions = 0;
+    let max_steps = LIVELOCK_FACTOR * first.steps + LIVELOCK_STEPS;
     let mut search = Search {
         config,
-        executor: &executor,
+        executor: executor.with_length(Length::MustEndWithin(max_steps)),
         start,
         systematic: Systematic::new(config.preemptions, capacity, first.extra_points),
         random: Random::new(min_demotions, first.choices, first.extra_points),
     };
     match search.run(first.threads) {
-        Ok(()) => search.summary(),
+        Ok(()) => Ok(search.summary()),
         Err(run) => {
             let passed = search.systematic.total_passed() + search.random.passed;
-            diagnose(&executor, *run, passed + 1)
+            Err(Box::new(Stop { run: *run, passed }))
         }
     }
+}
+
+/// Continues a search that has stopped: explains a failure, or explores a long scenario.
+pub(crate) fn follow_up(config: &Config, scenario: &Scenario, stop: Stop) -> Outcome {
+    let executor = config.executor(scenario);
+    match &stop.run.ending {
+        Ending::Failed(_) | Ending::Crashed(_) => failure::explain(config, &executor, stop),
+        Ending::Diverged(stack) => Outcome::Nondeterministic(describe_divergence(stack)),
+        Ending::TimedOut if stop.run.threads == 1 && stop.run.choices == 0 => Outcome::TooSlow,
+        Ending::Passed | Ending::TimedOut if !config.explores_long => Outcome::TooSlow,
+        Ending::Passed | Ending::TimedOut => long::explore(config, &executor, &stop.run)
+            .unwrap_or_else(|stop| failure::explain(config, &executor, *stop)),
+    }
+}
+
+/// Says where a run differed from an earlier one with the same schedule.
+pub(crate) fn describe_divergence(stack: &Stack) -> String {
+    let site = Sources::default().site(stack);
+    let place = site.map(|site| format!(" at {}", site.location)).unwrap_or_default();
+    format!("it differs from an earlier run{place}")
 }
 
 /// Runs the schedule with this [ID](Schedule::id) once, and returns it if the scenario fails.
@@ -219,10 +274,10 @@ pub fn replay(
     Ok(Schedule::of(run, 1))
 }
 
-/// The state of [`explore`] after its first two runs.
+/// The state of [`explore_short`] after its first two runs.
 struct Search<'a> {
     config: &'a Config,
-    executor: &'a Executor,
+    executor: Executor,
     start: Duration,
     systematic: Systematic,
     random: Random,
@@ -257,18 +312,11 @@ impl Search<'_> {
         }
     }
 
-    /// Tries up to `runs` random schedules, and shrinks a failure. It stops early once the whole
+    /// Tries up to `runs` random schedules. It stops early once the whole
     /// search has taken `budget_factor` times the budget.
     fn run_random(&mut self, budget_factor: f64, runs: usize) -> Result<(), Box<Run>> {
         let limit = self.config.limit(self.start, budget_factor, runs);
-        let failed = self.executor.run(&mut self.random, limit);
-        let Some(mut run) = failed else { return Ok(()) };
-
-        if matches!(run.ending, Ending::Failed(_)) {
-            let limit = self.config.limit(stopwatch::now(), EXTENDED_BUDGET, MAX_SHRINK_SCHEDULES);
-            run = shrink(self.executor, run, self.systematic.completed(), limit);
-        }
-        Err(Box::new(run))
+        self.executor.run(&mut self.random, limit).map_or(Ok(()), |run| Err(Box::new(run)))
     }
 
     /// Returns the outcome of a search in which every run has passed.
@@ -280,37 +328,5 @@ impl Search<'_> {
             }
             _ => Outcome::Random { schedules: self.random.passed },
         }
-    }
-}
-
-/// Explains a run that did not pass. A failure is run again, to confirm it and to record its trace.
-pub(crate) fn diagnose(executor: &Executor, run: Run, index: usize) -> Outcome {
-    let message = match run.ending {
-        Ending::Passed => unreachable!("a run that passed needs no explanation"),
-        Ending::TimedOut => return Outcome::TooSlow,
-        Ending::Diverged(stack) => {
-            let site = Sources::default().site(&stack);
-            let place = site.map(|site| format!(" at {}", site.location)).unwrap_or_default();
-            return Outcome::Nondeterministic(format!("it differs from an earlier run{place}"));
-        }
-        Ending::Failed(message) => message,
-    };
-
-    let mut executor = executor.clone();
-    executor.rules.timeout =
-        executor.rules.timeout.map(|timeout| timeout.saturating_mul(RECORDING_SLOWDOWN));
-    let again = executor.run_plan(run.plan, Mode::Recording);
-
-    match &again.ending {
-        Ending::TimedOut => Outcome::TooSlow,
-        Ending::Failed(second) if *second != message => Outcome::Nondeterministic(format!(
-            "the same schedule failed first with `{message}` and then with `{second}`"
-        )),
-        _ => match Schedule::of(again, index) {
-            Some(schedule) => Outcome::Failed(schedule),
-            None => Outcome::Nondeterministic(format!(
-                "the same schedule failed with `{message}` and then passed"
-            )),
-        },
     }
 }

@@ -106,6 +106,20 @@ impl Sources {
         site
     }
 
+    /// Returns the lines of the user's code in a stack, innermost first.
+    #[cfg(feature = "command")]
+    pub(crate) fn call_chain(&mut self, stack: &Stack) -> Vec<Location> {
+        let mut chain: Vec<Location> = Vec::new();
+        let mut stack = stack.clone();
+        while let Some(site) = self.site(&stack) {
+            stack.drain(..=site.depth);
+            if !chain.last().is_some_and(|inner| inner.is_same_line(&site.location)) {
+                chain.push(site.location);
+            }
+        }
+        chain
+    }
+
     /// Walks the stack outwards until it reaches a line of the user's code that is worth showing.
     fn find(&self, stack: &Stack) -> Option<Site> {
         let mut calls: Vec<String> = Vec::new();

@@ -1,6 +1,6 @@
 //! The checker's replacement for `std::sync::atomic`.
 //!
-//! Every operation first calls `step()`, where the checker may run other threads.
+//! Every operation goes through `step`, where the checker may run other threads before and after it.
 //! Items without documentation behave like their originals in std.
 //!
 //! The types wrap std's and have the same layout, which lock-free code often relies on. Only one
@@ -12,14 +12,23 @@ pub use std::sync::atomic::{Ordering, compiler_fence, fence};
 
 pub use shuttle::hint::spin_loop as spin_loop_hint;
 
-use super::waiters::step;
+use super::{turns, waiters};
+
+/// Performs an operation on an atomic, between two switch points.
+fn step<A, R>(atomic: &A, operation: impl FnOnce(&A) -> R) -> R {
+    waiters::step();
+    #[cfg(all(feature = "command", target_env = "gnu"))]
+    crate::runner::heap::check_access(std::ptr::from_ref(atomic).cast());
+    let result = operation(atomic);
+    turns::after_atomic();
+    result
+}
 
 /// Defines methods that let other threads run, and then call std's method of the same name.
 macro_rules! operations {
     ($value:ty: $($name:ident)*) => {$(
         pub fn $name(&self, value: $value, order: Ordering) -> $value {
-            step();
-            self.0.$name(value, order)
+            step(&self.0, |atomic| atomic.$name(value, order))
         }
     )*};
 }
@@ -58,13 +67,11 @@ macro_rules! atomic {
             }
 
             pub fn load(&self, order: Ordering) -> $value {
-                step();
-                self.0.load(order)
+                step(&self.0, |atomic| atomic.load(order))
             }
 
             pub fn store(&self, value: $value, order: Ordering) {
-                step();
-                self.0.store(value, order);
+                step(&self.0, |atomic| atomic.store(value, order));
             }
 
             operations!($value: swap);
@@ -76,8 +83,7 @@ macro_rules! atomic {
                 success: Ordering,
                 failure: Ordering,
             ) -> Result<$value, $value> {
-                step();
-                self.0.compare_exchange(current, new, success, failure)
+                step(&self.0, |atomic| atomic.compare_exchange(current, new, success, failure))
             }
 
             /// Unlike std's, it never fails spuriously.
@@ -181,8 +187,7 @@ impl AtomicBool {
 macro_rules! pointer_operations {
     ($($name:ident)*) => {$(
         pub fn $name(&self, value: usize, order: Ordering) -> *mut T {
-            step();
-            self.0.$name(value, order)
+            step(&self.0, |atomic| atomic.$name(value, order))
         }
     )*};
 }

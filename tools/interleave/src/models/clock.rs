@@ -1,7 +1,7 @@
 //! The simulated clock. It jumps to the next deadline when all threads are waiting.
 //!
-//! Computing takes no simulated time, so a sleep or a timeout costs nothing and behaves the same in
-//! every run. Times are stored as the `Duration` since an arbitrary origin.
+//! Computing takes next to no simulated time, so a sleep or a timeout costs nothing and behaves the
+//! same in every run. Times are stored as the `Duration` since an arbitrary origin.
 
 use std::cell::RefCell;
 use std::mem;
@@ -18,16 +18,21 @@ use crate::tasks;
 /// The time at the start of a scenario. It is not zero, because some code subtracts from `now()`.
 const START: Duration = Duration::from_secs(1 << 25);
 
+/// Reading the clock advances it by this much, except under adversarial rules. Tests that were
+/// written for a real clock expect a later `now()` to be greater, and an elapsed time above zero.
+const TICK: Duration = Duration::from_micros(1);
+
+/// A sleep lasts this much longer than was asked, as on Linux. So threads that start equally long
+/// sleeps a few ticks apart wake together, and can race.
+const SLACK: Duration = Duration::from_micros(50);
+
 #[derive(Default)]
 struct Clock {
     now: Duration,
-    /// All of their deadlines are in the future.
     timers: Vec<Timer>,
     /// The step in which a waiting thread last advanced the clock.
     advanced_in: usize,
     is_paused: bool,
-    /// Counts the calls of [`Instant::now`], except under adversarial rules.
-    readings: u64,
 }
 
 struct Timer {
@@ -46,7 +51,7 @@ pub(super) fn reset() {
 
 /// Advances the clock, and wakes the threads and tasks whose deadlines have come.
 pub fn advance(by: Duration) {
-    let now = CLOCK.with_borrow(|clock| clock.now + by);
+    let now = CLOCK.with_borrow(|clock| clock.now.saturating_add(by));
     let due: Vec<_> = CLOCK.with_borrow_mut(|clock| {
         clock.now = now;
         clock.timers.extract_if(.., |timer| timer.deadline <= now).collect()
@@ -67,14 +72,24 @@ pub(super) fn is_paused() -> bool {
     CLOCK.with_borrow(|clock| clock.is_paused)
 }
 
+/// Returns how much later than its deadline a sleep ends. Adversarial rules have an exact clock.
+pub(super) const fn slack(is_adversarial: bool) -> Duration {
+    if is_adversarial { Duration::ZERO } else { SLACK }
+}
+
+/// Returns the time that is left until `deadline`, without advancing the clock.
+pub(super) fn time_until(deadline: Duration) -> Duration {
+    CLOCK.with_borrow(|clock| deadline.saturating_sub(clock.now))
+}
+
 /// Blocks until `is_done` returns true or the deadline has come, and returns whether it is done.
 ///
-/// Time passes when all other threads are waiting too. Under the adversarial rules of `holds` it can
-/// pass sooner, which counts as a preemption.
+/// Time passes when all other threads are waiting too. It can also pass sooner, which counts as
+/// a preemption.
 pub(crate) fn wait_until(deadline: Instant, mut is_done: impl FnMut() -> bool) -> bool {
     let mut done = is_done();
-    while !done && Instant::now() < deadline {
-        let may_advance = turns::wait(Some(deadline.time), deadline - Instant::now());
+    while !done && !deadline.is_due() {
+        let may_advance = turns::wait(Some(deadline.time), time_until(deadline.time));
         done = is_done();
         if !done && may_advance {
             advance_towards(deadline);
@@ -100,7 +115,7 @@ pub(super) fn advance_towards(limit: Instant) {
         let next = deadlines.chain(turns::next_deadline()).fold(limit.time, Duration::min);
         next.saturating_sub(clock.now)
     });
-    advance(by);
+    advance(by.saturating_add(slack(turns::is_adversarial())));
 }
 
 /// Returns a waker that unparks the current thread.
@@ -120,26 +135,23 @@ pub(super) fn unparker() -> Waker {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Instant {
     time: Duration,
-    /// Orders the readings of a clock that stands still. Tests that were written for a real clock
-    /// expect a later `now()` to be greater, for example in a heap of jobs.
-    reading: u64,
 }
 
 impl Instant {
     /// The deadline for a timeout of `Duration::MAX`.
-    pub(super) const NEVER: Self = Self { time: Duration::MAX, reading: 0 };
+    pub(super) const NEVER: Self = Self { time: Duration::MAX };
 
     /// Returns the current time. Outside a scenario it follows the real clock.
     pub fn now() -> Self {
         static FIRST_CALL: LazyLock<std::time::Instant> = LazyLock::new(std::time::Instant::now);
         if tasks::current().is_none() {
-            return Self { time: START + FIRST_CALL.elapsed(), reading: 0 };
+            return Self { time: START + FIRST_CALL.elapsed() };
         }
         CLOCK.with_borrow_mut(|clock| {
             if !turns::is_adversarial() {
-                clock.readings += 1;
+                clock.now = clock.now.saturating_add(TICK);
             }
-            Self { time: clock.now, reading: clock.readings }
+            Self { time: clock.now }
         })
     }
 
@@ -165,12 +177,12 @@ impl Instant {
 
     /// Returns a later instant, or `None` on overflow.
     pub fn checked_add(&self, duration: Duration) -> Option<Self> {
-        self.time.checked_add(duration).map(|time| Self { time, ..*self })
+        self.time.checked_add(duration).map(|time| Self { time })
     }
 
     /// Returns an earlier instant, or `None` on overflow.
     pub fn checked_sub(&self, duration: Duration) -> Option<Self> {
-        self.time.checked_sub(duration).map(|time| Self { time, ..*self })
+        self.time.checked_sub(duration).map(|time| Self { time })
     }
 
     /// Returns whether this instant has come.
@@ -190,7 +202,7 @@ impl Add<Duration> for Instant {
     type Output = Self;
 
     fn add(self, duration: Duration) -> Self {
-        Self { time: self.time.saturating_add(duration), ..self }
+        Self { time: self.time.saturating_add(duration) }
     }
 }
 

@@ -20,6 +20,8 @@ thread_local! {
     static ARE_ALLOWED: Cell<bool> = const { Cell::new(false) };
     /// The messages of the panics of the current run.
     static PANICS: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
+    /// The panics that were neither caught nor returned by `join`, with their threads.
+    static UNNOTICED: RefCell<Vec<(Option<usize>, String)>> = const { RefCell::new(Vec::new()) };
     /// The thread of each panic that has not been caught.
     static UNWINDING: RefCell<Vec<Option<usize>>> = const { RefCell::new(Vec::new()) };
 }
@@ -55,6 +57,7 @@ pub fn catch_unwind<F: FnOnce() -> R + UnwindSafe, R>(body: F) -> std::thread::R
     let result = panic::catch_unwind(body);
     if result.is_err() {
         stop_unwinding();
+        notice(tasks::current());
     }
     result
 }
@@ -69,9 +72,26 @@ pub(super) fn are_allowed() -> bool {
     ARE_ALLOWED.get()
 }
 
+/// Returns the message of the first panic that the test has not caught or got from `join` yet.
+pub(crate) fn unnoticed() -> Option<String> {
+    UNNOTICED.with_borrow(|panics| panics.first().map(|(_, message)| message.clone()))
+}
+
+/// Returns the message of the panic that the current thread is in, if any.
+#[cfg(feature = "command")]
+pub(crate) fn current() -> Option<String> {
+    PANICS.with_borrow(|panics| panics.last().cloned()).filter(|_| panicking())
+}
+
+/// Records that the test knows about the panics of a thread.
+pub(super) fn notice(thread: Option<usize>) {
+    UNNOTICED.with_borrow_mut(|panics| panics.retain(|(panicked, _)| *panicked != thread));
+}
+
 pub(super) fn reset() {
     ARE_ALLOWED.set(false);
     PANICS.take();
+    UNNOTICED.take();
     UNWINDING.take();
 }
 
@@ -119,6 +139,7 @@ fn stop_unwinding() {
 fn remember(message: String) {
     start_unwinding();
     record::record(Action::Panics(message.clone()));
+    UNNOTICED.with_borrow_mut(|panics| panics.push((tasks::current(), message.clone())));
     PANICS.with_borrow_mut(|panics| {
         // This is the last chance to explain an abort, because the earlier panics were not printed.
         if ABORTS.contains(&message.as_str()) {

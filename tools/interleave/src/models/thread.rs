@@ -165,7 +165,9 @@ impl<T> JoinHandle<T> {
     ///
     /// Fails if the thread panicked, which it [must be allowed to](crate::threads_may_panic).
     pub fn join(self) -> Result<T> {
-        idle(|| self.handle.join())?
+        let result = idle(|| self.handle.join());
+        panics::notice(Some(tasks::number(self.thread.id())));
+        result?
     }
 
     /// Returns a handle to the thread.

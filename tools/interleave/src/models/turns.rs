@@ -2,70 +2,42 @@
 //!
 //! A step is one decision of the scheduler, which calls [`find_candidates`] and then [`resume`].
 //! A search limits the number of preemptions in a run, and a choice that does not count towards
-//! that limit is called free. Continuing the current thread is free, and so is switching when it
-//! blocks or yields. Any other choice is a preemption.
+//! that limit is called free. There are three kinds of candidate, in this order:
 //!
-//! The `shuttle` crate, which runs the threads, knows only runnable and blocked ones. A thread that
-//! waits with a timeout, or that lets the others run first, stays runnable for shuttle and is held
-//! back here until no other can run. Such a thread is called a waiter.
+//! 1. The free ones: the current thread, or any ready thread if it has blocked or yields.
+//! 2. The other ready threads.
+//! 3. Threads that are not ready, but can wake early: by a timeout or by a spurious wakeup.
 //!
-//! Adversarial rules, which `holds` uses, also allow spurious wakeups and early timeouts.
+//! A thread that waits with a timeout is not ready while others can run. [`sleepers`] keeps those.
+
+mod candidates;
+mod sleepers;
 
 use std::cell::RefCell;
+use std::mem;
 use std::time::Duration;
 
 use shuttle::scheduler::Task;
 
+use super::clock;
 use crate::record::{Action, Preemption, State, record};
+use crate::scheduler::Rules;
 use crate::tasks;
+pub(crate) use candidates::{Candidates, Point};
+use sleepers::Sleepers;
 
-/// A waiter is released once other threads have been busy for this many microseconds, because they
-/// may be spinning until it does something. [`Turns::busy_time`] says what a step counts for.
-const MAX_BUSY_TIME: u128 = 100_000;
+/// Other threads may be busy for at least this long before a sleeper is released, because tests that
+/// were written for real threads expect even a short sleep to outlast a lot of work.
+const MIN_PATIENCE: Duration = Duration::from_millis(100);
 
-/// Under adversarial rules, a waiter is released after this number of yields.
-const MAX_ADVERSARIAL_YIELDS: u128 = 8;
+/// How much busy time a yield counts for.
+const YIELD_TIME: Duration = Duration::from_micros(50);
 
-/// How many microseconds of busy time a yield counts for, unless the rules are adversarial.
-const YIELD_TIME: u128 = 50;
+/// How much busy time any other step counts for.
+const STEP_TIME: Duration = Duration::from_micros(1);
 
-/// How many microseconds of busy time any other step counts for, unless the rules are adversarial.
-const STEP_TIME: u128 = 1;
-
-/// Unless the rules are adversarial, a thread yields after this number of consecutive steps.
-const TIME_SLICE: usize = 500;
-
-/// A thread that shuttle considers runnable, but that waits for a deadline or for the others.
-struct Waiter {
-    thread: usize,
-    /// The simulated time at which the wait ends, or `None` in [`until_others_wait`].
-    deadline: Option<Duration>,
-    /// Whether another thread has run since this one last checked its condition.
-    must_recheck: bool,
-    /// How many more microseconds the other threads may be busy before this one is released.
-    busy_time_left: u128,
-}
-
-/// The order in which waiters are resumed when no other thread can run.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Rank {
-    /// Its condition may have become true, so it checks that before any time passes.
-    MustCheck,
-    /// It is in [`until_others_wait`].
-    BeforeTimePasses,
-    /// It continues by advancing the clock to this time.
-    Deadline(Duration),
-}
-
-impl Waiter {
-    fn rank(&self) -> Rank {
-        match self.deadline {
-            Some(_) if self.must_recheck => Rank::MustCheck,
-            Some(deadline) => Rank::Deadline(deadline),
-            None => Rank::BeforeTimePasses,
-        }
-    }
-}
+/// Under adversarial rules only yields count, and a sleeper is released after this number of them.
+const MAX_ADVERSARIAL_YIELDS: u32 = 8;
 
 /// The scheduling state of one thread.
 #[derive(Clone, Default)]
@@ -74,6 +46,8 @@ struct ThreadState {
     last_run_step: usize,
     /// The step in which it yielded, or 0 if it has run since.
     yield_step: usize,
+    /// Whether it has continued after its last yield, although it was another thread's turn.
+    is_out_of_turn: bool,
     /// Whether it was resumed only to check its condition, and must not advance the clock.
     only_checks: bool,
     /// Whether it keeps running until it blocks or yields. See [`set_preemptible`].
@@ -84,20 +58,18 @@ struct ThreadState {
 #[derive(Default)]
 struct Turns {
     is_adversarial: bool,
+    /// How much more time may pass while a thread is ready. Adversarial rules set no such limit.
+    delay_left: Duration,
     step: usize,
     /// Indexed by thread.
     threads: Vec<ThreadState>,
     /// The threads that can run in this step without time passing early, in ascending order.
     ready: Vec<usize>,
-    /// The threads that are held back, starting with the one that has waited longest.
-    waiters: Vec<Waiter>,
-    /// The waiter that was resumed to check its condition. That changes nothing for the other
-    /// waiters, so they need not recheck theirs.
-    checking: Option<usize>,
-    /// The number of steps since the last yield or change of thread.
-    slice: usize,
+    sleepers: Sleepers,
     /// Whether [`end_run`] was called.
     is_over: bool,
+    /// Whether this step comes from [`after_atomic`].
+    is_after_atomic: bool,
     /// The number of values among which this step chooses, if it comes from [`choose`].
     value_count: Option<usize>,
     chosen_value: usize,
@@ -105,54 +77,6 @@ struct Turns {
 
 thread_local! {
     static TURNS: RefCell<Turns> = RefCell::default();
-}
-
-/// What a step chooses among: the threads that may run next, or the possible results of `choose`.
-#[derive(Debug, Default)]
-pub(crate) struct Candidates {
-    /// The first is the default. The free choices come before the preemptions, and the ready threads
-    /// before those that need a spurious wakeup or an early timeout.
-    pub(crate) options: Vec<usize>,
-    /// How many of `options` can be chosen without a preemption.
-    free: usize,
-    /// How many of `options` are ready.
-    ready: usize,
-    /// Whether the current thread could continue, but lets the others run first.
-    pub(crate) is_yielding: bool,
-    /// Whether `options` holds values instead of threads.
-    pub(crate) are_values: bool,
-}
-
-impl Candidates {
-    /// Returns the candidates of a step that chooses a value instead of a thread.
-    pub(crate) fn values(count: usize) -> Self {
-        Self {
-            options: (0..count).collect(),
-            free: 1,
-            ready: count,
-            is_yielding: false,
-            are_values: true,
-        }
-    }
-
-    pub(crate) fn default_choice(&self) -> usize {
-        self.options[0]
-    }
-
-    pub(crate) fn is_preemption(&self, choice: usize) -> bool {
-        !self.options[..self.free].contains(&choice)
-    }
-
-    pub(crate) fn ready(&self) -> &[usize] {
-        &self.options[..self.ready]
-    }
-
-    /// Removes all candidates but the default.
-    pub(crate) fn keep_default(&mut self) {
-        self.options.truncate(1);
-        self.free = 1;
-        self.ready = 1;
-    }
 }
 
 /// Lets the other threads run until each of them has ended or is blocked.
@@ -185,6 +109,23 @@ pub(crate) fn switch_point() {
     shuttle::thread::sleep(Duration::ZERO);
 }
 
+/// The switch point between an atomic operation and the plain memory accesses that follow it.
+///
+/// Only unsafe code and `Arc` can observe it, so the adversarial rules of `holds` leave it out.
+pub(super) fn after_atomic() {
+    let Some(thread) = tasks::current() else { return };
+    let is_needed = TURNS.with_borrow_mut(|turns| {
+        // The operation cannot have woken a thread, so the last step still tells if there are any.
+        let has_rivals = turns.ready.len() > 1 || !turns.sleepers.is_empty();
+        turns.is_after_atomic =
+            has_rivals && !turns.is_adversarial && !turns.threads[thread].is_protected;
+        turns.is_after_atomic
+    });
+    if is_needed {
+        switch_point();
+    }
+}
+
 /// Allows or forbids preempting the current thread, and returns the previous setting.
 #[cfg(feature = "command")]
 pub(crate) fn set_preemptible(is_preemptible: bool) -> bool {
@@ -215,49 +156,51 @@ pub(crate) fn set_chosen_value(value: usize) {
     TURNS.with_borrow_mut(|turns| turns.chosen_value = value);
 }
 
-/// Makes the current thread a waiter until it is resumed, and returns whether it may then advance
-/// the clock. It may not if it was woken, or if another waiter has yet to recheck its condition.
+/// Makes the current thread a sleeper until it is resumed, and returns whether it may then advance
+/// the clock. It may not if it was woken, or if another sleeper has yet to recheck its condition.
 ///
 /// `time_left` is the time until the deadline. Unless the rules are adversarial, the other threads
-/// may be busy for at least that long before this one is released, because tests that were written
-/// for real threads expect a long timeout to outlast a lot of work.
+/// may be busy for that long.
 pub(super) fn wait(deadline: Option<Duration>, time_left: Duration) -> bool {
     let thread = tasks::me();
     TURNS.with_borrow_mut(|turns| {
         turns.threads[thread].only_checks = false;
-        let time_left = if turns.is_adversarial { 0 } else { time_left.as_micros() };
-        let busy_time_left = MAX_BUSY_TIME.max(time_left);
-        turns.waiters.push(Waiter { thread, deadline, must_recheck: false, busy_time_left });
+        let patience =
+            if turns.is_adversarial { MIN_PATIENCE } else { MIN_PATIENCE.max(time_left) };
+        turns.sleepers.add(thread, deadline, patience, turns.step);
     });
     switch_point();
     TURNS.with_borrow(|turns| !turns.threads[thread].only_checks)
 }
 
 /// Records that the current thread has finished waiting. It may now change the conditions of the
-/// other waiters, so they must recheck them.
+/// sleepers, so they must recheck them.
 pub(super) fn stop_checking() {
-    TURNS.with_borrow_mut(Turns::make_waiters_recheck);
+    TURNS.with_borrow_mut(|turns| turns.sleepers.make_all_recheck());
 }
 
 /// Makes a thread that waits with a timeout ready, so that it checks its condition.
 pub(crate) fn wake(thread: usize) {
     TURNS.with_borrow_mut(|turns| {
-        if turns.waits_with_timeout(thread) {
-            turns.waiters.retain(|waiter| waiter.thread != thread);
+        if turns.sleepers.deadline_of(thread).is_some() {
+            turns.sleepers.remove(thread);
             turns.threads[thread].only_checks = true;
         }
     });
 }
 
 pub(super) fn next_deadline() -> Option<Duration> {
-    TURNS.with_borrow(|turns| turns.waiters.iter().filter_map(|waiter| waiter.deadline).min())
+    TURNS.with_borrow(|turns| turns.sleepers.next_deadline())
 }
 
-/// Releases the waiters whose deadline has come.
+/// Releases the sleepers whose deadline has come.
 pub(super) fn expire(now: Duration) {
-    TURNS.with_borrow_mut(|turns| {
-        turns.waiters.retain(|waiter| waiter.deadline.is_none_or(|deadline| now < deadline));
-    });
+    TURNS.with_borrow_mut(|turns| turns.sleepers.expire(now));
+}
+
+/// Returns for how many steps the oldest sleeper has been held back.
+pub(crate) fn longest_sleep() -> usize {
+    TURNS.with_borrow(|turns| turns.sleepers.first_step().map_or(0, |first| turns.step - first))
 }
 
 /// Ends the run at once, and leaves the other threads where they are.
@@ -266,8 +209,9 @@ pub(crate) fn end_run() {
     switch_point();
 }
 
-pub(super) fn reset(is_adversarial: bool) {
-    TURNS.set(Turns { is_adversarial, ..Turns::default() });
+pub(super) fn reset(rules: Rules) {
+    let Rules { is_adversarial, max_delay, .. } = rules;
+    TURNS.set(Turns { is_adversarial, delay_left: max_delay, ..Turns::default() });
 }
 
 pub(crate) fn is_adversarial() -> bool {
@@ -289,23 +233,22 @@ pub(crate) fn find_candidates(
 ) {
     TURNS.with_borrow_mut(|turns| {
         turns.step += 1;
-        turns.slice += 1;
         turns.collect_runnable(tasks);
 
         // Only a thread that could continue counts as yielding. Shuttle also reports a yield for
         // one that parks.
-        let can_continue = current.is_some_and(|current| turns.ready.contains(&current));
-        let is_slice_over = !turns.is_adversarial && turns.slice > TIME_SLICE;
-        candidates.is_yielding = can_continue && (is_yielding || is_slice_over);
-        if candidates.is_yielding {
-            turns.slice = 0;
-        }
-        turns.release_overdue_waiters(candidates.is_yielding);
-        turns.hold_back_waiters();
+        let yielder = current.filter(|current| is_yielding && turns.ready.contains(current));
+        candidates.point = match mem::take(&mut turns.is_after_atomic) {
+            _ if yielder.is_some() => Point::Yield,
+            true => Point::AfterAtomic,
+            false => Point::Operation,
+        };
+        turns.sleepers.charge(turns.busy_time(yielder));
+        turns.sleepers.hold_back(&mut turns.ready, clock::slack(turns.is_adversarial));
 
-        let Candidates { options: threads, free, ready, is_yielding, .. } = candidates;
+        let Candidates { options: threads, free, ready, .. } = candidates;
         threads.clear();
-        turns.add_free_choices(threads, current, *is_yielding);
+        turns.add_free_choices(threads, current, yielder.is_some());
         *free = threads.len();
         *ready = threads.len();
 
@@ -316,7 +259,6 @@ pub(crate) fn find_candidates(
             return;
         }
 
-        // Choosing any other ready thread is a preemption.
         for thread in &turns.ready {
             if threads[..*free].binary_search(thread).is_err() {
                 threads.push(*thread);
@@ -324,8 +266,7 @@ pub(crate) fn find_candidates(
         }
         *ready = threads.len();
 
-        // So is a spurious wakeup or an early timeout, which only adversarial rules allow.
-        if turns.is_adversarial {
+        if turns.is_adversarial || !turns.sleepers.is_empty() {
             let all = tasks::threads(tasks).map(|(thread, _)| thread);
             threads.extend(all.filter(|thread| turns.can_wake_early(*thread)));
         }
@@ -335,35 +276,36 @@ pub(crate) fn find_candidates(
 /// Ends a step by recording that `thread` was chosen to run.
 pub(crate) fn resume(thread: usize, is_preemption: bool) {
     TURNS.with_borrow_mut(|turns| {
-        let ran_in_previous_step = turns.threads[thread].last_run_step + 1 == turns.step;
-        if !ran_in_previous_step {
-            turns.slice = 0;
+        let was_sleeping = turns.sleepers.contains(thread);
+        if is_preemption && let Some(delay) = turns.delay_to_expire(thread) {
+            turns.delay_left = turns.delay_left.saturating_sub(delay);
         }
-        turns.threads[thread].last_run_step = turns.step;
-        turns.threads[thread].yield_step = 0;
+        turns.sleepers.resume(thread);
 
-        if turns.waiter(thread).is_some() {
-            turns.waiters.retain(|waiter| waiter.thread != thread);
-            turns.checking = Some(thread);
-            // It must not advance the clock while another waiter can still run at the current time,
-            // unless the schedule makes its timeout expire early.
-            let others_go_first =
-                turns.waiters.iter().any(|waiter| waiter.rank() <= Rank::BeforeTimePasses);
-            turns.threads[thread].only_checks = others_go_first && !is_preemption;
-        } else if turns.checking != Some(thread) {
-            turns.make_waiters_recheck();
+        let state = &mut turns.threads[thread];
+        if state.yield_step > 0 {
+            state.is_out_of_turn = is_preemption;
+        }
+        state.last_run_step = turns.step;
+        state.yield_step = 0;
+        if was_sleeping {
+            // It must not advance the clock while another sleeper can still run at the current
+            // time, unless the schedule makes its timeout expire early.
+            state.only_checks = turns.sleepers.any_can_run_now() && !is_preemption;
         }
     });
 }
 
-/// Says why it is a preemption to choose `next` in this step, and which thread it concerns.
-pub(crate) fn explain_preemption(current: usize, next: usize) -> (usize, Preemption) {
+/// Says why it is a preemption to choose `next` at this `point`, and which thread it concerns.
+pub(crate) fn explain_preemption(current: usize, next: usize, point: Point) -> (usize, Preemption) {
     TURNS.with_borrow(|turns| {
-        if turns.waiter(next).is_some() {
+        if turns.sleepers.contains(next) {
             (next, Preemption::TimeoutExpires)
         } else if !turns.ready.contains(&next) {
             (next, Preemption::SpuriousWakeup)
-        } else if turns.ready.contains(&current) && turns.threads[current].yield_step < turns.step {
+        } else if point == Point::AfterAtomic {
+            (current, Preemption::PreemptedAfterAtomic)
+        } else if point == Point::Operation && turns.ready.contains(&current) {
             (current, Preemption::Preempted)
         } else {
             (next, Preemption::OutOfTurn)
@@ -373,7 +315,7 @@ pub(crate) fn explain_preemption(current: usize, next: usize) -> (usize, Preempt
 
 /// Returns the state of a thread, for the log.
 pub(crate) fn state(tasks: &[&Task], thread: usize) -> State {
-    if TURNS.with_borrow(|turns| turns.waits_with_timeout(thread)) {
+    if TURNS.with_borrow(|turns| turns.sleepers.deadline_of(thread).is_some()) {
         State::WaitsWithTimeout
     } else if tasks.iter().any(|task| task.id() == tasks::id(thread) && task.runnable()) {
         State::Runnable
@@ -383,20 +325,6 @@ pub(crate) fn state(tasks: &[&Task], thread: usize) -> State {
 }
 
 impl Turns {
-    fn waiter(&self, thread: usize) -> Option<&Waiter> {
-        self.waiters.iter().find(|waiter| waiter.thread == thread)
-    }
-
-    fn waits_with_timeout(&self, thread: usize) -> bool {
-        self.waiter(thread).is_some_and(|waiter| waiter.deadline.is_some())
-    }
-
-    /// Returns whether a spurious wakeup or an early timeout could resume a thread that is not ready.
-    fn can_wake_early(&self, thread: usize) -> bool {
-        !self.ready.contains(&thread)
-            && self.waiter(thread).is_none_or(|waiter| waiter.deadline.is_some())
-    }
-
     /// Fills `ready` with the threads that shuttle can run, and adds the state of any new thread.
     fn collect_runnable(&mut self, tasks: &[&Task]) {
         self.ready.clear();
@@ -410,48 +338,16 @@ impl Turns {
         }
     }
 
-    fn make_waiters_recheck(&mut self) {
-        self.checking = None;
-        for waiter in &mut self.waiters {
-            waiter.must_recheck = true;
-        }
-    }
-
-    /// Returns how many microseconds of busy time the current step counts for.
+    /// Returns how much of the sleepers' patience this step uses up.
     ///
-    /// Adversarial rules release a waiter after a few yields. Otherwise it takes much longer,
-    /// because tests expect a sleep to outlast a lot of work.
-    fn busy_time(&self, is_yielding: bool) -> u128 {
-        match (self.is_adversarial, is_yielding) {
-            (true, true) => MAX_BUSY_TIME / MAX_ADVERSARIAL_YIELDS,
-            (true, false) => 0,
-            (false, true) => YIELD_TIME,
-            (false, false) => STEP_TIME,
-        }
-    }
-
-    /// Charges this step's busy time to every waiter, and releases those that have none left.
-    fn release_overdue_waiters(&mut self, is_yielding: bool) {
-        let busy_time = self.busy_time(is_yielding);
-        for waiter in &mut self.waiters {
-            waiter.busy_time_left = waiter.busy_time_left.saturating_sub(busy_time);
-        }
-        self.waiters.retain(|waiter| waiter.busy_time_left > 0);
-    }
-
-    /// Removes the waiters from `ready`. If that leaves no thread, the next waiter stays, together
-    /// with all that have the same deadline.
-    fn hold_back_waiters(&mut self) {
-        let Some(next) = self.waiters.iter().min_by_key(|waiter| waiter.rank()) else { return };
-        let rank = |thread: usize| {
-            self.waiters.iter().find(|waiter| waiter.thread == thread).map(Waiter::rank)
-        };
-        if self.ready.iter().any(|thread| rank(*thread).is_none()) {
-            self.ready.retain(|thread| rank(*thread).is_none());
-        } else if let Rank::Deadline(_) = next.rank() {
-            self.ready.retain(|thread| rank(*thread) == Some(next.rank()));
-        } else {
-            self.ready.retain(|thread| *thread == next.thread);
+    /// A thread that spins out of turn is not waiting for a sleeper, so its yields count as little
+    /// as any other step.
+    fn busy_time(&self, yielder: Option<usize>) -> Duration {
+        match yielder {
+            Some(_) if self.is_adversarial => MIN_PATIENCE / MAX_ADVERSARIAL_YIELDS,
+            None if self.is_adversarial => Duration::ZERO,
+            Some(thread) if !self.threads[thread].is_out_of_turn => YIELD_TIME,
+            _ => STEP_TIME,
         }
     }
 
@@ -479,5 +375,25 @@ impl Turns {
             yield_step == 0 || self.ready.iter().all(has_run)
         };
         choices.extend(self.ready.iter().copied().filter(may_run));
+    }
+
+    /// Returns whether a preemption can resume a thread that is not ready.
+    ///
+    /// Adversarial rules allow any early timeout, and spurious wakeups. The others allow only a
+    /// timeout that is so close that a real thread could be delayed until then.
+    fn can_wake_early(&self, thread: usize) -> bool {
+        if self.ready.contains(&thread) {
+            return false;
+        }
+        match self.delay_to_expire(thread) {
+            Some(delay) => self.is_adversarial || delay <= self.delay_left,
+            None => self.is_adversarial && !self.sleepers.contains(thread),
+        }
+    }
+
+    /// Returns how much time must pass for the timeout of `thread` to expire, if it has one.
+    fn delay_to_expire(&self, thread: usize) -> Option<Duration> {
+        let deadline = self.sleepers.deadline_of(thread)?;
+        Some(clock::time_until(deadline).max(clock::slack(self.is_adversarial)))
     }
 }

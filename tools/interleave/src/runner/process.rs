@@ -3,14 +3,17 @@
 //! Runs happen in forked children, so that each starts with the test's statics untouched. A child
 //! either returns bytes to its parent through a pipe, or reports the test's result on stderr and exits
 //! with a code that makes its parent exit too. A child that hangs causes the test to be skipped.
+//! All limits count CPU time, so a loaded machine gives the same verdict.
 #![allow(unsafe_code, reason = "std has no fork")]
 
 use std::fs::{self, File};
 use std::io::{self, PipeReader, PipeWriter, Read as _, Write as _};
-use std::os::fd::{AsFd as _, AsRawFd as _};
+use std::os::fd::{AsFd as _, AsRawFd as _, FromRawFd as _};
+use std::os::unix::fs::FileExt as _;
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::ExitStatus;
-use std::sync::OnceLock;
+use std::ptr;
+use std::sync::{Mutex, Once, OnceLock, PoisonError};
 
 use crate::search::Config;
 
@@ -20,9 +23,15 @@ const REPORTED: i32 = 77;
 /// A child that has used no CPU time for this many milliseconds is blocked.
 const IDLE_MILLISECONDS: i32 = 500;
 
-// A child's timeout is a fixed number of seconds, plus a multiple of the run timeout, plus a
-// multiple of the budget. A search that keeps reaching the scheduler ends sooner, even if it
-// shrinks a failure, so a child that exceeds the timeout is assumed to hang.
+/// A child that has announced its result is killed if it does not send it within this many seconds.
+const SEND_SECONDS: u32 = 60;
+
+/// The message of an abort is looked for in this number of bytes at the end of stderr.
+const ERROR_OUTPUT_BYTES: u64 = 300;
+
+// A child's timeout is a fixed number of CPU seconds, plus a multiple of the run timeout, plus a
+// multiple of the budget. A search that keeps reaching the scheduler ends sooner, so a child that
+// exceeds the timeout is assumed to hang.
 const TIMEOUT_BASE_SECONDS: u32 = 5;
 const RUN_TIMEOUT_FACTOR: u32 = 5;
 const BUDGET_FACTOR: u32 = 25;
@@ -31,23 +40,55 @@ const BUDGET_FACTOR: u32 = 25;
 struct Settings {
     /// The original stderr, to which the report is written.
     report: File,
-    /// After how many seconds a child is assumed to hang.
+    /// A file without a name that takes the place of stderr. It holds the current run's output.
+    error_output: File,
+    /// After how many CPU seconds a child is assumed to hang.
     timeout: u32,
 }
 
 static SETTINGS: OnceLock<Settings> = OnceLock::new();
 
+/// In a child, the pipe to its parent.
+static TO_PARENT: Mutex<Option<PipeWriter>> = Mutex::new(None);
+
+unsafe extern "C" {
+    fn setitimer(which: i32, new: *const libc::itimerval, old: *mut libc::itimerval) -> i32;
+}
+
 /// Reserves stderr for the report, and computes the timeout for children.
-///
-/// What the test prints to stderr is redirected to stdout, which is discarded.
 pub(super) fn prepare(config: &Config) {
     let report = io::stderr().as_fd().try_clone_to_owned().expect("stderr can be duplicated");
-    // SAFETY: both descriptors are open, and stay open.
-    unsafe { libc::dup2(io::stdout().as_raw_fd(), io::stderr().as_raw_fd()) };
+    // SAFETY: nothing else uses the new file, and both descriptors stay open.
+    let error_output = unsafe {
+        let stream = libc::tmpfile();
+        assert!(!stream.is_null(), "cannot create a file: {}", io::Error::last_os_error());
+        let descriptor = libc::fileno(stream);
+        libc::fcntl(descriptor, libc::F_SETFL, libc::O_APPEND);
+        libc::dup2(descriptor, io::stderr().as_raw_fd());
+        File::from_raw_fd(descriptor)
+    };
 
     let longest_search = RUN_TIMEOUT_FACTOR * config.run_timeout + BUDGET_FACTOR * config.budget;
     let timeout = TIMEOUT_BASE_SECONDS + longest_search.as_secs() as u32;
-    SETTINGS.get_or_init(|| Settings { report: report.into(), timeout });
+    SETTINGS.get_or_init(|| Settings { report: report.into(), error_output, timeout });
+}
+
+/// Forgets what earlier runs have written to stderr.
+pub(super) fn clear_error_output() {
+    let Some(Settings { error_output, .. }) = SETTINGS.get() else { return };
+    if error_output.metadata().is_ok_and(|metadata| metadata.len() > 0) {
+        _ = error_output.set_len(0);
+    }
+}
+
+/// Returns the last line that the current run has written to stderr, in parentheses, or nothing.
+pub(super) fn last_error_output() -> String {
+    let Some(Settings { error_output, .. }) = SETTINGS.get() else { return String::new() };
+    let length = error_output.metadata().map_or(0, |metadata| metadata.len());
+    let mut bytes = vec![0; length.min(ERROR_OUTPUT_BYTES) as usize];
+    _ = error_output.read_exact_at(&mut bytes, length.saturating_sub(ERROR_OUTPUT_BYTES));
+    let text = String::from_utf8_lossy(&bytes);
+    text.trim_end().lines().last().map(|line| format!("({line})")).unwrap_or_default()
 }
 
 /// Discards everything that is written to stderr from now on.
@@ -61,28 +102,39 @@ pub(super) fn close_stderr() {
     }
 }
 
-/// Sends the test's result and ends the test. The format is parsed in cargo-interleave's `report.rs`.
+/// Sends the test's result and ends the test.
 pub(super) fn report(fields: &[&str]) -> ! {
+    send(fields);
+    exit(REPORTED)
+}
+
+/// Sends a message to the command. The format is parsed in cargo-interleave's `report.rs`.
+pub(super) fn send(fields: &[&str]) {
     match SETTINGS.get() {
         Some(Settings { report, .. }) => {
+            let fields: Vec<_> = fields.iter().map(|field| field.replace('\0', "\\0")).collect();
             let text = format!("interleave-report\0{}\0", fields.join("\0"));
             _ = (&*report).write_all(text.as_bytes());
         }
         None => eprintln!("{}", fields.join(": ")),
     }
-    exit(REPORTED)
+}
+
+/// Returns whether this process explores a test, instead of replaying one schedule.
+pub(super) fn is_exploring() -> bool {
+    SETTINGS.get().is_some()
 }
 
 /// Runs `work` in a forked child and returns its result, or why the child died.
 pub(super) fn in_child(work: &mut dyn FnMut() -> Vec<u8>) -> Result<Vec<u8>, String> {
     let timeout = SETTINGS.get().expect("`prepare` was called").timeout;
-    let (mut reader, mut writer) = io::pipe().expect("a pipe can be created");
+    let (mut reader, writer) = io::pipe().expect("a pipe can be created");
     // SAFETY: the process runs a single test. Its other threads only wait for this one, so they
     // hold no lock that the child could need.
     let child = unsafe { libc::fork() };
     assert!(child >= 0, "cannot fork: {}", io::Error::last_os_error());
     if child == 0 {
-        run_child(work, &mut writer, timeout);
+        run_child(work, writer, timeout);
     }
 
     drop(writer);
@@ -99,7 +151,7 @@ pub(super) fn in_child(work: &mut dyn FnMut() -> Vec<u8>) -> Result<Vec<u8>, Str
     if status.code() == Some(REPORTED) {
         exit(REPORTED);
     }
-    if status.signal() == Some(libc::SIGALRM) {
+    if status.signal() == Some(libc::SIGPROF) {
         super::skip(&format!(
             "it computes or blocks outside the checker for more than {timeout} s"
         ));
@@ -107,16 +159,19 @@ pub(super) fn in_child(work: &mut dyn FnMut() -> Vec<u8>) -> Result<Vec<u8>, Str
 
     let end_marker = result.pop();
     match end_marker {
-        Some(_) if status.success() => Ok(result),
+        Some(_) if status.success() && !result.is_empty() => Ok(result.split_off(1)),
         _ => Err(format!("the process ended ({status})")),
     }
 }
 
 /// Calls `work` in the child, sends its result to the parent and exits.
-fn run_child(work: &mut dyn FnMut() -> Vec<u8>, writer: &mut PipeWriter, timeout: u32) -> ! {
-    // `SIGALRM` kills this child at the timeout, and the parent then skips the test.
-    // SAFETY: `alarm` has no preconditions.
-    unsafe { libc::alarm(timeout) };
+fn run_child(work: &mut dyn FnMut() -> Vec<u8>, writer: PipeWriter, timeout: u32) -> ! {
+    // `SIGPROF` kills this child at the timeout, and the parent then skips the test.
+    let never = libc::timeval { tv_sec: 0, tv_usec: 0 };
+    let it_value = libc::timeval { tv_sec: timeout.into(), ..never };
+    let timer = libc::itimerval { it_interval: never, it_value };
+    // SAFETY: `timer` is valid for a read, and the old value need not be stored.
+    unsafe { setitimer(libc::ITIMER_PROF, &raw const timer, ptr::null_mut()) };
     // The command may kill the parent, and the child must not outlive it.
     // SAFETY: this option takes one signal number.
     #[cfg(target_os = "linux")]
@@ -124,11 +179,33 @@ fn run_child(work: &mut dyn FnMut() -> Vec<u8>, writer: &mut PipeWriter, timeout
         libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL as libc::c_ulong);
     };
 
-    let mut result = work();
-    result.push(0); // This end marker tells an empty result from a test that called `exit(0)`.
-    // Writing fails only if the parent is gone, in which case the result is not needed.
-    _ = writer.write_all(&result);
+    *TO_PARENT.lock().unwrap_or_else(PoisonError::into_inner) = Some(writer);
+    finish_child(&work())
+}
+
+/// Sends a first byte, after which the parent no longer takes a child that hangs to be blocked.
+///
+/// A child that has crashed can hang, if it was inside `malloc`.
+pub(super) fn announce_result() {
+    static ONCE: Once = Once::new();
+    ONCE.call_once(|| write_to_parent(&[0]));
+    // SAFETY: `alarm` has no preconditions.
+    unsafe { libc::alarm(SEND_SECONDS) };
+}
+
+/// Ends a child, and makes [`in_child`] return `result` in its parent.
+pub(super) fn finish_child(result: &[u8]) -> ! {
+    announce_result();
+    write_to_parent(result);
+    write_to_parent(&[0]); // This end marker tells a result from a test that called `exit(0)`.
     exit(0)
+}
+
+fn write_to_parent(bytes: &[u8]) {
+    if let Some(writer) = &mut *TO_PARENT.lock().unwrap_or_else(PoisonError::into_inner) {
+        // Writing fails only if the parent is gone, in which case the result is not needed.
+        _ = writer.write_all(bytes);
+    }
 }
 
 fn wait_for_exit(child: libc::pid_t) -> ExitStatus {

@@ -7,7 +7,10 @@ use super::systematic::Systematic;
 use crate::executor::{Executor, Limit};
 use crate::plan::Plan;
 use crate::record::Mode;
-use crate::scheduler::{Ending, Run};
+use crate::scheduler::Run;
+
+/// Two failures count as the same if their messages start with this number of equal letters.
+const COMPARED_LETTERS: usize = 20;
 
 /// First removes the switches that the failure does not need, and then searches systematically for
 /// a failure with even fewer preemptions. If that search completes within the limit, the result is
@@ -26,10 +29,13 @@ pub(crate) fn shrink(
     }
     let mut systematic = Systematic::new(bound, limit.runs, best.plan.extra_points);
     let simpler = executor.run(&mut systematic, limit);
-    simpler.filter(has_failed).unwrap_or(best)
+    let is_better = |run: &Run| fails_alike(run, &best) && run.preemptions < best.preemptions;
+    simpler.filter(is_better).unwrap_or(best)
 }
 
 /// Tries to leave out each half of the switches, then each quarter, and so on (delta debugging).
+///
+/// It starts at the end, because leaving out later switches does not change what earlier ones do.
 fn remove_switches(executor: &Executor, mut best: Run, limit: Limit) -> Run {
     // Fewer preemptions are better. The number of switches breaks a tie.
     let size = |run: &Run| (run.preemptions, run.plan.switches.len());
@@ -37,31 +43,36 @@ fn remove_switches(executor: &Executor, mut best: Run, limit: Limit) -> Run {
     let mut chunk = best.plan.switches.len().div_ceil(2);
     while chunk > 0 {
         let size_before = size(&best);
-        let mut start = 0;
-        while start < best.plan.switches.len() {
+        let mut end = best.plan.switches.len();
+        while end > 0 {
             if limit.is_reached(runs) {
                 return best;
             }
             runs += 1;
 
+            let start = end.saturating_sub(chunk);
             let mut switches = best.plan.switches.clone();
-            switches.drain(start..switches.len().min(start + chunk));
+            switches.drain(start..end);
             let run = executor.run_plan(Plan { switches, ..best.plan }, Mode::Searching);
-            if has_failed(&run) && size(&run) < size(&best) {
+            if fails_alike(&run, &best) && size(&run) < size(&best) {
                 best = run;
-            } else {
-                start += chunk;
             }
+            end = start.min(best.plan.switches.len());
         }
 
         // A chunk size that has helped is tried again.
         if size(&best) == size_before {
             chunk /= 2;
         }
+        chunk = chunk.min(best.plan.switches.len().div_ceil(2));
     }
     best
 }
 
-fn has_failed(run: &Run) -> bool {
-    matches!(run.ending, Ending::Failed(_))
+/// Returns whether two runs fail in the same way. The numbers in their messages may differ.
+fn fails_alike(run: &Run, other: &Run) -> bool {
+    let letters = |message: &str| -> String {
+        message.chars().filter(|letter| letter.is_alphabetic()).take(COMPARED_LETTERS).collect()
+    };
+    run.failure().map(letters) == other.failure().map(letters)
 }

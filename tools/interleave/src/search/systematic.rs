@@ -5,6 +5,8 @@
 //!
 //! Each run reports the choices that it could have made after its last switch. Each of those is a
 //! new schedule with one more switch, so every schedule is reached exactly once.
+//!
+//! Preemptions are counted here by their [cost](crate::models::turns::Candidates::cost).
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -81,7 +83,7 @@ impl Systematic {
 
     /// Queues the current schedule with one more switch. A full queue keeps the fewest preemptions.
     fn enqueue(&mut self, branch: &Branch) {
-        let preemptions = branch.preemptions;
+        let preemptions = branch.cost;
         if self.queue.len() >= self.capacity {
             let most_queued = self.queue.last().map_or(0, |last| last.preemptions);
             self.drop_schedule(most_queued.max(preemptions));
@@ -123,8 +125,9 @@ impl Strategy for Systematic {
         self.exceeded_bound |= run.exceeded_bound;
         self.is_concurrent |= run.is_concurrent;
         self.choices = self.choices.max(run.choices);
-        self.passed.resize(self.passed.len().max(run.preemptions + 1), 0);
-        self.passed[run.preemptions] += 1;
+        let preemptions = self.current.preemptions;
+        self.passed.resize(self.passed.len().max(preemptions + 1), 0);
+        self.passed[preemptions] += 1;
 
         for branch in &run.branches {
             self.enqueue(branch);

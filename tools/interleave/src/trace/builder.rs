@@ -145,12 +145,13 @@ impl<'a> Builder<'a> {
     fn preempt(&mut self, thread: usize, preemption: Preemption, stack: &Stack) {
         let event = match preemption {
             Preemption::Preempted => Event::Preempted,
+            Preemption::PreemptedAfterAtomic => Event::PreemptedAfterAtomic,
             Preemption::TimeoutExpires => Event::TimeoutExpires,
             Preemption::SpuriousWakeup => Event::SpuriousWakeup,
             Preemption::OutOfTurn => Event::OutOfTurn,
         };
         // In the other cases the stack belongs to a different thread.
-        let site = if event == Event::Preempted { self.sources.site(stack) } else { None };
+        let site = if event.stops_the_thread() { self.sources.site(stack) } else { None };
         self.push(thread, site.map(|site| site.location), event);
     }
 

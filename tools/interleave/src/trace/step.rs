@@ -41,6 +41,8 @@ pub enum Event {
     Panics(String),
     /// It is stopped although it could continue.
     Preempted,
+    /// It is stopped just after the atomic operation in the line, before any code that follows.
+    PreemptedAfterAtomic,
     /// Its timeout expires although other threads could still run.
     TimeoutExpires,
     /// It wakes up although no thread has woken it.
@@ -52,10 +54,13 @@ pub enum Event {
 impl Event {
     /// Returns whether the event counts towards [`Schedule::preemptions`](crate::Schedule::preemptions).
     pub fn is_preemption(&self) -> bool {
-        matches!(
-            self,
-            Self::Preempted | Self::TimeoutExpires | Self::SpuriousWakeup | Self::OutOfTurn
-        )
+        self.stops_the_thread()
+            || matches!(self, Self::TimeoutExpires | Self::SpuriousWakeup | Self::OutOfTurn)
+    }
+
+    /// Returns whether the thread of this step is the one that is preempted.
+    pub(crate) fn stops_the_thread(&self) -> bool {
+        matches!(self, Self::Preempted | Self::PreemptedAfterAtomic)
     }
 }
 
@@ -72,7 +77,7 @@ impl fmt::Display for Event {
             Self::WaitsForever(wait) => write!(f, "waits forever {wait}"),
             Self::Note(text) => f.write_str(text),
             Self::Panics(message) => write!(f, "panics: {message}"),
-            Self::Preempted => f.write_str("preempted"),
+            Self::Preempted | Self::PreemptedAfterAtomic => f.write_str("preempted"),
             Self::TimeoutExpires => f.write_str("timeout expires"),
             Self::SpuriousWakeup => f.write_str("spurious wakeup"),
             Self::OutOfTurn => f.write_str("runs out of turn"),

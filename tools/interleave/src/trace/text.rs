@@ -19,6 +19,9 @@ const CONTEXT: usize = 3;
 
 const COLUMN_WIDTH: usize = 4;
 
+/// If there are many threads, their columns are made narrower to start within this many spaces.
+const MAX_INDENT: usize = 32;
+
 /// The threads that have a column.
 pub(crate) struct Columns(BTreeSet<usize>);
 
@@ -29,18 +32,18 @@ impl Columns {
 
     /// Returns the spaces that move a line into the column of this thread.
     pub(crate) fn indent(&self, thread: usize) -> String {
-        " ".repeat(COLUMN_WIDTH * self.0.range(..thread).count())
+        let width = (MAX_INDENT / self.0.len().max(1)).clamp(1, COLUMN_WIDTH);
+        " ".repeat(width * self.0.range(..thread).count())
     }
 }
 
-/// Returns one line per step, which starts with what `margin` says about the step's location.
-/// A preemption ends with what `remark` says about the place where the thread has stopped.
+/// Returns one line per row, which starts with what `margin` says about the step's location and ends
+/// with the step's `remark`, if any. A row that is `None` stands for omitted steps.
 pub(crate) fn render(
-    steps: &[Step],
+    rows: &[Option<&Step>],
     margin: impl Fn(&Location) -> String,
-    remark: impl Fn(&Location) -> Option<String>,
+    remark: impl Fn(&Step) -> Option<String>,
 ) -> String {
-    let rows = shorten(steps);
     let margin = |step: &Step| shown_location(step).map(&margin).unwrap_or_default();
     let width = rows.iter().flatten().map(|step| margin(step).len()).max().unwrap_or(0);
     let columns = Columns::new(rows.iter().flatten().map(|step| step.thread));
@@ -55,9 +58,7 @@ pub(crate) fn render(
         let label_width = label.len().next_multiple_of(COLUMN_WIDTH);
         let is_last = index + 1 == rows.len();
         let mut body = body(step, is_last);
-        if step.event == Event::Preempted
-            && let Some(remark) = step.location.as_ref().and_then(&remark)
-        {
+        if let Some(remark) = remark(step) {
             body += &format!("  // {remark}");
         }
         text += &format!("{:width$}  {label:label_width$} {body}\n", margin(step));
@@ -90,7 +91,7 @@ fn body(step: &Step, is_last: bool) -> String {
 
 /// Leaves out the middle of long stretches, so that a loop does not hide where to look. `None`
 /// stands for omitted steps.
-fn shorten(steps: &[Step]) -> Vec<Option<&Step>> {
+pub(crate) fn shorten(steps: &[Step]) -> Vec<Option<&Step>> {
     let mut is_kept = vec![steps.len() <= MAX_STEPS; steps.len()];
     for (index, step) in steps.iter().enumerate() {
         let is_important = index == 0
@@ -103,7 +104,11 @@ fn shorten(steps: &[Step]) -> Vec<Option<&Step>> {
             is_kept[start..end].fill(true);
         }
     }
+    select(steps, &is_kept)
+}
 
+/// Returns the rows for the steps that are kept, with one `None` for each stretch of the others.
+pub(crate) fn select<'a>(steps: &'a [Step], is_kept: &[bool]) -> Vec<Option<&'a Step>> {
     let rows = steps.iter().zip(is_kept).map(|(step, is_kept)| is_kept.then_some(step));
     let mut rows: Vec<_> = rows.collect();
     rows.dedup_by(|next, previous| next.is_none() && previous.is_none());

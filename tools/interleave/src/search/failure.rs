@@ -1,0 +1,67 @@
+//! Turns a failed run into a short schedule with a trace.
+//!
+//! Both steps run the scenario again, and those runs may pass or time out. The failure is reported
+//! all the same, with whatever is known.
+
+use std::time::Duration;
+
+use super::shrink::shrink;
+use super::{Config, EXTENDED_BUDGET, LONG_RUN, Outcome, Stop};
+use crate::executor::{Executor, Limit};
+use crate::record::Mode;
+use crate::schedule::Schedule;
+use crate::scheduler::{Length, Request, Run};
+use crate::stopwatch;
+
+/// The maximum number of schedules in each phase of shrinking.
+const MAX_SHRINK_SCHEDULES: usize = 100_000;
+
+/// Shrinking gets the time for this number of runs, if that is more than its share of the budget.
+const MIN_SHRINK_SCHEDULES: u32 = 40;
+
+/// But it gets no more than this multiple of the run timeout.
+const MAX_SHRINK_TIMEOUTS: u32 = 10;
+
+/// The timeout of a recorded run is this many times as long, because it takes a backtrace per step.
+const RECORDING_SLOWDOWN: u32 = 4;
+
+pub(super) fn explain(config: &Config, executor: &Executor, stop: Stop) -> Outcome {
+    let Stop { mut run, passed } = stop;
+    #[cfg(feature = "command")]
+    crate::runner::report_early(&run);
+
+    // A run that takes much longer than the failed one has probably missed the failure.
+    let length = run.reached.unwrap_or(Length::Beginning(2 * run.steps + LONG_RUN));
+    let mut executor = executor.with_length(length);
+    // Leaving out switches would cause livelocks of its own.
+    if !run.is_minimal && run.reached.is_none() {
+        let limit = shrink_limit(config, &executor, &run);
+        run = shrink(&executor, run, None, limit);
+    }
+
+    executor.rules.timeout = Some(config.run_timeout.saturating_mul(RECORDING_SLOWDOWN));
+    let mut focus = run.preempted_at.clone();
+    focus.push(run.steps);
+    let request = Request {
+        plan: run.plan.clone(),
+        is_complete: true,
+        mode: Mode::Recording,
+        focus,
+        ..Request::default()
+    };
+    let recorded = executor.run_request(request);
+
+    let schedule = Schedule::of(recorded, passed + 1).or_else(|| Schedule::of(run, passed + 1));
+    Outcome::Failed(schedule.expect("the run has failed"))
+}
+
+/// Measures how long the failing run takes, and returns a limit that suits it.
+fn shrink_limit(config: &Config, executor: &Executor, run: &Run) -> Limit {
+    let start = stopwatch::now();
+    executor.run_plan(run.plan.clone(), Mode::Searching);
+    let time: Duration = stopwatch::since(start) * MIN_SHRINK_SCHEDULES;
+    let time = time.min(config.run_timeout.saturating_mul(MAX_SHRINK_TIMEOUTS));
+
+    let usual = config.limit(start, EXTENDED_BUDGET, MAX_SHRINK_SCHEDULES);
+    Limit { deadline: usual.deadline.map(|deadline| deadline.max(start + time)), ..usual }
+}

@@ -1,0 +1,53 @@
+//! Explores a scenario that is too long to run often, which is usually a stress test.
+//!
+//! A bug in its third iteration is as good as one in its last, so most runs are cut off early. That
+//! finds deadlocks, crashes and assertions inside the loop. A few whole runs follow, for the
+//! assertions at the end.
+
+use super::random::Random;
+use super::{Config, EXTENDED_BUDGET, LONG_RUN, MIN_RANDOM_SCHEDULES, Outcome, Stop};
+use crate::executor::{Executor, Limit};
+use crate::scheduler::{Ending, Length, Run};
+use crate::stopwatch;
+
+/// The numbers of steps after which runs are cut off. The first ones give many schedules, and the
+/// last gets past a long setup.
+const BEGINNINGS: [usize; 3] = [LONG_RUN / 100, LONG_RUN / 10, LONG_RUN];
+
+/// Each of these lengths is explored for this multiple of the budget.
+const BUDGET_PER_BEGINNING: f64 = 1.0;
+
+/// Searches until a run fails. `first` is the run that has turned out to be long.
+pub(super) fn explore(
+    config: &Config,
+    executor: &Executor,
+    first: &Run,
+) -> Result<Outcome, Box<Stop>> {
+    let mut passed = 0;
+    // Returns how many schedules have passed before the limit was reached or a run timed out.
+    let mut sample = |length: Length, choices: usize, limit: Limit| {
+        let mut random = Random::new(0, choices, first.extra_points);
+        let last = executor.with_length(length).run(&mut random, limit);
+        passed += random.passed;
+        match last {
+            Some(run) if run.ending != Ending::TimedOut => Err(Box::new(Stop { run, passed })),
+            _ => Ok(random.passed),
+        }
+    };
+
+    let mut schedules = 0;
+    for steps in BEGINNINGS {
+        let limit = config.limit(stopwatch::now(), BUDGET_PER_BEGINNING, usize::MAX);
+        match sample(Length::Beginning(steps), first.choices.min(steps / 2), limit)? {
+            0 => break, // A longer beginning would time out too.
+            count => schedules += count,
+        }
+    }
+    if schedules == 0 {
+        return Ok(Outcome::TooSlow);
+    }
+
+    let limit = config.limit(stopwatch::now(), EXTENDED_BUDGET / 2.0, MIN_RANDOM_SCHEDULES);
+    let whole = sample(Length::Unlimited, first.choices, limit)?;
+    Ok(Outcome::Beginning { schedules, whole })
+}
