@@ -158,6 +158,51 @@ fn a_trace_shows_the_lines_that_run_during_a_panic() {
 }
 
 #[test]
+#[cfg(target_env = "gnu")]
+fn memory_errors_and_crashes_fail_with_a_trace() {
+    let run = interleave("test --test hard memory:: --budget 60");
+    run.assert(FAILED, &["---- preempted ---- // after `load` in hard.rs", "it read garbage"]);
+    run.assert(FAILED, &["Box::from_raw(pointer) }); main crashed: double free"]);
+    run.assert(FAILED, &["std::process::abort(); T1 crashed: abort (two at once)", "3 failed"]);
+
+    let run = interleave("test --test hard freed_twice --budget 60");
+    run.follow("replay").assert(FAILED, &["---- preempted ----", "crashed: double free"]);
+}
+
+#[test]
+fn the_beginning_of_a_long_test_is_explored() {
+    let run = interleave("test --test hard --budget 0.05 -- long::correct in_the_loop");
+    run.assert(FAILED, &["of its beginning, and 0 of the whole test", "1 ok, 1 failed"]);
+    run.assert(FAILED, &["two are inside"]);
+}
+
+#[test]
+fn a_long_failure_is_shrunk_to_two_screens() {
+    let run = interleave("test --test hard at_the_end --budget 1");
+    run.assert(FAILED, &["FAILED with 1 preemption", "---- preempted ----", "All steps: /"]);
+    assert!(run.stdout.lines().count() < 80, "{}", run.stdout);
+    run.follow("replay").assert(FAILED, &["an update is lost"]);
+}
+
+#[test]
+fn threads_that_poll_do_not_starve_others_but_a_livelock_fails() {
+    let run = interleave("test --test hard --budget 1 -- polls_a_mutex measures_time");
+    run.assert(PASSED, &["2 ok, 0 failed"]);
+    assert!(!run.text.contains("of its beginning"), "{}", run.text);
+
+    interleave("test --test hard spins_after --budget 60").assert(FAILED, &["livelock"]);
+}
+
+#[test]
+fn a_timeout_expires_early_only_within_the_allowed_delay() {
+    interleave("test --test hard of_10_ms").assert(PASSED, &["1 ok, 0 failed"]);
+
+    let run = interleave("test --test hard of_10_ms --max-delay 0.02 --budget 60");
+    run.assert(FAILED, &["---- timeout expires ----", "the sender is faster"]);
+    run.follow("replay").assert(FAILED, &["the sender is faster"]);
+}
+
+#[test]
 fn errors_and_unexpected_panics_fail_a_test() {
     let run = interleave("test -- with_an_error with_another_panic");
     run.assert(FAILED, &[r#"returned Err("no luck")"#, r#""that" does not contain "this""#]);

@@ -169,7 +169,7 @@ def main():
             print(f"{name}\n    buggy: {buggy}\n    fixed: {fixed}", flush=True)
             if test is bug["test"][0] and "missed" not in bug and not buggy.startswith("FAILED"):
                 problems.append(f"{name} is no longer found")
-            if not fixed.startswith("ok"):
+            if "other_bug" not in bug and not fixed.startswith("ok"):
                 problems.append(f"{name} does not pass on the fixed release")
         if args.plain:
             print(f"    cargo test fails in {count_plain_failures(bug)} of {args.plain} runs", flush=True)

@@ -57,7 +57,9 @@ fn a_small_scenario_is_explored_exhaustively() {
     let scenario = Counting { threads: 2, increments: 2 }.scenario(atomically);
     let outcome = explore(&generous(), &scenario);
     let Outcome::Exhaustive { schedules, preemptions: 3 } = outcome else { panic!("{outcome:?}") };
-    assert_eq!(schedules, holds(3, move || scenario()));
+    // It also preempts after atomic operations, which must not double the search.
+    let without = holds(3, move || scenario());
+    assert!((without + 1..2 * without).contains(&schedules), "{schedules} and {without}");
 }
 
 #[test]
@@ -120,22 +122,37 @@ fn an_isolated_run_that_is_killed_is_a_failure() {
     assert!(matches!(outcome, Outcome::Failed(schedule) if schedule.message() == "it was killed"));
 }
 
-/// The flag is a real atomic outside the scenario, so only the first run passes.
+/// The flag is a real atomic outside the scenario, so the first run is shorter than the others.
 #[test]
 fn state_that_survives_a_run_is_reported() {
     let has_run = real::sync::atomic::AtomicBool::new(false);
     let scenario: Scenario = Arc::new(move || {
-        thread::spawn(|| ()).join().unwrap();
         let has_run_before = has_run.swap(true, SeqCst);
-        assert!(!has_run_before);
+        thread::spawn(|| ()).join().unwrap();
+        if has_run_before {
+            thread::spawn(|| ()).join().unwrap();
+        }
     });
 
     let outcome = explore(&generous(), &scenario);
     assert!(matches!(outcome, Outcome::Nondeterministic(_)), "{outcome:?}");
 }
 
+/// Only one run fails, so it can neither be shrunk nor recorded.
 #[test]
-fn an_endless_run_times_out() {
+fn a_failure_that_does_not_repeat_is_reported_all_the_same() {
+    let runs = real::sync::atomic::AtomicU32::new(0);
+    let scenario: Scenario = Arc::new(move || {
+        Counting { threads: 2, increments: 2 }.scenario(atomically)();
+        assert!(runs.fetch_add(1, SeqCst) != 5, "the sixth run");
+    });
+
+    let outcome = explore(&generous(), &scenario);
+    assert!(matches!(outcome, Outcome::Failed(schedule) if schedule.message() == "the sixth run"));
+}
+
+#[test]
+fn an_endless_run_without_threads_times_out() {
     let config = Config { run_timeout: Duration::from_millis(10), ..generous() };
     let scenario: Scenario = Arc::new(|| while !AtomicBool::new(false).load(SeqCst) {});
     let outcome = explore(&config, &scenario);
@@ -143,7 +160,7 @@ fn an_endless_run_times_out() {
 }
 
 #[test]
-fn only_adversarial_rules_let_a_timeout_expire_early() {
+fn only_adversarial_rules_let_a_long_timeout_expire_early() {
     let scenario: Scenario = Arc::new(|| {
         let (sender, receiver) = mpsc::channel();
         thread::spawn(move || sender.send(()));
@@ -174,7 +191,7 @@ fn a_long_timeout_outlasts_a_busy_thread() {
     });
 
     let outcome = explore(&Config { budget: Duration::ZERO, ..generous() }, &scenario);
-    assert!(matches!(outcome, Outcome::Random { .. }), "{outcome:?}");
+    assert!(matches!(outcome, Outcome::Beginning { whole: 1, .. }), "{outcome:?}");
 }
 
 /// The `Drop` contains a switch point, so the main thread can end while another is inside it.
