@@ -36,6 +36,7 @@ const GUIDES: &[&str] = &[
     "docs/postgresql.md",
     "docs/faults.md",
     "docs/found.md",
+    "docs/survey.md",
 ];
 const BENCHMARKS: &[&str] = &["benches/README.md", "docs/costs.md", "docs/measured.md"];
 const PROGRAMS: &[&str] = &[

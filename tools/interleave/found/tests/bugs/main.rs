@@ -24,6 +24,7 @@ mod failsafe;
 mod flume;
 mod job_pool;
 mod moka;
+mod oneshot;
 mod ratelimit;
 mod rusty_pool;
 mod scoped_threadpool;
