@@ -12,7 +12,7 @@ use std::sync::{Mutex, mpsc};
 use std::time::{Duration, Instant};
 use std::{env, fs, thread};
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, ensure};
 
 use crate::args::{Args, MAX_DELAY, Mode, quote};
 use crate::report::{Report, Summary, plural};
@@ -140,7 +140,7 @@ impl Binary {
         command.stdout(Stdio::null()).stderr(Stdio::piped());
         let timeout = budget.saturating_mul(WATCHDOG_BUDGETS).saturating_add(START_TIMEOUT);
         let Some(output) = watchdog::run(&mut command, timeout)? else {
-            bail!("`{name}` did not end within {} s", timeout.as_secs());
+            return Ok(Report::Unclear(format!("it did not end within {} s", timeout.as_secs())));
         };
         let report = Report::parse(&String::from_utf8_lossy(&output.stderr));
         let status = output.status;

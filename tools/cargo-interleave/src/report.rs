@@ -18,8 +18,8 @@ const FEW_SCHEDULES: usize = 100;
 /// If many tests got fewer random schedules than this, the summary suggests a budget that reaches it.
 const ENOUGH_SCHEDULES: usize = 1_000;
 
-/// That is the case if they are at least one in this number of the tests that passed.
-const MANY_TESTS: usize = 4;
+/// Many tests are at least this number, and at least one in this number of those that passed.
+const MANY_TESTS: usize = 3;
 
 /// A schedule with a longer ID is written to a file.
 const MAX_ID_LENGTH: usize = 60;
@@ -47,8 +47,8 @@ pub(crate) enum Report {
     },
     /// Not even its beginning ends in time.
     TooSlow,
-    /// It failed once with this message in a process that had run it before, and never in a new one.
-    Unrepeated(String),
+    /// Something looked wrong, but need not be a bug.
+    Unclear(String),
     /// It cannot be explored, for this reason.
     Skipped(String),
     Failed(Failure),
@@ -73,7 +73,7 @@ impl Report {
         let reports = stderr.split("interleave-report\0").skip(1).filter_map(Self::parse_one);
         reports.max_by_key(|report| match report {
             Self::Failed(_) => 2,
-            Self::Unrepeated(_) => 1,
+            Self::Unclear(_) => 1,
             _ => 0,
         })
     }
@@ -95,7 +95,7 @@ impl Report {
                 Self::Beginning { schedules: schedules.parse().ok()?, whole: whole.parse().ok()? }
             }
             ["too-slow"] => Self::TooSlow,
-            ["unrepeated", message] => Self::Unrepeated(message.to_owned()),
+            ["unclear", text] => Self::Unclear(text.to_owned()),
             ["skipped", reason] => Self::Skipped(reason.to_owned()),
             ["failed", preemptions, schedule, trace, full_trace, ref pauses @ ..] => {
                 Self::Failed(Failure {
@@ -137,10 +137,7 @@ impl Report {
                 plural(*schedules, "random schedule"),
             ),
             Self::TooSlow => "skipped: it computes for longer than the budget allows".to_owned(),
-            Self::Unrepeated(message) => format!(
-                "unclear: it failed after earlier runs in the same process, but not in a new one: {}",
-                message.lines().next().unwrap_or_default()
-            ),
+            Self::Unclear(text) => format!("unclear: {text}"),
             Self::Skipped(reason) => format!("skipped: {reason}"),
             Self::Failed(Failure { preemptions: 0, .. }) => {
                 "FAILED  without a preemption".to_owned()
@@ -226,7 +223,7 @@ impl Summary {
                 self.ok += 1;
             }
             Report::TooSlow | Report::Skipped(_) => self.skipped += 1,
-            Report::Unrepeated(_) => self.unclear += 1,
+            Report::Unclear(_) => self.unclear += 1,
             Report::Failed(_) => self.failed += 1,
         }
 
@@ -242,7 +239,7 @@ impl Summary {
     /// Suggests a larger budget, if many tests had few schedules.
     pub(crate) fn advice(&mut self, budget: Duration) -> Option<String> {
         let count = self.seconds_needed.len();
-        if count == 0 || count * MANY_TESTS < self.ok {
+        if count < MANY_TESTS || count * MANY_TESTS < self.ok {
             return None;
         }
         self.seconds_needed.sort_by(f64::total_cmp);

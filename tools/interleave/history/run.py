@@ -145,7 +145,8 @@ def explore(bug, side, test):
     output = run(["cargo", "interleave", "test", "--quiet", *options, selection(test)], package(bug, side)).stdout
     write(WORK / "logs" / f"{bug['id']}.{side}.{test['name']}.txt", output)
     verdicts = re.findall(rf"^{test['name']}::\S+ +(.*)", output, re.M)
-    return " ".join(min(verdicts, default="no verdict").split())  # "FAILED" sorts first.
+    worst = min(verdicts, key=lambda verdict: verdict.startswith("ok"), default="no verdict")
+    return " ".join(worst.split())
 
 
 def count_plain_failures(bug):

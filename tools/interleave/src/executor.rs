@@ -35,11 +35,11 @@ thread_local! {
     static SCHEDULER: RefCell<Option<Scheduler>> = const { RefCell::new(None) };
 }
 
-/// Ends the run in progress because its process has crashed, and returns what it did until then.
+/// Ends the run in progress because its process is about to end, and returns what it did until then.
 #[cfg(feature = "command")]
-pub(crate) fn abandon_run(message: String) -> Option<Run> {
+pub(crate) fn abandon_run(ending: Ending) -> Option<Run> {
     let scheduler = SCHEDULER.with(|scheduler| scheduler.try_borrow_mut().ok()?.take())?;
-    Some(scheduler.finish(Ending::Crashed(message)))
+    Some(scheduler.finish(ending))
 }
 
 /// A source of schedules.
@@ -246,7 +246,12 @@ impl<S: Strategy> shuttle::scheduler::Scheduler for SharedBatch<S> {
         current: Option<TaskId>,
         is_yielding: bool,
     ) -> Option<TaskId> {
-        with_scheduler(|scheduler| scheduler.next_task(tasks, current, is_yielding))
+        let next = with_scheduler(|scheduler| scheduler.next_task(tasks, current, is_yielding));
+        #[cfg(feature = "command")]
+        if next.is_none() && with_scheduler(|scheduler| scheduler.has_reached_limit()) {
+            crate::runner::end_at_limit();
+        }
+        next
     }
 
     fn next_u64(&mut self) -> u64 {

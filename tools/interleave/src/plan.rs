@@ -44,7 +44,7 @@ pub(crate) struct Switch {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Seed {
     pub(crate) value: usize,
-    /// How many times the running thread drops to the lowest priority.
+    /// How many times the running thread drops to the lowest priority, under adversarial rules.
     pub(crate) demotions: usize,
     /// The expected number of choices in the run, over which the demotions are spread.
     pub(crate) choices: usize,

@@ -93,7 +93,6 @@ impl Priorities {
         &mut self,
         choice: usize,
         candidates: &Candidates,
-        starving: Option<usize>,
         current: usize,
     ) -> usize {
         if candidates.point == Point::Value {
@@ -111,7 +110,7 @@ impl Priorities {
             self.by_thread.push(priority.cast_signed());
         }
 
-        if let Some(starving) = starving {
+        if let Some(starving) = candidates.starving {
             // The order among the others is kept.
             let mut others: Vec<_> = threads.iter().filter(|thread| **thread != starving).collect();
             others.sort_by_key(|thread| Reverse(self.by_thread[**thread]));

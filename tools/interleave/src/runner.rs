@@ -28,8 +28,8 @@ use crate::models::panics::message_of;
 use crate::record::Mode;
 use crate::schedule::Explanation;
 use crate::scheduler::{Ending, Length, Run};
-use crate::search::{self, Config, Outcome, Scenario, Stop};
-use crate::{Schedule, stopwatch, tasks, threads_may_panic};
+use crate::search::{self, Config, FIRST_RUNS, Outcome, Scenario};
+use crate::{Schedule, executor, stopwatch, tasks, threads_may_panic};
 use process::{in_child, report};
 
 /// The exit code of a replay that fails, which is that of a failed `cargo test`.
@@ -106,12 +106,12 @@ pub fn run<T: TestResult + 'static>(test: fn() -> T, expected_panic: Option<&'st
         skip("its global allocator uses atomics or thread-locals");
     }
 
-    let stop = search_in_one_process(&config, &scenario);
+    let last_run = search_in_one_process(&config, &scenario);
 
     let config = Config { isolate: Some(in_child), ..config };
     let start = stopwatch::now();
-    let outcome = match stop.and_then(|run| check_in_new_process(&config, &scenario, run)) {
-        Some(run) => search::follow_up(&config, &scenario, Stop { run, passed: 0 }),
+    let outcome = match last_run.and_then(|run| check_in_new_process(&config, &scenario, run)) {
+        Some(run) => search::follow_up(&config, &scenario, run),
         None => search::explore(&config, &scenario),
     };
     report_outcome(start, &outcome);
@@ -140,9 +140,10 @@ fn search_in_one_process(config: &Config, scenario: &Scenario) -> Option<Run> {
     let result = in_child(&mut || match search::explore_short(config, scenario) {
         Ok(Outcome::Nondeterministic(_)) => Vec::new(),
         Ok(outcome) => report_outcome(Duration::ZERO, &outcome), // A child starts at zero.
-        Err(stop) => encode(&stop.run),
+        Err(run) => encode(&run),
     });
-    borsh::from_slice(&result.ok()?).ok()
+    let bytes = result.inspect_err(|reason| report_unrepeated(reason)).ok()?;
+    borsh::from_slice(&bytes).ok()
 }
 
 /// Returns the run that has stopped a search, unless state that earlier runs left behind is to blame.
@@ -153,15 +154,22 @@ fn check_in_new_process(config: &Config, scenario: &Scenario, run: Run) -> Optio
     };
 
     let executor = config.executor(scenario).with_length(run.reached.unwrap_or(Length::Unlimited));
-    let again = executor.run_plan(run.plan.clone(), Mode::Searching);
-    if again.failure().is_some() {
-        return Some(Run { is_minimal: run.is_minimal, ..again });
+    let is_first = run.index == 1;
+    if is_first || executor.run_plan(run.plan.clone(), Mode::Searching).ending != Ending::Passed {
+        return Some(run);
     }
     // A test with a static usually fails in its second run, which is no news.
-    if run.preemptions > 0 {
-        process::send(&["unrepeated", message]);
+    if run.index != FIRST_RUNS {
+        report_unrepeated(message);
     }
     None
+}
+
+/// Reports a failure of the shared process. It stands unless a new process fails too.
+fn report_unrepeated(message: &str) {
+    let message = message.lines().next().unwrap_or_default();
+    let text = format!("it failed only in a process that had run it before: {message}");
+    process::send(&["unclear", &text]);
 }
 
 fn encode(run: &Run) -> Vec<u8> {
@@ -174,6 +182,18 @@ fn end_with_crash(run: Option<Run>) -> ! {
         Some(run) if process::is_exploring() => process::finish_child(&encode(&run)),
         Some(run) => end_replay(Schedule::of(run, 1)),
         None => std::process::abort(),
+    }
+}
+
+/// Ends a child whose run was stopped in the middle, instead of letting shuttle clean it up.
+///
+/// That would drop the closures of threads that have not started, and such a `Drop` can spin forever
+/// on a lock that a stopped thread holds.
+pub(crate) fn end_at_limit() {
+    if process::is_exploring()
+        && let Some(run) = executor::abandon_run(Ending::Passed)
+    {
+        process::finish_child(&encode(&run));
     }
 }
 
@@ -201,6 +221,7 @@ fn report_outcome(start: Duration, outcome: &Outcome) -> ! {
             report(&["beginning", &schedules.to_string(), &whole.to_string()])
         }
         Outcome::Failed(schedule) => report_failure(schedule),
+        Outcome::Unclear(text) => report(&["unclear", text]),
         Outcome::Nondeterministic(difference) => {
             skip(&format!("it is not deterministic: {difference}"))
         }

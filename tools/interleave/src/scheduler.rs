@@ -101,12 +101,12 @@ impl Scheduler {
         let mut run = self.run;
         run.deadlocked = tasks::take_deadlocked();
         if run.ending == Ending::Passed {
-            if self.request.prefix.is_some_and(|prefix| run.steps < prefix.steps) {
+            let is_deadlock = !run.deadlocked.is_empty();
+            run.ending = if is_deadlock { Ending::Failed("deadlock".to_owned()) } else { ending };
+            // `holds` insists on determinism. Any other search reports a failure that it has seen.
+            let is_too_short = self.request.prefix.is_some_and(|prefix| run.steps < prefix.steps);
+            if is_too_short && (self.rules.is_adversarial || run.ending == Ending::Passed) {
                 run.ending = Ending::Diverged(Stack::new());
-            } else if !run.deadlocked.is_empty() {
-                run.ending = Ending::Failed("deadlock".to_owned());
-            } else {
-                run.ending = ending;
             }
         }
         // A systematic search tries the cheapest schedules first, but time slices cost it nothing.
@@ -159,6 +159,7 @@ impl Scheduler {
         if calm::is_calm() {
             candidates.keep_default();
         }
+        candidates.starving = self.starving_thread(&candidates);
         let next = self.choose_thread(&candidates, tasks, current);
         self.candidates = candidates;
         next.map(tasks::id)
@@ -213,39 +214,46 @@ impl Scheduler {
         }
     }
 
-    /// Returns how the run ends, if it has taken too long or too many steps.
+    /// Returns how the run ends, if it has taken too many steps or too long.
     ///
     /// Stopping must not hide a failure. If a thread has panicked and the test has yet to notice,
     /// the run continues until its timeout, and then fails.
     fn check_limits(&mut self) -> Option<Ending> {
-        let is_late = self.run.steps.is_multiple_of(STEPS_PER_TIMEOUT_CHECK)
-            && self.deadline.is_some_and(|deadline| deadline <= stopwatch::now());
-        if is_late {
-            return Some(panics::unnoticed().map_or(Ending::TimedOut, Ending::Failed));
-        }
-
         let steps = self.run.steps - self.setup_steps;
         let ending = match self.rules.length {
             Length::Beginning(limit) if steps > limit && panics::unnoticed().is_none() => {
                 Ending::Passed
             }
-            Length::MustEndWithin(limit) if steps > limit => match panics::unnoticed() {
-                Some(message) => Ending::Failed(message),
-                None if turns::longest_sleep() > LONG_SLEEP => Ending::TimedOut,
-                None => Ending::Failed(format!(
-                    "livelock: the test has not ended after {limit} steps, far more than it usually takes"
-                )),
-            },
+            // The verdict on a livelock must not depend on the speed of the machine.
+            Length::MustEndWithin(limit) if steps <= limit => return None,
+            Length::MustEndWithin(limit) if turns::longest_sleep() <= LONG_SLEEP => {
+                let livelock = || format!("livelock: the test has not ended after {limit} steps");
+                Ending::Failed(panics::unnoticed().unwrap_or_else(livelock))
+            }
+            _ if self.is_late() => panics::unnoticed().map_or(Ending::TimedOut, Ending::Failed),
             _ => return None,
         };
         self.run.reached = Some(self.rules.length);
         Some(ending)
     }
 
+    #[cfg(feature = "command")]
+    pub(crate) const fn has_reached_limit(&self) -> bool {
+        self.run.reached.is_some()
+    }
+
+    fn is_late(&self) -> bool {
+        self.run.steps.is_multiple_of(STEPS_PER_TIMEOUT_CHECK)
+            && self.deadline.is_some_and(|deadline| deadline <= stopwatch::now())
+    }
+
     fn count_preemption(&mut self) {
         self.run.preemptions += 1;
         if self.run.preempted_at.len() < MAX_FOCUSED_PREEMPTIONS {
             self.run.preempted_at.push(self.run.steps);
+            // A replay does not know its preemptions in advance.
+            self.request.focus.push(self.run.steps);
+            record::focus_on(self.run.steps, &self.request.focus);
         }
     }
 
@@ -274,15 +282,13 @@ impl Scheduler {
             self.run.ending = Ending::Diverged(record::stack());
             return None;
         }
-
-        let starving = self.starving_thread(candidates);
         // The branches within the requested prefix have been reported by an earlier run.
         if self.is_past_prefix() {
-            self.add_branches(candidates, starving, prefix, from, nth);
+            self.add_branches(candidates, prefix, from, nth);
         }
 
-        let to = self.pick(candidates, starving, from, nth);
-        self.cost += cost(candidates, starving, to);
+        let to = self.pick(candidates, from, nth);
+        self.cost += candidates.cost(to);
         self.record_choice(candidates, Switch { from, nth, to });
         Some(to)
     }
@@ -302,7 +308,7 @@ impl Scheduler {
     fn starving_thread(&mut self, candidates: &Candidates) -> Option<usize> {
         let time_slice = match &self.priorities {
             _ if self.rules.is_adversarial => return None,
-            _ if matches!(candidates.point, Point::Value | Point::AfterAtomic) => return None,
+            _ if candidates.point == Point::AfterAtomic => return None,
             Some(priorities) if priorities.is_unfair(self.run.choices) => return None,
             None if self.request.is_complete => ENDLESS_SLICE,
             _ => TIME_SLICE,
@@ -311,20 +317,14 @@ impl Scheduler {
     }
 
     /// Picks a candidate: at random if the schedule is random, and otherwise as the plan says.
-    fn pick(
-        &mut self,
-        candidates: &Candidates,
-        starving: Option<usize>,
-        from: usize,
-        nth: usize,
-    ) -> usize {
+    fn pick(&mut self, candidates: &Candidates, from: usize, nth: usize) -> usize {
         if let Some(priorities) = &mut self.priorities {
-            return priorities.choose(self.run.choices, candidates, starving, from);
+            return priorities.choose(self.run.choices, candidates, from);
         }
         let switches = &self.request.plan.switches;
         match switches.binary_search_by_key(&(from, nth), |switch| (switch.from, switch.nth)) {
             Ok(index) if candidates.options.contains(&switches[index].to) => switches[index].to,
-            _ => starving.unwrap_or(candidates.default_choice()),
+            _ => candidates.unplanned_choice(),
         }
     }
 
@@ -342,33 +342,17 @@ impl Scheduler {
     }
 
     /// Reports each candidate that this run does not take as a branch, if it stays within the bound.
-    fn add_branches(
-        &mut self,
-        candidates: &Candidates,
-        starving: Option<usize>,
-        prefix: Prefix,
-        from: usize,
-        nth: usize,
-    ) {
+    fn add_branches(&mut self, candidates: &Candidates, prefix: Prefix, from: usize, nth: usize) {
         let Some(bound) = self.request.bound else { return };
-        let taken = starving.unwrap_or(candidates.default_choice());
+        let taken = candidates.unplanned_choice();
         for &to in candidates.options.iter().filter(|option| **option != taken) {
-            let cost = self.cost + cost(candidates, starving, to);
+            let cost = self.cost + candidates.cost(to);
             if cost <= bound {
                 self.run.branches.push(Branch { prefix, switch: Switch { from, nth, to }, cost });
             } else {
                 self.run.exceeded_bound = true;
             }
         }
-    }
-}
-
-/// Returns how much of its bound a systematic search spends on a choice. If a thread is starving, it
-/// is the only free one.
-fn cost(candidates: &Candidates, starving: Option<usize>, choice: usize) -> usize {
-    match starving {
-        Some(thread) => usize::from(choice != thread),
-        None => candidates.cost(choice),
     }
 }
 

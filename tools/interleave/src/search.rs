@@ -75,6 +75,9 @@ const BATCH_SPEEDUP: f64 = 20.0;
 /// The queue of a systematic search has at least this capacity, however slow the scenario is.
 const MIN_QUEUE_CAPACITY: usize = 1_000;
 
+/// A search begins by running the default schedule this often.
+pub(crate) const FIRST_RUNS: usize = 2;
+
 /// A scenario is long if its default schedule has more steps than this.
 const LONG_RUN: usize = 30_000;
 
@@ -151,7 +154,8 @@ impl Config {
 pub enum Outcome {
     /// The scenario passed, started no thread and made no other choice.
     SingleThreaded,
-    /// Every schedule with up to this number of preemptions passed.
+    /// Every schedule with up to this number of preemptions passed. One that comes just after an
+    /// atomic operation, instead of before the next one, counts as two.
     Exhaustive {
         /// How many such schedules there are.
         schedules: usize,
@@ -172,6 +176,8 @@ pub enum Outcome {
     },
     /// The scenario fails under this schedule.
     Failed(Schedule),
+    /// Something looked wrong, but need not be a bug. The text says what.
+    Unclear(String),
     /// The scenario behaved differently in two runs of the same schedule. The text says how.
     Nondeterministic(String),
     /// Not even the beginning of a run ended within [`Config::run_timeout`].
@@ -184,22 +190,15 @@ pub enum Outcome {
 /// With more threads it tries random schedules first. A failure is shrunk to the fewest preemptions
 /// that can be found in time.
 pub fn explore(config: &Config, scenario: &Scenario) -> Outcome {
-    explore_short(config, scenario).unwrap_or_else(|stop| follow_up(config, scenario, *stop))
-}
-
-/// A run that has ended a search because it did not pass, or was too long.
-pub(crate) struct Stop {
-    pub(crate) run: Run,
-    /// The number of schedules that had passed before.
-    pub(crate) passed: usize,
+    explore_short(config, scenario).unwrap_or_else(|run| follow_up(config, scenario, *run))
 }
 
 /// Explores a scenario whose runs are short, until one of them needs [`follow_up`].
-pub(crate) fn explore_short(config: &Config, scenario: &Scenario) -> Result<Outcome, Box<Stop>> {
+pub(crate) fn explore_short(config: &Config, scenario: &Scenario) -> Result<Outcome, Box<Run>> {
     let executor = config.executor(scenario).with_length(Length::Beginning(LONG_RUN));
     let first = executor.run_request(Request::default());
     if first.ending != Ending::Passed || first.reached.is_some() {
-        return Err(Box::new(Stop { run: first, passed: 0 }));
+        return Err(first.after(0));
     }
     if first.threads == 1 && first.choices == 0 {
         return Ok(Outcome::SingleThreaded);
@@ -209,7 +208,7 @@ pub(crate) fn explore_short(config: &Config, scenario: &Scenario) -> Result<Outc
     let start = stopwatch::now();
     let second = executor.run_request(Request::default());
     if second.ending != Ending::Passed {
-        return Err(Box::new(Stop { run: second, passed: 1 }));
+        return Err(second.after(1));
     }
     if second.fingerprint != first.fingerprint {
         return Ok(Outcome::Nondeterministic("its second run differs from its first".to_owned()));
@@ -231,21 +230,26 @@ pub(crate) fn explore_short(config: &Config, scenario: &Scenario) -> Result<Outc
         Ok(()) => Ok(search.summary()),
         Err(run) => {
             let passed = search.systematic.total_passed() + search.random.passed;
-            Err(Box::new(Stop { run: *run, passed }))
+            Err(run.after(FIRST_RUNS + passed))
         }
     }
 }
 
 /// Continues a search that has stopped: explains a failure, or explores a long scenario.
-pub(crate) fn follow_up(config: &Config, scenario: &Scenario, stop: Stop) -> Outcome {
+pub(crate) fn follow_up(config: &Config, scenario: &Scenario, run: Run) -> Outcome {
     let executor = config.executor(scenario);
-    match &stop.run.ending {
-        Ending::Failed(_) | Ending::Crashed(_) => failure::explain(config, &executor, stop),
+    match &run.ending {
+        Ending::Failed(_) | Ending::Crashed(_) => failure::explain(config, &executor, run),
         Ending::Diverged(stack) => Outcome::Nondeterministic(describe_divergence(stack)),
-        Ending::TimedOut if stop.run.threads == 1 && stop.run.choices == 0 => Outcome::TooSlow,
+        Ending::TimedOut if run.threads == 1 && run.choices == 0 => Outcome::TooSlow,
+        Ending::TimedOut if matches!(run.reached, Some(Length::MustEndWithin(_))) => Outcome::Unclear(
+            "it is usually short, but under one schedule it was still spinning when time ran out"
+                .to_owned(),
+        ),
+        // What remains is a default schedule that was cut off or has timed out.
         Ending::Passed | Ending::TimedOut if !config.explores_long => Outcome::TooSlow,
-        Ending::Passed | Ending::TimedOut => long::explore(config, &executor, &stop.run)
-            .unwrap_or_else(|stop| failure::explain(config, &executor, *stop)),
+        Ending::Passed | Ending::TimedOut => long::explore(config, &executor, &run)
+            .unwrap_or_else(|run| failure::explain(config, &executor, *run)),
     }
 }
 

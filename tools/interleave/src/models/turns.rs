@@ -117,8 +117,9 @@ pub(super) fn after_atomic() {
     let is_needed = TURNS.with_borrow_mut(|turns| {
         // The operation cannot have woken a thread, so the last step still tells if there are any.
         let has_rivals = turns.ready.len() > 1 || !turns.sleepers.is_empty();
-        turns.is_after_atomic =
-            has_rivals && !turns.is_adversarial && !turns.threads[thread].is_protected;
+        // A thread that has never run has no state. Its closure is dropped after the run has ended.
+        let is_preemptible = turns.threads.get(thread).is_some_and(|state| !state.is_protected);
+        turns.is_after_atomic = has_rivals && is_preemptible && !turns.is_adversarial;
         turns.is_after_atomic
     });
     if is_needed {
@@ -132,7 +133,7 @@ pub(crate) fn set_preemptible(is_preemptible: bool) -> bool {
     // The tasks of a run that was ended early are dropped outside of any thread.
     let Some(thread) = tasks::current() else { return true };
     TURNS.with_borrow_mut(|turns| {
-        let state = &mut turns.threads[thread];
+        let Some(state) = turns.threads.get_mut(thread) else { return true };
         let was_preemptible = !state.is_protected;
         state.is_protected = !is_preemptible;
         was_preemptible

@@ -13,6 +13,7 @@ use super::process;
 use crate::executor;
 use crate::models::panics;
 use crate::record::{Action, record};
+use crate::scheduler::Ending;
 
 const SIGNALS: [c_int; 5] =
     [libc::SIGABRT, libc::SIGBUS, libc::SIGFPE, libc::SIGILL, libc::SIGSEGV];
@@ -86,5 +87,5 @@ fn prepare_to_die() {
 }
 
 fn send_run(message: String) -> ! {
-    super::end_with_crash(executor::abandon_run(message))
+    super::end_with_crash(executor::abandon_run(Ending::Crashed(message)))
 }

@@ -3,7 +3,7 @@
 //! Runs happen in forked children, so that each starts with the test's statics untouched. A child
 //! either returns bytes to its parent through a pipe, or reports the test's result on stderr and exits
 //! with a code that makes its parent exit too. A child that hangs causes the test to be skipped.
-//! All limits count CPU time, so a loaded machine gives the same verdict.
+//! That timeout counts CPU time, so a loaded machine gives the same verdict.
 #![allow(unsafe_code, reason = "std has no fork")]
 
 use std::fs::{self, File};

@@ -63,12 +63,14 @@ pub(crate) struct Branch {
 #[derive(Debug, Default)]
 pub(crate) struct Run {
     pub(crate) ending: Ending,
-    /// The limit at which the run was stopped, if it has reached one.
+    /// The length that the run was allowed, if it was stopped for taking too many steps or too long.
     pub(crate) reached: Option<Length>,
     /// The switches that were really taken. This plan repeats the run.
     pub(crate) plan: Plan,
     /// Whether the schedule has the fewest possible preemptions, so that shrinking cannot help.
     pub(crate) is_minimal: bool,
+    /// The number of this run in the search that it has stopped, from 1. It is 0 if not known.
+    pub(crate) index: usize,
     pub(crate) steps: usize,
     pub(crate) preemptions: usize,
     /// The steps of the first few preemptions.
@@ -94,6 +96,11 @@ pub(crate) struct Run {
 }
 
 impl Run {
+    /// Returns this run as the one that stops a search after `passed` others.
+    pub(crate) fn after(self, passed: usize) -> Box<Self> {
+        Box::new(Self { index: passed + 1, ..self })
+    }
+
     /// Returns the message of a run that has failed or crashed.
     pub(crate) fn failure(&self) -> Option<&str> {
         match &self.ending {
@@ -125,6 +132,7 @@ encode!(Run {
     reached,
     plan,
     is_minimal,
+    index,
     steps,
     preemptions,
     preempted_at,

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use super::shrink::shrink;
-use super::{Config, EXTENDED_BUDGET, LONG_RUN, Outcome, Stop};
+use super::{Config, EXTENDED_BUDGET, LONG_RUN, Outcome};
 use crate::executor::{Executor, Limit};
 use crate::record::Mode;
 use crate::schedule::Schedule;
@@ -25,15 +25,15 @@ const MAX_SHRINK_TIMEOUTS: u32 = 10;
 /// The timeout of a recorded run is this many times as long, because it takes a backtrace per step.
 const RECORDING_SLOWDOWN: u32 = 4;
 
-pub(super) fn explain(config: &Config, executor: &Executor, stop: Stop) -> Outcome {
-    let Stop { mut run, passed } = stop;
+pub(super) fn explain(config: &Config, executor: &Executor, mut run: Run) -> Outcome {
+    let index = run.index;
     #[cfg(feature = "command")]
     crate::runner::report_early(&run);
 
     // A run that takes much longer than the failed one has probably missed the failure.
     let length = run.reached.unwrap_or(Length::Beginning(2 * run.steps + LONG_RUN));
     let mut executor = executor.with_length(length);
-    // Leaving out switches would cause livelocks of its own.
+    // A run that did not end is too slow to shrink, and leaving out switches can cause a livelock.
     if !run.is_minimal && run.reached.is_none() {
         let limit = shrink_limit(config, &executor, &run);
         run = shrink(&executor, run, None, limit);
@@ -51,7 +51,7 @@ pub(super) fn explain(config: &Config, executor: &Executor, stop: Stop) -> Outco
     };
     let recorded = executor.run_request(request);
 
-    let schedule = Schedule::of(recorded, passed + 1).or_else(|| Schedule::of(run, passed + 1));
+    let schedule = Schedule::of(recorded, index).or_else(|| Schedule::of(run, index));
     Outcome::Failed(schedule.expect("the run has failed"))
 }
 

@@ -5,7 +5,7 @@
 //! assertions at the end.
 
 use super::random::Random;
-use super::{Config, EXTENDED_BUDGET, LONG_RUN, MIN_RANDOM_SCHEDULES, Outcome, Stop};
+use super::{Config, EXTENDED_BUDGET, LONG_RUN, MIN_RANDOM_SCHEDULES, Outcome};
 use crate::executor::{Executor, Limit};
 use crate::scheduler::{Ending, Length, Run};
 use crate::stopwatch;
@@ -22,7 +22,7 @@ pub(super) fn explore(
     config: &Config,
     executor: &Executor,
     first: &Run,
-) -> Result<Outcome, Box<Stop>> {
+) -> Result<Outcome, Box<Run>> {
     let mut passed = 0;
     // Returns how many schedules have passed before the limit was reached or a run timed out.
     let mut sample = |length: Length, choices: usize, limit: Limit| {
@@ -30,7 +30,7 @@ pub(super) fn explore(
         let last = executor.with_length(length).run(&mut random, limit);
         passed += random.passed;
         match last {
-            Some(run) if run.ending != Ending::TimedOut => Err(Box::new(Stop { run, passed })),
+            Some(run) if run.ending != Ending::TimedOut => Err(run.after(passed)),
             _ => Ok(random.passed),
         }
     };

@@ -9,12 +9,8 @@ use crate::plan::Plan;
 use crate::record::Mode;
 use crate::scheduler::Run;
 
-/// Two failures count as the same if their messages start with this number of equal letters.
-const COMPARED_LETTERS: usize = 20;
-
 /// First removes the switches that the failure does not need, and then searches systematically for
-/// a failure with even fewer preemptions. If that search completes within the limit, the result is
-/// minimal. `completed` is the number of preemptions up to which every schedule is known to pass.
+/// a failure with even fewer preemptions. `completed` is the number of preemptions up to which every schedule is known to pass.
 pub(crate) fn shrink(
     executor: &Executor,
     failed: Run,
@@ -72,7 +68,7 @@ fn remove_switches(executor: &Executor, mut best: Run, limit: Limit) -> Run {
 /// Returns whether two runs fail in the same way. The numbers in their messages may differ.
 fn fails_alike(run: &Run, other: &Run) -> bool {
     let letters = |message: &str| -> String {
-        message.chars().filter(|letter| letter.is_alphabetic()).take(COMPARED_LETTERS).collect()
+        message.chars().filter(|letter| letter.is_alphabetic()).collect()
     };
     run.failure().map(letters) == other.failure().map(letters)
 }

@@ -11,6 +11,8 @@ pub(crate) struct Candidates {
     /// How many of `options` are ready.
     pub(super) ready: usize,
     pub(crate) point: Point,
+    /// A ready thread whose time slice has come. It runs unless the schedule says otherwise.
+    pub(crate) starving: Option<usize>,
 }
 
 /// The kind of switch point at which a step takes place.
@@ -30,11 +32,17 @@ pub(crate) enum Point {
 impl Candidates {
     /// Returns the candidates of a step that chooses a value instead of a thread.
     pub(crate) fn values(count: usize) -> Self {
-        Self { options: (0..count).collect(), free: 1, ready: count, point: Point::Value }
+        let options = (0..count).collect();
+        Self { options, free: 1, ready: count, point: Point::Value, starving: None }
     }
 
     pub(crate) fn default_choice(&self) -> usize {
         self.options[0]
+    }
+
+    /// Returns what a run chooses if its plan does not mention this step.
+    pub(crate) fn unplanned_choice(&self) -> usize {
+        self.starving.unwrap_or(self.default_choice())
     }
 
     pub(crate) fn is_preemption(&self, choice: usize) -> bool {
@@ -45,7 +53,11 @@ impl Candidates {
     ///
     /// A preemption after an atomic operation usually has the same effect as one before the next
     /// operation. It counts twice, so that these near duplicates do not multiply the schedules.
+    /// The end of a time slice is a preemption too, but every schedule has those, so it is free.
     pub(crate) fn cost(&self, choice: usize) -> usize {
+        if let Some(starving) = self.starving {
+            return usize::from(choice != starving);
+        }
         match self.point {
             _ if !self.is_preemption(choice) => 0,
             Point::AfterAtomic => 2,
