@@ -7,19 +7,26 @@
 //! numbers.
 
 use std::collections::BTreeMap;
+use std::env;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
+use std::process::{Command, Output};
 use std::time::SystemTime;
 
 use anyhow::{Context as _, Result, ensure};
 
 use crate::mirror::mirror;
+use crate::wrapper::first_error;
 
 /// The variable that passes the option `--multi-thread` on to the tests.
 pub(crate) const MULTI_THREAD: &str = "INTERLEAVE_MULTI_THREAD";
 
+/// The versions that `.ci/nightly tokio-services` tests the hooks with.
+const VERSIONS: &str = "1.39 to 1.55";
+
 /// A statement to insert at the start of every function in `file` that has one of these names.
 struct Hook {
+    /// A file that tokio has moved has several paths, which are separated by spaces.
     file: &'static str,
     functions: &'static [&'static str],
     statement: &'static str,
@@ -34,9 +41,31 @@ const fn hook(
 }
 
 const SCHEDULER: &str = "let _section = ::std::runner::tokio::enter_scheduler();";
-const TASK: &str = "let _section = ::std::runner::tokio::enter_task();";
-const SKIP_IO: &str = r#"::std::runner::skip("it waits for sockets, pipes or signals");"#;
-/// The `into` is needed because the type of a task ID differs between versions of tokio.
+/// Here and below, `into` is needed because the type of a task ID differs between versions of tokio.
+const DROP_TASK: &str = "let _section = ::std::runner::tokio::drop_task(self.task_id.0.into());";
+const POLL_TASK: &str = "\
+    let Some(_polling) = ::std::runner::yields::poll_task(\
+        self.task_id.0.into(), cx.waker(), crate::runtime::context::defer\
+    ) else { return Poll::Pending }; \
+    let _section = ::std::runner::tokio::enter_task();";
+const MAIN_TASK: &str =
+    "let future = ::std::runner::yields::main_task(future, crate::runtime::context::defer);";
+/// Uses up the task's budget, so that it yields in the way in which tokio makes a busy task yield.
+const YIELD: &str = "\
+    if context::budget(|cell| matches!(cell.get().0, Some(1..))).unwrap_or(false) \
+        && ::std::runner::yields::should_yield(cx.waker()) \
+    { let _ = context::budget(|cell| cell.set(Budget(Some(0)))); }";
+/// Makes a lock look busy for a moment. Newer versions check the budget only when they have the
+/// lock. This also leaves the budget to the task's other futures, so that those of a `join!` can race.
+const YIELD_BEFORE_LOCK: &str = "\
+    if !self.queued && ::std::runner::yields::should_yield(cx.waker()) \
+    { cx.waker().wake_by_ref(); return Poll::Pending; }";
+/// The receiver is never read. It is a simulated descriptor, because a real one could be leaked.
+const NO_SIGNAL_PIPE: &str = "\
+    let receiver = unsafe { ::std::os::fd::FromRawFd::from_raw_fd(libc::eventfd(0, 0)) }; \
+    return Ok(Self { io, receiver, inner: Arc::new(()) });";
+const NO_SIGNAL: &str =
+    "let (sender, receiver) = watch::channel(()); ::std::mem::forget(sender); return Ok(receiver);";
 const NEXT_ID: &str = "return Self(::std::runner::tokio::next_task_id().into());";
 const CHOOSE_FLAVOR: &str = "\
     let can_switch = matches!(self.kind, Kind::CurrentThread) && !self.start_paused; \
@@ -51,28 +80,65 @@ const HOOKS: &[Hook] = &[
     hook("runtime/scheduler/mod.rs", &["spawn"], SCHEDULER),
     hook("runtime/scheduler/current_thread/mod.rs", &["park", "park_yield", "schedule"], SCHEDULER),
     hook("runtime/scheduler/multi_thread/worker.rs", &["run", "schedule_task"], SCHEDULER),
-    hook("runtime/task/core.rs", &["poll", "drop_future_or_output"], TASK),
-    // A task that yields in a loop must let other threads run.
-    hook("runtime/context.rs", &["defer"], "::std::thread::yield_now();"),
+    hook("runtime/task/core.rs", &["drop_future_or_output"], DROP_TASK),
+    hook("runtime/task/core.rs", &["poll"], POLL_TASK),
+    // A task can yield wherever it awaits one of tokio's resources.
+    hook("runtime/runtime.rs", &["block_on"], MAIN_TASK),
+    hook("task/coop/mod.rs runtime/coop.rs", &["poll_proceed"], YIELD),
+    hook("sync/batch_semaphore.rs", &["poll"], YIELD_BEFORE_LOCK),
+    hook("runtime/context.rs", &["defer"], "::std::runner::yields::before_defer(waker);"),
     // A run depends on its schedule, and not on chance, on earlier runs or on the machine.
     hook("macros/support.rs", &["thread_rng_n"], "return ::std::runner::tokio::first_branch(n);"),
     hook("runtime/task/id.rs", &["next"], NEXT_ID),
     hook("loom/std/mod.rs", &["seed"], "return 0x9e37_79b9_7f4a_7c15;"),
     hook("loom/std/mod.rs", &["num_cpus"], "return 2;"),
-    // Without its I/O driver, the runtime waits on a condition variable instead of in the kernel.
-    hook("runtime/builder.rs", &["enable_io"], "return self;"),
-    hook("runtime/driver.rs", &["io", "signal"], SKIP_IO),
+    // No signal ever arrives. Tokio's pipe for signals is global, but a socket lasts for one run.
+    hook("runtime/signal/mod.rs", &["new"], NO_SIGNAL_PIPE),
+    hook("signal/unix.rs", &["signal_with_handle"], NO_SIGNAL),
+    // There is no child process either, and looking for one would add steps to every wait.
+    hook("process/unix/orphan.rs", &["reap_orphans"], "return;"),
     // The option `--multi-thread`.
     hook("runtime/builder.rs", &["build"], CHOOSE_FLAVOR),
     hook("time/clock.rs", &["pause"], "::std::runner::tokio::before_pause();"),
 ];
 
-/// Mirrors tokio's source to `directory` with the hooks inserted, and makes rustc's `args` compile
-/// the mirror. An error completes the sentence "this version of tokio is not explored, because".
-pub(crate) fn add_hooks(args: &mut Vec<String>, directory: &Path) -> Result<()> {
+/// The only hook for a version that the others do not fit. It skips the tests that start a runtime.
+const FALLBACK: &[Hook] = &[hook(
+    "runtime/builder.rs",
+    &["build"],
+    r#"::std::runner::skip(concat!("tokio ", env!("CARGO_PKG_VERSION"), " is not supported"));"#,
+)];
+
+/// Compiles tokio from a mirror in `directory`, with the hooks if they fit and otherwise with a
+/// warning.
+pub(crate) fn compile(rustc: &str, args: &[String], directory: &Path) -> Result<Output> {
+    let problem = match add_hooks(HOOKS, args, directory) {
+        Ok(args) => {
+            let output = Command::new(rustc).args(args).output()?;
+            if output.status.success() {
+                return Ok(output);
+            }
+            first_error(&output.stderr)
+        }
+        Err(error) => format!("{error:#}"),
+    };
+
+    let version = env::var("CARGO_PKG_VERSION")?;
+    eprintln!(
+        "warning: tests on tokio {version} are skipped, because the checker's hooks do not fit it: \
+         {problem}. They fit tokio {VERSIONS}, so try `cargo update tokio --precise VERSION`."
+    );
+    let args = add_hooks(FALLBACK, args, directory).unwrap_or_else(|_| args.to_vec());
+    Ok(Command::new(rustc).args(args).output()?)
+}
+
+/// Mirrors tokio's source to `directory` with the hooks inserted, and returns the arguments with
+/// which rustc compiles the mirror.
+fn add_hooks(hooks: &[Hook], args: &[String], directory: &Path) -> Result<Vec<String>> {
+    let mut args = args.to_vec();
     let root = args.iter_mut().find(|arg| arg.ends_with("lib.rs")).context("it has no lib.rs")?;
     let source = Path::new(root).canonicalize()?.with_file_name("");
-    let edited = edit(&source)?;
+    let edited = edit(hooks, &source)?;
     if directory.exists() {
         fs::remove_dir_all(directory)?;
     }
@@ -90,17 +156,18 @@ pub(crate) fn add_hooks(args: &mut Vec<String>, directory: &Path) -> Result<()> 
     if args.iter().any(|arg| arg == r#"feature="rt""#) {
         args.push(r#"--cfg=feature="rt-multi-thread""#.to_owned());
     }
-    Ok(())
+    Ok(args)
 }
 
 /// Returns the new text of each file that has hooks.
-fn edit(source: &Path) -> Result<BTreeMap<PathBuf, String>> {
+fn edit(hooks: &[Hook], source: &Path) -> Result<BTreeMap<PathBuf, String>> {
     let mut edited = BTreeMap::new();
-    for Hook { file, functions, statement } in HOOKS {
-        let path = source.join(file);
+    for Hook { file, functions, statement } in hooks {
+        let path = file.split(' ').map(|file| source.join(file)).find(|path| path.exists());
+        let path = path.with_context(|| format!("it has no {file}"))?;
         let mut text = match edited.remove(&path) {
             Some(text) => text,
-            None => fs::read_to_string(&path).with_context(|| format!("it has no {file}"))?,
+            None => fs::read_to_string(&path)?,
         };
         for function in *functions {
             let bodies = find_bodies(&text, function);

@@ -101,17 +101,14 @@ fn compile_unit(rustc: &str, unit: &Unit<'_>, checker: &Checker) -> Result<ExitS
         return Ok(plain.status()?);
     }
 
-    let mut args = [instrument(unit, checker)?, search_paths.to_vec()].concat();
-    if unit.name == "tokio" && is_dependency() {
-        let mirror = unit.output.with_extension("src");
-        if let Err(error) = tokio::add_hooks(&mut args, &mirror) {
-            eprintln!("warning: this version of tokio is not explored, because {error:#}");
-            return Ok(plain.status()?);
-        }
-    }
+    let args = [instrument(unit, checker)?, search_paths.to_vec()].concat();
 
     // Rustc's messages are held back, because they are only shown if this attempt succeeds.
-    let output = Command::new(rustc).args(&args).output()?;
+    let output = if unit.name == "tokio" && is_dependency() {
+        tokio::compile(rustc, &args, &unit.output.with_extension("src"))?
+    } else {
+        Command::new(rustc).args(&args).output()?
+    };
     if output.status.success() {
         io::stderr().write_all(&output.stderr)?;
         if unit.has_harness() {
@@ -185,7 +182,7 @@ fn value_of<'a>(args: &'a [String], option: &str) -> Option<&'a str> {
 }
 
 /// Returns the message and the location of the first error in rustc's JSON output.
-fn first_error(stderr: &[u8]) -> String {
+pub(crate) fn first_error(stderr: &[u8]) -> String {
     let stderr = String::from_utf8_lossy(stderr);
     let mut diagnostics =
         stderr.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());

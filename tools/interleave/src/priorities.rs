@@ -7,6 +7,11 @@
 
 use crate::plan::Seed;
 
+/// Apart from its demotions, a schedule deviates at one in this number of the steps that choose a
+/// value. The schedules take turns. Most deviate rarely, because a bug usually needs the rest of the
+/// run to take its normal course.
+const DEVIATION_ODDS: [u64; 5] = [u64::MAX, 32, u64::MAX, 8, 2];
+
 /// The `SplitMix64` generator. It gives the same numbers on every platform and in every version.
 #[derive(Debug, Default)]
 pub(crate) struct Rng(u64);
@@ -31,6 +36,8 @@ pub(crate) struct Priorities {
     lowest: i64,
     /// The numbers of the choices at which the running thread is demoted.
     demotions: Vec<usize>,
+    /// One of [`DEVIATION_ODDS`].
+    odds: u64,
 }
 
 impl Priorities {
@@ -40,12 +47,15 @@ impl Priorities {
         for _ in 0..seed.demotions {
             demotions.push(rng.next() as usize % seed.choices.max(1));
         }
-        Self { rng, by_thread: Vec::new(), lowest: 0, demotions }
+        let odds = DEVIATION_ODDS[seed.value % DEVIATION_ODDS.len()];
+        Self { rng, by_thread: Vec::new(), lowest: 0, demotions, odds }
     }
 
-    /// Returns a random number below `count`, for a step that chooses a value instead of a thread.
-    pub(crate) fn choose_value(&mut self, count: usize) -> usize {
-        self.rng.next() as usize % count
+    /// Makes a choice among `count` values instead of threads. The result is usually 0, the default.
+    pub(crate) fn choose_value(&mut self, choice: usize, count: usize) -> usize {
+        let is_drawn = self.rng.next().is_multiple_of(self.odds);
+        let deviates = count > 1 && (is_drawn || self.demotions.contains(&choice));
+        if deviates { 1 + self.rng.next() as usize % (count - 1) } else { 0 }
     }
 
     /// Makes choice number `choice` of the run. A thread that yields is always demoted, because it

@@ -39,6 +39,25 @@ pub(crate) enum Action {
     /// The thread has released the lock at this address.
     Unlocks(usize),
     Preemption(Preemption),
+    /// The thread spawns the tokio task with this ID.
+    Spawns(u64),
+    /// What the thread does from now on belongs to this tokio task, or to none.
+    Polls(Option<u64>),
+    /// The tokio task with this ID has finished or was aborted.
+    Ends(u64),
+    /// The task that is being polled is made to yield at an await.
+    Yields,
+    /// `select!` chooses the branch that it polls first. Any but the default counts as a preemption.
+    Selects {
+        text: String,
+        is_default: bool,
+    },
+    /// A socket does something unusual, which counts as a preemption.
+    Deviation {
+        text: String,
+        /// The argument that makes `cargo interleave confirm` do the same to a real socket.
+        confirm: String,
+    },
     /// A line from [`note!`](crate::note!).
     Note(String),
     /// The thread panics. The panic may still be caught.
@@ -75,6 +94,12 @@ encode!(enum Action {
     Locks { 0: lock },
     Unlocks { 0: lock },
     Preemption { 0: kind },
+    Spawns { 0: task },
+    Polls { 0: task },
+    Ends { 0: task },
+    Yields,
+    Selects { text: description, is_default: is_default_branch },
+    Deviation { text: description, confirm: argument },
     Note { 0: text },
     Panics { 0: message }
 });

@@ -329,7 +329,7 @@ impl Scheduler {
         match &mut self.priorities {
             None => self.planned_choice(candidates, from, nth),
             Some(priorities) if candidates.are_values => {
-                priorities.choose_value(candidates.options.len())
+                priorities.choose_value(self.run.choices, candidates.options.len())
             }
             Some(priorities) => priorities.choose(
                 self.run.choices,

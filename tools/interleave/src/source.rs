@@ -139,7 +139,9 @@ impl Sources {
                 // Skip a trivial line in favor of its caller, unless the line drops a value.
                 let is_trivial = is_trivial(&location.code);
                 if !is_trivial || calls.last().is_some_and(|call| call == "drop") {
-                    location.call = calls.last().cloned().unwrap_or_default();
+                    // Every `.await` calls `poll`, so that name says nothing.
+                    let call = calls.last().filter(|call| *call != "poll");
+                    location.call = call.cloned().unwrap_or_default();
                     return Some(Site {
                         location,
                         depth,

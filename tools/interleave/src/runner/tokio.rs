@@ -2,7 +2,8 @@
 //!
 //! Tests run on the real tokio. These hooks keep its scheduler from being preempted, make task IDs and
 //! `select!` depend only on the schedule, and implement the option `--multi-thread`, which gives
-//! worker threads to a test that would run on the `current_thread` runtime.
+//! worker threads to a test that would run on the `current_thread` runtime. The hooks that make a task
+//! yield are in [`yields`](super::yields).
 
 use std::cell::RefCell;
 use std::env;
@@ -11,8 +12,8 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use super::skip;
 use crate::models::turns;
-use crate::note;
 use crate::priorities::Rng;
+use crate::record::{Action, record};
 
 /// The state of one run.
 #[derive(Default)]
@@ -61,6 +62,12 @@ pub fn enter_task() -> Section {
     Section { is_task: true, was_preemptible }
 }
 
+/// Starts to drop the future or the output of the task with this ID.
+pub fn drop_task(id: u64) -> Section {
+    record(Action::Ends(id));
+    enter_task()
+}
+
 impl Drop for Section {
     fn drop(&mut self) {
         // Others can see a task's last operation before its `JoinHandle` says that it has finished.
@@ -82,16 +89,19 @@ pub fn first_branch(branches: u32) -> u32 {
     let default = STATE.with_borrow_mut(|state| state.rng.next());
     let offset = turns::choose(branches as usize);
     let branch = (default.wrapping_add(offset as u64) % u64::from(branches)) as u32;
-    note!("select! polls branch {} of {branches} first", branch + 1);
+    let text = format!("select! polls branch {} of {branches} first", branch + 1);
+    record(Action::Selects { text, is_default: offset == 0 });
     branch
 }
 
 /// Numbers the tasks anew in every run. Their IDs decide the order in which a runtime drops them.
 pub fn next_task_id() -> NonZeroU64 {
-    STATE.with_borrow_mut(|state| {
+    let id = STATE.with_borrow_mut(|state| {
         state.tasks += 1;
-        NonZeroU64::new(state.tasks).expect("it was incremented")
-    })
+        state.tasks
+    });
+    record(Action::Spawns(id));
+    NonZeroU64::new(id).expect("it was incremented")
 }
 
 /// Returns whether a runtime that is being built gets worker threads because of `--multi-thread`.

@@ -47,6 +47,10 @@ pub enum Event {
     SpuriousWakeup,
     /// It has yielded, and runs again before all other threads have had a turn.
     OutOfTurn,
+    /// It is a tokio task, and lets the others run at an await that might have been ready.
+    Yields,
+    /// A socket or a `select!` does something unusual, such as returning a part of a message.
+    Deviation(String),
 }
 
 impl Event {
@@ -54,7 +58,12 @@ impl Event {
     pub fn is_preemption(&self) -> bool {
         matches!(
             self,
-            Self::Preempted | Self::TimeoutExpires | Self::SpuriousWakeup | Self::OutOfTurn
+            Self::Preempted
+                | Self::TimeoutExpires
+                | Self::SpuriousWakeup
+                | Self::OutOfTurn
+                | Self::Yields
+                | Self::Deviation(_)
         )
     }
 }
@@ -70,12 +79,13 @@ impl fmt::Display for Event {
             Self::Waits(wait) => write!(f, "waits {wait}"),
             Self::WakesUp => f.write_str("wakes up"),
             Self::WaitsForever(wait) => write!(f, "waits forever {wait}"),
-            Self::Note(text) => f.write_str(text),
+            Self::Note(text) | Self::Deviation(text) => f.write_str(text),
             Self::Panics(message) => write!(f, "panics: {message}"),
             Self::Preempted => f.write_str("preempted"),
             Self::TimeoutExpires => f.write_str("timeout expires"),
             Self::SpuriousWakeup => f.write_str("spurious wakeup"),
             Self::OutOfTurn => f.write_str("runs out of turn"),
+            Self::Yields => f.write_str("yields"),
         }
     }
 }

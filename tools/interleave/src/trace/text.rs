@@ -55,7 +55,7 @@ pub(crate) fn render(
         let label_width = label.len().next_multiple_of(COLUMN_WIDTH);
         let is_last = index + 1 == rows.len();
         let mut body = body(step, is_last);
-        if step.event == Event::Preempted
+        if step.event.is_preemption()
             && let Some(remark) = step.location.as_ref().and_then(&remark)
         {
             body += &format!("  // {remark}");

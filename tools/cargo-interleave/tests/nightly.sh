@@ -1,0 +1,45 @@
+#!/usr/bin/env bash
+# Runs `cargo interleave` on copies of the fixtures, in the folder that the argument names: on a service with eleven
+# bugs, and on the oldest and the newest version of tokio. If a new tokio fails here, adapt the hooks in src/tokio.rs.
+set -euo pipefail
+fixtures=$(cd "$(dirname "$0")" && pwd)
+mkdir -p "$1"
+scratch=$(cd "$1" && pwd)
+export CARGO_TARGET_DIR=$scratch/target
+
+enter_copy() {
+    rm -rf "${scratch:?}/$1"
+    cp -r "$fixtures/$1" "$scratch"
+    cd "$scratch/$1"
+}
+
+# Runs a command, and requires its output to match a pattern.
+expect() {
+    local pattern=$1 output
+    shift
+    output=$("$@" 2>&1) || true
+    printf '%s\n' "$output"
+    if ! grep -Eq "$pattern" <<<"$output"; then
+        printf 'Expected "%s" from `%s`.\n' "$pattern" "$*" >&2
+        return 1
+    fi
+}
+
+enter_copy service-fixture
+expect '11 passed; 0 failed' cargo test
+expect '^0 ok, 11 failed, in ' cargo interleave test --budget 1
+patch --strip 1 <fixes.patch
+expect '^11 ok, 0 failed, in ' cargo interleave test --budget 1
+
+check_tokio() {
+    expect '^7 ok, 0 failed, ' cargo interleave test passes::
+    expect '^0 ok, 4 failed, in ' cargo interleave test --budget 20 fails::
+}
+
+enter_copy tokio-fixture
+cargo update tokio
+check_tokio
+cargo update tokio --precise 1.39.2
+check_tokio
+cargo update tokio --precise 1.32.1
+expect 'skipped: tokio 1.32.1 is not supported' cargo interleave test across_an_await
