@@ -21,7 +21,8 @@ Usage: cargo interleave test [--budget SECONDS] [--multi-thread] [OPTIONS] [FILT
 
   test      Explores each test for the budget, 0.2 s of CPU time by default
   replay    Runs one schedule again and shows the test's output, for dbg! or a debugger
-  confirm   Repeats the test on real threads, with short sleeps at the given lines
+  confirm   Repeats the test on real threads, with short sleeps at the given lines.
+            An argument such as read=3/12 cuts reads of 12 bytes from a socket to 3
 
 --multi-thread gives two worker threads to tests on tokio's current_thread runtime.
 OPTIONS, FILTER and TEST_OPTIONS are those of `cargo test`. A failing test prints its

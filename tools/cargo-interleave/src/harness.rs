@@ -124,9 +124,22 @@ impl Binary {
         command
     }
 
-    /// Explores the schedules of one test in a new process, and returns what that process reports.
+    /// Explores one test. If it fails only because of an assumption in its own code, this prints a
+    /// note and starts again with that assumption granted.
     fn explore(&self, name: &str, budget: Duration, run_timeout: Duration) -> Result<Report> {
-        let mut command = self.command(name);
+        let mut whole_calls = Vec::new();
+        loop {
+            let mut command = self.command(name);
+            command.env("INTERLEAVE_WHOLE_CALLS", whole_calls.join(" "));
+            let report = Self::search(command, budget, run_timeout)?;
+            let Report::Assumption { call, .. } = &report else { return Ok(report) };
+            println!("{name}  {}", report.verdict().unwrap_or_default());
+            whole_calls.push(call.clone());
+        }
+    }
+
+    /// Runs `command`, which explores a test's schedules, and returns what that process reports.
+    fn search(mut command: Command, budget: Duration, run_timeout: Duration) -> Result<Report> {
         command.env("INTERLEAVE_BUDGET", budget.as_secs_f64().to_string());
         command.env("INTERLEAVE_RUN_TIMEOUT", run_timeout.as_secs_f64().to_string());
         // Expected panics happen in every run, and a backtrace takes longer than a thousand runs.

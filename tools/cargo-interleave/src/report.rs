@@ -26,6 +26,8 @@ pub(crate) enum Report {
     TooSlow { seconds: String },
     /// It cannot be explored, for this reason.
     Skipped(String),
+    /// It failed because the test itself expects a `call` to read or write a whole message.
+    Assumption { call: String, note: String },
     /// It failed under `schedule`. `pauses` are the places at which `confirm` should sleep.
     Failed { preemptions: usize, schedule: String, pauses: Vec<String>, trace: String },
 }
@@ -47,6 +49,9 @@ impl Report {
             },
             ["too-slow", seconds] => Self::TooSlow { seconds: seconds.to_owned() },
             ["skipped", reason] => Self::Skipped(reason.to_owned()),
+            ["assumption", call, note] => {
+                Self::Assumption { call: call.to_owned(), note: note.to_owned() }
+            }
             ["failed", preemptions, schedule, trace, ref pauses @ ..] => Self::Failed {
                 preemptions: preemptions.parse().ok()?,
                 schedule: schedule.to_owned(),
@@ -79,6 +84,7 @@ impl Report {
             }
             Self::TooSlow { seconds } => format!("skipped: one run takes more than {seconds} s"),
             Self::Skipped(reason) => format!("skipped: {reason}"),
+            Self::Assumption { note, .. } => format!("note: the test's own code at {note}"),
             Self::Failed { preemptions: 0, .. } => "FAILED  without a preemption".to_owned(),
             Self::Failed { preemptions, .. } => {
                 format!("FAILED  with {}", plural(*preemptions, "preemption"))
@@ -136,6 +142,7 @@ impl Summary {
             Report::CurrentThread => self.current_thread += 1,
             Report::Exhaustive { .. } | Report::Random { .. } => self.ok += 1,
             Report::TooSlow { .. } | Report::Skipped(_) => self.skipped += 1,
+            Report::Assumption { .. } => {}
             Report::Failed { .. } => self.failed += 1,
         }
     }

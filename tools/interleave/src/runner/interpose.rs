@@ -15,7 +15,7 @@ use super::skip;
 use crate::models::clock::Instant;
 use crate::tasks;
 
-type Pointer = *mut c_void;
+pub(super) type Pointer = *mut c_void;
 
 /// What the system's clocks say at the start of a run: the first second of 2026.
 const START_TIME: Duration = Duration::from_hours(490_896);
@@ -39,7 +39,7 @@ pub(super) fn reset() {
 }
 
 /// Returns whether the caller is a thread of the test, and not the checker or the test harness.
-fn is_in_test() -> bool {
+pub(super) fn is_in_test() -> bool {
     START.get().is_some() && tasks::current().is_some()
 }
 
@@ -59,6 +59,8 @@ macro_rules! original {
         }
     }};
 }
+
+pub(super) use original;
 
 /// Gives every run the same random bytes, and with them the same order of each `HashMap`.
 #[unsafe(no_mangle)]
@@ -133,14 +135,13 @@ macro_rules! skip_on {
 }
 
 skip_on! {
-    "it uses the network": fn socket(domain: c_int, kind: c_int, protocol: c_int);
+    "it sends a signal": fn kill(process: c_int, signal: c_int);
     "it writes files": fn mkdir(path: *const c_char, mode: libc::mode_t);
     "it writes files": fn open64(path: *const c_char, flags: c_int, mode: libc::mode_t)
         if flags & libc::O_ACCMODE != libc::O_RDONLY;
     "it starts a process": fn posix_spawnp(
         pid: Pointer, file: Pointer, actions: Pointer, attributes: Pointer, args: Pointer, env: Pointer
     );
-    "it waits for I/O events": fn epoll_wait(epoll: c_int, events: Pointer, max: c_int, timeout: c_int);
     "a library that is not instrumented starts a thread": fn pthread_create(
         thread: Pointer, attributes: Pointer, start: Pointer, argument: Pointer
     );

@@ -1,0 +1,295 @@
+//! TCP on loopback, in memory, so that the checker decides when bytes arrive.
+//!
+//! [`functions`] puts the model behind the C library's functions, where it serves `std::net`, mio and
+//! everything that is built on them. [`kernel`] and [`epoll`] hold its state. This file is their only
+//! connection to the scheduler: it adds a switch point before each call, blocks threads, and lets
+//! the search choose among three deviations, each of which counts as a preemption.
+//!
+//! - A read gets only some of the bytes. If an epoll watches the socket, the read may also get none,
+//!   and the rest is *delayed* until there is nothing else to do.
+//! - A delay lasts until a timer has fired, if that takes at most [`MAX_DELAY`].
+//! - A write to a socket that an epoll watches accepts only some of the bytes.
+
+mod epoll;
+pub(super) mod excuses;
+mod functions;
+mod kernel;
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::ffi::c_int;
+use std::mem;
+use std::net::SocketAddr;
+use std::rc::Rc;
+use std::time::Duration;
+
+use super::skip;
+use crate::models::clock::Instant;
+use crate::models::waiters::{Waiters, step};
+use crate::models::{calm, turns};
+use crate::record::{Action, record};
+use crate::{note, tasks, until_others_wait};
+use epoll::{ERR, HUP, OUT};
+use kernel::{Delay, FileId, Kernel, Result, Role};
+
+/// The longest time for which bytes are delayed. It happens even on loopback, when Nagle's algorithm
+/// holds them back until a delayed acknowledgment has come. Tests rely on longer timeouts.
+const MAX_DELAY: Duration = Duration::from_millis(40);
+
+/// Delayed bytes arrive after this number of calls of `epoll_wait`, however busy other sockets are.
+const MAX_WAITS: usize = 32;
+
+/// A read is cut in its middle, and up to this many bytes from either end, which is where length
+/// prefixes and delimiters are.
+const CUT_MARGIN: usize = 4;
+
+thread_local! {
+    static KERNEL: RefCell<Kernel> = RefCell::default();
+    /// The threads that are blocked on each file.
+    static BLOCKED: RefCell<BTreeMap<FileId, Rc<Waiters>>> = RefCell::default();
+}
+
+/// Starts a run.
+pub(super) fn reset() {
+    KERNEL.take();
+    BLOCKED.take();
+}
+
+/// Calls `work` without a switch point, and wakes the threads that are blocked on what it changed.
+fn with<T>(work: impl FnOnce(&mut Kernel) -> T) -> T {
+    let result = KERNEL.with_borrow_mut(work);
+    for file in KERNEL.with_borrow_mut(|kernel| mem::take(&mut kernel.changed)) {
+        if let Some(waiters) = BLOCKED.with_borrow(|blocked| blocked.get(&file).cloned()) {
+            waiters.wake_all();
+        }
+    }
+    result
+}
+
+/// Starts a call that other threads can observe, and returns the descriptor's file.
+fn enter(fd: c_int) -> Result<FileId> {
+    step();
+    with(|kernel| kernel.find(fd))
+}
+
+/// Repeats `attempt` whenever `file` changes, until it returns something or the deadline has come.
+fn wait<T>(
+    file: FileId,
+    deadline: Option<Instant>,
+    mut attempt: impl FnMut(&mut Kernel) -> Option<T>,
+) -> Option<T> {
+    let waiters = BLOCKED.with_borrow_mut(|blocked| {
+        Rc::clone(blocked.entry(file).or_insert_with(|| Rc::new(Waiters::new())))
+    });
+    waiters.wait_until(deadline, || with(&mut attempt))
+}
+
+/// Blocks while `attempt` fails with `EAGAIN`, unless the socket or the call's `flags` forbid that.
+/// `timeout_option` names the socket option that limits the wait.
+fn block<T>(
+    file: FileId,
+    flags: c_int,
+    timeout_option: c_int,
+    mut attempt: impl FnMut(&mut Kernel) -> Result<T>,
+) -> Result<T> {
+    if flags & libc::MSG_DONTWAIT != 0 || with(|kernel| kernel.files[file].is_nonblocking) {
+        return with(attempt);
+    }
+    let key = (libc::SOL_SOCKET, timeout_option);
+    let timeout = with(|kernel| functions::parse_timeout(kernel.files[file].options.get(&key)?));
+    let result = wait(file, timeout.map(|timeout| Instant::now() + timeout), |kernel| {
+        Some(attempt(kernel)).filter(|result| !matches!(result, Err(libc::EAGAIN)))
+    });
+    result.unwrap_or(Err(libc::EAGAIN))
+}
+
+/// Lets the search pick one of the `options`. The default is to pick none.
+fn deviate<T: Copy>(options: &[T]) -> Option<T> {
+    if options.is_empty() || std::thread::panicking() || calm::is_calm() {
+        return None;
+    }
+    // The step stays even without options, so that a schedule means the same when it is replayed.
+    let count = if excuses::is_assumed_whole() { 0 } else { options.len() };
+    turns::choose(count + 1).checked_sub(1).map(|index| options[index])
+}
+
+/// Adds a deviation to the trace, with the argument that makes `confirm` cause it.
+fn explain(text: String, confirm: String) {
+    record(Action::Deviation { text, confirm });
+}
+
+fn require_loopback(address: SocketAddr, action: &str) {
+    if !address.ip().is_loopback() && !address.ip().is_unspecified() {
+        skip(&format!("it {action} {address}, which is not a loopback address"));
+    }
+}
+
+fn bind(fd: c_int, address: SocketAddr) -> Result<()> {
+    require_loopback(address, "binds to");
+    let file = enter(fd)?;
+    with(|kernel| kernel.bind(file, address))
+}
+
+fn connect(fd: c_int, address: SocketAddr) -> Result<()> {
+    require_loopback(address, "connects to");
+    let file = enter(fd)?;
+    let result = with(|kernel| kernel.connect(file, address));
+    if result.is_err() {
+        note!("{}{address}", excuses::REFUSED);
+    }
+    with(|kernel| {
+        if !kernel.files[file].is_nonblocking {
+            return result;
+        }
+        kernel.files[file].error = result.err();
+        Err(libc::EINPROGRESS)
+    })
+}
+
+/// Returns the new descriptor and the address of its peer.
+fn accept(fd: c_int, is_nonblocking: bool) -> Result<(c_int, SocketAddr)> {
+    let listener = enter(fd)?;
+    block(listener, 0, libc::SO_RCVTIMEO, |kernel| {
+        let file = kernel.accept(listener)?;
+        kernel.files[file].is_nonblocking = is_nonblocking;
+        Ok((kernel.open(file), kernel.files[file].remote.expect("it is connected")))
+    })
+}
+
+fn close(fd: c_int) -> Result<()> {
+    // A thread-local or a task can outlive its run, and the run's files.
+    if tasks::current().is_none() {
+        return Ok(());
+    }
+    enter(fd)?;
+    with(|kernel| kernel.close(fd))
+}
+
+/// Reads up to `max` bytes.
+fn receive(fd: c_int, max: usize, flags: c_int) -> Result<Vec<u8>> {
+    if flags & libc::MSG_WAITALL != 0 {
+        skip("it reads from a socket with MSG_WAITALL");
+    }
+    let file = enter(fd)?;
+    let length = block(file, flags, libc::SO_RCVTIMEO, |kernel| kernel.available(file))?.min(max);
+    if flags & libc::MSG_PEEK != 0 {
+        return Ok(with(|kernel| kernel.files[file].inbox.iter().take(length).copied().collect()));
+    }
+
+    let Some(cut) = deviate(&with(|kernel| read_cuts(kernel, file, length))) else {
+        return Ok(with(|kernel| kernel.take(file, length)));
+    };
+    explain(format!("only {cut} of {length} bytes have arrived"), format!("read={cut}/{length}"));
+    let delay = Delay { latest: Instant::now() + MAX_DELAY, waits_left: MAX_WAITS };
+    with(|kernel| {
+        let epolls = kernel.epolls(file);
+        kernel.files[file].delay = (!epolls.is_empty()).then_some(delay);
+        kernel.changed.extend(epolls); // A thread that waits in one of them must end the delay.
+        if cut == 0 { Err(libc::EAGAIN) } else { Ok(kernel.take(file, cut)) }
+    })
+}
+
+/// Returns the lengths to which a read of `length` bytes can be cut.
+fn read_cuts(kernel: &Kernel, file: FileId, length: usize) -> Vec<usize> {
+    if !matches!(kernel.files[file].role, Role::Stream { .. }) || kernel.has_reported_end(file) {
+        return Vec::new();
+    }
+    let shortest = usize::from(kernel.epolls(file).is_empty());
+    let mut cuts: Vec<_> = (0..=CUT_MARGIN).chain([length / 2]).collect();
+    cuts.extend(length.saturating_sub(CUT_MARGIN)..length);
+    cuts.retain(|cut| (shortest..length).contains(cut));
+    cuts.sort_unstable();
+    cuts.dedup();
+    cuts
+}
+
+/// Writes some of the bytes, or all of them if the socket blocks, and returns their number.
+fn send(fd: c_int, mut bytes: &[u8], flags: c_int) -> Result<usize> {
+    let file = enter(fd)?;
+    let length = bytes.len();
+    let is_watched = with(|kernel| {
+        matches!(kernel.files[file].role, Role::Stream { .. }) && !kernel.epolls(file).is_empty()
+    });
+    if is_watched
+        && length > 1
+        && let Some(cut) = deviate(&[1, length - 1])
+    {
+        let text = format!("the socket accepts only {cut} of {length} bytes");
+        explain(text, format!("write={cut}/{length}"));
+        bytes = &bytes[..cut];
+        with(|kernel| kernel.notify(file, OUT)); // The writer will wait for a new event.
+    }
+
+    let mut sent = 0;
+    loop {
+        match block(file, flags, libc::SO_SNDTIMEO, |kernel| kernel.write(file, &bytes[sent..])) {
+            Ok(more) if sent + more < bytes.len() => sent += more,
+            Ok(_) => return Ok(bytes.len()),
+            Err(_) if sent > 0 => return Ok(sent),
+            Err(error) => return Err(error),
+        }
+    }
+}
+
+/// Waits for up to `max` events, as `epoll_wait` does.
+fn wait_for_events(
+    fd: c_int,
+    max: usize,
+    timeout: Option<Duration>,
+) -> Result<Vec<libc::epoll_event>> {
+    let epoll = enter(fd)?;
+    let deadline = timeout.map(|timeout| Instant::now() + timeout);
+    let take_events = |kernel: &mut Kernel| {
+        Some(kernel.take_events(epoll, max)).filter(|events| !events.is_empty())
+    };
+    with(|kernel| count_wait(kernel, epoll));
+
+    loop {
+        // Wait for events, or for a socket with delayed bytes.
+        let found = wait(epoll, deadline, |kernel| match take_events(kernel) {
+            Some(events) => Some(Ok(events)),
+            None => kernel.delayed(epoll).map(Err),
+        });
+        let Some(Err(file)) = found else {
+            return Ok(found.and_then(std::result::Result::ok).unwrap_or_default());
+        };
+
+        // A runtime whose time is paused never waits. It would take an empty result as a reason to
+        // advance its clock, so it gets the bytes at once.
+        if timeout != Some(Duration::ZERO) {
+            until_others_wait();
+            if let Some(events) = with(take_events) {
+                return Ok(events);
+            }
+            let latest = with(|kernel| kernel.files[file].delay.as_ref().map(|delay| delay.latest));
+            let is_timer_near = deadline.zip(latest).is_some_and(|(timer, latest)| timer <= latest);
+            if is_timer_near && deviate(&[()]).is_some() {
+                explain("a timer fires before the other bytes arrive".into(), "slow".into());
+                return Ok(wait(epoll, deadline, take_events).unwrap_or_default());
+            }
+        }
+        with(|kernel| kernel.deliver(file));
+    }
+}
+
+/// Delivers the bytes that have been delayed for [`MAX_WAITS`] calls of `epoll_wait`.
+fn count_wait(kernel: &mut Kernel, epoll: FileId) {
+    if let Some(file) = kernel.delayed(epoll)
+        && let Some(delay) = &mut kernel.files[file].delay
+    {
+        delay.waits_left -= 1;
+        if delay.waits_left == 0 {
+            kernel.deliver(file);
+        }
+    }
+}
+
+/// Waits for events of one descriptor, as `poll` does. Returns none at the timeout.
+fn poll(fd: c_int, events: u32, timeout: Option<Duration>) -> Result<u32> {
+    let file = enter(fd)?;
+    with(|kernel| kernel.deliver(file));
+    let ready = wait(file, timeout.map(|timeout| Instant::now() + timeout), |kernel| {
+        Some(kernel.readiness(file) & (events | ERR | HUP)).filter(|ready| *ready != 0)
+    });
+    Ok(ready.unwrap_or(0))
+}

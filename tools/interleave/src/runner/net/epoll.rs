@@ -1,0 +1,128 @@
+//! The model's `epoll`, and the delivery of delayed bytes.
+//!
+//! A change of a file *arms* the watches on it. `epoll_wait` reports an armed watch if its file is
+//! ready, and disarms it if it is edge-triggered, as all of mio's are.
+
+use std::ffi::c_int;
+
+use super::kernel::{FileId, Kernel};
+
+pub(super) const IN: u32 = libc::EPOLLIN as u32;
+pub(super) const OUT: u32 = libc::EPOLLOUT as u32;
+pub(super) const ERR: u32 = libc::EPOLLERR as u32;
+pub(super) const HUP: u32 = libc::EPOLLHUP as u32;
+pub(super) const RDHUP: u32 = libc::EPOLLRDHUP as u32;
+const EDGE_TRIGGERED: u32 = libc::EPOLLET as u32;
+
+/// The interest of an epoll in a descriptor.
+pub(super) struct Watch {
+    pub(super) epoll: FileId,
+    pub(super) file: FileId,
+    fd: c_int,
+    interest: libc::epoll_event,
+    is_armed: bool,
+    end: End,
+}
+
+/// What a watch has said about the end of its stream.
+///
+/// Once a reader has heard of the end, the bytes before it can no longer be late. So an end behind
+/// unread bytes is reported one call of `epoll_wait` after them, as if it had come a moment later.
+#[derive(PartialEq)]
+enum End {
+    Unseen,
+    HeldBack,
+    Reported,
+}
+
+impl Kernel {
+    /// Replaces the epoll's interest in a descriptor, or removes it.
+    pub(super) fn watch(
+        &mut self,
+        epoll: FileId,
+        fd: c_int,
+        interest: Option<libc::epoll_event>,
+    ) -> Result<(), c_int> {
+        let file = self.find(fd)?;
+        self.deliver(file);
+        self.watches.retain(|watch| watch.epoll != epoll || watch.fd != fd);
+        if let Some(mut interest) = interest {
+            interest.events |= ERR | HUP;
+            self.watches.push(Watch {
+                epoll,
+                file,
+                fd,
+                interest,
+                is_armed: true,
+                end: End::Unseen,
+            });
+            self.changed.push(epoll);
+        }
+        Ok(())
+    }
+
+    /// Tells the threads and epolls that wait for these events of `file` to look at it again.
+    pub(super) fn notify(&mut self, file: FileId, events: u32) {
+        self.changed.push(file);
+        let is_affected = |watch: &mut Watch| {
+            watch.file == file && !watch.is_armed && watch.interest.events & events != 0
+        };
+        // Linux reports events in the order in which they happened, so these move to the end.
+        let affected: Vec<_> = self.watches.extract_if(.., is_affected).collect();
+        for watch in affected {
+            self.changed.push(watch.epoll);
+            self.watches.push(Watch { is_armed: true, ..watch });
+        }
+    }
+
+    /// Returns up to `max` events for `epoll_wait`.
+    pub(super) fn take_events(&mut self, epoll: FileId, max: usize) -> Vec<libc::epoll_event> {
+        let mut found = Vec::new();
+        for index in 0..self.watches.len() {
+            let Watch { file, is_armed, interest, .. } = self.watches[index];
+            if !is_armed || self.watches[index].epoll != epoll || found.len() == max {
+                continue;
+            }
+
+            let mut events = self.readiness(file) & interest.events;
+            let watch = &mut self.watches[index];
+            watch.is_armed = events != 0 && interest.events & EDGE_TRIGGERED == 0;
+            if events & (RDHUP | HUP) != 0 && !self.files[file].inbox.is_empty() {
+                if watch.end == End::Unseen && events & IN != 0 {
+                    events &= IN | OUT;
+                    watch.is_armed = true;
+                    watch.end = End::HeldBack;
+                } else {
+                    watch.end = End::Reported;
+                }
+            }
+            if events != 0 {
+                found.push(libc::epoll_event { events, u64: interest.u64 });
+            }
+        }
+        found
+    }
+
+    /// Returns the epolls that watch `file`.
+    pub(super) fn epolls(&self, file: FileId) -> Vec<FileId> {
+        self.watches.iter().filter(|watch| watch.file == file).map(|watch| watch.epoll).collect()
+    }
+
+    pub(super) fn has_reported_end(&self, file: FileId) -> bool {
+        self.watches.iter().any(|watch| watch.file == file && watch.end == End::Reported)
+    }
+
+    /// Returns one of the epoll's sockets whose bytes are delayed.
+    pub(super) fn delayed(&self, epoll: FileId) -> Option<FileId> {
+        let watched = self.watches.iter().filter(|watch| watch.epoll == epoll);
+        watched.map(|watch| watch.file).find(|file| self.files[*file].delay.is_some())
+    }
+
+    /// Ends the delay of a socket's bytes, if there is one.
+    pub(super) fn deliver(&mut self, file: FileId) {
+        let delay = self.files[file].delay.take();
+        if delay.is_some() {
+            self.notify(file, IN);
+        }
+    }
+}

@@ -1,0 +1,78 @@
+//! Recognizes the failures that say nothing about the code under test.
+//!
+//! Many tests take a single `read` for a whole message. That is the test's own assumption, so the
+//! command only mentions it, and explores the test again without cutting that call. The call is
+//! identified by its return address, which is much cheaper to look for in a stack than a line is.
+
+use std::path::Path;
+use std::sync::LazyLock;
+use std::{env, fs};
+
+use crate::Schedule;
+use crate::record::{self, Action, Entry};
+use crate::runner::process::report;
+use crate::runner::skip;
+use crate::source::{Location, Sources};
+
+/// The start of the note about a refused connection.
+pub(super) const REFUSED: &str = "nothing listens on ";
+
+/// The methods that may transfer only some of the bytes, and leave the rest to their caller.
+const PARTIAL_CALLS: [&str; 5] = [".read(", ".read_buf(", ".try_read(", ".write(", ".try_write("];
+
+/// Ends the process with another report if this failure should not fail the test.
+pub(in crate::runner) fn report_excuse(schedule: &Schedule) {
+    let always_fails = schedule.id() == "default";
+    if always_fails && schedule.message().contains("Bad file descriptor") {
+        skip("it passes a socket directly to the kernel, as async-std and smol do");
+    }
+    for entry in schedule.log() {
+        match &entry.action {
+            Action::Note(note) if always_fails && note.starts_with(REFUSED) => {
+                skip(&format!("it seems to need a server outside the test: {note}"));
+            }
+            Action::Deviation { text, .. } => report_assumption(entry, text),
+            _ => {}
+        }
+    }
+}
+
+/// Ends the process if the deviation has cut a call that the test makes itself.
+fn report_assumption(entry: &Entry, deviation: &str) {
+    let Some(site) = Sources::default().site(&entry.stack) else { return };
+    let location = &site.location;
+    if PARTIAL_CALLS.iter().any(|call| location.code.contains(call)) && is_in_test(location) {
+        let note = format!("{location} fails if {deviation}: {}", location.code);
+        report(&["assumption", &offset(entry.stack[site.depth]).to_string(), &note]);
+    }
+}
+
+/// Returns whether the current read or write belongs to an assumption that has been reported.
+pub(super) fn is_assumed_whole() -> bool {
+    static CALLS: LazyLock<Vec<usize>> = LazyLock::new(|| {
+        let list = env::var("INTERLEAVE_WHOLE_CALLS").unwrap_or_default();
+        list.split(' ').filter_map(|call| call.parse().ok()).collect()
+    });
+    !CALLS.is_empty() && record::stack().iter().any(|address| CALLS.contains(&offset(*address)))
+}
+
+/// Makes an address independent of where the process has loaded the binary.
+fn offset(address: usize) -> usize {
+    static ORIGIN: u8 = 0;
+    address.wrapping_sub((&raw const ORIGIN).addr())
+}
+
+/// Returns whether a line is in a `tests` folder, a `tests.rs` or an inline `#[cfg(test)]` module.
+fn is_in_test(location: &Location) -> bool {
+    let package = env::var_os("CARGO_MANIFEST_DIR").unwrap_or_default();
+    let path = location.file.strip_prefix(package).unwrap_or(&location.file);
+    let is_test_file =
+        path.iter().any(|part| Path::new(part).file_stem() == Some("tests".as_ref()));
+
+    let source = fs::read_to_string(&location.file).unwrap_or_default();
+    let lines: Vec<_> = source.lines().take(location.line).collect();
+    let starts_module = |pair: &[&str]| {
+        pair[0] == "#[cfg(test)]" && pair[1].starts_with("mod ") && pair[1].ends_with('{')
+    };
+    is_test_file || lines.windows(2).any(starts_module)
+}

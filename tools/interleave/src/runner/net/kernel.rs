@@ -1,0 +1,314 @@
+//! What Linux does with TCP sockets on loopback, with `epoll` and with `eventfd`, as plain data.
+//!
+//! Nothing here blocks or makes a choice. A call that would block fails with `EAGAIN`, and the files
+//! on which it is worth trying again are listed in [`Kernel::changed`]. There are no packets: a write
+//! appends to the peer's buffer. The tests in the `sockets.rs` of cargo-interleave's tokio fixture run on
+//! both this model and the real kernel.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::ffi::c_int;
+use std::mem;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+
+use super::epoll::{ERR, HUP, IN, OUT, RDHUP, Watch};
+use crate::models::clock::Instant;
+
+/// The result of a call, or its `errno`.
+pub(super) type Result<T> = std::result::Result<T, c_int>;
+
+/// An index into [`Kernel::files`]. Several descriptors can refer to one file.
+pub(super) type FileId = usize;
+
+/// The model's descriptors start here, far above the real ones.
+pub(super) const FIRST_FD: c_int = 1 << 24;
+
+/// A socket without a port gets this number plus its [`FileId`].
+const FIRST_PORT: u16 = 40_000;
+
+/// About how many bytes Linux buffers on loopback before a write blocks.
+const CAPACITY: usize = 2_500_000;
+
+/// The state of one run. Descriptors and files are not reused.
+#[derive(Default)]
+pub(super) struct Kernel {
+    descriptors: Vec<Option<FileId>>,
+    pub(super) files: Vec<File>,
+    pub(super) watches: Vec<Watch>,
+    /// The files whose blocked threads have yet to be woken.
+    pub(super) changed: Vec<FileId>,
+}
+
+#[derive(Default)]
+pub(super) enum Role {
+    #[default]
+    Unconnected,
+    /// Holds the connections that have not been accepted yet.
+    Listener(VecDeque<FileId>),
+    Stream {
+        peer: FileId,
+    },
+    Epoll,
+    /// An `eventfd`, with which mio wakes a thread that waits in `epoll_wait`.
+    Counter(u64),
+    Closed,
+}
+
+#[derive(Default)]
+#[expect(clippy::struct_excessive_bools, reason = "nearly all combinations occur")]
+pub(super) struct File {
+    pub(super) role: Role,
+    pub(super) is_nonblocking: bool,
+    /// The socket options by level and name. Only the timeouts and `SO_LINGER` have an effect.
+    pub(super) options: BTreeMap<(c_int, c_int), Vec<u8>>,
+    pub(super) local: Option<SocketAddr>,
+    pub(super) remote: Option<SocketAddr>,
+    pub(super) inbox: VecDeque<u8>,
+    /// Set while `inbox`, and an end of the stream behind it, count as not having arrived.
+    pub(super) delay: Option<Delay>,
+    has_read_end: bool,
+    has_write_end: bool,
+    pub(super) is_reset: bool,
+    /// The error that the next call reports, once.
+    pub(super) error: Option<c_int>,
+}
+
+/// The limits of a delayed delivery.
+pub(super) struct Delay {
+    pub(super) latest: Instant,
+    /// How many more calls of `epoll_wait` may report other events first.
+    pub(super) waits_left: usize,
+}
+
+impl Kernel {
+    pub(super) fn create(&mut self, role: Role, is_nonblocking: bool) -> c_int {
+        self.files.push(File { role, is_nonblocking, ..File::default() });
+        self.open(self.files.len() - 1)
+    }
+
+    /// Returns a new descriptor for `file`.
+    pub(super) fn open(&mut self, file: FileId) -> c_int {
+        let fd = FIRST_FD + c_int::try_from(self.descriptors.len()).expect("a run is short");
+        self.descriptors.push(Some(file));
+        fd
+    }
+
+    pub(super) fn find(&self, fd: c_int) -> Result<FileId> {
+        self.descriptors.get((fd - FIRST_FD) as usize).copied().flatten().ok_or(libc::EBADF)
+    }
+
+    pub(super) fn close(&mut self, fd: c_int) -> Result<()> {
+        let file = self.find(fd)?;
+        self.descriptors[(fd - FIRST_FD) as usize] = None;
+        if !self.descriptors.contains(&Some(file)) {
+            self.destroy(file);
+        }
+        Ok(())
+    }
+
+    fn destroy(&mut self, file: FileId) {
+        let old =
+            mem::replace(&mut self.files[file], File { role: Role::Closed, ..File::default() });
+        self.watches.retain(|watch| watch.file != file && watch.epoll != file);
+
+        // `SO_LINGER` holds two integers: whether it is on, and a number of seconds.
+        let linger = old.options.get(&(libc::SOL_SOCKET, libc::SO_LINGER));
+        let aborts = linger.is_some_and(|value| *value == [1, 0].map(c_int::to_ne_bytes).concat());
+        let has_unread = !old.inbox.is_empty() && old.delay.is_none();
+        match old.role {
+            Role::Stream { peer } if aborts || has_unread => self.reset(peer),
+            Role::Stream { peer } => self.end_reading(peer),
+            Role::Listener(queue) => {
+                for connection in queue {
+                    if let Role::Stream { peer } = self.files[connection].role {
+                        self.reset(peer);
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn end_reading(&mut self, file: FileId) {
+        self.files[file].has_read_end = true;
+        self.notify(file, IN | OUT | RDHUP);
+    }
+
+    fn reset(&mut self, file: FileId) {
+        let this = &mut self.files[file];
+        if !this.is_reset {
+            this.is_reset = true;
+            this.error = Some(if this.has_read_end { libc::EPIPE } else { libc::ECONNRESET });
+            self.notify(file, ERR);
+        }
+    }
+
+    /// Returns the events that `poll` reports for the file.
+    pub(super) fn readiness(&self, file: FileId) -> u32 {
+        let this = &self.files[file];
+        let when = |condition: bool, events: u32| if condition { events } else { 0 };
+        match &this.role {
+            Role::Stream { peer } => {
+                let has_space = self.files[*peer].inbox.len() < CAPACITY;
+                let incoming = when(!this.inbox.is_empty(), IN)
+                    | when(this.has_read_end || this.is_reset, IN | RDHUP)
+                    | when(this.is_reset || (this.has_read_end && this.has_write_end), HUP)
+                    | when(this.error.is_some(), ERR);
+                when(has_space || this.has_write_end, OUT) | when(this.delay.is_none(), incoming)
+            }
+            Role::Unconnected => OUT | HUP | when(this.error.is_some(), IN | RDHUP | ERR),
+            Role::Listener(queue) => when(!queue.is_empty(), IN),
+            Role::Counter(count) => OUT | when(*count > 0, IN),
+            Role::Epoll | Role::Closed => 0,
+        }
+    }
+
+    pub(super) fn bind(&mut self, file: FileId, mut address: SocketAddr) -> Result<()> {
+        if address.port() == 0 {
+            address.set_port(port_of(file));
+        }
+        if self.listeners().any(|(_, bound)| covers(bound, address) || covers(address, bound)) {
+            return Err(libc::EADDRINUSE);
+        }
+        self.files[file].local = Some(address);
+        Ok(())
+    }
+
+    fn listeners(&self) -> impl Iterator<Item = (FileId, SocketAddr)> {
+        self.files.iter().enumerate().filter_map(|(id, file)| match file.role {
+            Role::Listener(_) => Some((id, file.local?)),
+            _ => None,
+        })
+    }
+
+    /// Connects at once, as Linux does on loopback. The backlog has no limit.
+    pub(super) fn connect(&mut self, file: FileId, mut address: SocketAddr) -> Result<()> {
+        let loopback: IpAddr =
+            if address.is_ipv6() { Ipv6Addr::LOCALHOST.into() } else { Ipv4Addr::LOCALHOST.into() };
+        if address.ip().is_unspecified() {
+            address.set_ip(loopback);
+        }
+        let listener = self.listeners().find(|(_, bound)| covers(*bound, address));
+        let (listener, _) = listener.ok_or(libc::ECONNREFUSED)?;
+
+        let peer = self.files.len();
+        let this = &mut self.files[file];
+        let local = this.local.get_or_insert(SocketAddr::new(loopback, port_of(file)));
+        if local.ip().is_unspecified() {
+            local.set_ip(loopback);
+        }
+        this.remote = Some(address);
+        this.role = Role::Stream { peer };
+        let role = Role::Stream { peer: file };
+        let other_end = File { role, local: this.remote, remote: this.local, ..File::default() };
+        self.files.push(other_end);
+
+        if let Role::Listener(queue) = &mut self.files[listener].role {
+            queue.push_back(peer);
+        }
+        self.notify(listener, IN);
+        self.notify(file, OUT);
+        Ok(())
+    }
+
+    pub(super) fn accept(&mut self, listener: FileId) -> Result<FileId> {
+        let Role::Listener(queue) = &mut self.files[listener].role else {
+            return Err(libc::EINVAL);
+        };
+        queue.pop_front().ok_or(libc::EAGAIN)
+    }
+
+    pub(super) fn shutdown(&mut self, file: FileId, how: c_int) -> Result<()> {
+        let this = &mut self.files[file];
+        let has_ended = this.is_reset || (this.has_read_end && this.has_write_end);
+        match this.role {
+            Role::Stream { .. } if has_ended && this.delay.is_none() => return Err(libc::ENOTCONN),
+            Role::Stream { peer } => {
+                this.has_read_end |= how != libc::SHUT_WR;
+                if how != libc::SHUT_RD {
+                    this.has_write_end = true;
+                    self.end_reading(peer);
+                }
+            }
+            // Servers do this to interrupt `accept`.
+            Role::Listener(_) => self.destroy(file),
+            _ => return Err(libc::ENOTCONN),
+        }
+        self.notify(file, IN | OUT | RDHUP);
+        Ok(())
+    }
+
+    /// Returns how many bytes a read can take, which is zero at the end of the stream.
+    pub(super) fn available(&mut self, file: FileId) -> Result<usize> {
+        let this = &mut self.files[file];
+        match this.role {
+            Role::Counter(0) => Err(libc::EAGAIN),
+            Role::Counter(_) => Ok(size_of::<u64>()),
+            Role::Stream { .. } if this.delay.is_some() => Err(libc::EAGAIN),
+            Role::Stream { .. } if !this.inbox.is_empty() || this.has_read_end => {
+                Ok(this.inbox.len())
+            }
+            Role::Stream { .. } if this.is_reset => this.error.take().map_or(Ok(0), Err),
+            Role::Stream { .. } => Err(libc::EAGAIN),
+            _ => Err(this.error.take().unwrap_or(libc::ENOTCONN)),
+        }
+    }
+
+    /// Removes `length` bytes, which must be [available](Self::available).
+    pub(super) fn take(&mut self, file: FileId, length: usize) -> Vec<u8> {
+        let this = &mut self.files[file];
+        if let Role::Counter(count) = &mut this.role {
+            return mem::take(count).to_ne_bytes()[..length].to_vec();
+        }
+
+        let was_full = this.inbox.len() >= CAPACITY;
+        let bytes = this.inbox.drain(..length).collect();
+        if was_full && let Role::Stream { peer } = this.role {
+            self.notify(peer, OUT);
+        }
+        bytes
+    }
+
+    /// Writes as many of the bytes as there is space for, and returns their number.
+    pub(super) fn write(&mut self, file: FileId, bytes: &[u8]) -> Result<usize> {
+        let this = &mut self.files[file];
+        if let Some(error) = this.error.take() {
+            return Err(error);
+        }
+        let peer = match &mut this.role {
+            Role::Counter(count) => {
+                *count += u64::from_ne_bytes(bytes.try_into().map_err(|_| libc::EINVAL)?);
+                self.notify(file, IN);
+                return Ok(bytes.len());
+            }
+            Role::Stream { peer } if !this.has_write_end && !this.is_reset => *peer,
+            _ => return Err(libc::EPIPE),
+        };
+        if bytes.is_empty() {
+            return Ok(0);
+        }
+
+        let target = &mut self.files[peer];
+        if matches!(target.role, Role::Closed) {
+            // The first write to a closed socket succeeds, and is answered with a reset.
+            self.reset(file);
+            return Ok(bytes.len());
+        }
+        let length = bytes.len().min(CAPACITY - target.inbox.len());
+        if length == 0 {
+            return Err(libc::EAGAIN);
+        }
+        target.inbox.extend(&bytes[..length]);
+        self.notify(peer, IN);
+        Ok(length)
+    }
+}
+
+fn port_of(file: FileId) -> u16 {
+    FIRST_PORT + (file % usize::from(u16::MAX - FIRST_PORT)) as u16
+}
+
+/// Returns whether a socket that is bound to `bound` receives the connections to `address`.
+fn covers(bound: SocketAddr, address: SocketAddr) -> bool {
+    let is_wildcard = bound.ip().is_unspecified() && (bound.is_ipv6() || address.is_ipv4());
+    bound.port() == address.port() && (is_wildcard || bound.ip() == address.ip())
+}
