@@ -1,8 +1,12 @@
 //! Reproduces a failure without the checker: on real threads, with sleeps where threads were
-//! preempted.
+//! preempted, and on real sockets, whose reads and writes are cut as in the trace.
 //!
 //! The user's files are not touched. The workspace is compiled from a mirror under `target/`, which
 //! consists of edited copies of the files with sleeps and symbolic links to everything else.
+
+// This file is compiled on its own. It is a module only so that clippy and rustfmt check it.
+#[cfg(all(clippy, target_os = "linux"))]
+mod preload;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{File, TryLockError};
@@ -17,10 +21,10 @@ use anyhow::{Context as _, Result, ensure};
 use proc_macro2::{LineColumn, Span};
 use syn::spanned::Spanned as _;
 use syn::visit::{self, Visit};
-use syn::{Arm, Block, Expr, ExprClosure, ExprMethodCall, Stmt};
+use syn::{Arm, Block, Expr, ExprAwait, ExprClosure, ExprMethodCall, Stmt};
 
 use crate::mirror::mirror;
-use crate::{FAILED, Workspace, exit_code, watchdog, wrapper};
+use crate::{FAILED, Workspace, exit_code, output, tool, watchdog, wrapper};
 
 /// The variable that tells the wrapper where the mirror is.
 pub(crate) const MIRROR: &str = "INTERLEAVE_MIRROR";
@@ -28,16 +32,30 @@ pub(crate) const MIRROR: &str = "INTERLEAVE_MIRROR";
 /// The variable with a hash of the edited files. Cargo rebuilds the workspace when it changes.
 const EDITS: &str = "INTERLEAVE_EDITS";
 
+/// The variable that tells the harness where the library that cuts reads and writes is.
+const PRELOAD: &str = "INTERLEAVE_PRELOAD";
+
 /// The statement that is inserted. It sleeps half of the time, for up to 8 ms. If every thread
 /// always slept equally long, they would keep their usual order.
 const SLEEP: &str = "{ extern crate std; \
     let random = std::hash::BuildHasher::hash_one(&std::hash::RandomState::new(), 0); \
     std::thread::sleep(std::time::Duration::from_micros((random % 16_000).saturating_sub(8_000))); };";
 
+/// What a task awaits where it has yielded. Half of the time, this lets the other tasks run for up
+/// to 8 ms. It needs no timer, so it works on every runtime.
+const YIELD: &str = "{ extern crate std; \
+    let random = std::hash::BuildHasher::hash_one(&std::hash::RandomState::new(), 0); \
+    let pause = std::time::Duration::from_micros((random % 16_000).saturating_sub(8_000)); \
+    let end = std::time::Instant::now() + pause; \
+    std::future::poll_fn(move |context| if std::time::Instant::now() < end { \
+        context.waker().wake_by_ref(); std::task::Poll::Pending \
+    } else { std::task::Poll::Ready(()) }) }";
+
 /// How long the test is repeated, and how long one run may take before it counts as hanging.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Makes `cargo` compile the workspace with a sleep at each `FILE:LINE[:COLUMN]` in `pauses`.
+/// Makes `cargo` compile the workspace with a sleep at each `FILE:LINE[:COLUMN]` in `pauses`. The
+/// other entries, such as `read=3/12`, are for the sockets. `confirm/preload.rs` explains them.
 ///
 /// All `confirm` commands share one mirror, so the caller must hold the returned lock until the
 /// test has ended.
@@ -46,10 +64,16 @@ pub(crate) fn prepare(
     workspace: &Workspace,
     pauses: &[String],
 ) -> Result<File> {
-    let edited = edit_files(workspace, pauses)?;
+    let is_for_sockets =
+        |pause: &String| matches!(pause.split('=').next(), Some("read" | "write" | "slow"));
+    let (sockets, lines): (Vec<_>, Vec<_>) = pauses.iter().cloned().partition(is_for_sockets);
+    let edited = edit_files(workspace, &lines)?;
 
     let directory = workspace.scratch.join("confirm");
     let lock = lock(&directory)?;
+    if !sockets.is_empty() {
+        cargo.env(PRELOAD, build_preload(&directory)?).env("INTERLEAVE_SOCKETS", sockets.join(" "));
+    }
     let sources = directory.join("mirror");
     if sources.exists() {
         fs::remove_dir_all(&sources)?;
@@ -64,6 +88,17 @@ pub(crate) fn prepare(
     cargo.env("CARGO_BUILD_BUILD_DIR", directory.join("target"));
     eprintln!("Compiling the test with sleeps in {}.", directory.display());
     Ok(lock)
+}
+
+/// Compiles the library that cuts reads and writes, and returns its path.
+fn build_preload(directory: &Path) -> Result<PathBuf> {
+    let source = directory.join("preload.rs");
+    fs::write(&source, include_str!("confirm/preload.rs"))?;
+    let library = source.with_extension("so");
+    let mut rustc = tool("RUSTC", "rustc");
+    rustc.args(["--edition=2024", "--crate-type=cdylib", "--cap-lints=allow", "-o"]);
+    output(rustc.arg(&library).arg(source))?;
+    Ok(library)
 }
 
 /// Returns the source with sleeps for each file that `pauses` names.
@@ -124,6 +159,9 @@ pub(crate) fn repeat(mut test: Command) -> Result<u8> {
     let start = Instant::now();
     let mut runs = 0;
     test.stdout(Stdio::null()).stderr(Stdio::piped()).env("RUST_BACKTRACE", "0");
+    if let Some(library) = env::var_os(PRELOAD) {
+        test.env("LD_PRELOAD", library);
+    }
     while start.elapsed() < TIMEOUT {
         runs += 1;
         let Some(output) = watchdog::run(&mut test, TIMEOUT)? else {
@@ -197,11 +235,16 @@ fn insert_sleeps(source: &str, positions: &[Position]) -> Result<String> {
                 insertions.push((start, format!("{{ {SLEEP} ")));
                 insertions.push((end, " }".to_owned()));
             }
+            // Unlike a block, a tuple keeps the temporaries that the future borrows.
+            Site::Await(start, end) => {
+                insertions.push((start, "(".to_owned()));
+                insertions.push((end, format!(", {YIELD}.await).0")));
+            }
         }
     }
 
     // Insert from the end, so that the remaining offsets stay valid.
-    insertions.sort();
+    insertions.sort_by_key(|(offset, _)| *offset);
     let mut source = source.to_owned();
     for (offset, text) in insertions.iter().rev() {
         source.insert_str(*offset, text);
@@ -229,6 +272,8 @@ enum Site {
     Before(usize),
     /// Before this expression, in a new block around it.
     Around(usize, usize),
+    /// Between creating this future and awaiting it, where the task yields instead of sleeping.
+    Await(usize, usize),
 }
 
 /// Walks the syntax tree to find the places for sleeps that are closest to a position.
@@ -278,6 +323,15 @@ impl Visit<'_> for SiteFinder {
     fn visit_arm(&mut self, arm: &Arm) {
         self.visit_body(&arm.body);
         visit::visit_arm(self, arm);
+    }
+
+    /// Also selects an `.await` at the position. On one thread, a sleep lets no other task run.
+    fn visit_expr_await(&mut self, expression: &ExprAwait) {
+        if self.is_in(expression.await_token.span) {
+            let future = expression.base.span().byte_range();
+            self.sites.push(Site::Await(future.start, future.end));
+        }
+        visit::visit_expr_await(self, expression);
     }
 
     /// Also selects the last argument of a call at the position, if it is a path such as `SeqCst`.

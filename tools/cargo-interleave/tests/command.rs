@@ -4,6 +4,9 @@
 //! It runs on two small crates, `tests/fixture` and `tests/tokio-fixture`, whose tests are written
 //! to pass, fail or be skipped. The filters in the commands below are names of those tests.
 
+#[cfg(target_os = "linux")]
+#[path = "tokio-fixture/src/sockets.rs"]
+mod real_sockets;
 #[path = "../src/watchdog.rs"]
 mod watchdog;
 
@@ -167,7 +170,9 @@ fn errors_and_unexpected_panics_fail_a_test() {
 #[cfg(target_os = "linux")]
 fn tests_with_outside_effects_are_skipped() {
     let run = interleave("test skipped");
-    run.assert(PASSED, &["network skipped: it uses the network", "files skipped: it writes files"]);
+    run.assert(PASSED, &["network skipped: it connects to 192.0.2.1:80, which is not a loopback"]);
+    run.assert(PASSED, &["database skipped: it seems to need a server outside the test"]);
+    run.assert(PASSED, &["datagrams skipped: it uses UDP", "files skipped: it writes files"]);
     run.assert(PASSED, &["system_call skipped: it blocks in a system call"]);
     run.assert(PASSED, &["its_allocator skipped: its global allocator uses"]);
     assert!(!Path::new(FIXTURE).join("never-written").exists());
@@ -216,7 +221,7 @@ fn with_tokio(args: &str) -> Run {
 #[test]
 fn correct_tokio_tests_pass() {
     let run = with_tokio("--budget 0.5 passes");
-    run.assert(PASSED, &["5 ok, 0 failed, 1 single-threaded, 1 single-threaded on tokio (try"]);
+    run.assert(PASSED, &["7 ok, 0 failed, 1 single-threaded, 1 single-threaded on tokio (try"]);
 }
 
 #[test]
@@ -229,6 +234,16 @@ fn a_race_between_tasks_is_found_replayed_and_confirmed() {
     assert!(!run.text.contains("withdraw_twice("), "the macro's `block_on` is left out");
 
     run.follow("replay").assert(FAILED, &["---- preempted ----", "paid out twice"]);
+    run.follow("confirm").assert(FAILED, &["paid out twice", "confirmed: on real threads"]);
+}
+
+#[test]
+fn a_race_across_an_await_is_found_replayed_and_confirmed_on_one_thread() {
+    let run = with_tokio("--budget 20 across_an_await");
+    let marker = "task 1 ---- yields ---- // before ";
+    run.assert(FAILED, &["FAILED with 1 preemption", marker, "task 2 // spawned in lib.rs:"]);
+
+    run.follow("replay").assert(FAILED, &[marker, "paid out twice"]);
     run.follow("confirm").assert(FAILED, &["paid out twice", "confirmed: on real threads"]);
 }
 
@@ -260,8 +275,7 @@ fn every_branch_of_select_is_polled_first() {
 
 #[test]
 fn current_thread_tests_get_workers_only_on_request() {
-    with_tokio("needs_threads")
-        .assert(PASSED, &["1 single-threaded on tokio (try --multi-thread)"]);
+    with_tokio("needs_threads").assert(PASSED, &["1 ok, 0 failed"]);
 
     let run = with_tokio("--budget 20 --multi-thread needs_threads");
     run.assert(FAILED, &["paid out twice"]);
@@ -273,4 +287,32 @@ fn current_thread_tests_get_workers_only_on_request() {
 #[test]
 fn a_tokio_test_with_a_socket_is_skipped() {
     with_tokio("for_a_socket").assert(PASSED, &["skipped: it waits for sockets"]);
+}
+
+/// The module `real_sockets` runs the same tests on the real kernel.
+#[test]
+fn simulated_sockets_behave_like_real_ones() {
+    with_tokio("sockets::").assert(PASSED, &["exploring 9 tests", "0 failed"]);
+}
+
+#[test]
+fn a_short_write_is_found_and_confirmed() {
+    let run = with_tokio("--budget 20 short_write");
+    run.assert(FAILED, &["FAILED with 1 preemption", "the socket accepts only 1 of 5 bytes"]);
+    run.follow("confirm").assert(FAILED, &["early eof", "confirmed: on real threads"]);
+}
+
+#[test]
+fn a_timer_in_the_middle_of_a_message_is_found_replayed_and_confirmed() {
+    let run = with_tokio("--budget 20 slow_read");
+    let events = ["only 1 of 4 bytes have arrived", "a timer fires before the other bytes arrive"];
+    run.assert(FAILED, &events);
+    run.follow("replay").assert(FAILED, &events);
+    run.follow("confirm").assert(FAILED, &["UnexpectedEof", "confirmed: on real threads"]);
+}
+
+#[test]
+fn a_test_may_take_its_own_read_for_a_whole_message() {
+    let note = "note: the test's own code at framing.rs";
+    with_tokio("own_read").assert(PASSED, &[note, "server.read(", "1 ok, 0 failed"]);
 }

@@ -10,7 +10,7 @@ use crate::plan::Seed;
 /// Apart from its demotions, a schedule deviates at one in this number of the steps that choose a
 /// value. The schedules take turns. Most deviate rarely, because a bug usually needs the rest of the
 /// run to take its normal course.
-const DEVIATION_ODDS: [u64; 5] = [u64::MAX, 32, u64::MAX, 8, 2];
+const DEVIATION_ODDS: [u64; 5] = [u64::MAX, 64, u64::MAX, 16, 8];
 
 /// The `SplitMix64` generator. It gives the same numbers on every platform and in every version.
 #[derive(Debug, Default)]

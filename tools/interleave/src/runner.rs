@@ -7,9 +7,12 @@
 
 #[cfg(target_os = "linux")]
 mod interpose;
+#[cfg(target_os = "linux")]
+mod net;
 pub mod parking_lot_core;
 mod process;
 pub mod tokio;
+pub mod yields;
 
 use std::env;
 use std::fmt::Debug;
@@ -22,6 +25,7 @@ use std::time::Duration;
 pub use std::prelude::v1::test;
 
 use crate::models::panics::message_of;
+use crate::record::Action;
 use crate::search::{self, Config, Outcome, Scenario};
 use crate::{Schedule, stopwatch, tasks, threads_may_panic};
 use process::{in_child, report};
@@ -61,8 +65,11 @@ pub fn run<T: TestResult + 'static>(test: fn() -> T, expected_panic: Option<&'st
     let scenario: Scenario = Arc::new(move || {
         #[cfg(target_os = "linux")]
         interpose::reset();
+        #[cfg(target_os = "linux")]
+        net::reset();
         parking_lot_core::reset();
         tokio::reset();
+        yields::reset();
         threads_may_panic();
         match expected_panic {
             Some(expected) => assert_panics(test, expected),
@@ -159,6 +166,8 @@ fn report_outcome(config: &Config, start: Duration, outcome: &Outcome) -> ! {
 
 /// Reports a failure, with the places at which `cargo interleave confirm` should pause a thread.
 fn report_failure(schedule: &Schedule) -> ! {
+    #[cfg(target_os = "linux")]
+    net::excuses::report_excuse(schedule);
     let mut fields = vec![
         "failed".to_owned(),
         schedule.preemptions().to_string(),
@@ -169,6 +178,11 @@ fn report_failure(schedule: &Schedule) -> ! {
         let pause = format!("{}:{}:{}", point.file.display(), point.line, point.column);
         if !fields.contains(&pause) {
             fields.push(pause);
+        }
+    }
+    for entry in schedule.log() {
+        if let Action::Deviation { confirm, .. } = &entry.action {
+            fields.push(confirm.clone());
         }
     }
     report(&fields.iter().map(String::as_str).collect::<Vec<_>>())

@@ -139,8 +139,16 @@ impl Schedule {
 
     /// Returns the places in the source at which a thread was preempted.
     pub fn preemption_points(&self) -> Vec<Location> {
-        let preempted = self.steps().into_iter().filter(|step| step.event == Event::Preempted);
+        let preempted = self
+            .steps()
+            .into_iter()
+            .filter(|step| matches!(step.event, Event::Preempted | Event::Yields));
         preempted.filter_map(|step| step.location).collect()
+    }
+
+    #[cfg(feature = "command")]
+    pub(crate) fn log(&self) -> &[Entry] {
+        &self.log
     }
 
     /// Returns the trace as text, with a column for each thread and the failure in the last line.

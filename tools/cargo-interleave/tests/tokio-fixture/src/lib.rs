@@ -6,7 +6,11 @@
 
 #![cfg(test)]
 
+mod framing;
+mod sockets;
+
 use std::sync::Arc;
+use std::task::{Context, Waker};
 use std::time::Duration;
 
 use tokio::sync::{Mutex, mpsc, oneshot};
@@ -43,14 +47,24 @@ where
     assert_ne!(first.await.unwrap(), second.await.unwrap(), "the money is paid out twice");
 }
 
-/// Passes on the single-threaded runtime, and fails with `--multi-thread`.
+/// Has a race without an await, so it passes on one thread and fails with `--multi-thread`.
 #[tokio::test]
 async fn a_race_that_needs_threads() {
-    withdraw_twice(withdraw_carelessly).await;
+    withdraw_twice(|balance| async move {
+        let is_covered = balance.try_lock().is_ok_and(|balance| *balance >= 100);
+        _ = balance.try_lock().map(|mut balance| *balance = 0);
+        is_covered
+    })
+    .await;
 }
 
 mod fails {
     use super::*;
+
+    #[tokio::test]
+    async fn across_an_await() {
+        withdraw_twice(withdraw_carelessly).await;
+    }
 
     // `confirm` needs two workers even on a machine with one core.
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -160,6 +174,24 @@ mod passes {
         assert!(!task.is_finished());
         task::yield_now().await;
         assert!(task.is_finished());
+    }
+
+    /// However often the task is made to yield, it has finished when the test continues.
+    #[tokio::test(start_paused = true)]
+    async fn if_the_test_lets_a_task_catch_up() {
+        let task = tokio::spawn(withdraw_carelessly(Arc::new(Mutex::new(100))));
+        task::yield_now().await;
+        assert!(task.is_finished());
+
+        let task = tokio::spawn(withdraw_carelessly(Arc::new(Mutex::new(100))));
+        time::sleep(Duration::from_millis(1)).await;
+        assert!(task.is_finished());
+    }
+
+    #[tokio::test]
+    async fn if_a_future_is_polled_by_hand() {
+        let mut future = Box::pin(withdraw(Arc::new(Mutex::new(100))));
+        assert!(future.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_ready());
     }
 
     #[tokio::test]
