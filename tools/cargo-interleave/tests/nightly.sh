@@ -26,6 +26,12 @@ expect() {
 }
 
 enter_copy service-fixture
+# The first example on the checker's page consists of lines of this fixture.
+example=$(sed -n '/^```rust,ignore$/,/^```$/{/```/!p}' "$fixtures/../../interleave/README.md")
+if grep -Fvx -f src/lib.rs -f tests/api.rs <<<"$example"; then
+    echo "These lines of the page are not in the fixture." >&2
+    exit 1
+fi
 expect '11 passed; 0 failed' cargo test
 expect '^0 ok, 11 failed, in ' cargo interleave test --budget 1
 patch --strip 1 <fixes.patch
