@@ -8,7 +8,8 @@
 //! - A read gets only some of the bytes. If an epoll watches the socket, the read may also get none,
 //!   and the rest is *delayed* until there is nothing else to do.
 //! - A delay lasts until a timer has fired, if that takes at most [`MAX_DELAY`].
-//! - A write to a socket that an epoll watches accepts only some of the bytes.
+//! - A write to a socket that an epoll watches accepts only some of the bytes. They arrive together
+//!   with the next write, so that only the first kind of deviation splits what a reader gets.
 
 mod epoll;
 pub(super) mod excuses;
@@ -204,20 +205,17 @@ fn read_cuts(kernel: &Kernel, file: FileId, length: usize) -> Vec<usize> {
 }
 
 /// Writes some of the bytes, or all of them if the socket blocks, and returns their number.
-fn send(fd: c_int, mut bytes: &[u8], flags: c_int) -> Result<usize> {
+fn send(fd: c_int, bytes: &[u8], flags: c_int) -> Result<usize> {
     let file = enter(fd)?;
     let length = bytes.len();
-    let is_watched = with(|kernel| {
-        matches!(kernel.files[file].role, Role::Stream { .. }) && !kernel.epolls(file).is_empty()
-    });
-    if is_watched
-        && length > 1
-        && let Some(cut) = deviate(&[1, length - 1])
-    {
+    if let Some(cut) = deviate(&with(|kernel| write_cuts(kernel, file, length))) {
         let text = format!("the socket accepts only {cut} of {length} bytes");
         explain(text, format!("write={cut}/{length}"));
-        bytes = &bytes[..cut];
-        with(|kernel| kernel.notify(file, OUT)); // The writer will wait for a new event.
+        with(|kernel| {
+            kernel.files[file].unsent.extend(&bytes[..cut]);
+            kernel.notify(file, OUT); // The writer will wait for a new event.
+        });
+        return Ok(cut);
     }
 
     let mut sent = 0;
@@ -231,6 +229,15 @@ fn send(fd: c_int, mut bytes: &[u8], flags: c_int) -> Result<usize> {
     }
 }
 
+/// Returns the lengths to which a write of `length` bytes can be cut.
+fn write_cuts(kernel: &Kernel, file: FileId, length: usize) -> Vec<usize> {
+    let this = &kernel.files[file];
+    let is_open = matches!(this.role, Role::Stream { .. }) && !this.has_write_end && !this.is_reset;
+    let is_watched = !kernel.epolls(file).is_empty();
+    let can_be_cut = is_open && is_watched && kernel.readiness(file) & OUT != 0 && length > 1;
+    if can_be_cut { vec![1, length - 1] } else { Vec::new() }
+}
+
 /// Waits for up to `max` events, as `epoll_wait` does.
 fn wait_for_events(
     fd: c_int,
@@ -242,46 +249,39 @@ fn wait_for_events(
     let take_events = |kernel: &mut Kernel| {
         Some(kernel.take_events(epoll, max)).filter(|events| !events.is_empty())
     };
-    with(|kernel| count_wait(kernel, epoll));
+    with(|kernel| kernel.count_wait(epoll, timeout == Some(Duration::ZERO)));
 
     loop {
-        // Wait for events, or for a socket with delayed bytes.
         let found = wait(epoll, deadline, |kernel| match take_events(kernel) {
-            Some(events) => Some(Ok(events)),
-            None => kernel.delayed(epoll).map(Err),
+            Some(events) => Some(Found::Events(events)),
+            None => kernel.delayed(epoll).next().map(Found::Delayed),
         });
-        let Some(Err(file)) = found else {
-            return Ok(found.and_then(std::result::Result::ok).unwrap_or_default());
+        let file = match found {
+            None => return Ok(Vec::new()),
+            Some(Found::Events(events)) => return Ok(events),
+            Some(Found::Delayed(file)) => file,
         };
 
-        // A runtime whose time is paused never waits. It would take an empty result as a reason to
-        // advance its clock, so it gets the bytes at once.
-        if timeout != Some(Duration::ZERO) {
-            until_others_wait();
-            if let Some(events) = with(take_events) {
-                return Ok(events);
-            }
-            let latest = with(|kernel| kernel.files[file].delay.as_ref().map(|delay| delay.latest));
-            let is_timer_near = deadline.zip(latest).is_some_and(|(timer, latest)| timer <= latest);
-            if is_timer_near && deviate(&[()]).is_some() {
-                explain("a timer fires before the other bytes arrive".into(), "slow".into());
-                return Ok(wait(epoll, deadline, take_events).unwrap_or_default());
-            }
+        // Nothing is left to do but to deliver, unless another thread or a timer comes first.
+        until_others_wait();
+        if let Some(events) = with(take_events) {
+            return Ok(events);
+        }
+        let latest = with(|kernel| kernel.files[file].delay.as_ref().map(|delay| delay.latest));
+        let is_timer_near = deadline.zip(latest).is_some_and(|(timer, latest)| timer <= latest);
+        if is_timer_near && deviate(&[()]).is_some() {
+            explain("a timer fires before the other bytes arrive".into(), "slow".into());
+            return Ok(wait(epoll, deadline, take_events).unwrap_or_default());
         }
         with(|kernel| kernel.deliver(file));
     }
 }
 
-/// Delivers the bytes that have been delayed for [`MAX_WAITS`] calls of `epoll_wait`.
-fn count_wait(kernel: &mut Kernel, epoll: FileId) {
-    if let Some(file) = kernel.delayed(epoll)
-        && let Some(delay) = &mut kernel.files[file].delay
-    {
-        delay.waits_left -= 1;
-        if delay.waits_left == 0 {
-            kernel.deliver(file);
-        }
-    }
+/// What ends the wait of an epoll.
+enum Found {
+    Events(Vec<libc::epoll_event>),
+    /// There are no events, but this socket has delayed bytes.
+    Delayed(FileId),
 }
 
 /// Waits for events of one descriptor, as `poll` does. Returns none at the timeout.

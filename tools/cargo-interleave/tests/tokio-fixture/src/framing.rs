@@ -47,7 +47,7 @@ mod tests {
     #[tokio::test]
     async fn own_read() {
         let (mut client, mut server) = pair().await;
-        client.write_all(b"hello").await.unwrap();
+        tokio::spawn(async move { client.write_all(b"hello").await.unwrap() });
         assert_eq!(server.read(&mut [0; 5]).await.unwrap(), 5);
     }
 }

@@ -112,10 +112,23 @@ impl Kernel {
         self.watches.iter().any(|watch| watch.file == file && watch.end == End::Reported)
     }
 
-    /// Returns one of the epoll's sockets whose bytes are delayed.
-    pub(super) fn delayed(&self, epoll: FileId) -> Option<FileId> {
-        let watched = self.watches.iter().filter(|watch| watch.epoll == epoll);
-        watched.map(|watch| watch.file).find(|file| self.files[*file].delay.is_some())
+    /// Returns the epoll's sockets whose bytes are delayed.
+    pub(super) fn delayed(&self, epoll: FileId) -> impl Iterator<Item = FileId> {
+        let watched = self.watches.iter().filter(move |watch| watch.epoll == epoll);
+        watched.map(|watch| watch.file).filter(|file| self.files[*file].delay.is_some())
+    }
+
+    /// Counts a call of `epoll_wait`, and ends the delays that must not outlast it.
+    ///
+    /// A call that returns at once ends all of them. It is the only kind that a runtime with paused
+    /// time makes, which advances its clock if the call wakes no task.
+    pub(super) fn count_wait(&mut self, epoll: FileId, returns_at_once: bool) {
+        for file in self.delayed(epoll).collect::<Vec<_>>() {
+            match &mut self.files[file].delay {
+                Some(delay) if delay.waits_left > 0 && !returns_at_once => delay.waits_left -= 1,
+                _ => self.deliver(file),
+            }
+        }
     }
 
     /// Ends the delay of a socket's bytes, if there is one.

@@ -18,7 +18,8 @@ use crate::source::{Location, Sources};
 pub(super) const REFUSED: &str = "nothing listens on ";
 
 /// The methods that may transfer only some of the bytes, and leave the rest to their caller.
-const PARTIAL_CALLS: [&str; 5] = [".read(", ".read_buf(", ".try_read(", ".write(", ".try_write("];
+const PARTIAL_CALLS: [&str; 6] =
+    [".read(", ".read_buf(", ".try_read(", ".frame(", ".write(", ".try_write("];
 
 /// Ends the process with another report if this failure should not fail the test.
 pub(in crate::runner) fn report_excuse(schedule: &Schedule) {
@@ -26,24 +27,36 @@ pub(in crate::runner) fn report_excuse(schedule: &Schedule) {
     if always_fails && schedule.message().contains("Bad file descriptor") {
         skip("it passes a socket directly to the kernel, as async-std and smol do");
     }
-    for entry in schedule.log() {
+    let log = schedule.log();
+    for (index, entry) in log.iter().enumerate() {
         match &entry.action {
             Action::Note(note) if always_fails && note.starts_with(REFUSED) => {
                 skip(&format!("it seems to need a server outside the test: {note}"));
             }
-            Action::Deviation { text, .. } => report_assumption(entry, text),
+            Action::Deviation { text, .. } => report_assumption(&log[index..], text),
             _ => {}
         }
     }
 }
 
-/// Ends the process if the deviation has cut a call that the test makes itself.
-fn report_assumption(entry: &Entry, deviation: &str) {
-    let Some(site) = Sources::default().site(&entry.stack) else { return };
-    let location = &site.location;
-    if PARTIAL_CALLS.iter().any(|call| location.code.contains(call)) && is_in_test(location) {
-        let note = format!("{location} fails if {deviation}: {}", location.code);
-        report(&["assumption", &offset(entry.stack[site.depth]).to_string(), &note]);
+/// Ends the process if the deviation with which `log` starts has broken an assumption of the test.
+///
+/// The cut call must be in the test's own code. The partial call is in the same line, or else in the
+/// next one that runs, as when the test has its own HTTP server with a handler.
+fn report_assumption(log: &[Entry], deviation: &str) {
+    let mut sources = Sources::default();
+    let cut = &log[0];
+    let Some(site) = sources.site(&cut.stack).filter(|site| is_in_test(&site.location)) else {
+        return;
+    };
+    let mut later = log.iter().filter_map(|entry| Some(sources.site(&entry.stack)?.location));
+    let next = later.find(|location| !location.is_same_line(&site.location));
+
+    for location in [Some(site.location), next].into_iter().flatten() {
+        if PARTIAL_CALLS.iter().any(|call| location.code.contains(call)) && is_in_test(&location) {
+            let note = format!("{location} fails if {deviation}: {}", location.code);
+            report(&["assumption", &offset(cut.stack[site.depth]).to_string(), &note]);
+        }
     }
 }
 

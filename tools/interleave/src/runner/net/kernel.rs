@@ -65,8 +65,10 @@ pub(super) struct File {
     pub(super) inbox: VecDeque<u8>,
     /// Set while `inbox`, and an end of the stream behind it, count as not having arrived.
     pub(super) delay: Option<Delay>,
+    /// What a short write has accepted. It is sent together with whatever this socket sends next.
+    pub(super) unsent: Vec<u8>,
     has_read_end: bool,
-    has_write_end: bool,
+    pub(super) has_write_end: bool,
     pub(super) is_reset: bool,
     /// The error that the next call reports, once.
     pub(super) error: Option<c_int>,
@@ -106,6 +108,7 @@ impl Kernel {
     }
 
     fn destroy(&mut self, file: FileId) {
+        self.flush(file);
         let old =
             mem::replace(&mut self.files[file], File { role: Role::Closed, ..File::default() });
         self.watches.retain(|watch| watch.file != file && watch.epoll != file);
@@ -125,6 +128,16 @@ impl Kernel {
                 }
             }
             _ => {}
+        }
+    }
+
+    fn flush(&mut self, file: FileId) {
+        let unsent = mem::take(&mut self.files[file].unsent);
+        if let Role::Stream { peer } = self.files[file].role
+            && !unsent.is_empty()
+        {
+            self.files[peer].inbox.extend(unsent);
+            self.notify(peer, IN);
         }
     }
 
@@ -218,6 +231,7 @@ impl Kernel {
     }
 
     pub(super) fn shutdown(&mut self, file: FileId, how: c_int) -> Result<()> {
+        self.flush(file);
         let this = &mut self.files[file];
         let has_ended = this.is_reset || (this.has_read_end && this.has_write_end);
         match this.role {
@@ -270,6 +284,7 @@ impl Kernel {
 
     /// Writes as many of the bytes as there is space for, and returns their number.
     pub(super) fn write(&mut self, file: FileId, bytes: &[u8]) -> Result<usize> {
+        self.flush(file);
         let this = &mut self.files[file];
         if let Some(error) = this.error.take() {
             return Err(error);
@@ -293,7 +308,7 @@ impl Kernel {
             self.reset(file);
             return Ok(bytes.len());
         }
-        let length = bytes.len().min(CAPACITY - target.inbox.len());
+        let length = bytes.len().min(CAPACITY.saturating_sub(target.inbox.len()));
         if length == 0 {
             return Err(libc::EAGAIN);
         }
