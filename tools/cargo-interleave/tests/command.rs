@@ -221,7 +221,7 @@ fn with_tokio(args: &str) -> Run {
 #[test]
 fn correct_tokio_tests_pass() {
     let run = with_tokio("--budget 0.5 passes");
-    run.assert(PASSED, &["7 ok, 0 failed, 1 single-threaded, 1 single-threaded on tokio (try"]);
+    run.assert(PASSED, &["6 ok, 0 failed, 1 single-threaded, 2 single-threaded on tokio (try"]);
 }
 
 #[test]

@@ -150,7 +150,12 @@ impl Builder {
         blocked.dedup();
         let mut last_steps = Vec::new();
         for thread in blocked {
-            last_steps.push(self.deadlocked_step(thread));
+            let step = self.deadlocked_step(thread);
+            // Tokio's workers are tasks too, and it says nothing that they are idle.
+            let is_task = self.tasks.values().any(|task| task.thread == thread);
+            if step.location.is_some() || !is_task {
+                last_steps.push(step);
+            }
         }
 
         // Avoid showing the same line twice in a row.
