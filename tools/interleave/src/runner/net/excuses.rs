@@ -10,8 +10,7 @@ use std::{env, fs};
 
 use crate::Schedule;
 use crate::record::{self, Action, Entry};
-use crate::runner::process::report;
-use crate::runner::skip;
+use crate::runner::process;
 use crate::source::{Location, Sources};
 
 /// The start of the note about a refused connection.
@@ -25,13 +24,16 @@ const PARTIAL_CALLS: [&str; 6] =
 pub(in crate::runner) fn report_excuse(schedule: &Schedule) {
     let always_fails = schedule.id() == "default";
     if always_fails && schedule.message().contains("Bad file descriptor") {
-        skip("it passes a socket directly to the kernel, as async-std and smol do");
+        report(&["skipped", "it passes a socket directly to the kernel, as async-std and smol do"]);
     }
     let log = schedule.log();
     for (index, entry) in log.iter().enumerate() {
         match &entry.action {
             Action::Note(note) if always_fails && note.starts_with(REFUSED) => {
-                skip(&format!("it seems to need a server outside the test: {note}"));
+                report(&[
+                    "skipped",
+                    &format!("it seems to need a server outside the test: {note}"),
+                ]);
             }
             Action::Deviation { text, .. } => report_assumption(&log[index..], text),
             _ => {}
@@ -58,6 +60,12 @@ fn report_assumption(log: &[Entry], deviation: &str) {
             report(&["assumption", &offset(cut.stack[site.depth]).to_string(), &note]);
         }
     }
+}
+
+/// Takes back the failure, which has already been reported, and ends with this report instead.
+fn report(fields: &[&str]) -> ! {
+    process::send(&["excused"]);
+    process::report(fields)
 }
 
 /// Returns whether the current read or write belongs to an assumption that has been reported.
