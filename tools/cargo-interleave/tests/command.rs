@@ -285,8 +285,9 @@ fn current_thread_tests_get_workers_only_on_request() {
 }
 
 #[test]
-fn a_tokio_test_with_a_socket_is_skipped() {
-    with_tokio("for_a_socket").assert(PASSED, &["skipped: it waits for sockets"]);
+fn a_tokio_test_with_a_unix_socket_is_skipped() {
+    with_tokio("for_a_socket")
+        .assert(PASSED, &["skipped: it waits for a pipe, a pair of Unix sockets"]);
 }
 
 /// The module `real_sockets` runs the same tests on the real kernel.

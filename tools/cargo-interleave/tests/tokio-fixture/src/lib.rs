@@ -203,7 +203,7 @@ mod passes {
     }
 }
 
-/// The checker cannot simulate sockets, so the command skips this test.
+/// The checker cannot simulate Unix sockets, so the command skips this test.
 #[tokio::test]
 async fn skipped_for_a_socket() {
     tokio::net::UnixStream::pair().unwrap();
