@@ -124,14 +124,27 @@ impl Binary {
         command
     }
 
-    /// Explores the schedules of one test in a new process, and returns what that process reports.
+    /// Explores one test. If it fails only because of an assumption in its own code, this prints a
+    /// note and starts again with that assumption granted.
     ///
     /// With `only_short`, a long test is reported as too slow, instead of exploring its beginning.
     fn explore(&self, name: &str, budget: Duration, only_short: bool) -> Result<Report> {
-        let mut command = self.command(name);
-        if only_short {
-            command.env("INTERLEAVE_ONLY_SHORT", "1");
+        let mut whole_calls = Vec::new();
+        loop {
+            let mut command = self.command(name);
+            command.env("INTERLEAVE_WHOLE_CALLS", whole_calls.join(" "));
+            if only_short {
+                command.env("INTERLEAVE_ONLY_SHORT", "1");
+            }
+            let report = Self::search(name, command, budget)?;
+            let Report::Assumption { call, .. } = &report else { return Ok(report) };
+            println!("{name}  {}", report.verdict().unwrap_or_default());
+            whole_calls.push(call.clone());
         }
+    }
+
+    /// Runs `command`, which explores a test's schedules, and returns what that process reports.
+    fn search(name: &str, mut command: Command, budget: Duration) -> Result<Report> {
         let run_timeout = budget.saturating_mul(MAX_BUDGETS);
         command.env("INTERLEAVE_BUDGET", budget.as_secs_f64().to_string());
         command.env("INTERLEAVE_RUN_TIMEOUT", run_timeout.as_secs_f64().to_string());

@@ -51,6 +51,11 @@ pub(crate) enum Report {
     Unclear(String),
     /// It cannot be explored, for this reason.
     Skipped(String),
+    /// It failed because the test itself expects a `call` to read or write a whole message.
+    Assumption {
+        call: String,
+        note: String,
+    },
     Failed(Failure),
 }
 
@@ -68,8 +73,9 @@ pub(crate) struct Failure {
 
 impl Report {
     /// Parses what `interleave::runner` wrote, which can be several reports. Later ones know more,
-    /// but none of them takes a failure back.
+    /// but only the report `excused` takes a failure back.
     pub(crate) fn parse(stderr: &str) -> Option<Self> {
+        let stderr = stderr.rsplit("interleave-report\0excused\0").next()?;
         let reports = stderr.split("interleave-report\0").skip(1).filter_map(Self::parse_one);
         reports.max_by_key(|report| match report {
             Self::Failed(_) => 2,
@@ -97,6 +103,9 @@ impl Report {
             ["too-slow"] => Self::TooSlow,
             ["unclear", text] => Self::Unclear(text.to_owned()),
             ["skipped", reason] => Self::Skipped(reason.to_owned()),
+            ["assumption", call, note] => {
+                Self::Assumption { call: call.to_owned(), note: note.to_owned() }
+            }
             ["failed", preemptions, schedule, trace, full_trace, ref pauses @ ..] => {
                 Self::Failed(Failure {
                     preemptions: preemptions.parse().ok()?,
@@ -139,6 +148,7 @@ impl Report {
             Self::TooSlow => "skipped: it computes for longer than the budget allows".to_owned(),
             Self::Unclear(text) => format!("unclear: {text}"),
             Self::Skipped(reason) => format!("skipped: {reason}"),
+            Self::Assumption { note, .. } => format!("note: the test's own code at {note}"),
             Self::Failed(Failure { preemptions: 0, .. }) => {
                 "FAILED  without a preemption".to_owned()
             }
@@ -219,6 +229,7 @@ impl Summary {
         match report {
             Report::SingleThreaded => self.single_threaded += 1,
             Report::CurrentThread => self.current_thread += 1,
+            Report::Assumption { .. } => {}
             Report::Exhaustive { .. } | Report::Random { .. } | Report::Beginning { .. } => {
                 self.ok += 1;
             }

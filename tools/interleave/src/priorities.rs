@@ -33,6 +33,11 @@ enum Style {
     Spinning,
 }
 
+/// Apart from its demotions, a schedule deviates at one in this number of the steps that choose a
+/// value. The schedules take turns. Most deviate rarely, because a bug usually needs the rest of the
+/// run to take its normal course.
+const DEVIATION_ODDS: [u64; 5] = [u64::MAX, 64, u64::MAX, 16, 8];
+
 /// The `SplitMix64` generator. It gives the same numbers on every platform and in every version.
 #[derive(Debug, Default)]
 pub(crate) struct Rng(u64);
@@ -58,6 +63,8 @@ pub(crate) struct Priorities {
     lowest: i64,
     /// The numbers of the choices at which the running thread is demoted, in ascending order.
     demotions: Vec<usize>,
+    /// One of [`DEVIATION_ODDS`].
+    odds: u64,
 }
 
 impl Priorities {
@@ -80,7 +87,8 @@ impl Priorities {
             demotions.push(rng.next() as usize % seed.choices.max(1));
         }
         demotions.sort_unstable();
-        Self { style, rng, by_thread: Vec::new(), lowest: 0, demotions }
+        let odds = DEVIATION_ODDS[seed.value % DEVIATION_ODDS.len()];
+        Self { style, rng, by_thread: Vec::new(), lowest: 0, demotions, odds }
     }
 
     /// Returns whether the schedule lets threads starve at choice number `choice`.
@@ -96,7 +104,7 @@ impl Priorities {
         current: usize,
     ) -> usize {
         if candidates.point == Point::Value {
-            return self.rng.next() as usize % candidates.options.len();
+            return self.choose_value(choice, candidates.options.len());
         }
         let threads = match self.style {
             Style::Unfair => &candidates.options,
@@ -129,6 +137,15 @@ impl Priorities {
 
         let highest = threads.iter().max_by_key(|thread| self.by_thread[**thread]);
         *highest.expect("a thread is ready")
+    }
+
+    /// Makes a choice among `count` values instead of threads. The result is usually 0, the default.
+    fn choose_value(&mut self, choice: usize, count: usize) -> usize {
+        let is_drawn = self.rng.next().is_multiple_of(self.odds);
+        // A restless schedule has so many demotions that its failures could hardly be shrunk.
+        let is_demotion = self.style != Style::Restless && self.demotions.contains(&choice);
+        let deviates = count > 1 && (is_drawn || is_demotion);
+        if deviates { 1 + self.rng.next() as usize % (count - 1) } else { 0 }
     }
 
     fn demote(&mut self, thread: usize) {

@@ -10,9 +10,12 @@ mod crash;
 pub(crate) mod heap;
 #[cfg(target_os = "linux")]
 mod interpose;
+#[cfg(target_os = "linux")]
+mod net;
 pub mod parking_lot_core;
 mod process;
 pub mod tokio;
+pub mod yields;
 
 use std::fmt::Debug;
 use std::hint::black_box;
@@ -25,7 +28,7 @@ use std::{env, fs};
 pub use std::prelude::v1::test;
 
 use crate::models::panics::message_of;
-use crate::record::Mode;
+use crate::record::{Action, Mode};
 use crate::schedule::Explanation;
 use crate::scheduler::{Ending, Length, Run};
 use crate::search::{self, Config, FIRST_RUNS, Outcome, Scenario};
@@ -70,8 +73,11 @@ pub fn run<T: TestResult + 'static>(test: fn() -> T, expected_panic: Option<&'st
     let scenario: Scenario = Arc::new(move || {
         #[cfg(target_os = "linux")]
         interpose::reset();
+        #[cfg(target_os = "linux")]
+        net::reset();
         parking_lot_core::reset();
         tokio::reset();
+        yields::reset();
         process::clear_error_output();
         crash::install_handler();
         #[cfg(target_env = "gnu")]
@@ -231,6 +237,8 @@ fn report_outcome(start: Duration, outcome: &Outcome) -> ! {
 
 /// Reports a failure, with the places at which `cargo interleave confirm` should pause a thread.
 fn report_failure(schedule: &Schedule) -> ! {
+    #[cfg(target_os = "linux")]
+    net::excuses::report_excuse(schedule);
     let Explanation { short, full } = explanation(schedule);
     let preemptions = schedule.preemptions().to_string();
     let mut fields = vec!["failed".to_owned(), preemptions, schedule.id(), short, full];
@@ -238,6 +246,11 @@ fn report_failure(schedule: &Schedule) -> ! {
         let pause = format!("{}:{}:{}", point.file.display(), point.line, point.column);
         if !fields.contains(&pause) {
             fields.push(pause);
+        }
+    }
+    for entry in schedule.log() {
+        if let Action::Deviation { confirm, .. } = &entry.action {
+            fields.push(confirm.clone());
         }
     }
     report(&fields.iter().map(String::as_str).collect::<Vec<_>>())

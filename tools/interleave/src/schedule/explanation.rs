@@ -86,7 +86,8 @@ impl Schedule {
 /// Says at a preemption where the thread has stopped.
 fn remark(step: &Step) -> Option<String> {
     let when = match step.event {
-        Event::Preempted => "before",
+        Event::Preempted | Event::Yields => "before",
+        Event::Deviation(_) => "at",
         Event::PreemptedAfterAtomic => "after",
         _ => return None,
     };
