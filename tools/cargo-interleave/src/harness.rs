@@ -129,22 +129,23 @@ impl Binary {
     ///
     /// With `only_short`, a long test is reported as too slow, instead of exploring its beginning.
     fn explore(&self, name: &str, budget: Duration, only_short: bool) -> Result<Report> {
-        let mut whole_calls = Vec::new();
+        let mut ruled_out = Vec::new();
         loop {
             let mut command = self.command(name);
-            command.env("INTERLEAVE_WHOLE_CALLS", whole_calls.join(" "));
+            command.env("INTERLEAVE_RULED_OUT", ruled_out.join(" "));
             if only_short {
                 command.env("INTERLEAVE_ONLY_SHORT", "1");
             }
-            let report = Self::search(name, command, budget)?;
-            let Report::Assumption { call, .. } = &report else { return Ok(report) };
+            let report = Self::search(command, budget)?;
+            let Report::Assumption { deviation, .. } = &report else { return Ok(report) };
             println!("{name}  {}", report.verdict().unwrap_or_default());
-            whole_calls.push(call.clone());
+            ensure!(!ruled_out.contains(deviation), "`{name}` has reported this note twice");
+            ruled_out.push(deviation.clone());
         }
     }
 
     /// Runs `command`, which explores a test's schedules, and returns what that process reports.
-    fn search(name: &str, mut command: Command, budget: Duration) -> Result<Report> {
+    fn search(mut command: Command, budget: Duration) -> Result<Report> {
         let run_timeout = budget.saturating_mul(MAX_BUDGETS);
         command.env("INTERLEAVE_BUDGET", budget.as_secs_f64().to_string());
         command.env("INTERLEAVE_RUN_TIMEOUT", run_timeout.as_secs_f64().to_string());

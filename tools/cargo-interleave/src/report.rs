@@ -51,9 +51,9 @@ pub(crate) enum Report {
     Unclear(String),
     /// It cannot be explored, for this reason.
     Skipped(String),
-    /// It failed because the test itself expects a `call` to read or write a whole message.
+    /// It failed because the test itself assumes that this `deviation` does not happen.
     Assumption {
-        call: String,
+        deviation: String,
         note: String,
     },
     Failed(Failure),
@@ -103,8 +103,8 @@ impl Report {
             ["too-slow"] => Self::TooSlow,
             ["unclear", text] => Self::Unclear(text.to_owned()),
             ["skipped", reason] => Self::Skipped(reason.to_owned()),
-            ["assumption", call, note] => {
-                Self::Assumption { call: call.to_owned(), note: note.to_owned() }
+            ["assumption", deviation, note] => {
+                Self::Assumption { deviation: deviation.to_owned(), note: note.to_owned() }
             }
             ["failed", preemptions, schedule, trace, full_trace, ref pauses @ ..] => {
                 Self::Failed(Failure {

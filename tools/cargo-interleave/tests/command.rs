@@ -266,7 +266,7 @@ fn with_tokio(args: &str) -> Run {
 #[test]
 fn correct_tokio_tests_pass() {
     let run = with_tokio("--budget 0.5 passes");
-    run.assert(PASSED, &["6 ok, 0 failed, 1 single-threaded, 2 single-threaded on tokio (try"]);
+    run.assert(PASSED, &["7 ok, 0 failed, 1 single-threaded, 3 single-threaded on tokio (try"]);
 }
 
 #[test]
@@ -338,7 +338,9 @@ fn a_tokio_test_with_a_unix_socket_is_skipped() {
 /// The module `real_sockets` runs the same tests on the real kernel.
 #[test]
 fn simulated_sockets_behave_like_real_ones() {
-    with_tokio("sockets::").assert(PASSED, &["exploring 9 tests", "0 failed"]);
+    let run = with_tokio("sockets::");
+    run.assert(PASSED, &["exploring 10 tests", "0 failed"]);
+    assert!(!run.text.contains("skipped"), "{}", run.text);
 }
 
 #[test]
@@ -358,7 +360,8 @@ fn a_timer_in_the_middle_of_a_message_is_found_replayed_and_confirmed() {
 }
 
 #[test]
-fn a_test_may_take_its_own_read_for_a_whole_message() {
+fn the_assumptions_of_a_test_are_only_noted() {
     let note = "note: the test's own code at framing.rs";
-    with_tokio("own_read").assert(PASSED, &[note, "server.read(", "1 ok, 0 failed"]);
+    let run = with_tokio("tests::own_");
+    run.assert(PASSED, &[note, "server.read(", "sleep(", "2 ok, 0 failed"]);
 }

@@ -17,7 +17,7 @@ mod functions;
 mod kernel;
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::ffi::c_int;
 use std::mem;
 use std::net::SocketAddr;
@@ -31,10 +31,10 @@ use crate::models::{calm, turns};
 use crate::record::{Action, record};
 use crate::{note, tasks, until_others_wait};
 use epoll::{ERR, HUP, OUT};
+use excuses::Kind;
 use kernel::{Delay, FileId, Kernel, Result, Role};
 
-/// The longest time for which bytes are delayed. It happens even on loopback, when Nagle's algorithm
-/// holds them back until a delayed acknowledgment has come. Tests rely on longer timeouts.
+/// The longest time for which bytes are delayed. Tests rely on timeouts that are not much longer.
 const MAX_DELAY: Duration = Duration::from_millis(40);
 
 /// Delayed bytes arrive after this number of calls of `epoll_wait`, however busy other sockets are.
@@ -54,6 +54,12 @@ thread_local! {
 pub(super) fn reset() {
     KERNEL.take();
     BLOCKED.take();
+}
+
+/// Turns the deviations off, because tokio advances a paused clock whenever it has to wait for a
+/// socket. A delay would make timeouts expire, however long they are.
+pub(super) fn pause_time() {
+    with(|kernel| kernel.is_time_paused = true);
 }
 
 /// Calls `work` without a switch point, and wakes the threads that are blocked on what it changed.
@@ -105,12 +111,13 @@ fn block<T>(
 }
 
 /// Lets the search pick one of the `options`. The default is to pick none.
-fn deviate<T: Copy>(options: &[T]) -> Option<T> {
-    if options.is_empty() || std::thread::panicking() || calm::is_calm() {
+fn deviate<T: Copy>(kind: Kind, options: &[T]) -> Option<T> {
+    let is_time_paused = with(|kernel| kernel.is_time_paused);
+    if options.is_empty() || is_time_paused || std::thread::panicking() || calm::is_calm() {
         return None;
     }
     // The step stays even without options, so that a schedule means the same when it is replayed.
-    let count = if excuses::is_assumed_whole() { 0 } else { options.len() };
+    let count = if excuses::is_ruled_out(kind) { 0 } else { options.len() };
     turns::choose(count + 1).checked_sub(1).map(|index| options[index])
 }
 
@@ -120,7 +127,7 @@ fn explain(text: String, confirm: String) {
 }
 
 fn require_loopback(address: SocketAddr, action: &str) {
-    if !address.ip().is_loopback() && !address.ip().is_unspecified() {
+    if !address.ip().to_canonical().is_loopback() && !address.ip().is_unspecified() {
         skip(&format!("it {action} {address}, which is not a loopback address"));
     }
 }
@@ -131,12 +138,26 @@ fn bind(fd: c_int, address: SocketAddr) -> Result<()> {
     with(|kernel| kernel.bind(file, address))
 }
 
+fn listen(fd: c_int) -> Result<()> {
+    let file = enter(fd)?;
+    let port = with(|kernel| {
+        kernel.files[file].role = Role::Listener(VecDeque::new());
+        kernel.files[file].local.map_or(0, |local| local.port())
+    });
+    let is_new = with(|kernel| kernel.known_ports.insert(port));
+    if !is_new {
+        note!("{}{port}", excuses::LISTENS);
+    }
+    Ok(())
+}
+
 fn connect(fd: c_int, address: SocketAddr) -> Result<()> {
     require_loopback(address, "connects to");
     let file = enter(fd)?;
     let result = with(|kernel| kernel.connect(file, address));
-    if result.is_err() {
-        note!("{}{address}", excuses::REFUSED);
+    let is_new = with(|kernel| kernel.known_ports.insert(address.port()));
+    if is_new {
+        note!("{}{}", excuses::REFUSED, address.port());
     }
     with(|kernel| {
         if !kernel.files[file].is_nonblocking {
@@ -177,7 +198,7 @@ fn receive(fd: c_int, max: usize, flags: c_int) -> Result<Vec<u8>> {
         return Ok(with(|kernel| kernel.files[file].inbox.iter().take(length).copied().collect()));
     }
 
-    let Some(cut) = deviate(&with(|kernel| read_cuts(kernel, file, length))) else {
+    let Some(cut) = deviate(Kind::Cut, &with(|kernel| read_cuts(kernel, file, length))) else {
         return Ok(with(|kernel| kernel.take(file, length)));
     };
     explain(format!("only {cut} of {length} bytes have arrived"), format!("read={cut}/{length}"));
@@ -208,7 +229,7 @@ fn read_cuts(kernel: &Kernel, file: FileId, length: usize) -> Vec<usize> {
 fn send(fd: c_int, bytes: &[u8], flags: c_int) -> Result<usize> {
     let file = enter(fd)?;
     let length = bytes.len();
-    if let Some(cut) = deviate(&with(|kernel| write_cuts(kernel, file, length))) {
+    if let Some(cut) = deviate(Kind::Cut, &with(|kernel| write_cuts(kernel, file, length))) {
         let text = format!("the socket accepts only {cut} of {length} bytes");
         explain(text, format!("write={cut}/{length}"));
         with(|kernel| {
@@ -249,7 +270,13 @@ fn wait_for_events(
     let take_events = |kernel: &mut Kernel| {
         Some(kernel.take_events(epoll, max)).filter(|events| !events.is_empty())
     };
-    with(|kernel| kernel.count_wait(epoll, timeout == Some(Duration::ZERO)));
+    with(|kernel| kernel.count_wait(epoll));
+    if let Some(events) = with(take_events) {
+        return Ok(events);
+    }
+    if timeout != Some(Duration::ZERO) {
+        with(|kernel| (0..kernel.files.len()).for_each(|file| kernel.flush(file)));
+    }
 
     loop {
         let found = wait(epoll, deadline, |kernel| match take_events(kernel) {
@@ -269,8 +296,8 @@ fn wait_for_events(
         }
         let latest = with(|kernel| kernel.files[file].delay.as_ref().map(|delay| delay.latest));
         let is_timer_near = deadline.zip(latest).is_some_and(|(timer, latest)| timer <= latest);
-        if is_timer_near && deviate(&[()]).is_some() {
-            explain("a timer fires before the other bytes arrive".into(), "slow".into());
+        if is_timer_near && deviate(Kind::Slow, &[()]).is_some() {
+            explain("a timer fires before the other bytes arrive".into(), excuses::SLOW.into());
             return Ok(wait(epoll, deadline, take_events).unwrap_or_default());
         }
         with(|kernel| kernel.deliver(file));

@@ -3,14 +3,14 @@
 //! Tests run on the real tokio. These hooks keep its scheduler from being preempted, make task IDs and
 //! `select!` depend only on the schedule, and implement the option `--multi-thread`, which gives
 //! worker threads to a test that would run on the `current_thread` runtime. The hooks that make a task
-//! yield are in [`yields`](super::yields).
+//! yield are in [`yields`].
 
 use std::cell::RefCell;
 use std::env;
 use std::num::NonZeroU64;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
-use super::skip;
+use super::{skip, yields};
 use crate::models::turns;
 use crate::priorities::Rng;
 use crate::record::{Action, record};
@@ -65,6 +65,7 @@ pub fn enter_task() -> Section {
 /// Starts to drop the future or the output of the task with this ID.
 pub fn drop_task(id: u64) -> Section {
     record(Action::Ends(id));
+    yields::forget(yields::Task::Spawned(id));
     enter_task()
 }
 
@@ -123,6 +124,8 @@ pub fn switch_to_multi_thread(can_switch: bool) -> bool {
 
 /// Skips a test that pauses time on a runtime that `--multi-thread` has changed.
 pub fn before_pause() {
+    #[cfg(target_os = "linux")]
+    super::net::pause_time();
     COULD_SWITCH_FLAVOR.store(false, Relaxed);
     if STATE.with_borrow(|state| state.has_switched_flavor) {
         skip("it pauses time, which tokio does not allow with --multi-thread");

@@ -96,6 +96,16 @@ fn only_the_second_write_to_a_closed_peer_fails() {
 }
 
 #[test]
+fn a_socket_that_is_shut_down_but_open_resets_a_writer() {
+    let (mut client, server) = pair();
+    server.shutdown(Shutdown::Read).unwrap();
+    server.shutdown(Shutdown::Both).unwrap();
+    server.shutdown(Shutdown::Both).unwrap();
+    client.set_write_timeout(Some(TIMEOUT)).unwrap();
+    assert_eq!(io::copy(&mut io::repeat(0), &mut client).unwrap_err().kind(), BrokenPipe);
+}
+
+#[test]
 fn a_full_buffer_refuses_writes_until_the_peer_reads() {
     let (client, server) = pair();
     let mut client = Watched::new(client, Interest::WRITABLE);

@@ -88,7 +88,7 @@ impl Kernel {
             let watch = &mut self.watches[index];
             watch.is_armed = events != 0 && interest.events & EDGE_TRIGGERED == 0;
             if events & (RDHUP | HUP) != 0 && !self.files[file].inbox.is_empty() {
-                if watch.end == End::Unseen && events & IN != 0 {
+                if watch.end == End::Unseen && !self.is_time_paused && events & IN != 0 {
                     events &= IN | OUT;
                     watch.is_armed = true;
                     watch.end = End::HeldBack;
@@ -119,13 +119,10 @@ impl Kernel {
     }
 
     /// Counts a call of `epoll_wait`, and ends the delays that must not outlast it.
-    ///
-    /// A call that returns at once ends all of them. It is the only kind that a runtime with paused
-    /// time makes, which advances its clock if the call wakes no task.
-    pub(super) fn count_wait(&mut self, epoll: FileId, returns_at_once: bool) {
+    pub(super) fn count_wait(&mut self, epoll: FileId) {
         for file in self.delayed(epoll).collect::<Vec<_>>() {
             match &mut self.files[file].delay {
-                Some(delay) if delay.waits_left > 0 && !returns_at_once => delay.waits_left -= 1,
+                Some(delay) if delay.waits_left > 0 => delay.waits_left -= 1,
                 _ => self.deliver(file),
             }
         }

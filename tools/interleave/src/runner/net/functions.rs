@@ -5,9 +5,8 @@
 //! ones, as the man pages demand.
 #![allow(unsafe_code, unsafe_op_in_unsafe_fn, reason = "defines functions of the C library")]
 
-use std::collections::VecDeque;
 use std::ffi::{CStr, c_char, c_int, c_uint, c_ulong, c_void};
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::atomic::{AtomicPtr, Ordering::Relaxed};
 use std::time::Duration;
 use std::{mem, ptr, slice};
@@ -57,8 +56,7 @@ simulate! {
 
     fn bind(fd: c_int, address: *const sockaddr, length: socklen_t) -> c_int where is_ours(fd) =>
         super::bind(fd, read_address(address)).map(|()| 0);
-    fn listen(fd: c_int, backlog: c_int) -> c_int where is_ours(fd) =>
-        with_file(fd, |file| file.role = Role::Listener(VecDeque::new())).map(|()| 0);
+    fn listen(fd: c_int, backlog: c_int) -> c_int where is_ours(fd) => super::listen(fd).map(|()| 0);
     fn connect(fd: c_int, address: *const sockaddr, length: socklen_t) -> c_int where is_ours(fd) =>
         super::connect(fd, read_address(address)).map(|()| 0);
     fn accept4(fd: c_int, address: *mut u8, length: *mut socklen_t, flags: c_int) -> c_int
@@ -159,7 +157,10 @@ unsafe extern "C" fn getaddrinfo(
     if is_in_test() && !name.is_null() {
         let host = CStr::from_ptr(name).to_string_lossy();
         if host == "localhost" {
-            name = c"127.0.0.1".as_ptr();
+            // One address is enough, and spares the client a refused attempt.
+            let is_v6 = |(_, bound): (_, SocketAddr)| bound.ip() == Ipv6Addr::LOCALHOST;
+            let has_v6_server = with(|kernel| kernel.listeners().any(is_v6));
+            name = if has_v6_server { c"::1" } else { c"127.0.0.1" }.as_ptr();
         } else if host.parse::<IpAddr>().is_err() {
             skip(&format!("it looks up the host {host}"));
         }

@@ -5,7 +5,7 @@
 //! appends to the peer's buffer. The tests in the `sockets.rs` of cargo-interleave's tokio fixture run on
 //! both this model and the real kernel.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ffi::c_int;
 use std::mem;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -28,6 +28,9 @@ const FIRST_PORT: u16 = 40_000;
 /// About how many bytes Linux buffers on loopback before a write blocks.
 const CAPACITY: usize = 2_500_000;
 
+/// The same for a connection on which the size of a buffer has been set, usually to a small one.
+const SMALL_CAPACITY: usize = 65_536;
+
 /// The state of one run. Descriptors and files are not reused.
 #[derive(Default)]
 pub(super) struct Kernel {
@@ -36,6 +39,9 @@ pub(super) struct Kernel {
     pub(super) watches: Vec<Watch>,
     /// The files whose blocked threads have yet to be woken.
     pub(super) changed: Vec<FileId>,
+    /// The ports that a socket has listened on, or has failed to connect to.
+    pub(super) known_ports: BTreeSet<u16>,
+    pub(super) is_time_paused: bool,
 }
 
 #[derive(Default)]
@@ -58,20 +64,28 @@ pub(super) enum Role {
 pub(super) struct File {
     pub(super) role: Role,
     pub(super) is_nonblocking: bool,
-    /// The socket options by level and name. Only the timeouts and `SO_LINGER` have an effect.
+    /// The socket options by level and name. Most have no effect.
     pub(super) options: BTreeMap<(c_int, c_int), Vec<u8>>,
     pub(super) local: Option<SocketAddr>,
     pub(super) remote: Option<SocketAddr>,
     pub(super) inbox: VecDeque<u8>,
     /// Set while `inbox`, and an end of the stream behind it, count as not having arrived.
     pub(super) delay: Option<Delay>,
-    /// What a short write has accepted. It is sent together with whatever this socket sends next.
+    /// What a short write has accepted. It is sent with the next write, or when all is idle.
     pub(super) unsent: Vec<u8>,
+    /// Whether the peer has ended its writing.
     has_read_end: bool,
+    has_shut_read: bool,
     pub(super) has_write_end: bool,
     pub(super) is_reset: bool,
     /// The error that the next call reports, once.
     pub(super) error: Option<c_int>,
+}
+
+impl File {
+    fn is_set(&self, level: c_int, name: c_int) -> bool {
+        self.options.get(&(level, name)).is_some_and(|value| value.iter().any(|byte| *byte != 0))
+    }
 }
 
 /// The limits of a delayed delivery.
@@ -131,7 +145,7 @@ impl Kernel {
         }
     }
 
-    fn flush(&mut self, file: FileId) {
+    pub(super) fn flush(&mut self, file: FileId) {
         let unsent = mem::take(&mut self.files[file].unsent);
         if let Role::Stream { peer } = self.files[file].role
             && !unsent.is_empty()
@@ -155,15 +169,23 @@ impl Kernel {
         }
     }
 
+    /// Returns how many more bytes `file` can write to its `peer`.
+    fn free_space(&self, file: FileId, peer: FileId) -> usize {
+        let is_small = self.files[file].is_set(libc::SOL_SOCKET, libc::SO_SNDBUF)
+            || self.files[peer].is_set(libc::SOL_SOCKET, libc::SO_RCVBUF);
+        let capacity = if is_small { SMALL_CAPACITY } else { CAPACITY };
+        capacity.saturating_sub(self.files[peer].inbox.len())
+    }
+
     /// Returns the events that `poll` reports for the file.
     pub(super) fn readiness(&self, file: FileId) -> u32 {
         let this = &self.files[file];
         let when = |condition: bool, events: u32| if condition { events } else { 0 };
         match &this.role {
             Role::Stream { peer } => {
-                let has_space = self.files[*peer].inbox.len() < CAPACITY;
+                let has_space = self.free_space(file, *peer) > 0;
                 let incoming = when(!this.inbox.is_empty(), IN)
-                    | when(this.has_read_end || this.is_reset, IN | RDHUP)
+                    | when(this.has_read_end || this.has_shut_read || this.is_reset, IN | RDHUP)
                     | when(this.is_reset || (this.has_read_end && this.has_write_end), HUP)
                     | when(this.error.is_some(), ERR);
                 when(has_space || this.has_write_end, OUT) | when(this.delay.is_none(), incoming)
@@ -179,14 +201,20 @@ impl Kernel {
         if address.port() == 0 {
             address.set_port(port_of(file));
         }
-        if self.listeners().any(|(_, bound)| covers(bound, address) || covers(address, bound)) {
+        let is_v6_only = |id: FileId| self.files[id].is_set(libc::IPPROTO_IPV6, libc::IPV6_V6ONLY);
+        let is_in_use = self.listeners().any(|(other, bound)| {
+            let is_apart =
+                bound.is_ipv6() != address.is_ipv6() && (is_v6_only(file) || is_v6_only(other));
+            !is_apart && (covers(bound, address) || covers(address, bound))
+        });
+        if is_in_use && !self.files[file].is_set(libc::SOL_SOCKET, libc::SO_REUSEPORT) {
             return Err(libc::EADDRINUSE);
         }
         self.files[file].local = Some(address);
         Ok(())
     }
 
-    fn listeners(&self) -> impl Iterator<Item = (FileId, SocketAddr)> {
+    pub(super) fn listeners(&self) -> impl Iterator<Item = (FileId, SocketAddr)> {
         self.files.iter().enumerate().filter_map(|(id, file)| match file.role {
             Role::Listener(_) => Some((id, file.local?)),
             _ => None,
@@ -200,7 +228,8 @@ impl Kernel {
         if address.ip().is_unspecified() {
             address.set_ip(loopback);
         }
-        let listener = self.listeners().find(|(_, bound)| covers(*bound, address));
+        let candidates = self.listeners().filter(|(_, bound)| covers(*bound, address));
+        let listener = candidates.min_by_key(|(_, bound)| bound.is_ipv6() != address.is_ipv6());
         let (listener, _) = listener.ok_or(libc::ECONNREFUSED)?;
 
         let peer = self.files.len();
@@ -213,7 +242,7 @@ impl Kernel {
         this.role = Role::Stream { peer };
         let role = Role::Stream { peer: file };
         let other_end = File { role, local: this.remote, remote: this.local, ..File::default() };
-        self.files.push(other_end);
+        self.files.push(File { options: self.files[listener].options.clone(), ..other_end });
 
         if let Role::Listener(queue) = &mut self.files[listener].role {
             queue.push_back(peer);
@@ -237,7 +266,7 @@ impl Kernel {
         match this.role {
             Role::Stream { .. } if has_ended && this.delay.is_none() => return Err(libc::ENOTCONN),
             Role::Stream { peer } => {
-                this.has_read_end |= how != libc::SHUT_WR;
+                this.has_shut_read |= how != libc::SHUT_WR;
                 if how != libc::SHUT_RD {
                     this.has_write_end = true;
                     self.end_reading(peer);
@@ -258,7 +287,9 @@ impl Kernel {
             Role::Counter(0) => Err(libc::EAGAIN),
             Role::Counter(_) => Ok(size_of::<u64>()),
             Role::Stream { .. } if this.delay.is_some() => Err(libc::EAGAIN),
-            Role::Stream { .. } if !this.inbox.is_empty() || this.has_read_end => {
+            Role::Stream { .. }
+                if !this.inbox.is_empty() || this.has_read_end || this.has_shut_read =>
+            {
                 Ok(this.inbox.len())
             }
             Role::Stream { .. } if this.is_reset => this.error.take().map_or(Ok(0), Err),
@@ -274,12 +305,12 @@ impl Kernel {
             return mem::take(count).to_ne_bytes()[..length].to_vec();
         }
 
-        let was_full = this.inbox.len() >= CAPACITY;
-        let bytes = this.inbox.drain(..length).collect();
-        if was_full && let Role::Stream { peer } = this.role {
+        if let Role::Stream { peer } = this.role
+            && self.free_space(peer, file) == 0
+        {
             self.notify(peer, OUT);
         }
-        bytes
+        self.files[file].inbox.drain(..length).collect()
     }
 
     /// Writes as many of the bytes as there is space for, and returns their number.
@@ -302,17 +333,17 @@ impl Kernel {
             return Ok(0);
         }
 
-        let target = &mut self.files[peer];
-        if matches!(target.role, Role::Closed) {
+        let target = &self.files[peer];
+        if matches!(target.role, Role::Closed) || (target.has_shut_read && target.has_write_end) {
             // The first write to a closed socket succeeds, and is answered with a reset.
             self.reset(file);
             return Ok(bytes.len());
         }
-        let length = bytes.len().min(CAPACITY.saturating_sub(target.inbox.len()));
+        let length = bytes.len().min(self.free_space(file, peer));
         if length == 0 {
             return Err(libc::EAGAIN);
         }
-        target.inbox.extend(&bytes[..length]);
+        self.files[peer].inbox.extend(&bytes[..length]);
         self.notify(peer, IN);
         Ok(length)
     }
@@ -325,5 +356,5 @@ fn port_of(file: FileId) -> u16 {
 /// Returns whether a socket that is bound to `bound` receives the connections to `address`.
 fn covers(bound: SocketAddr, address: SocketAddr) -> bool {
     let is_wildcard = bound.ip().is_unspecified() && (bound.is_ipv6() || address.is_ipv4());
-    bound.port() == address.port() && (is_wildcard || bound.ip() == address.ip())
+    bound.port() == address.port() && (is_wildcard || bound.ip() == address.ip().to_canonical())
 }
