@@ -28,6 +28,7 @@ const VERSIONS: &str = "1.39 to 1.55";
 struct Hook {
     /// A file that tokio has moved has several paths, which are separated by spaces.
     file: &'static str,
+    /// A name that ends with `?` is that of a function which a version need not have.
     functions: &'static [&'static str],
     statement: &'static str,
 }
@@ -39,6 +40,8 @@ const fn hook(
 ) -> Hook {
     Hook { file, functions, statement }
 }
+
+const COOP: &str = "task/coop/mod.rs runtime/coop.rs";
 
 const SCHEDULER: &str = "let _section = ::std::runner::tokio::enter_scheduler();";
 /// Here and below, `into` is needed because the type of a task ID differs between versions of tokio.
@@ -52,13 +55,18 @@ const MAIN_TASK: &str =
     "let future = ::std::runner::yields::main_task(future, crate::runtime::context::defer);";
 /// Uses up the task's budget, so that it yields in the way in which tokio makes a busy task yield.
 const YIELD: &str = "\
-    if context::budget(|cell| matches!(cell.get().0, Some(1..))).unwrap_or(false) \
-        && ::std::runner::yields::should_yield(cx.waker()) \
+    let left = context::budget(|cell| cell.get().0).ok().flatten(); \
+    if ::std::runner::yields::should_yield(cx.waker(), left) \
     { let _ = context::budget(|cell| cell.set(Budget(Some(0)))); }";
+/// Also adds a method with which another module can read the budget.
+const BUDGET_CHECK: &str = "\
+    impl Budget { pub(crate) fn left(self) -> Option<u8> { self.0 } } \
+    ::std::runner::yields::before_budget_check(context::budget(|cell| cell.get().0).ok().flatten());";
 /// Makes a lock look busy for a moment. Newer versions check the budget only when they have the
 /// lock. This also leaves the budget to the task's other futures, so that those of a `join!` can race.
 const YIELD_BEFORE_LOCK: &str = "\
-    if !self.queued && ::std::runner::yields::should_yield(cx.waker()) \
+    let budget = crate::runtime::context::budget(|cell| cell.get().left()).ok().flatten(); \
+    if !self.queued && ::std::runner::yields::should_yield(cx.waker(), budget) \
     { cx.waker().wake_by_ref(); return Poll::Pending; }";
 /// The receiver is never read. It is a simulated descriptor, because a real one could be leaked.
 const NO_SIGNAL_PIPE: &str = "\
@@ -84,7 +92,8 @@ const HOOKS: &[Hook] = &[
     hook("runtime/task/core.rs", &["poll"], POLL_TASK),
     // A task can yield wherever it awaits one of tokio's resources.
     hook("runtime/runtime.rs", &["block_on"], MAIN_TASK),
-    hook("task/coop/mod.rs runtime/coop.rs", &["poll_proceed"], YIELD),
+    hook(COOP, &["poll_proceed", "poll_budget_available?"], YIELD),
+    hook(COOP, &["has_budget_remaining"], BUDGET_CHECK),
     hook("sync/batch_semaphore.rs", &["poll"], YIELD_BEFORE_LOCK),
     hook("runtime/context.rs", &["defer"], "::std::runner::yields::before_defer(waker);"),
     // A run depends on its schedule, and not on chance, on earlier runs or on the machine.
@@ -96,7 +105,7 @@ const HOOKS: &[Hook] = &[
     hook("runtime/signal/mod.rs", &["new"], NO_SIGNAL_PIPE),
     hook("signal/unix.rs", &["signal_with_handle"], NO_SIGNAL),
     // There is no child process either, and looking for one would add steps to every wait.
-    hook("process/unix/orphan.rs", &["reap_orphans"], "return;"),
+    hook("process/unix/orphan.rs", &["reap_orphans?"], "return;"),
     // The option `--multi-thread`.
     hook("runtime/builder.rs", &["build"], CHOOSE_FLAVOR),
     hook("time/clock.rs", &["pause"], "::std::runner::tokio::before_pause();"),
@@ -170,8 +179,9 @@ fn edit(hooks: &[Hook], source: &Path) -> Result<BTreeMap<PathBuf, String>> {
             None => fs::read_to_string(&path)?,
         };
         for function in *functions {
-            let bodies = find_bodies(&text, function);
-            ensure!(!bodies.is_empty(), "its {file} has no function `{function}`");
+            let bodies = find_bodies(&text, function.trim_end_matches('?'));
+            let is_optional = function.ends_with('?');
+            ensure!(is_optional || !bodies.is_empty(), "its {file} has no function `{function}`");
             for body in bodies.into_iter().rev() {
                 text.insert_str(body, statement);
             }

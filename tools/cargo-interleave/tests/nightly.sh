@@ -38,7 +38,7 @@ patch --strip 1 <fixes.patch
 expect '^11 ok, 0 failed, in ' cargo interleave test --budget 1
 
 check_tokio() {
-    expect '^6 ok, 0 failed, ' cargo interleave test passes::
+    expect '^7 ok, 0 failed, ' cargo interleave test passes::
     expect '^0 ok, 4 failed, in ' cargo interleave test --budget 20 fails::
 }
 

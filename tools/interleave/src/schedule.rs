@@ -129,7 +129,8 @@ impl Schedule {
         &self.message
     }
 
-    /// Returns the names of all threads of the run. [`Step::thread`] is an index into them.
+    /// Returns the names of all threads of the run. [`Step::thread`] is an index into them,
+    /// except for a tokio task.
     pub fn threads(&self) -> &[String] {
         &self.threads
     }

@@ -136,6 +136,7 @@ macro_rules! skip_on {
 
 skip_on! {
     "it sends a signal": fn kill(process: c_int, signal: c_int);
+    "it sends a signal": fn raise(signal: c_int);
     "it writes files": fn mkdir(path: *const c_char, mode: libc::mode_t);
     "it writes files": fn open64(path: *const c_char, flags: c_int, mode: libc::mode_t)
         if flags & libc::O_ACCMODE != libc::O_RDONLY;

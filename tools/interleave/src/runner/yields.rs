@@ -27,7 +27,7 @@ const MAX_HOLD_POLLS: usize = 100;
 type Defer = fn(&Waker);
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Task {
+pub(super) enum Task {
     /// A task with tokio's ID.
     Spawned(u64),
     /// The future that this thread has passed to `block_on`, such as the body of a test.
@@ -40,6 +40,10 @@ struct Running {
     task: Task,
     /// The data pointer of the task's waker.
     waker: *const (),
+    /// Its budget when a `select!` or a `timeout` last checked that there is some left.
+    checked_budget: Option<u8>,
+    /// Whether it is polled from inside another task, as in a `LocalSet`.
+    is_nested: bool,
 }
 
 /// The state of one run.
@@ -63,9 +67,21 @@ impl State {
     ///
     /// Code that polls with another waker, such as `now_or_never` or a mock, may take `Pending` to
     /// mean that nothing is there. It must not be made to yield.
-    fn task_of(&self, waker: &Waker) -> Option<Task> {
+    fn owner_of(&self, waker: &Waker) -> Option<Running> {
         let running = self.running.get(&tasks::current()?)?;
-        (running.waker == waker.data()).then_some(running.task)
+        (running.waker == waker.data()).then_some(*running)
+    }
+
+    /// Returns the task that is being polled with `waker` and this budget, if it may yield now.
+    fn yieldable(&self, waker: &Waker, budget: Option<u8>) -> Option<Task> {
+        let running = self.owner_of(waker)?;
+        // An `unconstrained` task has no budget, and one that has used it up yields anyway.
+        let has_budget = matches!(budget, Some(1..));
+        // After a check, tokio guarantees that the next operation that is ready succeeds.
+        let was_checked = running.checked_budget == budget;
+        // Extending that `yield_now` would not help a task that runs only when the main task does.
+        let must_catch_up = running.is_nested && self.in_yield_now.is_some();
+        (has_budget && !was_checked && !must_catch_up).then_some(running.task)
     }
 
     /// Puts a task behind the others that are held.
@@ -129,7 +145,9 @@ impl Polling {
             return None;
         }
         let thread = tasks::me();
-        let outer = set_running(thread, Some(Running { task, waker: waker.data() }));
+        let is_nested = STATE.with_borrow(|state| state.running.contains_key(&thread));
+        let running = Running { task, waker: waker.data(), checked_budget: None, is_nested };
+        let outer = set_running(thread, Some(running));
         Some(Self { thread, outer })
     }
 }
@@ -160,17 +178,38 @@ pub fn poll_task(id: u64, waker: &Waker, defer: Defer) -> Option<Polling> {
 /// Wraps the future of a `block_on`, so that it can be held like any task.
 pub async fn main_task<F: Future>(future: F, defer: Defer) -> F::Output {
     let Some(thread) = tasks::current() else { return future.await };
+    let task = Task::Main { thread };
     let mut future = pin!(future);
-    poll_fn(|context| match Polling::start(Task::Main { thread }, context.waker(), defer) {
+    let output = poll_fn(|context| match Polling::start(task, context.waker(), defer) {
         Some(_polling) => future.as_mut().poll(context),
         None => Poll::Pending,
     })
-    .await
+    .await;
+    forget(task);
+    output
+}
+
+/// Ends the hold of a task that has finished or was aborted, so that it does not delay later ones.
+pub(super) fn forget(task: Task) {
+    STATE.with_borrow_mut(|state| state.held.retain(|held| *held != task));
+}
+
+/// Notes that a `select!` or a `timeout` checks the current task's budget.
+pub fn before_budget_check(budget: Option<u8>) {
+    STATE.with_borrow_mut(|state| {
+        if let Some(running) = tasks::current().and_then(|thread| state.running.get_mut(&thread)) {
+            running.checked_budget = budget;
+        }
+    });
 }
 
 /// Returns whether the await that is polled with `waker` yields. The search tries both answers.
-pub fn should_yield(waker: &Waker) -> bool {
-    let Some(task) = STATE.with_borrow(|state| state.task_of(waker)) else { return false };
+///
+/// `budget` is the number of operations that tokio still allows the task in this poll.
+pub fn should_yield(waker: &Waker, budget: Option<u8>) -> bool {
+    let Some(task) = STATE.with_borrow(|state| state.yieldable(waker, budget)) else {
+        return false;
+    };
     if std::thread::panicking() || turns::choose(2) == 0 {
         return false;
     }
@@ -186,7 +225,7 @@ pub fn should_yield(waker: &Waker) -> bool {
 /// Notices a `yield_now` in the main task. Tokio defers wakers for that, and for our own yields.
 pub fn before_defer(waker: &Waker) {
     STATE.with_borrow_mut(|state| {
-        if let Some(main @ Task::Main { .. }) = state.task_of(waker)
+        if let Some(Running { task: main @ Task::Main { .. }, .. }) = state.owner_of(waker)
             && !state.held.contains(&main)
         {
             state.in_yield_now = Some(main);

@@ -6,7 +6,7 @@
 //! from such a place, and the best ones are kept.
 
 use super::{Failure, Schedule};
-use crate::record::{Action, Preemption};
+use crate::record::{Action, Entry, Preemption};
 use crate::source::{Location, Sources};
 use crate::trace::{Event, Step, text};
 
@@ -52,7 +52,7 @@ impl Schedule {
     fn call_chains(&self) -> String {
         let is_preempted = |action: &Action| {
             use Preemption::{Preempted, PreemptedAfterAtomic};
-            matches!(action, Action::Preemption(Preempted | PreemptedAfterAtomic))
+            matches!(action, Action::Preemption(Preempted | PreemptedAfterAtomic) | Action::Yields)
         };
         let preemptions = self.log.iter().filter(|entry| is_preempted(&entry.action));
         let mut places: Vec<_> =
@@ -70,7 +70,7 @@ impl Schedule {
             if chain.len() <= 2 {
                 continue;
             }
-            text += &format!("\n\n{} {what} in these calls:", self.threads[entry.thread]);
+            text += &format!("\n\n{} {what} in these calls:", self.name_at(entry));
             let width = chain.iter().map(|call| call.to_string().len()).max().unwrap_or(0);
             for (depth, call) in chain.iter().enumerate() {
                 // The outer calls say what the thread was doing, so inner ones are left out.
@@ -80,6 +80,19 @@ impl Schedule {
             }
         }
         text
+    }
+
+    /// Returns the name of the tokio task or else the thread that an entry of the log belongs to.
+    fn name_at(&self, entry: &Entry) -> String {
+        let earlier = self.log.iter().take_while(|other| !std::ptr::eq(*other, entry));
+        let polls = earlier.filter_map(|other| match other.action {
+            Action::Polls(task) if other.thread == entry.thread => Some(task),
+            _ => None,
+        });
+        match polls.last().flatten() {
+            Some(task) => format!("task {task}"),
+            None => self.threads[entry.thread].clone(),
+        }
     }
 }
 

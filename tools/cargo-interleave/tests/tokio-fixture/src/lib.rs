@@ -189,6 +189,33 @@ mod passes {
     }
 
     #[tokio::test]
+    async fn if_the_test_lets_a_local_task_catch_up() {
+        let test = async {
+            let task = task::spawn_local(withdraw(Arc::new(Mutex::new(100))));
+            task::yield_now().await;
+            assert!(task.is_finished());
+        };
+        task::LocalSet::new().run_until(test).await;
+    }
+
+    #[tokio::test]
+    async fn where_tokio_never_yields() {
+        let (sender, mut receiver) = mpsc::channel(1);
+        let send = async {
+            tokio::select! {
+                biased;
+                _ = sender.send(()) => {}
+                () = async {} => panic!("the channel is full"),
+            }
+        };
+        task::unconstrained(send).await;
+
+        let expired = time::timeout(Duration::from_secs(1), receiver.recv());
+        time::sleep(Duration::from_secs(2)).await;
+        assert_eq!(expired.await, Ok(Some(())));
+    }
+
+    #[tokio::test]
     async fn if_a_future_is_polled_by_hand() {
         let mut future = Box::pin(withdraw(Arc::new(Mutex::new(100))));
         assert!(future.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_ready());
