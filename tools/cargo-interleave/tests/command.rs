@@ -175,7 +175,7 @@ fn memory_errors_and_crashes_fail_with_a_trace() {
 #[test]
 fn the_beginning_of_a_long_test_is_explored() {
     let run = interleave("test --test hard --budget 0.05 -- long::correct in_the_loop");
-    run.assert(FAILED, &["of its beginning, and 0 of the whole test", "1 ok, 1 failed"]);
+    run.assert(FAILED, &["of its beginning, and 0 of the whole test", "2 ok, 1 failed"]);
     run.assert(FAILED, &["two are inside"]);
 }
 

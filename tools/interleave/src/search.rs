@@ -196,7 +196,12 @@ pub fn explore(config: &Config, scenario: &Scenario) -> Outcome {
 /// Explores a scenario whose runs are short, until one of them needs [`follow_up`].
 pub(crate) fn explore_short(config: &Config, scenario: &Scenario) -> Result<Outcome, Box<Run>> {
     let executor = config.executor(scenario).with_length(Length::Beginning(LONG_RUN));
-    let first = executor.run_request(Request::default());
+    let mut probe = executor.clone();
+    if !config.explores_long {
+        // There is no use in waiting for a run that leaves no time for many others.
+        probe.rules.timeout = Some(config.run_timeout / MIN_RANDOM_SCHEDULES as u32);
+    }
+    let first = probe.run_request(Request::default());
     if first.ending != Ending::Passed || first.reached.is_some() {
         return Err(first.after(0));
     }

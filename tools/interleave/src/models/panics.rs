@@ -20,7 +20,9 @@ thread_local! {
     static ARE_ALLOWED: Cell<bool> = const { Cell::new(false) };
     /// The messages of the panics of the current run.
     static PANICS: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
-    /// The panics that were neither caught nor returned by `join`, with their threads.
+    /// Whether the run has caught a panic, which shows that the test expects some.
+    static HAS_CAUGHT: Cell<bool> = const { Cell::new(false) };
+    /// The panics that `join` has not returned, with their threads.
     static UNNOTICED: RefCell<Vec<(Option<usize>, String)>> = const { RefCell::new(Vec::new()) };
     /// The thread of each panic that has not been caught.
     static UNWINDING: RefCell<Vec<Option<usize>>> = const { RefCell::new(Vec::new()) };
@@ -57,7 +59,7 @@ pub fn catch_unwind<F: FnOnce() -> R + UnwindSafe, R>(body: F) -> std::thread::R
     let result = panic::catch_unwind(body);
     if result.is_err() {
         stop_unwinding();
-        notice(tasks::current());
+        HAS_CAUGHT.set(true);
     }
     result
 }
@@ -72,8 +74,12 @@ pub(super) fn are_allowed() -> bool {
     ARE_ALLOWED.get()
 }
 
-/// Returns the message of the first panic that the test has not caught or got from `join` yet.
+/// Returns the message of the first panic that `join` has not returned yet, unless the test expects
+/// panics.
 pub(crate) fn unnoticed() -> Option<String> {
+    if HAS_CAUGHT.get() {
+        return None;
+    }
     UNNOTICED.with_borrow(|panics| panics.first().map(|(_, message)| message.clone()))
 }
 
@@ -91,6 +97,7 @@ pub(super) fn notice(thread: Option<usize>) {
 pub(super) fn reset() {
     ARE_ALLOWED.set(false);
     PANICS.take();
+    HAS_CAUGHT.set(false);
     UNNOTICED.take();
     UNWINDING.take();
 }
