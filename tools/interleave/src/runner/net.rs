@@ -275,7 +275,11 @@ fn wait_for_events(
         return Ok(events);
     }
     if timeout != Some(Duration::ZERO) {
-        with(|kernel| (0..kernel.files.len()).for_each(|file| kernel.flush(file)));
+        // No write is going to follow these short ones once all threads are idle.
+        for file in with(|kernel| kernel.with_unsent(epoll)) {
+            until_others_wait();
+            with(|kernel| kernel.flush(file));
+        }
     }
 
     loop {

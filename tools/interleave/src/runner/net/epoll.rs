@@ -112,10 +112,18 @@ impl Kernel {
         self.watches.iter().any(|watch| watch.file == file && watch.end == End::Reported)
     }
 
+    fn watched(&self, epoll: FileId) -> impl Iterator<Item = FileId> {
+        self.watches.iter().filter(move |watch| watch.epoll == epoll).map(|watch| watch.file)
+    }
+
     /// Returns the epoll's sockets whose bytes are delayed.
     pub(super) fn delayed(&self, epoll: FileId) -> impl Iterator<Item = FileId> {
-        let watched = self.watches.iter().filter(move |watch| watch.epoll == epoll);
-        watched.map(|watch| watch.file).filter(|file| self.files[*file].delay.is_some())
+        self.watched(epoll).filter(|file| self.files[*file].delay.is_some())
+    }
+
+    /// Returns the epoll's sockets whose last write was short.
+    pub(super) fn with_unsent(&self, epoll: FileId) -> Vec<FileId> {
+        self.watched(epoll).filter(|file| !self.files[*file].unsent.is_empty()).collect()
     }
 
     /// Counts a call of `epoll_wait`, and ends the delays that must not outlast it.
