@@ -55,17 +55,19 @@ const MAIN_TASK: &str =
     "let future = ::std::runner::yields::main_task(future, crate::runtime::context::defer);";
 /// Uses up the task's budget, so that it yields in the way in which tokio makes a busy task yield.
 const YIELD: &str = "\
-    let left = context::budget(|cell| cell.get().0).ok().flatten(); \
-    if ::std::runner::yields::should_yield(cx.waker(), left) \
+    if ::std::runner::yields::should_yield(cx.waker(), Budget::left()) \
     { let _ = context::budget(|cell| cell.set(Budget(Some(0)))); }";
-/// Also adds a method with which another module can read the budget.
+/// Also adds the function with which the other hooks read the budget.
 const BUDGET_CHECK: &str = "\
-    impl Budget { pub(crate) fn left(self) -> Option<u8> { self.0 } } \
-    ::std::runner::yields::before_budget_check(context::budget(|cell| cell.get().0).ok().flatten());";
+    impl Budget { \
+        pub(crate) fn left() -> Option<u8> { context::budget(|cell| cell.get().0).ok().flatten() } \
+    } \
+    ::std::runner::yields::before_budget_check(Budget::left());";
 /// Makes a lock look busy for a moment. Newer versions check the budget only when they have the
 /// lock. This also leaves the budget to the task's other futures, so that those of a `join!` can race.
+/// The imports find the module `coop` in either of its places.
 const YIELD_BEFORE_LOCK: &str = "\
-    let budget = crate::runtime::context::budget(|cell| cell.get().left()).ok().flatten(); \
+    let budget = { use crate::{runtime::*, task::*}; coop::Budget::left() }; \
     if !self.queued && ::std::runner::yields::should_yield(cx.waker(), budget) \
     { cx.waker().wake_by_ref(); return Poll::Pending; }";
 /// The receiver is never read. It is a simulated descriptor, because a real one could be leaked.
