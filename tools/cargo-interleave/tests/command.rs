@@ -4,6 +4,9 @@
 //! It runs on two small crates, `tests/fixture` and `tests/tokio-fixture`, whose tests are written
 //! to pass, fail or be skipped. The filters in the commands below are names of those tests.
 
+#[cfg(target_os = "linux")]
+#[path = "tokio-fixture/src/sockets.rs"]
+mod real_sockets;
 #[path = "../src/watchdog.rs"]
 mod watchdog;
 
@@ -158,6 +161,51 @@ fn a_trace_shows_the_lines_that_run_during_a_panic() {
 }
 
 #[test]
+#[cfg(target_env = "gnu")]
+fn memory_errors_and_crashes_fail_with_a_trace() {
+    let run = interleave("test --test hard memory:: --budget 60");
+    run.assert(FAILED, &["---- preempted ---- // after `load` in hard.rs", "it read garbage"]);
+    run.assert(FAILED, &["Box::from_raw(pointer) }); main crashed: double free"]);
+    run.assert(FAILED, &["std::process::abort(); T1 crashed: abort (two at once)", "3 failed"]);
+
+    let run = interleave("test --test hard freed_twice --budget 60");
+    run.follow("replay").assert(FAILED, &["---- preempted ----", "crashed: double free"]);
+}
+
+#[test]
+fn the_beginning_of_a_long_test_is_explored() {
+    let run = interleave("test --test hard --budget 0.05 -- long::correct in_the_loop");
+    run.assert(FAILED, &["of its beginning, and 0 of the whole test", "2 ok, 1 failed"]);
+    run.assert(FAILED, &["two are inside"]);
+}
+
+#[test]
+fn a_long_failure_is_shrunk_to_two_screens() {
+    let run = interleave("test --test hard at_the_end --budget 1");
+    run.assert(FAILED, &["FAILED with 1 preemption", "---- preempted ----", "All steps: /"]);
+    assert!(run.stdout.lines().count() < 80, "{}", run.stdout);
+    run.follow("replay").assert(FAILED, &["an update is lost"]);
+}
+
+#[test]
+fn threads_that_poll_do_not_starve_others_but_a_livelock_fails() {
+    let run = interleave("test --test hard --budget 1 -- polls_a_mutex measures_time");
+    run.assert(PASSED, &["2 ok, 0 failed"]);
+    assert!(!run.text.contains("of its beginning"), "{}", run.text);
+
+    interleave("test --test hard spins_after --budget 60").assert(FAILED, &["livelock"]);
+}
+
+#[test]
+fn a_timeout_expires_early_only_within_the_allowed_delay() {
+    interleave("test --test hard of_10_ms").assert(PASSED, &["1 ok, 0 failed"]);
+
+    let run = interleave("test --test hard of_10_ms --max-delay 0.02 --budget 60");
+    run.assert(FAILED, &["---- timeout expires ----", "the sender is faster"]);
+    run.follow("replay").assert(FAILED, &["the sender is faster"]);
+}
+
+#[test]
 fn errors_and_unexpected_panics_fail_a_test() {
     let run = interleave("test -- with_an_error with_another_panic");
     run.assert(FAILED, &[r#"returned Err("no luck")"#, r#""that" does not contain "this""#]);
@@ -167,7 +215,9 @@ fn errors_and_unexpected_panics_fail_a_test() {
 #[cfg(target_os = "linux")]
 fn tests_with_outside_effects_are_skipped() {
     let run = interleave("test skipped");
-    run.assert(PASSED, &["network skipped: it uses the network", "files skipped: it writes files"]);
+    run.assert(PASSED, &["network skipped: it connects to 192.0.2.1:80, which is not a loopback"]);
+    run.assert(PASSED, &["database skipped: it seems to need a server outside the test"]);
+    run.assert(PASSED, &["datagrams skipped: it uses UDP", "files skipped: it writes files"]);
     run.assert(PASSED, &["system_call skipped: it blocks in a system call"]);
     run.assert(PASSED, &["its_allocator skipped: its global allocator uses"]);
     assert!(!Path::new(FIXTURE).join("never-written").exists());
@@ -216,7 +266,7 @@ fn with_tokio(args: &str) -> Run {
 #[test]
 fn correct_tokio_tests_pass() {
     let run = with_tokio("--budget 0.5 passes");
-    run.assert(PASSED, &["5 ok, 0 failed, 1 single-threaded, 1 single-threaded on tokio (try"]);
+    run.assert(PASSED, &["7 ok, 0 failed, 1 single-threaded, 3 single-threaded on tokio (try"]);
 }
 
 #[test]
@@ -229,6 +279,16 @@ fn a_race_between_tasks_is_found_replayed_and_confirmed() {
     assert!(!run.text.contains("withdraw_twice("), "the macro's `block_on` is left out");
 
     run.follow("replay").assert(FAILED, &["---- preempted ----", "paid out twice"]);
+    run.follow("confirm").assert(FAILED, &["paid out twice", "confirmed: on real threads"]);
+}
+
+#[test]
+fn a_race_across_an_await_is_found_replayed_and_confirmed_on_one_thread() {
+    let run = with_tokio("--budget 20 across_an_await");
+    let marker = "task 1 ---- yields ---- // before ";
+    run.assert(FAILED, &["FAILED with 1 preemption", marker, "task 2 // spawned in lib.rs:"]);
+
+    run.follow("replay").assert(FAILED, &[marker, "paid out twice"]);
     run.follow("confirm").assert(FAILED, &["paid out twice", "confirmed: on real threads"]);
 }
 
@@ -260,8 +320,7 @@ fn every_branch_of_select_is_polled_first() {
 
 #[test]
 fn current_thread_tests_get_workers_only_on_request() {
-    with_tokio("needs_threads")
-        .assert(PASSED, &["1 single-threaded on tokio (try --multi-thread)"]);
+    with_tokio("needs_threads").assert(PASSED, &["1 ok, 0 failed"]);
 
     let run = with_tokio("--budget 20 --multi-thread needs_threads");
     run.assert(FAILED, &["paid out twice"]);
@@ -271,6 +330,38 @@ fn current_thread_tests_get_workers_only_on_request() {
 }
 
 #[test]
-fn a_tokio_test_with_a_socket_is_skipped() {
-    with_tokio("for_a_socket").assert(PASSED, &["skipped: it waits for sockets"]);
+fn a_tokio_test_with_a_unix_socket_is_skipped() {
+    with_tokio("for_a_socket")
+        .assert(PASSED, &["skipped: it waits for a pipe, a pair of Unix sockets"]);
+}
+
+/// The module `real_sockets` runs the same tests on the real kernel.
+#[test]
+fn simulated_sockets_behave_like_real_ones() {
+    let run = with_tokio("sockets::");
+    run.assert(PASSED, &["exploring 10 tests", "0 failed"]);
+    assert!(!run.text.contains("skipped"), "{}", run.text);
+}
+
+#[test]
+fn a_short_write_is_found_and_confirmed() {
+    let run = with_tokio("--budget 20 short_write");
+    run.assert(FAILED, &["FAILED with 1 preemption", "the socket accepts only 1 of 5 bytes"]);
+    run.follow("confirm").assert(FAILED, &["early eof", "confirmed: on real threads"]);
+}
+
+#[test]
+fn a_timer_in_the_middle_of_a_message_is_found_replayed_and_confirmed() {
+    let run = with_tokio("--budget 20 slow_read");
+    let events = ["only 1 of 4 bytes have arrived", "a timer fires before the other bytes arrive"];
+    run.assert(FAILED, &events);
+    run.follow("replay").assert(FAILED, &events);
+    run.follow("confirm").assert(FAILED, &["UnexpectedEof", "confirmed: on real threads"]);
+}
+
+#[test]
+fn the_assumptions_of_a_test_are_only_noted() {
+    let note = "note: the test's own code at framing.rs";
+    let run = with_tokio("tests::own_");
+    run.assert(PASSED, &[note, "server.read(", "sleep(", "2 ok, 0 failed"]);
 }

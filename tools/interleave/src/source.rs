@@ -106,6 +106,20 @@ impl Sources {
         site
     }
 
+    /// Returns the lines of the user's code in a stack, innermost first.
+    #[cfg(feature = "command")]
+    pub(crate) fn call_chain(&mut self, stack: &Stack) -> Vec<Location> {
+        let mut chain: Vec<Location> = Vec::new();
+        let mut stack = stack.clone();
+        while let Some(site) = self.site(&stack) {
+            stack.drain(..=site.depth);
+            if !chain.last().is_some_and(|inner| inner.is_same_line(&site.location)) {
+                chain.push(site.location);
+            }
+        }
+        chain
+    }
+
     /// Walks the stack outwards until it reaches a line of the user's code that is worth showing.
     fn find(&self, stack: &Stack) -> Option<Site> {
         let mut calls: Vec<String> = Vec::new();
@@ -139,7 +153,9 @@ impl Sources {
                 // Skip a trivial line in favor of its caller, unless the line drops a value.
                 let is_trivial = is_trivial(&location.code);
                 if !is_trivial || calls.last().is_some_and(|call| call == "drop") {
-                    location.call = calls.last().cloned().unwrap_or_default();
+                    // Every `.await` calls `poll`, so that name says nothing.
+                    let call = calls.last().filter(|call| *call != "poll");
+                    location.call = call.cloned().unwrap_or_default();
                     return Some(Site {
                         location,
                         depth,
