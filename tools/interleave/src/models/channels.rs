@@ -76,6 +76,18 @@ impl<T, const SENDS: bool> End<T, SENDS> {
         self.len() == 0
     }
 
+    /// Returns whether the channel has no free space.
+    pub fn is_full(&self) -> bool {
+        let state = self.state();
+        state.values.len() >= state.capacity
+    }
+
+    /// Returns the number of messages that the channel can hold, or `None` if it is unbounded.
+    pub fn capacity(&self) -> Option<usize> {
+        let capacity = self.state().capacity;
+        (capacity != usize::MAX).then_some(capacity)
+    }
+
     /// Lets other threads run, and then locks the state.
     fn state(&self) -> MutexGuard<'_, State<T>> {
         switch_point();

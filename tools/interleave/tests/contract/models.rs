@@ -43,6 +43,11 @@ fn random_channel_calls_return_the_same_as_crossbeam() {
     }
 }
 
+#[test]
+fn capacity_and_is_full_return_the_same_as_crossbeam() {
+    holds(0, || assert_eq!(modelled::capacity_and_fullness(), real::capacity_and_fullness()));
+}
+
 /// Runs a scenario of `steps.rs` once on real threads, and then under every schedule.
 macro_rules! check_both {
     ($scenario:ident, preemptions = $bound:literal) => {{

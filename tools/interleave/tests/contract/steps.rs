@@ -287,3 +287,15 @@ pub(super) fn locks_and_threads_survive_panics() {
     let payload = spawn(|| panic!("on purpose")).join().unwrap_err();
     assert_eq!(payload.downcast_ref::<&str>(), Some(&"on purpose"));
 }
+
+/// Returns what a bounded and an unbounded channel report as they fill up.
+pub(super) fn capacity_and_fullness() -> Vec<(Option<usize>, bool)> {
+    let mut reports = Vec::new();
+    for (sender, receiver) in [bounded(CAPACITY), channels::unbounded()] {
+        for message in 0..CAPACITY {
+            sender.send(message).unwrap();
+            reports.push((receiver.capacity(), sender.is_full()));
+        }
+    }
+    reports
+}
