@@ -115,12 +115,13 @@ fn a_panic_releases_the_lock_and_leaves_the_value_as_it_is() {
         let write = catch_unwind(AssertUnwindSafe(|| {
             lock.write(|value| {
                 *value = 1;
-                panic!("in a write");
+                panic!("this write panics on purpose");
             });
         }));
         assert!(write.is_err());
 
-        let read = catch_unwind(AssertUnwindSafe(|| lock.read(|_| panic!("in a read"))));
+        let read =
+            catch_unwind(AssertUnwindSafe(|| lock.read(|_| panic!("this read panics on purpose"))));
         assert!(read.is_err());
 
         lock.write(|value| *value += 1);

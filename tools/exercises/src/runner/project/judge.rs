@@ -26,16 +26,18 @@ const MAX_COMPILE_ERRORS: usize = 3;
 const MAX_OUTPUT_LINES: usize = 120;
 
 /// Lines that start like this come from the test harness, and tell the reader nothing.
-const HARNESS_LINES: [&str; 8] = [
+const HARNESS_LINES: [&str; 7] = [
     "running 1 test",
     "failures:",
     "test result:",
-    "---- ",
     "note: run with",
     "To replay",
     "INTERLEAVE_",
     "CANCEL_ANYWHERE_",
 ];
+
+/// Starts the last note of cancel-anywhere, which is advice for the author of a test.
+const PAUSED_CLOCK_NOTE: &str = "The clock is paused.";
 
 /// Follows the errors of the schedule tests, which are shown only if the contract tests compile.
 const CHECKER_LACKS_IT: &str = "\
@@ -217,6 +219,7 @@ fn assign(mut tests: Vec<String>, stages: &[Stage]) -> Result<Vec<Vec<String>>, 
 fn build_crates() -> io::Result<Vec<String>> {
     // With this feature, cargo has built them along with the runner.
     if !cfg!(feature = "projects") {
+        eprintln!("Building the crates that the tests need. The first time takes a few minutes.");
         let mut cargo = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
         cargo.args(["build", "--package=project-crates"]).current_dir(repository());
         cargo.args((!cfg!(debug_assertions)).then_some("--release"));
@@ -268,11 +271,14 @@ fn notice_if_slow<T>(work: impl FnOnce() -> T, notice: impl FnOnce() + Send) -> 
 
 /// Returns the end of what the test `name` itself has printed.
 fn without_harness(output: &str, name: &str) -> String {
+    // Only this heading is noise. Other lines between dashes are the labels of a trace.
+    let heading = format!("---- {name} stdout ----");
     let is_noise = |line: &str| {
         let mut starts = HARNESS_LINES.iter().chain(&CHECKER_LINES);
-        line.starts_with(name) || starts.any(|start| line.starts_with(start))
+        line == heading || line.starts_with(name) || starts.any(|start| line.starts_with(start))
     };
-    let mut lines: Vec<_> = output.lines().filter(|line| !is_noise(line.trim_start())).collect();
+    let lines = output.lines().take_while(|line| !line.starts_with(PAUSED_CLOCK_NOTE));
+    let mut lines: Vec<_> = lines.filter(|line| !is_noise(line.trim_start())).collect();
     lines.dedup_by(|line, previous| line.is_empty() && previous.is_empty());
     lines[lines.len().saturating_sub(MAX_OUTPUT_LINES)..].join("\n").trim().to_owned()
 }

@@ -24,6 +24,11 @@ const COMMANDS: &str = "Every save is checked. Type a letter and Enter: h hint, 
 /// The code of a failing test is shown if it has at most this number of lines.
 const MAX_TEST_LINES: usize = 40;
 
+/// Follows the code of a test that calls `holds`, of either interleave or cancel-anywhere.
+const ABOUT_HOLDS: &str = "\
+`holds` runs its closure many times, each with another schedule or cancellation.
+A number before the closure is how many preemptions it explores exhaustively.";
+
 #[derive(Args)]
 pub(crate) struct Arguments {
     /// The project to open; without one, all are listed
@@ -205,6 +210,9 @@ impl Session<'_> {
         let Failure { test, output, .. } = failure;
         let code = self.project.code_of(test).filter(|code| code.lines().count() <= MAX_TEST_LINES);
         let mut text = match code {
+            Some(code) if code.contains(" holds(") => {
+                format!("This test fails:\n\n{code}\n\n{ABOUT_HOLDS}\n\n")
+            }
             Some(code) => format!("This test fails:\n\n{code}\n\n"),
             None => format!("The test {test} fails.\n\n"),
         };
