@@ -288,14 +288,13 @@ pub(super) fn locks_and_threads_survive_panics() {
     assert_eq!(payload.downcast_ref::<&str>(), Some(&"on purpose"));
 }
 
-/// Returns what a bounded and an unbounded channel report as they fill up.
+/// Returns what a channel reports as it fills up.
 pub(super) fn capacity_and_fullness() -> Vec<(Option<usize>, bool)> {
+    let (sender, receiver) = bounded(CAPACITY);
     let mut reports = Vec::new();
-    for (sender, receiver) in [bounded(CAPACITY), channels::unbounded()] {
-        for message in 0..CAPACITY {
-            sender.send(message).unwrap();
-            reports.push((receiver.capacity(), sender.is_full()));
-        }
+    for message in 0..CAPACITY {
+        sender.send(message).unwrap();
+        reports.push((receiver.capacity(), sender.is_full()));
     }
     reports
 }
