@@ -1,0 +1,138 @@
+//! Compiles all mutants of a recipe into one copy of its test programs.
+//!
+//! The copy is in a mirror of the workspace, in which everything else is a symbolic link. Each
+//! function becomes a `match` on the selected mutant. A mutant's arm includes its version of the body
+//! from a file of its own, so the compiler's errors say which mutants to leave out.
+
+use std::fs;
+use std::os::unix::fs::symlink;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::{Context, Result, bail, ensure};
+use serde_json::Value;
+
+use crate::{Mutant, Recipe, Verdict};
+
+const SWITCH_MANIFEST: &str =
+    "[package]\nname = \"mutant-switch\"\nedition = \"2024\"\n[lib]\npath = \"switch.rs\"\n";
+
+/// Returns the test programs, and marks the mutants that do not compile.
+pub(crate) fn build(recipe: &Recipe, mutants: &mut [Mutant]) -> Result<Vec<PathBuf>> {
+    mirror(recipe, Path::new(""))?;
+    write(&recipe.mirror.join("switch/Cargo.toml"), SWITCH_MANIFEST)?;
+    write(&recipe.mirror.join("switch/switch.rs"), include_str!("switch.rs"))?;
+
+    loop {
+        for file in &recipe.files {
+            write_mutants(recipe, file, mutants)?;
+        }
+        let output = Command::new("cargo")
+            .args(["test", "--no-run", "--tests", "--message-format=json", "--target-dir"])
+            .arg(recipe.mirror.with_file_name("build"))
+            .current_dir(recipe.copy())
+            .output()?;
+
+        let mut programs = Vec::new();
+        let mut errors = Vec::new();
+        for line in String::from_utf8(output.stdout)?.lines() {
+            let message: Value = serde_json::from_str(line)?;
+            if message["target"]["kind"][0] == "test" {
+                programs.extend(message["executable"].as_str().map(PathBuf::from));
+            }
+            if message["message"]["level"] == "error" {
+                errors.extend(message["message"]["rendered"].as_str().map(str::to_owned));
+            }
+        }
+        if output.status.success() {
+            return Ok(programs);
+        }
+
+        let rejected: Vec<_> = errors.iter().filter_map(|error| culprit(error)).collect();
+        if rejected.is_empty() {
+            bail!("{}{}", errors.concat(), String::from_utf8_lossy(&output.stderr));
+        }
+        for number in rejected {
+            mutants[number].verdict = Some(Verdict::Rejected);
+        }
+    }
+}
+
+/// Returns the number of the first mutant that a compiler error mentions.
+fn culprit(error: &str) -> Option<usize> {
+    error.split("src/mutants/").nth(1)?.split('/').next()?.parse().ok()
+}
+
+/// Copies the recipe's files below `folder`, apart from the mutated ones, and links to the rest.
+fn mirror(recipe: &Recipe, folder: &Path) -> Result<()> {
+    fs::create_dir_all(recipe.mirror.join(folder))?;
+    for entry in fs::read_dir(recipe.root.join(folder))? {
+        let path = folder.join(entry?.file_name());
+        let original = recipe.root.join(&path);
+        let copy = recipe.mirror.join(&path);
+        let is_inside = path.starts_with(&recipe.folder);
+
+        if recipe.files.contains(&path) || path == Path::new("target") {
+            continue;
+        }
+        if original.is_dir() && (is_inside || recipe.folder.starts_with(&path)) {
+            mirror(recipe, &path)?;
+        } else if path == recipe.folder.join("Cargo.toml") {
+            // The version keeps cargo from confusing the copy with the recipe, which others use.
+            let manifest = fs::read_to_string(original)?;
+            let manifest = manifest
+                .replace("version.workspace = true\nedition", "version = \"0.0.0\"\nedition");
+            ensure!(manifest.contains("0.0.0"), "{} has no version to replace", path.display());
+            write(&copy, &(manifest + "[dependencies.mutant-switch]\npath = \"../../switch\"\n"))?;
+        } else if path == Path::new("Cargo.lock") {
+            fs::copy(original, copy)?;
+        } else if is_inside && path.extension().is_some_and(|extension| extension == "rs") {
+            // A mutant is not wrong merely because it has fewer schedules.
+            let text = fs::read_to_string(original)?;
+            write(&copy, &text.replace("assert!(schedules >", "assert!(true || schedules >"))?;
+        } else if !copy.is_symlink() {
+            symlink(original, copy)?;
+        }
+    }
+    Ok(())
+}
+
+/// Writes a file with a switch in each function, and the bodies of its mutants.
+fn write_mutants(recipe: &Recipe, file: &Path, mutants: &[Mutant]) -> Result<()> {
+    let source = fs::read_to_string(recipe.root.join(file))?;
+    let name = file.file_name().context("a source file has a name")?.display();
+    let compiles = |mutant: &&Mutant| mutant.verdict != Some(Verdict::Rejected);
+    let mutants: Vec<_> =
+        mutants.iter().filter(|mutant| mutant.file == file).filter(compiles).collect();
+
+    let mut text = String::new();
+    let mut copied = 0;
+    for function in mutants.chunk_by(|one, other| one.change.body == other.change.body) {
+        let body = function[0].change.body.clone();
+        let numbers: Vec<_> = function.iter().map(|mutant| mutant.number).collect();
+        text += &source[copied..body.start];
+        text += &format!("{{ match ::mutant_switch::select(&{numbers:?}) {{ ");
+        for Mutant { number, change, .. } in function {
+            let padding = "\n".repeat(source[..body.start].matches('\n').count());
+            let before = &source[body.start..change.replaced.start];
+            let after = &source[change.replaced.end..body.end];
+            let path = format!("mutants/{number}/{name}");
+            let mutated = format!("{padding}{before}{}{after}", change.replacement);
+            write(&recipe.copy().join("src").join(&path), &mutated)?;
+            text += &format!("Some({number}) => include!({path:?}), ");
+        }
+        text += &format!("_ => {} }} }}", &source[body.clone()]);
+        copied = body.end;
+    }
+    text += &source[copied..];
+    write(&recipe.mirror.join(file), &text)
+}
+
+/// Leaves a file alone if it is up to date, so that cargo does not compile it again.
+fn write(path: &Path, text: &str) -> Result<()> {
+    if !fs::read_to_string(path).is_ok_and(|old| old == text) {
+        fs::create_dir_all(path.parent().context("a file is in a folder")?)?;
+        fs::write(path, text)?;
+    }
+    Ok(())
+}
