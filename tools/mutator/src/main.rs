@@ -9,6 +9,7 @@ mod run;
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::{Path, PathBuf};
+use std::process::ExitCode;
 use std::time::SystemTime;
 use std::{env, fs};
 
@@ -72,7 +73,7 @@ enum Verdict {
     Survived,
 }
 
-fn main() -> Result<()> {
+fn main() -> Result<ExitCode> {
     let tool = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut options = Options::parse()?;
     if options.recipes.is_empty() {
@@ -92,8 +93,11 @@ fn main() -> Result<()> {
             problems += report(&recipe, &results.mutants);
         }
     }
-    ensure!(problems == 0, "{problems} mutants need attention; see tools/mutator/README.md");
-    Ok(())
+    if problems > 0 {
+        eprintln!("{problems} mutants need attention. tools/mutator/README.md says what to do.");
+        return Ok(ExitCode::FAILURE);
+    }
+    Ok(ExitCode::SUCCESS)
 }
 
 fn audit(recipe: &Recipe, options: &Options) -> Result<Results> {
@@ -162,17 +166,7 @@ fn prepare(recipe: &Recipe, earlier: Results) -> Result<Results> {
 
 /// Runs the tests that reach a mutant until one of them fails.
 fn judge(recipe: &Recipe, results: &Results, mutant: &Mutant, show: bool) -> Result<Verdict> {
-    let neighbors = results.mutants.iter().filter(|other| other.change.body == mutant.change.body);
-    let killers_nearby: Vec<_> = neighbors.filter_map(Mutant::killer).collect();
-    let mut tests: Vec<_> =
-        results.tests.iter().filter(|test| test.reaches.contains(&mutant.number)).collect();
-    // The test that killed it last time goes first, then those that killed others in its function.
-    tests.sort_by_key(|test| {
-        let cost = test.usage.cpu + test.usage.blocked;
-        (mutant.killer() != Some(&test.name), !killers_nearby.contains(&&test.name), cost)
-    });
-
-    for test in tests {
+    for test in ordered_tests(results, mutant, show) {
         let run = test.run(Some(mutant.number), &recipe.copy())?;
         if run.outcome != Outcome::Passed {
             if show {
@@ -187,6 +181,27 @@ fn judge(recipe: &Recipe, results: &Results, mutant: &Mutant, show: bool) -> Res
         println!("== {}\nMUTANT={} survives", mutant.label(), mutant.number);
     }
     Ok(Verdict::Survived)
+}
+
+/// Returns the tests that reach a mutant, starting with those that are likely to kill it cheaply.
+fn ordered_tests<'a>(results: &'a Results, mutant: &Mutant, show: bool) -> Vec<&'a Test> {
+    // Only a schedule test prints a trace, and finds a race condition without luck.
+    let needs_schedule = show || mutant.change.name.contains(": unlock before");
+
+    let mut tests: Vec<_> =
+        results.tests.iter().filter(|test| test.reaches.contains(&mutant.number)).collect();
+    tests.sort_by_cached_key(|test| {
+        let killed = |stopped| Some(Verdict::Killed { test: test.name.clone(), stopped });
+        let is_neighbor = |other: &&Mutant| other.change.body == mutant.change.body;
+        let mut neighbors = results.mutants.iter().filter(is_neighbor);
+
+        let is_unsuitable = needs_schedule && !test.name.starts_with("schedules");
+        let killed_it = mutant.verdict == killed(false) || mutant.verdict == killed(true);
+        let killed_neighbor = neighbors.any(|other| other.verdict == killed(false));
+        let may_hang = results.mutants.iter().any(|other| other.verdict == killed(true));
+        (is_unsuitable, !killed_it, may_hang, !killed_neighbor, test.usage.cpu + test.usage.blocked)
+    });
+    tests
 }
 
 /// Prints the results for each file, and returns the number of problems.
@@ -278,13 +293,6 @@ impl Recipe {
 impl Mutant {
     fn label(&self) -> String {
         label(&self.file, &self.change.name)
-    }
-
-    fn killer(&self) -> Option<&String> {
-        match &self.verdict {
-            Some(Verdict::Killed { test, .. }) => Some(test),
-            _ => None,
-        }
     }
 }
 

@@ -77,7 +77,7 @@ impl Visit<'_> for Finder<'_> {
         let outer_guard = self.guard;
         for (index, statement) in block.stmts.iter().enumerate() {
             let rest = &block.stmts[index + 1..];
-            if !matches!(statement, Stmt::Item(_)) && !self.only_shortens_lock(statement, rest) {
+            if !matches!(statement, Stmt::Item(_)) && !self.is_optional_drop(statement, rest) {
                 self.delete(statement);
                 self.swap(statement, rest);
                 self.unlock_before(statement);
@@ -157,7 +157,9 @@ impl<'a> Finder<'a> {
             _ => !self.is_assertion(statement),
         };
         let is_jump = matches!(second, Stmt::Expr(Expr::Return(_) | Expr::Continue(_), _));
-        let can_matter = has_effect(first) && has_effect(second) && !is_jump;
+        // A waiter needs the lock, so it cannot tell when the lock's holder notified it.
+        let only_moves_notify = self.guard.is_some() && (is_notify(first) || is_notify(second));
+        let can_matter = has_effect(first) && has_effect(second) && !is_jump && !only_moves_notify;
         if can_matter && (synchronizes(first) || synchronizes(second)) {
             let between = &self.source[range(first).end..range(second).start];
             let swapped = format!("{}{between}{}", self.text(second), self.text(first));
@@ -243,14 +245,18 @@ impl<'a> Finder<'a> {
         }
     }
 
-    /// Returns `true` for an unlock that is only followed by a notification. That is an
-    /// optimization, so no test could notice a change to it.
-    fn only_shortens_lock(&self, statement: &Stmt, rest: &[Stmt]) -> bool {
+    /// Returns `true` for a `drop` that ends its block, or an unlock that only a notification
+    /// follows. No test could notice a change to those.
+    fn is_optional_drop(&self, statement: &Stmt, rest: &[Stmt]) -> bool {
         let is_plain = |later: &Stmt| match later {
             Stmt::Expr(_, None) if !self.text(later).contains('.') => true,
             _ => self.text(later).contains(".notify_"),
         };
-        self.unlocks(statement) && !rest.is_empty() && rest.iter().all(is_plain)
+        if self.unlocks(statement) {
+            !rest.is_empty() && rest.iter().all(is_plain)
+        } else {
+            rest.is_empty() && self.text(statement).starts_with("drop(")
+        }
     }
 
     fn unlocks(&self, statement: &Stmt) -> bool {
@@ -295,17 +301,21 @@ impl<'a> Finder<'a> {
 
     /// Returns the start of a node's text, on one line and without comments.
     fn quote(&self, node: &impl Spanned) -> String {
-        let code = self.text(node).lines().filter_map(|line| line.split("//").next());
-        let parts: Vec<_> = code.flat_map(str::split_whitespace).collect();
-        let line = parts.join(" ");
         // The body of an `if` or a loop can be edited without renaming its mutant.
-        let head = if line.ends_with('}') { line.split(" { ").next() } else { None };
-        head.unwrap_or(&line).chars().take(MAX_QUOTE).collect()
+        let head = self.text(node).split(" {\n").next().unwrap_or_default();
+        let code = head.lines().filter_map(|line| line.split("//").next());
+        let parts: Vec<_> = code.flat_map(str::split_whitespace).collect();
+        parts.join(" ").chars().take(MAX_QUOTE).collect()
     }
 
     fn text(&self, node: &impl Spanned) -> &'a str {
         &self.source[range(node)]
     }
+}
+
+fn is_notify(statement: &Stmt) -> bool {
+    let Stmt::Expr(Expr::MethodCall(call), _) = statement else { return false };
+    call.method.to_string().starts_with("notify_")
 }
 
 fn range(node: &impl Spanned) -> Range<usize> {
