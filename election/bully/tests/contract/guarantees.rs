@@ -133,6 +133,18 @@ async fn a_node_leads_only_once_its_epoch_is_saved() {
     assert_eq!(wait_for_leader(&node).await, Some(Token { epoch: 42, id: 2 }));
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_new_leader_is_reported_without_delay_and_only_once() {
+    let start = Instant::now();
+    let node = Node::start(Core::new(1, [1], MAX_DELAY, 0), |_, _| (), |_| ready(()));
+    wait_for_leader(&node).await.unwrap();
+    assert_eq!(start.elapsed(), Duration::ZERO);
+
+    let mut leader = node.leader();
+    leader.mark_unchanged();
+    timeout(TIMEOUT, leader.changed()).await.expect_err("a heartbeat was reported as a change");
+}
+
 /// The paused clock only advances when every task is idle, so a missed wakeup shows as a delay.
 #[tokio::test(start_paused = true)]
 async fn a_node_reacts_without_waiting_for_its_next_deadline() {

@@ -290,14 +290,51 @@ fn a_follower_ignores_a_rejected_token() {
 }
 
 #[test]
+fn a_rejected_token_does_not_restart_a_running_election() {
+    let mut core = Core::new(1, [1, 2], MAX_DELAY, 0);
+    core.tick(ms(0));
+    let deadline = core.deadline();
+
+    core.token_rejected(ms(1), Token { epoch: 99, id: 2 });
+    assert_eq!(core.deadline(), deadline);
+}
+
+#[test]
+fn a_node_that_got_an_answer_asks_again_before_it_leads() {
+    let mut core = Core::new(1, [1, 2], MAX_DELAY, 0);
+    core.tick(ms(0));
+    core.receive(ms(1), 2, Message::Ok);
+    core.take_messages();
+
+    core.tick(core.deadline());
+    assert_eq!(core.take_messages(), [Outgoing { to: 2, message: Message::Election }]);
+}
+
+#[test]
+fn a_node_that_became_a_follower_during_its_save_does_not_lead() {
+    let mut core = Core::new(2, [1, 2, 3], MAX_DELAY, 0);
+    core.tick(ms(0));
+    let now = core.deadline();
+    core.tick(now);
+    let epoch = core.take_epoch_to_save().unwrap();
+
+    // Node 3 has chosen the same epoch.
+    core.receive(now, 3, Message::Coordinator { epoch });
+    let follower = core.clone();
+    core.epoch_saved(now, epoch);
+    assert_eq!(core, follower);
+}
+
+#[test]
 fn messages_from_outside_the_cluster_are_ignored() {
     let unknown_node = 99;
     let world = world_with_leader();
+    let seen = Token { epoch: 99, id: unknown_node };
+    let coordinator = Message::Coordinator { epoch: 99 };
 
-    // Replay everything that the leader has sent, as if it came from the unknown node.
     for (_, machine) in world.nodes() {
         let mut changed = machine.core.clone();
-        for &message in &world.node(5).unwrap().sent {
+        for message in [Message::Election, Message::Ok, coordinator, Message::Stale { seen }] {
             changed.receive(world.now(), unknown_node, message);
         }
         assert_eq!(changed, machine.core);

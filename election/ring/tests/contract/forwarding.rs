@@ -40,3 +40,22 @@ fn a_dead_successor_is_skipped_however_often_claims_arrive() {
     let sent = core.take_messages();
     assert!(sent.iter().any(|outgoing| outgoing.to == 2), "node 3 was never skipped");
 }
+
+#[test]
+fn a_successor_is_not_skipped_before_its_deadline() {
+    let mut core = Core::new(1, [1, 2, 3], ms(2), 0);
+    core.tick(ms(0));
+    core.take_messages();
+
+    core.tick(ms(5));
+    assert_eq!(core.take_messages(), []);
+}
+
+#[test]
+fn waiting_for_an_acknowledgment_does_not_delay_the_next_claim() {
+    // An acknowledgment may take 6 ms, and the claim is repeated after a lap of 18 ms.
+    let mut core = Core::new(1, [1, 2, 3], ms(2), 0);
+    core.tick(ms(0));
+    core.tick(ms(17));
+    assert_eq!(core.deadline(), ms(18));
+}

@@ -291,6 +291,16 @@ fn a_follower_ignores_a_rejected_token() {
 }
 
 #[test]
+fn a_leader_ignores_a_rejection_in_favor_of_a_smaller_token() {
+    let world = world_with_leader();
+    let leader = &world.node(5).unwrap().core;
+
+    let mut changed = leader.clone();
+    changed.token_rejected(world.now(), Token { epoch: 0, id: 2 });
+    assert_eq!(changed, *leader);
+}
+
+#[test]
 fn messages_from_outside_the_ring_are_ignored() {
     let unknown_node = 99;
     let world = world_with_leader();

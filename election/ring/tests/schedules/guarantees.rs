@@ -9,7 +9,7 @@
 use std::future::ready;
 use std::time::Duration;
 
-use interleave::{block_on, holds};
+use interleave::{block_on, holds, until_others_wait};
 use ring::{Claim, Core, Message, Token};
 use tokio::sync::mpsc;
 use tokio::task::yield_now;
@@ -26,6 +26,7 @@ fn a_subscriber_sees_a_new_leader_and_then_the_node_stopping() {
         let save = |_epoch| ready(());
         let node = Node::start(core, send, save);
         let mut leader = node.leader();
+        until_others_wait();
 
         let token = Token { epoch: 9, id: 2 };
         node.receive(2, Message::Claim(Claim { token, elected: true, sequence: 1 }));
@@ -64,4 +65,17 @@ fn a_claim_that_arrives_during_a_save_is_acknowledged() {
         }
     });
     assert!(schedules > 10);
+}
+
+#[test]
+fn an_idle_leader_notices_that_its_token_was_rejected() {
+    let schedules = holds(2, || {
+        let node = Node::start(Core::new(1, [1], MAX_DELAY, 0), |_, _| (), |_| ready(()));
+        until_others_wait();
+
+        node.token_rejected(Token { epoch: 8, id: 2 });
+        let expected = Some(Token { epoch: 9, id: 1 });
+        block_on(node.leader().wait_for(|&token| token == expected)).unwrap();
+    });
+    assert!(schedules > 1);
 }

@@ -108,20 +108,40 @@ fn an_item_that_arrives_after_the_stage_was_dropped_is_the_last_and_is_not_proce
 
 #[test]
 fn dropping_the_stage_stops_threads_that_wait_for_capacity() {
-    let schedules = holds(2, || {
+    for result in [Ok(0), Err(0)] {
+        let schedules = holds(2, move || {
+            let alive = Arc::new(());
+            let held = Arc::clone(&alive);
+            // Two items fill the stage. A thread that reads a third one stays blocked.
+            let (_requests, blocked) = sync_channel(1);
+            let input = (0..2).map(Number::Ok).chain(blocked);
+            let results = stage(input, Limits { workers: 1, capacity: 1 }, move |_| -> Number {
+                let _ = &held; // This moves the clone into the closure.
+                result
+            });
+
+            drop(results);
+            until_others_wait();
+            assert_eq!(Arc::strong_count(&alive), 1);
+        });
+        assert!(schedules > 10, "{schedules}");
+    }
+}
+
+#[test]
+fn no_thread_is_left_when_the_results_end() {
+    let schedules = holds(1, || {
         let alive = Arc::new(());
         let held = Arc::clone(&alive);
-        let limits = Limits { workers: 1, capacity: 1 };
-        let results = stage((0..).map(Number::Ok), limits, move |number| {
+        let results = stage([Number::Ok(0)], Limits { workers: 1, capacity: 1 }, move |number| {
             let _ = &held; // This moves the clone into the closure.
             Ok(number)
         });
 
-        drop(results);
-        until_others_wait();
+        assert_eq!(results.count(), 1);
         assert_eq!(Arc::strong_count(&alive), 1);
     });
-    assert!(schedules > 10, "{schedules}");
+    assert!(schedules > 1, "{schedules}");
 }
 
 /// A buffer on loan from a pool, to which it returns when it is dropped.

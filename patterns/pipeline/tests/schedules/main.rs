@@ -34,3 +34,28 @@ mod lock {
 }
 
 mod mistakes;
+
+/// A result's destructor waits until the input is dropped, for which the worker needs the lock.
+#[test]
+fn a_slow_destructor_does_not_hold_up_the_workers_in_the_lock_variant() {
+    use lock::variant::{Limits, stage};
+
+    struct WaitsForInput(Receiver<()>);
+
+    impl Drop for WaitsForInput {
+        fn drop(&mut self) {
+            let _ = self.0.recv();
+        }
+    }
+
+    interleave::holds(0, || {
+        let (held, closed) = channel();
+        let input = std::iter::repeat_with(move || {
+            let _ = &held; // This moves the sender into the closure.
+            Ok::<_, ()>(WaitsForInput(closed.clone()))
+        });
+        let results = stage(input, Limits { workers: 1, capacity: 1 }, Ok);
+        interleave::until_others_wait();
+        drop(results);
+    });
+}
