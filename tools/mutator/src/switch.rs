@@ -14,7 +14,9 @@ static REPORTED: [AtomicBool; MAX_MUTANTS] = [const { AtomicBool::new(false) }; 
 /// Returns the selected mutant. If there is none, it reports once that `mutants` can be reached.
 pub fn select(mutants: &[usize]) -> Option<usize> {
     if SELECTED.is_none() && !REPORTED[mutants[0]].swap(true, Relaxed) {
-        eprintln!("\nreached mutants {mutants:?}");
+        // One write keeps the line whole, whatever other threads print.
+        let line = format!("\nreached mutants {mutants:?}\n");
+        eprint!("{line}");
     }
     *SELECTED
 }

@@ -69,6 +69,7 @@ async fn a_slow_subscriber_delays_no_other_and_learns_how_many_it_missed() {
     for number in 1..=5 {
         hub.publish(number).await;
         assert_eq!(drain(&mut fast).await, [(0, number)]);
+        assert!(fast.is_empty());
     }
 
     assert_eq!(drain(&mut slow).await, [(3, 4), (0, 5)]);
@@ -153,14 +154,18 @@ async fn dropping_the_last_clone_closes_the_hub() {
     let hub = Hub::new(2);
     let mut behind = hub.subscribe().await;
     hub.publish(1).await;
-    let mut up_to_date = hub.subscribe().await;
-    let mut waiter = spawn(up_to_date.recv());
-    assert_pending!(waiter.poll());
+    let mut up_to_date = [hub.subscribe().await, hub.subscribe().await];
+    let mut waiters = up_to_date.each_mut().map(|subscriber| spawn(subscriber.recv()));
+    for waiter in &mut waiters {
+        assert_pending!(waiter.poll());
+    }
 
     drop(hub);
     settle().await;
-    assert!(waiter.is_woken());
-    assert_eq!(assert_ready!(waiter.poll()), None);
+    for waiter in &mut waiters {
+        assert!(waiter.is_woken());
+        assert_eq!(assert_ready!(waiter.poll()), None);
+    }
     assert_eq!(drain(&mut behind).await, [(0, 1)]);
 }
 

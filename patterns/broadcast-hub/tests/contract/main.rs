@@ -26,3 +26,4 @@ mod lock {
 mod channel_cancellation;
 mod examples;
 mod mistakes;
+mod one_variant;

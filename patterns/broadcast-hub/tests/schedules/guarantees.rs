@@ -10,10 +10,11 @@
 //! also replaces `std` and `tokio` with the checker's versions.
 
 use std::pin::pin;
+use std::sync::Arc;
 use std::task::{Context, Waker};
 use std::thread;
 
-use interleave::{block_on, holds};
+use interleave::{block_on, holds, until_others_wait};
 
 use super::variant::{Hub, Subscriber};
 
@@ -93,6 +94,56 @@ fn a_subscriber_that_leaves_while_waiting_does_not_affect_another() {
         assert_eq!(hub.subscriber_count(), 1);
     });
     assert!(schedules > 10);
+}
+
+#[test]
+fn a_message_that_is_published_just_before_the_hub_closes_is_received() {
+    let schedules = holds(PREEMPTIONS, || {
+        let hub = Hub::new(1);
+        let subscriber = block_on(hub.subscribe());
+        thread::spawn(move || block_on(hub.publish(1)));
+
+        assert_eq!(receive_all(subscriber), [(0, 1)]);
+    });
+    assert!(schedules > 3);
+}
+
+#[test]
+fn the_last_subscriber_to_leave_takes_no_message_from_a_new_one() {
+    let schedules = holds(1, || {
+        let hub = Hub::new(1);
+        let leaving = block_on(hub.subscribe());
+        let newcomer = thread::spawn(move || {
+            let subscriber = block_on(hub.subscribe());
+            block_on(hub.publish(1));
+            subscriber
+        });
+
+        drop(leaving);
+        assert_eq!(receive_all(newcomer.join().unwrap()), [(0, 1)]);
+    });
+    assert!(schedules > 1);
+}
+
+#[test]
+fn a_message_that_races_with_the_last_subscriber_leaving_is_not_kept() {
+    let schedules = holds(1, || {
+        let hub = Hub::new(1);
+        let message = Arc::new(());
+        let publish = || block_on(hub.publish(Arc::clone(&message)));
+        let subscriber = block_on(hub.subscribe());
+        publish();
+
+        let leaver = thread::spawn(move || drop(subscriber));
+        publish();
+        leaver.join().unwrap();
+
+        // The channel variant frees messages when it handles its next command.
+        publish();
+        until_others_wait();
+        assert_eq!(Arc::strong_count(&message), 1);
+    });
+    assert!(schedules > 1);
 }
 
 /// Receives until the hub is closed.

@@ -30,7 +30,7 @@ mod lock {
 
 mod mistakes;
 
-/// A message's destructor locks the hub, which deadlocks if the hub drops it under the lock.
+/// Cloning or dropping a message locks the hub, which deadlocks if the hub does so under the lock.
 ///
 /// There is only one thread, so the checker needs no preemptions to find that deadlock.
 #[test]
@@ -39,6 +39,13 @@ fn a_destructor_may_use_the_hub_in_the_lock_variant() {
 
     struct Message {
         hub: Hub<Message>,
+    }
+
+    impl Clone for Message {
+        fn clone(&self) -> Self {
+            self.hub.subscriber_count();
+            Self { hub: self.hub.clone() }
+        }
     }
 
     impl Drop for Message {
@@ -53,9 +60,10 @@ fn a_destructor_may_use_the_hub_in_the_lock_variant() {
 
         // A message is dropped when it is rejected, evicted, or left over.
         publish();
-        let subscriber = hub.subscribe();
+        let mut subscriber = hub.subscribe();
         publish();
         publish();
+        interleave::block_on(subscriber.recv());
         drop(subscriber);
     });
 }

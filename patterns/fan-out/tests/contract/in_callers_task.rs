@@ -106,9 +106,10 @@ async fn a_stop_after_ten_results_keeps_those_and_the_running_ones() {
 
 #[tokio::test(start_paused = true)]
 async fn a_stop_ends_the_wait_for_an_idle_input_stream() {
-    let input = stream::iter([1]).chain(stream::pending());
+    // The second item outlasts the stop, whose future panics if it is polled again.
+    let input = stream::iter([1, 9]).chain(stream::pending());
     let results = FanOut::from_stream(input, 2, sleep_seconds).until(sleep_seconds(5));
-    assert_eq!(finish(results.in_order()).await, [1]);
+    assert_eq!(finish(results.in_order()).await, [1, 9]);
 }
 
 #[tokio::test(start_paused = true)]

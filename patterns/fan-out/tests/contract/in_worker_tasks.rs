@@ -32,6 +32,18 @@ async fn the_work_runs_on_several_threads() {
     finish(fan_out(vec![started; 2], 2, wait_for_the_other)).await;
 }
 
+#[tokio::test]
+async fn starting_items_without_a_limit_lets_other_tasks_run() {
+    const ITEMS: usize = 10_000;
+
+    let mut items = 0..ITEMS;
+    let mut future = spawn(fan_out(&mut items, usize::MAX, |_| pending::<()>()));
+    assert_pending!(future.poll());
+
+    drop(future);
+    assert!(!items.is_empty(), "all items were started in one poll");
+}
+
 #[test]
 fn a_runtime_shutdown_does_not_leave_the_caller_hanging() {
     let runtime = Runtime::new().unwrap();
