@@ -13,9 +13,12 @@
     const [back, next, counter] = bar.children;
     let current = 0;
 
+    // The lines that a mutant has changed keep their mark, whichever step is shown.
+    for (const number of code.querySelectorAll('.is-bad')) number.dataset.changed = '';
+
     // Returns the elements that show the line numbers of a step's code.
     function lineNumbers(step) {
-        const link = step.querySelector('a');
+        const link = step.querySelector('a[href]');
         if (!link) return [];
         const [file, first] = link.hash.slice(1).split('-');
         const length = Number(link.dataset.end) - Number(first) + 1;

@@ -18,7 +18,7 @@ use crate::contents::{self, CHECKERS, FRONT_PAGE};
 use crate::html::{self, Site};
 use crate::repository::{GROUPS, files, path_to_root, recipes, with_slashes};
 use crate::source::{self, Page};
-use crate::{comparisons, front, lab, links, mistake, record, search, trace};
+use crate::{comparisons, front, lab, links, mistake, record, search, trace, why};
 
 /// The title of the last part, which holds the pages of linked files.
 const LINKED_FILES_TITLE: &str = "Linked files";
@@ -188,7 +188,7 @@ struct LinkedFiles {
 }
 
 impl LinkedFiles {
-    /// Adds a page for a file, and one for each mistake that its tests show.
+    /// Adds a page for a file, and one for each marked line and each mistake that its tests show.
     ///
     /// Each page starts with a link back to the file's recipe, or with the Markdown link `referrer`
     /// if the file is in no recipe. In both, `ROOT/` is a placeholder for the path to the root.
@@ -203,7 +203,10 @@ impl LinkedFiles {
         };
         let mut pages = trace::pages(root, &file, &code)?;
         pages.extend(mistake::pages(&file, &code, &pages));
-        pages.push(Page { path, title: file.clone(), markdown: source::page(&file, &code) });
+        let marks = why::marks(root, &file, &code)?;
+        pages.extend(why::pages(root, &file, &code, &marks)?);
+        let markdown = source::page(&file, &code, &marks);
+        pages.push(Page { path, title: file.clone(), markdown });
 
         let parent = link_to_recipe(root, &file).unwrap_or_else(|| referrer.to_owned());
         let parent = parent.replace("ROOT/", &path_to_root(&file));

@@ -19,6 +19,7 @@ mod serve;
 mod service;
 mod source;
 mod trace;
+mod why;
 
 use std::path::Path;
 use std::process::ExitCode;

@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use crate::why::{self, Marked};
+
 /// A page that is generated from a source file.
 pub(crate) struct Page {
     pub(crate) path: String,
@@ -13,11 +15,18 @@ pub(crate) struct Page {
 /// Returns the Markdown of a whole file's page.
 ///
 /// The first line that declares a name can also be reached by that name, as in `lock.rs#acquire`.
-pub(crate) fn page(path: &str, text: &str) -> String {
+/// The number of a marked line leads to the page that explains it.
+pub(crate) fn page(path: &str, text: &str, marks: &[Marked]) -> String {
     let mut numbers = Vec::new();
     let mut seen_names = BTreeSet::new();
     for (number, line) in (1..).zip(text.lines()) {
-        let mut anchors = format!("<a id=\"L{number}\" href=\"#L{number}\">{number}</a>");
+        let link = match marks.iter().rfind(|mark| mark.lines.contains(&(number - 1))) {
+            Some(Marked { page, .. }) => {
+                format!("href=\"{page}\" class=\"cb-why\" title=\"{}\"", why::QUESTION)
+            }
+            None => format!("href=\"#L{number}\""),
+        };
+        let mut anchors = format!("<a id=\"L{number}\" {link}>{number}</a>");
         if let Some(name) = declared(line)
             && !seen_names.contains(name)
         {
@@ -27,7 +36,7 @@ pub(crate) fn page(path: &str, text: &str) -> String {
         numbers.push(anchors);
     }
     let language = path.rsplit_once('.').map_or("text", |(_, extension)| extension);
-    format!("# `{path}`\n\n{}", listing(&numbers, language, text))
+    format!("# `{path}`\n\n{}{}", why::index(marks), listing(&numbers, language, text))
 }
 
 /// Renders some lines of a Rust file, and marks those in `highlighted`. Both ranges hold indexes.
@@ -119,7 +128,7 @@ mod tests {
 
     #[test]
     fn a_line_can_be_linked_to_by_its_number_and_by_the_name_that_it_declares() {
-        let page = page("a/b.rs", "use x;\n\nfn y() {}\n");
+        let page = page("a/b.rs", "use x;\n\nfn y() {}\n", &[]);
         assert!(page.contains("<a id=\"L2\" href=\"#L2\">2</a>\n<b id=\"y\"></b><a id=\"L3\""));
         assert!(page.contains("~~~~~~rs\nuse x;\n\nfn y() {}\n"));
     }

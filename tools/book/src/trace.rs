@@ -9,11 +9,11 @@ use std::ops::Range;
 use std::path::Path;
 use std::{fs, iter};
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 
 use crate::html::{HIDE_SIDEBAR, escape};
 use crate::repository::{self, path_to_root};
-use crate::source::{Page, declared, doc_comment, excerpt, title_of_test};
+use crate::source::{Page, declared, doc_comment, excerpt, identifiers, title_of_test};
 
 /// Returns a page for each stored trace that the tests in a file name.
 pub(crate) fn pages(root: &Path, path: &str, code: &str) -> anyhow::Result<Vec<Page>> {
@@ -33,15 +33,15 @@ pub(crate) fn pages(root: &Path, path: &str, code: &str) -> anyhow::Result<Vec<P
     Ok(pages)
 }
 
-struct File {
-    path: String,
-    text: String,
+pub(crate) struct File {
+    pub(crate) path: String,
+    pub(crate) text: String,
 }
 
 /// Reads all Rust files of a package, because a step may be in any of them.
 ///
-/// The file at `test_path` comes first in the result.
-fn source_files(root: &Path, package: &str, test_path: &str) -> anyhow::Result<Vec<File>> {
+/// The file at `first` comes first in the result.
+pub(crate) fn source_files(root: &Path, package: &str, first: &str) -> anyhow::Result<Vec<File>> {
     let mut files = Vec::new();
     for file in repository::files(&root.join(package))? {
         if file.extension().is_some_and(|extension| extension == "rs") {
@@ -49,7 +49,7 @@ fn source_files(root: &Path, package: &str, test_path: &str) -> anyhow::Result<V
             files.push(File { path, text: fs::read_to_string(file)? });
         }
     }
-    files.sort_by_key(|file| file.path != test_path);
+    files.sort_by_key(|file| file.path != first);
     Ok(files)
 }
 
@@ -63,27 +63,39 @@ fn render(files: &[File], matches_line: usize, trace: &str) -> anyhow::Result<Pa
     let (introduction, explanation) =
         test.comment.split_once("\n\n").unwrap_or((&test.comment, ""));
 
-    let (trace, failure) = trace.trim_end().rsplit_once('\n').context("the trace is empty")?;
-    let mut listing = Listing::new(files, &test, trace);
-    let mut steps = listing.thread_names();
-    for line in trace.lines() {
-        steps += &listing.add_line(line)?;
-    }
-
+    let viewer = Listing::new(files, test.lines.clone(), trace).render(trace)?;
     let title = title_of_test(test.name);
     let markdown = format!(
-        "{HIDE_SIDEBAR}# {title}\n\n{introduction}\n\n\
-         <div class=\"trace\">\n<ol>\n{steps}<li class=\"end\">{failure}</li>\n</ol>\n\
-         <div class=\"trace-code\">\n\n{code}</div>\n</div>\n\n\
+        "{HIDE_SIDEBAR}# {title}\n\n{introduction}\n\n{viewer}\n\n\
          {explanation}\n\n[The whole test]({file_name}#L{first_line})\n\n\
          <link rel=\"stylesheet\" href=\"{root}docs/lab/trace.css\">\n\
          <script src=\"{root}docs/lab/trace.js\"></script>\n",
-        failure = escape(failure),
-        code = listing.code(),
         first_line = test.lines.start + 1,
         root = path_to_root(path),
     );
     Ok(Page { path: format!("{folder}/{}.md", test.name), title, markdown })
+}
+
+/// Renders the trace of a recipe in which the lines `changed` of the file at `path` are wrong.
+///
+/// The lines `test` of `files[0]` are the test that fails.
+pub(crate) fn of_mutant(
+    files: &[File],
+    test: Range<usize>,
+    trace: &str,
+    path: &str,
+    changed: Range<usize>,
+) -> anyhow::Result<String> {
+    let file = files.iter().position(|file| file.path == path).context("no file is changed")?;
+    let lines: Vec<_> = files[file].text.lines().collect();
+    let function = functions(&lines, None).into_iter().find(|all| all.contains(&changed.start));
+    let function = function.context("the change is in no function")?;
+
+    let mut listing = Listing::new(files, test.clone(), trace);
+    listing.functions.insert(FunctionStart { file: 0, line: test.start }, test.end);
+    listing.functions.insert(FunctionStart { file, line: function.start }, function.end);
+    listing.change = Some(Location { file, function, step: changed });
+    listing.render(trace)
 }
 
 struct Test<'a> {
@@ -163,10 +175,15 @@ impl<'a> Step<'a> {
 /// Renders the steps of a trace, and collects the functions in which they are.
 struct Listing<'a> {
     files: &'a [File],
-    test: &'a Test<'a>,
+    /// The lines of the test, which is in `files[0]`.
+    test: Range<usize>,
+    /// The wrong lines, if the mistake is in the recipe and not in the test.
+    change: Option<Location>,
     threads: BTreeSet<Thread<'a>>,
     /// The functions to show, each with the index of the line after it.
     functions: BTreeMap<FunctionStart, usize>,
+    /// The index of the line that each thread has reached in each function.
+    reached: BTreeMap<(&'a str, Option<&'a str>), usize>,
 }
 
 /// The indexes of a file and of a line in it. Functions are shown in this order.
@@ -184,9 +201,33 @@ struct Location {
 }
 
 impl<'a> Listing<'a> {
-    fn new(files: &'a [File], test: &'a Test<'a>, trace: &'a str) -> Self {
-        let threads = trace.lines().filter_map(Step::parse).map(|step| step.thread).collect();
-        Self { files, test, threads, functions: BTreeMap::new() }
+    fn new(files: &'a [File], test: Range<usize>, trace: &'a str) -> Self {
+        // The last line is the failure.
+        let steps = trace.trim_end().lines().rev().skip(1).filter_map(Step::parse);
+        let threads = steps.map(|step| step.thread).collect();
+        Self {
+            files,
+            test,
+            change: None,
+            threads,
+            functions: BTreeMap::new(),
+            reached: BTreeMap::new(),
+        }
+    }
+
+    /// Renders the steps next to their code.
+    fn render(mut self, trace: &'a str) -> anyhow::Result<String> {
+        let (trace, failure) = trace.trim_end().rsplit_once('\n').context("the trace is empty")?;
+        let mut steps = self.thread_names();
+        for line in trace.lines() {
+            steps += &self.add_line(line)?;
+        }
+        Ok(format!(
+            "<div class=\"trace\">\n<ol>\n{steps}<li class=\"end\">{failure}</li>\n</ol>\n\
+             <div class=\"trace-code\">\n\n{code}</div>\n</div>",
+            failure = escape(failure),
+            code = self.code(),
+        ))
     }
 
     /// Returns the first list item, which has a heading for each column.
@@ -199,7 +240,7 @@ impl<'a> Listing<'a> {
     }
 
     /// Returns the list item for a line of the trace, and remembers the function that it is in.
-    fn add_line(&mut self, line: &str) -> anyhow::Result<String> {
+    fn add_line(&mut self, line: &'a str) -> anyhow::Result<String> {
         let Some(step) = Step::parse(line) else {
             return Ok(format!("<li class=\"mark\">{}</li>\n", escape(line.trim())));
         };
@@ -208,23 +249,28 @@ impl<'a> Listing<'a> {
         }
 
         let (code, remark) = step.text.split_once("  // ").unwrap_or((step.text, ""));
-        let Location { file, function, step: lines } =
-            self.locate(step.function, code).with_context(|| {
-                format!("no line of {} has `{code}`", step.function.unwrap_or("a closure"))
-            })?;
-        if self.files[file].path.contains("/src/") {
-            // Omit the steps inside the library, because the mistake is in the test's code.
-            return Ok(String::new());
+        let mut link = String::new();
+        if let Some(Location { file, function, step: lines }) = self.locate(&step, code) {
+            if self.files[file].path.contains("/src/") {
+                if self.change.is_none() {
+                    // Omit the steps inside the library, because the mistake is in the test's code.
+                    return Ok(String::new());
+                }
+                link += &format!(" data-function=\"{}\"", step.function.unwrap_or_default());
+            }
+            self.functions.insert(FunctionStart { file, line: function.start }, function.end);
+            self.reached.insert((step.thread.name, step.function), lines.end - 1);
+            link += &format!(" href=\"#l{file}-{}\" data-end=\"{}\"", lines.start + 1, lines.end);
+        } else {
+            // A mutant's trace is not recorded again after every edit, so its lines may be gone.
+            let function = step.function.unwrap_or("a closure");
+            ensure!(self.change.is_some(), "no line of {function} has `{code}`");
         }
-        self.functions.insert(FunctionStart { file, line: function.start }, function.end);
 
         let tag = if code.starts_with("// ") { "i" } else { "code" };
         Ok(format!(
-            "<li {attributes}><a href=\"#l{file}-{first}\" data-end=\"{last}\">\
-             <{tag}>{code}</{tag}></a><i>{remark}</i></li>\n",
+            "<li {attributes}><a{link}><{tag}>{code}</{tag}></a><i>{remark}</i></li>\n",
             attributes = self.attributes(&step.thread),
-            first = lines.start + 1,
-            last = lines.end,
             code = escape(code.trim_start_matches("// ")),
             remark = escape(remark),
         ))
@@ -236,8 +282,9 @@ impl<'a> Listing<'a> {
         for (start, &end) in &self.functions {
             let File { path, text } = &self.files[start.file];
             let name = path.rsplit('/').next().unwrap_or(path);
-            let no_highlight = 0..0;
-            let function = excerpt(text, start.file, start.line..end, no_highlight);
+            let change = self.change.as_ref().filter(|change| change.file == start.file);
+            let highlighted = change.map_or(0..0, |change| change.step.clone());
+            let function = excerpt(text, start.file, start.line..end, highlighted);
             html += &format!("<p>{name}</p>\n{function}");
         }
         html
@@ -252,17 +299,18 @@ impl<'a> Listing<'a> {
 
     /// Finds the lines that contain the `code` of a step.
     ///
-    /// It searches the test first, and then the functions named like the last segment of
-    /// `function_path`. If there is no path, it searches all functions.
-    fn locate(&self, function_path: Option<&str>, code: &str) -> Option<Location> {
-        let name =
-            function_path.and_then(|path| path.rsplit("::").next()).filter(|name| !name.is_empty());
+    /// It searches the test first, and then the functions that match the step's. If several lines of
+    /// a function match, it prefers the first one that the thread has not passed yet.
+    fn locate(&self, step: &Step<'a>, code: &str) -> Option<Location> {
+        let reached = self.reached.get(&(step.thread.name, step.function)).copied().unwrap_or(0);
         for (file, File { text, .. }) in self.files.iter().enumerate() {
             let lines: Vec<_> = text.lines().collect();
-            let test = (file == 0).then(|| self.test.lines.clone());
+            let test = (file == 0).then(|| self.test.clone());
 
-            for function in test.clone().into_iter().chain(functions(&lines, name)) {
-                let Some(step) = find_code(&lines, function.clone(), code) else { continue };
+            for function in test.clone().into_iter().chain(functions(&lines, step.function)) {
+                let Some(first) = find_code(&lines, function.clone(), code) else { continue };
+                let rest = reached.max(function.start)..function.end;
+                let step = find_code(&lines, rest, code).unwrap_or(first);
                 // A function inside the test is shown as a part of the test.
                 let enclosing = test.filter(|test| test.contains(&function.start));
                 return Some(Location { file, function: enclosing.unwrap_or(function), step });
@@ -272,14 +320,18 @@ impl<'a> Listing<'a> {
     }
 }
 
-/// Returns the line ranges of the functions with this name, or of all functions if it is `None`.
+/// Returns the line ranges of the functions that are named like the last segment of `path`, or of
+/// all functions if it is `None`. Those of the type in the segment before it come first.
 ///
 /// This relies on rustfmt, which gives the closing brace the same indent as the signature.
-fn functions(lines: &[&str], name: Option<&str>) -> Vec<Range<usize>> {
+pub(crate) fn functions(lines: &[&str], path: Option<&str>) -> Vec<Range<usize>> {
+    let mut segments = path.unwrap_or_default().rsplit("::");
+    let name = segments.next().filter(|name| !name.is_empty());
+    let owner = segments.next();
+
     let mut found = Vec::new();
     for (start, line) in lines.iter().enumerate() {
-        let has_name = name.is_none() || declared(line) == name;
-        if !line.contains("fn ") || !has_name {
+        if !line.contains("fn ") || (name.is_some() && declared(line) != name) {
             continue;
         }
         let indent = &line[..line.len() - line.trim_start().len()];
@@ -287,11 +339,15 @@ fn functions(lines: &[&str], name: Option<&str>) -> Vec<Range<usize>> {
         let last = (start..lines.len()).find(|&index| lines[index] == closing_line);
         found.push(start..last.unwrap_or(start) + 1);
     }
+    found.sort_by_cached_key(|function| {
+        let header = lines[..function.start].iter().rfind(|line| line.starts_with("impl"));
+        !identifiers(header.unwrap_or(&"")).any(|word| Some(word) == owner)
+    });
     found
 }
 
 /// Returns the first lines within `range` that contain `code`.
-fn find_code(lines: &[&str], range: Range<usize>, code: &str) -> Option<Range<usize>> {
+pub(crate) fn find_code(lines: &[&str], range: Range<usize>, code: &str) -> Option<Range<usize>> {
     let end = range.end;
     range.into_iter().find_map(|start| {
         let count = matching_lines(&lines[start..end], code)?;
@@ -343,8 +399,9 @@ fn prints_note(line: &str, note: &str) -> bool {
 }
 
 /// Normalizes code, so that it can be compared regardless of its formatting.
-fn without_spaces_and_comments(line: &str) -> String {
-    line.split("// ").next().unwrap_or_default().split_whitespace().collect()
+fn without_spaces_and_comments(code: &str) -> String {
+    let lines = code.lines().filter_map(|line| line.split("// ").next());
+    lines.flat_map(str::split_whitespace).collect()
 }
 
 #[cfg(test)]

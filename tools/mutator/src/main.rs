@@ -5,6 +5,7 @@
 
 mod compile;
 mod operators;
+mod record;
 mod run;
 
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -19,15 +20,17 @@ use serde::{Deserialize, Serialize};
 use operators::Change;
 use run::{Outcome, Test};
 
-const USAGE: &str = "usage: mutator [--survivors] [--show TEXT] [RECIPE]...
+const USAGE: &str = "usage: mutator [--survivors] [--show TEXT] [--record] [RECIPE]...
 
   --survivors   skips the mutants that an earlier run has killed, and the harmless ones
-  --show TEXT   prints the failure of each mutant that has TEXT in its file and name";
+  --show TEXT   prints the failure of each mutant that has TEXT in its file and name
+  --record      records the runs that the book shows, in docs/why";
 
 #[derive(Default)]
 struct Options {
     survivors: bool,
     show: Option<String>,
+    record: bool,
     recipes: Vec<String>,
 }
 
@@ -89,7 +92,9 @@ fn main() -> Result<ExitCode> {
     for name in &options.recipes {
         let recipe = Recipe::read(tool, name)?;
         let results = audit(&recipe, &options)?;
-        if options.show.is_none() {
+        if options.record {
+            record::update(&recipe, name, &results)?;
+        } else if options.show.is_none() {
             problems += report(&recipe, &results.mutants);
         }
     }
@@ -115,7 +120,7 @@ fn audit(recipe: &Recipe, options: &Options) -> Result<Results> {
             (Some(Verdict::Killed { .. }), None) => !options.survivors,
             (_, None) => !options.survivors || !recipe.harmless.contains(&label),
         };
-        if is_wanted {
+        if is_wanted && !options.record {
             let verdict = judge(recipe, &results, mutant, options.show.is_some())?;
             results.mutants[number].verdict = Some(verdict);
             fs::write(&path, serde_json::to_vec(&results)?)?;
@@ -250,6 +255,7 @@ impl Options {
         while let Some(argument) = arguments.next() {
             match argument.as_str() {
                 "--survivors" => options.survivors = true,
+                "--record" => options.record = true,
                 "--show" => options.show = Some(arguments.next().context(USAGE)?),
                 _ if argument.starts_with('-') => bail!(USAGE),
                 _ => options.recipes.push(argument),

@@ -36,6 +36,14 @@ pub(crate) fn changes(source: &str) -> syn::Result<Vec<Change>> {
     Ok(finder.changes)
 }
 
+/// Returns the name of the function that contains a line, as it appears in the name of a change.
+pub(crate) fn function_at(source: &str, line: usize) -> Option<String> {
+    let mut finder = Finder { source, ..Finder::default() };
+    finder.visit_file(&syn::parse_file(source).ok()?);
+    let mut functions = finder.functions.into_iter();
+    functions.rfind(|(_, first_line)| *first_line <= line).map(|(name, _)| name)
+}
+
 #[derive(Default)]
 struct Finder<'a> {
     source: &'a str,
@@ -43,6 +51,8 @@ struct Finder<'a> {
     /// The type whose `impl` block is being visited, followed by `::`.
     prefix: String,
     function: String,
+    /// The functions that have been visited, each with the number of its first line.
+    functions: Vec<(String, usize)>,
     body: Range<usize>,
     guard: Option<Guard<'a>>,
 }
@@ -129,6 +139,7 @@ impl<'a> Finder<'a> {
         // A `const fn` cannot ask which mutant is selected.
         if signature.ident != "fmt" && signature.constness.is_none() {
             self.function = format!("{}{}", self.prefix, signature.ident);
+            self.functions.push((self.function.clone(), signature.span().start().line));
             self.body = range(body);
             self.visit_block(body);
             self.body = 0..0;

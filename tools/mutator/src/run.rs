@@ -15,15 +15,19 @@ use serde::{Deserialize, Serialize};
 
 /// A mutant may take this many times as long as the original, plus `ALLOWANCE`.
 const SLOWDOWN: u32 = 10;
-const ALLOWANCE: Duration = Duration::from_millis(1500);
+/// This is long enough for a test that waits for a retry timer in only some of its runs.
+const ALLOWANCE: Duration = Duration::from_secs(3);
 /// The limit for a test of the original.
 const MAX_TIME: Duration = Duration::from_mins(2);
 const MIN_POLL_INTERVAL: Duration = Duration::from_millis(1);
 const MAX_POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The unit of CPU time in `/proc`.
 const TICK: Duration = Duration::from_millis(10);
-/// How interleave fails when it runs out of budget. That says nothing against a mutant.
-const TOO_MANY_SCHEDULES: &str = "schedules passed, and there are more";
+/// Failures of interleave that show only that a mutant takes other steps, and not that it is wrong.
+const FALSE_ALARMS: [&str; 2] = ["schedules passed, and there are more", "the trace differs from"];
+
+/// The file in the package's folder to which a failing simulation writes its message diagram.
+pub(crate) const DIAGRAM: &str = "diagram.html";
 
 /// A test, and what it does without a mutant.
 #[derive(Debug, Deserialize, Serialize)]
@@ -93,6 +97,7 @@ impl Test {
             .args(["--exact", "--nocapture"])
             .env("MUTANT", mutant.map(|number| number.to_string()).unwrap_or_default())
             .env("CARGO_MANIFEST_DIR", folder)
+            .env("PROJECT_DIAGRAM", DIAGRAM)
             .env("RUST_BACKTRACE", "0")
             // The same seeds must run everywhere, or the survivors would differ.
             .env_remove("CI")
@@ -124,7 +129,7 @@ impl Test {
             interval = MAX_POLL_INTERVAL.min(interval + MIN_POLL_INTERVAL);
         };
         let output = String::from_utf8_lossy(&fs::read(log_path)?).into_owned();
-        if mutant.is_some() && output.contains(TOO_MANY_SCHEDULES) {
+        if mutant.is_some() && FALSE_ALARMS.iter().any(|message| output.contains(message)) {
             outcome = Outcome::Passed;
         }
         Ok(Run { outcome, output, usage })
