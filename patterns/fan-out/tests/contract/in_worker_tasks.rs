@@ -10,7 +10,8 @@ use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use tokio::runtime::Runtime;
+use tokio::runtime::{Handle, Runtime};
+use tokio::task::{self, coop::unconstrained};
 use tokio_test::{assert_pending, task::spawn};
 
 use super::variant::fan_out;
@@ -33,6 +34,13 @@ async fn the_work_runs_on_several_threads() {
 }
 
 #[tokio::test]
+async fn there_are_no_more_worker_tasks_than_the_limit() {
+    let count_tasks = async |_| Handle::current().metrics().num_alive_tasks();
+    let counts = finish(fan_out(0..10, 2, count_tasks)).await;
+    assert!(counts.iter().all(|&count| count <= 2), "{counts:?}");
+}
+
+#[tokio::test]
 async fn starting_items_without_a_limit_lets_other_tasks_run() {
     const ITEMS: usize = 10_000;
 
@@ -42,6 +50,14 @@ async fn starting_items_without_a_limit_lets_other_tasks_run() {
 
     drop(future);
     assert!(!items.is_empty(), "all items were started in one poll");
+}
+
+#[tokio::test]
+async fn a_worker_that_always_finds_a_job_lets_other_tasks_run() {
+    // Without a budget, the caller adds all jobs before the first worker starts.
+    let results = fan_out(0..1_000, usize::MAX, async |_| task::id());
+    let workers = finish(unconstrained(results)).await;
+    assert!(workers.iter().any(|&worker| worker != workers[0]), "one worker ran every job");
 }
 
 #[test]
