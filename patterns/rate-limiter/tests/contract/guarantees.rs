@@ -68,12 +68,24 @@ async fn the_tokens_that_make_up_for_a_late_timer_expire() {
     let limiter = RateLimiter::new(Rate::per_second(5_000));
     acquire(&limiter, 1).await;
     acquire(&limiter, 1).await;
+    assert_eq!(available_tokens(&limiter).await, 1, "no call can take more than the burst");
 
     // Calls far below the rate must not keep them alive.
     for _ in 0..10 {
         sleep(MILLISECOND * 5).await;
         acquire(&limiter, 1).await;
     }
+    sleep(MILLISECOND * 5).await;
+
+    assert_eq!(try_acquire(&limiter, 1).await, Ok(()));
+    assert!(try_acquire(&limiter, 1).await.is_err());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_timer_that_fires_on_time_earns_no_extra_tokens() {
+    let limiter = RateLimiter::new(Rate::per_second(1_000));
+    acquire(&limiter, 1).await;
+    acquire(&limiter, 1).await;
     sleep(MILLISECOND * 5).await;
 
     assert_eq!(try_acquire(&limiter, 1).await, Ok(()));
@@ -175,6 +187,21 @@ async fn a_rejected_call_does_not_change_the_order_of_the_waiters() {
     assert!(first.await.unwrap() < second.await.unwrap());
 }
 
+/// There are more of them than fit into the channel variant's channel.
+#[tokio::test(start_paused = true)]
+async fn callers_that_arrive_together_are_all_served() {
+    let limiter = RateLimiter::new(Rate::per_second(1));
+    let start = Instant::now();
+    let mut callers = JoinSet::new();
+    for _ in 0..200 {
+        let limiter = limiter.clone();
+        callers.spawn(async move { acquire(&limiter, 1).await });
+    }
+
+    callers.join_all().await;
+    assert_eq!(start.elapsed(), SECOND * 199);
+}
+
 /// The first waiter is often the one that times out, and must not take a token with it.
 #[tokio::test(start_paused = true)]
 async fn at_twice_the_rate_callers_with_a_timeout_still_get_the_full_rate() {
@@ -238,6 +265,20 @@ async fn available_tokens_excludes_those_that_waiters_need() {
 
     let _waiter = spawn_waiter(&limiter, 4).await;
     assert_eq!(available_tokens(&limiter).await, 0);
+}
+
+/// Tokio's timer has a resolution of one millisecond, so the first waiter is still in the queue.
+#[tokio::test(start_paused = true)]
+async fn available_tokens_includes_those_that_a_cancelled_waiter_wanted() {
+    let limiter = RateLimiter::new(Rate::per_second(10_000).with_burst(10));
+    acquire(&limiter, 10).await;
+    let _first = spawn_waiter(&limiter, 1).await;
+    let second = spawn_waiter(&limiter, 10).await;
+    second.abort();
+    second.await.unwrap_err();
+
+    advance(MILLISECOND / 2).await;
+    assert_eq!(available_tokens(&limiter).await, 5 - 1);
 }
 
 #[tokio::test]

@@ -2,7 +2,7 @@
 //!
 //! Most tests pause tokio's clock, which then jumps ahead whenever all tasks are waiting.
 
-use std::sync::{Arc, mpsc};
+use std::sync::{Arc, LazyLock, mpsc};
 use std::time::Duration;
 use std::{env, thread};
 
@@ -135,6 +135,33 @@ async fn a_call_soon_after_a_sweep_does_not_sweep_again() {
     sleep(SECOND * 10).await;
     limiter.try_acquire(Arc::new("bob")).unwrap();
     assert_eq!(Arc::strong_count(&key), 2, "the idle key stays until the next sweep");
+}
+
+#[test]
+fn a_key_may_use_the_limiter_when_a_sweep_drops_it() {
+    const HOURLY: Rate = Rate::new(1, Duration::from_hours(1));
+    static LIMITER: LazyLock<PerKey<Key>> = LazyLock::new(|| PerKey::new(HOURLY));
+
+    #[derive(PartialEq, Eq, Hash)]
+    struct Key(&'static str);
+
+    impl Drop for Key {
+        fn drop(&mut self) {
+            if self.0 == "ann" {
+                LIMITER.try_acquire(Key("eve")).unwrap();
+            }
+        }
+    }
+
+    let (sender, swept) = mpsc::sync_channel(1);
+    thread::spawn(move || {
+        // Ann's bucket stays full, and the second key triggers a sweep.
+        LIMITER.pause(Key("ann"), Duration::ZERO);
+        LIMITER.try_acquire(Key("bob")).unwrap();
+        sender.send(())
+    });
+    swept.recv_timeout(SECOND * 30).expect("the key is dropped while the map is locked");
+    assert!(LIMITER.try_acquire(Key("eve")).is_err(), "the key was not dropped");
 }
 
 #[test]

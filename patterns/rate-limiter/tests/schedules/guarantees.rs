@@ -33,6 +33,18 @@ fn two_callers_never_get_the_same_tokens() {
     assert!(schedules > 10);
 }
 
+/// The simulated clock moves only while all threads are blocked, so spinning would never end.
+#[test]
+fn a_thread_sleeps_while_it_waits_for_its_token() {
+    holds(0, || {
+        let limiter = RateLimiter::new(Rate::per_second(1));
+        let start = Instant::now();
+        limiter.acquire_blocking();
+        limiter.acquire_blocking();
+        assert_eq!(start.elapsed(), SECOND);
+    });
+}
+
 /// One task joins the queue and then drops its call. If that blocked the queue, the other call
 /// would deadlock.
 #[test]

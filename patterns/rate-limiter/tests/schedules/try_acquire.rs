@@ -21,6 +21,20 @@ fn concurrent_try_acquire_calls_behave_like_sequential_ones() {
     assert!(schedules > 10);
 }
 
+#[test]
+fn two_threads_that_use_a_new_key_share_one_bucket() {
+    let schedules = holds(2, || {
+        let limiter = keyed::PerKey::new(Rate::per_second(1));
+        let shared = limiter.clone();
+        let other = thread::spawn(move || shared.try_acquire("ann"));
+
+        let ours = limiter.try_acquire("ann");
+        let theirs = other.join().unwrap();
+        assert_ne!(ours.is_ok(), theirs.is_ok(), "there is one token for both");
+    });
+    assert!(schedules > 5);
+}
+
 /// A sweep removes the limiters of idle keys. If it removed Ann's between the lookup and the use,
 /// her second call would find a new, full bucket.
 #[test]

@@ -160,15 +160,6 @@ fn the_lock_works_in_the_destructor_of_a_thread_local() {
 }
 
 #[test]
-fn dropping_the_lock_drops_the_value() {
-    with_timeout(|| {
-        let value = Arc::new(());
-        drop(RwLock::new(Arc::clone(&value)));
-        assert_eq!(Arc::strong_count(&value), 1);
-    });
-}
-
-#[test]
 #[expect(clippy::large_stack_arrays, reason = "the test needs a large value")]
 fn the_value_may_be_larger_than_the_default_stack() {
     const MIB: usize = 1 << 20;

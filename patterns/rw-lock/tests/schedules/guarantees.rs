@@ -151,3 +151,13 @@ fn a_writer_that_writes_again_at_once_does_not_overtake_the_waiters() {
     });
     assert!(schedules > 20);
 }
+
+/// A variant whose value belongs to another thread has to wait for that thread.
+#[test]
+fn dropping_the_lock_drops_the_value() {
+    holds(2, || {
+        let value = Arc::new(());
+        drop(RwLock::new(Arc::clone(&value)));
+        assert_eq!(Arc::strong_count(&value), 1);
+    });
+}

@@ -46,7 +46,7 @@ fn waiters_are_served_in_order_of_arrival() {
     let mut wants_one = spawn(semaphore.acquire());
 
     assert_pending!(wants_two.poll());
-    assert_pending!(wants_one.poll(), "one permit is unused, but this caller arrived second");
+    assert!(wants_one.poll().is_pending(), "a newcomer took the permit that a waiter needs");
     assert!(semaphore.try_acquire().is_err());
 
     drop(held);
@@ -67,10 +67,10 @@ fn a_released_permit_is_kept_for_a_large_waiter_ahead_of_a_small_one() {
 
     drop(first);
     assert_pending!(large.poll());
-    assert_pending!(small.poll());
+    assert!(small.poll().is_pending(), "the small waiter got the first permit");
 
     drop(second);
-    drop(assert_ready!(large.poll()));
+    assert!(large.poll().is_ready(), "the small waiter got the second permit");
     drop(assert_ready!(small.poll()));
 }
 
@@ -127,6 +127,13 @@ fn waiting_for_more_than_the_total_panics() {
 #[should_panic(expected = "cannot acquire 3 permits out of 2")]
 fn trying_for_more_than_the_total_panics() {
     let _permit = Semaphore::new(2).try_acquire_many(3);
+}
+
+/// This runs in a task, so that a call that tried to block would panic too, instead of hanging.
+#[tokio::test]
+#[should_panic(expected = "cannot acquire 3 permits out of 2")]
+async fn blocking_for_more_than_the_total_panics() {
+    let _permit = Semaphore::new(2).acquire_many_blocking(3);
 }
 
 #[tokio::test]

@@ -102,3 +102,31 @@ fn try_acquire_succeeds_while_there_are_enough_permits_for_all() {
     });
     assert!(schedules > 50);
 }
+
+#[test]
+fn the_loser_of_a_race_for_the_last_permit_releases_nothing() {
+    let schedules = holds(2, || {
+        let semaphore = Semaphore::new(1);
+        let shared = semaphore.clone();
+        let other = thread::spawn(move || shared.try_acquire());
+        let ours = semaphore.try_acquire();
+        let theirs = other.join().unwrap();
+
+        assert_ne!(ours.is_ok(), theirs.is_ok());
+        assert_eq!(semaphore.available_permits(), 0);
+    });
+    assert!(schedules > 2);
+}
+
+#[test]
+fn a_hopeless_attempt_does_not_make_another_one_fail() {
+    let schedules = holds(2, || {
+        let semaphore = Semaphore::new(2);
+        let _held = semaphore.try_acquire();
+        let other = spawn(&semaphore, |semaphore| assert!(semaphore.try_acquire_many(2).is_err()));
+
+        assert!(semaphore.try_acquire().is_ok());
+        other.join().unwrap();
+    });
+    assert!(schedules > 2);
+}

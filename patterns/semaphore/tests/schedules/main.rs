@@ -27,7 +27,11 @@ mod lock {
 
 mod mistakes;
 
-use interleave::{calls, in_turn};
+use std::pin::pin;
+use std::sync::Arc;
+use std::task::{Context, Wake, Waker};
+
+use interleave::{calls, holds, in_turn};
 
 /// `in_turn` checks that two threads get results that some sequential order of the calls gives.
 /// The channel variant does not guarantee that, because it takes permits one at a time.
@@ -42,4 +46,25 @@ fn every_call_is_atomic_in_the_lock_variant() {
         ],
     );
     assert!(schedules > 50);
+}
+
+/// A waker runs the executor's code, which may use the semaphore, for example by dropping a task.
+#[test]
+fn the_lock_variant_unlocks_before_it_wakes_a_task() {
+    struct UsesSemaphore(lock::variant::Semaphore);
+
+    impl Wake for UsesSemaphore {
+        fn wake(self: Arc<Self>) {
+            assert_eq!(self.0.available_permits(), 0);
+        }
+    }
+
+    holds(0, || {
+        let semaphore = lock::variant::Semaphore::new(1);
+        let held = semaphore.try_acquire();
+        let waker = Waker::from(Arc::new(UsesSemaphore(semaphore.clone())));
+        let mut waiter = pin!(semaphore.acquire());
+        assert!(waiter.as_mut().poll(&mut Context::from_waker(&waker)).is_pending());
+        drop(held);
+    });
 }

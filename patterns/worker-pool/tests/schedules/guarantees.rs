@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::sync::mpsc::sync_channel;
 use std::thread;
 
-use interleave::{block_on, holds, until_others_wait};
+use interleave::{block_on, calm, holds, until_others_wait};
 
 use super::variant::{Limits, Pool, TrySendError};
 
@@ -88,6 +88,33 @@ fn two_callers_cannot_both_take_the_last_place_in_the_queue() {
         assert_eq!(pool.queued(), 1);
 
         drop(release);
+        caller.join().unwrap();
+    });
+    assert!(schedules > 10, "{schedules}");
+}
+
+#[test]
+fn a_woken_caller_waits_again_if_another_has_taken_the_free_place() {
+    let schedules = holds(1, || {
+        let pool = Pool::new(Limits { workers: 1, capacity: 1 }).unwrap();
+        let (release_first, first_released) = sync_channel::<()>(1);
+        let (release_second, second_released) = sync_channel::<()>(1);
+        let caller = calm(|| {
+            pool.submit(move || first_released.recv());
+            pool.submit(move || second_released.recv());
+            let shared = pool.clone();
+            let caller = thread::spawn(move || drop(shared.submit(|| ())));
+            until_others_wait();
+            caller
+        });
+
+        // The worker moves on to the second job, which frees the place in the queue.
+        drop(release_first);
+        let _ = pool.try_submit(|| ());
+        until_others_wait();
+        assert_eq!(pool.queued(), 1);
+
+        drop(release_second);
         caller.join().unwrap();
     });
     assert!(schedules > 10, "{schedules}");

@@ -27,3 +27,39 @@ mod lock {
 }
 
 mod mistakes;
+
+use std::sync::mpsc::{SyncSender, sync_channel};
+use std::sync::{Arc, Mutex};
+use std::task::{Context, Poll, Wake, Waker};
+
+use lock::variant::{JoinHandle, Limits, Pool};
+
+/// A waker runs the executor's code, which may poll the task at once.
+#[test]
+fn the_lock_variant_unlocks_before_it_wakes_a_task() {
+    struct Task {
+        future: Mutex<<JoinHandle<u32> as IntoFuture>::IntoFuture>,
+        output: SyncSender<u32>,
+    }
+
+    impl Wake for Task {
+        fn wake(self: Arc<Self>) {
+            let waker = Waker::from(Arc::clone(&self));
+            let poll = self.future.lock().unwrap().as_mut().poll(&mut Context::from_waker(&waker));
+            if let Poll::Ready(result) = poll {
+                self.output.send(result.unwrap()).unwrap();
+            }
+        }
+    }
+
+    interleave::holds(0, || {
+        let pool = Pool::new(Limits { workers: 1, capacity: 1 }).unwrap();
+        let (input, job_input) = sync_channel(1);
+        let (output, task_output) = sync_channel(1);
+        let handle = pool.submit(move || job_input.recv().unwrap());
+        Arc::new(Task { future: Mutex::new(handle.into_future()), output }).wake();
+
+        input.send(7).unwrap();
+        assert_eq!(task_output.recv(), Ok(7));
+    });
+}
