@@ -13,7 +13,7 @@
 
 use std::collections::BTreeSet;
 
-use raft::figure2::{Body, ELECTION_TIMEOUT, EntryId, Term};
+use raft::figure2::{Body, ELECTION_TIMEOUT, EntryId, Message, Term};
 
 use crate::server::{START, Server, accepted, append};
 
@@ -410,6 +410,31 @@ fn an_entry_is_sent_again_only_after_a_rejection() {
     server.receive(2, term, Body::Rejected { next_index: 1 });
     assert_eq!(entries_in_next_heartbeat(&mut server), 1);
     assert_eq!(entries_in_next_heartbeat(&mut server), 0);
+}
+
+#[test]
+fn a_new_leader_sends_its_first_heartbeat_at_once() {
+    let mut server = Server::new(1, 3, &[]);
+    let term = server.start_election();
+    let sent = server.receive(2, term, Body::VoteGranted);
+    assert_eq!(sent, [append(START, &[], 0), append(START, &[], 0)]);
+}
+
+#[test]
+fn nothing_is_saved_if_nothing_has_changed() {
+    let mut server = Server::new(1, 3, &[1]);
+    assert_eq!(server.node.take_output().change, None);
+}
+
+/// The channel variant handles all queued messages before it takes the output.
+#[test]
+fn one_change_covers_several_messages() {
+    let mut server = Server::new(1, 3, &[]);
+    server.node.receive(Message { from: 2, to: 1, term: 1, body: append(START, &[1, 1], 0) });
+    server.receive(3, 2, append(EntryId { term: 1, index: 1 }, &[2], 0));
+
+    server.restart();
+    assert_eq!(server.log(), [1, 2], "the first entry was not saved when the second was replaced");
 }
 
 #[test]

@@ -6,22 +6,23 @@
 //!
 //! `holds(n, scenario)` runs a scenario under every schedule with up to `n` preemptions. It
 //! returns the number of schedules, which each test checks to be sure that it explored something.
+//! Code inside `calm` runs under one schedule, and time passes only while all threads are blocked.
 
 use std::sync::mpsc::sync_channel;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use interleave::holds;
+use interleave::{calm, holds};
 use raft::figure2::{Body, EntryId};
 use raft::{Entry, Message};
 
 use super::variant::Node;
 
-/// Node 2, the leader, sends a command that is already committed.
-fn committed_command(command: u32) -> Message<u32> {
+/// Node 2, the leader, sends commands that are already committed.
+fn committed_commands(commands: &[u32]) -> Message<u32> {
     let body = Body::AppendEntries {
         prev_log: EntryId { term: 0, index: 0 },
-        entries: vec![Entry { term: 1, command }],
-        leader_commit: 1,
+        entries: commands.iter().map(|&command| Entry { term: 1, command }).collect(),
+        leader_commit: commands.len(),
     };
     Message { from: 2, to: 1, term: 1, body }
 }
@@ -33,7 +34,7 @@ fn a_committed_command_is_applied() {
         let apply = move |command| report.send(command).unwrap();
         let node = Node::start(1, &[1, 2], Vec::new(), drop, drop, apply);
 
-        node.receive(committed_command(7));
+        node.receive(committed_commands(&[7]));
         assert_eq!(applied.recv(), Ok(7));
     });
     assert!(schedules > 1);
@@ -50,4 +51,52 @@ fn a_node_can_be_dropped_at_any_moment() {
         drop(node);
     });
     assert!(schedules > 5);
+}
+
+#[test]
+fn commands_that_commit_together_are_applied_without_waiting_for_a_tick() {
+    holds(0, || {
+        calm(|| {
+            let (report, applied) = sync_channel(2);
+            let apply = move |_| report.send(Instant::now()).unwrap();
+            let node = Node::start(1, &[1, 2], Vec::new(), drop, drop, apply);
+
+            node.receive(committed_commands(&[7, 8]));
+            assert_eq!(applied.recv().unwrap(), applied.recv().unwrap());
+        });
+    });
+}
+
+/// A node ignores this message, because node 9 is not in its cluster.
+const NOISE: Message<u32> = Message { from: 9, to: 1, term: 0, body: Body::VoteGranted };
+
+#[test]
+fn a_stream_of_messages_does_not_speed_up_the_election_timer() {
+    holds(0, || {
+        calm(|| {
+            let (report, saved) = sync_channel(100);
+            let save = move |change| report.send(change).unwrap();
+            let node = Node::start(1, &[1, 2], Vec::new(), save, drop, drop);
+
+            for _ in 0..50 {
+                node.receive(NOISE);
+                let result = saved.recv_timeout(Duration::from_millis(1));
+                assert!(result.is_err(), "it has started an election within 50 ms");
+            }
+        });
+    });
+}
+
+#[test]
+fn a_node_can_be_dropped_while_it_is_flooded() {
+    holds(0, || {
+        calm(|| {
+            let node = Node::start(1, &[1, 2], Vec::new(), drop, drop, drop);
+            // The node's threads have not run yet, so this fills the channel variant's inbox.
+            for _ in 0..1_000 {
+                node.receive(NOISE);
+            }
+            drop(node);
+        });
+    });
 }
