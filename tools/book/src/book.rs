@@ -20,8 +20,9 @@ use crate::repository::{GROUPS, files, path_to_root, recipes, with_slashes};
 use crate::source::{self, Page};
 use crate::{comparisons, front, lab, links, mistake, record, search, trace, why};
 
-/// The title of the last part, which holds the pages of linked files.
-const LINKED_FILES_TITLE: &str = "Linked files";
+/// mdBook copies its list of all pages for each one that it renders, so several short runs are
+/// faster than a long one.
+const PAGES_PER_RUN: usize = 100;
 
 /// Renders the book. Broken links are an error, which lists them all.
 pub(crate) fn render(root: &Path) -> anyhow::Result<Site> {
@@ -38,12 +39,13 @@ pub(crate) fn render(root: &Path) -> anyhow::Result<Site> {
             items.push(chapter.into());
         }
     }
-    items.push(BookItem::PartTitle(LINKED_FILES_TITLE.to_owned()));
-    items.extend(linked.pages.into_values().map(BookItem::from));
 
     let urls: Vec<_> = listed.iter().map(|page| page.url.clone()).collect();
     let mut site = run_mdbook(root, items)?;
-    hide_linked_files(&mut site, urls.last().context("the book has no pages")?)?;
+    let unlisted: Vec<_> = linked.pages.into_values().collect();
+    for chapters in unlisted.chunks(PAGES_PER_RUN) {
+        add_unlisted_pages(&mut site, root, chapters)?;
+    }
     site.insert("llms.txt".to_owned(), llms_txt(&listed).into_bytes());
     for picture in linked.pictures {
         let bytes = fs::read(root.join(&picture))?;
@@ -97,22 +99,24 @@ fn run_mdbook(root: &Path, items: Vec<BookItem>) -> anyhow::Result<Site> {
     Ok(site)
 }
 
-/// Removes the pages of linked files from the navigation, where mdBook lists every page it renders.
+/// Adds pages that have the book's sidebar, but are not listed in it.
 ///
-/// They are cut out of the sidebar, and the book's last page loses its link to the next page.
-fn hide_linked_files(site: &mut Site, last_page: &str) -> anyhow::Result<()> {
-    let title = format!("<li class=\"part-title\">{LINKED_FILES_TITLE}</li>");
-    for (path, bytes) in site {
-        if path.starts_with("toc") {
-            let sidebar = str::from_utf8(bytes)?;
-            let (before, part) = sidebar.split_once(&title).context("the sidebar has changed")?;
-            let (_, after) = part.split_once("</ol>").context("the sidebar has changed")?;
-            *bytes = format!("{before}</ol>{after}").into_bytes();
-        } else if path == last_page {
-            *bytes = html::without(str::from_utf8(bytes)?, "<a rel=\"next", "</a>").into_bytes();
-        }
+/// mdBook lists every page that it renders, so they are rendered as a book of their own.
+fn add_unlisted_pages(site: &mut Site, root: &Path, chapters: &[Chapter]) -> anyhow::Result<()> {
+    let other = run_mdbook(root, chapters.iter().cloned().map(BookItem::from).collect())?;
+    let their_sidebar = sidebar_script(&other)?;
+    let our_sidebar = sidebar_script(site)?;
+    for path in chapters.iter().filter_map(|chapter| chapter.path.as_ref()) {
+        let url = with_slashes(&path.with_extension("html"));
+        let page = str::from_utf8(&other[&url])?.replacen(&their_sidebar, &our_sidebar, 1);
+        site.insert(url, page.into_bytes());
     }
     Ok(())
+}
+
+/// Returns the name of the script that draws the sidebar. It contains a hash of the script.
+fn sidebar_script(site: &Site) -> anyhow::Result<String> {
+    site.keys().find(|path| path.starts_with("toc-")).cloned().context("the sidebar has changed")
 }
 
 /// Collects the section "Common mistakes" of every recipe and checker, for a page in `docs`.

@@ -104,12 +104,12 @@ pub(crate) fn pages(
         let Marked { mark, lines, page } = marked;
         let next = marks.get(position + 1).map(|next| format!("[Next marked line]({})", next.page));
         let markdown = format!(
-            "{HIDE_SIDEBAR}# {QUESTION}\n\n\
-             This is `{function}`, at [line {number} of {name}]({name}#L{number}). {what_if}\n\n\
+            "{HIDE_SIDEBAR}<link rel=\"stylesheet\" href=\"{root}docs/lab/trace.css\">\n\n\
+             # {QUESTION}\n\n\
+             [Line {number} of {name}]({name}#L{number}) is in `{function}`. {what_if}\n\n\
              ```diff\n{diff}```\n\n\
              **This guarantee breaks:** {guarantee}\n\n**Why:** {cause}\n\n\
-             With the change, the test \"{test}\" fails like this.\n\n{run}\n\n{next}\n\n\
-             <link rel=\"stylesheet\" href=\"{root}docs/lab/trace.css\">\n",
+             With the change, the test \"{test}\" fails like this.\n\n{run}\n\n{next}\n",
             function = mark.function(),
             number = lines.start + 1,
             what_if = mark.what_if(),
@@ -144,10 +144,10 @@ impl Mark {
 
     fn what_if(&self) -> &str {
         match self.mutant.split(' ').nth(1) {
-            Some("delete") => "What if it were deleted?",
-            Some("swap") => "What if the two statements were swapped?",
-            Some("unlock") => "What if the lock were released and acquired again just before it?",
-            _ => "What if it were changed like this?",
+            Some("delete") => "What if this statement were deleted?",
+            Some("swap") => "What if this statement and the next one were swapped?",
+            Some("unlock") => "What if the lock were released for a moment before this line?",
+            _ => "What if this line were changed as follows?",
         }
     }
 }
