@@ -336,3 +336,52 @@ fn range(node: &impl Spanned) -> Range<usize> {
 fn words(text: &str) -> impl Iterator<Item = &str> {
     text.split(|character: char| !character.is_alphanumeric() && character != '_')
 }
+
+#[cfg(test)]
+mod tests {
+    use super::changes;
+
+    const SOURCE: &str = "impl Queue {
+        fn pop(&self) -> Job {
+            assert!(self.is_open);
+            let mut state = self.state.lock();
+            while state.is_empty() && !state.closed {
+                self.not_empty.wait(&mut state);
+            }
+            let job = state.pop();
+            drop(state);
+            self.not_full.notify_all();
+            job
+        }
+    }";
+
+    /// The files in `harmless` and the book's marks depend on these names.
+    #[test]
+    fn a_change_is_named_by_its_function_and_its_text() {
+        let changes = changes(SOURCE).unwrap();
+        let names = changes.iter().filter_map(|change| change.name.strip_prefix("Queue::pop: "));
+        assert_eq!(
+            names.filter(|name| !name.starts_with("swap")).collect::<Vec<_>>(),
+            [
+                "delete `while state.is_empty() && !state.closed`",
+                "`if` for `while state.is_empty() && !state.closed`",
+                "drop `!state.closed` from `state.is_empty() && !state.closed`",
+                "drop `state.is_empty()` from `state.is_empty() && !state.closed`",
+                "delete `self.not_empty.wait(&mut state);`",
+                "unlock before `self.not_empty.wait(&mut state);`",
+                "unlock before `let job = state.pop();`",
+                "delete `self.not_full.notify_all();`",
+                "`notify_one` in `self.not_full.notify_all()`",
+            ]
+        );
+    }
+
+    #[test]
+    fn no_change_moves_the_lines_after_it() {
+        for change in changes(SOURCE).unwrap() {
+            let mut mutated = SOURCE.to_owned();
+            mutated.replace_range(change.replaced, &change.replacement);
+            assert_eq!(mutated.lines().count(), SOURCE.lines().count(), "{}", change.name);
+        }
+    }
+}
