@@ -46,7 +46,7 @@ async fn a_burst_passes_at_once_and_then_one_call_per_interval() {
         let start = Instant::now();
         for expected_millis in [0, 0, 0, 10, 20, 30] {
             acquire(&limiter, 1).await;
-            assert_eq!(start.elapsed(), MILLISECOND * expected_millis);
+            assert_eq!(start.elapsed(), MILLISECOND * expected_millis, "when the call passed");
         }
         // However long the limiter is idle, it saves up only one burst.
         sleep(SECOND).await;
@@ -172,7 +172,7 @@ async fn small_requests_do_not_overtake_a_large_one() {
     assert!(try_acquire(&limiter, 1).await.is_err());
     let small = spawn_waiter(&limiter, 1).await;
 
-    assert_eq!(large.await.unwrap(), start + SECOND * 5);
+    assert_eq!(large.await.unwrap() - start, SECOND * 5, "the large request was overtaken");
     assert_eq!(small.await.unwrap(), start + SECOND * 6);
 }
 
