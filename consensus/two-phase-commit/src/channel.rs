@@ -20,7 +20,7 @@ use super::participant::{Operations, Participants};
 use super::protocol::{Action, CoordinatorState, Outcome, ParticipantId, Record, TxId};
 
 /// Senders block while this many messages are waiting for the owner.
-const INBOX_CAPACITY: usize = 10_000;
+const INBOX_CAPACITY: usize = 1_000;
 
 /// Runs transactions that commit on all of their participants or on none.
 ///
@@ -209,10 +209,6 @@ impl Owner {
     /// Forces the commit records of this batch, and then starts phase 2 for their transactions.
     fn commit_batch(&mut self) -> Result<(), BoxError> {
         let batch = mem::take(&mut self.commit_records);
-        if batch.is_empty() {
-            return Ok(());
-        }
-
         let (transactions, records): (Vec<TxId>, Vec<Record>) = batch.into_iter().unzip();
         self.log.force(&records)?;
 

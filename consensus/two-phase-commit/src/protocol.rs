@@ -158,8 +158,8 @@ impl CoordinatorState {
             return self.on_inquiry(tx, from).map_or(Action::Wait, Action::Reply);
         };
 
-        let is_new_vote = not_voted.remove(&from);
-        if !is_new_vote || !not_voted.is_empty() {
+        not_voted.remove(&from);
+        if !not_voted.is_empty() {
             return Action::Wait;
         }
 
@@ -408,11 +408,8 @@ impl<R: Resource> ParticipantState<R> {
                 self.finish(*tx, *outcome);
                 self.forced.insert(*tx, *outcome);
             }
-            Record::Snapshot(snapshot) => {
-                self.resource.restore(snapshot);
-                self.prepared.clear();
-                self.forced.clear();
-            }
+            // Recovery starts at the last snapshot, so nothing is in doubt yet.
+            Record::Snapshot(snapshot) => self.resource.restore(snapshot),
             Record::Reserved(tx, operation) => {
                 self.prepared.insert(*tx, operation.clone());
             }

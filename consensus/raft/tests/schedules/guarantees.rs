@@ -8,6 +8,7 @@
 //! returns the number of schedules, which each test checks to be sure that it explored something.
 //! Code inside `calm` runs under one schedule, and time passes only while all threads are blocked.
 
+use std::sync::Arc;
 use std::sync::mpsc::sync_channel;
 use std::time::{Duration, Instant};
 
@@ -43,12 +44,16 @@ fn a_committed_command_is_applied() {
 #[test]
 fn a_node_can_be_dropped_at_any_moment() {
     let schedules = holds(2, || {
-        let node = Node::start(1, &[1], Vec::new(), drop, drop, |_: u32| ());
+        let disk = Arc::new(());
+        let handle = Arc::clone(&disk);
+        let save = move |_| drop(Arc::clone(&handle));
+        let node = Node::start(1, &[1], Vec::new(), save, drop, |_: u32| ());
         let result = node.propose(7, Duration::from_secs(1));
         assert!(result.is_err(), "it is not the leader yet");
 
         // This joins the node's threads. The checker reports a deadlock if one of them never exits.
         drop(node);
+        assert_eq!(Arc::strong_count(&disk), 1, "a thread of the node still holds `save`");
     });
     assert!(schedules > 5);
 }

@@ -194,6 +194,47 @@ fn a_transaction_is_not_started_while_one_of_its_participants_is_overloaded() {
     assert_eq!(final_balances([&bank]), [91]);
 }
 
+/// A participant that claims an unlimited capacity, but is stuck until the sender is dropped.
+struct Bottomless(Receiver<()>);
+
+impl Participant for Bottomless {
+    fn prepare(&self, _: TxId, _: &str) -> Result<(), BoxError> {
+        Ok(self.0.recv()?)
+    }
+
+    fn decide(&self, _: TxId, _: Outcome) -> Result<(), BoxError> {
+        Ok(())
+    }
+
+    fn in_doubt(&self) -> Result<Vec<TxId>, BoxError> {
+        Ok(Vec::new())
+    }
+
+    fn threads(&self) -> usize {
+        1
+    }
+
+    fn capacity(&self) -> usize {
+        usize::MAX
+    }
+}
+
+#[test]
+fn a_transaction_aborts_if_the_queue_of_a_participant_is_full() {
+    let (_unblock, blocked) = bounded(0);
+    let coordinator = open(vec![(1, Arc::new(Bottomless(blocked)))]);
+
+    // Each attempt queues a prepare and an abort. The queue holds 10,000 requests, and the
+    // participant's thread takes at most as many before it is stuck.
+    for _ in 0..20_000 {
+        let reason = abort_reason(coordinator.commit(vec![(1, String::new())], Duration::ZERO));
+        if reason == "participant 1 is overloaded" {
+            return;
+        }
+    }
+    panic!("no client was told that its request could not be sent");
+}
+
 #[test]
 fn a_commit_does_not_queue_behind_prepares_that_wait_for_its_lock() {
     // This channel acts as a row lock: preparing takes it, and deciding releases it.

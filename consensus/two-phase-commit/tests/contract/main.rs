@@ -28,4 +28,5 @@ mod damage;
 mod logs;
 mod mistakes;
 mod participants;
+mod rules;
 mod support;

@@ -55,7 +55,8 @@ pub(crate) fn wait_until(condition: impl Fn() -> bool) {
     let start = Instant::now();
     while !condition() {
         assert!(start.elapsed() < TIMEOUT, "timed out");
-        thread::yield_now();
+        #[expect(clippy::disallowed_methods, reason = "a retry takes a second, too long to spin")]
+        thread::sleep(Duration::from_millis(1));
     }
 }
 

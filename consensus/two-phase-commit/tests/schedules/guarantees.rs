@@ -20,7 +20,7 @@ use crate::embedded::Embedded;
 use crate::error::{BoxError, CommitError};
 use crate::log::{Log, MemoryLog};
 use crate::participant::Participant;
-use crate::protocol::Record;
+use crate::protocol::{Outcome, Record, TxId};
 
 type Bank = Arc<Embedded<Account>>;
 
@@ -87,6 +87,62 @@ fn each_client_gets_the_result_of_its_own_transaction() {
     assert!(schedules > 5, "{schedules}");
 }
 
+/// A participant that sends the ID of each transaction that it prepares.
+struct Reporter(Sender<TxId>);
+
+impl Participant for Reporter {
+    fn prepare(&self, tx: TxId, _: &str) -> Result<(), BoxError> {
+        Ok(self.0.send(tx)?)
+    }
+
+    fn decide(&self, _: TxId, _: Outcome) -> Result<(), BoxError> {
+        Ok(())
+    }
+
+    fn in_doubt(&self) -> Result<Vec<TxId>, BoxError> {
+        Ok(Vec::new())
+    }
+
+    fn threads(&self) -> usize {
+        1
+    }
+
+    fn capacity(&self) -> usize {
+        usize::MAX
+    }
+}
+
+#[test]
+fn concurrent_transactions_get_different_ids() {
+    let schedules = holds(1, || {
+        let (report, ids) = bounded(1);
+        let give_up = |coordinator: &Coordinator| {
+            coordinator.commit(vec![(1, String::new())], Duration::ZERO).unwrap_err();
+        };
+        // Two transactions block the participant on its channel, which keeps it out of the search.
+        let coordinator = calm(|| {
+            let reporter = Arc::new(Reporter(report));
+            let coordinator = Coordinator::open(MemoryLog::default(), vec![(1, reporter)]).unwrap();
+            give_up(&coordinator);
+            give_up(&coordinator);
+            thread::sleep(Duration::from_millis(1));
+            Arc::new(coordinator)
+        });
+
+        let shared = Arc::clone(&coordinator);
+        let other = thread::spawn(move || give_up(&shared));
+        give_up(&coordinator);
+
+        calm(|| {
+            other.join().unwrap();
+            let [_, _, third, fourth] = [(); 4].map(|()| ids.recv().unwrap());
+            assert_ne!(third.number, fourth.number, "two transactions have the same ID");
+            drop(coordinator);
+        });
+    });
+    assert!(schedules > 5, "{schedules}");
+}
+
 /// A log that fails on the first commit record, and sends a message just before it does.
 #[derive(Debug)]
 struct FailingLog {
@@ -138,7 +194,8 @@ fn a_client_that_arrives_while_the_log_is_failing_or_panicking_gets_an_error() {
     fn scenario(failure: Failure) {
         let (about_to_fail, failing) = bounded(1);
         let log = FailingLog { about_to_fail, failure };
-        let coordinator = Arc::new(Coordinator::open(log, vec![(1, new_bank())]).unwrap());
+        let bank = new_bank();
+        let coordinator = Arc::new(Coordinator::open(log, vec![(1, bank.clone())]).unwrap());
 
         let shared = Arc::clone(&coordinator);
         let latecomer = thread::spawn(move || {
@@ -149,6 +206,10 @@ fn a_client_that_arrives_while_the_log_is_failing_or_panicking_gets_an_error() {
 
         assert_eq!(result, Err(CommitError::LogFailed));
         assert_eq!(latecomer.join().unwrap(), Err(CommitError::LogFailed));
+
+        // The commit record may be lost, so the retry timer must not announce a commit either.
+        thread::sleep(Duration::from_secs(3));
+        assert_eq!(bank.read(|account| account.balance), 100);
     }
 
     // One schedule is enough, because the log's message forces the order that matters.

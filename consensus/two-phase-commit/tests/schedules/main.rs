@@ -31,6 +31,7 @@ use protocol::{Outcome, Resource, TxId};
 #[path = "."]
 mod channel {
     use crate::{admission, dispatch, error, log, participant, protocol};
+    mod full_inbox;
     mod guarantees;
     mod overload;
     #[path = "../../src/channel.rs"]

@@ -1,4 +1,4 @@
-//! Measures throughput under overload, on the checker's simulated clock.
+//! Measures throughput under overload and the delay of outcomes, on the checker's simulated clock.
 //!
 //! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 //!
@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 
 use super::variant::Coordinator;
 use crate::error::BoxError;
-use crate::log::MemoryLog;
+use crate::log::{Log, MemoryLog};
 use crate::participant::{Participant, Participants};
 use crate::protocol::{Outcome, ParticipantId, TxId};
 
@@ -143,5 +143,31 @@ fn transactions_that_wait_for_a_hanging_participant_take_no_capacity_from_the_ot
         let hanging = Store::new(1, RUN * 2, Duration::ZERO);
         offer(60, &[&healthy, &hanging], &[&[0, 1], &[0]]);
         healthy.assert_committed_80_percent_of(CALLS_PER_THREAD);
+    });
+}
+
+/// The retry timer would deliver these outcomes too, but only after a second.
+#[test]
+fn an_outcome_is_sent_at_once_even_to_a_participant_that_votes_too_late() {
+    simulate(|| {
+        let fast = Store::new(1, Duration::ZERO, Duration::ZERO);
+        let slow = Store::new(2, SLOW, Duration::ZERO);
+        let log = MemoryLog::default();
+        let participants: Participants = vec![(0, fast.clone()), (1, slow.clone())];
+        let coordinator = Coordinator::open(log.clone(), participants).unwrap();
+        thread::sleep(FAST);
+
+        coordinator.commit(vec![(0, String::new())], TIMEOUT).unwrap();
+        coordinator.commit(vec![(0, String::new()), (1, String::new())], FAST).unwrap_err();
+        thread::sleep(SLOW);
+        assert_eq!(fast.in_doubt().unwrap(), []);
+        assert_eq!(slow.in_doubt().unwrap(), [], "the first abort has overtaken its prepare");
+
+        drop(coordinator);
+        assert_eq!(
+            log.records().unwrap().len(),
+            1,
+            "the commit has ended, so only the epoch is left"
+        );
     });
 }
