@@ -98,6 +98,7 @@ fn a_subscriber_that_leaves_while_waiting_does_not_affect_another() {
 
 #[test]
 fn a_message_that_is_published_just_before_the_hub_closes_is_received() {
+    // This race needs one more preemption than the others.
     let schedules = holds(3, || {
         let hub = Hub::new(1);
         let subscriber = block_on(hub.subscribe());

@@ -1,4 +1,4 @@
-//! Runs the hub under every thread schedule with up to two preemptions.
+//! Runs the hub under every thread schedule with up to three preemptions.
 //!
 //! The `extern crate` lines replace the real threads, locks and channels with the checker's, and
 //! the variants are compiled from their source files so that the replacement applies to them.
