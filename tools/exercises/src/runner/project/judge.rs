@@ -229,6 +229,9 @@ fn build_crates() -> io::Result<Vec<String>> {
     let dependencies = library.parent().expect("the library is in a directory");
     let search_path = format!("-Ldependency={}", dependencies.display());
     let directory = cache()?.join("crates");
+    // Another runner may be writing the same libraries right now.
+    let lock = fs::File::create(directory.join("lock"))?;
+    lock.lock()?;
 
     let mut externs = vec![search_path.clone()];
     for name in CRATES.split_whitespace() {
