@@ -181,7 +181,7 @@ fn the_beginning_of_a_long_test_is_explored() {
 
 #[test]
 fn a_long_failure_is_shrunk_to_two_screens() {
-    let run = interleave("test --test hard at_the_end --budget 1");
+    let run = interleave("test --test hard at_the_end --budget 3");
     run.assert(FAILED, &["FAILED with 1 preemption", "---- preempted ----", "All steps: /"]);
     assert!(run.stdout.lines().count() < 80, "{}", run.stdout);
     run.follow("replay").assert(FAILED, &["an update is lost"]);
