@@ -22,7 +22,7 @@ use crate::pairs::{self, Pair};
 use crate::repository::{GROUPS, recipes};
 use crate::{record, service};
 
-/// The pages with generated text, besides those of the recipes.
+/// The pages with generated text.
 pub(crate) const PAGES: [&str; 2] = ["docs/channel-or-lock.md", "docs/costs.md"];
 
 /// The version of the records' format.
@@ -109,7 +109,6 @@ impl Comparisons {
             let (_old_text, rest) =
                 rest.split_once("<!-- end -->").context("`<!-- end -->` is missing")?;
             let text = match name {
-                "winner" => self.winner(page),
                 "patterns" => self.patterns_table(root)?,
                 "patterns' origin" => self.describe_runs(),
                 "service" => {
@@ -121,15 +120,6 @@ impl Comparisons {
             new += &format!("<!-- generated: {name} -->\n\n{text}\n<!-- end -->{rest}");
         }
         Ok(new)
-    }
-
-    /// Says on a recipe's page which of its variants is faster.
-    fn winner(&self, page: &Path) -> String {
-        let mut recipes = pairs::by_recipe(&self.variants.rows);
-        match recipes.find(|pairs| is_page_of(page, pairs)) {
-            Some(pairs) => pairs::describe(pairs),
-            None => "The channel and lock variants have not been compared yet.\n".to_owned(),
-        }
     }
 
     /// Returns a table that says for each pattern which variant is faster.

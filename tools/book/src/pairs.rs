@@ -80,35 +80,6 @@ pub(crate) fn by_recipe(pairs: &[Pair]) -> impl Iterator<Item = &[Pair]> {
     pairs.chunk_by(|one, next| one.recipe() == next.recipe())
 }
 
-/// Returns the paragraph for a recipe's page.
-pub(crate) fn describe(pairs: &[Pair]) -> String {
-    const LINK: &str = "[every run](../../docs/costs.md#results-by-pattern)";
-
-    let Some(widest) = widest_gap(pairs) else {
-        return format!("In no scenario was the channel or the lock variant faster in {LINK}.\n");
-    };
-    let mut clauses = Vec::new();
-    for (name, verdict) in VARIANTS {
-        let Some(Wins { count, factors }) = wins(pairs, verdict) else { continue };
-        let scenarios = match pairs.len() {
-            1 => "the only scenario".to_owned(),
-            all => format!("{count} of {all} scenarios"),
-        };
-        clauses.push(format!("the {name} variant was {factors} as fast in {scenarios}"));
-    }
-    let [channel, lock] = [channel, lock].map(|variant| counts(variant(widest.median_run())));
-    format!(
-        "Counting only wins that held in {LINK}, {}. Where the gap is widest ({widest}), an \
-         operation takes {} thread wakeups and {} allocations with the channel, and {} and {} with \
-         the lock.\n",
-        clauses.join(", and "),
-        channel.wakeups,
-        channel.allocations,
-        lock.wakeups,
-        lock.allocations,
-    )
-}
-
 /// Returns a recipe's row below [`TABLE_HEADER`].
 pub(crate) fn table_row(label: &str, pairs: &[Pair]) -> String {
     let winners = winners(pairs);

@@ -11,8 +11,7 @@ use serde_json::Value;
 
 use crate::comparisons::{Comparisons, Origin, PAGES};
 use crate::record::{self, Header, Measurement, Record, Scenario, is_ours};
-use crate::repository::{self, GROUPS};
-use crate::{chart, plot, service};
+use crate::{chart, plot, repository, service};
 
 /// With this many rounds, a single outlier cannot move the median far.
 const ROUNDS: usize = 5;
@@ -53,7 +52,7 @@ fn outdated_files(root: &Path) -> anyhow::Result<Vec<(PathBuf, String)>> {
 
     let mut files =
         vec![(chart_path("channel-or-lock"), plot::overview(&comparisons.variants.rows))];
-    for page in PAGES.map(PathBuf::from).into_iter().chain(repository::recipes(root, &GROUPS)) {
+    for page in PAGES.map(PathBuf::from) {
         let text = comparisons.fill(root, &page);
         let text = text.with_context(|| format!("cannot update {}", page.display()))?;
         files.push((page, text));
