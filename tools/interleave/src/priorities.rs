@@ -142,7 +142,7 @@ impl Priorities {
     /// Makes a choice among `count` values instead of threads. The result is usually 0, the default.
     fn choose_value(&mut self, choice: usize, count: usize) -> usize {
         let is_drawn = self.rng.next().is_multiple_of(self.odds);
-        // A restless schedule has so many demotions that its failures could hardly be shrunk.
+        // A restless schedule has too many demotions for its failures to be shrunk well.
         let is_demotion = self.style != Style::Restless && self.demotions.contains(&choice);
         let deviates = count > 1 && (is_drawn || is_demotion);
         if deviates { 1 + self.rng.next() as usize % (count - 1) } else { 0 }

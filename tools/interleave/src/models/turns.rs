@@ -28,7 +28,7 @@ use sleepers::Sleepers;
 
 /// Other threads may be busy for at least this long before a sleeper is released, because tests that
 /// were written for real threads expect even a short sleep to outlast a lot of work.
-const MIN_PATIENCE: Duration = Duration::from_millis(100);
+const MIN_SLEEPER_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// How much busy time a yield counts for.
 const YIELD_TIME: Duration = Duration::from_micros(50);
@@ -166,9 +166,12 @@ pub(super) fn wait(deadline: Option<Duration>, time_left: Duration) -> bool {
     let thread = tasks::me();
     TURNS.with_borrow_mut(|turns| {
         turns.threads[thread].only_checks = false;
-        let patience =
-            if turns.is_adversarial { MIN_PATIENCE } else { MIN_PATIENCE.max(time_left) };
-        turns.sleepers.add(thread, deadline, patience, turns.step);
+        let timeout = if turns.is_adversarial {
+            MIN_SLEEPER_TIMEOUT
+        } else {
+            MIN_SLEEPER_TIMEOUT.max(time_left)
+        };
+        turns.sleepers.add(thread, deadline, timeout, turns.step);
     });
     switch_point();
     TURNS.with_borrow(|turns| !turns.threads[thread].only_checks)
@@ -339,13 +342,13 @@ impl Turns {
         }
     }
 
-    /// Returns how much of the sleepers' patience this step uses up.
+    /// Returns how much of the sleepers' timeouts this step uses up.
     ///
     /// A thread that spins out of turn is not waiting for a sleeper, so its yields count as little
     /// as any other step.
     fn busy_time(&self, yielder: Option<usize>) -> Duration {
         match yielder {
-            Some(_) if self.is_adversarial => MIN_PATIENCE / MAX_ADVERSARIAL_YIELDS,
+            Some(_) if self.is_adversarial => MIN_SLEEPER_TIMEOUT / MAX_ADVERSARIAL_YIELDS,
             None if self.is_adversarial => Duration::ZERO,
             Some(thread) if !self.threads[thread].is_out_of_turn => YIELD_TIME,
             _ => STEP_TIME,

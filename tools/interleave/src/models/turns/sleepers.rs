@@ -2,8 +2,8 @@
 //!
 //! The `shuttle` crate, which runs the threads, knows only runnable and blocked ones. So such a
 //! *sleeper* stays runnable for shuttle, and is held back here until no other thread can run. The
-//! others may also be spinning until the sleeper does something, so it waits only while its
-//! *patience* lasts, which every step uses up a little.
+//! others may also be spinning until the sleeper does something, so each sleeper has a timeout,
+//! towards which every step of theirs counts a little.
 
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ struct Sleeper {
     /// Whether another thread has run since this one last checked its condition.
     must_recheck: bool,
     /// How much longer the other threads may be busy before this one is released.
-    patience: Duration,
+    timeout: Duration,
     /// The step in which it began to wait.
     first_step: usize,
 }
@@ -54,10 +54,10 @@ impl Sleepers {
         &mut self,
         thread: usize,
         deadline: Option<Duration>,
-        patience: Duration,
+        timeout: Duration,
         first_step: usize,
     ) {
-        self.list.push(Sleeper { thread, deadline, must_recheck: false, patience, first_step });
+        self.list.push(Sleeper { thread, deadline, must_recheck: false, timeout, first_step });
     }
 
     pub(super) fn remove(&mut self, thread: usize) {
@@ -95,12 +95,12 @@ impl Sleepers {
         self.list.retain(|sleeper| sleeper.deadline.is_none_or(|deadline| now < deadline));
     }
 
-    /// Charges the time for which other threads were busy, and releases those who lose patience.
+    /// Charges the time for which other threads were busy, and releases those that time out.
     pub(super) fn charge(&mut self, busy_time: Duration) {
         for sleeper in &mut self.list {
-            sleeper.patience = sleeper.patience.saturating_sub(busy_time);
+            sleeper.timeout = sleeper.timeout.saturating_sub(busy_time);
         }
-        self.list.retain(|sleeper| !sleeper.patience.is_zero());
+        self.list.retain(|sleeper| !sleeper.timeout.is_zero());
     }
 
     /// Records that `thread` runs. Unless it only checks its own condition, it may change theirs.
