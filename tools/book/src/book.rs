@@ -29,8 +29,8 @@ pub(crate) fn render(root: &Path) -> anyhow::Result<Site> {
     let mut linked = LinkedFiles::default();
     let mut items = Vec::new();
     let mut listed = Vec::new();
-    for part in contents::parts(root) {
-        items.extend(part.title.map(|title| BookItem::PartTitle(title.to_owned())));
+    for part in contents::parts(root)? {
+        items.extend(part.title.map(BookItem::PartTitle));
         for path in part.pages {
             let chapter = chapter(root, &path, &mut linked);
             let chapter = chapter.with_context(|| format!("cannot show {}", path.display()))?;
@@ -151,7 +151,7 @@ fn chapter(root: &Path, path: &Path, linked: &mut LinkedFiles) -> anyhow::Result
     let content = html::without(text, "<!-- github only -->", "<!-- end -->");
     let mut content = fill_placeholders(root, content)?;
     if path == Path::new(FRONT_PAGE) {
-        content = front::cards(root, &content);
+        content = front::page(&content);
     }
     let content = inline_svg_images(&root.join(folder), &content)?;
 
@@ -228,7 +228,8 @@ fn link_to_recipe(root: &Path, file: &str) -> Option<String> {
     let (group, rest) = file.split_once('/')?;
     let (recipe, _) = rest.split_once('/')?;
     let page = format!("{group}/{recipe}/README.md");
-    if !contents::parts(root).iter().any(|part| part.pages.contains(&PathBuf::from(&page))) {
+    let parts = contents::parts(root).ok()?;
+    if !parts.iter().any(|part| part.pages.contains(&PathBuf::from(&page))) {
         return None;
     }
     let text = fs::read_to_string(root.join(&page)).ok()?;

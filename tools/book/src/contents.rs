@@ -1,56 +1,52 @@
-//! The table of contents.
+//! The table of contents. It takes the recipes and their groups from the README.
 
+use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::repository::recipes;
+use anyhow::Context as _;
+
+use crate::html;
 
 pub(crate) const FRONT_PAGE: &str = "README.md";
 
-const START: &[&str] = &[
-    FRONT_PAGE,
-    "docs/choose.md",
+const START: &[&str] =
+    &[FRONT_PAGE, "docs/choose.md", "docs/using.md", "docs/symptoms.md", "docs/faq.md"];
+const CHANNEL_OR_LOCK: &[&str] = &[
     "docs/channel-or-lock.md",
-    "docs/symptoms.md",
-    "docs/from-go.md",
-    "docs/faq.md",
+    "docs/channels.md",
+    "docs/costs.md",
+    "benches/README.md",
+    "docs/measured.md",
 ];
-const BASICS: &[&str] = &[
+const LEARN: &[&str] = &[
+    "docs/from-go.md",
     "docs/threads.md",
     "docs/arc-mutex.md",
+    "docs/send-sync.md",
+    "docs/atomics.md",
     "docs/message-passing.md",
+    "docs/condvar.md",
     "docs/deadlock.md",
     "docs/async-basics.md",
     "docs/crawler.md",
 ];
-const PRACTICE: &[&str] =
-    &["docs/scheduler.md", "docs/exercises.md", "docs/projects.md", "docs/lab.md"];
+const BUILD: &[&str] =
+    &["docs/exercises.md", "docs/projects.md", "docs/scheduler.md", "docs/lab.md"];
 pub(crate) const CHECKERS: &[&str] =
     &["tools/interleave/README.md", "tools/cancel-anywhere/README.md", "tools/simnet/README.md"];
+const FINDINGS: &[&str] = &["docs/found.md", "docs/survey.md"];
 const GUIDES: &[&str] = &[
-    "docs/channels.md",
-    "docs/orderings.md",
     "docs/async.md",
     "docs/cancel-safety.md",
+    "docs/orderings.md",
     "docs/hangs.md",
     "docs/speed.md",
+    "docs/faults.md",
     "docs/backends.md",
     "docs/postgresql.md",
-    "docs/faults.md",
-    "docs/found.md",
-    "docs/survey.md",
-];
-const BENCHMARKS: &[&str] = &["benches/README.md", "docs/costs.md", "docs/measured.md"];
-const PROGRAMS: &[&str] = &[
-    "examples/crawler/README.md",
-    "examples/sitewatch/README.md",
-    "examples/courier/README.md",
-    "examples/consumer/README.md",
-    "examples/photos/README.md",
-    "examples/logs/README.md",
-    "examples/kv/README.md",
+    "docs/raft-in-full.md",
     "docs/run-a-cluster.md",
     "docs/cluster-tls.md",
-    "docs/raft-in-full.md",
 ];
 const REFERENCE: &[&str] = &[
     "docs/glossary.md",
@@ -64,23 +60,39 @@ const REFERENCE: &[&str] = &[
 
 /// A group of pages in the sidebar.
 pub(crate) struct Part {
-    pub(crate) title: Option<&'static str>,
+    pub(crate) title: Option<String>,
     pub(crate) pages: Vec<PathBuf>,
 }
 
-pub(crate) fn parts(root: &Path) -> Vec<Part> {
-    let paths = |pages: &[&str]| pages.iter().map(PathBuf::from).collect();
-    let part = |title, pages| Part { title: Some(title), pages };
-    vec![
-        Part { title: None, pages: paths(START) },
-        part("Basics", paths(BASICS)),
-        part("Practice", paths(PRACTICE)),
-        part("Patterns", recipes(root, &["patterns"])),
-        part("Distributed systems", recipes(root, &["consensus", "election"])),
-        part("Checkers", paths(CHECKERS)),
-        part("Guides", paths(GUIDES)),
-        part("Performance", paths(BENCHMARKS)),
-        part("Example programs", paths(PROGRAMS)),
-        part("Reference", paths(REFERENCE)),
-    ]
+impl Part {
+    fn new(title: &str, pages: &[&str]) -> Self {
+        Self { title: Some(title.to_owned()), pages: pages.iter().map(PathBuf::from).collect() }
+    }
+}
+
+pub(crate) fn parts(root: &Path) -> anyhow::Result<Vec<Part>> {
+    let readme = fs::read_to_string(root.join(FRONT_PAGE))?;
+    let table = readme.lines().filter(|line| line.starts_with("| ["));
+    let core_patterns: Vec<_> = table.flat_map(link_targets).collect();
+
+    let mut parts = vec![
+        Part { title: None, pages: START.iter().map(PathBuf::from).collect() },
+        Part::new("Core patterns", &core_patterns),
+        Part::new("Channel or lock", CHANNEL_OR_LOCK),
+        Part::new("Learn", LEARN),
+        Part::new("Build", BUILD),
+        Part::new("Check your own code", &[CHECKERS, FINDINGS].concat()),
+    ];
+    let list = html::between(&readme, "## More recipes\n", "\n## ").next();
+    for group in list.context("the README has no \"More recipes\"")?.split("\n- **").skip(1) {
+        let (title, links) = group.split_once(":**").context("a group of recipes has no title")?;
+        parts.push(Part::new(title, &link_targets(links)));
+    }
+    parts.push(Part::new("Guides", GUIDES));
+    parts.push(Part::new("Reference", REFERENCE));
+    Ok(parts)
+}
+
+fn link_targets(markdown: &str) -> Vec<&str> {
+    html::between(markdown, "](", ")").collect()
 }
