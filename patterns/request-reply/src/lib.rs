@@ -3,11 +3,9 @@
 pub mod channel;
 pub mod lock;
 mod protocol;
-pub mod reconnect;
 #[expect(clippy::disallowed_methods, reason = "heartbeats are sent on a timer")]
 pub mod server;
 
 pub use lock::Client;
 pub use protocol::{CallError, Closed};
-pub use reconnect::ReconnectingClient;
 pub use server::serve;

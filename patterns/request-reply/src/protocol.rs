@@ -40,9 +40,6 @@ pub enum CallError {
     /// The connection closed before the reply arrived. The server may have handled the request.
     #[error(transparent)]
     Closed(#[from] Closed),
-    /// A reconnecting client could not connect. The request was not sent.
-    #[error("could not connect: {0}")]
-    Connect(String),
 }
 
 pub(super) struct Request {

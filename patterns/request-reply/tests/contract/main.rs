@@ -25,10 +25,8 @@ mod lock {
 // Tests that are compiled only once.
 mod lock_cancellation;
 mod mistakes;
-mod reconnect;
-mod reconnect_stress;
 mod server;
-mod shared_cancellation;
+mod server_cancellation;
 
 // Helpers for the tests.
 mod fake_server;

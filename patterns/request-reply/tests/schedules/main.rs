@@ -34,12 +34,9 @@ mod time {
 
 #[path = "../../src/protocol.rs"]
 mod protocol;
-#[path = "../../src/reconnect.rs"]
-mod reconnect;
 #[path = "../../src/server.rs"]
 mod server;
 
-mod reconnecting;
 mod serving;
 
 #[path = "."]
@@ -57,5 +54,4 @@ mod lock {
     mod guarantees;
     #[path = "../../src/lock.rs"]
     pub mod variant;
-    pub use variant::Client;
 }
