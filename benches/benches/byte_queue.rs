@@ -4,7 +4,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use benches::{Contender, Scenario};
-use byte_queue::{channel, fast, lock};
+use byte_queue::{channel, lock};
 use criterion::Criterion;
 
 /// The number of bytes that each contender may use for queued frames.
@@ -39,7 +39,6 @@ fn frames(criterion: &mut Criterion) {
         let contenders = vec![
             variant!("lock", lock, len),
             variant!("channel", channel, len),
-            variant!("fast", fast, len),
             #[cfg(feature = "competitors")]
             Contender::new("rtrb", move |frames| competitors::measure_rtrb(frames, len)),
             #[cfg(feature = "competitors")]

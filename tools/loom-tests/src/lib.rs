@@ -1,8 +1,8 @@
-//! Replacements for the parts of `std` and `parking_lot` that the recipes' `fast.rs` files use,
-//! built on the loom model checker.
+//! Replacements for the parts of `std` and `parking_lot` that the RW lock's `fast.rs` uses, built on
+//! the loom model checker.
 //!
-//! The tests import this crate under the names `std` and `parking_lot`, so that they can check those
-//! files without changing them. Everything that is not replaced here is re-exported from the real
+//! Its test imports this crate under the names `std` and `parking_lot`, so that it can check that
+//! file without changing it. Everything that is not replaced here is re-exported from the real
 //! `std`.
 
 #![expect(unsafe_code, reason = "the lock hands out a pointer to its value, like the real one")]
@@ -19,24 +19,7 @@ pub mod sync {
 
 /// Loom's threads.
 pub mod thread {
-    use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-
     pub use loom::thread::*;
-
-    static IGNORES_YIELDS: AtomicBool = AtomicBool::new(false);
-
-    /// Makes [`yield_now`] do nothing in this process. Letting the other thread run would hide a
-    /// lost wakeup in code that yields a few times before it blocks.
-    pub fn ignore_yields() {
-        IGNORES_YIELDS.store(true, Relaxed);
-    }
-
-    /// Lets other threads run, unless [`ignore_yields`] was called.
-    pub fn yield_now() {
-        if !IGNORES_YIELDS.load(Relaxed) {
-            loom::thread::yield_now();
-        }
-    }
 
     /// Lets other threads run, because loom has no clock.
     pub fn sleep(_: std::time::Duration) {

@@ -17,13 +17,6 @@ mod channel {
 }
 
 #[path = "."]
-mod fast {
-    use byte_queue::fast as variant;
-    mod guarantees;
-    mod stress;
-}
-
-#[path = "."]
 mod lock {
     use byte_queue::lock as variant;
     mod guarantees;

@@ -8,29 +8,12 @@
 #![allow(unreachable_pub, reason = "the variants' public items are private here")]
 
 extern crate interleave as parking_lot;
-extern crate self as std;
-
-// This crate serves as `std`, so that it can replace a function in `std::thread`.
-use interleave::{cell, collections, error, fmt, mem, slice, sync};
-
-/// `fast.rs` yields before it blocks. If that let the other thread run, it would rarely block.
-mod thread {
-    pub use interleave::thread::*;
-
-    pub fn yield_now() {}
-}
+extern crate interleave as std;
 
 #[path = "."]
 mod channel {
     mod guarantees;
     #[path = "../../src/channel.rs"]
-    pub mod variant;
-}
-
-#[path = "."]
-mod fast {
-    mod guarantees;
-    #[path = "../../src/fast.rs"]
     pub mod variant;
 }
 
