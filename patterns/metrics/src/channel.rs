@@ -11,7 +11,6 @@
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread;
-use std::time::Duration;
 
 use super::series::{Buckets, Key, Metric, Registry, Snapshot, Value, assert_valid_bounds};
 
@@ -54,7 +53,6 @@ enum Message {
     AddToGauge { key: Arc<Key>, delta: f64 },
     CreateHistogram { key: Arc<Key>, bounds: &'static [f64] },
     Observe { key: Arc<Key>, bounds: &'static [f64], value: f64 },
-    ForgetUnused { name: &'static str, after: Duration },
     Export { reply: SyncSender<Snapshot> },
 }
 
@@ -111,14 +109,6 @@ impl Metrics {
 
         self.send(Message::CreateHistogram { key: Arc::clone(&key), bounds });
         Histogram { metrics: self.clone(), key, bounds }
-    }
-
-    /// Lets series with this name expire once they have not been looked up or updated for `after`.
-    ///
-    /// [`text`](Self::text) removes expired series, at most once per `after`, so a series may stay
-    /// for about twice as long. Updating an expired series through a handle restarts it from zero.
-    pub fn forget_unused(&self, name: &'static str, after: Duration) {
-        self.send(Message::ForgetUnused { name, after });
     }
 
     /// Returns all series in the Prometheus text format, as the response to `GET /metrics`.
@@ -185,7 +175,6 @@ fn run_owner(messages: Receiver<Message>) {
                 let buckets = registry.histograms.get_or_insert_with(&key, || Buckets::new(bounds));
                 buckets.observe(value);
             }
-            Message::ForgetUnused { name, after } => registry.forget_unused(name, after),
             Message::Export { reply } => {
                 reply.send(registry.snapshot()).expect("the caller is waiting for the reply");
             }

@@ -12,7 +12,6 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use std::time::Duration;
 
 use crossbeam_utils::CachePadded;
 use parking_lot::RwLock;
@@ -96,18 +95,10 @@ impl Metrics {
         self.registry.write().histograms.get_or_insert_with(&key, || Histogram::new(bounds)).clone()
     }
 
-    /// Lets series with this name expire once they have not been looked up for `after`.
-    ///
-    /// [`text`](Self::text) removes expired series, at most once per `after`, so a series may stay
-    /// for about twice as long. A series never expires while a handle to it exists.
-    pub fn forget_unused(&self, name: &'static str, after: Duration) {
-        self.registry.write().forget_unused(name, after);
-    }
-
     /// Returns all series in the Prometheus text format, as the response to `GET /metrics`.
     pub fn text(&self) -> String {
         // The lock is released at the end of this statement, before the slower formatting.
-        let snapshot = self.registry.write().snapshot();
+        let snapshot = self.registry.read().snapshot();
         snapshot.to_text()
     }
 }
@@ -125,9 +116,5 @@ impl Metric for Counter {
     fn value(&self) -> Value {
         let counts = self.shards.iter().map(|shard| shard.load(Ordering::Relaxed));
         Value::Counter(counts.fold(0, u64::wrapping_add))
-    }
-
-    fn has_handles(&self) -> bool {
-        Arc::strong_count(&self.shards) > 1
     }
 }

@@ -1,8 +1,8 @@
 //! A metrics registry behind a readers-writer lock.
 //!
 //! A lookup returns a handle that shares the value with the registry, so updates do not need the
-//! registry's lock. Looking up an existing series takes the read lock. Only a new series and an
-//! export take the write lock.
+//! registry's lock. An export and the lookup of an existing series take the read lock. Only a new
+//! series takes the write lock.
 //!
 //! Arguments are validated before the lock is taken. A panic hook runs before any guard is dropped,
 //! so a hook that counts panics would otherwise deadlock.
@@ -11,7 +11,6 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
 
@@ -94,18 +93,10 @@ impl Metrics {
         self.registry.write().histograms.get_or_insert_with(&key, || Histogram::new(bounds)).clone()
     }
 
-    /// Lets series with this name expire once they have not been looked up for `after`.
-    ///
-    /// [`text`](Self::text) removes expired series, at most once per `after`, so a series may stay
-    /// for about twice as long. A series never expires while a handle to it exists.
-    pub fn forget_unused(&self, name: &'static str, after: Duration) {
-        self.registry.write().forget_unused(name, after);
-    }
-
     /// Returns all series in the Prometheus text format, as the response to `GET /metrics`.
     pub fn text(&self) -> String {
         // The lock is released at the end of this statement, before the slower formatting.
-        let snapshot = self.registry.write().snapshot();
+        let snapshot = self.registry.read().snapshot();
         snapshot.to_text()
     }
 }
@@ -144,28 +135,16 @@ impl Metric for Counter {
     fn value(&self) -> Value {
         Value::Counter(self.count.load(Ordering::Relaxed))
     }
-
-    fn has_handles(&self) -> bool {
-        Arc::strong_count(&self.count) > 1
-    }
 }
 
 impl Metric for Gauge {
     fn value(&self) -> Value {
         Value::Gauge(*self.value.lock())
     }
-
-    fn has_handles(&self) -> bool {
-        Arc::strong_count(&self.value) > 1
-    }
 }
 
 impl Metric for Histogram {
     fn value(&self) -> Value {
         Value::Histogram(self.buckets.lock().clone())
-    }
-
-    fn has_handles(&self) -> bool {
-        Arc::strong_count(&self.buckets) > 1
     }
 }

@@ -4,8 +4,6 @@
 //! file synchronizes access to the tables: each variant does that in its own way.
 
 use std::collections::{BTreeMap, HashSet};
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
 
 /// Histogram bounds for latencies in seconds, the same as the default of Prometheus' own clients.
 pub const SECONDS: [f64; 11] = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0];
@@ -61,11 +59,6 @@ pub(super) fn assert_valid_bounds(bounds: &[f64]) {
 pub(super) trait Metric {
     /// Returns the current value.
     fn value(&self) -> Value;
-
-    /// Returns whether a caller has a handle that can update the value without a lookup.
-    fn has_handles(&self) -> bool {
-        false
-    }
 }
 
 /// The value of a series at the time of a snapshot.
@@ -121,15 +114,8 @@ impl<C, G, H> Default for Registry<C, G, H> {
 }
 
 impl<C: Metric, G: Metric, H: Metric> Registry<C, G, H> {
-    pub(super) fn forget_unused(&mut self, name: &'static str, after: Duration) {
-        let expiry = Expiry { after, last_sweep: Instant::now() };
-        self.counters.family(name).expiry = Some(expiry);
-        self.gauges.family(name).expiry = Some(expiry);
-        self.histograms.family(name).expiry = Some(expiry);
-    }
-
-    /// Removes expired series and copies the values of all others.
-    pub(super) fn snapshot(&mut self) -> Snapshot {
+    /// Copies the values of all series.
+    pub(super) fn snapshot(&self) -> Snapshot {
         let mut families = self.counters.snapshot("counter");
         families.extend(self.gauges.snapshot("gauge"));
         families.extend(self.histograms.snapshot("histogram"));
@@ -146,21 +132,7 @@ pub(super) struct Table<M> {
 /// The series that share a name, by their labels.
 #[derive(Debug)]
 struct Family<M> {
-    series: BTreeMap<String, Series<M>>,
-    expiry: Option<Expiry>,
-}
-
-#[derive(Debug)]
-struct Series<M> {
-    metric: M,
-    /// Whether it was used since the last sweep. It is atomic so that `get` can take `&self`.
-    used: AtomicBool,
-}
-
-#[derive(Clone, Copy, Debug)]
-struct Expiry {
-    after: Duration,
-    last_sweep: Instant,
+    series: BTreeMap<String, M>,
 }
 
 impl<M> Table<M> {
@@ -168,48 +140,30 @@ impl<M> Table<M> {
         Self { families: BTreeMap::new() }
     }
 
-    /// Looks up a series and marks it as used.
+    /// Looks up a series.
     #[allow(dead_code, reason = "the channel variant always has mutable access")]
     pub(super) fn get(&self, key: &Key) -> Option<&M> {
         let family = self.families.get(key.name)?;
-        let series = family.series.get(family.labels_for(key))?;
-
-        // Storing on every lookup would make the cores compete for this cache line.
-        if !series.used.load(Ordering::Relaxed) {
-            series.used.store(true, Ordering::Relaxed);
-        }
-        Some(&series.metric)
+        family.series.get(family.labels_for(key))
     }
 
-    /// Looks up a series, creating it if necessary, and marks it as used.
+    /// Looks up a series, creating it if necessary.
     pub(super) fn get_or_insert_with(&mut self, key: &Key, new: impl FnOnce() -> M) -> &mut M {
-        let family = self.family(key.name);
+        let family = self.families.entry(key.name).or_insert(Family { series: BTreeMap::new() });
         let labels = family.labels_for(key).to_owned();
-
-        let new_series = || Series { metric: new(), used: AtomicBool::new(true) };
-        let series = family.series.entry(labels).or_insert_with(new_series);
-        *series.used.get_mut() = true;
-        &mut series.metric
-    }
-
-    fn family(&mut self, name: &'static str) -> &mut Family<M> {
-        self.families.entry(name).or_insert(Family { series: BTreeMap::new(), expiry: None })
+        family.series.entry(labels).or_insert_with(new)
     }
 }
 
 impl<M: Metric> Table<M> {
-    fn snapshot(&mut self, kind: &'static str) -> Vec<FamilySnapshot> {
+    fn snapshot(&self, kind: &'static str) -> Vec<FamilySnapshot> {
         let mut snapshots = Vec::new();
-        for (name, family) in &mut self.families {
-            family.sweep();
-
+        for (name, family) in &self.families {
             let mut samples = Vec::new();
-            for (labels, series) in &family.series {
-                samples.push(Sample { labels: labels.clone(), value: series.metric.value() });
+            for (labels, metric) in &family.series {
+                samples.push(Sample { labels: labels.clone(), value: metric.value() });
             }
-            if !samples.is_empty() {
-                snapshots.push(FamilySnapshot { name, kind, samples });
-            }
+            snapshots.push(FamilySnapshot { name, kind, samples });
         }
         snapshots
     }
@@ -220,26 +174,6 @@ impl<M> Family<M> {
     fn labels_for<'a>(&self, key: &'a Key) -> &'a str {
         let is_full = self.series.len() >= MAX_SERIES_PER_NAME;
         if is_full && !self.series.contains_key(&key.labels) { OVERFLOW } else { &key.labels }
-    }
-}
-
-impl<M: Metric> Family<M> {
-    /// If a sweep is due, removes the series that were not used since the previous one.
-    fn sweep(&mut self) {
-        let Some(expiry) = &mut self.expiry else { return };
-        if expiry.last_sweep.elapsed() < expiry.after {
-            return;
-        }
-        expiry.last_sweep = Instant::now();
-
-        self.series.retain(|_, series| {
-            let was_used = *series.used.get_mut();
-            let has_handles = series.metric.has_handles();
-            // A handle may be updated and dropped before the next sweep. Counting it as a use keeps
-            // the series until that last update has been exported.
-            *series.used.get_mut() = has_handles;
-            was_used || has_handles
-        });
     }
 }
 

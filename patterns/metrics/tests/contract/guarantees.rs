@@ -9,20 +9,12 @@ use std::cell::OnceCell;
 use std::collections::{BTreeSet, HashSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::thread;
-use std::time::Duration;
 
 use openmetrics_parser::PrometheusValue;
 use openmetrics_parser::prometheus::parse_prometheus;
 
 use super::variant::{Counter, Metrics};
 use crate::{assert_has_line, set_thread_panic_hook, with_timeout};
-
-/// Exports often enough to remove every series that expires after `Duration::ZERO`.
-fn export_repeatedly(metrics: &Metrics) {
-    for _ in 0..3 {
-        metrics.text();
-    }
-}
 
 /// Runs a call that must panic, and returns the message of its panic.
 fn panic_message<T>(call: impl FnOnce() -> T) -> String {
@@ -164,71 +156,6 @@ fn the_lines_of_a_histogram_do_not_clash_with_other_names() {
         assert!(is_new, "`{name}` occurs twice in:\n{text}");
     }
     parse_prometheus(&text).unwrap();
-}
-
-#[test]
-fn series_do_not_expire_by_default() {
-    let metrics = Metrics::default();
-    metrics.counter("errors_total", &[]).add(1);
-
-    export_repeatedly(&metrics);
-    assert_has_line(&metrics.text(), "errors_total 1");
-}
-
-/// With an expiry of zero, each export removes the series that were not used since the previous
-/// one.
-#[test]
-fn an_unused_series_expires_and_a_used_one_stays() {
-    let metrics = Metrics::default();
-    metrics.forget_unused("unused", Duration::ZERO);
-    metrics.forget_unused("used_total", Duration::ZERO);
-
-    metrics.counter("unused", &[]).add(1);
-    metrics.gauge("unused", &[]).set(1.0);
-    metrics.histogram("unused", &[], &[]).observe(1.0);
-    metrics.counter("used_total", &[]).add(1);
-    assert_has_line(&metrics.text(), "unused_histogram_count 1");
-
-    metrics.counter("used_total", &[]).add(1);
-    assert_eq!(metrics.text(), "# TYPE used_total counter\nused_total 2\n");
-    assert_eq!(metrics.text(), "");
-}
-
-#[test]
-fn a_series_does_not_expire_early() {
-    for after in [Duration::from_hours(1), Duration::MAX] {
-        let metrics = Metrics::default();
-        metrics.forget_unused("hits_total", after);
-        metrics.counter("hits_total", &[]).add(1);
-
-        export_repeatedly(&metrics);
-        assert_has_line(&metrics.text(), "hits_total 1");
-    }
-}
-
-#[test]
-fn the_last_update_through_an_old_handle_is_exported() {
-    let metrics = Metrics::default();
-    for name in ["bytes_total", "level", "sizes"] {
-        metrics.forget_unused(name, Duration::ZERO);
-    }
-    let counter = metrics.counter("bytes_total", &[]);
-    let gauge = metrics.gauge("level", &[]);
-    let histogram = metrics.histogram("sizes", &[], &[]);
-    export_repeatedly(&metrics);
-
-    counter.add(5);
-    gauge.set(5.0);
-    histogram.observe(5.0);
-    drop(counter);
-    drop(gauge);
-    drop(histogram);
-
-    let text = metrics.text();
-    assert_has_line(&text, "bytes_total 5");
-    assert_has_line(&text, "level 5.0");
-    assert_has_line(&text, "sizes_sum 5.0");
-    assert_eq!(metrics.text(), "");
 }
 
 #[test]

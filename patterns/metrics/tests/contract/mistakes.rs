@@ -1,10 +1,8 @@
 //! Well-known mistakes in a metrics registry that show even on a single thread. Each test builds a
 //! small wrong version, and its last assertion shows the damage.
 
-use std::cell::Cell;
 use std::collections::HashMap;
 use std::mem::offset_of;
-use std::rc::Rc;
 
 use crossbeam_utils::CachePadded;
 
@@ -26,22 +24,6 @@ fn keying_by_name_alone_merges_series() {
 
     let exported: Vec<_> = registry.into_values().collect();
     assert_eq!(exported, [Gauge { disk: "b", value: 99 }], "the full disk `a` is not reported");
-}
-
-/// A registry removes a series that has not been looked up for a while, although a handle exists.
-///
-/// Updates through that handle are never exported again. Keep a series while it has handles.
-#[test]
-fn expiring_a_series_that_has_a_handle_loses_updates() {
-    let mut registry: HashMap<&str, Rc<Cell<u64>>> = HashMap::new();
-    let handle = Rc::clone(registry.entry("hits_total").or_default());
-
-    // An hour passes without a lookup, so the series expires.
-    registry.remove("hits_total");
-    handle.set(5);
-
-    let exported = registry.entry("hits_total").or_default().get();
-    assert_eq!(exported, 0, "five hits are lost");
 }
 
 /// A struct surrounds its data with empty arrays to give it a cache line of its own.

@@ -1,6 +1,6 @@
 //! A stress test of the metrics registry, on real threads.
 //!
-//! Threads create, update, expire and export series at random, and count their updates separately.
+//! Threads create, update and export series at random, and count their updates separately.
 //! Every export must include the updates that finished before it. `STRESS_SECONDS=180` makes the
 //! run longer.
 //!
@@ -26,7 +26,6 @@ fn random_operations_lose_no_update() {
 
 fn run_round() {
     let metrics = Metrics::default();
-    metrics.forget_unused("expiring_total", Duration::ZERO);
     let updates = AtomicU64::new(0);
 
     thread::scope(|scope| {
@@ -55,7 +54,7 @@ fn run_operations(metrics: &Metrics, updates: &AtomicU64) {
             }
             1 | 2 => {
                 let client = fastrand::u8(0..4).to_string();
-                metrics.counter("expiring_total", &[("client", &client)]).add(1);
+                metrics.counter("visits_total", &[("client", &client)]).add(1);
             }
             _ => update(metrics, updates),
         }

@@ -7,7 +7,6 @@
 //! `main.rs` compiles this file once per variant, and provides that variant as `super::variant`.
 
 use std::thread::{self, JoinHandle};
-use std::time::Duration;
 
 use interleave::holds;
 
@@ -44,25 +43,6 @@ fn concurrent_additions_to_a_gauge_are_not_lost() {
 
         other.join().unwrap();
         assert!(metrics.text().contains("level 3.0"));
-    });
-    assert!(schedules > 10);
-}
-
-#[test]
-fn a_series_does_not_expire_between_a_lookup_and_its_update() {
-    let schedules = holds(2, || {
-        let metrics = Metrics::default();
-        metrics.forget_unused("hits_total", Duration::ZERO);
-        metrics.counter("hits_total", &[]);
-
-        let other = spawn(&metrics, |metrics| metrics.counter("hits_total", &[]).add(1));
-        // The first export marks the series as unused, and the second one may remove it.
-        let mut exports = metrics.text();
-        exports += &metrics.text();
-        other.join().unwrap();
-        exports += &metrics.text();
-
-        assert!(exports.contains("hits_total 1"), "the update was never exported");
     });
     assert!(schedules > 10);
 }
