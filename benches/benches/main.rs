@@ -1,34 +1,28 @@
 //! The program behind `cargo bench`. It runs the benchmarks of one or more recipes, and ends with a
 //! table that compares their channel and lock variants. `benches/README.md` explains how to read it.
 
-mod actor;
 mod batcher;
 mod broadcast_hub;
 mod bully;
 mod byte_queue;
 #[cfg(feature = "competitors")]
 mod channels;
-mod circuit_breaker;
-mod deadline;
 mod fan_out;
-mod fork_join;
 mod job_queue;
 mod keyed_queue;
-mod load_balancer;
 mod metrics;
 mod pipeline;
 mod pool;
 mod pub_sub;
 mod raft;
+#[cfg(feature = "competitors")]
+mod raft_rs_cluster;
 mod rate_limiter;
 mod request_reply;
-mod retry;
 mod ring;
 mod rw_lock;
-mod scheduler;
 mod semaphore;
 mod shutdown;
-mod single_flight;
 mod two_phase_commit;
 mod worker_pool;
 
@@ -57,25 +51,17 @@ const CORE: &[Recipe] = &[
 ];
 
 const OTHERS: &[Recipe] = &[
-    ("actor", actor::run),
     ("batcher", batcher::run),
     ("byte-queue", byte_queue::run),
     #[cfg(feature = "competitors")]
     ("channels", channels::run),
-    ("circuit-breaker", circuit_breaker::run),
-    ("deadline", deadline::run),
-    ("fork-join", fork_join::run),
     ("job-queue", job_queue::run),
     ("keyed-queue", keyed_queue::run),
-    ("load-balancer", load_balancer::run),
     ("metrics", metrics::run),
     ("pool", pool::run),
     ("pub-sub", pub_sub::run),
     ("request-reply", request_reply::run),
-    ("retry", retry::run),
-    ("scheduler", scheduler::run),
     ("shutdown", shutdown::run),
-    ("single-flight", single_flight::run),
 ];
 
 /// Criterion's options whose value is the name of a baseline, which may look like a recipe's name.

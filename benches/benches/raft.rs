@@ -89,7 +89,7 @@ fn agree(criterion: &mut Criterion) {
     let lock = start_cluster!(lock);
     // These nodes cannot be stopped. They have no timer, so they block once the proposals end.
     #[cfg(feature = "competitors")]
-    let propose_to_raft_rs = benches::raft_rs::start(|_| |_: &[u8]| ());
+    let propose_to_raft_rs = crate::raft_rs_cluster::start();
 
     let mut scenario = Scenario::new(criterion, "raft/agree");
     for count in [1, 64] {

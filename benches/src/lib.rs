@@ -20,8 +20,6 @@ use criterion::{BenchmarkGroup, BenchmarkId, Criterion, SamplingMode};
 mod compare;
 mod figure;
 mod race;
-#[cfg(feature = "raft-rs")]
-pub mod raft_rs;
 pub mod summary;
 mod usage;
 
@@ -149,10 +147,7 @@ impl<'c> Scenario<'c> {
     }
 
     /// Measures the contenders without adding a row to the [`summary`].
-    ///
-    /// Use it if they report another duration than the time that an operation takes, because the
-    /// summary derives all costs per operation from that time.
-    pub fn measure(&mut self, parameter: usize, contenders: &mut [Contender<'_>]) {
+    fn measure(&mut self, parameter: usize, contenders: &mut [Contender<'_>]) {
         // Each round starts with another contender, so that none always runs first.
         let shift = round().unwrap_or(0) % contenders.len();
         contenders.rotate_left(shift);

@@ -120,49 +120,20 @@ impl<M: Machine> Node<M> {
         &self,
         read: impl FnOnce(&M) -> R + Send + 'static,
     ) -> Result<R, Error> {
-        self.query(read, |state, query| {
+        let (sender, result) = channel();
+        // Kept outside of the closure, so that a rejected `read` is not dropped under the lock.
+        let mut query: Option<Query<M>> = Some(Box::new(move |machine| {
+            // A read cannot change the machine, so its panic concerns only the caller.
+            let _ = sender.send(panic::catch_unwind(AssertUnwindSafe(|| read(machine))));
+        }));
+        let enqueued = self.shared.with(|state, _| {
             let read = state.core.read()?;
             if let Some(query) = query.take() {
                 state.unconfirmed.push_back(UnconfirmedRead { read, query });
             }
             Ok(())
-        })
-    }
-
-    /// Reads this node's state machine, which may be out of date, or empty after a restart.
-    ///
-    /// # Errors
-    ///
-    /// If the node has stopped.
-    ///
-    /// # Panics
-    ///
-    /// If `read` panics.
-    pub fn read_stale<R: Send + 'static>(
-        &self,
-        read: impl FnOnce(&M) -> R + Send + 'static,
-    ) -> Result<R, Error> {
-        self.query(read, |state, query| {
-            if let Some(query) = query.take() {
-                state.confirmed.push(ConfirmedRead { index: ANY_INDEX, query });
-            }
-            Ok(())
-        })
-    }
-
-    /// Runs `read` on the machine's thread and blocks for the result. `enqueue` leaves a rejected
-    /// query in its `Option`, so that the caller's closure is not dropped under the lock.
-    fn query<R: Send + 'static>(
-        &self,
-        read: impl FnOnce(&M) -> R + Send + 'static,
-        enqueue: impl FnOnce(&mut State<M>, &mut Option<Query<M>>) -> Result<(), Error>,
-    ) -> Result<R, Error> {
-        let (sender, result) = channel();
-        let mut query: Option<Query<M>> = Some(Box::new(move |machine| {
-            // A read cannot change the machine, so its panic concerns only the caller.
-            let _ = sender.send(panic::catch_unwind(AssertUnwindSafe(|| read(machine))));
-        }));
-        self.shared.with(|state, _| enqueue(state, &mut query)).unwrap_or(Err(Error::Stopped))?;
+        });
+        enqueued.unwrap_or(Err(Error::Stopped))?;
         match result.recv() {
             Ok(Ok(value)) => Ok(value),
             Ok(Err(panic)) => panic::resume_unwind(panic),

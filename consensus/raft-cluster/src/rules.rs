@@ -83,12 +83,6 @@ impl Core {
         Ok(core)
     }
 
-    /// Reseeds the random timeouts. A model checker uses this to make states equal that differ only
-    /// in their random numbers.
-    pub fn reseed(&mut self, seed: u64) {
-        self.config.seed = seed;
-    }
-
     /// Restarts the election timeout. Its length is random, so that two nodes seldom start an
     /// election at the same time.
     fn reset_election_timer(&mut self, now: Duration) {

@@ -205,40 +205,8 @@ impl<M: Machine> Service<M> {
         &self,
         read: impl FnOnce(&M) -> R + Send + 'static,
     ) -> Result<R, Error> {
-        self.read_after(self.router.read_barrier(), read).await
-    }
-
-    /// Reads this node's state without asking the leader, so the result may be out of date.
-    ///
-    /// It waits until the node has [caught up](Self::caught_up), so a restart never makes the state
-    /// go back in time.
-    ///
-    /// # Errors
-    ///
-    /// If the node has not caught up before the timeout, or stops.
-    ///
-    /// # Panics
-    ///
-    /// If `read` panics. The node keeps running.
-    ///
-    /// # Cancel safety
-    ///
-    /// The same as for [`read`](Self::read).
-    pub async fn read_stale<R: Send + 'static>(
-        &self,
-        read: impl FnOnce(&M) -> R + Send + 'static,
-    ) -> Result<R, Error> {
-        self.read_after(self.caught_up(), read).await
-    }
-
-    /// Waits for `ready`, and then runs `read` on the machine's thread. A panic goes to the caller.
-    async fn read_after<R: Send + 'static>(
-        &self,
-        ready: impl Future<Output = Result<(), Error>>,
-        read: impl FnOnce(&M) -> R + Send + 'static,
-    ) -> Result<R, Error> {
         let request = async {
-            ready.await?;
+            self.router.read_barrier().await?;
             let (sender, result) = oneshot::channel();
             self.router.node.inspect(move |replica| {
                 let outcome = panic::catch_unwind(AssertUnwindSafe(|| read(&replica.machine)));

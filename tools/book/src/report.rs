@@ -120,41 +120,15 @@ fn replace_record(
     Ok(())
 }
 
-/// Where a recipe's benchmark is, and how to run it.
-struct Benchmark {
-    /// The arguments that select its package and features.
-    package_args: &'static [&'static str],
-    /// The name to pass to `cargo bench --bench`.
-    target: String,
-    /// The benchmark's Rust code, whose doc comments describe its scenarios.
-    source: String,
-}
-
-impl Benchmark {
-    fn find(root: &Path, recipe: &str) -> anyhow::Result<Self> {
-        let module = root.join(format!("benches/benches/{}.rs", recipe.replace('-', "_")));
-        if let Ok(source) = fs::read_to_string(module) {
-            return Ok(Self { package_args: BENCHES, target: "recipes".to_owned(), source });
-        }
-
-        let program = root.join(format!("benches/consensus/benches/{recipe}.rs"));
-        let Ok(source) = fs::read_to_string(program) else { bail!("it has no benchmark") };
-        Ok(Self {
-            package_args: &["--package=benches-consensus"],
-            target: recipe.to_owned(),
-            source,
-        })
-    }
-}
-
 /// Measures a recipe and its competitors, and replaces its record.
 fn measure(root: &Path, recipe: &str) -> anyhow::Result<()> {
-    let benchmark = Benchmark::find(root, recipe)?;
+    let module = root.join(format!("benches/benches/{}.rs", recipe.replace('-', "_")));
+    let Ok(source) = fs::read_to_string(module) else { bail!("it has no benchmark") };
 
-    let mut measurements = run_all_rounds(root, &benchmark, recipe)?;
+    let mut measurements = run_all_rounds(root, recipe)?;
 
     // Keep only the scenarios that this recipe documents.
-    let scenarios = scenarios(&benchmark.source, recipe);
+    let scenarios = scenarios(&source, recipe);
     measurements.retain(|measurement| {
         scenarios.iter().any(|scenario| scenario.name == measurement.scenario)
     });
@@ -163,9 +137,9 @@ fn measure(root: &Path, recipe: &str) -> anyhow::Result<()> {
         "no scenario has a comment of the form that CONTRIBUTING.md describes"
     );
 
-    sort_in_source_order(&mut measurements, root, recipe, &benchmark.source);
+    sort_in_source_order(&mut measurements, root, recipe, &source);
 
-    let versions = versions(root, &benchmark)?;
+    let versions = versions(root, &source)?;
     let header = Header { date: date(SystemTime::now()), machine: machine(), versions, scenarios };
     Record { header, measurements }.save(root, recipe)
 }
@@ -185,15 +159,11 @@ fn sort_in_source_order(measurements: &mut [Measurement], root: &Path, recipe: &
 }
 
 /// Runs the benchmark [`ROUNDS`] times, and merges the rounds of each contender into one measurement.
-fn run_all_rounds(
-    root: &Path,
-    benchmark: &Benchmark,
-    recipe: &str,
-) -> anyhow::Result<Vec<Measurement>> {
+fn run_all_rounds(root: &Path, recipe: &str) -> anyhow::Result<Vec<Measurement>> {
     let mut measurements: Vec<Measurement> = Vec::new();
     for round in 0..ROUNDS {
         eprintln!("{recipe}: round {} of {ROUNDS}", round + 1);
-        for new in run_round(root, benchmark, recipe, round)? {
+        for new in run_round(root, recipe, round)? {
             let earlier = measurements.iter_mut().find(|earlier| {
                 earlier.is_comparable_with(&new) && earlier.contender == new.contender
             });
@@ -207,15 +177,10 @@ fn run_all_rounds(
 }
 
 /// Runs each contender once, in an order that depends on the round.
-fn run_round(
-    root: &Path,
-    benchmark: &Benchmark,
-    recipe: &str,
-    round: usize,
-) -> anyhow::Result<Vec<Measurement>> {
+fn run_round(root: &Path, recipe: &str, round: usize) -> anyhow::Result<Vec<Measurement>> {
     let results = tempfile::tempdir()?;
     let mut cargo = cargo(root);
-    cargo.arg("bench").args(benchmark.package_args).args(["--bench", &benchmark.target]);
+    cargo.arg("bench").args(BENCHES).args(["--bench", "recipes"]);
     cargo.args(["--", recipe, "--quiet", "--noplot"]);
     cargo.env("COOKBOOK_ROUND", round.to_string()).env("CRITERION_HOME", results.path());
     run_benchmark(cargo)?;
@@ -284,19 +249,19 @@ fn machine() -> String {
 }
 
 /// Returns the versions of the compiler and of the other crates that the benchmark's source names.
-fn versions(root: &Path, benchmark: &Benchmark) -> anyhow::Result<Vec<String>> {
+fn versions(root: &Path, source: &str) -> anyhow::Result<Vec<String>> {
     let rustc = output_of(Command::new("rustc").arg("--version").current_dir(root))?;
     let (rustc, _commit) = rustc.split_once(" (").unwrap_or((&rustc, ""));
     let mut versions = vec![rustc.to_owned()];
 
     let mut tree = cargo(root);
-    tree.arg("tree").args(benchmark.package_args);
+    tree.arg("tree").args(BENCHES);
     tree.args(["--depth=1", "--edges=normal,dev", "--prefix=none"]);
     for line in output_of(&mut tree)?.lines() {
         let Some((name, version)) = line.split_once(" v") else { continue };
         // The version of a package in this workspace is followed by its path in parentheses.
         let is_ours = version.contains('(');
-        let is_used = benchmark.source.contains(&format!("{}::", name.replace('-', "_")));
+        let is_used = source.contains(&format!("{}::", name.replace('-', "_")));
         if is_used && !is_ours {
             versions.push(format!("{name} {}", version.trim()));
         }

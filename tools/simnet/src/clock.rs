@@ -45,11 +45,6 @@ impl Clock {
         self.drift = drift;
     }
 
-    /// Moves the clock forward, as happens when a machine wakes from suspend.
-    pub(crate) fn jump(&mut self, ahead: Micros) {
-        self.local_base += ahead;
-    }
-
     /// Returns the local microseconds per second of world time.
     fn rate(&self) -> i128 {
         MILLION + i128::from(self.drift)

@@ -1,12 +1,18 @@
-//! The fast tests: the rules of Raft, driven step by step, and the storage on real files.
+//! Tests of every layer: the rules of Raft, step by step and in a simulation, the storage on real
+//! files, nodes on their own threads, and whole services over TCP.
 
 mod cluster;
 mod config;
 mod log;
 mod machine;
+#[cfg(feature = "tls")]
+mod net;
+mod nodes;
 mod paper;
 mod quorum;
 mod regressions;
+mod service;
+mod simulated;
 mod slow_links;
 mod storage;
 mod test_node;

@@ -29,7 +29,7 @@ const STYLES: [Style; 4] = [
 const ATTEMPTS_PER_ELECTION: usize = 3;
 /// A healthy cluster falls silent long before it has exchanged this number of messages in one tick.
 const MAX_MESSAGES: usize = 200;
-/// This allows so many elections that a correct cluster never splits its votes in all of them.
+/// This leaves time for many elections. A correct cluster never splits its votes in all of them.
 const MAX_RECOVERY_TICKS: u32 = 15 * ELECTION_TIMEOUT.end;
 
 struct Style {

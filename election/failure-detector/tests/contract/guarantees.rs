@@ -2,16 +2,14 @@
 //!
 //! A detector takes the time as an argument, so the tests advance a counter in units of `STEP` and
 //! never wait.
-//!
-//! `main.rs` compiles this file once per variant. It provides that variant as `super::variant`, and
-//! `super::new_detector`, whose detector notices a crash within about ten steps.
 
 use std::time::Duration;
 
-use super::new_detector;
-use super::variant::Detector;
-use crate::STEP;
+use failure_detector::Detector;
 
+/// The tests check once per step.
+const STEP: Duration = Duration::from_millis(100);
+const TIMEOUT: Duration = STEP.saturating_mul(10);
 /// A silent node must be suspected by this step at the latest.
 const LATEST_STEP: u32 = 11;
 
@@ -31,7 +29,7 @@ struct Observer {
 impl Observer {
     /// Creates an observer that has received regular heartbeats from `nodes` for a while.
     fn monitoring(nodes: &[u32]) -> Self {
-        let mut observer = Self { detector: new_detector(), now: Duration::ZERO };
+        let mut observer = Self { detector: Detector::new(TIMEOUT), now: Duration::ZERO };
         let suspicions = observer.run(100, nodes);
         assert!(suspicions.is_empty(), "{suspicions:?}");
         observer
@@ -87,37 +85,6 @@ fn a_pause_of_the_observer_does_not_count_against_any_node() {
 }
 
 #[test]
-fn a_burst_of_queued_heartbeats_does_not_change_the_detection_time() {
-    let mut observer = Observer::monitoring(&[1]);
-
-    // The observer is paused, and then receives all the heartbeats of that time almost at once.
-    observer.now += 1_000 * STEP;
-    for _ in 0..1_000 {
-        observer.detector.heartbeat(1, observer.now);
-        observer.now += STEP / 10_000;
-    }
-
-    let suspicions = observer.run(100, &[]);
-    assert!(
-        matches!(suspicions[..], [Suspicion { node: 1, step: 2..=LATEST_STEP }]),
-        "{suspicions:?}"
-    );
-}
-
-#[test]
-fn a_node_that_slows_down_causes_few_false_alarms() {
-    let mut observer = Observer::monitoring(&[1]);
-
-    // The node now sends a heartbeat in only one step out of five.
-    let mut false_alarms = 0;
-    for _ in 0..200 {
-        false_alarms += observer.run(1, &[1]).len();
-        false_alarms += observer.run(4, &[]).len();
-    }
-    assert!(false_alarms < 10, "{false_alarms} false alarms");
-}
-
-#[test]
 fn a_removed_node_is_not_reported() {
     let mut observer = Observer::monitoring(&[1]);
     observer.detector.remove(&1);
@@ -130,7 +97,7 @@ fn a_removed_node_is_not_reported() {
 
 #[test]
 fn the_clock_may_start_anywhere_and_repeat_a_value() {
-    let mut detector = new_detector();
+    let mut detector = Detector::new(TIMEOUT);
     let start = Duration::from_secs(1 << 40);
 
     for _ in 0..3 {
@@ -139,4 +106,10 @@ fn the_clock_may_start_anywhere_and_repeat_a_value() {
         assert!(detector.check(start).is_empty());
     }
     assert!(detector.check(start + STEP).is_empty());
+}
+
+#[test]
+#[should_panic(expected = "not zero")]
+fn a_timeout_of_zero_is_rejected() {
+    Detector::<u32>::new(Duration::ZERO);
 }

@@ -28,9 +28,7 @@ fn kv_answers_random_requests_as_etcd_does() {
     let mut cluster = Cluster::new("--election 3000 --snapshot-after 16");
     cluster.start_nodes(&FOUNDERS);
     let etcd = cluster.client(ETCD_ID);
-    let peers = [cluster.peer_address(ETCD_ID)];
-    let _process =
-        Etcd::start(cluster.folder.path(), etcd.address, &peers, 0, &["--unsafe-no-fsync"]);
+    let _process = Etcd::start(cluster.folder.path(), etcd.address, cluster.peer_address(ETCD_ID));
     // A read is retried until the node serves it, and changes no revision.
     for client in [etcd, cluster.client(1), cluster.client(2), cluster.client(3)] {
         client.get("ready");

@@ -6,7 +6,6 @@ mod chaos;
 mod client;
 mod clients;
 mod cluster;
-mod comparison;
 mod differential;
 mod etcd;
 mod faults;

@@ -5,7 +5,6 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use super::{State, World};
-use crate::clock::micros;
 use crate::network::Link;
 use crate::process::{Input, NodeId, Process};
 
@@ -140,13 +139,6 @@ impl<P: Process> World<P> {
         let now = self.now;
         self.get_mut(id).clock.set_drift(now, ppm.max(MIN_DRIFT));
         self.log(format_args!("the clock of {id} drifts by {ppm} ppm"));
-        self.schedule_timer(id);
-    }
-
-    /// Moves a node's clock forward.
-    pub fn jump_clock(&mut self, id: NodeId, ahead: Duration) {
-        self.get_mut(id).clock.jump(micros(ahead));
-        self.log(format_args!("the clock of {id} jumps ahead by {ahead:?}"));
         self.schedule_timer(id);
     }
 

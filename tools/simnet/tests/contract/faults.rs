@@ -211,7 +211,6 @@ fn a_resumed_node_receives_the_inputs_that_fitted_into_its_queue() {
 fn a_timer_fires_by_the_nodes_own_clock() {
     for drift in [-999_999, -500_000, -7, 0, 1, 250_000, 999_999] {
         let mut world = idle_world(1, 1);
-        world.jump_clock(1, ms(30));
         world.set_drift(1, drift);
         set_deadline(&mut world, 1, ms(100));
         let elapsed = world.run_until_condition(Duration::MAX, |world| world.counts().timers > 0);
@@ -219,8 +218,8 @@ fn a_timer_fires_by_the_nodes_own_clock() {
         let fired_at = world.node(1).unwrap().timers[0];
         // The fastest clock advances 2 microseconds at a time, so it can skip the exact deadline.
         assert!((ms(100)..ms(100) + Duration::from_micros(2)).contains(&fired_at), "{fired_at:?}");
-        // After the jump, 70 ms remain on a clock whose drift is in parts per million.
-        let expected = 0.07 / (1.0 + f64::from(drift) / 1e6);
+        // The drift is in parts per million.
+        let expected = 0.1 / (1.0 + f64::from(drift) / 1e6);
         assert!((elapsed.unwrap().as_secs_f64() - expected).abs() < 1e-5, "{drift}: {elapsed:?}");
     }
 }

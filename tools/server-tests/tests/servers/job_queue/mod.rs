@@ -11,7 +11,6 @@ mod faults;
 mod guarantees;
 mod servers;
 mod storage;
-mod throughput;
 
 use std::time::Duration;
 
