@@ -1,5 +1,7 @@
 //! Includes pages of the book, so that `cargo test -p book-tests` runs their Rust code as doctests.
 
+#![allow(clippy::needless_doctest_main, reason = "readers copy whole programs")]
+
 #[doc = include_str!("../../../docs/from-go.md")]
 pub mod from_go {}
 
@@ -12,8 +14,17 @@ pub mod threads {}
 #[doc = include_str!("../../../docs/arc-mutex.md")]
 pub mod arc_mutex {}
 
+#[doc = include_str!("../../../docs/send-sync.md")]
+pub mod send_sync {}
+
+#[doc = include_str!("../../../docs/atomics.md")]
+pub mod atomics {}
+
 #[doc = include_str!("../../../docs/message-passing.md")]
 pub mod message_passing {}
+
+#[doc = include_str!("../../../docs/condvar.md")]
+pub mod condvar {}
 
 #[doc = include_str!("../../../docs/deadlock.md")]
 pub mod deadlock {}

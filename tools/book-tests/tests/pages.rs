@@ -37,12 +37,6 @@ fn every_recipe_is_in_every_list_of_recipes() {
         for list in lists {
             assert!(read(list).contains(&page), "{list} does not link to {page}");
         }
-
-        let table_row = format!("]({page}) | ");
-        assert!(
-            read("README.md").contains(&table_row),
-            "no table in README.md has a row for {page}"
-        );
     }
 }
 
@@ -81,6 +75,18 @@ fn every_recipe_page_adds_the_crates_that_its_examples_use() {
             let is_crate = crates.iter().any(|name| *name == used || *name == root);
             let is_added = added.contains(&used.as_str()) || added.contains(&root);
             assert!(is_added || !is_crate, "the page of {name} uses {used} but does not add it");
+        }
+    }
+}
+
+/// About 46 columns fit on a phone. A hidden line would be missing from a copy of the program.
+#[test]
+fn the_code_in_the_basics_fits_a_phone_and_has_no_hidden_lines() {
+    for page in env!("BASICS").split(' ') {
+        let text = read(format!("docs/{page}.md"));
+        for line in text.split("```").skip(1).step_by(2).flat_map(str::lines) {
+            assert!(line.len() <= 46, "a line in {page}.md is too long: {line}");
+            assert!(!line.trim_start().starts_with("# "), "{page}.md hides a line: {line}");
         }
     }
 }

@@ -1,8 +1,8 @@
-//! The pictures on the five pages for beginners.
+//! The pictures on the pages for beginners. Each follows the first program of its page.
 //!
 //! Each test runs a small scenario on a paused clock, and records its events in named lanes. `draw`
 //! then turns them into a timeline, and fails if that differs from the stored SVG file. Times are in
-//! milliseconds, and are chosen only to make the picture clear.
+//! milliseconds. The sleeps are those of the program, and its short steps are stretched to be visible.
 
 use std::sync::{Arc, Mutex, mpsc};
 use std::thread;
@@ -22,46 +22,45 @@ fn threads() {
     with_paused_clock(|| {
         add_lanes(["main", "thread 1", "thread 2", "thread 3"]);
         let mut handles = Vec::new();
-        for (name, time) in [("thread 1", 300), ("thread 2", 480), ("thread 3", 220)] {
-            work("main", 30);
+        for (name, time) in [("thread 1", 100), ("thread 2", 200), ("thread 3", 300)] {
+            work("main", 10);
             handles.push(thread::spawn(move || work(name, time)));
         }
 
-        let start = now();
         for handle in handles {
+            let start = now();
             handle.join().unwrap();
+            record("main", DottedLine, start);
+            work("main", 10);
         }
-        record("main", DottedLine, start);
-        work("main", 60);
         draw("threads", &[(Bar, "running"), (DottedLine, "waiting in join")]);
     });
 }
 
-/// Three threads take turns with one mutex, twice each.
+/// Three threads lock one mutex once each, and then the main thread does.
 #[test]
 fn arc_mutex() {
+    fn visit(name: &str, mutex: &Mutex<()>) {
+        let start = now();
+        let _guard = mutex.lock().unwrap();
+        record(name, DottedLine, start);
+        work(name, 100);
+    }
+
     with_paused_clock(|| {
-        add_lanes(["thread 1", "thread 2", "thread 3"]);
+        add_lanes(["thread 1", "thread 2", "thread 3", "main"]);
         let mutex = Arc::new(Mutex::new(()));
         let mut handles = Vec::new();
-        for (name, delay) in [("thread 1", 0), ("thread 2", 40), ("thread 3", 130)] {
+        for name in ["thread 1", "thread 2", "thread 3"] {
             let mutex = Arc::clone(&mutex);
-            handles.push(thread::spawn(move || {
-                thread::sleep(ms(delay));
-                for _ in 0..2 {
-                    let start = now();
-                    let guard = mutex.lock().unwrap();
-                    record(name, DottedLine, start);
-                    work(name, 100);
-                    drop(guard);
-                    thread::sleep(ms(150));
-                }
-            }));
+            handles.push(thread::spawn(move || visit(name, &mutex)));
+            thread::sleep(ms(30));
         }
 
         for handle in handles {
             handle.join().unwrap();
         }
+        visit("main", &mutex);
         draw("arc-mutex", &[(Bar, "holding the lock"), (DottedLine, "waiting for the lock")]);
     });
 }
@@ -70,11 +69,11 @@ fn arc_mutex() {
 #[test]
 fn message_passing() {
     with_paused_clock(|| {
-        add_lanes(["producer", "consumer"]);
+        add_lanes(["producer", "main"]);
         let (sender, receiver) = mpsc::sync_channel(2);
         let producer = thread::spawn(move || {
-            for number in 1..=8 {
-                thread::sleep(ms(25));
+            for number in 1..=6 {
+                thread::sleep(ms(20));
                 let start = now();
                 sender.send(number).unwrap();
                 record("producer", DottedLine, start);
@@ -83,7 +82,7 @@ fn message_passing() {
         });
 
         for _ in receiver {
-            work("consumer", 130);
+            work("main", 100);
         }
         producer.join().unwrap();
         let legend = [(Dot, "message sent"), (DottedLine, "channel full"), (Bar, "handling one")];
@@ -105,9 +104,9 @@ async fn deadlock() {
         sleep(ms(delay)).await;
         let start = now();
         let _first_lock = from.lock.lock().await;
-        sleep(ms(160)).await;
+        sleep(ms(100)).await;
 
-        let remaining = ms(600).saturating_sub(now());
+        let remaining = ms(400).saturating_sub(now());
         let second_lock = timeout(remaining, to.lock.lock());
         let lane = format!("{name}, lock {}", to.name);
         let result = record_while(lane, DottedLine, second_lock).await;
@@ -122,7 +121,7 @@ async fn deadlock() {
     let account_b = Account { name: "B", lock: tokio::sync::Mutex::new(()) };
     tokio::join!(
         transfer("Ann", 0, &account_a, &account_b),
-        transfer("Ben", 80, &account_b, &account_a)
+        transfer("Ben", 20, &account_b, &account_a)
     );
     draw("deadlock", &[(Bar, "holding the lock"), (DottedLine, "waiting for the lock")]);
 }

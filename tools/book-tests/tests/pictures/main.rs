@@ -12,6 +12,7 @@ extern crate interleave as std;
 
 mod basics;
 mod distributed;
+mod outputs;
 mod raft_cluster;
 mod tasks;
 mod threads;
