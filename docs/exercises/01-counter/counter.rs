@@ -2,6 +2,7 @@
 //! too low.
 //!
 //! Fix `add`, so that every byte is counted. You may use any method of `AtomicU64`, or a `Mutex`.
+//! If atomics are new to you, read `docs/atomics.md` first.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 

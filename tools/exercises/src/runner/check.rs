@@ -286,7 +286,7 @@ fn parse_error(exercise: &Exercise, message: &str) -> CompileError {
     let mut text = message.replace(&file_prefix, &format!("--> {}:", display_path(&path)));
     text = text.replace("std::models::atomic", "std::sync::atomic"); // The checker's own path.
     if line.is_none() && text.contains("--> judge.rs:") {
-        let judge = display_path(&path.with_file_name("judge.rs"));
+        let judge = display_path(&exercise.folder.join("judge.rs"));
         text = text.replace("--> judge.rs:", &format!("--> {judge}:"));
         text += "\nThe judge uses the public items of your file, so keep their signatures.";
     }

@@ -1,12 +1,27 @@
 //! Loads the exercises from disk.
 //!
-//! Each has a folder such as `02-seat-booking`. The reader edits the file that is named after the
-//! exercise, here `seat_booking.rs`, so that one is read again for every check. The other files do
-//! not change and are read once.
+//! Each has a folder such as `02-seat-booking`, with a broken program that is named after the
+//! exercise, here `seat_booking.rs`. The reader edits a copy of it in `my-exercises`, so that copy is
+//! read again for every check. The files in the folder do not change and are read once.
 
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 use std::{env, fs, io};
+
+/// Makes the reader's folder a crate, so that an editor can complete and check the code in it.
+const MANIFEST: &str = r#"# This is for your editor. The runner does not use it.
+[package]
+name = "my-exercises"
+edition = "2024"
+
+[lib]
+path = "lib.rs"
+
+[dependencies]
+tokio = { version = "1", features = ["full"] }
+
+[workspace]
+"#;
 
 /// A broken program for the reader to fix, with its hints, its solution and its test.
 #[derive(Clone, Debug)]
@@ -22,7 +37,7 @@ pub(crate) struct Exercise {
     pub(crate) solution: String,
     /// The source of the test that decides whether the exercise is solved.
     pub(crate) judge: String,
-    folder: PathBuf,
+    pub(crate) folder: PathBuf,
 }
 
 /// Identifies one saved version of a file.
@@ -61,7 +76,7 @@ impl Exercise {
             title: title.to_owned(),
             hints,
             explanation,
-            original: read(&folder.join("original.rs"))?,
+            original: read(&folder.join(name.replace('-', "_") + ".rs"))?,
             solution: read(&folder.join("solution.rs"))?,
             judge: read(&folder.join("judge.rs"))?,
             folder,
@@ -79,7 +94,7 @@ impl Exercise {
     }
 
     pub(crate) fn path(&self) -> PathBuf {
-        self.folder.join(self.file_name())
+        readers_folder().join(self.file_name())
     }
 
     /// Returns the current content of the file that the reader edits.
@@ -102,12 +117,35 @@ pub(crate) fn repository() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).expect("this package is in `tools`")
 }
 
-/// Loads the exercises in order. Tests set `EXERCISES_DIR` to work on copies.
+/// Returns the repository, or the copy of a part of it that a test names in `EXERCISES_ROOT`.
+fn root() -> PathBuf {
+    env::var_os("EXERCISES_ROOT").map_or_else(|| repository().to_owned(), PathBuf::from)
+}
+
+/// Returns the folder of the files that the reader edits. Git ignores it.
+fn readers_folder() -> PathBuf {
+    root().join("my-exercises")
+}
+
+/// Copies the broken programs into the reader's folder, except those that are there already.
+pub(crate) fn prepare_readers_folder(exercises: &[Exercise]) -> io::Result<()> {
+    let folder = readers_folder();
+    fs::create_dir_all(&folder)?;
+    let mut modules = String::new();
+    for exercise in exercises {
+        if !exercise.path().try_exists()? {
+            fs::write(exercise.path(), &exercise.original)?;
+        }
+        modules += &format!("pub mod {};\n", exercise.module());
+    }
+    fs::write(folder.join("lib.rs"), modules)?;
+    fs::write(folder.join("Cargo.toml"), MANIFEST)
+}
+
+/// Loads the exercises in order.
 pub(crate) fn load_all() -> io::Result<Vec<Exercise>> {
-    let originals = repository().join("docs/exercises");
-    let root = env::var_os("EXERCISES_DIR").map_or(originals, PathBuf::from);
     let mut exercises = Vec::new();
-    for entry in fs::read_dir(root)? {
+    for entry in fs::read_dir(root().join("docs/exercises"))? {
         let entry = entry?;
         if let Some((number, name)) = entry.file_name().to_string_lossy().split_once('-')
             && let Ok(number) = number.parse()

@@ -65,6 +65,9 @@ fn main() -> ExitCode {
 
 fn run(arguments: &Arguments) -> io::Result<ExitCode> {
     let exercises = exercise::load_all()?;
+    if !matches!(arguments.command, Some(Command::Build(_))) {
+        exercise::prepare_readers_folder(&exercises)?;
+    }
     let find = |name| exercise::find(&exercises, name);
     let text = match &arguments.command {
         Some(Command::Build(arguments)) => return project::session::run(arguments),

@@ -35,6 +35,11 @@ fn file_name(folder: &str) -> String {
     folder["01-".len()..].replace('-', "_") + ".rs"
 }
 
+/// Reads the broken program.
+fn original(folder: &str) -> String {
+    read(folder, &file_name(folder))
+}
+
 /// A copy of some exercises, all of them unsolved.
 struct Sandbox(TempDir);
 
@@ -42,24 +47,24 @@ impl Sandbox {
     fn new(folders: &[&str]) -> Self {
         let sandbox = Self(TempDir::new().unwrap());
         for folder in folders {
-            let copy = sandbox.0.path().join(folder);
-            fs::create_dir(&copy).unwrap();
-            for file in ["about.md", "judge.rs", "original.rs", "solution.rs"] {
+            let copy = sandbox.0.path().join("docs/exercises").join(folder);
+            fs::create_dir_all(&copy).unwrap();
+            for file in ["about.md", "judge.rs", "solution.rs", &file_name(folder)] {
                 fs::write(copy.join(file), read(folder, file)).unwrap();
             }
-            sandbox.save(folder, &read(folder, "original.rs"));
         }
         sandbox
     }
 
     /// Returns the path of the file that the reader edits.
     fn path(&self, folder: &str) -> PathBuf {
-        self.0.path().join(folder).join(file_name(folder))
+        self.0.path().join("my-exercises").join(file_name(folder))
     }
 
     /// Saves as many editors do, by renaming a new file over the old one.
-    fn save(&self, folder: &str, source: &str) {
+    fn save(&self, folder: &str, source: impl AsRef<[u8]>) {
         let path = self.path(folder);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(path.with_extension("new"), source).unwrap();
         fs::rename(path.with_extension("new"), path).unwrap();
     }
@@ -67,7 +72,7 @@ impl Sandbox {
     /// Returns a command that starts the runner on the exercises of this sandbox.
     fn command(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_exercises"));
-        command.args(arguments).env("EXERCISES_DIR", self.0.path());
+        command.args(arguments).env("EXERCISES_ROOT", self.0.path());
         command.env("EXERCISES_TIMEOUT", "300"); // The machine may be busy.
         command
     }

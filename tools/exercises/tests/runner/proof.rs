@@ -1,6 +1,6 @@
 //! Proves that every judge accepts the correct programs and rejects the others.
 //!
-//! An exercise's `attempts.diff` lists changes to its `original.rs`. Each starts with the line
+//! An exercise's `attempts.diff` lists changes to its broken program. Each starts with the line
 //! `=== accept: NAME`, or with `=== reject: NAME` and `because: TEXT`, where the text must occur in
 //! the last line of the trace. Then follow hunks as in a unified diff, without line numbers.
 //!
@@ -12,7 +12,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::{env, thread};
 
-use crate::{ROOT, Sandbox, file_name, folders, read};
+use crate::{ROOT, Sandbox, folders, original, read};
 
 /// The exit status of `check` for a program that passes.
 const PASSED: Option<i32> = Some(0);
@@ -35,14 +35,6 @@ fn broken_programs_and_shortcuts_fail_and_solutions_pass() {
     let wrong = count_wrong_verdicts(attempts);
     assert!(wrong == 0, "{wrong} of {count} verdicts are wrong");
     println!("{count} verdicts are right");
-}
-
-/// This fails for a reader who has solved exercises. It keeps solutions from being committed.
-#[test]
-fn the_files_to_edit_are_the_broken_programs() {
-    for folder in folders() {
-        assert!(read(&folder, &file_name(&folder)) == read(&folder, "original.rs"), "{folder}");
-    }
 }
 
 #[test]
@@ -121,7 +113,7 @@ impl Attempt {
         let rejection = header.next().map(|line| line["because: ".len()..].to_owned());
         assert_eq!(name.starts_with("reject: "), rejection.is_some(), "{folder}, {name}");
 
-        let source = patch(read(folder, "original.rs"), hunks);
+        let source = patch(original(folder), hunks);
         Self { folder: folder.to_owned(), name, source, rejection }
     }
 

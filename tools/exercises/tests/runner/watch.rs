@@ -11,7 +11,7 @@ use std::sync::mpsc::{self, Receiver};
 use std::thread;
 use std::time::Duration;
 
-use crate::{Outcome, Sandbox, read};
+use crate::{Outcome, Sandbox, original, read};
 
 const COUNTER: &str = "01-counter";
 const SEAT_BOOKING: &str = "02-seat-booking";
@@ -27,7 +27,7 @@ fn a_reader_solves_an_exercise_and_continues_with_the_next_after_a_restart() {
     let mut runner = Runner::start(&sandbox);
 
     // The broken program fails, and the reader asks for both hints and the solution.
-    runner.wait_for("counter.rs:18  worker-1  let before = self.bytes.load(Ordering::SeqCst);");
+    runner.wait_for("counter.rs:19  worker-1  let before = self.bytes.load(Ordering::SeqCst);");
     runner.wait_for("worker-1  ---- preempted ----");
     runner.wait_for("=> the total should be 25");
     for (command, reply) in [("h", "Hint 1 of 2"), ("h", "Hint 2 of 2"), ("s", "fetch_add")] {
@@ -38,7 +38,7 @@ fn a_reader_solves_an_exercise_and_continues_with_the_next_after_a_restart() {
     runner.wait_for("opens the next unsolved exercise");
 
     // The reader fixes it, goes on to the next exercise, and quits.
-    sandbox.save(COUNTER, &read(COUNTER, "solution.rs"));
+    sandbox.save(COUNTER, read(COUNTER, "solution.rs"));
     runner.wait_for("passes under all");
     runner.enter("n");
     runner.wait_for("Exercise 2");
@@ -76,21 +76,21 @@ fn a_project_is_checked_after_every_save_even_if_the_last_check_hangs() {
 fn only_the_content_of_a_file_says_whether_it_is_solved() {
     let sandbox = Sandbox::new(&[COUNTER, SEAT_BOOKING]);
     let unique = format!("// {}\n", sandbox.path(COUNTER).display()); // No verdict is cached for it.
-    sandbox.save(COUNTER, &(read(COUNTER, "solution.rs") + &unique));
-    sandbox.save(SEAT_BOOKING, &(read(SEAT_BOOKING, "original.rs") + &unique));
+    sandbox.save(COUNTER, read(COUNTER, "solution.rs") + &unique);
+    sandbox.save(SEAT_BOOKING, original(SEAT_BOOKING) + &unique);
     assert!(sandbox.run(&["list"]).text.contains("1 of 2 are solved"));
 
     let reset = sandbox.run(&["reset", "counter"]);
 
     assert!(reset.text.contains("Your version is in"), "{reset:?}");
-    assert_eq!(fs::read_to_string(sandbox.path(COUNTER)).unwrap(), read(COUNTER, "original.rs"));
+    assert_eq!(fs::read_to_string(sandbox.path(COUNTER)).unwrap(), original(COUNTER));
     assert!(sandbox.run(&["list"]).text.contains("0 of 2 are solved"));
 }
 
 #[test]
 fn reset_saves_a_file_that_is_not_valid_utf8() {
     let sandbox = Sandbox::new(&[COUNTER]);
-    fs::write(sandbox.path(COUNTER), b"// caf\xe9").unwrap();
+    sandbox.save(COUNTER, b"// caf\xe9");
     let reset = sandbox.run(&["reset", "1"]);
     assert!(reset.text.contains("Your version is in"), "{reset:?}");
 }
@@ -101,16 +101,16 @@ fn a_save_replaces_a_check_that_never_ends() {
     let runner = Runner::start(&sandbox);
     runner.wait_for("=> ");
     // The judge's timeout is longer than that of this test.
-    sandbox.save(COUNTER, &counter_with("loop {}"));
+    sandbox.save(COUNTER, counter_with("loop {}"));
     runner.wait_for("Checking");
-    sandbox.save(COUNTER, &read(COUNTER, "solution.rs"));
+    sandbox.save(COUNTER, read(COUNTER, "solution.rs"));
     runner.wait_for("passes under all");
 }
 
 #[test]
 fn an_endless_loop_is_stopped_even_if_it_prints() {
     let sandbox = Sandbox::new(&[COUNTER]);
-    sandbox.save(COUNTER, &counter_with(r#"loop { println!("again"); }"#));
+    sandbox.save(COUNTER, counter_with(r#"loop { println!("again"); }"#));
     let outcome = Outcome::of(sandbox.command(&["check", "1"]).env("EXERCISES_TIMEOUT", "5"));
     assert!(outcome.status == Some(1) && outcome.text.contains("stopped after 5 s"), "{outcome:?}");
     assert!(outcome.text.contains("It printed:"), "{outcome:?}");
@@ -119,7 +119,7 @@ fn an_endless_loop_is_stopped_even_if_it_prints() {
 #[test]
 fn exiting_early_does_not_count_as_passing() {
     let sandbox = Sandbox::new(&[COUNTER]);
-    sandbox.save(COUNTER, &counter_with("std::process::exit(0);"));
+    sandbox.save(COUNTER, counter_with("std::process::exit(0);"));
     let outcome = sandbox.run(&["check", "1"]);
     assert!(outcome.status == Some(1) && outcome.text.contains("ended early"), "{outcome:?}");
 }
@@ -127,7 +127,7 @@ fn exiting_early_does_not_count_as_passing() {
 #[test]
 fn only_the_output_of_the_failing_schedule_is_shown() {
     let sandbox = Sandbox::new(&[COUNTER]);
-    sandbox.save(COUNTER, &counter_with(r#"println!("adds {bytes}");"#));
+    sandbox.save(COUNTER, counter_with(r#"println!("adds {bytes}");"#));
     let outcome = sandbox.run(&["check", "1"]);
     assert!(outcome.text.contains("It printed:\nadds 20\nadds 5\n\n"), "{outcome:?}");
 }
@@ -135,9 +135,9 @@ fn only_the_output_of_the_failing_schedule_is_shown() {
 #[test]
 fn the_page_shows_errors_at_their_lines_and_refuses_other_sites() {
     let sandbox = Sandbox::new(&[COUNTER, SEAT_BOOKING]);
-    sandbox.save(COUNTER, &counter_with(r#"let wrong: u8 = "<script>";"#));
+    sandbox.save(COUNTER, counter_with(r#"let wrong: u8 = "<script>";"#));
     let runner = Runner::start(&sandbox);
-    runner.wait_for("01-counter/counter.rs:18:");
+    runner.wait_for("my-exercises/counter.rs:19:");
     let line = runner.wait_for("http://");
     let address = line.split("http://").nth(1).unwrap();
 
@@ -146,11 +146,11 @@ fn the_page_shows_errors_at_their_lines_and_refuses_other_sites() {
     check_that_links_only_open_exercises(address, &runner);
 }
 
-/// The compile error must be shown below line 18, and the reader's code must be escaped.
+/// The compile error must be shown below line 19, and the reader's code must be escaped.
 fn check_the_error_on_the_page(address: &str) {
     let view = request(address, "GET /view HTTP/1.1\r\nHost: localhost");
-    let after_line = view.split(r#"id="line-18""#).nth(1).unwrap();
-    let before_next_line = after_line.split("line-19").next().unwrap();
+    let after_line = view.split(r#"id="line-19""#).nth(1).unwrap();
+    let before_next_line = after_line.split("line-20").next().unwrap();
     assert!(before_next_line.contains("mismatched types"), "{view}");
     assert!(view.contains("&lt;script&gt;") && !view.contains("<script>"), "{view}");
 }
@@ -195,7 +195,7 @@ fn request(address: &str, head: &str) -> String {
 
 /// Returns the first exercise with a statement added at the start of `add`.
 fn counter_with(statement: &str) -> String {
-    read(COUNTER, "original.rs").replace("let before", &format!("{statement} let before"))
+    original(COUNTER).replace("let before", &format!("{statement} let before"))
 }
 
 /// The program in its interactive mode. Dropping it kills the process.
