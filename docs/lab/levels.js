@@ -5,21 +5,23 @@ import { isSolved, markSolved } from './solved.js';
 const THREADS = [0, 1];
 const DEMO_STEP_MS = 900;
 
-// The page describes each level below a heading: its task, a link to its file, and an explanation.
+// The page describes each level below a heading: its task, a link to its file, a hint and an explanation.
 const descriptions = document.querySelector('.game-source');
 descriptions.remove();
 
 const recordings = await (await fetch('lab/levels.json')).json();
 const levels = [...descriptions.querySelectorAll('h2')].map(heading => {
     const task = heading.nextElementSibling;
+    const hint = task.nextElementSibling;
     const [, name] = task.querySelector('a[href*="levels/"]').href.match(/levels\/(\w+)\.rs/);
     const { source, states } = recordings[name];
     return {
         name,
         id: heading.id,
         title: heading.textContent,
-        task: task.innerHTML.replace(/ \(<a .*/s, ''),
-        explanation: [...task.nextElementSibling.querySelectorAll('p')].map(paragraph => paragraph.outerHTML).join(''),
+        task: task.innerHTML.replace(/\s\(<a .*/s, ''),
+        hint: hint.innerHTML,
+        explanation: [...hint.nextElementSibling.querySelectorAll('p')].map(paragraph => paragraph.outerHTML).join(''),
         code: visibleLines(source),
         states,
         start: states.at(-1),
@@ -30,6 +32,7 @@ const game = document.getElementById('game');
 game.innerHTML = `
     <div class="cb-tabs"></div>
     <p class="game-task"></p>
+    <details class="game-hint"></details>
     <div class="game-board">
         <div class="game-program">
             <p class="game-shared"></p>
@@ -194,6 +197,8 @@ function openLevel() {
     level = named ?? levels[0];
     controls.restart();
     find('.game-task').innerHTML = level.task;
+    find('.game-hint').innerHTML = level.hint;
+    find('.game-hint').open = false;
     draw();
     if (game.getBoundingClientRect().top < 0) game.scrollIntoView();
 }
@@ -210,5 +215,9 @@ addEventListener('keydown', event => {
     const selector = { 1: '[data-thread="0"]', 2: '[data-thread="1"]', Backspace: '[data-control=undo]' }[event.key];
     if (selector && !event.ctrlKey && !event.metaKey && !event.altKey) find(selector).click();
 });
+// Capture the arrow keys, or mdBook would turn the page in the middle of a level.
+addEventListener('keydown', event => {
+    if (event.key === 'ArrowLeft' || event.key === 'ArrowRight') event.stopPropagation();
+}, true);
 addEventListener('hashchange', openLevel);
 openLevel();

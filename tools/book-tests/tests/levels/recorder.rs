@@ -53,15 +53,15 @@ pub fn run_two_threads<S: Send + Sync + 'static, T: Send + 'static>(
 
 /// What the player sees between two steps.
 #[derive(Clone, PartialEq)]
-struct State {
+pub struct State {
     /// The line that each thread runs next, or 0 if it has finished.
     lines: [usize; 2],
     /// For each thread that can run, the index of the state that follows. [`flatten`] fills them in.
-    next: [Option<usize>; 2],
+    pub next: [Option<usize>; 2],
     shared: Option<String>,
     /// The notes of the step that led to this state.
     notes: Vec<String>,
-    failure: Option<String>,
+    pub failure: Option<String>,
 }
 
 /// The state after each sequence of steps, where a step is named by its task.
@@ -69,9 +69,9 @@ type Tree = BTreeMap<Vec<usize>, State>;
 
 /// Every state that one program can reach.
 pub struct Level {
-    name: &'static str,
+    pub name: &'static str,
     /// The last state is the initial one.
-    states: Vec<State>,
+    pub states: Vec<State>,
 }
 
 /// Runs the program in `NAME.rs` under every schedule.
@@ -233,10 +233,6 @@ impl Scheduler for SharedRun {
 }
 
 impl Level {
-    pub fn can_fail(&self) -> bool {
-        self.states.iter().any(|state| state.failure.is_some())
-    }
-
     fn to_json(&self) -> Value {
         let source = fs::read_to_string(format!("tests/levels/{}.rs", self.name)).unwrap();
         let states = self.states.iter().map(|State { lines, next, shared, notes, failure }| {

@@ -6,13 +6,13 @@ use std::sync::Mutex;
 
 pub struct Account {
     pub name: char,
-    pub balance: Mutex<i64>,
+    pub cents: Mutex<i64>,
 }
 
 pub fn transfer(from: &Account, to: &Account) {
-    let mut debit = from.balance.lock().unwrap();
+    let mut debit = from.cents.lock().unwrap();
     note!("locks account {}", from.name);
-    let mut credit = to.balance.lock().unwrap();
+    let mut credit = to.cents.lock().unwrap();
     note!("locks account {}", to.name);
     *debit -= 10;
     *credit += 10;

@@ -24,7 +24,7 @@ struct Level {
     explanation: &'static str,
 }
 
-const LEVELS: [Level; 5] = [
+const LEVELS: [Level; 6] = [
     Level {
         file: "seat",
         solution: &[0, 1, 0, 1],
@@ -32,14 +32,6 @@ const LEVELS: [Level; 5] = [
         shared: "seats = 0",
         verdict: "You broke it: the last seat was sold twice",
         explanation: "check-then-act",
-    },
-    Level {
-        file: "light",
-        solution: &[0, 1, 0, 1, 0, 1],
-        notes: "remaining = 0|remaining = 0|presses the switch|presses the switch",
-        shared: "guests = 0, light = true",
-        verdict: "You broke it: the switch was pressed twice",
-        explanation: "fetch_sub",
     },
     Level {
         file: "transfer",
@@ -50,11 +42,29 @@ const LEVELS: [Level; 5] = [
         explanation: "deadlock",
     },
     Level {
-        file: "letter",
-        solution: &[0, 1, 1, 0, 0],
-        notes: "has_mail = false|rings the bell|blocks in line 5",
+        file: "printer",
+        solution: &[0, 0, 1, 1, 0, 0, 0, 0, 1, 1, 0, 0, 1, 1],
+        notes: "takes a printer, free = 0|blocks in line 10|returns the printer|\
+            takes a printer, free = 0|wakes up, takes a printer, free = -1|\
+            returns the printer|returns the printer",
         shared: "",
-        verdict: "You broke it: the program hangs",
+        verdict: "You broke it: both threads had the printer at once",
+        explanation: "wait_while",
+    },
+    Level {
+        file: "clock",
+        solution: &[0, 0, 1, 1, 1, 1, 0, 0],
+        notes: "hour = 9|minute = 0|returns Some([9, 0])",
+        shared: "busy = false, hour = 10, minute = 0",
+        verdict: "You broke it: the time is wrong",
+        explanation: "ABA problem",
+    },
+    Level {
+        file: "log",
+        solution: &[0, 0, 0, 0, 0, 1, 1, 0],
+        notes: "flushes a message|finds nothing pending|leaves its message to the other thread",
+        shared: "pending = 1, flushing = false",
+        verdict: "You broke it: a message was never flushed",
         explanation: "lost wakeup",
     },
     Level {
@@ -103,6 +113,8 @@ async fn solve(reader: &Reader<'_>, level: &Level, number: usize) -> anyhow::Res
     let tab = format!("#game .cb-tabs .is-on:nth-child({number})");
     reader.find(&tab).await?;
     check_code(reader, level.file).await?;
+    reader.press(".game-hint:not([open]) summary").await?;
+    reader.find(".game-hint[open] p").await?;
 
     play(reader, level.solution).await?;
 
