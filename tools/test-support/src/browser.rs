@@ -43,6 +43,8 @@ pub async fn check_page(test: impl AsyncFn(&Client, u32)) {
 }
 
 /// Runs `test` in a new window of 390 pixels, and then in one of 1280. It receives the width.
+///
+/// An uncaught error in a script fails the test, whenever and on whichever page it was thrown.
 pub async fn at_both_widths(height: u32, test: impl AsyncFn(&Client, u32)) {
     let mut driver = Process::spawn(Command::new("chromedriver").arg("--port=0"));
     let port = driver.word_after("successfully on port ");
@@ -53,6 +55,7 @@ pub async fn at_both_widths(height: u32, test: impl AsyncFn(&Client, u32)) {
         let result = timeout(Duration::from_mins(10), run).await;
         // Killing the driver first would leave Chromium running.
         client.close().await.unwrap();
+        assert_no_script_errors(profile.path());
         result.expect("the test hangs").unwrap_or_else(|panic| resume_unwind(panic));
     }
 }
@@ -68,6 +71,13 @@ pub async fn wait_for_heading(client: &Client, text: &str) {
     wait_for_element(client, Locator::XPath(&format!("//h1[text()='{text}']"))).await;
 }
 
+/// Reads the log in which Chromium records the console of every page.
+fn assert_no_script_errors(profile: &Path) {
+    let log = fs::read_to_string(profile.join("chrome_debug.log")).unwrap();
+    let errors: Vec<_> = log.lines().filter(|line| line.contains("\"Uncaught ")).collect();
+    assert!(errors.is_empty(), "scripts failed: {errors:#?}");
+}
+
 async fn open_window(driver_port: &str, profile: &Path, width: u32, height: u32) -> Client {
     let profile = format!("--user-data-dir={}", profile.display());
     let mut flags = vec![
@@ -78,6 +88,7 @@ async fn open_window(driver_port: &str, profile: &Path, width: u32, height: u32)
         "--disable-background-networking",
         "--disable-component-update",
         "--disable-sync",
+        "--enable-logging",
         &profile,
     ];
     // Chromium refuses to start its sandbox as root.
