@@ -7,8 +7,9 @@
     const ICON = '<svg viewBox="0 0 20 20" aria-hidden="true"><circle cx="8.5" cy="8.5" r="6"/><path d="M13 13l5 5"/></svg>';
 
     document.querySelector('.right-buttons').insertAdjacentHTML('afterbegin', '<button class="cb-open-search"></button>');
+    // An id becomes a property of `window`, and mdBook takes `window.search` for its own search.
     document.body.insertAdjacentHTML('beforeend', `
-        <dialog id="search" aria-label="Search">
+        <dialog id="cb-search" aria-label="Search">
             <form>
                 ${ICON}
                 <input type="search" placeholder="A pattern, a problem or an error" aria-label="Search"
@@ -18,7 +19,7 @@
             <p role="status"></p>
             <ol></ol>
         </dialog>`);
-    const dialog = document.getElementById('search');
+    const dialog = document.getElementById('cb-search');
     const [form, status, list] = dialog.children;
     const input = form.querySelector('input');
     let loading;
@@ -36,30 +37,26 @@
 
     // Splits a text into strings and `<mark>` elements for the words that match.
     function highlight(text, isMatch) {
-        return text.split(/([A-Za-z0-9]+)/).map(part => isMatch(part) ? element('mark', {}, part) : part);
+        return text.split(/(\w+)/).map(part => isMatch(part) ? element('mark', {}, part) : part);
     }
 
-    // Returns about two lines of a text, starting at the given sentence.
-    function excerpt(sentences, first) {
-        const text = sentences.slice(first).join(' ');
+    // Returns about two lines of a text, starting at the sentence with the most matches.
+    function excerpt(passage, isMatch) {
+        const sentences = passage.split(/(?<=[.?]) /);
+        const matches = sentences.map(sentence => sentence.split(/\W+/).filter(isMatch).length);
+        const text = sentences.slice(matches.indexOf(Math.max(...matches))).join(' ');
         return text.length <= 170 ? text : `${text.slice(0, text.lastIndexOf(' ', 170))} ...`;
     }
 
-    function drawResult({ page, sections, isSection }, isMatch) {
-        const url = section => `${path_to_root}${page.url}${section ? `#${section.id}` : ''}`;
-        const target = isSection ? sections[0] : undefined;
-        const sentences = (target ?? page.sections[0]).text.split(/(?<=[.?]) /);
-        const matches = sentences.map(sentence => SearchIndex.words(sentence).filter(isMatch).length);
-        const first = isSection ? matches.indexOf(Math.max(...matches)) : 0;
-
-        const link = element('a', { href: url(target) },
-            element('b', {}, ...highlight(target?.heading ?? page.title, isMatch)),
-            element('small', {}, isSection ? page.title : ''),
-            element('span', {}, ...highlight(excerpt(sentences, first), isMatch)));
-        const others = sections.filter(section => section !== target && SearchIndex.words(section.heading).some(isMatch));
-        const links = others.slice(0, 2).map(section =>
-            element('a', { href: url(section), className: 'is-section' }, ...highlight(section.heading, isMatch)));
-        return element('li', {}, link, ...links);
+    function drawResult({ section, passage }, isMatch) {
+        // The first sentence of a page says what the page is about.
+        const text = section.isTop ? excerpt(section.passages[0] ?? '', () => false)
+            : excerpt(section.passages[passage] ?? '', isMatch);
+        const link = element('a', { href: `${path_to_root}${section.url}` },
+            element('b', {}, ...highlight(section.heading, isMatch)),
+            element('small', {}, section.isTop ? '' : section.title),
+            element('span', {}, ...highlight(text, isMatch)));
+        return element('li', {}, link);
     }
 
     function showExamples() {
@@ -69,18 +66,15 @@
     }
 
     function showResults(index, query) {
-        const { terms, results } = index.search(query);
+        const { unknown, isMatch, results } = index.search(query);
         if (results.length === 0) {
             const chooser = element('a', { href: `${path_to_root}docs/choose.html` }, 'choose a recipe by problem');
             status.replaceChildren('Nothing matches. These recipes have the most similar keywords, or you can ', chooser, '.');
             list.replaceChildren(...index.nearestRecipes(query, 3).map(result => drawResult(result, () => false)));
             return;
         }
-        const notes = terms.map(({ word, correction, matches }) => {
-            if (correction) return `Searching for "${correction}" instead of "${word}". `;
-            return matches.size === 0 ? `No page contains "${word}". ` : '';
-        });
-        const isMatch = word => terms.some(term => term.matches.get(SearchIndex.stem(word.toLowerCase())) > 0.8);
+        const notes = unknown.map(({ word, guess }) =>
+            guess ? `Searching for "${guess}" instead of "${word}". ` : `No page contains "${word}". `);
         status.textContent = notes.join('');
         list.replaceChildren(...results.slice(0, MAX_RESULTS).map(result => drawResult(result, isMatch)));
     }

@@ -1,5 +1,5 @@
 //! Writes `search.json`, the text of the book's pages by section. The browser loads it for the first
-//! search, and `docs/theme/ranking.js` ranks the pages.
+//! search, and `docs/theme/ranking.js` ranks the sections.
 
 use anyhow::Context as _;
 use serde::Serialize;
@@ -17,10 +17,13 @@ const LISTS: &[&str] = &[
     "docs/skill/concurrency-cookbook/SKILL.html",
 ];
 
+const KEYWORDS: &str = "<!-- keywords:";
+
 #[derive(Serialize)]
 struct Page<'a> {
     url: &'a str,
-    keywords: Vec<String>,
+    /// The last `<!-- keywords: -->` comment describes the whole page.
+    keywords: String,
     /// The first section has the page's title and introduction.
     sections: Vec<Section>,
 }
@@ -29,7 +32,10 @@ struct Page<'a> {
 struct Section {
     id: String,
     heading: String,
-    text: String,
+    /// Any other such comment describes the section that it is in.
+    keywords: String,
+    /// The text of each paragraph, list item and table row.
+    passages: Vec<String>,
     /// Code blocks are searched, but not quoted in a result.
     code: String,
 }
@@ -47,8 +53,7 @@ pub(crate) fn add_to(site: &mut Site, urls: &[String]) -> anyhow::Result<()> {
 
 fn page<'a>(url: &'a str, html: &str) -> Option<Page<'a>> {
     let main = html::between(html, "<main>", "</main>").next()?;
-    let keywords = html::between(main, "<!-- keywords:", "-->").flat_map(|list| list.split(','));
-    let keywords = keywords.map(|keyword| keyword.trim().to_owned()).collect();
+    let (main, end) = main.split_at(main.rfind(KEYWORDS).unwrap_or(main.len()));
 
     let mut main = main.to_owned();
     for element in ["svg", "script", "style"] {
@@ -61,7 +66,7 @@ fn page<'a>(url: &'a str, html: &str) -> Option<Page<'a>> {
     if LISTS.contains(&url) {
         sections.truncate(1);
     }
-    (!sections.is_empty()).then_some(Page { url, keywords, sections })
+    (!sections.is_empty()).then_some(Page { url, keywords: keywords(end), sections })
 }
 
 /// Parses the HTML from the id of one heading to the start of the next heading.
@@ -71,12 +76,19 @@ fn section(html: &str) -> Option<Section> {
     let (heading, rest) = rest.split_once("</h")?;
     let (_level, body) = rest.split_once('>')?;
     let code: Vec<_> = html::between(body, "<pre>", "</pre>").map(html::text).collect();
+    let prose = html::without(body, "<pre>", "</pre>");
+    let prose = prose.replace("</li>", "</p>").replace("</tr>", "</p>");
     Some(Section {
         id: id.to_owned(),
         heading: html::text(heading),
-        text: html::text(&html::without(body, "<pre>", "</pre>")),
+        keywords: keywords(body),
+        passages: prose.split("</p>").map(html::text).filter(|text| !text.is_empty()).collect(),
         code: code.join(" "),
     })
+}
+
+fn keywords(html: &str) -> String {
+    html::between(html, KEYWORDS, "-->").map(str::trim).collect::<Vec<_>>().join(", ")
 }
 
 #[cfg(test)]
@@ -89,14 +101,14 @@ mod tests {
     fn a_page_is_split_into_keywords_and_sections_of_plain_text() {
         let html = r##"<h1>Menu</h1><main><h1 id="locks"><a href="#locks">Locks</a></h1>
             <p>Use an <code>Arc&lt;T&gt;</code>.</p><svg><text>thread 1</text></svg>
-            <h2 id="more">More</h2><table><tr><td>a</td><td>b</td></tr></table>
-            <pre><code>lock()</code></pre><!-- keywords: mutex, share a -> map --></main>"##;
+            <h2 id="more">More</h2><table><tr><td>a</td><td>b</td></tr><tr><td>c</td></tr></table>
+            <pre><code>lock()</code></pre><!-- keywords: guard --><!-- keywords: mutex, share a -> map --></main>"##;
         let expected = json!({
             "url": "locks.html",
-            "keywords": ["mutex", "share a -> map"],
+            "keywords": "mutex, share a -> map",
             "sections": [
-                { "id": "locks", "heading": "Locks", "text": "Use an Arc<T>.", "code": "" },
-                { "id": "more", "heading": "More", "text": "a b", "code": "lock()" },
+                { "id": "locks", "heading": "Locks", "keywords": "", "passages": ["Use an Arc<T>."], "code": "" },
+                { "id": "more", "heading": "More", "keywords": "guard", "passages": ["a b", "c"], "code": "lock()" },
             ],
         });
         assert_eq!(json!(page("locks.html", html)), expected);

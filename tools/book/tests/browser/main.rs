@@ -42,7 +42,7 @@ async fn every_page_fits_the_screen() {
 }
 
 #[tokio::test]
-async fn searches_find_their_pages() {
+async fn searches_find_their_sections() {
     with_reader(async |reader| {
         search::use_the_dialog(reader).await?;
         search::check_the_ranking(reader).await
