@@ -124,20 +124,6 @@ impl Checker {
         exercise.read().is_ok_and(|source| self.pass_marker(exercise, &source).exists())
     }
 
-    /// Restores the broken program, and returns a message that says where the reader's version is.
-    pub(crate) fn reset(&self, exercise: &Exercise) -> io::Result<String> {
-        let mut message =
-            format!("{} is the broken program again.\n", display_path(&exercise.path()));
-        // Bytes are compared, so that a file that is not valid UTF-8 is saved too.
-        if fs::read(exercise.path()).is_ok_and(|bytes| bytes != exercise.original.as_bytes()) {
-            let backup = self.cache.join("before-reset").join(exercise.file_name());
-            fs::copy(exercise.path(), &backup)?;
-            message += &format!("Your version is in {}.\n", display_path(&backup));
-        }
-        fs::write(exercise.path(), &exercise.original)?;
-        Ok(message)
-    }
-
     /// Returns the path of the empty file whose existence records that `source` has passed.
     fn pass_marker(&self, exercise: &Exercise, source: &str) -> PathBuf {
         let mut hasher = DefaultHasher::new();
@@ -225,7 +211,7 @@ pub(crate) fn judge_timeout() -> Duration {
 /// Prepares the runner's directory below `target`, and returns its path.
 pub(crate) fn cache() -> io::Result<PathBuf> {
     let cache = env::current_exe()?.with_file_name("exercises-cache");
-    for directory in ["work", "passed", "before-reset", "crates"] {
+    for directory in ["work", "passed", "crates"] {
         fs::create_dir_all(cache.join(directory))?;
     }
     remove_stale(&cache.join("work"))?;
@@ -289,6 +275,8 @@ fn parse_error(exercise: &Exercise, message: &str) -> CompileError {
         let judge = display_path(&exercise.folder.join("judge.rs"));
         text = text.replace("--> judge.rs:", &format!("--> {judge}:"));
         text += "\nThe judge uses the public items of your file, so keep their signatures.";
+        text +=
+            "\nIf the exercise has changed since you began it, `reset` gives you the new version.";
     }
     CompileError { line, text }
 }

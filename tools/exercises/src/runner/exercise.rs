@@ -4,9 +4,11 @@
 //! exercise, here `seat_booking.rs`. The reader edits a copy of it in `my-exercises`, so that copy is
 //! read again for every check. The files in the folder do not change and are read once.
 
+use std::env;
+use std::fs::{self, File};
+use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
-use std::{env, fs, io};
 
 /// Makes the reader's folder a crate, so that an editor can complete and check the code in it.
 const MANIFEST: &str = r#"# This is for your editor. The runner does not use it.
@@ -106,6 +108,34 @@ impl Exercise {
         Stamp::of(&self.path())
     }
 
+    /// Restores the broken program, and returns a message that says where the reader's version is.
+    pub(crate) fn reset(&self) -> io::Result<String> {
+        let mut message = format!("{} is the broken program again.\n", display_path(&self.path()));
+        // Bytes are compared, so that a file that is not valid UTF-8 is saved too.
+        if let Ok(bytes) = fs::read(self.path())
+            && bytes != self.original.as_bytes()
+        {
+            let backup = self.back_up(&bytes)?;
+            message += &format!("Your version is in {}.\n", display_path(&backup));
+        }
+        fs::write(self.path(), &self.original)?;
+        Ok(message)
+    }
+
+    /// Saves a version of the reader's file under the first number that is free.
+    fn back_up(&self, content: &[u8]) -> io::Result<PathBuf> {
+        let folder = readers_folder().join("before-reset");
+        fs::create_dir_all(&folder)?;
+        let mut number = 1;
+        loop {
+            let backup = folder.join(format!("{}-{number}.rs", self.module()));
+            if create_if_missing(&backup, content)? {
+                return Ok(backup);
+            }
+            number += 1;
+        }
+    }
+
     /// Returns the comment at the top of the file, which says what to do.
     pub(crate) fn task(&self) -> String {
         let lines = self.original.lines().map_while(|line| line.strip_prefix("//!"));
@@ -127,19 +157,30 @@ fn readers_folder() -> PathBuf {
     root().join("my-exercises")
 }
 
-/// Copies the broken programs into the reader's folder, except those that are there already.
+/// Adds what is missing in the reader's folder, and keeps everything that the reader wrote there.
 pub(crate) fn prepare_readers_folder(exercises: &[Exercise]) -> io::Result<()> {
     let folder = readers_folder();
     fs::create_dir_all(&folder)?;
-    let mut modules = String::new();
+    create_if_missing(&folder.join("Cargo.toml"), MANIFEST.as_bytes())?;
+    let mut library = File::options().create(true).append(true).open(folder.join("lib.rs"))?;
+    let declared = read(&folder.join("lib.rs"))?;
     for exercise in exercises {
-        if !exercise.path().try_exists()? {
-            fs::write(exercise.path(), &exercise.original)?;
+        create_if_missing(&exercise.path(), exercise.original.as_bytes())?;
+        let declaration = format!("pub mod {};", exercise.module());
+        if !declared.contains(&declaration) {
+            writeln!(library, "{declaration}")?;
         }
-        modules += &format!("pub mod {};\n", exercise.module());
     }
-    fs::write(folder.join("lib.rs"), modules)?;
-    fs::write(folder.join("Cargo.toml"), MANIFEST)
+    Ok(())
+}
+
+/// Writes a new file, or returns `false` if there is one of that name already.
+fn create_if_missing(path: &Path, content: &[u8]) -> io::Result<bool> {
+    match File::create_new(path) {
+        Ok(mut file) => file.write_all(content).map(|()| true),
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(false),
+        Err(error) => Err(error),
+    }
 }
 
 /// Loads the exercises in order.

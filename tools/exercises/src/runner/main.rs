@@ -76,7 +76,7 @@ fn run(arguments: &Arguments) -> io::Result<ExitCode> {
             terminal::hint(find(name)?, usize::from(number - 1))
         }
         Some(Command::Solution { name }) => terminal::solution(find(name)?),
-        Some(Command::Reset { name }) => Checker::new()?.reset(find(name)?)?,
+        Some(Command::Reset { name }) => find(name)?.reset()?,
         Some(Command::List) => terminal::list(&exercises, &Checker::new()?.solved(&exercises)?),
         None => {
             let first = arguments.name.as_deref().map(find).transpose()?;

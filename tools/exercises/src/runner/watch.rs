@@ -187,7 +187,7 @@ impl<'a> Session<'a> {
                 reply(&(list + "Type a name or a number to open that exercise.\n"))
             }
             "r" => reply("To discard your changes to this file, type the word reset.\n"),
-            "reset" => reply(&self.checker.reset(self.current)?),
+            "reset" => reply(&self.current.reset()?),
             "n" => self.go_to("next"),
             name => self.go_to(name),
         }

@@ -96,6 +96,33 @@ fn reset_saves_a_file_that_is_not_valid_utf8() {
 }
 
 #[test]
+fn a_second_reset_keeps_the_version_that_the_first_one_saved() {
+    let sandbox = Sandbox::new(&[COUNTER]);
+    let mut backups = Vec::new();
+    for version in ["// first", "// second"] {
+        sandbox.save(COUNTER, version);
+        let reset = sandbox.run(&["reset", "counter"]);
+        let (_, backup) = reset.text.split_once("Your version is in ").unwrap();
+        backups.push(backup.trim_end().trim_end_matches('.').to_owned());
+    }
+    assert_eq!(fs::read_to_string(&backups[0]).unwrap(), "// first");
+    assert_eq!(fs::read_to_string(&backups[1]).unwrap(), "// second");
+}
+
+#[test]
+fn the_runner_keeps_what_the_reader_added_to_the_crate() {
+    let sandbox = Sandbox::new(&[COUNTER]);
+    sandbox.run(&["list"]);
+    for name in ["Cargo.toml", "lib.rs"] {
+        let file = sandbox.path(COUNTER).with_file_name(name);
+        let edited = fs::read_to_string(&file).unwrap() + "an edit\n";
+        fs::write(&file, &edited).unwrap();
+        sandbox.run(&["list"]);
+        assert_eq!(fs::read_to_string(&file).unwrap(), edited);
+    }
+}
+
+#[test]
 fn a_save_replaces_a_check_that_never_ends() {
     let sandbox = Sandbox::new(&[COUNTER]);
     let runner = Runner::start(&sandbox);
