@@ -1,7 +1,6 @@
 //! The roles of a node (section 5.1), each with the state that only that role needs.
 
 use std::collections::BTreeMap;
-use std::hash::{Hash, Hasher};
 use std::time::Duration;
 
 use crate::config::Config;
@@ -108,26 +107,12 @@ pub(super) struct Peer {
 }
 
 /// Adapts messages to the speed of the link to a peer.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) struct Pace {
     /// How long to wait for the next answer.
     pub(super) timeout: Duration,
     /// The limit on one message. On a slow link, a large message would delay the heartbeats.
     pub(super) max_bytes: usize,
-}
-
-/// Safety does not depend on the pace, so states that differ only in it are equal. The model checker
-/// needs that to recognize states that it has already visited.
-impl PartialEq for Pace {
-    fn eq(&self, _: &Self) -> bool {
-        true
-    }
-}
-
-impl Eq for Pace {}
-
-impl Hash for Pace {
-    fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
 impl Role {
