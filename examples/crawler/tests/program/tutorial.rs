@@ -15,18 +15,12 @@ fn all_rust_code_in_the_tutorial_is_taken_from_the_programs() {
         include_str!("../../src/bin/step2.rs"),
         include_str!("../../src/bin/step3.rs"),
         include_str!("../../src/bin/step4.rs"),
+        include_str!("../../src/bin/step5.rs"),
     ];
     for step in steps {
         assert!(TUTORIAL.contains(step), "the tutorial does not show this program:\n{step}");
     }
-
-    let last_step = [include_str!("../../src/main.rs"), include_str!("../../src/crawl.rs")];
-    let unindent = |code: &str| code.lines().map(str::trim).collect::<Vec<_>>().join("\n");
-    let programs = unindent(&(steps.concat() + &last_step.concat()));
-    for rest in TUTORIAL.split("```rust\n").skip(1) {
-        let (code, _) = rest.split_once("```").unwrap();
-        assert!(programs.contains(&unindent(code)), "no program has this code:\n{code}");
-    }
+    assert_eq!(TUTORIAL.matches("```rust\n").count(), steps.len());
 }
 
 #[tokio::test]
@@ -79,4 +73,19 @@ async fn step_4_loses_its_results_when_it_is_stopped() {
     step.signal("TERM");
 
     assert!(step.wait().await.is_empty());
+}
+
+#[tokio::test]
+async fn step_5_reports_every_page_that_it_fetched_when_it_is_stopped() {
+    let site = sample_site().await;
+    let mut step = start(env!("CARGO_BIN_EXE_step5"), &[&site.url]);
+    wait_until("ten requests have arrived", async || site.requests().len() >= 10).await;
+    step.signal("TERM");
+    let output = step.wait().await;
+
+    let mut answered = site.requests();
+    answered.retain(|request| request.status.is_success() || request.status.is_redirection());
+    assert!(answered.len() < 61, "{output:?}");
+    let report = format!("{} fetched, 0 failed, ", answered.len());
+    assert!(output.concat().starts_with(&report), "{output:?}");
 }
