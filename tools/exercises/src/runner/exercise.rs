@@ -164,6 +164,9 @@ pub(crate) fn prepare_readers_folder(exercises: &[Exercise]) -> io::Result<()> {
     create_if_missing(&folder.join("Cargo.toml"), MANIFEST.as_bytes())?;
     let mut library = File::options().create(true).append(true).open(folder.join("lib.rs"))?;
     let declared = read(&folder.join("lib.rs"))?;
+    if !declared.is_empty() && !declared.ends_with('\n') {
+        writeln!(library)?;
+    }
     for exercise in exercises {
         create_if_missing(&exercise.path(), exercise.original.as_bytes())?;
         let declaration = format!("pub mod {};", exercise.module());

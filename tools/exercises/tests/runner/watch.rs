@@ -123,6 +123,16 @@ fn the_runner_keeps_what_the_reader_added_to_the_crate() {
 }
 
 #[test]
+fn a_new_exercise_is_declared_on_a_line_of_its_own() {
+    let sandbox = Sandbox::new(&[COUNTER]);
+    sandbox.run(&["list"]);
+    let library = sandbox.path(COUNTER).with_file_name("lib.rs");
+    fs::write(&library, "// no newline").unwrap();
+    sandbox.run(&["list"]);
+    assert_eq!(fs::read_to_string(&library).unwrap(), "// no newline\npub mod counter;\n");
+}
+
+#[test]
 fn a_save_replaces_a_check_that_never_ends() {
     let sandbox = Sandbox::new(&[COUNTER]);
     let runner = Runner::start(&sandbox);
