@@ -1,4 +1,4 @@
-//! A polite web crawler, and step 5 of the tutorial.
+//! A polite web crawler, the finished version of the one in the tutorial.
 //!
 //! `crawl` has all of the concurrency, and `page` finds the links. This file reads the arguments,
 //! stops the crawl on Ctrl-C, and prints the report.
