@@ -11,6 +11,9 @@ use retry::{Next, Policy, Retry, parse_retry_after};
 use semaphore::Semaphore;
 use shutdown::{Shutdown, signal};
 
+/// A page's links or error, or `None` if the page was skipped because of a stop.
+type Outcome = Option<reqwest::Result<Vec<Url>>>;
+
 struct Crawler {
     client: Client,
     /// Limits the requests in progress to all hosts together.
@@ -78,13 +81,12 @@ impl Crawler {
         Ok(Self { client, slots: Semaphore::new(16), hosts, shutdown: Shutdown::new() })
     }
 
-    /// Returns `None` if the page was skipped because of a stop.
-    async fn fetch(&self, url: Url) -> Option<reqwest::Result<Vec<Url>>> {
+    async fn fetch(&self, url: Url) -> Outcome {
         let host = &self.hosts[url.authority()];
         host.retry.run(|| self.attempt(host, &url), classify).await
     }
 
-    async fn attempt(&self, host: &Host, url: &Url) -> Option<reqwest::Result<Vec<Url>>> {
+    async fn attempt(&self, host: &Host, url: &Url) -> Outcome {
         let turn = async {
             let host_slot = host.slots.acquire().await;
             let slot = self.slots.acquire().await;
@@ -112,7 +114,7 @@ impl Crawler {
 }
 
 /// Retries if the server is busy or the connection failed, but not after a 404 or the like.
-fn classify(result: &Option<reqwest::Result<Vec<Url>>>) -> Next {
+fn classify(result: &Outcome) -> Next {
     let Some(Err(error)) = result else { return Next::Return };
     match error.status().map(|status| status.as_u16()) {
         Some(429 | 502..=504) | None => Next::Retry,
