@@ -9,8 +9,6 @@ const MAX_RECORD_BYTES: usize = 1 << 28;
 pub struct Options {
     /// Identifies the log. Opening a directory that contains a log with another ID fails.
     pub id: u64,
-    /// Whether a missing log is an error. Otherwise a new one is created.
-    pub must_exist: bool,
     /// The size of a segment, from 4 KiB to 1 GiB. The first segments are smaller, and a commit that
     /// does not fit gets a larger one.
     pub segment_bytes: u64,
@@ -21,7 +19,7 @@ pub struct Options {
 impl Options {
     /// Returns the default settings: segments of 16 MiB, and records of up to 4 MiB.
     pub const fn new(id: u64) -> Self {
-        Self { id, must_exist: false, segment_bytes: 16 << 20, max_record: 4 << 20 }
+        Self { id, segment_bytes: 16 << 20, max_record: 4 << 20 }
     }
 
     pub(crate) fn assert_valid(&self) {

@@ -178,7 +178,6 @@ impl Reader<'_> {
         let Some(ReadSegment { header: newest, .. }) = &self.newest else {
             return match manifest {
                 Some(manifest) => missing(manifest.newest),
-                None if self.options.must_exist => missing(1),
                 None => Ok(()),
             };
         };

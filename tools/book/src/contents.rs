@@ -44,9 +44,7 @@ const GUIDES: &[&str] = &[
     "docs/faults.md",
     "docs/backends.md",
     "docs/postgresql.md",
-    "docs/raft-in-full.md",
-    "docs/run-a-cluster.md",
-    "docs/cluster-tls.md",
+    "docs/beyond-figure-2.md",
 ];
 const REFERENCE: &[&str] = &[
     "docs/glossary.md",

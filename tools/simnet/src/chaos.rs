@@ -42,8 +42,6 @@ pub struct Chaos {
     pub faults: Vec<Fault>,
     /// Nodes that only suffer network faults, such as the clients in a test.
     pub exempt: Vec<NodeId>,
-    /// The limit on the number of nodes that are down or paused at the same time.
-    pub max_down: usize,
     /// The links that [`Fault::ChangeLinks`] chooses from.
     pub links: Vec<Link>,
     /// The longest time that one write to a slow disk takes.
@@ -84,7 +82,6 @@ impl Default for Chaos {
                 Fault::Drift,
             ],
             exempt: Vec::new(),
-            max_down: usize::MAX,
             links: vec![
                 Link::default(),
                 Link::with_delay(ms(1)..=ms(50)),
@@ -171,8 +168,10 @@ impl Chaos {
         match fault {
             Fault::Crash | Fault::Pause | Fault::SlowDisk | Fault::Drift
                 if self.exempt.contains(&node) => {}
-            Fault::Crash => self.crash_or_restart(world, node),
-            Fault::Pause => self.pause_or_resume(world, node),
+            Fault::Crash if world.node(node).is_none() => world.start(node),
+            Fault::Crash => world.crash(node),
+            Fault::Pause if world.is_running(node) => world.pause(node),
+            Fault::Pause => world.resume(node),
             Fault::Partition => world.partition(&group),
             Fault::CutOneWay if node == other => {}
             Fault::CutOneWay => world.cut_one_way(node, other),
@@ -185,26 +184,5 @@ impl Chaos {
             Fault::SlowDisk => world.set_disk(node, Duration::ZERO..=max_write_delay),
             Fault::Drift => world.set_drift(node, drift),
         }
-    }
-
-    fn crash_or_restart<P: Process>(&self, world: &mut World<P>, id: NodeId) {
-        if world.node(id).is_none() {
-            world.start(id);
-        } else if !world.is_running(id) || self.may_stop_another(world) {
-            // A paused node already counts towards `max_down`.
-            world.crash(id);
-        }
-    }
-
-    fn pause_or_resume<P: Process>(&self, world: &mut World<P>, id: NodeId) {
-        if !world.is_running(id) {
-            world.resume(id);
-        } else if self.may_stop_another(world) {
-            world.pause(id);
-        }
-    }
-
-    fn may_stop_another<P: Process>(&self, world: &World<P>) -> bool {
-        world.ids().filter(|&id| !world.is_running(id)).count() < self.max_down
     }
 }

@@ -46,11 +46,8 @@ pub enum Input<M> {
 pub struct Outbox<P: Process> {
     pub(crate) sends: Vec<(NodeId, P::Message)>,
     pub(crate) writes: Vec<P::Write>,
-    /// `None` if no trace is being recorded.
-    pub(crate) notes: Option<Vec<String>>,
     /// The number of the last write since the node was started.
     pub(crate) last_write: u64,
-    pub(crate) world_time: Duration,
 }
 
 impl<P: Process> Outbox<P> {
@@ -66,20 +63,6 @@ impl<P: Process> Outbox<P> {
         self.writes.push(write);
         self.last_write += 1;
         self.last_write
-    }
-
-    /// Adds a line to the trace, as in `out.note(format_args!("is the leader"))`.
-    pub fn note(&mut self, text: fmt::Arguments<'_>) {
-        if let Some(notes) = &mut self.notes {
-            notes.push(text.to_string());
-        }
-    }
-
-    /// Returns the world's time, for observers such as a [`History`](crate::linearizability::History).
-    ///
-    /// The protocol under test must not use it, because a real node only has its own clock.
-    pub fn world_time(&self) -> Duration {
-        self.world_time
     }
 }
 

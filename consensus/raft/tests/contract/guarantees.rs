@@ -11,14 +11,14 @@ use std::sync::{Arc, OnceLock};
 use std::thread;
 use std::time::Duration;
 
-use crossbeam_channel::{RecvTimeoutError, bounded};
-use raft::figure2::Body;
+use crossbeam_channel::{Receiver, RecvTimeoutError, bounded};
+use raft::figure2::{Body, Term};
 use raft::{Message, ProposeError, StateChange};
 
 use super::cluster::{ALL, Cluster, wait_until};
 use super::variant::Node;
 use crate::TIMEOUT;
-use crate::server::{START, append, request_vote};
+use crate::server::{START, accepted, append, request_vote};
 
 #[test]
 fn every_node_applies_the_same_commands_in_the_same_order() {
@@ -107,34 +107,88 @@ fn without_a_majority_the_outcome_is_unknown() {
     assert!(sum == 1 + 100 || sum == 1 + 10 + 100, "the 10 is applied at most once");
 }
 
+/// Plays the peers of node 1, which vote for it until it sends a heartbeat. Returns its term.
+fn elect<R: Send + 'static>(node: &Node<u32, R>, sent: &Receiver<Message<u32>>) -> Term {
+    loop {
+        let Message { to: peer, term, body, .. } = sent.recv_timeout(TIMEOUT).unwrap();
+        match body {
+            Body::RequestVote { .. } => {
+                node.receive(Message { from: peer, to: 1, term, body: Body::VoteGranted });
+            }
+            Body::AppendEntries { .. } => return term,
+            _ => {}
+        }
+    }
+}
+
+/// Waits until the leader sends a message that is not only a heartbeat.
+fn wait_for_entries(sent: &Receiver<Message<u32>>) {
+    wait_until(|| {
+        let body = sent.recv_timeout(TIMEOUT).unwrap().body;
+        matches!(body, Body::AppendEntries { entries, .. } if !entries.is_empty())
+    });
+}
+
 #[test]
 fn a_command_that_another_leader_overwrites_is_reported_as_not_applied() {
     let (network, sent) = bounded(1_000);
     let send = move |message| _ = network.try_send(message);
     let node = Node::start(1, &[1, 2], Vec::new(), drop, send, drop);
     let receive = |term, body| node.receive(Message { from: 2, to: 1, term, body });
-
-    // The test plays node 2, which votes for node 1 until that sends its first heartbeat as leader.
-    let term = loop {
-        let message: Message<u32> = sent.recv_timeout(TIMEOUT).unwrap();
-        match message.body {
-            Body::RequestVote { .. } => receive(message.term, Body::VoteGranted),
-            Body::AppendEntries { .. } => break message.term,
-            _ => {}
-        }
-    };
+    let term = elect(&node, &sent);
 
     thread::scope(|scope| {
         // Node 1 appends the command at index 1 and sends it, but node 2 never acknowledges it.
         let caller = scope.spawn(|| node.propose(1, TIMEOUT));
-        wait_until(|| {
-            let body = sent.recv_timeout(TIMEOUT).unwrap().body;
-            matches!(body, Body::AppendEntries { entries, .. } if !entries.is_empty())
-        });
+        wait_for_entries(&sent);
 
         // Node 2 has become the leader and has committed its own entry at index 1.
         receive(term + 1, append(START, &[term + 1], 1));
         assert_eq!(caller.join().unwrap(), Err(ProposeError::NotLeader { leader: None }));
+    });
+}
+
+/// A command has failed only once another entry is committed at its index. A caller that is told
+/// so earlier retries, and the command is applied twice (Ongaro's dissertation, section 6.3).
+#[test]
+fn an_overwritten_command_succeeds_if_a_later_leader_restores_it() {
+    let (network, sent) = bounded(10_000);
+    let send = move |message| _ = network.try_send(message);
+    let node = Node::start(1, &[1, 2, 3, 4, 5], Vec::new(), drop, send, drop);
+    let receive = |from, term, body| node.receive(Message { from, to: 1, term, body });
+    let term = elect(&node, &sent);
+
+    thread::scope(|scope| {
+        let caller = scope.spawn(|| node.propose(1, TIMEOUT));
+        wait_for_entries(&sent);
+
+        // Node 3 leads without the entry. Steps of 100 stay ahead of the node's own elections.
+        receive(3, term + 100, append(START, &[term + 100], 0));
+        wait_until(|| sent.recv_timeout(TIMEOUT).unwrap().body == accepted(1));
+
+        // Only node 2 still has the entry. It becomes the leader and commits it.
+        receive(2, term + 200, append(START, &[term, term + 200], 2));
+        assert_eq!(caller.join().unwrap(), Ok(()));
+    });
+}
+
+/// This is modeled on the test "concurrent starts" of MIT's Raft labs.
+#[test]
+fn concurrent_callers_get_the_results_of_their_own_commands() {
+    let (network, sent) = bounded(1_000);
+    let send = move |message| _ = network.try_send(message);
+    let node = Node::start(1, &[1, 2], Vec::new(), drop, send, |number| number * 10);
+    let term = elect(&node, &sent);
+
+    thread::scope(|scope| {
+        let first = scope.spawn(|| node.propose(1, TIMEOUT));
+        wait_for_entries(&sent);
+        let second = scope.spawn(|| node.propose(2, TIMEOUT));
+        wait_for_entries(&sent);
+
+        node.receive(Message { from: 2, to: 1, term, body: accepted(2) });
+        assert_eq!(first.join().unwrap(), Ok(10));
+        assert_eq!(second.join().unwrap(), Ok(20));
     });
 }
 
@@ -192,6 +246,27 @@ fn a_single_node_is_its_own_majority() {
 
     // Proposals are refused until the node has elected itself.
     wait_until(|| node.propose(1, TIMEOUT) == Ok(2));
+}
+
+/// A cluster of one acknowledged a write before it was on its disk (etcd #14370).
+#[test]
+fn a_single_node_saves_a_command_before_it_applies_it() {
+    let saved_entries = Arc::new(AtomicU64::new(0));
+    let save = {
+        let saved_entries = Arc::clone(&saved_entries);
+        move |change: StateChange<u32>| {
+            saved_entries.fetch_add(change.new_entries.len() as u64, SeqCst);
+        }
+    };
+    let apply = move |_| saved_entries.load(SeqCst);
+    let node = Node::start(1, &[1], Vec::new(), save, drop, apply);
+
+    // Proposals are refused until the node has elected itself.
+    wait_until(|| {
+        let Ok(saved_entries) = node.propose(1, TIMEOUT) else { return false };
+        assert_eq!(saved_entries, 1);
+        true
+    });
 }
 
 #[test]

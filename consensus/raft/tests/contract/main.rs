@@ -8,6 +8,7 @@
 mod invariants;
 mod lock_only;
 mod mistakes;
+mod regressions;
 mod rules;
 mod server;
 mod simulation;

@@ -356,17 +356,6 @@ fn a_log_of_version_1_can_be_read_and_continued() {
 }
 
 #[test]
-fn a_log_that_must_exist_is_not_created() {
-    let directory = tempdir().unwrap();
-    let must_exist = Options { must_exist: true, ..OPTIONS };
-    let error = open(directory.path(), &must_exist, |_| ()).unwrap_err();
-    assert!(matches!(error, OpenError::Corrupt { .. }), "{error}");
-
-    open(directory.path(), &OPTIONS, |_| ()).unwrap();
-    open(directory.path(), &must_exist, |_| ()).expect("an empty log exists");
-}
-
-#[test]
 fn a_torn_write_is_removed_and_reported_once() {
     let directory = sample();
     // Replace the seal with a batch of which only the second sector has been written.

@@ -13,7 +13,6 @@ extern crate interleave as std;
 mod basics;
 mod distributed;
 mod outputs;
-mod raft_cluster;
 mod tasks;
 mod threads;
 mod timeline;

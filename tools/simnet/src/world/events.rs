@@ -32,22 +32,13 @@ impl<P: Process> World<P> {
     ) -> Option<R> {
         let local_time = self.clock(id);
         let last_write = self.get(id).last_write;
-        let mut out = Outbox {
-            sends: Vec::new(),
-            writes: Vec::new(),
-            notes: self.trace.is_some().then(Vec::new),
-            last_write,
-            world_time: self.now(),
-        };
+        let mut out = Outbox { sends: Vec::new(), writes: Vec::new(), last_write };
 
         let node = self.get_mut(id);
         let State::Running(process) = &mut node.state else { return None };
         let result = action(process, local_time, &mut out);
         node.last_write = out.last_write;
 
-        for note in out.notes.unwrap_or_default() {
-            self.log(format_args!("{id} notes: {note}"));
-        }
         for (write, number) in out.writes.into_iter().zip(last_write + 1..) {
             self.start_write(id, number, write);
         }

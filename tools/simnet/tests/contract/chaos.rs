@@ -63,17 +63,12 @@ fn only_the_listed_faults_are_injected() {
 }
 
 #[test]
-fn max_down_and_exempt_nodes_are_respected() {
+fn an_exempt_node_is_neither_crashed_nor_paused() {
     let mut world = busy_world(3);
     let faults = vec![Fault::Crash, Fault::Pause];
-    let chaos = Chaos { faults, max_down: 2, exempt: vec![4], ..Chaos::default() };
-    let mut most_down = 0;
-    chaos.run(&mut world, ms(20_000), |world| {
-        let down = world.ids().filter(|id| !world.is_running(*id)).count();
-        most_down = most_down.max(down);
-        assert!(world.is_running(4));
-    });
-    assert_eq!(most_down, 2);
+    let chaos = Chaos { faults, exempt: vec![4], ..Chaos::default() };
+    chaos.run(&mut world, ms(20_000), |world| assert!(world.is_running(4)));
+    assert!(!world.counts().is_fault_free());
 }
 
 #[test]
