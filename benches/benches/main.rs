@@ -4,25 +4,17 @@
 mod batcher;
 mod broadcast_hub;
 mod bully;
-mod byte_queue;
 #[cfg(feature = "competitors")]
 mod channels;
 mod fan_out;
-mod job_queue;
-mod keyed_queue;
 mod metrics;
 mod pipeline;
-mod pool;
 mod pub_sub;
 mod raft;
-#[cfg(feature = "competitors")]
-mod raft_rs_cluster;
 mod rate_limiter;
-mod request_reply;
 mod ring;
 mod rw_lock;
 mod semaphore;
-mod shutdown;
 mod two_phase_commit;
 mod worker_pool;
 
@@ -52,16 +44,10 @@ const CORE: &[Recipe] = &[
 
 const OTHERS: &[Recipe] = &[
     ("batcher", batcher::run),
-    ("byte-queue", byte_queue::run),
     #[cfg(feature = "competitors")]
     ("channels", channels::run),
-    ("job-queue", job_queue::run),
-    ("keyed-queue", keyed_queue::run),
     ("metrics", metrics::run),
-    ("pool", pool::run),
     ("pub-sub", pub_sub::run),
-    ("request-reply", request_reply::run),
-    ("shutdown", shutdown::run),
 ];
 
 /// Criterion's options whose value is the name of a baseline, which may look like a recipe's name.

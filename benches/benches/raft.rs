@@ -1,4 +1,4 @@
-//! Compares both variants with raft-rs. Each runs three nodes in one process, with logs in memory.
+//! Compares the two variants. Each runs three nodes in one process, with logs in memory.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -87,17 +87,12 @@ fn clients(count: usize, commit: impl Fn() + Sync) -> impl Fn(u64) -> Duration {
 fn agree(criterion: &mut Criterion) {
     let channel = start_cluster!(channel);
     let lock = start_cluster!(lock);
-    // These nodes cannot be stopped. They have no timer, so they block once the proposals end.
-    #[cfg(feature = "competitors")]
-    let propose_to_raft_rs = crate::raft_rs_cluster::start();
 
     let mut scenario = Scenario::new(criterion, "raft/agree");
     for count in [1, 64] {
         let contenders = vec![
             Contender::new("channel", clients(count, &channel)),
             Contender::new("lock", clients(count, &lock)),
-            #[cfg(feature = "competitors")]
-            Contender::new("raft_rs", clients(count, || propose_to_raft_rs().recv().unwrap())),
         ];
         scenario.compare(count, contenders);
     }

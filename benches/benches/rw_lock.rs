@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use benches::{Caller, Contender, Scenario, is_in_percent, race};
 use criterion::Criterion;
-use rw_lock::{channel, fast, lock};
+use rw_lock::{channel, lock};
 
 pub(crate) fn run(criterion: &mut Criterion) {
     readers(criterion);
@@ -54,12 +54,6 @@ fn contenders(workload: Workload) -> Vec<Contender<'static>> {
         workload.contender(
             "channel",
             channel::RwLock::new(Pair::default()),
-            move |lock| lock.read(read),
-            move |lock| lock.write(write),
-        ),
-        workload.contender(
-            "fast",
-            fast::RwLock::new(Pair::default()),
             move |lock| lock.read(read),
             move |lock| lock.write(write),
         ),

@@ -1,5 +1,4 @@
-//! Compares the worker pool's variants with bare workers on a crossbeam channel, with threadpool
-//! and with rayon.
+//! Compares the worker pool's variants with bare workers on a crossbeam channel and with rayon.
 
 use std::hint::black_box;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -27,15 +26,13 @@ macro_rules! contenders {
             #[cfg(feature = "competitors")]
             $benchmark::<competitors::BareWorkers>("crossbeam", $workers),
             #[cfg(feature = "competitors")]
-            $benchmark::<threadpool::ThreadPool>("threadpool", $workers),
-            #[cfg(feature = "competitors")]
             $benchmark::<rayon::ThreadPool>("rayon", $workers),
         ]
     };
 }
 
 /// `worker-pool/jobs` by workers: one thread submits empty jobs, ignores their results and waits
-/// until all have run; the queues of threadpool and rayon are unbounded.
+/// until all have run; rayon's queue is unbounded.
 fn jobs(criterion: &mut Criterion) {
     let mut scenario = Scenario::new(criterion, "worker-pool/jobs");
     for workers in [1, 2, 4] {
@@ -166,16 +163,6 @@ mod competitors {
 
         fn run(&self, job: impl FnOnce() + Send + 'static) {
             self.send(Box::new(job)).expect("workers outlive the sender");
-        }
-    }
-
-    impl Pool for threadpool::ThreadPool {
-        fn start(workers: usize) -> Self {
-            Self::new(workers)
-        }
-
-        fn run(&self, job: impl FnOnce() + Send + 'static) {
-            self.execute(job);
         }
     }
 

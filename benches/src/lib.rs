@@ -25,7 +25,7 @@ mod usage;
 
 pub use compare::compare;
 pub use figure::{Figure, figure, figures, is_test};
-pub use race::{Caller, Race, race, race_in_batches, race_tasks};
+pub use race::{Caller, Race, race, race_tasks};
 
 /// When measuring for the book, a contender warms up for this long.
 const SHORT_WARM_UP: Duration = Duration::from_millis(100);

@@ -146,25 +146,6 @@ pub fn race(threads: usize, duration: Duration, work: impl Fn(&mut Caller) + Syn
     Race::finish(&callers, end - start)
 }
 
-/// Lets threads repeat a very short call for 20 milliseconds, and returns the time of `operations`.
-///
-/// The threads check for the end only after each batch, so that the check does not distort the result.
-/// `call` gets its index within the batch.
-pub fn race_in_batches<const BATCH_SIZE: u64>(
-    threads: usize,
-    operations: u64,
-    call: impl Fn(u64) + Sync,
-) -> Duration {
-    let result = race(threads, Duration::from_millis(20), |caller| {
-        while caller.next_calls(BATCH_SIZE) {
-            for index in 0..BATCH_SIZE {
-                call(index);
-            }
-        }
-    });
-    result.time_of(operations)
-}
-
 /// Runs `work` in several tasks, and tells them to stop after `duration`.
 ///
 /// Each task must return the [`Caller`] that it was given, which holds its number of calls.

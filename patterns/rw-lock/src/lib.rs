@@ -1,7 +1,6 @@
 #![doc = include_str!("../README.md")]
 
 pub mod channel;
-pub mod fast;
 pub mod lock;
 
 pub use lock::RwLock;

@@ -17,13 +17,6 @@ mod channel {
 }
 
 #[path = "."]
-mod fast {
-    use rw_lock::fast as variant;
-    mod guarantees;
-    mod stress;
-}
-
-#[path = "."]
 mod lock {
     use rw_lock::lock as variant;
     mod guarantees;
